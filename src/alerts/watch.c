@@ -282,13 +282,6 @@ static void add_stopped(struct causes *c, const struct watch *w, struct engine *
 
 /* -- asking ---------------------------------------------------------------------------------- */
 
-/* The oldest death among the letters that retention will take; 0 = none. */
-static int64_t oldest_kept(const struct queue_view *q) {
-    return q->soonest_expiry != 0 && q->policy->keep_dead_ms != 0
-               ? q->soonest_expiry - q->policy->keep_dead_ms
-               : 0;
-}
-
 static bool is_endpoint_gone(const struct queue_view *q) {
     return span_equal_str(q->pause_reason, PUSH_GONE_REASON);
 }
@@ -303,7 +296,7 @@ static bool leaves_to_owner(const struct watch *w, const struct alert *a,
 /* Whether it has something to tell, as far as the queue itself shows. */
 static bool may_hold(const struct watch *w, const struct alert *a, struct alert_told *t,
                      const struct queue_view *q, int64_t now) {
-    int64_t oldest = q->oldest_death_at, kept_from = oldest_kept(q);
+    int64_t oldest = q->oldest_death_at, kept_from = q->oldest_retained_at;
     if (leaves_to_owner(w, a, q))
         return false;
     switch (a->kind) {
@@ -359,7 +352,7 @@ static void say(struct buf *out, const struct watch *w, const struct alert *a,
         buf_printf(out,
                    ": the oldest dead letter has used %" PRId64 " of its %" PRId64
                    " seconds of retention",
-                   (now - oldest_kept(q)) / 1000, keep_s);
+                   (now - q->oldest_retained_at) / 1000, keep_s);
         break;
     case ALERT_SOONEST_EXPIRY:
         buf_printf(out, ": retention discards a dead letter in %" PRId64 " seconds", left_s);

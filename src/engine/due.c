@@ -200,63 +200,6 @@ static uint32_t trim_succeeded(struct engine *e, struct queue *q, int64_t now, u
     return looked;
 }
 
-/* -- dead letters whose retention is over ----------------------------------------------------- */
-
-#define BEFORE_ALL ((struct letter_place){INT64_MIN, 0})
-
-/* Of the group that the walk has reached, oldest death first; when it is through, the walk stands at
- * the next group. What is kept for its idempotency key waits for that, too. */
-static uint32_t trim_group(struct engine *e, struct queue *q, int64_t now, uint32_t most) {
-    struct engine_state *st = &e->st;
-    const struct group *g = group_at(st, q->dead_trim_group);
-    struct removal removal = {.trigger = ON_RETENTION};
-    uint32_t looked = 0, i = first_unheld_letter(st, &g->dead, q->dead_trim_after);
-    while (i && looked < most) {
-        const struct letter *l = letter_at(st, i);
-        const struct slot *s = slot_at(st, l->slot);
-        int64_t over_at = l->died_at + q->effective.base.keep_dead_ms;
-        bool is_last = over_at > now; /* those behind it may be due as soon, whatever keeps it */
-        if (!is_last && slot_extra(st, s)->idempotency_until > over_at)
-            over_at = slot_extra(st, s)->idempotency_until;
-        looked++;
-        if (over_at <= now)
-            removal_add(e, &removal, s);
-        else if (over_at < q->dead_trim_next_at)
-            q->dead_trim_next_at = over_at;
-        q->dead_trim_after = (struct letter_place){l->died_at, l->dead_seq};
-        i = is_last ? 0 : letters_above(st, &g->dead, q->dead_trim_after);
-    }
-    if (!i) {
-        q->dead_trim_group = g->next_of_queue;
-        q->dead_trim_after = BEFORE_ALL;
-        q->dead_trim_groups++;
-    }
-    removal_finish(e, &removal);
-    return looked;
-}
-
-/* Walks over the groups of the queue; with many groups not more often than is worth its time. */
-static uint32_t trim_dead(struct engine *e, struct queue *q, int64_t now, uint32_t most) {
-    if (!q->effective.base.keep_dead_ms || q->dead_trim_at > now || q->count[STATE_DEAD] == 0)
-        return 0;
-    if (!q->dead_trim_group) {
-        q->dead_trim_group = q->first_group;
-        q->dead_trim_after = BEFORE_ALL;
-        q->dead_trim_groups = 0;
-        q->dead_trim_next_at = TIME_NEVER;
-    }
-    uint32_t looked = 0;
-    while (q->dead_trim_group && looked < most)
-        looked += trim_group(e, q, now, most - looked);
-    if (q->dead_trim_group)
-        return looked;                                   /* it goes on in the next turn */
-    int64_t not_before = now + q->dead_trim_groups / 10; /* ten thousand groups: a second */
-    q->dead_trim_at = q->dead_trim_next_at;
-    if (q->dead_trim_at > now && q->dead_trim_at < not_before)
-        q->dead_trim_at = not_before;
-    return looked;
-}
-
 /* False if the log has no room. */
 static bool hand_back(struct engine *e, const struct slot *s, int64_t now) {
     return letter_withdraw(e, s, now, ON_QUEUE_VACATED, (struct span){0},
@@ -319,9 +262,7 @@ static bool queue_due(struct engine *e, struct queue *q, int64_t now, uint32_t b
     rate_due(e, q, now);
     uint32_t n = trim_succeeded(e, q, now, work.moves);
     if (n < work.moves)
-        n += trim_dead(e, q, now, work.moves - n);
-    if (n < work.moves)
-        n += expire_moved_letters(e, q, now, work.moves - n);
+        n += retention_step(e, q, now, work.moves - n);
     queue_plan_upkeep(&e->st, q);
     /* What was read may have waited for the disk: it is the work of a turn. */
     n += work.reads == 0 ? budget : budget - work.moves;
@@ -351,6 +292,7 @@ static int64_t run_timers(struct engine *e, int64_t now) {
     const struct timer_entry *first;
     if (!e->first_tick_at)
         e->first_tick_at = now;
+    retention_record_starts(e, now);
     bool has_suspects = damage_step(e, now);
     while ((first = timers_first(&st->timers)) && first->at <= now) {
         if (budget == 0)

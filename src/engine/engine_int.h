@@ -62,6 +62,7 @@ struct engine {
     size_t copies_cap;
     const struct queue *full_queue; /* engine_full_queue */
     int64_t back_at, away_ms;       /* engine_came_back */
+    bool has_retention_starts;      /* dead_letters/retention.h */
     int64_t first_tick_at;          /* since when workers could come */
     uint64_t begun;                 /* engine_begin: the queue it has come to */
     uint32_t made_way;              /* engine_queue_is_free: messages removed since engine_trim */

@@ -26,6 +26,7 @@ core_sources += files(
   'masking.c',
   'park.c',
   'purge.c',
+  'queue_views.c',
   'queues.c',
   'read.c',
   'rewind.c',

@@ -17,11 +17,18 @@
 #include "model/policy/protocol_settings.h"
 
 #include <assert.h>
-#include <string.h>
+#include <sys/param.h>
 
 static uint64_t unfinished(const struct queue *q) {
     return q->count[STATE_PENDING] + q->count[STATE_PROCESSING] + q->count[STATE_PARKED] +
            q->count[STATE_DEAD];
+}
+
+/* The `retention_start` of a retention that is being set. */
+static struct letter_place new_retention_start(const struct engine *e, const struct policy *p) {
+    return p && p->keep_dead_ms && log_allows_format(e->log, LIFECYCLE_FORMAT)
+               ? RETENTION_COVERS_ALL
+               : (struct letter_place){0};
 }
 
 struct record_queue new_queue(const struct engine *e, int64_t now, struct span name,
@@ -34,6 +41,7 @@ struct record_queue new_queue(const struct engine *e, int64_t now, struct span n
         .name = name,
         .policy = policy ? *policy : policy_default(),
         .texts = texts ? *texts : none,
+        .retention_start = new_retention_start(e, policy),
         .amqp = {.settings = queue_settings_none()},
     };
 }
@@ -101,7 +109,7 @@ static enum err emit_closing_breaker(struct engine *e, struct record_queue *r, i
 
 /* Lines of keys begin with the messages: a queue that holds some keeps its order. */
 static bool order_may_change(const struct queue *q) {
-    return unfinished(q) == 0 && q->count[STATE_DISCARDED] == 0;
+    return (q->deleted_at ? queue_kept(q) : unfinished(q)) == 0 && q->count[STATE_DISCARDED] == 0;
 }
 
 static enum err check_target(const struct engine *e, struct span queue,
@@ -114,40 +122,27 @@ static enum err check_target(const struct engine *e, struct span queue,
     return to && !policy_admits(&to->effective.texts, queue) ? ERR_TARGET_REFUSED : OK;
 }
 
-/* A change of a protocol's local fields, such as a modification time, is not audited. */
-static enum err put_protocols(struct engine *e, int64_t now, const struct queue *q,
-                              const struct queue_config *config, const struct act *act) {
-    struct record_queue r = queue_image(q);
-    r.extras = config->protocols ? *config->protocols : q->extras;
-    if (config->is_always_audited || !protocol_settings_equal(r.extras, q->extras))
-        return emit_audited(e, &r, now, AUDIT_QUEUE_CHANGED, act, "protocol settings");
-    if (span_equal(r.extras, q->extras))
-        return OK;
-    if (!log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(&r)))
-        return ERR_DISK_FULL;
-    emit_queue(e, &r);
-    return OK;
+static bool closes_breaker(const struct queue *q, const struct record_queue *r) {
+    return q->breaker != BREAKER_CLOSED && q->effective.base.breaker.is_on &&
+           !r->policy.breaker.is_on;
 }
 
-static enum err emit_policy(struct engine *e, int64_t now, const struct queue *q,
-                            struct record_queue *r, const struct act *act) {
-    bool closes_breaker =
-        q->breaker != BREAKER_CLOSED && q->effective.base.breaker.is_on && !r->policy.breaker.is_on;
+/* Returns the result for the audit entry, in e->result. */
+static const char *describe_policy(struct engine *e, const struct queue *q,
+                                   const struct record_queue *r) {
     buf_clear(&e->result);
     policy_describe_change(&q->effective.base, &q->effective.texts, &r->policy, &r->texts,
                            &e->result);
-    buf_add_str(&e->result, closes_breaker ? ", circuit breaker closed" : "");
+    buf_add_str(&e->result, closes_breaker(q, r) ? ", circuit breaker closed" : "");
     buf_add_byte(&e->result, 0);
-    const char *result = (const char *)e->result.p;
-    return closes_breaker ? emit_closing_breaker(e, r, now, AUDIT_QUEUE_CHANGED, act, result)
-                          : emit_audited(e, r, now, AUDIT_QUEUE_CHANGED, act, result);
+    return (const char *)e->result.p;
 }
 
 enum err queue_put_extensions(struct engine *e, int64_t now, const struct queue *q,
                               struct span extensions, const struct act *act) {
     struct record_queue r = queue_image(q);
     r.texts.extensions = extensions;
-    return emit_policy(e, now, q, &r, act);
+    return emit_audited(e, &r, now, AUDIT_QUEUE_CHANGED, act, describe_policy(e, q, &r));
 }
 
 enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
@@ -157,15 +152,22 @@ enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
     return engine_queue_configure(e, now, queue, &config, act, ret_created);
 }
 
-static enum err configure(struct engine *e, int64_t now, struct span queue,
-                          const struct queue_config *config, const struct act *act,
-                          bool *ret_created) {
-    const struct policy *policy = config->policy;
+/* A change of a queue's settings that is decided, but not written. */
+struct update {
+    struct queue *queue; /* NULL if it is new */
+    struct record_queue image;
+    struct buf extensions; /* storage for the image */
+    enum queue_change change;
+    bool changes_policy;
+    const char *audit_result; /* NULL: no entry, as for a protocol's modification time */
+};
+
+static enum err check_config(const struct engine *e, const struct queue *q, struct span name,
+                             const struct queue_config *config) {
     const struct policy_texts *texts = config->texts;
-    assert(!policy || texts);
+    assert(!config->policy || texts);
     assert(!config->protocols || config->protocols->n <= LIMIT_EXTRAS);
-    struct queue *q = queue_by_name(&e->st, queue);
-    enum err err = check_target(e, queue, texts);
+    enum err err = check_target(e, name, texts);
     if (err != OK)
         return err;
     if (texts && !log_allows_format(e->log, 3) &&
@@ -173,35 +175,93 @@ static enum err configure(struct engine *e, int64_t now, struct span queue,
         return ERR_OLD_NODE;
     if (texts && !log_allows_format(e->log, 4) && alerts_need_format_4(texts->alerts))
         return ERR_OLD_NODE;
-    *ret_created = !q || q->deleted_at;
-    if (q && !queue_bring_back(e, q))
-        return ERR_DISK_FULL;
-    if (!q) {
-        if (e->st.live_queues >= LIMIT_QUEUES)
-            return ERR_TOO_MANY_QUEUES;
-        if (!log_has_room(e->log, LOG_USE_ACCEPT, LOG_STATE_ROOM))
-            return ERR_DISK_FULL;
-        struct record_queue r = new_queue(e, now, queue, policy, texts);
-        if (config->protocols)
-            r.extras = *config->protocols;
-        return emit_audited(e, &r, now, AUDIT_QUEUE_CREATED, act, "");
+    if (!q && e->st.live_queues >= LIMIT_QUEUES)
+        return ERR_TOO_MANY_QUEUES;
+    if (!q)
+        return log_has_room(e->log, LOG_USE_ACCEPT, LOG_STATE_ROOM) ? OK : ERR_DISK_FULL;
+    const bool changes_order = config->policy && config->policy->order != q->effective.base.order;
+    return changes_order && !order_may_change(q) ? ERR_NOT_EMPTY : OK;
+}
+
+static enum err plan_policy(struct engine *e, const struct queue_config *config, struct update *u) {
+    const struct queue *q = u->queue;
+    const struct policy *policy = config->policy;
+    struct record_queue *r = &u->image;
+    r->policy = *policy;
+    r->texts = *config->texts;
+    if (q->deleted_at && !config->is_patch) {
+        r->texts.extensions =
+            policy_extensions_inherit_mask(r->texts.extensions, q->extensions, &u->extensions);
+        if (r->texts.extensions.n > LIMIT_POLICY_TEXT)
+            return ERR_TOO_LARGE;
     }
-    if (!policy || (policy_equal(policy, &q->effective.base) &&
-                    policy_texts_equal(texts, &q->effective.texts)))
-        return put_protocols(e, now, q, config, act);
-    if (policy->order != q->effective.base.order && !order_may_change(q))
-        return ERR_NOT_EMPTY;
-    struct record_queue r = queue_image(q);
-    r.backlog_change = backlog_follow_policy(q, policy);
-    r.policy = *policy;
-    r.texts = *texts;
+    if (config->sets_retention || policy->keep_dead_ms != q->effective.base.keep_dead_ms)
+        r->retention_start = new_retention_start(e, policy);
+    u->changes_policy = !policy_equal(policy, &q->effective.base) ||
+                        !policy_texts_equal(&r->texts, &q->effective.texts);
+    if (u->changes_policy) {
+        if (policy->breaker.is_on)
+            r->breaker_until = MIN(r->breaker_until, r->breaker_at + policy->breaker.open_ms);
+        u->audit_result = describe_policy(e, q, r);
+    } else if (r->retention_start.died_at != q->retention_start.died_at) {
+        u->audit_result = "retention applied to all stored letters";
+    }
+    return OK;
+}
+
+/* Writes nothing. The caller releases u->extensions, also after an error. */
+static enum err plan_update(struct engine *e, int64_t now, struct span name,
+                            const struct queue_config *config, struct update *u) {
+    struct queue *q = queue_by_name(&e->st, name);
+    *u = (struct update){.queue = q, .extensions.max = SIZE_MAX};
+    enum err err = check_config(e, q, name, config);
+    if (err != OK)
+        return err;
+    u->image = q ? queue_image(q) : new_queue(e, now, name, config->policy, config->texts);
     if (config->protocols)
-        r.extras = *config->protocols;
-    if (policy->breaker.is_on && r.breaker_until > r.breaker_at + policy->breaker.open_ms)
-        r.breaker_until = r.breaker_at + policy->breaker.open_ms;
-    err = emit_policy(e, now, q, &r, act);
-    if (err == OK)
+        u->image.extras = *config->protocols;
+    if (!q)
+        u->audit_result = "";
+    else if (config->is_always_audited || !protocol_settings_equal(u->image.extras, q->extras))
+        u->audit_result = "protocol settings";
+    if (q && config->policy && (err = plan_policy(e, config, u)) != OK)
+        return err;
+    u->change = !q || q->deleted_at ? QUEUE_CREATED
+                : u->audit_result   ? QUEUE_CHANGED
+                                    : QUEUE_UNCHANGED;
+    const bool writes = u->audit_result || !span_equal(u->image.extras, q->extras);
+    return !writes || log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(&u->image))
+               ? OK
+               : ERR_DISK_FULL;
+}
+
+static enum err write_update(struct engine *e, int64_t now, struct update *u,
+                             const struct act *act) {
+    struct queue *q = u->queue;
+    struct record_queue *r = &u->image;
+    enum err err = OK;
+    if (!q)
+        return emit_audited(e, r, now, AUDIT_QUEUE_CREATED, act, u->audit_result);
+    if (u->changes_policy)
+        r->backlog_change = backlog_follow_policy(q, &r->policy);
+    if (closes_breaker(q, r))
+        err = emit_closing_breaker(e, r, now, AUDIT_QUEUE_CHANGED, act, u->audit_result);
+    else if (u->audit_result)
+        err = emit_audited(e, r, now, AUDIT_QUEUE_CHANGED, act, u->audit_result);
+    else if (!span_equal(r->extras, q->extras))
+        emit_queue(e, r);
+    if (err == OK && u->changes_policy)
         jobs_wake_for_room(&e->st, q);
+    return err == OK ? archives_inherit_masks(e, now, q, NULL) : err;
+}
+
+enum err engine_queue_plan(struct engine *e, int64_t now, struct span queue,
+                           const struct queue_config *config, struct queue_plan *ret) {
+    struct update u;
+    const enum err err = plan_update(e, now, queue, config, &u);
+    if (err == OK)
+        *ret = (struct queue_plan){u.change, u.image.retention_start};
+    buf_release(&u.extensions);
     return err;
 }
 
@@ -214,27 +274,19 @@ static bool extends_mask(const struct queue *q, struct span extensions) {
     return does;
 }
 
-/* Archives inherit the new mask, and a deleted queue's mask is inherited by its successor. */
-static enum err configure_inheriting(struct engine *e, int64_t now, struct span queue,
-                                     const struct queue_config *config, const struct act *act,
-                                     bool *ret_created) {
-    const struct queue *q = queue_by_name(&e->st, queue);
-    if (q && !q->deleted_at) { /* only such a queue can have bindings */
-        enum err err = configure(e, now, queue, config, act, ret_created);
-        return err == OK ? archives_inherit_masks(e, now, q, NULL) : err;
-    }
-    if (!q || !config->texts || config->is_patch)
-        return configure(e, now, queue, config, act, ret_created);
-    struct buf storage;
-    buf_init(&storage, SIZE_MAX);
-    struct policy_texts texts = *config->texts;
-    texts.extensions = policy_extensions_inherit_mask(texts.extensions, q->extensions, &storage);
-    struct queue_config inherited = *config;
-    inherited.texts = &texts;
-    enum err err = texts.extensions.n > LIMIT_POLICY_TEXT
-                       ? ERR_TOO_LARGE
-                       : configure(e, now, queue, &inherited, act, ret_created);
-    buf_release(&storage);
+/* Emptying a deleted queue changes its image, so the update is planned again, with the inherited mask. */
+static enum err restore_and_write(struct engine *e, int64_t now, struct span name,
+                                  struct queue_config config, const struct update *planned,
+                                  const struct act *act) {
+    if (!queue_bring_back(e, planned->queue))
+        return ERR_DISK_FULL;
+    if (config.policy)
+        config.texts = &planned->image.texts;
+    struct update u;
+    enum err err = plan_update(e, now, name, &config, &u);
+    if (err == OK)
+        err = write_update(e, now, &u, act);
+    buf_release(&u.extensions);
     return err;
 }
 
@@ -243,7 +295,13 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
                                 bool *ret_created) {
     const bool hides_more =
         config->policy && extends_mask(queue_by_name(&e->st, queue), config->texts->extensions);
-    enum err err = configure_inheriting(e, now, queue, config, act, ret_created);
+    struct update u;
+    enum err err = plan_update(e, now, queue, config, &u);
+    *ret_created = u.change == QUEUE_CREATED;
+    if (err == OK)
+        err = u.queue && u.queue->deleted_at ? restore_and_write(e, now, queue, *config, &u, act)
+                                             : write_update(e, now, &u, act);
+    buf_release(&u.extensions);
     if (err == OK && config->moves_dead_letters)
         deferred_moves_add_all(e, queue_by_name(&e->st, queue));
     return err == OK && hides_more ? mask_stored_causes(e, queue_by_name(&e->st, queue)) : err;
@@ -383,294 +441,4 @@ bool engine_queue_is_free(struct engine *e, struct span queue) {
 
 bool goes_with_queue(const struct queue *q, bool is_moved) {
     return q->dropping || (is_moved && q->deleted_at);
-}
-
-/* -- what is told of one -------------------------------------------------------------------------- */
-
-bool queue_is_seen(const struct queue *q) {
-    return !q->deleted_at || queue_kept(q) > 0;
-}
-
-const struct queue *queue_seen(const struct engine *e, struct span name) {
-    const struct queue *q = queue_by_name(&e->st, name);
-    return q && queue_is_seen(q) ? q : NULL;
-}
-
-void view_deleted(const struct queue *q, struct queue_view *v) {
-    v->ledger.discarded += queue_undead(q) - q->resent;
-    v->count[STATE_DEAD] += q->resent;
-    for (int i = 0; i < STATE_COUNT; i++)
-        if (i != STATE_DEAD && i != STATE_DISCARDED)
-            v->count[i] = i == STATE_PENDING ? q->unrouted : 0;
-    v->ready = v->held = v->parked_keys = v->moved_letters = 0;
-    v->bytes = q->bytes[STATE_DEAD];
-}
-
-/* -- views ----------------------------------------------------------------------------------- */
-
-static int64_t oldest_of(const struct engine *e, const struct letter_set *set) {
-    uint32_t first = letters_first(&e->st, set);
-    return first ? letter_at(&e->st, first)->died_at : 0;
-}
-
-static void take_older(int64_t *oldest, int64_t died_at) {
-    if (died_at && (!*oldest || died_at < *oldest))
-        *oldest = died_at;
-}
-
-/* True for one non-empty group of each cause. */
-static bool represents_cause(const struct engine *e, const struct queue *q, const struct group *g) {
-    const struct group *first = NULL;
-    do
-        first = cause_next_in(&e->st, g->image.key, q, first);
-    while (first && first->count == 0);
-    return first == g;
-}
-
-static void view_groups(const struct engine *e, const struct queue *q, struct queue_view *v) {
-    v->dead_letters = queue_letter_count(&e->st, q);
-    for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));) {
-        v->groups += represents_cause(e, q, g);
-        v->letters_in_flight += g->in_flight;
-        const struct queue *owner = queue_seen(e, group_owner(&e->st, g));
-        if (!owner || owner == q)
-            v->owned_letters += g->count + g->in_flight;
-        for (int reason = 0; reason < REASON_COUNT; reason++)
-            v->letters_by[reason] += g->count_by[reason];
-        for (int is_dead = 0; is_dead < 2; is_dead++) {
-            int64_t died_at = oldest_of(e, is_dead ? &g->dead : &g->moved);
-            take_older(&v->oldest_death_at, died_at);
-            if (g->queue == q->place || q->moved_trim_at)
-                take_older(&v->soonest_expiry, letter_expiry(&e->st, g, is_dead, died_at));
-        }
-    }
-}
-
-/* Since when it could be claimed: a delay, or the wait before a retry, is over at next_at. */
-static int64_t ready_since(const struct engine_state *st, const struct slot *s) {
-    int64_t changed = (int64_t)s->updated_at, due = slot_extra(st, s)->next_at;
-    return due > changed ? due : changed;
-}
-
-/* The first ones of each line are looked at: those whose delay was over late stand before younger ones
- * that have waited for longer. After many looks at many lines, only the first one of each. */
-int64_t queue_oldest_ready_at(const struct engine *e, const struct queue *q) {
-    const struct engine_state *st = &e->st;
-    enum { LOOKS = 8, LOOKS_MANY = 256 };
-    int64_t oldest = 0;
-    unsigned looks = 0, line = 0, total = 0;
-    for (uint32_t i = set_first(st, q, SET_READY); i;) {
-        const struct slot *s = slot_at(st, i);
-        int64_t since = ready_since(st, s);
-        if (oldest == 0 || since < oldest)
-            oldest = since;
-        looks = slot_line(s) == line ? looks + 1 : 1;
-        line = slot_line(s);
-        i = looks < LOOKS && ++total < LOOKS_MANY
-                ? set_after(st, q, SET_READY, line, slot_arrival(st, s))
-                : set_after(st, q, SET_READY, line + 1, 0);
-    }
-    return oldest;
-}
-
-static void view_brief(const struct queue *q, struct queue_view *v) {
-    *v = (struct queue_view){
-        .name = span_of(q->name, q->name_bytes),
-        .created_at = q->created_at,
-        .deleted_at = q->deleted_at,
-        .policy = &q->effective.base,
-        .effective = &q->effective,
-        .protocols = q->extras,
-        .alert_state = q->alert_state,
-        .ready = q->ready,
-        .bytes = q->bytes[STATE_PENDING] + q->bytes[STATE_PROCESSING] + q->bytes[STATE_PARKED] +
-                 q->bytes[STATE_DEAD],
-        .ledger = q->ledger,
-        .deliveries = q->deliveries,
-        .failures = q->failures,
-        .redriven = q->redriven,
-        .redriven_succeeded = q->redriven_succeeded,
-        .redriven_died = q->redriven_died,
-        .paused_at = q->paused_at,
-        .paused_by = span_of(q->pause_texts, q->paused_by_bytes),
-        .pause_reason = span_of(q->pause_texts + q->paused_by_bytes, q->pause_reason_bytes),
-        .claimed_at = q->claimed_at,
-        .texts = &q->effective.texts,
-        .held = q->held - q->parked,
-        .parked_keys = q->parked_keys,
-        .keys_parked_by_hand = queue_keys_parked(q),
-        .alone_claims = q->alone_claims,
-        .moved_letters = q->moved_letters,
-        .breaker = q->breaker,
-        .breaker_at = q->breaker_at,
-        .breaker_until = q->breaker_until,
-        .breaker_opened = q->breaker_opened,
-        .breaker_cause = q->breaker_cause,
-        .throttle = throttle_view_of(q),
-        .tally = tally_of(q),
-        .durations = q->guard ? q->guard->durations : NULL,
-        .waiting = q->watchers,
-    };
-    memcpy(v->count, q->count, sizeof v->count);
-    v->count[STATE_PENDING] -=
-        q->parked; /* they stand behind a dead head, or a person parked them */
-    v->count[STATE_PARKED] += q->parked;
-    v->count[STATE_SUCCEEDED] -= q->not_returned;
-    v->not_returned = q->not_returned;
-    memcpy(v->deaths_by, q->deaths_by, sizeof v->deaths_by);
-    memcpy(v->dead_by, q->dead_by, sizeof v->dead_by);
-    for (int i = 0; i < REASON_COUNT; i++)
-        v->deaths += q->deaths_by[i];
-    if (q->deleted_at)
-        view_deleted(q, v);
-}
-
-static struct queue_view view_of(const struct engine *e, const struct queue *q) {
-    struct queue_view v;
-    view_brief(q, &v);
-    v.oldest_ready_at = q->deleted_at ? 0 : queue_oldest_ready_at(e, q);
-    view_groups(e, q, &v);
-    v.failing_since = failing_since(&e->st, q);
-    return v;
-}
-
-bool queue_view_holds(const struct queue_view *q) {
-    const struct ledger *l = &q->ledger;
-    return l->accepted + l->moved_in == q->count[STATE_PENDING] + q->count[STATE_PROCESSING] +
-                                            q->count[STATE_PARKED] + q->count[STATE_DEAD] +
-                                            l->succeeded + l->discarded + l->moved_out;
-}
-
-uint64_t queue_view_fence(const struct queue_view *q) {
-    const uint64_t came[] = {(uint64_t)q->created_at, q->ledger.accepted + q->ledger.moved_in};
-    return hash64(span_of(came, sizeof came), 0) >> 11;
-}
-
-enum err engine_queue(struct engine *e, struct span queue, struct queue_view *ret) {
-    const struct queue *q = queue_seen(e, queue);
-    if (!q)
-        return ERR_NO_QUEUE;
-    *ret = view_of(e, q);
-    return OK;
-}
-
-enum err engine_queue_brief(struct engine *e, struct span queue, struct queue_view *ret) {
-    const struct queue *q = queue_seen(e, queue);
-    if (!q)
-        return ERR_NO_QUEUE;
-    view_brief(q, ret);
-    return OK;
-}
-
-enum err engine_queues(struct engine *e, struct span after,
-                       bool (*f)(void *ctx, const struct queue_view *q), void *ctx) {
-    uint32_t i = e->st.oldest_queue;
-    if (after.n > 0) {
-        const struct queue *q = queue_by_name(&e->st, after);
-        if (!q)
-            return ERR_NO_QUEUE;
-        i = q->newer;
-    }
-    for (; i; i = queue_at(&e->st, i)->newer) {
-        const struct queue *q = queue_at(&e->st, i);
-        if (q->dropping || !q->name || !queue_is_seen(q))
-            continue;
-        struct queue_view v = view_of(e, q);
-        if (!f(ctx, &v))
-            break;
-    }
-    return OK;
-}
-
-void engine_queues_in(struct engine *e, const struct queue_range *range,
-                      bool (*f)(void *ctx, const struct queue_view *q), void *ctx) {
-    bool is_inside = span_compare(range->after, range->prefix) >= 0 && range->after.n > 0;
-    struct queue_place place = {.target = range->target,
-                                .name = is_inside ? range->after : range->prefix,
-                                .number = is_inside ? UINT64_MAX : 0};
-    for (const struct queue *q; (q = queue_behind(&e->st, &place)) != NULL;) {
-        place = queue_place_of(q, range->target.n > 0);
-        if (place.name.n < range->prefix.n ||
-            (range->prefix.n > 0 && memcmp(place.name.p, range->prefix.p, range->prefix.n) != 0))
-            return;
-        struct queue_view v;
-        view_brief(q, &v);
-        v.dead_letters = queue_letter_count(&e->st, q);
-        if (queue_is_seen(q) && !f(ctx, &v))
-            return;
-    }
-}
-
-/* The last turn of a queue stands for those before it. */
-static bool turns_again(const struct engine *e, uint64_t n) {
-    for (uint64_t later = n + 1; later < e->turned_count; later++)
-        if (e->turned[later % BREAKERS_TURNED] == e->turned[n % BREAKERS_TURNED])
-            return true;
-    return false;
-}
-
-void engine_breakers_turned(const struct engine *e, uint64_t *seen,
-                            void (*f)(void *ctx, const struct queue_view *q), void *ctx) {
-    uint64_t n = *seen;
-    if (e->turned_count - n > BREAKERS_TURNED)
-        n = e->turned_count - BREAKERS_TURNED;
-    for (; n < e->turned_count; n++) {
-        const struct queue *q = queue_by_number(&e->st, e->turned[n % BREAKERS_TURNED]);
-        if (!q || q->dropping || !q->name || turns_again(e, n))
-            continue;
-        struct queue_view v;
-        view_brief(q, &v);
-        f(ctx, &v);
-    }
-    *seen = e->turned_count;
-}
-
-/* -- waiting --------------------------------------------------------------------------------- */
-
-enum err engine_watch(struct engine *e, int64_t now, struct span queue, struct queue **ret) {
-    enum err r = need_queue(e, now, queue, LOG_USE_ACCEPT, ret);
-    if (r != OK)
-        return r;
-    (*ret)->watchers++;
-    if ((*ret)->ready > 0)
-        queue_wake(&e->st, *ret);
-    return OK;
-}
-
-void engine_unwatch(struct engine *e, struct queue *q) {
-    (void)e;
-    queue_unwatch(q);
-}
-
-struct queue *engine_watched(const struct engine *e, struct span queue) {
-    struct queue *q = queue_by_name(&e->st, queue);
-    return q && q->watchers > 0 ? q : NULL;
-}
-
-struct queue *engine_woken(struct engine *e) {
-    return state_woken(&e->st);
-}
-
-struct watch_view engine_watch_view(const struct queue *q) {
-    return (struct watch_view){.name = span_of(q->name, q->name_bytes),
-                               .policy = &q->effective,
-                               .backlog = q->ready + q->held - q->parked,
-                               .is_over = queue_is_over(q),
-                               .is_deleted = q->dropping || q->deleted_at != 0};
-}
-
-bool engine_queue_changed(struct engine *e, struct span *ret_queue, int64_t *ret_idle_expiry_ms) {
-    struct queue_numbers *l = &e->st.topology.expires;
-    while (l->count > 0) {
-        struct queue *q = queue_by_number(&e->st, l->items[--l->count]);
-        if (!q)
-            continue;
-        q->on_expires_list = false;
-        if (q->dropping)
-            continue;
-        *ret_queue = span_of(q->name, q->name_bytes);
-        *ret_idle_expiry_ms = q->effective.idle_expiry_ms;
-        return true;
-    }
-    return false;
 }

@@ -27,7 +27,16 @@ struct queue_config {
     bool is_always_audited;       /* the caller makes a further change that has no audit entry */
     bool moves_dead_letters;      /* the existing ones go to the dead-letter target, too */
     bool is_patch; /* based on the current policy, so a deleted queue's mask is not added back */
+    bool sets_retention; /* explicitly, even if to the current value (dead_letters/retention.h) */
 };
+enum queue_change { QUEUE_UNCHANGED, QUEUE_CREATED, QUEUE_CHANGED };
+struct queue_plan {
+    enum queue_change change;
+    struct letter_place retention_start;
+};
+/* The dry run of engine_queue_configure, with the same errors. */
+enum err engine_queue_plan(struct engine *e, int64_t now, struct span queue,
+                           const struct queue_config *config, struct queue_plan *ret) MUST_CHECK;
 /* Like engine_queue_put, and stores the protocol settings in the same record. */
 enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue,
                                 const struct queue_config *config, const struct act *act,
@@ -117,11 +126,12 @@ struct queue_view {
     int64_t oldest_ready_at; /* since when the first in line has been as it is, 0 = none */
     int64_t paused_at;       /* 0 = not paused */
     struct span paused_by, pause_reason;
-    uint64_t groups;         /* cause groups that have letters */
-    int64_t soonest_expiry;  /* when retention takes the next dead letter, 0 = never */
-    int64_t oldest_death_at; /* of the letters, those that moved here among them, 0 = none */
-    int64_t claimed_at;      /* when a worker last asked for work, since the start; 0 = never */
-    unsigned waiting;        /* consumers that watch it */
+    uint64_t groups;            /* cause groups that have letters */
+    int64_t oldest_retained_at; /* the oldest death that the queue's own retention covers, or 0 */
+    int64_t soonest_expiry;     /* when retention takes the next dead letter, 0 = never */
+    int64_t oldest_death_at;    /* of the letters, those that moved here among them, 0 = none */
+    int64_t claimed_at;         /* when a worker last asked for work, since the start; 0 = never */
+    unsigned waiting;           /* consumers that watch it */
     const struct policy_texts *texts;
     uint64_t held;        /* part of pending: behind the head of their key */
     uint64_t parked_keys; /* whose head is dead */

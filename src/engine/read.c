@@ -110,8 +110,7 @@ static void view_letter(const struct engine *e, const struct slot *s, const stru
     if (s->state == STATE_DISCARDED)
         v->dead_expires_at = x->next_at;
     else
-        v->dead_expires_at =
-            letter_expiry(&e->st, group_at(&e->st, l->group), s->state == STATE_DEAD, l->died_at);
+        v->dead_expires_at = letter_expiry(&e->st, l);
 }
 
 /* The queue that the message last left for this reason, or NULL. */
@@ -200,7 +199,7 @@ void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
     view_error(e, x, ret);
     if (s->state != STATE_PROCESSING || ret->has_error) /* nobody gave it up yet */
         view_holder(e, x, ret);
-    const struct group *g = ret->is_letter ? group_at(&e->st, l->group) : NULL;
+    const struct group *g = l && ret->is_letter ? group_at(&e->st, l->group) : NULL;
     if (g && l->version < g->image.version_count) /* the version that counts and filters use */
         ret->worker_version = g->image.versions[l->version].name;
 }

@@ -115,8 +115,9 @@ struct record_queue {
     struct record_queue_amqp amqp;
     int64_t
         deleted_at; /* it only holds its dead letters; 0 = it is in use. Not in the oldest logs */
-    struct span extras;      /* what front ends keep with it: a JSON object, or empty */
-    struct span alert_state; /* format 4: a JSON object (alerts/state.h), or empty */
+    struct span extras;                  /* what front ends keep with it: a JSON object, or empty */
+    struct span alert_state;             /* format 4: a JSON object (alerts/state.h), or empty */
+    struct letter_place retention_start; /* format 5 (engine/dead_letters/retention.h) */
 };
 #define QUEUE_AMQP_SPANS 3
 /* The other four are breaker_cause, extras, extensions and alert_state. */

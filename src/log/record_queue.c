@@ -89,8 +89,9 @@ static void code_amqp(struct codec *c, struct record_queue_amqp *a) {
 /* Each part is present only if it or a later one is needed. */
 static void code_queue_additions(struct codec *c, struct record_queue *q) {
     struct backlog_change *change = &q->backlog_change;
-    bool has_alert_state = q->alert_state.n > 0;
-    bool needs_extensions = q->texts.extensions.n > 0 || change->is_pending || has_alert_state;
+    bool has_retention_start = q->retention_start.dead_seq != 0;
+    bool needs_alert_state = q->alert_state.n > 0 || has_retention_start;
+    bool needs_extensions = q->texts.extensions.n > 0 || change->is_pending || needs_alert_state;
     bool needs_extras = q->extras.n > 0 || needs_extensions;
     if (code_has_more(c, true))
         CODE(c, q->deleted_at, 8);
@@ -102,21 +103,25 @@ static void code_queue_additions(struct codec *c, struct record_queue *q) {
         code_data(c, &q->extras, 4);
     if (code_has_more(c, needs_extensions))
         code_data(c, &q->texts.extensions, 4);
-    if (!code_has_more(c, change->is_pending || has_alert_state))
+    if (!code_has_more(c, change->is_pending || needs_alert_state))
         return;
     CODE_BYTE(c, change->max_retries, LIMIT_POLICY_RETRIES);
     CODE(c, change->ttl_ms, 8);
     change->is_pending |= !c->out;
-    if (!code_has_more(c, change->is_superseded || has_alert_state))
+    if (!code_has_more(c, change->is_superseded || needs_alert_state))
         return;
     CODE(c, change->old_max_retries, 1);
     CODE(c, change->old_ttl_ms, 8);
     change->is_superseded |= !c->out;
-    if (!code_has_more(c, has_alert_state))
+    if (!code_has_more(c, needs_alert_state))
         return;
     /* Without this part, the presence of the previous two implies these flags. */
     CODE_FLAGS(c, &change->is_pending, &change->is_superseded);
     code_data(c, &q->alert_state, 4);
+    if (!code_has_more(c, has_retention_start))
+        return;
+    CODE(c, q->retention_start.died_at, 8);
+    CODE(c, q->retention_start.dead_seq, 8);
 }
 
 void queue_fields(struct codec *c, struct any_record *r) {

@@ -107,8 +107,8 @@ class Drill:
     def create_queue(self, name, **policy):
         self.cli("queues", name, "--put", "-", stdin=json.dumps(policy).encode())
 
-    def configure(self, **policy):
-        self.cli("queues", self.adapter.queue, *(f"--set={name}={json.dumps(value)}" for name, value in policy.items()))
+    def configure(self, queue=None, **policy):
+        self.cli("queues", queue or self.adapter.queue, *(f"--set={name}={json.dumps(value)}" for name, value in policy.items()))
 
     def dead(self):
         """Returns the sorted order ids of the dead letters, with any duplicates."""

@@ -274,8 +274,18 @@ def ordering(drill):
     redrive.audit()
 
 
+def expect_expiry(drill, queue, target, total):
+    """The doctor announces the end of the retention of `queue`, and a shorter one removes the letters."""
+    doctor = drill.cli("doctor", drill.adapter.queue, check=False)
+    drill.expect("expiry-announced", doctor.returncode == 11 and "D09" in [row["code"] for row in doctor.rows], doctor.stdout)
+    drill.configure(queue, **{"retention.dead_seconds": 1})
+    drill.expect("retention-applies", drill.wait(lambda: drill.dead_count() == 0), f"the letters outlive the retention of {queue}")
+    discarded = sum(row["discarded_total"] for row in drill.cli("balance").rows if row["queue"] in (drill.adapter.queue, target))
+    drill.expect("true-counts", discarded == total, f"{total} letters expired, and {discarded} are counted as discarded")
+
+
 def silent_loss(drill):
-    """Retention is about to end, and later the dead-letter route is missing. Nothing disappears unannounced."""
+    """The retention of the queue ends, then that of its DLQ, and later the DLQ is missing. Nothing disappears unannounced."""
     target = drill.adapter.dead_letter_queue
     if not target:
         target = "orders.dead"
@@ -286,14 +296,14 @@ def silent_loss(drill):
     drill.configure(expire_moved=True, **{"retention.dead_seconds": 3600})
     drill.expect("expiry-announced", drill.wait(drill.alerts), "no alert was sent")
     drill.expect("true-counts", drill.alerts()[0]["dead"] == 5 and drill.dead() == sorted(expiring), drill.alerts())
-    doctor = drill.cli("doctor", drill.adapter.queue, check=False)
-    drill.expect("expiry-announced", doctor.returncode == 11 and "D09" in [row["code"] for row in doctor.rows], doctor.stdout)
-    drill.configure(**{"retention.dead_seconds": 1})
-    drill.expect("retention-applies", drill.wait(lambda: drill.dead_count() == 0), "the letters outlive their retention")
-    discarded = sum(row["discarded_total"] for row in drill.cli("balance").rows if row["queue"] in (drill.adapter.queue, target))
-    drill.expect("true-counts", discarded == 5, f"5 letters expired, and {discarded} are counted as discarded")
+    expect_expiry(drill, drill.adapter.queue, target, 5)
 
-    drill.configure(**{"retention.dead_seconds": None})
+    drill.configure(expire_moved=None, **{"retention.dead_seconds": None})
+    expiring |= drill.send(5, currency=BAD_CURRENCY)
+    drill.require("further orders are dead-lettered", lambda: drill.dead_count() >= 5)
+    drill.configure(target, **{"retention.dead_seconds": 3600})
+    expect_expiry(drill, target, target, 10)
+
     drill.cli("queues", target, "--delete", "--discard", "--yes")
     unroutable = drill.send(5, currency=BAD_CURRENCY)
     drill.expect("unroutable-kept", drill.wait(lambda: drill.dead_count() >= 5), f"{drill.dead_count()} of 5 letters are listed")

@@ -34,13 +34,17 @@ static void release(struct work *work) {
     free(work);
 }
 
-void dry_run_reply(struct call *c, const char *action, int64_t keep_dead_ms, bool expires_moved) {
+void dry_run_reply(struct call *c, const struct queue_plan *plan, int64_t keep_dead_ms,
+                   bool expires_moved) {
+    static const char *const actions[] = {
+        [QUEUE_UNCHANGED] = "none", [QUEUE_CREATED] = "create", [QUEUE_CHANGED] = "change"};
     struct dry_run *d = mem_alloc(sizeof *d);
     d->work.step = step;
     d->work.release = release;
-    d->action = action;
+    d->action = actions[plan->change];
     keep(&d->queue, c->queue);
     d->discards.died_until = keep_dead_ms ? c->now - keep_dead_ms : INT64_MIN;
+    d->discards.start = plan->retention_start;
     d->discards.with_moved = expires_moved;
     work_begin(c, &d->work);
 }

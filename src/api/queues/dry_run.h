@@ -2,6 +2,8 @@
 #pragma once
 
 #include "api/front.h"
+#include "engine/queues.h"
 
-/* `action` is a static string. Counts the dead letters that the new retention (0 = none) would discard. */
-void dry_run_reply(struct call *c, const char *action, int64_t keep_dead_ms, bool expires_moved);
+/* Counts the dead letters that the new retention (0 = none) would discard. */
+void dry_run_reply(struct call *c, const struct queue_plan *plan, int64_t keep_dead_ms,
+                   bool expires_moved);

@@ -35,7 +35,7 @@ struct update {
     struct queue_declare declaration;
     struct act act;
     struct span dead_letter_topic, forward_to;
-    bool is_patch, is_dry_run, expires_moved;
+    bool is_patch, is_dry_run, expires_moved, sets_retention;
 };
 
 static struct current current_of(struct call *c) {
@@ -160,14 +160,6 @@ static bool is_permitted(struct call *c, const struct current *q, const struct u
     return keeps_target || call_require_if_named(c, ACTION_ROUTE_TO, u->texts.target);
 }
 
-static void reply_dry_run(struct call *c, const struct current *q, const struct update *u) {
-    bool is_same = q->exists && !u->declares && policy_equal(&u->policy, q->view.policy) &&
-                   policy_texts_equal(&u->texts, q->view.texts) &&
-                   protocol_settings_equal(buf_span(&u->protocols), q->view.protocols);
-    const char *action = !q->exists ? "create" : is_same ? "none" : "change";
-    dry_run_reply(c, action, u->policy.keep_dead_ms, u->expires_moved);
-}
-
 /* Creates the queue's vhost if necessary, so that a dump applies to an empty server. */
 static enum err declare(struct call *c, const struct update *u) {
     struct engine *e = call_engine(c);
@@ -180,16 +172,11 @@ static enum err declare(struct call *c, const struct update *u) {
     return err == OK ? engine_queue_declare(e, c->now, &u->declaration, &is_created) : err;
 }
 
-static void apply_update(struct call *c, const struct update *u) {
-    const struct span protocols = buf_span(&u->protocols);
-    const struct queue_config config = {.policy = &u->policy,
-                                        .texts = &u->texts,
-                                        .protocols = &protocols,
-                                        .is_always_audited = u->declares,
-                                        .is_patch = u->is_patch};
+static enum err write_update(struct call *c, const struct update *u,
+                             const struct queue_config *config) {
     bool is_created = false;
     enum err e =
-        engine_queue_configure(call_engine(c), c->now, c->queue, &config, &u->act, &is_created);
+        engine_queue_configure(call_engine(c), c->now, c->queue, config, &u->act, &is_created);
     if (e == OK)
         alerts_note(c->service->alerts, c->queue, c->now);
     if (e == OK && c->service->push != NULL)
@@ -198,25 +185,46 @@ static void apply_update(struct call *c, const struct update *u) {
         e = declare(c, u);
     if (e == OK)
         reply_queue(c, is_created ? 201 : 200);
-    else if (e == ERR_NOT_EMPTY)
+    return e;
+}
+
+static void apply_update(struct call *c, const struct update *u) {
+    const struct span protocols = buf_span(&u->protocols);
+    const struct queue_config config = {.policy = &u->policy,
+                                        .texts = &u->texts,
+                                        .protocols = &protocols,
+                                        .is_always_audited = u->declares,
+                                        .is_patch = u->is_patch,
+                                        .sets_retention = u->sets_retention};
+    struct span vhost, name;
+    scope_split(c->queue, &vhost, &name);
+    struct queue_plan plan;
+    enum err e = engine_queue_plan(call_engine(c), c->now, c->queue, &config, &plan);
+    if (e == OK && u->declares && !engine_vhost_is_there(call_engine(c), vhost))
+        e = engine_vhost_check_new(call_engine(c), vhost);
+    if (e == OK && u->is_dry_run)
+        dry_run_reply(c, &plan, u->policy.keep_dead_ms, u->expires_moved);
+    else if (e == OK)
+        e = write_update(c, u, &config);
+    if (e == ERR_NOT_EMPTY)
         reply_problem(&c->reply, 409, "the queue is not empty",
                       "its order can be changed only while it holds no message");
-    else
+    else if (e != OK)
         reply_error(&c->reply, e);
 }
 
-static void put_document(struct call *c, const struct current *q, const struct json *document) {
-    struct update u = {.is_patch = q->exists && c->request->method == METHOD_PATCH};
+/* `patch` is NULL for a PUT. */
+static void put_document(struct call *c, const struct current *q, const struct json *document,
+                         const struct json *patch) {
+    struct update u = {.is_patch = patch != NULL,
+                       .sets_retention =
+                           json_get(json_get(patch, "retention"), "dead_seconds") != NULL};
     buf_init(&u.alerts, ALERTS_MAX * LIMIT_POLICY_TEXT);
     buf_init(&u.extensions, SIZE_MAX);
     buf_init(&u.protocols, SIZE_MAX);
     buf_init(&u.arguments, SIZE_MAX);
-    if (precondition_holds(c, q) && read_update(c, q, document, &u) && is_permitted(c, q, &u)) {
-        if (u.is_dry_run)
-            reply_dry_run(c, q, &u);
-        else
-            apply_update(c, &u);
-    }
+    if (precondition_holds(c, q) && read_update(c, q, document, &u) && is_permitted(c, q, &u))
+        apply_update(c, &u);
     buf_release(&u.alerts);
     buf_release(&u.extensions);
     buf_release(&u.protocols);
@@ -228,7 +236,7 @@ void handle_queue_put(struct call *c) {
     if (!call_body(c, false, &document))
         return;
     const struct current q = current_of(c);
-    put_document(c, &q, document);
+    put_document(c, &q, document, NULL);
     json_free(document);
 }
 
@@ -246,7 +254,7 @@ void handle_queue_patch(struct call *c) {
         refuse_redeclaration(c, "protocols.amqp");
     } else {
         struct json *document = queue_document_patch(&q.view, patch);
-        put_document(c, &q, document);
+        put_document(c, &q, document, patch);
         json_free(document);
     }
     json_free(patch);

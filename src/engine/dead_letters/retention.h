@@ -1,5 +1,8 @@
-/* The retention of dead letters across queues. A queue's retention covers the dead messages that it stores
- * (due.c). With the policy member expire_moved, it also covers its letters in dead-letter queues. */
+/* The retention of dead letters. A queue's retention covers the letters that it stores, dead or pending. With the policy member
+ * expire_moved, it also covers its letters in dead-letter queues.
+ *
+ * Up to release 0.4, it did not cover pending letters, and an upgrade must not delete them. So it covers those only from the queue's
+ * `retention_start`: RETENTION_COVERS_ALL if the retention was set since, else the time of the upgrade. Zero = not recorded yet. */
 #pragma once
 
 #include "model/message.h"
@@ -7,12 +10,16 @@
 struct engine;
 struct engine_state;
 struct group;
-struct letter_set;
+struct letter;
 struct queue;
+struct queue_view;
+
+#define RETENTION_COVERS_ALL ((struct letter_place){INT64_MIN, 1})
 
 /* Counts the letters of a queue that a new retention would discard. The progress starts zeroed. */
 struct retention_count {
     int64_t died_until;
+    struct letter_place start;
     bool with_moved;
     uint64_t count, looked_at;
     struct letter_place after;
@@ -22,11 +29,12 @@ bool engine_retention_count(struct engine *e, struct span queue, struct retentio
 
 /* -- internal to src/engine/ ------------------------------------------------------------------ */
 
-/* When retention or a time to live discards a letter of the group, which is dead or else pending there; 0 = never. */
-int64_t letter_expiry(const struct engine_state *st, const struct group *g, bool is_dead,
-                      int64_t died_at);
-/* The first letter after that place which no hold covers (engine/state/retention_hold.h), or 0. */
-uint32_t first_unheld_letter(const struct engine_state *st, const struct letter_set *set,
-                             struct letter_place after);
-/* Discards up to `max` of the queue's expired letters in other queues, and returns their number. */
-uint32_t expire_moved_letters(struct engine *e, struct queue *q, int64_t now, uint32_t max);
+/* When retention or a time to live discards the letter; 0 = never. */
+int64_t letter_expiry(const struct engine_state *st, const struct letter *l);
+/* Adds the letters of `g` to the `soonest_expiry` and `oldest_retained_at` of `q`. */
+void retention_view(const struct engine_state *st, const struct queue *q, const struct group *g,
+                    struct queue_view *v);
+/* Gives `retention_start` to the queues of an earlier release, as soon as the log can store it. */
+void retention_record_starts(struct engine *e, int64_t now);
+/* Examines up to `max` letters, discards the expired ones, and returns the number examined. */
+uint32_t retention_step(struct engine *e, struct queue *q, int64_t now, uint32_t max);

@@ -101,16 +101,22 @@ void engine_vhost_repair(struct engine *e, struct span scoped) {
     log_frame_end(e->log);
 }
 
-enum err engine_vhost_put(struct engine *e, int64_t now, struct span vhost,
-                          const struct vhost_settings *s, const struct act *act) {
+enum err engine_vhost_check_new(const struct engine *e, struct span vhost) {
     if (!scope_vhost_is_valid(vhost) || vhost.n > VHOST_NAME_MAX)
         return ERR_INVALID;
+    return e->st.topology.live_exchanges + PREDECLARED > LIMIT_EXCHANGES ? ERR_TOO_MANY_EXCHANGES
+                                                                         : OK;
+}
+
+enum err engine_vhost_put(struct engine *e, int64_t now, struct span vhost,
+                          const struct vhost_settings *s, const struct act *act) {
     const struct exchange *x = default_exchange(e, vhost);
     if (x && x->image.reads_deaths == s->reads_deaths &&
         x->image.default_queue_type == s->default_type)
         return OK;
-    if (!x && e->st.topology.live_exchanges + PREDECLARED > LIMIT_EXCHANGES)
-        return ERR_TOO_MANY_EXCHANGES;
+    const enum err err = x ? OK : engine_vhost_check_new(e, vhost);
+    if (err != OK)
+        return err;
     struct act who = act ? act_cut(act) : (struct act){0};
     const struct audit_entry entry = {.at = now,
                                       .action = AUDIT_VHOST_CHANGED,

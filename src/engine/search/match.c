@@ -120,7 +120,7 @@ static enum verdict ask_memory(const struct look *k, const struct filter_term *t
         number = l->edited_to != 0;
         break;
     case WORD_EXPIRES:
-        number = letter_expiry(k->st, k->group, s->state == STATE_DEAD, l->died_at);
+        number = letter_expiry(k->st, l);
         if (!number)
             return VERDICT_NO;
         break;

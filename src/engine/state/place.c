@@ -121,6 +121,8 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
         queue_plan_upkeep(st, q);
     } else if (slot_is_moved_letter(s, l)) {
         q->moved_letters++;
+        queue_plan_dead(q, l->died_at);
+        queue_plan_upkeep(st, q);
     } else if (g && l->is_spare) {
         g->spares++;
     } else if (g && s->state == STATE_DISCARDED) {
@@ -408,7 +410,8 @@ void queue_plan_upkeep(struct engine_state *st, struct queue *q) {
         (q->sets[SET_SUCCEEDED] &&
          q->count[STATE_SUCCEEDED] - q->not_returned > q->effective.base.keep_succeeded_max))
         at = INT64_MIN;
-    if (q->count[STATE_DEAD] && q->effective.base.keep_dead_ms && q->dead_trim_at < at)
+    if (q->count[STATE_DEAD] + q->moved_letters > 0 && q->effective.base.keep_dead_ms &&
+        q->dead_trim_at < at)
         at = q->dead_trim_at;
     if (q->moved_trim_at && q->moved_trim_at < at)
         at = q->moved_trim_at;

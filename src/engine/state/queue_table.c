@@ -256,6 +256,7 @@ struct record_queue queue_image(const struct queue *q) {
         .name = span_of(q->name, q->name_bytes),
         .policy = q->effective.base,
         .backlog_change = q->backlog_change,
+        .retention_start = q->retention_start,
         .ledger = q->ledger,
         .deliveries = q->deliveries,
         .failures = q->failures,

@@ -261,20 +261,27 @@ static void follow_letters(struct engine_state *st, const struct queue *q, enum 
         line_follow(st, i);
 }
 
+/* Call it before the policy is replaced. */
+static void apply_retention(struct queue *q, const struct record_queue *r) {
+    if (q->effective.base.keep_succeeded_ms != r->policy.keep_succeeded_ms) {
+        q->trim_at = INT64_MIN; /* what is kept is measured anew */
+        q->trim_after = 0;
+    }
+    if (q->effective.base.keep_dead_ms != r->policy.keep_dead_ms ||
+        q->retention_start.died_at != r->retention_start.died_at) {
+        q->dead_trim_at = INT64_MIN;
+        q->dead_trim_group = 0;
+    }
+    q->retention_start = r->retention_start;
+}
+
 void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t position,
                  size_t bytes) {
     struct queue *q = queue_of_record(st, r->queue);
     if (r->queue >= st->next_queue)
         st->next_queue = r->queue + 1;
     q->created_at = r->created_at;
-    if (q->effective.base.keep_succeeded_ms != r->policy.keep_succeeded_ms) {
-        q->trim_at = INT64_MIN; /* what is kept is measured anew */
-        q->trim_after = 0;
-    }
-    if (q->effective.base.keep_dead_ms != r->policy.keep_dead_ms) {
-        q->dead_trim_at = INT64_MIN;
-        q->dead_trim_group = 0;
-    }
+    apply_retention(q, r);
     bool has_new_limits = q->effective.base.processing_max != r->policy.processing_max ||
                           q->effective.base.rate_milli != r->policy.rate_milli;
     st->topology.has_new_routes |= may_open_routes(q, r);

@@ -352,6 +352,7 @@ struct queue {
     uint32_t dead_trim_group;  /* the place it has reached, 0 = none: it begins */
     uint32_t dead_trim_groups; /* that it has seen */
     struct letter_place dead_trim_after;
+    struct letter_place retention_start; /* dead_letters/retention.h */
     int64_t moved_trim_at; /* next step of expire_moved (retention.h); 0 = the policy lacks it */
     uint32_t keys_oldest, keys_newest; /* idempotency entries in order of arrival */
     uint64_t position;                 /* of its image in the log, 0 = none */

@@ -181,7 +181,8 @@ static void correct_queue(const struct step *t, struct queue *q) {
     const int64_t breaker_ms = correct(t, &r.queue.breaker_at);
     shift_deadline(t, &r.queue.breaker_until, breaker_ms);
     const int64_t other_ms = correct(t, &r.queue.created_at) + correct(t, &r.queue.paused_at) +
-                             correct(t, &r.queue.deleted_at);
+                             correct(t, &r.queue.deleted_at) +
+                             correct(t, &r.queue.retention_start.died_at);
     if (breaker_ms || other_ms)
         rewrite(t, &r);
 

@@ -1,0 +1,74 @@
+"""The retention of a dead-letter queue removes the letters that it stores."""
+import pytest
+
+from lib.guards import ids
+
+RETENTION = {"retention": {"dead_seconds": 100}}
+
+
+@pytest.fixture
+def dlq(world):
+    return world.queue(**RETENTION)
+
+
+@pytest.fixture
+def orders(world, dlq):
+    return world.queue(dead_target={"queue": dlq.name}, order="park")
+
+
+def fail_one(queue, **fields):
+    queue.enqueue("x", **fields)
+    return queue.fail(queue.claim(), permanent=True)["id"]
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_letters_expire_when_announced(world, orders, dlq, restarts):
+    fail_one(orders, key="a")
+    dlq.enqueue("no dead letter")
+    world.wait(99)
+    newer = fail_one(orders)
+    if restarts:
+        world.restart()
+    [letter] = orders.letters("expires:<10s")
+    assert letter["death"]["expires_at"] == orders.info()["soonest_expiry"] == dlq.info()["soonest_expiry"] == world.time(1)
+    world.wait(1)
+    assert ids(orders.letters()) == [newer] and orders.info()["parked_keys"] == 0
+    world.wait(99)
+    assert [m["payload"] for m in dlq.all()] == ["no dead letter"] and dlq.info()["expired_total"] == 2
+
+
+def test_a_letter_in_flight_expires_when_it_returns(world, orders, dlq):
+    fail_one(orders)
+    held = dlq.claim(lease_seconds=600)
+    world.wait(200)
+    dlq.release(held)
+    world.wait(1)
+    assert dlq.all() == []
+
+
+def test_a_resent_letter_does_not_expire(world, orders):
+    letter = fail_one(orders)
+    orders.replay(letter)
+    world.wait(200)
+    assert orders.claim()["id"] == letter
+
+
+def test_a_new_retention_covers_stored_letters(world, orders, dlq):
+    dlq.put()
+    fail_one(orders)
+    world.wait(200)
+    assert world.client.patch(dlq.path + "?dry_run=true", RETENTION).json["discards"] == len(dlq.letters()) == 1
+    dlq.put(**RETENTION)
+    assert orders.letters() == []
+
+
+@pytest.mark.parametrize("route", ["none", "exchange", "target"])
+def test_the_ttl_of_a_dlq_is_an_expiry_unless_the_letter_moves_on(world, orders, dlq, route):
+    lot = world.queue(max_retries=3)
+    exchange = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": lot.name} if route == "exchange" else {}
+    dlq.put(protocols={"amqp": {"arguments": {"x-message-ttl": 60_000, **exchange}}},
+            dead_target={"queue": lot.name} if route == "target" else None)
+    fail_one(orders)
+    assert orders.info()["soonest_expiry"] == (world.time(60) if route == "none" else None)
+    world.wait(60)
+    assert len(orders.letters()) == (route != "none")
