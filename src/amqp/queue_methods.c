@@ -116,7 +116,9 @@ static bool declare_so(struct channel *c, const struct place *q, struct queue_de
     bool is_there = engine_queue_amqp(engine, q->scoped, &is) == OK;
     if (!is_there) /* another protocol may have deleted it */
         consumers_refresh(a->service->consumers, q->scoped);
-    if (is_there && !is_equivalent(c, q, want, &is))
+    const bool is_restored =
+        is_there && is.was_temporary && consumers_owner(a->service->consumers, q->scoped) == NULL;
+    if (is_there && !is_restored && !is_equivalent(c, q, want, &is))
         return false;
     /* The first declaration of another protocol's queue changes it, and could make it drop messages. */
     if (is_there && !is.is_declared &&
@@ -138,7 +140,7 @@ static bool declare_so(struct channel *c, const struct place *q, struct queue_de
             channel_fail_err(c, DECLARE, e);
             return false;
         }
-        if (created && want->exclusive)
+        if ((created || is_restored) && want->exclusive)
             consumer_group_own(a->service->consumers, &c->session->group, q->scoped);
     }
     consumers_touch(a->service->consumers, q->scoped);

@@ -251,25 +251,6 @@ bool relieve(struct engine *e, int64_t now);
  * due waits, too. */
 bool is_disk_behind(const struct engine *e);
 
-/* When a message that is sent again to a queue dies of its time to live: not before a worker has had it,
- * unless nobody ever works there, as in a queue that delays. 0 = never. */
-int64_t expiry_of_sent(const struct queue *q, int64_t now, int64_t ttl_ms);
-
-/* A dead letter becomes pending with no failures: the change, begun by change_of. `m` is its
- * message when it has a time to live. */
-void send_again(struct engine *e, const struct slot *s, int64_t now, struct record_state *r);
-
-/* Makes of a dead letter's message, as read, the copy to be enqueued in its place. */
-void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_message *m);
-/* Prepares the copy for its destination; NULL if it stays in the queue of the letter. */
-void copy_to(struct engine *e, const struct slot *s, struct record_message *copy,
-             const struct queue *to, int64_t now);
-/* The queue that a letter came to first: NULL = its own. False when that is gone. */
-bool find_home(struct engine *e, const struct slot *s, struct queue **ret) MUST_CHECK;
-/* The default destination of a letter addressed through the queue `via` (or NULL): its source if
- * `via` is that, else home for a moved letter, else NULL for its own queue. False as above. */
-bool find_way(struct engine *e, const struct slot *s, struct queue *via,
-              struct queue **ret) MUST_CHECK;
 /* Its envelope tells no death any more; false when it told none. */
 bool forget_deaths(struct engine *e, struct record_message *m);
 /* Makes of a change of a dead letter its discard. */
@@ -348,23 +329,6 @@ void carry_plan(struct engine *e, const struct slot *s, const struct record_mess
                 struct carry *c);
 void carry_append(struct engine *e, const struct record_message *m, const struct carry *c);
 void carry_release(struct carry *c);
-
-/* A letter that goes to another queue, or whose envelope forgets its deaths: its image anew, in the frame of
- * the change that sends it again. */
-struct renewal {
-    bool is_needed;
-    struct record_message message;
-    struct carry carry;
-    size_t bytes; /* of the frame */
-};
-/* `to`: NULL = it stays in its queue. `r`: the change, which then tells of the other queue. `beside`: what
- * else is in the frame. */
-void renewal_plan(struct engine *e, const struct slot *s, const struct queue *to, bool clear_deaths,
-                  size_t beside, struct record_state *r, struct renewal *ret);
-/* `r`: the change, whose line goes on from the story as it is then. */
-void renewal_append(struct engine *e, const struct slot *s, struct renewal *n,
-                    struct record_state *r);
-void renewal_release(struct renewal *n);
 
 /* -- dead-letter targets (target.c) ------------------------------------------------------------ */
 

@@ -19,6 +19,7 @@ core_sources += files(
   'length.c',
   'lifecycle/delay.c',
   'lifecycle/republish.c',
+  'lifecycle/resend.c',
   'lifecycle/successor.c',
   'lifecycle/transition.c',
   'lookup.c',

@@ -351,8 +351,8 @@ enum err engine_queue_delete(struct engine *e, int64_t now, struct span queue, b
 
 /* -- deleted by programs (vacate.h) ------------------------------------------------------------ */
 
-static struct record_queue image_of_deleted(const struct queue *q, int64_t now,
-                                            struct buf *storage) {
+static struct record_queue image_of_deleted(const struct engine *e, const struct queue *q,
+                                            int64_t now, struct buf *storage) {
     struct record_queue r = queue_image(q);
     if (queue_kept(q) == 0) {
         r.dropping = true;
@@ -362,7 +362,7 @@ static struct record_queue image_of_deleted(const struct queue *q, int64_t now,
     if (q->effective.is_push)
         r.texts.extensions = policy_extensions_without(q->extensions, "push", storage);
     r.extras = (struct span){0};
-    r.amqp = queue_undeclared(q);
+    r.amqp = queue_undeclared(q, log_allows_format(e->log, LIFECYCLE_FORMAT));
     r.paused_at = 0;
     r.paused_by = r.pause_reason = (struct span){0};
     r.breaker = BREAKER_CLOSED;
@@ -374,7 +374,7 @@ enum err emit_deleted(struct engine *e, const struct queue *q, int64_t now,
                       const struct audit_entry *entry) {
     struct buf storage;
     buf_init(&storage, SIZE_MAX);
-    const struct record_queue r = image_of_deleted(q, now, &storage);
+    const struct record_queue r = image_of_deleted(e, q, now, &storage);
     enum err err = emit_dropping(e, &r, entry);
     buf_release(&storage);
     return err;

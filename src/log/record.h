@@ -86,6 +86,8 @@ struct record_queue_gone {
 struct record_queue_amqp {
     bool is_declared; /* else only the totals count */
     bool durable, exclusive, auto_delete;
+    /* Format 5: it was deleted while non-durable, exclusive or auto-delete, and not declared since. */
+    bool was_temporary;
     enum queue_type type;
     struct queue_settings settings; /* of its arguments; its texts are among the queue's spans */
     struct span arguments;          /* a JSON object as text, or empty */

@@ -71,7 +71,7 @@ static void code_policy(struct codec *c, struct policy *p) {
 static void code_amqp(struct codec *c, struct record_queue_amqp *a) {
     struct queue_settings *s = &a->settings;
     CODE_FLAGS(c, &a->is_declared, &a->durable, &a->exclusive, &a->auto_delete,
-               &s->single_active_consumer, &s->has_dlx, &s->has_dlrk);
+               &s->single_active_consumer, &s->has_dlx, &s->has_dlrk, &a->was_temporary);
     CODE_BYTE(c, a->type, QUEUE_QUORUM);
     int overflow = s->overflow + 1;
     CODE_BYTE(c, overflow, LENGTH_REJECT_PUBLISH_DLX + 1);

@@ -204,8 +204,10 @@ static bool authorize_origins(struct call *c, struct job_new *job) {
             return true;
         if (!call_check(c, engine_message_in_parts(e, job->queue, id, &m, NULL)))
             return false;
+        uint8_t name[LIMIT_QUEUE_NAME];
         if (m.state != STATE_SUCCEEDED && m.origin.n > 0 &&
-            !access_require(c, ACTION_ROUTE_TO, m.origin))
+            !access_require(c, ACTION_ROUTE_TO,
+                            engine_default_destination(e, job->queue, id, true, name)))
             return false;
         bytes += m.payload.n + m.headers.n;
     }

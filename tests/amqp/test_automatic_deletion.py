@@ -2,7 +2,6 @@
 import pytest
 
 from lib.observe import eventually
-from lib.server import run
 
 
 def reject(channel, queue, count=1):
@@ -10,11 +9,6 @@ def reject(channel, queue, count=1):
         channel.basic_publish("", queue, str(i))
         channel.basic_reject(channel.basic_get(queue)[0].delivery_tag, requeue=False)
     channel.queue_declare(queue, passive=True)  # its reply follows the rejections
-
-
-def lifetime_warnings(broker, queue):
-    plan = broker.request("POST", "/redrives", {"queue": queue, "all": True, "dry_run": True})
-    return [w["message"] for w in plan["warnings"] if w["code"] == "temporary_queue"]
 
 
 @pytest.mark.parametrize("end", ["auto_delete", "exclusive", "expires"])
@@ -33,38 +27,6 @@ def test_waiting_letters_survive_the_automatic_deletion_of_their_dlq(broker, con
     broker.request("POST", "/redrives", {"queue": work, "all": True})
     eventually(lambda: channel.queue_declare(work, passive=True).method.message_count == 3)
     assert sorted(channel.basic_get(work, auto_ack=True)[2] for _ in range(3)) == [b"0", b"1", b"2"]
-
-
-@pytest.mark.parametrize("text, declared", [
-    ("exclusive", {"exclusive": True}), ("auto-delete", {"durable": True, "auto_delete": True}),
-    ("x-expires", {"durable": True, "arguments": {"x-expires": 3600000}}), ("not durable", {})])
-def test_a_plan_warns_of_a_temporary_destination(broker, channel, text, declared):
-    name = f"temporary-{len(text)}-{len(declared)}"
-    channel.queue_declare(name, **declared)
-    reject(channel, name)
-    [warning] = lifetime_warnings(broker, name)
-    assert warning.startswith(name) and text in warning
-
-
-def test_a_plan_warns_of_a_deleted_destination(broker, channel, queue):
-    reject(channel, queue)
-    assert lifetime_warnings(broker, queue) == []
-    channel.queue_delete(queue)
-    assert "was deleted" in lifetime_warnings(broker, queue)[0]
-
-
-@pytest.mark.parametrize("command", ["replay", "edit"])
-def test_a_replay_or_an_edit_warns_of_a_temporary_destination(broker, channel, queue, command):
-    """The letters of a durable and a non-durable queue wait in one DLQ."""
-    for name in ("durable", "temporary"):
-        channel.queue_declare(f"{queue}.{name}", durable=name == "durable",
-                              arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue})
-        reject(channel, f"{queue}.{name}")
-    ids = [str(id) for id in sorted(letter["id"] for letter in broker.request("GET", f"/dead?queue={queue}")["letters"])]
-    arguments = ids if command == "replay" else [ids[1], "--payload", "/dev/null", "--yes"]
-    result = run(command, queue, *arguments, "--server", f"http://127.0.0.1:{broker.port}")
-    assert result.returncode == 0, result.stderr
-    assert f"{queue}.temporary is not durable" in result.stderr and f"{queue}.durable is" not in result.stderr
 
 
 def test_a_queue_with_only_copies_of_letters_is_deleted(broker, connect, channel):

@@ -212,12 +212,12 @@ def test_a_letter_that_matches_no_subscription_is_kept(http, amqp, name, is_rese
     assert [(m["payload"], m["error_class"]) for m in relay.letters()] == [("x", "NoMatchingSubscription")]
 
 
-def test_a_plan_warns_that_forwarding_counts_as_success(http, amqp, name):
+def test_a_plan_expects_no_worker_in_a_forwarding_queue(http, amqp, name):
     source = create_queue(http, name, forward_to=f"{name}-missing")
     amqp.sender(name).send(message())
     eventually(source.letters)
     plan = http.post("/redrives", {"queue": name, "all": True, "dry_run": True}).json
-    assert [warning["code"] for warning in plan["warnings"]] == ["forwarded"]
+    assert [warning["code"] for warning in plan["warnings"]] == []
 
 
 def test_a_forwarded_message_keeps_the_mask_of_its_source(http, amqp, name):

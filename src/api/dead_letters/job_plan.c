@@ -148,6 +148,12 @@ bool job_plan_refuse(struct reply *reply, const struct job_outlook *outlook) {
     return outlook->deployment_refusal != NULL;
 }
 
+/* A job compares `max_count` with its selection, and skips these letters only when their turn comes. */
+static uint64_t count_after_selection(const struct job_counts *c) {
+    return c->remaining + c->skipped[SKIP_HOMELESS] + c->skipped[SKIP_NO_ORIGIN] +
+           c->skipped[SKIP_TOO_LARGE] + c->skipped[SKIP_UNPATCHABLE];
+}
+
 static bool go_on(struct work *work) {
     struct planning *p = (struct planning *)work;
     struct service *s = work->api->service;
@@ -165,9 +171,6 @@ static bool go_on(struct work *work) {
     }
     if (!count_duplicates(p, s->engine) || !send_check_poll(&p->check, &p->outlook.job.warnings))
         return false;
-    for (size_t i = 0; i < p->outlook.destination_count; i++)
-        send_check_queue(&p->check, s->engine, p->outlook.destinations[i],
-                         &p->outlook.job.warnings);
     const struct job_outlook outlook = p->outlook;
     assert(job_counts_hold(&outlook.job.counts));
     struct json_writer w;
@@ -175,7 +178,7 @@ static bool go_on(struct work *work) {
     json_begin(&w, '{');
     view_flag(&w, "dry_run", true);
     view_flag(&w, "complete", true);
-    view_number(&w, "max_count", outlook.job.counts.remaining);
+    view_number(&w, "max_count", count_after_selection(&outlook.job.counts));
     view_job(&outlook.job, SHOWN_PLAN, &w);
     put_related(&outlook, &w);
     if (outlook.targets)

@@ -152,12 +152,7 @@ void view_warnings(const struct job_view *j, struct json_writer *w) {
         put_warning(w, "breaker_open",
                     "the circuit breaker of %.*s is open: messages will wait until it closes", n,
                     p);
-    if (warnings->is_forwarding)
-        put_warning(w, "forwarded",
-                    "%.*s forwards its messages: each counts as succeeded once it is forwarded, "
-                    "so the job does not stop if they fail in the target",
-                    n, p);
-    else if (warns_of_workers && warnings->has_no_worker)
+    if (warns_of_workers && warnings->has_no_worker)
         put_warning(
             w, "no_worker",
             "no worker asked %.*s for work in the last %d seconds, unless before a restart or failover: "

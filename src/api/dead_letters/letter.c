@@ -60,11 +60,7 @@ static void refuse(struct call *c, enum err e, const struct verb *verb) {
     struct message_view m;
     struct problem p = problem_of(e);
     bool is_told = e == ERR_WRONG_STATE || e == ERR_REDRIVE_LIMIT || e == ERR_EDITED;
-    const char *refusal =
-        e == ERR_NO_HOME ? engine_outbound_refusal(call_engine(c), c->id, false) : NULL;
-    if (refusal)
-        reply_problem(&c->reply, 409, "cannot be sent", "%s", refusal);
-    else if (!is_told || engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL) != OK)
+    if (!is_told || engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL) != OK)
         reply_error(&c->reply, e);
     else if (e == ERR_WRONG_STATE && m.state == STATE_DEAD && m.lease_expires_at != 0)
         reply_problem(&c->reply, p.status, p.title,
@@ -101,39 +97,41 @@ static bool is_resendable(const struct message_view *m, bool force) {
     return span_equal_str(status, "not_returned") || (force && span_equal_str(status, "sent"));
 }
 
-/* The error that a replay or an edit would give for the state of the letter. */
-static enum err check_state(struct call *c, bool force, struct message_view *ret) {
-    struct queue_view q;
-    enum err e = engine_queue_brief(call_engine(c), c->queue, &q);
+static void refuse_copy(struct call *c, const struct edit *edit) {
+    struct message_view m = {.payload = edit->payload};
+    if (!edit->has_payload &&
+        engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL) != OK)
+        m.payload.n = 0;
+    call_refuse_full(c, 1, m.payload.n);
+}
+
+static void reply_dry_run(struct call *c, const struct edit *send, struct span preview) {
+    struct send_targets targets = {0};
+    (void)engine_send_target(call_engine(c), c->id, send->topic, send->has_payload, &targets);
+    struct message_view m;
+    const enum err e = engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL);
     if (e == OK)
-        e = engine_message_in_parts(call_engine(c), c->queue, c->id, ret, NULL);
-    if (e != OK)
-        return e;
-    if (ret->is_letter ? ret->lease_expires_at != 0 : !is_resendable(ret, force))
-        return ERR_WRONG_STATE;
-    if (!force && ret->edited_to)
-        return ERR_EDITED;
-    return !force && ret->redrive_count >= q.effective->base.redrive_limit ? ERR_REDRIVE_LIMIT : OK;
+        send_check_reply(c, &m, &targets, preview);
+    else
+        reply_error(&c->reply, e);
+    send_targets_release(&targets);
 }
 
 /* True if the letter may be sent now. False when the reply is set, which it always is in a dry run. */
 static bool check_send(struct call *c, const struct edit *send, bool is_dry_run,
                        struct span preview, const struct verb *verb) {
-    if (!is_dry_run && send->topic.n == 0)
-        return true; /* the engine makes the same tests */
-    struct send_targets targets = {0};
-    const char *refusal =
-        engine_send_target(call_engine(c), c->id, send->topic, send->has_payload, &targets);
-    struct message_view m;
-    enum err e = check_state(c, send->force, &m);
-    if (e != OK)
-        refuse(c, e, verb);
-    else if (refusal)
+    const char *refusal;
+    const enum err e = engine_resend_check(call_engine(c), c->now, c->queue, c->id, send,
+                                           verb == &editing, &refusal);
+    if (refusal)
         reply_problem(&c->reply, 409, "cannot be sent", "%s", refusal);
+    else if (e == ERR_QUEUE_FULL)
+        refuse_copy(c, send);
+    else if (e != OK)
+        refuse(c, e, verb);
     else if (is_dry_run)
-        send_check_reply(c, &m, &targets, preview);
-    send_targets_release(&targets);
-    return e == OK && !refusal && !is_dry_run;
+        reply_dry_run(c, send, preview);
+    return e == OK && !is_dry_run;
 }
 
 /* -- replay, discard, undiscard -------------------------------------------------------------- */
@@ -245,14 +243,6 @@ void handle_hurry(struct call *c) {
 
 /* -- edit ------------------------------------------------------------------------------------ */
 
-static void refuse_copy(struct call *c, const struct edit *edit) {
-    struct message_view m = {.payload = edit->payload};
-    if (!edit->has_payload &&
-        engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL) != OK)
-        m.payload.n = 0;
-    call_refuse_full(c, 1, m.payload.n);
-}
-
 static void edit(struct call *c, const struct edit_body *b, struct span preview) {
     struct act act = {.reason = b->reason};
     if (!call_require_resend(c) || !call_actor(c, &act.actor) ||
@@ -260,10 +250,6 @@ static void edit(struct call *c, const struct edit_body *b, struct span preview)
         return;
     uint64_t id;
     enum err e = engine_edit(call_engine(c), c->now, c->queue, c->id, &b->edit, &act, &id);
-    if (e == ERR_QUEUE_FULL) {
-        refuse_copy(c, &b->edit);
-        return;
-    }
     if (e != OK) {
         refuse(c, e, &editing);
         return;

@@ -33,10 +33,9 @@ static bool require_destination(struct call *c, struct span queue, uint64_t id, 
     struct message_view m;
     if (engine_message_in_parts(call_engine(c), queue, id, &m, NULL) != OK)
         return true;
-    if (to.n == 0 && !home && span_equal(m.source, queue))
-        to = m.source;
-    if (to.n == 0) /* an edited original is dead in its dead-letter queue, but returns if forced */
-        to = m.origin.n > 0 && (home || m.state != STATE_DEAD || m.edited_to) ? m.origin : m.queue;
+    uint8_t name[LIMIT_QUEUE_NAME];
+    if (to.n == 0)
+        to = engine_default_destination(call_engine(c), queue, id, home, name);
     const bool stays = m.origin.n == 0 && span_equal(to, m.queue); /* and keeps all its masks */
     return call_require(c, ACTION_ROUTE_TO, to) &&
            (stays ||

@@ -7,7 +7,6 @@
 #include "api/work.h"
 #include "base/mem.h"
 #include "base/number.h"
-#include "engine/routing/topology.h"
 #include "engine/sources/sources.h"
 #include "engine/sources/targets.h"
 
@@ -38,45 +37,6 @@ bool send_check_poll(struct send_check *check, struct job_warnings *warnings) {
     return true;
 }
 
-/* The rest of a warning that starts with the queue's name, or NULL if the queue is permanent. */
-static const char *describe_lifetime(struct engine *e, struct span queue) {
-    struct queue_view q;
-    struct queue_amqp_view amqp;
-    if (engine_queue_brief(e, queue, &q) != OK)
-        return NULL;
-    if (engine_queue_amqp(e, queue, &amqp) != OK)
-        return "was deleted, and resending restores it as a durable queue, which AMQP cannot "
-               "declare as non-durable, exclusive or auto-delete: start a client that does so first";
-    if (amqp.exclusive)
-        return "is exclusive: unprocessed messages are lost when its connection closes";
-    if (amqp.auto_delete)
-        return "is an auto-delete queue: unprocessed messages are lost when its last consumer leaves";
-    if (q.effective->idle_expiry_ms >= 0 && !q.effective->expires_only_if_empty)
-        return "expires when it is unused (x-expires): unprocessed messages are then lost";
-    return amqp.durable ? NULL : "is not durable: unprocessed messages are lost at a restart";
-}
-
-void send_check_queue(struct send_check *check, struct engine *e, struct span queue,
-                      struct job_warnings *warnings) {
-    const char *lifetime = describe_lifetime(e, queue);
-    if (lifetime == NULL)
-        return;
-    struct buf message;
-    buf_init(&message, SIZE_MAX);
-    buf_add_span(&message, queue);
-    buf_printf(&message, " %s", lifetime);
-    if (check->notes.n > 0)
-        buf_add_byte(&check->notes, ',');
-    struct json_writer w;
-    json_writer_init(&w, &check->notes);
-    json_begin(&w, '{');
-    view_str(&w, "code", "temporary_queue");
-    view_text(&w, "message", buf_span(&message));
-    json_end(&w, '}');
-    buf_release(&message);
-    warnings->notes = buf_span(&check->notes);
-}
-
 void send_check_write(const struct send_check *check, struct json_writer *w) {
     json_name(w, "topics");
     json_begin(w, '[');
@@ -95,7 +55,6 @@ struct letter_check {
     struct work work; /* first */
     struct send_check check;
     struct kept queue;
-    struct kept destination; /* empty if it is a broker */
     uint64_t id;
     bool has_source;
     struct buf preview;
@@ -106,9 +65,6 @@ static bool step(struct work *work) {
     struct letter_check *k = (struct letter_check *)work;
     if (!send_check_poll(&k->check, &k->job.warnings))
         return false;
-    if (kept(&k->destination).n > 0)
-        send_check_queue(&k->check, work->api->service->engine, kept(&k->destination),
-                         &k->job.warnings);
     struct json_writer w;
     json_writer_init(&w, work->reply.body);
     json_begin(&w, '{');
@@ -148,7 +104,5 @@ void send_check_reply(struct call *c, const struct message_view *letter,
     k->check.possible_duplicates =
         source_origin_unpack(letter->provenance, &origin) && origin.is_possible_duplicate;
     send_check_begin(&k->check, c->service, kept(&k->queue), targets);
-    if (!k->job.is_outbound)
-        keep(&k->destination, engine_resend_destination(call_engine(c), c->queue, k->id));
     work_begin(c, &k->work);
 }

@@ -18,9 +18,6 @@ void send_check_begin(struct send_check *check, struct service *s, struct span q
                       const struct send_targets *targets);
 /* False while the broker is being asked. Then it sets the broker's part of the warnings, which borrows from the check. */
 bool send_check_poll(struct send_check *check, struct job_warnings *warnings);
-/* After send_check_poll: adds a warning if this local destination can be deleted with its messages, or was deleted. */
-void send_check_queue(struct send_check *check, struct engine *e, struct span queue,
-                      struct job_warnings *warnings);
 /* The member `topics`. */
 void send_check_write(const struct send_check *check, struct json_writer *w);
 void send_check_release(struct send_check *check);

@@ -272,7 +272,7 @@ void bulk_begin_request(const struct bulk *b, struct remote *r, bool is_dry_run)
 
 /* -1 when there is something to do, else the exit code, said. */
 static int check_count(const struct bulk *b, const struct cli *cli, const struct json *plan) {
-    if (is_incomplete(plan) || job_number(plan, "remaining") > 0)
+    if (is_incomplete(plan) || plan_selects_letters(plan))
         return -1;
     if (job_number(plan, "selected") == 0) {
         cli_error(cli, "%s: no %s %s", b->subject.queue,

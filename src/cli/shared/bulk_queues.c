@@ -166,7 +166,7 @@ static int print_plans(const struct run *run) {
 }
 
 static bool has_letters_to_send(const struct part *part) {
-    return part->plan != NULL && job_number(part->plan, "remaining") > 0;
+    return part->plan != NULL && plan_selects_letters(part->plan);
 }
 
 static int confirm(const struct run *run, const struct bulk *b) {

@@ -35,6 +35,10 @@ const char *job_done_words(const struct json *job) {
                                              : "ok";
 }
 
+bool plan_selects_letters(const struct json *plan) {
+    return job_number(plan, "remaining") > 0 || job_number(plan, "max_count") > 0;
+}
+
 bool job_is_over(const struct json *job) {
     int state = job_state(job);
     return state == JOB_STOPPED || state == JOB_CANCELLED || state == JOB_DONE;

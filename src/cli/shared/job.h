@@ -15,6 +15,8 @@ const char *job_done_member(const struct json *job); /* the count of its good ou
 const char *job_done_words(const struct json *job);  /* its short label */
 /* Nothing more happens to it, unless somebody resumes what stopped. */
 bool job_is_over(const struct json *job);
+/* True even if the job would skip them all when their turn comes. */
+bool plan_selects_letters(const struct json *plan);
 
 /* It is not over, and what it sends waits for a worker that is not there. */
 bool job_lacks_worker(const struct json *job);

@@ -98,16 +98,16 @@ bool forget_deaths(struct engine *e, struct record_message *m) {
     return true;
 }
 
-void restore_publishing(struct engine *e, struct record_message *m) {
+void restore_publishing(struct engine *e, struct record_message *m, struct span queue) {
     struct envelope v;
     enum err err = envelope_unpack(m->envelope, &v);
     assert(err == OK);
-    uint8_t i = 0;
-    while (i < v.death_count && !v.deaths[i].is_first)
-        i++;
-    if (i == v.death_count)
+    const struct death *first = NULL;
+    for (const struct death *d = v.deaths; d < v.deaths + v.death_count; d++) /* newest first */
+        if ((d->is_first && !first) || (queue.n > 0 && span_equal(d->queue, queue)))
+            first = d;
+    if (!first)
         return;
-    const struct death *first = &v.deaths[i];
     v.exchange = first->exchange;
     v.key_count = first->key_count;
     v.bcc_count = 0;
@@ -131,20 +131,11 @@ static bool may_remove_deadline(const struct engine *e, const struct slot *s,
     return (to != NULL || !was_collected) && log_allows_format(e->log, SOURCE_FORMAT);
 }
 
-size_t deadline_search_bytes(struct engine *e, const struct slot *s) {
-    const size_t bytes = s->payload_bytes;
-    if (bytes <= DEADLINE_PAYLOAD_MAX)
-        return bytes;
-    const struct span prefix = read_payload_prefix(e, s, DEADLINE_PREFIX_BYTES, &e->message);
-    return deadline_may_follow(prefix) ? bytes : 0;
-}
-
-bool letter_has_deadline(struct engine *e, const struct slot *s, const struct queue *to) {
-    if (!may_remove_deadline(e, s, to))
-        return false;
-    struct record_message m;
-    read_message_but(e, s, deadline_search_bytes(e, s), &e->message, &m);
-    return message_has_deadline(e, &m);
+bool letter_may_have_deadline(struct engine *e, const struct slot *s, const struct queue *to,
+                              const struct record_message *head) {
+    return may_remove_deadline(e, s, to) && !head->damaged_at &&
+           (message_has_deadline(e, head) ||
+            deadline_may_follow(read_payload_prefix(e, s, DEADLINE_PREFIX_BYTES, &e->message)));
 }
 
 bool remove_deadline(struct engine *e, const struct slot *s, const struct queue *to,

@@ -17,19 +17,18 @@ void change_envelope(struct engine *e, struct record_message *m, const struct en
 /* Replaces the payload of a copy, which is then no longer null. */
 void change_payload(struct engine *e, struct record_message *m, struct span payload);
 /* What is sent again to a queue has the exchange and keys of its own publishing, not those that it was
- * dead-lettered with: its consumer knows it by them. */
-void restore_publishing(struct engine *e, struct record_message *m);
+ * dead-lettered with: its consumer knows it by them. They are those of its first death, or of its first in `queue`, an unscoped
+ * name that may be empty. */
+void restore_publishing(struct engine *e, struct record_message *m, struct span queue);
 
 /* A search for deadlines reads a larger payload only if it begins like a task. */
 #define DEADLINE_PAYLOAD_MAX ((size_t)64 * 1024)
 
-/* The bytes of the letter's payload that the search reads: all or none. Overwrites e->message. */
-size_t deadline_search_bytes(struct engine *e, const struct slot *s);
-
 /* True if the message is a task with a deadline (model/dialect/deadline.h). Its payload may be unread. */
 bool message_has_deadline(struct engine *e, const struct record_message *m);
-/* True if remove_deadline would change the letter. Reads the message. */
-bool letter_has_deadline(struct engine *e, const struct slot *s, const struct queue *to);
+/* False if remove_deadline would not change the letter, whose record `head` lacks its large payload. Overwrites e->message. */
+bool letter_may_have_deadline(struct engine *e, const struct slot *s, const struct queue *to,
+                              const struct record_message *head);
 /* Removes the deadline from `m`, which is the letter `s` or its edited copy, unless a source sends it. `to` is NULL if it is resent
  * where it is stored. False if nothing has changed. The new text is valid until the next call. */
 bool remove_deadline(struct engine *e, const struct slot *s, const struct queue *to,

@@ -251,7 +251,7 @@ static void append_letter(struct engine *e, int64_t now, const struct queue *q,
     append_cause(e, now, q, NULL, l, &choice);
     struct record_message m = message_of(e, q, l, id, &choice);
     if (was_routed_from(q, m.envelope))
-        restore_publishing(e, &m);
+        restore_publishing(e, &m, (struct span){0});
     restore_position(q, l, &m);
     append_message(e, &m);
     identity_append_imported(e, now, q, &m);

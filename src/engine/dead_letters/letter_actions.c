@@ -1,9 +1,8 @@
 /* What people do with one dead letter. Each is one frame: the change, and who did it and why. */
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/envelopes.h"
-#include "engine/dead_letters/error_queue.h"
 #include "engine/dead_letters/letter_source.h"
-#include "engine/dead_letters/vacate.h"
+#include "engine/lifecycle/resend.h"
 #include "engine/mask_scope.h"
 #include "engine/sources/kept.h"
 #include "engine/sources/schemas.h"
@@ -15,105 +14,14 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 /* A story's line says who did it. */
 static void sign(struct record_event *ev, const struct act *who) {
     ev->worker = who->actor;
 }
 
-/* -- where to -------------------------------------------------------------------------------- */
-
-bool find_home(struct engine *e, const struct slot *s, struct queue **ret) {
-    struct record_message m;
-    read_message_head(e, s, &e->message, &m);
-    struct queue *own = queue_at(&e->st, s->queue);
-    struct queue *home = m.origin.n > 0 ? queue_by_name(&e->st, m.origin) : own;
-    if (home && (queue_is_tombstone(home) || home->effective.pubsub.is_detached))
-        home = NULL;
-    *ret = home == own ? NULL : home;
-    return home != NULL;
-}
-
-bool find_way(struct engine *e, const struct slot *s, struct queue *via, struct queue **ret) {
-    *ret = via && via->place != s->queue ? via : NULL;
-    if (!*ret && letter_is_moved(e, s))
-        return find_home(e, s, ret) && *ret;
-    return !(*ret ? *ret : queue_at(&e->st, s->queue))->effective.pubsub.is_detached;
-}
-
-/* Puts `m`, the letter `s` or its edited copy, into another queue. */
-static void enter_destination(const struct engine *e, const struct slot *s, const struct queue *to,
-                              int64_t now, struct record_message *m) {
-    m->image.state = STATE_PENDING; /* for its workers, even if a source collected it */
-    if (m->image.letter.is_outbound) {
-        m->image.reason = REASON_NONE;
-        m->image.retry_count = 0;
-        m->image.letter.deliveries_before = m->image.deliveries;
-    }
-    m->image.letter.is_outbound = false;
-    const struct source_image saved = source_settings(e, s, to, m);
-    const struct entry_request request = {
-        .ttl_ms = saved.ttl_ms ? saved.ttl_ms : -1, .priority = saved.priority, .is_resent = true};
-    message_enter(e, to, now, request, m);
-    if (m->source.queue && slot_source(&e->st, s).n == 0) /* a copy that has failed on its own */
-        m->failed_id = 0;
-    m->source = (struct source_image){0};
-    m->image.max_retries = saved.max_retries;
-    m->image.expires_at = expiry_of_sent(to, now, m->ttl_ms);
-    if (m->image.is_ordered && saved.order_rank && saved.queue == to->number) {
-        m->image.order_key = saved.order_key;
-        m->image.order_rank = saved.order_rank;
-    }
-}
-
-void copy_to(struct engine *e, const struct slot *s, struct record_message *copy,
-             const struct queue *to, int64_t now) {
-    if (to)
-        restore_publishing(e, copy);
-    if (!error_queue_restore(e, s, to, copy->image.letter.redrive_count, copy))
-        (void)remove_deadline(e, s, to, copy);
-    if (to)
-        enter_destination(e, s, to, now, copy);
-    else
-        copy->source = (struct source_image){0};
-}
-
 /* -- sending again --------------------------------------------------------------------------- */
-
-int64_t expiry_of_sent(const struct queue *q, int64_t now, int64_t ttl_ms) {
-    return ttl_ms && !queue_is_worked_on(q) ? now + ttl_ms : 0;
-}
-
-void send_again(struct engine *e, const struct slot *s, int64_t now, struct record_state *r) {
-    struct record_message m = {0};
-    struct queue *q = queue_at(&e->st, s->queue);
-    if (message_is_set_aside(e, s)) /* unless it was repaired, it comes straight back */
-        damage_suspect_again(e, s);
-    /* One that came in dead has never stood in line. */
-    bool wants_place = q->effective.base.order != ORDER_NONE && !r->image.is_ordered;
-    /* One that was sent again before may have waited for a worker without an end. */
-    if (r->image.expires_at || r->image.letter.redrive_count > 0 || wants_place)
-        read_message_head(e, s, &e->message, &m);
-    if (wants_place)
-        set_order(&r->image, q, m.id, m.key);
-    r->image.state = STATE_PENDING;
-    r->image.reason = REASON_NONE;
-    r->image.retry_count = 0;
-    r->image.is_retry = false;
-    r->image.next_at = 0;
-    r->image.crowd = CROWD_NONE; /* as of one that was dead */
-    /* A job's letters wait behind all others; one that a person replays has its old place. */
-    if (r->event.event == EVENT_REPLAYED)
-        r->image.expires_at = m.ttl_ms ? now + m.ttl_ms : 0;
-    else
-        r->image.expires_at = expiry_of_sent(q, now, m.ttl_ms);
-    r->image.letter.dead_seq = 0;
-    r->image.letter.deliveries_before = r->image.deliveries;
-    r->image.untried = 0;
-    if (r->image.letter.redrive_count < REDRIVE_COUNT_MOST)
-        r->image.letter.redrive_count++;
-    outbound_divert(e, s, &r->image);
-}
 
 /* As find_letter, but the kept copy of a sent letter counts too; with `force`, also while it is being observed. */
 static enum err find_to_send(const struct engine *e, struct span queue, uint64_t id, bool force,
@@ -137,143 +45,89 @@ enum err engine_recall_letter(struct engine *e, int64_t now, struct span queue, 
     return err == OK ? recall_if_sent(e, slot_at(&e->st, i), now, act) : err;
 }
 
-struct span engine_resend_destination(struct engine *e, struct span queue, uint64_t id) {
+struct span engine_default_destination(struct engine *e, struct span queue, uint64_t id, bool home,
+                                       uint8_t name[static LIMIT_QUEUE_NAME]) {
     uint32_t i;
-    struct queue *to;
-    if (find_letter(e, queue, id, &i) != OK ||
-        !find_way(e, slot_at(&e->st, i), queue_by_name(&e->st, queue), &to))
+    if (find_owned(e, queue, id, &i) != OK)
         return (struct span){0};
-    const struct queue *q = to ? to : queue_at(&e->st, slot_at(&e->st, i)->queue);
-    return span_of(q->name, q->name_bytes);
+    const struct resend_request request = {.via = queue_by_name(&e->st, queue), .home = home};
+    struct resend_plan plan;
+    resend_plan_init(&plan);
+    const struct span found = resend_default_destination(e, slot_at(&e->st, i), &request, &plan);
+    assert(found.n <= LIMIT_QUEUE_NAME);
+    memcpy(name, found.p, found.n);
+    resend_plan_release(&plan);
+    return span_of(name, found.n);
 }
 
-static enum err may_send_again(const struct engine *e, struct span queue, const struct slot *s) {
-    const struct letter *l = slot_letter(&e->st, s);
-    if (l->edited_to)
-        return ERR_EDITED;
-    if (l->redrive_count >= queue_by_name(&e->st, queue)->effective.base.redrive_limit)
-        return ERR_REDRIVE_LIMIT;
-    return OK;
+/* Initializes the plan in any case. */
+static enum err plan_one(struct engine *e, int64_t now, struct span queue, uint64_t id,
+                         struct resend_request request, struct resend_plan *plan) {
+    static const enum err errors[] = {
+        [RESEND_OK] = OK,
+        [RESEND_SUPERSEDED] = ERR_EDITED,
+        [RESEND_AT_LIMIT] = ERR_REDRIVE_LIMIT,
+        [RESEND_REFUSED] = ERR_NO_HOME,
+        [RESEND_NO_DESTINATION] = ERR_NO_HOME,
+        [RESEND_NO_ORIGIN] = ERR_NO_HOME,
+        [RESEND_NEVER_FITS] = ERR_QUEUE_FULL,
+        [RESEND_NO_ROOM] = ERR_QUEUE_FULL,
+        [RESEND_BAD_COPY] = ERR_TOO_LARGE,
+    };
+    resend_plan_init(plan);
+    request.via = queue_by_name(&e->st, queue);
+    uint32_t i;
+    const enum err err = find_to_send(e, queue, id, request.force, &i);
+    return err == OK ? errors[resend_plan(e, slot_at(&e->st, i), now, &request, plan)] : err;
+}
+
+enum err engine_resend_check(struct engine *e, int64_t now, struct span queue, uint64_t id,
+                             const struct edit *send, bool is_copy, const char **ret_refusal) {
+    const struct resend_request request = {.edit = is_copy ? send : NULL,
+                                           .topic = send->topic,
+                                           .force = send->force,
+                                           .is_dry_run = true};
+    struct resend_plan plan;
+    const enum err err = plan_one(e, now, queue, id, request, &plan);
+    *ret_refusal = plan.refusal;
+    resend_plan_release(&plan);
+    return err;
+}
+
+static enum err resend_one(struct engine *e, int64_t now, struct span queue, uint64_t id,
+                           struct resend_request request, const struct act *act, uint64_t *ret_id) {
+    struct resend_plan plan;
+    enum err err = plan_one(e, now, queue, id, request, &plan);
+    if (err == OK)
+        err = recall_if_sent(e, plan.slot, now, act);
+    if (err == OK) {
+        char copy[32];
+        snprintf(copy, sizeof copy, "copy %" PRIu64, resend_id(&plan));
+        const char *result = request.edit    ? copy
+                             : request.force ? "sent again, forced"
+                                             : "sent again";
+        const struct act who = act_cut(act);
+        const struct audit_entry entry = letter_entry(
+            e, queue, plan.slot, now, request.edit ? AUDIT_EDIT : AUDIT_REPLAY, &who, result);
+        err = resend_commit(e, &plan, who.actor, &entry);
+    }
+    if (err == OK)
+        *ret_id = resend_id(&plan);
+    resend_plan_release(&plan);
+    return err;
 }
 
 enum err engine_replay(struct engine *e, int64_t now, struct span queue, uint64_t id, bool force,
                        bool clear_deaths, const struct act *act) {
-    uint32_t i;
-    struct queue *to = NULL;
-    enum err err = find_to_send(e, queue, id, force, &i);
-    struct slot *s = err == OK ? slot_at(&e->st, i) : NULL;
-    if (err == OK && !force)
-        err = may_send_again(e, queue, s);
-    if (err == OK && (engine_outbound_refusal(e, id, false) ||
-                      !find_way(e, s, queue_by_name(&e->st, queue), &to)))
-        err = ERR_NO_HOME;
-    if (err == OK)
-        err = recall_if_sent(e, s, now, act);
-    if (err != OK)
-        return err;
-    if (!queue_bring_back(e, to ? to : queue_at(&e->st, s->queue)))
-        return ERR_DISK_FULL;
-    struct act who = act_cut(act);
-    struct record_state r = change_of(e, s, now, EVENT_REPLAYED);
-    sign(&r.event, &who);
-    send_again(e, s, now, &r);
-    r.image.letter.job_part = JOB_PART_NONE;
-    struct audit_entry entry = letter_entry(e, queue, s, now, AUDIT_REPLAY, &who,
-                                            force ? "sent again, forced" : "sent again");
-    struct renewal renewal;
-    renewal_plan(e, s, to, clear_deaths, audit_bytes(&entry), &r, &renewal);
-    err = log_has_room(e->log, LOG_USE_OPTIONAL, renewal.bytes)
-              ? copies_release(e, s, now, LOG_USE_OPTIONAL, renewal.bytes)
-              : ERR_DISK_FULL;
-    if (err == OK) {
-        log_frame_begin(e->log, renewal.bytes);
-        renewal_append(e, s, &renewal, &r);
-        append_state(e, &r);
-        append_audit(e, &entry);
-        log_frame_end(e->log);
-        lanes_add(e, id);
-    }
-    renewal_release(&renewal);
-    (void)relieve(e, now);
-    return err;
+    const struct resend_request request = {.force = force, .clear_deaths = clear_deaths};
+    return resend_one(e, now, queue, id, request, act, &id);
 }
 
-/* It leaves its queue with the change. */
-static void plan_move(struct engine *e, const struct slot *s, const struct queue *to,
-                      struct record_message *m, struct record_state *r) {
-    const struct queue *from = queue_at(&e->st, s->queue);
-    struct span home = m->origin, name = span_of(to->name, to->name_bytes);
-    m->how = MESSAGE_MOVED;
-    m->moved_from = from->number;
-    r->queue = to->number;
-    r->image.letter.group = 0; /* in the record of the move, a group would count a death */
-    r->image.letter.version = VERSION_NONE;
-    m->image = r->image;
-    enter_destination(e, s, to, r->image.updated_at, m);
-    r->image = m->image;
-    /* Back in its source, it stays open in its cause until the outcome is known. */
-    uint64_t key = group_at(&e->st, slot_letter(&e->st, s)->group)->image.key;
-    const struct group *g = group_by_key(&e->st, key, to->place);
-    if (g && g->image.source.n == 0)
-        r->image.letter.group = g->number;
-    if (home.n == 0 && s->state == STATE_DEAD) /* else it only lay there, and begins in the other */
-        m->origin = span_of(from->name, from->name_bytes);
-    else if (span_equal(home, name))
-        m->origin = (struct span){0}; /* home again */
-    buf_clear(&e->result);
-    buf_add_str(&e->result, "from ");
-    buf_add(&e->result, from->name, from->name_bytes);
-    buf_add_str(&e->result, " to ");
-    buf_add_span(&e->result, name);
-    r->event.error = buf_span(&e->result);
-}
-
-void renewal_plan(struct engine *e, const struct slot *s, const struct queue *to, bool clear_deaths,
-                  size_t beside, struct record_state *r, struct renewal *ret) {
-    *ret = (struct renewal){0};
-    struct record_message *m = &ret->message;
-    const bool reads_payload = to && !s->is_shared; /* in any case, to move it */
-    if (error_queue_may_restore(e, s, to) || (!reads_payload && letter_has_deadline(e, s, to)))
-        read_message(e, s, &e->message, m);
-    else if (to || clear_deaths)
-        read_message_to_rewrite(e, s, &e->message, m);
-    if (to)
-        restore_publishing(e, m);
-    bool was_restored = error_queue_restore(e, s, to, r->image.letter.redrive_count, m) ||
-                        remove_deadline(e, s, to, m);
-    bool has_forgotten = clear_deaths && forget_deaths(e, m);
-    ret->is_needed = to || was_restored || has_forgotten;
-    if (!ret->is_needed) {
-        ret->bytes = state_bytes(r) + beside;
-        return;
-    }
-    if (to) {
-        plan_move(e, s, to, m, r);
-    } else {
-        m->how = MESSAGE_CARRIED;
-        m->queue = queue_at(&e->st, s->queue)->number;
-        m->image = slot_image(&e->st, s);
-        m->idempotency_until = slot_extra(&e->st, s)->idempotency_until;
-    }
-    carry_plan(e, s, m, &ret->carry);
-    ret->bytes = ret->carry.bytes + state_bytes(r) + beside;
-    if (ret->bytes > log_frame_bytes_max(e->log)) {
-        ret->carry.count = 0; /* its story makes way */
-        ret->bytes = message_bytes(m) + state_bytes(r) + beside;
-    }
-}
-
-void renewal_append(struct engine *e, const struct slot *s, struct renewal *n,
-                    struct record_state *r) {
-    if (!n->is_needed)
-        return;
-    carry_append(e, &n->message, &n->carry);
-    r->event.previous = slot_extra(&e->st, s)->history;
-}
-
-void renewal_release(struct renewal *n) {
-    if (n->is_needed)
-        carry_release(&n->carry);
+enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t id,
+                     const struct edit *edit, const struct act *act, uint64_t *ret_id) {
+    const struct resend_request request = {
+        .edit = edit, .topic = edit->topic, .force = edit->force};
+    return resend_one(e, now, queue, id, request, act, ret_id);
 }
 
 /* -- an edited copy -------------------------------------------------------------------------- */
@@ -328,105 +182,6 @@ enum err engine_edit_content(struct engine *e, const struct message_view *letter
         source.record_schema = origin.schema;
     enum err err = content_edit_apply(edit, &source, out);
     return err == OK && shown.is_masked ? check_exposure(e, letter, &shown, edit, out) : err;
-}
-
-enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t id,
-                     const struct edit *edit, const struct act *act, uint64_t *ret_id) {
-    uint32_t i;
-    enum err err = find_to_send(e, queue, id, edit->force, &i);
-    if (err != OK)
-        return err;
-    const struct slot *s = slot_at(&e->st, i);
-    struct queue *to;
-    if (!edit->force && (err = may_send_again(e, queue, s)) != OK)
-        return err;
-    if (!message_is_intact(e, s) || outbound_route(e, s, edit->topic, edit->has_payload).refusal ||
-        !find_way(e, s, queue_by_name(&e->st, queue), &to))
-        return ERR_NO_HOME;
-    if ((err = recall_if_sent(e, s, now, act)) != OK)
-        return err;
-    if (!queue_bring_back(e, to ? to : queue_at(&e->st, s->queue)))
-        return ERR_DISK_FULL;
-    struct record_message copy;
-    read_message(e, s, &e->message, &copy);
-    if (copy.damaged_at)
-        return ERR_CORRUPT;
-    copy_of(e, s, now, &copy);
-    if (edit->has_payload)
-        change_payload(e, &copy, edit->payload);
-    outbound_edit_origin(e, &copy, edit);
-    if (edit->has_headers) {
-        copy.headers = message_headers(e, &copy);
-        change_headers(e, &copy, edit->headers);
-    }
-    copy_to(e, s, &copy, to, now);
-
-    const struct queue *q = queue_at(&e->st, s->queue);
-    struct act who = act_cut(act);
-    struct record_state r = change_of(e, s, now, EVENT_EDITED);
-    sign(&r.event, &who);
-    char number[24];
-    snprintf(number, sizeof number, "%llu", (unsigned long long)copy.id);
-    r.event.error = span_str(number);
-    letter_supersede(&r.image, copy.id);
-    buf_clear(&e->result);
-    buf_printf(&e->result, "copy %s", number);
-    struct audit_entry entry = letter_entry(e, queue, s, now, AUDIT_EDIT, &who, "");
-    entry.result = buf_span(&e->result);
-
-    size_t bytes = message_bytes(&copy) + state_bytes(&r) + audit_bytes(&entry);
-    if (bytes > log_frame_bytes_max(e->log))
-        return ERR_TOO_LARGE;
-    if (!queue_fits(to ? to : q, 1, copy.payload.n))
-        return ERR_QUEUE_FULL;
-    if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes) ||
-        copies_release(e, s, now, LOG_USE_ACCEPT, bytes) != OK)
-        return ERR_DISK_FULL;
-    log_frame_begin(e->log, bytes);
-    append_message(e, &copy);
-    append_state(e, &r);
-    append_audit(e, &entry);
-    log_frame_end(e->log);
-    *ret_id = copy.id;
-    lanes_add(e, copy.id);
-    (void)relieve(e, now);
-    return OK;
-}
-
-void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_message *m) {
-    const struct letter *l = slot_letter(&e->st, s);
-    const struct line_place *p = s->by_hand ? NULL : slot_line_place(&e->st, s);
-    const struct queue *q = queue_at(&e->st, s->queue);
-    m->failed_id = 0;
-    m->parent_id = m->id;
-    m->origin_id = m->publish_id = m->shared_payload = 0;
-    m->is_restored = false;
-    const struct message_view original = mask_view_of(e, s, m);
-    m->trail = mask_carry(e, &original, NULL, (struct span){0});
-    m->id = e->st.next_id;
-    m->queue = q->number;
-    m->how = MESSAGE_COPIED;
-    m->created_at = now;
-    m->idempotency_until = 0;
-    m->origin = (struct span){0};
-    m->image = (struct message_image){
-        .state = STATE_PENDING,
-        .max_retries = (uint8_t)s->max_retries,
-        .priority = (uint8_t)s->priority,
-        .updated_at = now,
-        .expires_at = m->ttl_ms ? now + m->ttl_ms : 0,
-        .is_ordered = p != NULL,
-        .order_key = p ? p->key : 0,
-        .order_rank = p ? p->rank : 0,
-        .has_letter = true,
-        .letter = {.redrive_count = l->redrive_count < REDRIVE_COUNT_MOST
-                                        ? (uint16_t)(l->redrive_count + 1)
-                                        : l->redrive_count,
-                   .version = VERSION_NONE},
-    };
-    if (!p)
-        set_order(&m->image, q, m->id, m->key);
-    outbound_divert(e, s, &m->image);
 }
 
 /* -- ending it ------------------------------------------------------------------------------- */

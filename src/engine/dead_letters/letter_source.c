@@ -40,12 +40,14 @@ struct audit_entry letter_entry(const struct engine *e, struct span queue, const
     return entry;
 }
 
-void letter_supersede(struct message_image *image, uint64_t copy_id) {
+void letter_supersede(const struct engine *e, struct record_state *r, enum trigger trigger,
+                      uint64_t copy_id) {
+    struct message_image *image = &r->image;
+    const bool was_dead = image->state == STATE_DEAD;
+    message_transition(e, r, trigger);
     image->letter.edited_to = copy_id;
-    image->letter.job_part = JOB_PART_NONE;
-    if (image->state == STATE_DEAD)
+    if (was_dead)
         return;
-    image->state = STATE_DEAD;
     image->is_retry = true; /* for letter_is_moved */
     image->is_alone = false;
     image->next_at = 0;

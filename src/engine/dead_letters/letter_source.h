@@ -22,7 +22,8 @@ struct audit_entry letter_entry(const struct engine *e, struct span queue, const
                                 int64_t now, enum audit_action action, const struct act *who,
                                 const char *result);
 /* Changes a letter's image when an edited copy replaces it. Consumers no longer receive it. */
-void letter_supersede(struct message_image *image, uint64_t copy_id);
+void letter_supersede(const struct engine *e, struct record_state *r, enum trigger trigger,
+                      uint64_t copy_id);
 
 /* Saves the settings of a message that is about to leave the queue where it failed. */
 void source_save(const struct queue *q, struct record_message *m);

@@ -76,7 +76,7 @@ static void assign_letter(struct engine *e, const struct letter *l) {
     r.image.letter.group = choice.group;
     r.image.letter.version = choice.version;
     if (l->edited_to)
-        letter_supersede(&r.image, l->edited_to);
+        letter_supersede(e, &r, ON_EDIT, l->edited_to);
     log_frame_begin(e->log, choice.bytes + state_bytes(&r));
     group_append(e, &choice);
     append_state(e, &r);

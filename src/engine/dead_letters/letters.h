@@ -2,6 +2,7 @@
  * audit. engine.h says what holds for all verbs. */
 #pragma once
 
+#include "base/limits.h"
 #include "model/filter/filter.h"
 #include "model/group_rules.h"
 #include "model/source_record.h"
@@ -22,9 +23,6 @@ struct send_targets;
 enum err engine_replay(struct engine *e, int64_t now, struct span queue, uint64_t id, bool force,
                        bool clear_deaths, const struct act *act) MUST_CHECK;
 
-/* The queue in which a replay or an edit would put the letter, or empty. Valid until the next change. */
-struct span engine_resend_destination(struct engine *e, struct span queue, uint64_t id);
-
 /* Prepares a letter for a job that replays it: a kept copy, or with `force` a sent letter, becomes dead again. It leaves
  * the audit entry to the job. The errors of engine_replay, and ERR_OLD_NODE. */
 enum err engine_recall_letter(struct engine *e, int64_t now, struct span queue, uint64_t id,
@@ -41,6 +39,16 @@ struct edit {
  * for a replay; ERR_QUEUE_FULL, ERR_TOO_LARGE. */
 enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t id,
                      const struct edit *edit, const struct act *act, uint64_t *ret_id) MUST_CHECK;
+
+/* The error of engine_edit, or without `is_copy` of engine_replay, apart from a full disk. With ERR_NO_HOME, *ret_refusal is a static
+ * explanation or NULL. */
+enum err engine_resend_check(struct engine *e, int64_t now, struct span queue, uint64_t id,
+                             const struct edit *send, bool is_copy,
+                             const char **ret_refusal) MUST_CHECK;
+
+/* The name of the queue to which a resend through `queue` without `to` leads, stored in `name`. Empty if there is no such message. */
+struct span engine_default_destination(struct engine *e, struct span queue, uint64_t id, bool home,
+                                       uint8_t name[static LIMIT_QUEUE_NAME]);
 
 struct content_edit;
 struct edited_content;
@@ -315,7 +323,6 @@ struct job_warnings {
     const char *broker_error; /* the same: why it could not be asked, or NULL */
     bool is_paused;           /* the queue that gets the letters is paused */
     bool is_breaker_open;     /* or half open */
-    bool is_forwarding;       /* it has `forward_to` */
     bool
         has_no_worker; /* nobody asked it for work in the last LIMIT_WORKER_SEEN_MS, nobody waits */
     /* versions[i].is_claiming: workers of a version that failed these letters still claim there */

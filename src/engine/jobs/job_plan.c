@@ -3,29 +3,45 @@
 
 #include "base/mem.h"
 #include "engine/dead_letters/error_queue.h"
-#include "engine/dead_letters/letter_source.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* Finding a letter's original queue takes a disk read, so one letter represents its cause group. */
-static void add_destination(struct job_plan *p, const struct slot *s, const struct letter *l) {
-    struct engine *e = p->selection.engine;
-    bool *is_routed = &p->is_routed[l->group % (2 * LIMIT_GROUPS)][letter_is_moved(e, s)];
-    if (*is_routed || p->destination_count == JOB_RELATED_MAX)
-        return;
-    *is_routed = true;
-    p->walk.reads++;
-    p->found.job.warnings.may_have_copies |= error_queue_may_have_copy(e, s);
-    struct queue *to = queue_by_number(&e->st, p->image.to);
-    if (!to && !job_find_destination(e, &p->image, s, &to))
-        return;
-    uint64_t number = (to ? to : queue_at(&e->st, s->queue))->number;
+#define READS_PER_ENCODING (LIMIT_JOB_READS / 8) /* for a patch through a schema or wrappers */
+
+static void add_destination(struct job_plan *p, uint64_t number) {
     for (size_t i = 0; i < p->destination_count; i++)
         if (p->destinations[i] == number)
             return;
-    p->destinations[p->destination_count++] = number;
+    if (p->destination_count < JOB_RELATED_MAX)
+        p->destinations[p->destination_count++] = number;
+}
+
+/* This takes a disk read, so one letter represents its cause group. */
+static void check_for_copies(struct job_plan *p, const struct slot *s, const struct letter *l) {
+    bool *is_sampled = &p->is_sampled[l->group % (2 * LIMIT_GROUPS)];
+    if (*is_sampled)
+        return;
+    *is_sampled = true;
+    p->walk.reads++;
+    p->found.job.warnings.may_have_copies |= error_queue_may_have_copy(p->selection.engine, s);
+}
+
+static void plan_resend(struct job_plan *p, const struct slot *s, const struct letter *l) {
+    struct engine *e = p->selection.engine;
+    struct resend_request request = resend_request_of_job(e, &p->image);
+    request.is_dry_run = true;
+    enum job_skip why;
+    if (resend_is_skipped(resend_plan(e, s, p->image.created_at, &request, &p->resend), &why)) {
+        p->image.counts.remaining--;
+        p->image.counts.skipped[why]++;
+    } else if (!p->selection.route.is_outbound) {
+        add_destination(p, p->resend.to->number);
+        check_for_copies(p, s, l);
+    }
+    p->walk.reads += p->resend.was_costly ? READS_PER_ENCODING : p->resend.read_bytes > 0;
+    p->walk.read_bytes += p->resend.read_bytes;
 }
 
 static void add_other_job(struct job_outlook *found, uint32_t job) {
@@ -42,8 +58,8 @@ static bool plan_letter(void *ctx, const struct slot *s, const struct letter *l)
     if (selection_add(&p->selection, s, l)) {
         if (p->found.n < JOB_EXAMPLES)
             p->found.ids[p->found.n++] = s->id;
-        if (p->image.kind == JOB_REDRIVE && !p->selection.route.is_outbound)
-            add_destination(p, s, l);
+        if (p->image.kind == JOB_REDRIVE)
+            plan_resend(p, s, l);
     } else if (p->image.counts.skipped[SKIP_OTHER_JOB] > taken) {
         add_other_job(&p->found, l->job);
     }
@@ -65,7 +81,7 @@ static void view_destinations(const struct engine *e, int64_t now, const struct 
         if (!q || q->dropping)
             continue;
         if (o->destination_count == 0 ||
-            !(w->is_paused || w->is_forwarding || w->has_no_worker || w->old_version_claims))
+            !(w->is_paused || w->has_no_worker || w->old_version_claims))
             view_job_warnings(e, now, &p->image, q, &o->job);
         o->destinations[o->destination_count++] = span_of(q->name, q->name_bytes);
     }
@@ -109,6 +125,7 @@ enum err engine_job_plan_begin(struct engine *e, int64_t now, const struct job_n
     p->image = r;
     p->image.job = 0; /* a job that starts between two steps gets the next number */
     p->selection.job = &p->image;
+    resend_plan_init(&p->resend);
     struct filter_error error;
     if (job->filter.n > 0)
         p->filter = filter_parse(job->filter, job_filter_scope(r.kind), r.ages_from, &error);
@@ -149,6 +166,7 @@ void engine_job_plan_end(struct job_plan *p) {
     if (p == NULL)
         return;
     send_targets_release(&p->targets);
+    resend_plan_release(&p->resend);
     filter_free(p->filter);
     free(p);
 }

@@ -94,7 +94,6 @@ void view_job_warnings(const struct engine *e, int64_t now, const struct record_
     if (!q || job_state_is_over(r->state))
         return;
     w->is_paused = q->paused_at != 0 && (!job_bypasses_pause(r) || r->state == JOB_STOPPED);
-    w->is_forwarding = !r->is_outbound && !r->is_return && q->effective.forward_to.n > 0;
     w->is_breaker_open = !r->is_outbound && q->breaker != BREAKER_CLOSED;
     struct source_view source;
     if (r->is_outbound && engine_source(e, r->queue_name, &source)) {

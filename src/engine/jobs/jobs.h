@@ -2,6 +2,7 @@
  * would do. */
 #pragma once
 
+#include "engine/lifecycle/resend.h"
 #include "engine/sources/sources_int.h"
 
 #define JOB_HOLD_REASON "the sample has finished; the rest waits for an operator to resume the job"
@@ -20,9 +21,6 @@ struct job_view view_of_job(const struct engine *e, int64_t now, const struct re
 /* Replaces the view's warnings with those about the destination `q`, which may be NULL. */
 void view_job_warnings(const struct engine *e, int64_t now, const struct record_job *r,
                        const struct queue *q, struct job_view *v);
-/* The destination of a job without `to`; NULL = the letter's own queue. False if it is gone. */
-bool job_find_destination(struct engine *e, const struct record_job *r, const struct slot *s,
-                          struct queue **ret);
 /* True if more than the job's `stop_if` share of `of` messages died again. */
 bool job_exceeds_stop_if(const struct record_job *r, uint64_t died, uint64_t of);
 
@@ -54,7 +52,8 @@ struct job_plan {
     unsigned versions_kept;
     uint64_t destinations[JOB_RELATED_MAX]; /* queue numbers */
     size_t destination_count;
-    bool is_routed[2 * LIMIT_GROUPS][2]; /* by group, and by whether the letter was moved */
+    struct resend_plan resend;
+    bool is_sampled[2 * LIMIT_GROUPS]; /* by group */
     uint8_t versions[GROUP_VERSIONS_STORED][LIMIT_WORKER];
 };
 

@@ -8,16 +8,12 @@
  * A letter goes in one frame: it is either still dead and remaining, or on its way and open. */
 #include "base/number.h"
 #include "engine/dead_letters/copies.h"
-#include "engine/dead_letters/envelopes.h"
-#include "engine/dead_letters/error_queue.h"
 #include "engine/dead_letters/letter_source.h"
-#include "engine/dead_letters/vacate.h"
 #include "engine/jobs/job_audit.h"
 #include "engine/jobs/jobs.h"
 #include "engine/records/types.h"
 #include "engine/storage/memory.h"
 #include "engine/storage/space.h"
-#include "model/content/edit.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -41,40 +37,6 @@ static int64_t interval_ns(const struct record_job *r) {
     return (int64_t)(INT64_C(1000000000000) / (int64_t)r->rate_milli);
 }
 
-/* -- whether there is room ------------------------------------------------------------------- */
-
-/* How many messages more may be in the queue beside so many, when there may be `most`; 0 = no limit.
- * What a job has on its way takes a tenth of them: the rest is for live messages. */
-static uint64_t room_beside(uint64_t count, uint64_t most, uint64_t open) {
-    uint64_t share = most / 10 ? most / 10 : 1;
-    uint64_t room = count < most ? most - count : 0, left = open < share ? share - open : 0;
-    return left < room ? left : room;
-}
-
-/* How many letters of the job the queue can take now, when the next has so many bytes. */
-static uint64_t room_in(const struct job *j, const struct queue *q, uint64_t bytes) {
-    const struct policy *p = &q->effective.base;
-    const struct ready_limit *limit = &q->effective.ready;
-    uint64_t room = UINT64_MAX, open = j->image.counts.open;
-    uint64_t live = q->count[STATE_PENDING] + q->count[STATE_PROCESSING] + q->count[STATE_PARKED];
-    if (p->messages_max)
-        room = room_beside(live, p->messages_max, open);
-    if (limit->messages != UNLIMITED) {
-        uint64_t ready = room_beside(q->ready, limit->messages, open);
-        room = ready < room ? ready : room;
-    }
-    bool has_bytes = p->bytes_max || limit->bytes != UNLIMITED;
-    bool fits = queue_fits(q, 1, bytes) && q->ready_bytes + bytes <= limit->bytes;
-    return !has_bytes ? room : fits && room > 0 ? 1 : 0;
-}
-
-/* Whether a letter of so many bytes would wait for ever. */
-static bool never_fits(const struct queue *q, uint64_t bytes) {
-    const struct policy *p = &q->effective.base;
-    const struct ready_limit *limit = &q->effective.ready;
-    return (p->bytes_max && bytes > p->bytes_max) || !ready_limit_allows(limit, 1, bytes);
-}
-
 /* -- sending --------------------------------------------------------------------------------- */
 
 /* The next letter that still remains in the job; 0 = none, or many have gone that did: the next step goes on
@@ -96,266 +58,74 @@ static uint32_t next_letter(struct engine *e, struct job *j) {
     return 0;
 }
 
-static void sign(const struct job *j, char text[static 24], struct record_event *ev) {
-    ev->worker = job_actor(j->number, text);
+/* The next letter, unless it has spare copies, whose release takes frames of its own. */
+static const struct slot *next_in_batch(struct engine *e, struct job *j) {
+    const uint32_t i = next_letter(e, j);
+    return i && !copy_next(&e->st, slot_at(&e->st, i)) ? slot_at(&e->st, i) : NULL;
 }
 
-static struct record_state change_by(struct engine *e, const struct job *j, uint32_t slot,
-                                     int64_t now, char actor[static 24]) {
-    const struct slot *s = slot_at(&e->st, slot);
-    struct record_state r;
-    if (j->image.kind == JOB_DISCARD) {
-        r = change_of(e, s, now, EVENT_DISCARDED);
+/* Opens a frame for up to `max` state records, and returns how many it takes. */
+static uint32_t begin_batch(struct engine *e, const struct job *j, struct span actor,
+                            uint32_t max) {
+    const size_t one = log_record_bytes(STATE_RECORD_BYTES, actor.n + 32 + j->image.reason.n);
+    max = space_step_size(e, max < FRAME_LETTERS ? max : FRAME_LETTERS, one);
+    log_frame_begin(e->log, max * one);
+    return max;
+}
+
+static uint32_t discard_some(struct engine *e, struct job *j, int64_t now, uint32_t max) {
+    char text[24];
+    const struct span actor = job_actor(j->number, text);
+    uint32_t n = 0;
+    max = begin_batch(e, j, actor, max);
+    for (const struct slot *s; n < max && (s = next_in_batch(e, j)); n++, j->order.next++) {
+        struct record_state r = change_of(e, s, now, EVENT_DISCARDED);
+        r.event.worker = actor;
         discard_change(e, &r, now, j->image.why, j->image.reason);
-    } else {
-        r = change_of(e, s, now, EVENT_REDRIVEN);
-        send_again(e, s, now, &r);
-        r.image.letter.job_part = JOB_PART_OPEN;
-    }
-    sign(j, actor, &r.event);
-    return r;
-}
-
-/* A deleted queue is in use again before a letter goes there, but not for one that does not go. False: no
- * room for both, or what the queue had goes in several steps. */
-static bool is_in_use(struct engine *e, const struct queue *receiver) {
-    struct queue *q = queue_by_number(&e->st, receiver->number);
-    uint32_t budget = LIMIT_TICK_MESSAGES;
-    return !q->deleted_at || q->dropping ||
-           (queue_make_way(e, q, &budget) && queue_bring_back(e, q) &&
-            log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM));
-}
-
-/* Prepares the letter for the job's action. False if it has to wait for disk space. */
-static bool release_copies(struct engine *e, const struct job *j, uint32_t slot, int64_t now) {
-    const struct slot *s = slot_at(&e->st, slot);
-    return copies_release(e, s, now, job_log_use(&j->image), LOG_DEATH_ROOM) == OK;
-}
-
-/* The next letter goes to another queue, its own has to come back first, it may be rewritten, or it has copies to release. */
-static bool goes_alone(struct engine *e, const struct job *j, uint32_t slot) {
-    const struct slot *s = slot_at(&e->st, slot);
-    const struct queue *q = queue_at(&e->st, s->queue);
-    if (copy_next(&e->st, s))
-        return true;
-    return j->image.kind == JOB_REDRIVE &&
-           (letter_is_moved(e, s) || q->number != j->image.queue ||
-            (q->deleted_at && !q->dropping) || error_queue_may_restore(e, s, NULL) ||
-            letter_has_deadline(e, s, NULL));
-}
-
-static uint32_t deadline_search_work(struct engine *e, uint32_t slot) {
-    return (uint32_t)(deadline_search_bytes(e, slot_at(&e->st, slot)) / READ_BYTES_PER_MOVE);
-}
-
-/* Letters that change where they are, many in one frame. */
-static uint32_t change_in_place(struct engine *e, struct job *j, int64_t now, uint32_t most,
-                                uint32_t *extra_work) {
-    uint32_t n = 0, i;
-    uint64_t ids[FRAME_LETTERS];
-    char actor[24];
-    if (most > FRAME_LETTERS)
-        most = FRAME_LETTERS;
-    size_t one = log_record_bytes(STATE_RECORD_BYTES, sizeof actor + 32 + j->image.reason.n);
-    most = space_step_size(e, most, one);
-    log_frame_begin(e->log, most * one);
-    while (n < most && *extra_work < LIMIT_JOB_LETTERS && (i = next_letter(e, j)) &&
-           !goes_alone(e, j, i)) {
-        if (j->image.kind == JOB_REDRIVE)
-            *extra_work += deadline_search_work(e, i);
-        struct record_state r = change_by(e, j, i, now, actor);
         append_state(e, &r);
-        j->order.next++;
-        ids[n++] = r.id;
     }
     log_frame_end(e->log);
-    /* Not only for an outbound job: the queue may have got its source after the selection. */
-    for (uint32_t k = 0; j->image.kind == JOB_REDRIVE && k < n; k++)
-        lanes_add(e, ids[k]);
     return n;
 }
 
-static uint32_t purge_some(struct engine *e, struct job *j, uint32_t most) {
-    struct record_gone gone = {
-        .cause = GONE_PURGED, .job = j->number, .job_part = JOB_PART_REMAINING, .ids = e->ids};
-    uint32_t i;
-    while (gone.count < most && (i = next_letter(e, j)) && !goes_alone(e, j, i)) {
-        uint64_t queue = queue_at(&e->st, slot_at(&e->st, i)->queue)->number;
-        if (gone.count > 0 && queue != gone.queue)
-            break;
-        gone.queue = queue;
-        e->ids[gone.count++] = slot_at(&e->st, i)->id;
-        j->order.next++;
+static uint32_t purge_some(struct engine *e, struct job *j, uint32_t max) {
+    struct removal removal = {.trigger = ON_PURGE};
+    uint32_t n = 0;
+    for (const struct slot *s; n < max && (s = next_in_batch(e, j)); n++, j->order.next++) {
+        if (n > 0 && queue_at(&e->st, s->queue)->number != removal.run.queue)
+            break; /* log space was checked for one record */
+        removal_add(e, &removal, s);
     }
-    if (gone.count > 0)
-        emit_gone(e, &gone);
-    return gone.count;
+    removal_finish(e, &removal);
+    return n;
 }
 
-/* One that is written anew: it goes to another queue, or forgets where it died. */
-static void send_anew(struct engine *e, struct job *j, uint32_t slot, const struct queue *to,
-                      int64_t now) {
-    const struct slot *s = slot_at(&e->st, slot);
-    char actor[24];
-    struct record_state r = change_by(e, j, slot, now, actor);
-    struct renewal renewal;
-    renewal_plan(e, s, to, j->image.clear_deaths, 0, &r, &renewal);
-    log_frame_begin(e->log, renewal.bytes);
-    renewal_append(e, s, &renewal, &r);
-    append_state(e, &r);
-    log_frame_end(e->log);
-    renewal_release(&renewal);
-    lanes_add(e, r.id);
-}
-
-static void skip(struct engine *e, struct job *j, uint64_t id, enum job_skip why) {
-    emit_record(e, &(struct any_record){RECORD_JOB_SKIP, .job_skip = {j->number, id, why}});
-}
-
-/* How many can go now, when the next has so many bytes. 0 when it has to wait: then j->full says where; or
- * when it would wait for ever: skipped. */
-static uint64_t find_room(struct engine *e, struct job *j, uint64_t id, const struct queue *to,
-                          uint64_t bytes) {
-    if (never_fits(to, bytes)) {
-        skip(e, j, id, SKIP_TOO_LARGE);
+/* Purges or discards `s`, which is the next letter, and those that follow it. */
+static uint32_t remove_some(struct engine *e, struct job *j, const struct slot *s, int64_t now,
+                            uint32_t max) {
+    const enum log_use use = job_log_use(&j->image);
+    if (!log_has_room(e->log, use, LOG_DEATH_ROOM) ||
+        copies_release(e, s, now, use, LOG_DEATH_ROOM) != OK)
         return 0;
-    }
-    uint64_t room = room_in(j, to, bytes);
-    j->full = room == 0 ? to->number : 0;
-    return room;
+    return j->image.kind == JOB_PURGE ? purge_some(e, j, max) : discard_some(e, j, now, max);
 }
 
-static bool send_copy(struct engine *e, struct job *j, const struct slot *s, const struct queue *to,
-                      const struct edited_content *content, int64_t now) {
-    struct record_message copy;
-    read_message(e, s, &e->message, &copy);
-    if (copy.damaged_at) {
-        skip(e, j, s->id, SKIP_UNPATCHABLE);
-        return false;
-    }
-    copy.headers = message_headers(e, &copy);
-    const struct queue *receiver = to ? to : queue_at(&e->st, s->queue);
-    if (!find_room(e, j, s->id, receiver, content->payload.n) || !is_in_use(e, receiver))
-        return false;
-    copy_of(e, s, now, &copy);
-    change_headers(e, &copy, buf_span(&content->headers));
-    copy.payload = buf_span(&content->payload);
-    copy.image.letter.job = j->number;
-    copy.image.letter.job_part = JOB_PART_OPEN;
-    copy_to(e, s, &copy, to, now);
-    if (j->image.clear_deaths)
-        (void)forget_deaths(e, &copy);
-    if (!to)
-        copy.image.expires_at = expiry_of_sent(receiver, now, copy.ttl_ms);
-    char actor[24], number[24];
-    struct record_state r = change_of(e, s, now, EVENT_PATCHED);
-    sign(j, actor, &r.event);
-    snprintf(number, sizeof number, "%" PRIu64, copy.id);
-    r.event.error = span_str(number);
-    letter_supersede(&r.image, copy.id);
-    size_t bytes = message_bytes(&copy) + state_bytes(&r);
-    if (bytes > log_frame_bytes_max(e->log) || copy.headers.n > LIMIT_HEADERS_OF_AMQP) {
-        skip(e, j, s->id, SKIP_UNPATCHABLE);
-        return false;
-    }
-    if (copies_release(e, s, now, job_log_use(&j->image), bytes) != OK)
-        return false;
-    log_frame_begin(e->log, bytes);
-    append_message(e, &copy);
-    append_state(e, &r);
-    log_frame_end(e->log);
-    lanes_add(e, copy.id);
-    return true;
-}
-
-/* A changed copy goes in the letter's place. False when it cannot be made: skipped; or there is no
- * room. */
-static bool send_patched(struct engine *e, struct job *j, uint32_t slot, const struct queue *to,
-                         int64_t now, uint32_t *extra_work) {
-    const struct slot *s = slot_at(&e->st, slot);
-    struct message_view letter = {0};
-    enum err err = engine_letter(e, s->id, &letter);
-    struct edited_content content;
-    edited_content_init(&content, &letter, SIZE_MAX);
-    if (err == OK)
-        err = engine_edit_content(e, &letter, &(struct content_edit){.patch = j->image.patch},
-                                  &content);
-    if (err != OK)
-        skip(e, j, s->id, SKIP_UNPATCHABLE);
-    *extra_work += content.was_costly ? MOVES_PER_ENCODING : 0;
-    bool was_sent = err == OK && send_copy(e, j, s, to, &content, now);
-    edited_content_release(&content);
-    return was_sent;
-}
-
-/* -- where to -------------------------------------------------------------------------------- */
-
-/* One letter a frame: to another queue, as a changed copy, or without its deaths. Returns how many were sent. */
-static uint32_t send_one(struct engine *e, struct job *j, uint32_t i, const struct queue *to,
-                         int64_t now, uint32_t *extra_work) {
-    if (j->image.patch.n > 0)
-        return send_patched(e, j, i, to, now, extra_work);
-    if (!to || slot_at(&e->st, i)->is_shared) /* otherwise UNSYNCED_MOST limits the reads */
-        *extra_work += deadline_search_work(e, i);
-    send_anew(e, j, i, to, now);
-    return 1;
-}
-
-static bool sends_one_by_one(const struct job *j, const struct queue *to) {
-    return j->image.patch.n > 0 || to != NULL || j->image.clear_deaths;
+static bool sends_one_by_one(const struct job *j) {
+    return j->image.patch.n > 0 || j->image.to || j->image.home || j->image.clear_deaths;
 }
 
 static bool is_closed(const struct job *j, const struct queue *to) {
     return to && to->deleted_at && j->image.only_in_use;
 }
 
-bool job_find_destination(struct engine *e, const struct record_job *r, const struct slot *s,
-                          struct queue **ret) {
-    if (r->home)
-        return find_home(e, s, ret) && (*ret || !letter_is_moved(e, s));
-    struct queue *via = queue_by_number(&e->st, r->queue);
-    return via && !via->dropping && find_way(e, s, via, ret);
-}
-
-/* Sends the next letter, and those behind it when they go the same way, many in a frame. 0 when it was
- * skipped, or there is no room: then j->full says where. */
-static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, int64_t now,
-                             uint32_t most, uint32_t *extra_work) {
-    uint32_t i = next_letter(e, j);
-    if (!i)
-        return 0;
-    const struct slot *s = slot_at(&e->st, i);
-    bool has_way = to || job_find_destination(e, &j->image, s, &to);
-    if (!has_way || is_closed(j, to)) {
-        bool lies_at_home = slot_source(&e->st, s).n == 0 && find_home(e, s, &to) && !to;
-        skip(e, j, s->id, lies_at_home ? SKIP_NO_ORIGIN : SKIP_HOMELESS);
-        return 0;
-    }
-    const struct queue *receiver = to ? to : queue_at(&e->st, s->queue);
-    bool is_patched = j->image.patch.n > 0; /* it is as large as the patch makes it */
-    uint64_t room = find_room(e, j, s->id, receiver, is_patched ? 0 : s->payload_bytes);
-    if (room == 0 || (!is_patched && (!is_in_use(e, receiver) || !release_copies(e, j, i, now))))
-        return 0;
-    if (sends_one_by_one(j, to) || receiver->number != j->image.queue ||
-        error_queue_may_restore(e, s, NULL) || letter_has_deadline(e, s, NULL))
-        return send_one(e, j, i, receiver->place == s->queue ? NULL : to, now, extra_work);
-    if (j->image.home || room < most)
-        most = j->image.home ? 1 : (uint32_t)room; /* the next may have another home */
-    return change_in_place(e, j, now, most, extra_work);
-}
-
-/* A redrive writes the whole message again, unless it changes in place. It is also the only way to work off dead letters
- * that fill the disk or the memory, so it then continues at the pace of the consumers. */
-static bool has_room_for_next(struct engine *e, struct job *j) {
-    if (j->image.kind != JOB_REDRIVE)
-        return log_has_room(e->log, job_log_use(&j->image), LOG_DEATH_ROOM);
-    uint32_t i = next_letter(e, j);
-    const struct slot *s = i ? slot_at(&e->st, i) : NULL;
-    size_t bytes = s ? slot_extra(&e->st, s)->history_bytes : 0;
-    if (s && (j->image.to || j->image.home || sends_one_by_one(j, NULL) || goes_alone(e, j, i)))
-        bytes += slot_content_bytes(s);
-    for (const struct slot *copy = s; copy && (copy = copy_next(&e->st, copy));)
-        bytes += LOG_STATE_ROOM; /* release_copies */
+/* A redrive is the only way to work off dead letters that fill the disk or the memory, so it then continues at the pace of the
+ * consumers. */
+static bool has_space_for(struct engine *e, const struct job *j, const struct slot *s,
+                          bool is_rewritten) {
+    size_t bytes =
+        slot_extra(&e->st, s)->history_bytes + (is_rewritten ? slot_content_bytes(s) : 0);
+    for (const struct slot *copy = s; (copy = copy_next(&e->st, copy));)
+        bytes += LOG_STATE_ROOM; /* copies_release */
     bool is_copy = j->image.patch.n > 0, is_ahead = j->image.counts.open >= SCARCE_OPEN_MAX;
     if (is_ahead && is_copy && engine_memory_is_full(e))
         return false;
@@ -364,25 +134,87 @@ static bool has_room_for_next(struct engine *e, struct job *j) {
     return space_allows_move(e, bytes + LOG_DEATH_ROOM, is_copy ? bytes : 0);
 }
 
-static uint32_t send_some(struct engine *e, struct job *j, struct queue *to, int64_t now,
-                          uint32_t most, uint32_t *extra_work) {
+struct redrive_step {
+    struct job *job;
+    int64_t now;
+    struct span actor;
+    struct resend_plan plan;
+    uint32_t extra_work; /* in letters that change in place */
+};
+
+static enum resend_verdict plan_letter(struct engine *e, struct redrive_step *step,
+                                       const struct slot *s) {
+    const struct resend_request request = resend_request_of_job(e, &step->job->image);
+    const enum resend_verdict verdict = resend_plan(e, s, step->now, &request, &step->plan);
+    if (!step->plan.is_rewritten || s->is_shared) /* otherwise back-pressure limits the reads */
+        step->extra_work += (uint32_t)(step->plan.read_bytes / READ_BYTES_PER_MOVE);
+    step->extra_work += step->plan.was_costly ? MOVES_PER_ENCODING : 0;
+    return verdict;
+}
+
+/* Sends the planned letter and the batchable ones that follow it, in one frame. */
+static uint32_t redrive_batch(struct engine *e, struct redrive_step *step, uint32_t max) {
+    struct job *j = step->job;
+    uint64_t ids[FRAME_LETTERS];
+    uint32_t n = 0;
+    const struct slot *s;
+    max = begin_batch(e, j, step->actor, max);
+    do {
+        resend_append(e, &step->plan, step->actor);
+        ids[n++] = resend_id(&step->plan);
+        j->order.next++;
+    } while (n < max && step->extra_work < LIMIT_JOB_LETTERS && (s = next_in_batch(e, j)) &&
+             plan_letter(e, step, s) == RESEND_OK && step->plan.is_batchable);
+    log_frame_end(e->log);
+    /* Not only for an outbound job: the queue may have got its source after the selection. */
+    for (uint32_t i = 0; i < n; i++)
+        lanes_add(e, ids[i]);
+    return n;
+}
+
+/* Sends `s`, which is the next letter, and perhaps more. 0 if it was skipped or has to wait. */
+static uint32_t redrive_some(struct engine *e, struct redrive_step *step, const struct slot *s,
+                             uint32_t max) {
+    struct job *j = step->job;
+    /* Checked before the plan too, so that a job that waits for space reads nothing. */
+    const bool expects_rewrite = sends_one_by_one(j) || letter_is_moved(e, s);
+    if (!has_space_for(e, j, s, expects_rewrite))
+        return 0;
+    const enum resend_verdict verdict = plan_letter(e, step, s);
+    enum job_skip why;
+    if (resend_is_skipped(verdict, &why))
+        emit_record(e, &(struct any_record){RECORD_JOB_SKIP, .job_skip = {j->number, s->id, why}});
+    j->full = verdict == RESEND_NO_ROOM ? step->plan.to->number : 0;
+    if (verdict != RESEND_OK)
+        return 0;
+    if (step->plan.is_batchable)
+        return redrive_batch(e, step, max);
+    return (expects_rewrite || has_space_for(e, j, s, step->plan.is_rewritten)) &&
+           resend_commit(e, &step->plan, step->actor, NULL) == OK;
+}
+
+static uint32_t send_some(struct engine *e, struct job *j, int64_t now, uint32_t most,
+                          uint32_t *ret_extra_work) {
+    char actor[24];
+    struct redrive_step step = {.job = j, .now = now, .actor = job_actor(j->number, actor)};
+    resend_plan_init(&step.plan);
     uint32_t sent = 0, tries = 0;
-    while (sent < most && tries + *extra_work < LIMIT_JOB_LETTERS &&
-           j->image.counts.remaining > 0 && has_room_for_next(e, j) &&
-           log_unsynced_bytes(e->log) < UNSYNCED_MOST) {
-        uint32_t next = j->image.kind == JOB_REDRIVE ? 0 : next_letter(e, j);
-        if (next && !release_copies(e, j, next, now))
+    while (sent < most && tries + step.extra_work < LIMIT_JOB_LETTERS &&
+           j->image.counts.remaining > 0 && log_unsynced_bytes(e->log) < UNSYNCED_MOST) {
+        const uint32_t next = next_letter(e, j);
+        if (!next)
             break;
-        uint32_t left = most - sent;
+        const struct slot *s = slot_at(&e->st, next);
         uint64_t remained = j->image.counts.remaining;
-        uint32_t n = j->image.kind == JOB_PURGE     ? purge_some(e, j, left)
-                     : j->image.kind == JOB_DISCARD ? change_in_place(e, j, now, left, extra_work)
-                                                    : redrive_some(e, j, to, now, left, extra_work);
+        uint32_t n = j->image.kind == JOB_REDRIVE ? redrive_some(e, &step, s, most - sent)
+                                                  : remove_some(e, j, s, now, most - sent);
         sent += n;
         tries += n <= 1 ? MOVES_PER_LETTER : n;
         if (n == 0 && j->image.counts.remaining == remained)
             break; /* none was skipped, either */
     }
+    resend_plan_release(&step.plan);
+    *ret_extra_work = step.extra_work;
     return sent;
 }
 
@@ -425,8 +257,7 @@ static bool stops(struct engine *e, struct job *j, int64_t now, uint64_t of) {
     uint64_t died = r->counts.died_again - r->died_before + j->sending.suspects;
     if (!job_exceeds_stop_if(r, died, of))
         return false;
-    const char *others = r->is_outbound ? " or led to a new dead letter in the same topic"
-                                        : " or failed and were scheduled for a delayed retry";
+    const char *others = " or led to a new dead letter in the same topic";
     char result[192];
     snprintf(result, sizeof result, "%s of %s died again%s: %.3g %%, more than %.3g %%",
              number_grouped(died).text, number_grouped(of).text,
@@ -512,7 +343,6 @@ static void plan_next(struct engine *e, struct job *j, int64_t at) {
 
 static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
     const struct record_job *r = &j->image;
-    struct queue *to = r->to ? queue_by_number(&e->st, r->to) : NULL;
     if (stops_without_target(e, j, now))
         return 1;
     if (r->is_outbound && !source_definition(e, r->queue_name)) {
@@ -522,7 +352,7 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
     uint64_t remained = r->counts.remaining;
     j->full = 0;
     uint32_t extra_work = 0; /* in letters that change in place */
-    uint32_t most = quota(j, now), sent = most ? send_some(e, j, to, now, most, &extra_work) : 0;
+    uint32_t most = quota(j, now), sent = most ? send_some(e, j, now, most, &extra_work) : 0;
     if (r->rate_milli)
         j->due_ns += (int64_t)sent * interval_ns(r);
     bool is_held_up = most > 0 && remained > 0 && r->counts.remaining == remained;
@@ -531,7 +361,7 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
         plan_next(e, j, now + (j->full ? FULL_PAUSE_MS : BUSY_PAUSE_MS));
     else
         plan_next(e, j, r->rate_milli && by_rate > now ? by_rate : now);
-    return extra_work + (j->image.home || sends_one_by_one(j, to) ? sent * MOVES_PER_LETTER : sent);
+    return extra_work + (sends_one_by_one(j) ? sent * MOVES_PER_LETTER : sent);
 }
 
 bool job_due(struct engine *e, struct job *j, int64_t now, uint32_t *ret_done) {

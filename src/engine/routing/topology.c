@@ -359,6 +359,7 @@ enum err engine_queue_amqp(const struct engine *e, struct span queue, struct que
     const struct record_queue_amqp d = queue_declaration(q);
     const struct pattern *p = queue_pattern(&e->st, q);
     *ret = (struct queue_amqp_view){.is_declared = d.is_declared,
+                                    .was_temporary = d.was_temporary,
                                     .durable = d.durable || !d.is_declared,
                                     .exclusive = d.exclusive,
                                     .auto_delete = d.auto_delete,
@@ -392,6 +393,7 @@ enum err engine_queue_declare(struct engine *e, int64_t now, const struct queue_
     struct record_queue_amqp *a = &r.amqp;
     r.has_amqp = true;
     a->is_declared = true;
+    a->was_temporary = false;
     a->durable = d->durable;
     a->exclusive = d->exclusive;
     a->auto_delete = d->auto_delete;

@@ -88,6 +88,8 @@ enum err engine_unbind(struct engine *e, int64_t now, const struct binding_new *
  * arguments: `is_declared` is false. */
 struct queue_amqp_view {
     bool is_declared;
+    bool
+        was_temporary; /* and was restored after its deletion; its next declaration sets the flags */
     bool durable, exclusive, auto_delete;
     enum queue_type type;
     struct span arguments;           /* JSON, or empty */

@@ -10,7 +10,6 @@
 #include "engine/sources/kept.h"
 #include "engine/sources/lanes.h"
 #include "engine/sources/sources_int.h"
-#include "engine/storage/damage_int.h"
 
 #include <sys/param.h>
 
@@ -142,14 +141,6 @@ void outbound_edit_origin(struct engine *e, struct record_message *copy, const s
     buf_clear(&e->provenance);
     source_origin_pack(&origin, &e->provenance);
     copy->provenance = buf_span(&e->provenance);
-}
-
-const char *engine_outbound_refusal(struct engine *e, uint64_t id, bool has_new_payload) {
-    uint32_t i = slot_find(&e->st, id);
-    if (i && !message_is_intact(e, slot_at(&e->st, i)))
-        return DAMAGE_REFUSAL;
-    return i ? outbound_route(e, slot_at(&e->st, i), (struct span){0}, has_new_payload).refusal
-             : NULL;
 }
 
 void outbound_divert(struct engine *e, const struct slot *s, struct message_image *image) {

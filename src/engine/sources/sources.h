@@ -106,8 +106,6 @@ struct outbound_selection {
 /* False while the disk has no room to record outcomes. */
 bool engine_outbound_has_room(const struct engine *e);
 uint64_t engine_outbound_count(const struct engine *e, struct span name);
-/* Why a dead letter cannot be redriven, or NULL. The text is static. */
-const char *engine_outbound_refusal(struct engine *e, uint64_t id, bool has_new_payload);
 
 /* Sent letters stay open while their source is behind. */
 void engine_source_set_coverage(struct engine *e, struct span name, enum source_coverage coverage);

@@ -29,10 +29,14 @@ struct record_queue_amqp queue_declaration(const struct queue *q) {
     return q->amqp ? q->amqp->image : (struct record_queue_amqp){.settings = queue_settings_none()};
 }
 
-struct record_queue_amqp queue_undeclared(const struct queue *q) {
+struct record_queue_amqp queue_undeclared(const struct queue *q, bool marks_temporary) {
     const struct record_queue_amqp d = queue_declaration(q);
-    return (struct record_queue_amqp){
-        .settings = queue_settings_none(), .expired = d.expired, .max_length = d.max_length};
+    const bool is_temporary =
+        d.is_declared ? !d.durable || d.exclusive || d.auto_delete : d.was_temporary;
+    return (struct record_queue_amqp){.was_temporary = marks_temporary && is_temporary,
+                                      .settings = queue_settings_none(),
+                                      .expired = d.expired,
+                                      .max_length = d.max_length};
 }
 
 bool queue_is_exclusive(const struct queue *q) {
@@ -44,7 +48,7 @@ bool queue_is_declared(const struct queue *q) {
 }
 
 void queue_set_declaration(struct queue *q, const struct record_queue_amqp *d) {
-    if (d->is_declared || d->expired || d->max_length)
+    if (d->is_declared || d->was_temporary || d->expired || d->max_length)
         need_amqp(q)->image = *d;
     else
         queue_release_declaration(q);

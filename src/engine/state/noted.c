@@ -25,8 +25,11 @@ enum lane queue_last_lane_to_lose(const struct queue *q) {
     return q->effective.ready.drops_returned ? LANE_RETURNED : LANE_NEW;
 }
 
+/* Resent messages do not count, or they would evict others. */
 static bool loses_head(const struct queue *q) {
     return queue_is_over(q) && q->effective.ready.overflow == READY_DROP_OLDEST &&
+           !ready_limit_allows(&q->effective.ready, q->ready - q->ready_resent,
+                               q->ready_bytes - q->ready_resent_bytes) &&
            (q->ready_in[LANE_NEW] > 0 || q->ready_in[LANE_MANY] + q->ready_in[LANE_MOST] > 0 ||
             (queue_last_lane_to_lose(q) == LANE_RETURNED && q->ready_in[LANE_RETURNED] > 0));
 }

@@ -244,6 +244,10 @@ static void enter_set(struct engine_state *st, struct queue *q, uint32_t i) {
         q->ready++;
         q->ready_bytes += s->payload_bytes;
         q->ready_in[slot_lane(s)]++;
+        if (s->is_resent) {
+            q->ready_resent++;
+            q->ready_resent_bytes += s->payload_bytes;
+        }
         queue_wake(st, q);
         queue_note_length(st, q);
     }
@@ -270,6 +274,10 @@ static void leave_set(struct engine_state *st, struct queue *q, uint32_t i) {
         q->ready--;
         q->ready_bytes -= s->payload_bytes;
         q->ready_in[slot_lane(s)]--;
+        if (s->is_resent) {
+            q->ready_resent--;
+            q->ready_resent_bytes -= s->payload_bytes;
+        }
     }
     if (s->extra)
         timers_clear(&st->timers, i);

@@ -278,7 +278,7 @@ struct record_queue queue_image(const struct queue *q) {
     };
     memcpy(r.deaths_by, q->deaths_by, sizeof r.deaths_by);
     r.amqp = queue_declaration(q);
-    r.has_amqp = r.amqp.is_declared || r.amqp.expired || r.amqp.max_length;
+    r.has_amqp = r.amqp.is_declared || r.amqp.was_temporary || r.amqp.expired || r.amqp.max_length;
     return r;
 }
 

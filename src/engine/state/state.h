@@ -339,6 +339,7 @@ struct queue {
     unsigned passed;             /* messages handed out since one of those was; not durable */
     uint64_t bytes[STATE_COUNT]; /* of payloads */
     uint64_t ready_bytes;        /* the same, of those that are ready */
+    uint64_t ready_resent, ready_resent_bytes;
     uint32_t sets[SET_COUNT];
     uint32_t last[SET_COUNT]; /* of each set, 0 = not known */
     uint32_t timer;           /* retention and idempotency: when upkeep is due */

@@ -1,0 +1,148 @@
+"""Replay, edit, redrive and their dry runs share one plan: destination, capacity and refusals."""
+import pika
+import pytest
+
+from lib.observe import eventually
+
+VERBS = ["replay", "edit", "redrive", "patch"]
+PATCH = [{"op": "set", "path": "payload.fixed", "value": True}]
+
+
+def leads_to(queue):
+    return {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue}
+
+
+def depth(channel, queue):
+    return channel.queue_declare(queue, passive=True).method.message_count
+
+
+def receive(channel, queue):
+    eventually(lambda: depth(channel, queue))
+    return channel.basic_get(queue)
+
+
+def reject(channel, queue):
+    channel.basic_reject(receive(channel, queue)[0].delivery_tag, requeue=False)
+    depth(channel, queue)  # its reply follows the rejection
+
+
+def make_letter(channel, queue, body="{}"):
+    channel.basic_publish("", queue, body)
+    reject(channel, queue)
+
+
+def letter_path(broker, queue):
+    [letter] = broker.request("GET", f"/dead?queue={queue}")["letters"]
+    return f"/queues/{queue}/messages/{letter['id']}"
+
+
+def resend(broker, verb, queue, **options):
+    if verb in ("edit", "patch"):
+        options["patch"] = PATCH
+    if verb in ("replay", "edit"):
+        return broker.request("POST", f"{letter_path(broker, queue)}/{verb}", options)
+    return broker.request("POST", "/redrives", {"queue": queue, "all": True, **options})
+
+
+@pytest.mark.parametrize("verb", VERBS)
+@pytest.mark.parametrize("delay_queue", ["kept", "deleted", "recreated"])
+def test_a_delayed_letter_returns_to_the_queue_where_it_failed(broker, channel, queue, verb, delay_queue):
+    work, delay = f"{queue}.work", f"{queue}.delay"
+    channel.queue_declare(work, durable=True, arguments=leads_to(queue))
+    channel.queue_declare(delay, durable=True, arguments=leads_to(work))
+    channel.basic_publish("", delay, "{}", pika.BasicProperties(expiration="1"))
+    reject(channel, work)
+    if delay_queue != "kept":
+        channel.queue_delete(delay)
+    if delay_queue == "recreated":
+        channel.queue_declare(delay, durable=True, arguments=leads_to(work))
+    assert resend(broker, "redrive", queue, dry_run=True)["destinations"] == [work]
+    resend(broker, verb, queue)
+    method, properties, _ = receive(channel, work)
+    assert (method.routing_key, properties.expiration) == (work, None)
+    channel.basic_reject(method.delivery_tag, requeue=False)
+    eventually(lambda: depth(channel, queue))
+    assert resend(broker, "redrive", queue, dry_run=True)["destinations"] == [work]
+
+
+@pytest.mark.parametrize("verb", VERBS)
+@pytest.mark.parametrize("limit", [{"x-max-length": 3}, {"x-max-length-bytes": 60}])
+def test_a_resend_evicts_no_message_at_once_or_later(broker, channel, queue, verb, limit):
+    work = f"{queue}.work"
+    live = [b"%20d" % n for n in range(4)]
+    before = 3 if verb in ("replay", "edit") else 1  # a job waits while the queue is full
+    channel.queue_declare(work, durable=True, arguments=limit)
+    make_letter(channel, work)
+    for body in live[:before]:
+        channel.basic_publish("", work, body)
+    resend(broker, verb, work)
+    eventually(lambda: depth(channel, work) > before)
+    for body in live[before:]:
+        channel.basic_publish("", work, body)
+    bodies = [channel.basic_get(work, auto_ack=True)[2] for _ in range(depth(channel, work))]
+    assert len(bodies) == 4 and [b for b in bodies if b in live] == live[1:]  # as without the resend
+
+
+@pytest.mark.parametrize("verb", VERBS)
+@pytest.mark.parametrize("limit", [{"max_messages": 3}, {"max_bytes": 60}])
+def test_parked_messages_do_not_block_the_letter_that_they_wait_for(broker, channel, queue, verb, limit):
+    broker.request("PATCH", f"/queues/{queue}", {"order": "park", **limit})
+    broker.request("POST", f"/queues/{queue}/messages", {"payload": "{}", "key": "k"})
+    reject(channel, queue)
+    for _ in range(3):
+        broker.request("POST", f"/queues/{queue}/messages", {"payload": "x" * 20, "key": "k"})
+    resend(broker, verb, queue)
+    for first_byte in b"{xxx":
+        method, _, body = receive(channel, queue)
+        assert body[0] == first_byte
+        channel.basic_ack(method.delivery_tag)
+
+
+@pytest.mark.parametrize("reason", ["homeless", "too_large", "unpatchable"])
+def test_a_plan_skips_the_letters_that_its_job_skips(broker, channel, queue, reason):
+    good, bad = f"{queue}.good", f"{queue}.bad"
+    for name, body in ((good, "{}"), (bad, "no JSON")):
+        channel.queue_declare(name, durable=True, arguments=leads_to(queue))
+        make_letter(channel, name, body)
+    if reason == "homeless":
+        channel.queue_delete(bad)
+    if reason == "too_large":
+        broker.request("PATCH", f"/queues/{bad}", {"max_bytes": 3})
+    verb = "patch" if reason == "unpatchable" else "redrive"
+    plan = resend(broker, verb, queue, dry_run=True)
+    assert (plan["remaining"], plan["skipped_by"].get(reason), plan["destinations"]) == (1, 1, [good])
+    path = f"/redrives/{resend(broker, verb, queue, max_count=plan['max_count'])['id']}"
+    channel.basic_ack(receive(channel, good)[0].delivery_tag)
+    eventually(lambda: broker.request("GET", path)["state"] == "done")
+    assert broker.request("GET", path)["skipped_by"] == plan["skipped_by"]
+
+
+@pytest.mark.parametrize("dry_run", [True, False])
+@pytest.mark.parametrize("verb, status", [("replay", 409), ("edit", 409), ("edit", 429)])
+def test_a_dry_run_is_refused_like_the_run(broker, channel, queue, verb, status, dry_run):
+    work = f"{queue}.work"
+    channel.queue_declare(work, durable=True, arguments=leads_to(queue))
+    make_letter(channel, work)
+    broker.request("PATCH", f"/queues/{work}", {"max_messages": 1})
+    channel.basic_publish("", work, "live")
+    if status == 409:
+        channel.queue_delete(work)
+    with pytest.raises(AssertionError, match=f": {status} "):
+        resend(broker, verb, queue, dry_run=dry_run)
+
+
+@pytest.mark.parametrize("declared", [{}, {"durable": True, "auto_delete": True}, {"exclusive": True}])
+def test_a_restored_temporary_queue_accepts_its_declaration(broker, connect, channel, queue, declared):
+    work = f"{queue}.work"
+    channel.queue_declare(work, **declared)
+    make_letter(channel, work)
+    channel.queue_delete(work)
+    resend(broker, "replay", work)
+    broker.stop()
+    broker.start()
+    owner = connect().channel()
+    assert owner.queue_declare(work, **declared).method.message_count == 1
+    with pytest.raises(pika.exceptions.ChannelClosedByBroker) as refusal:
+        connect().channel().queue_declare(work, durable=True)
+    assert refusal.value.reply_code == (405 if "exclusive" in declared else 406)
+    assert receive(owner, work)[2] == b"{}"
