@@ -1,6 +1,8 @@
 """A dead letter has the same reason, cause and version in every list, count and filter, wherever it is stored."""
 import pytest
 
+from lib.client import Client
+
 DAY = 86400
 CARD = "4000123412341234"
 
@@ -85,6 +87,23 @@ def test_a_message_that_expires_before_its_retry(world, has_dlq):
     fail_one(orders, permanent=False, ttl_seconds=60)
     world.wait(90)
     assert identity(orders)[0] == "expired"
+
+
+def test_a_cancelled_retry_that_is_restored(world):
+    orders = world.queue()
+    retry = fail_one(orders, permanent=False)
+    world.client.delete(f"{orders.path}/messages/{retry['id']}")
+    orders.undiscard(retry)
+    assert identity(orders)[0] == "manual"
+
+
+def test_an_expired_letter_that_is_imported(world, start):
+    orders = world.queue()
+    fail_one(orders, permanent=False, ttl_seconds=60)
+    world.wait(90)
+    other = Client(start(), now=world.time())
+    other.take_in(orders.name, orders.letters(attempts="yes", exact="yes"))
+    assert identity(other.queue(orders.name)) == identity(orders)
 
 
 @pytest.mark.parametrize("end", ["source", "other work", "parking lot", "nowhere"])

@@ -20,7 +20,9 @@ static void put_versions(struct json_writer *w, const struct group_view *g) {
         json_begin(w, '{');
         view_text(w, "version", g->versions[i].name);
         view_number(w, "count", g->versions[i].count);
-        view_number(w, "total", g->versions[i].total);
+        /* A cancelled message becomes a letter without a death. */
+        const uint64_t count = g->versions[i].count, deaths = g->versions[i].total;
+        view_number(w, "total", deaths > count ? deaths : count);
         json_end(w, '}');
     }
     json_end(w, ']');

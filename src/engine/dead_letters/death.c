@@ -51,15 +51,11 @@ static struct failure_facts with_stored_reason(const struct engine *e, const str
 static struct span read_version(struct engine *e, const struct slot *s,
                                 const struct record_event *death, struct buf *storage) {
     const struct extra *x = slot_extra(&e->st, s);
-    struct record_event failure = *death;
-    uint64_t position = s->state == STATE_PROCESSING ? x->history : 0;
-    size_t bytes;
-    if (death->event == EVENT_EXPIRED && x->error) {
-        position = x->error;
-        read_event(e, position, storage, &failure, &bytes);
-    }
-    return failure.worker_version.n > 0 ? failure.worker_version
-                                        : read_claim(e, position, storage).worker_version;
+    if (death->event == EVENT_EXPIRED && x->error)
+        return error_version(e, s, storage);
+    if (death->worker_version.n > 0 || s->state != STATE_PROCESSING)
+        return death->worker_version;
+    return read_claim(e, x->history, storage).worker_version;
 }
 
 static void emit_plain_move(struct engine *e, uint32_t slot, int64_t now,

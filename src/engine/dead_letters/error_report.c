@@ -26,6 +26,16 @@ bool error_find_specific(struct engine *e, const struct slot *s, bool is_fatal,
     return keeps_error || error_is_attached(ret);
 }
 
+struct span error_version(struct engine *e, const struct slot *s, struct buf *storage) {
+    const uint64_t position = slot_extra(&e->st, s)->error;
+    struct record_event failure = {0};
+    size_t bytes;
+    if (position)
+        read_event(e, position, storage, &failure, &bytes);
+    return failure.worker_version.n > 0 ? failure.worker_version
+                                        : read_claim(e, position, storage).worker_version;
+}
+
 struct record_event error_of_report(struct engine *e, const struct error_report *r) {
     return (struct record_event){
         .worker = span_cut_utf8(r->worker, LIMIT_WORKER),

@@ -15,6 +15,8 @@ bool error_is_attached(const struct record_event *line);
  * `is_fatal`, the one that a letter in a dead-letter queue died of. The texts are in e->facts. */
 bool error_find_specific(struct engine *e, const struct slot *s, bool is_fatal,
                          struct record_event *ret);
+/* The worker version at the last stored failure: its own, else that of its claim. The result points into `storage`. */
+struct span error_version(struct engine *e, const struct slot *s, struct buf *storage);
 /* Applies the owner's `group_by`. Overwrites e->message; the result points into e->grouping. */
 struct failure_facts error_group_by(struct engine *e, const struct slot *s,
                                     struct failure_facts facts);

@@ -206,6 +206,14 @@ static void restore_position(const struct queue *q, const struct letter_new *l,
         set_order(&m->image, q, first_id(l), m->key);
 }
 
+/* The failure's own version, else that of its claim. */
+static struct span version_of(const struct letter_new *l, const struct letter_attempt *failure) {
+    const struct letter_attempt *a = failure;
+    while (a->worker_version.n == 0 && a > l->attempts && a[-1].attempt == failure->attempt)
+        a--;
+    return a->worker_version;
+}
+
 /* Appends the letter's cause group in `q`. `source` is the queue that owns the letter, or NULL if `q` does. */
 static void append_cause(struct engine *e, int64_t now, const struct queue *q,
                          const struct queue *source, const struct letter_new *l,
@@ -220,7 +228,7 @@ static void append_cause(struct engine *e, int64_t now, const struct queue *q,
         facts.error = failure->error;
         facts.detail = failure->detail;
         facts.fingerprint = failure->fingerprint;
-        version = failure->worker_version;
+        version = version_of(l, failure);
     }
     struct message_view content = {.queue = facts.queue,
                                    .origin = l->origin,

@@ -116,11 +116,13 @@ struct last_death last_death_of(struct engine *e, const struct slot *s) {
 static void choose_cause(struct engine *e, const struct slot *s, int64_t now,
                          const struct last_death *d, struct group_choice *ret) {
     uint32_t place = slot_letter(&e->st, s)->group;
+    const struct span version = d->failure.worker_version.n > 0 ? d->failure.worker_version
+                                                                : error_version(e, s, &e->story);
     if (place && !has_failed_since(e, s)) { /* it is still open in its cause */
         const struct record_group *g = &group_at(&e->st, place)->image;
         *ret = (struct group_choice){.group = g->group, .version = VERSION_NONE};
         for (uint8_t i = 0; i < g->version_count; i++)
-            if (span_equal(g->versions[i].name, d->failure.worker_version))
+            if (span_equal(g->versions[i].name, version))
                 ret->version = i;
         return;
     }
@@ -130,8 +132,7 @@ static void choose_cause(struct engine *e, const struct slot *s, int64_t now,
     grouped.fingerprint.n = 0; /* as at collection, the queue's group_by takes precedence */
     grouped = error_group_by(e, s, grouped);
     grouped = mask_cause(e, s, grouped.fingerprint.n > 0 ? grouped : own);
-    group_choose_for(e, now, q, &grouped, (struct group_subject){.slot = s},
-                     d->failure.worker_version, false, ret);
+    group_choose_for(e, now, q, &grouped, (struct group_subject){.slot = s}, version, false, ret);
     if (ret->image.total == 0) { /* the group is new, and a recall counts no death */
         ret->image.total = 1;
         ret->image.first_seen = ret->image.last_seen = d->at;

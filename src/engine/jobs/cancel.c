@@ -1,6 +1,7 @@
 /* Messages that wait: taken back, one or many, let go before their time, or made letters for a redrive
  * that takes them, too. What is taken back ends as if somebody had killed and discarded it in one act: no
  * death is counted, and undiscarding makes it a dead letter, which does nothing until it is sent again. */
+#include "engine/dead_letters/error_report.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/jobs/jobs.h"
 #include "engine/storage/space.h"
@@ -28,37 +29,37 @@ static void choose_group(struct engine *e, int64_t now, const struct slot *s,
                                         .error = failure.error,
                                         .detail = failure.detail};
     const struct failure_facts masked = mask_cause(e, s, facts);
-    group_choose(e, now, q, &masked, (struct span){0}, false, ret);
+    group_choose(e, now, q, &masked, error_version(e, s, &e->story), false, ret);
     if (ret->is_written && !ret->image.first_seen) /* no death says when it was seen */
         ret->image.first_seen = ret->image.last_seen = now;
 }
 
-static void make_letter(const struct engine *e, int64_t now, uint32_t group,
+static void make_letter(const struct engine *e, int64_t now, const struct group_choice *cause,
                         struct message_image *m) {
     m->reason = REASON_MANUAL;
     m->has_letter = true;
     m->letter.died_at = now;
     m->letter.dead_seq = e->st.next_dead_seq;
-    m->letter.group = group;
-    m->letter.version = VERSION_NONE;
+    m->letter.group = cause->group;
+    m->letter.version = cause->version;
 }
 
 static struct record_state letter_of(const struct engine *e, const struct slot *s, int64_t now,
-                                     uint32_t group) {
+                                     const struct group_choice *cause) {
     struct record_state r = change_of(e, s, now, EVENT_NONE);
-    make_letter(e, now, group, &r.image);
+    make_letter(e, now, cause, &r.image);
     return r;
 }
 
 /* `job`: that takes it, or 0. */
 static struct record_state change_by(const struct engine *e, const struct slot *s, int64_t now,
-                                     uint32_t group, uint32_t job, enum discard_reason why,
-                                     const struct act *who) {
+                                     const struct group_choice *cause, uint32_t job,
+                                     enum discard_reason why, const struct act *who) {
     struct record_state r = change_of(e, s, now, EVENT_DISCARDED);
     if (job && r.job_was == JOB_PART_NONE) /* else it is counted in the one that had sent it */
         r.image.letter.job = job;
     discard_change(e, &r, now, why, who->reason);
-    make_letter(e, now, group, &r.image);
+    make_letter(e, now, cause, &r.image);
     r.image.is_retry = false;
     r.event.worker = who->actor;
     return r;
@@ -79,7 +80,7 @@ enum err engine_cancel(struct engine *e, int64_t now, struct span queue, uint64_
         entry_about(q, now, AUDIT_CANCEL, id, &who, discard_reason_name(why));
     struct group_choice choice;
     choose_group(e, now, s, &choice);
-    const struct record_state r = change_by(e, s, now, choice.group, 0, why, &who);
+    const struct record_state r = change_by(e, s, now, &choice, 0, why, &who);
     size_t bytes = choice.bytes + state_bytes(&r) + audit_bytes(&entry);
     if (!log_has_room(e->log, LOG_USE_SETTLE, bytes))
         return ERR_DISK_FULL;
@@ -250,9 +251,9 @@ static void change_some(struct engine *e, struct record_job *r, const uint64_t *
     group_append(e, &choice);
     for (uint32_t i = 0; i < n; i++) {
         const struct slot *s = slot_at(&e->st, slot_find(&e->st, ids[i]));
-        const struct record_state change =
-            takes_back ? change_by(e, s, now, choice.group, r->job, r->why, &who)
-                       : letter_of(e, s, now, choice.group);
+        const struct record_state change = takes_back
+                                               ? change_by(e, s, now, &choice, r->job, r->why, &who)
+                                               : letter_of(e, s, now, &choice);
         append_state(e, &change);
     }
     append_job(e, r);
