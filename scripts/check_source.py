@@ -234,6 +234,25 @@ def only_the_consumer_service_claims():
                     yield f"{name}:{number}: {m.group()} is only for the engine and service/consumers/"
 
 
+def only_the_transition_table_changes_messages():
+    """States, removals and outcomes in jobs are decided in engine/lifecycle/transition.c. Apply, checkpoints and salvage only copy them."""
+    may_use = {
+        r"(image\.|image->)state =(?!=)": ("dead_letters/groups.c", "dead_letters/regroup.c", "reports/late_error.c"),  # of causes
+        r"(\.|->)state =(?!=)[^;,]*\bSTATE_(?!WAITING)\w+": ("sources/sent_view.c",),
+        r"(\.|->)(job_part|job_was|job_outcome) =(?!=)": ("read.c", "sources/sent_view.c"),  # these fill views
+        r"\b(emit|append)_gone\(e": ("records/append.c",),
+        r"counts\.(succeeded|died_again|open) *([-+]{2}|[-+]?=(?!=))": (),
+    }
+    everywhere = ("lifecycle/transition.c", "state/", "checkpoint/", "storage/salvage_")
+    for name in tree("src/engine/*.[ch]"):
+        code = code_of(name)
+        for pattern, files in may_use.items():
+            if not name.removeprefix("src/engine/").startswith(everywhere + files):
+                for m in re.finditer(pattern, code):
+                    number = code.count("\n", 0, m.start()) + 1
+                    yield f"{name}:{number}: {m.group()} is only for engine/lifecycle/transition.c"
+
+
 def prose_wraps():
     """Tables, headings and code are as wide as they are; so is one word, which a code span is, too."""
     for name in tree("*.md"):
@@ -262,6 +281,7 @@ RULES = [
     no_banned_function,
     engine_reads_only_the_effective_policy,
     only_the_consumer_service_claims,
+    only_the_transition_table_changes_messages,
     prose_wraps,
     nothing_is_left_to_do,
 ]
