@@ -1,5 +1,6 @@
 core_sources += files(
   'address.c',
+  'answer.c',
   'pool.c',
   'proxy.c',
   'resolver.c',

@@ -1,10 +1,9 @@
 #include "outbound/response.h"
 
 #include "base/clock.h"
+#include "outbound/answer.h"
 
-#include <curl/curl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <strings.h>
 #include <sys/param.h>
 
@@ -42,20 +41,11 @@ static int on_value(llhttp_t *parser, const char *bytes, size_t count) {
     return 0;
 }
 
-/* Returns 0 only for an invalid value: zero and past dates still ask the caller to slow down. */
-static int64_t parse_retry_after(const char *value) {
-    const size_t digits = strspn(value, "0123456789");
-    if (digits > 0) /* the year of an ISO 8601 date is not a number of seconds */
-        return value[digits] == '-' ? 0 : MAX(strtoll(value, NULL, 10), 1);
-    const int64_t date = curl_getdate(value, NULL);
-    return date < 0 ? 0 : MAX(date - clock_now_ms() / 1000, 1);
-}
-
 static int on_header(llhttp_t *parser) {
     struct response_reader *r = (struct response_reader *)parser;
     struct webhook_result *result = r->result;
     if (strcasecmp(r->name, "Retry-After") == 0)
-        result->retry_after_seconds = parse_retry_after(r->value);
+        result->retry_after_seconds = answer_parse_retry_after_seconds(r->value, clock_now_ms());
     else if (result->status < 400 && strcasecmp(r->name, "Location") == 0)
         snprintf(result->error, sizeof result->error,
                  "the receiver answered %d; redirects are not followed (Location: %.*s)",

@@ -7,6 +7,7 @@
 #include "engine/queues.h"
 #include "engine/storage/lineage.h"
 #include "net/loop.h"
+#include "outbound/answer.h"
 #include "push/request.h"
 #include "push/settings.h"
 #include "service/dispatcher.h"
@@ -21,7 +22,6 @@ enum {
     SERVER_CALLS_MAX = 4096,
     SERVER_BYTES_MAX = 256 * 1024 * 1024,
     TESTS_MAX = 16,
-    RETRY_AFTER_SECONDS_MAX = 3600,
     WAIT_LOGGED_MS = 60000,
     SWEEP_MS = 1000,
 };
@@ -120,7 +120,7 @@ static enum pushback pushback_of(const struct push_request *request) {
         return PUSHBACK_THROTTLED;
     if (request->format != PUSH_RAW)
         return PUSHBACK_BACK_OFF;
-    if (r->status == 429 || (r->status == 503 && r->retry_after_seconds > 0))
+    if (answer_is_throttling(r->status, r->retry_after_seconds > 0))
         return PUSHBACK_THROTTLED;
     return r->status == 410 ? PUSHBACK_GONE : PUSHBACK_NONE;
 }
@@ -139,9 +139,7 @@ static struct dispatch_outcome outcome_of(struct push *p, struct push_request *r
     return (struct dispatch_outcome){
         .result = DISPATCH_FAILED,
         .pushback = pushback,
-        .delay_ms = pushback == PUSHBACK_THROTTLED
-                        ? 1000 * MIN(r->retry_after_seconds, RETRY_AFTER_SECONDS_MAX)
-                        : 0,
+        .delay_ms = pushback == PUSHBACK_THROTTLED ? 1000 * r->retry_after_seconds : 0,
         .error_class = span_str(r->error_class),
         .error = span_str(r->refusal != ADDRESS_ALLOWED ? refusals[r->refusal] : r->error),
         .detail = buf_span(&p->detail),

@@ -22,6 +22,7 @@
 /* -- configuration --------------------------------------------------------------------------- */
 
 struct credential_provider;
+struct source_throttle;
 
 struct source_names {
     const char **items;
@@ -42,6 +43,7 @@ struct source_config {
     int64_t observe_ms;   /* 0: derived from the broker's retry settings */
     const struct json *options; /* an object of strings, or NULL */
     struct credential_provider *credentials, *registry_credentials; /* sources/auth.h; or NULL */
+    struct source_throttle *throttle;                               /* sources/throttle.h */
 };
 
 /* Set with `--option NAME=VALUE`. */
@@ -140,6 +142,7 @@ enum source_outcome {
     SOURCE_RETRY, /* not attempted if `result` is empty; otherwise not confirmed. It is sent again */
     SOURCE_SENT,  /* the broker has confirmed it */
     SOURCE_REFUSED, /* not stored, and an operator has to act: no such topic, no permission, too large */
+    SOURCE_DEFERRED, /* certainly not stored, for a reason that may pass: throttled, not connected. It is sent again */
 };
 
 struct source_delivery {

@@ -7,6 +7,7 @@
 #include "credentials/method.h"
 #include "sources/auth.h"
 #include "sources/dialects.h"
+#include "sources/throttle.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -151,6 +152,7 @@ struct source_definition *source_definition_new(struct span name, const struct j
     if (has_control_character(name))
         field_error_add(errors, "", "name", "out_of_range", "must not contain control characters");
     struct source_definition *d = mem_alloc(sizeof *d);
+    d->config.throttle = source_throttle_new();
     d->name = mem_alloc(name.n + 1);
     memcpy(d->name, name.p, name.n);
     buf_init(&d->text, SIZE_MAX);
@@ -172,6 +174,7 @@ void source_definition_free(struct source_definition *d) {
     if (d == NULL)
         return;
     source_auth_release(&d->config);
+    source_throttle_free(d->config.throttle);
     free(d->config.dead.items);
     free(d->config.allow.items);
     free(d->config.live.items);

@@ -99,6 +99,7 @@ sources_files = files(
   'sqs/writer.c',
   'stored_record.c',
   'stream.c',
+  'throttle.c',
   'transport.c',
   'watcher.c',
   'write_back.c',

@@ -24,8 +24,7 @@ struct fetch {
     uint64_t generation; /* of the provider's token, or 0 */
     bool lacks_token;
     char error[CURL_ERROR_SIZE];
-    struct buf reply;
-    long status;                      /* of the reply; 0 if there was none */
+    struct transport_reply reply;
     uint64_t visited[REFERENCES_MAX]; /* hashes of the references' paths */
     size_t visited_count;
     bool has_names; /* a JSON Schema refers to others by the name of the reference */
@@ -87,13 +86,13 @@ static struct json *get(struct fetch *f, const char *path) {
     const char *base = source_option(f->context->config, "schema-registry");
     char url[2 * PATH_SIZE];
     snprintf(url, sizeof url, "%s%s%s", base, base[strlen(base) - 1] == '/' ? "" : "/", path);
-    buf_clear(&f->reply);
-    CURLcode code = transport_perform(f->curl, url, f->error, &f->status);
-    if (f->status == 401 && f->generation != 0)
+    const bool ok =
+        transport_perform(f->context, f->curl, "the schema registry", url, f->error, &f->reply);
+    const CURLcode code = f->reply.code;
+    if (f->reply.status == 401 && f->generation != 0)
         credential_refused(provider_of(f->context->config), f->generation);
     struct json_error ignored;
-    struct json *reply =
-        code == CURLE_OK ? json_parse_foreign(buf_span(&f->reply), &ignored) : NULL;
+    struct json *reply = ok ? json_parse_foreign(buf_span(&f->reply.body), &ignored) : NULL;
     if (code == CURLE_WRITE_ERROR)
         source_fail(f->context, "the schema is too large");
     else if (code == CURLE_PROXY)
@@ -101,9 +100,7 @@ static struct json *get(struct fetch *f, const char *path) {
                     "cannot reach the schema registry: the proxy is down or refused the request");
     else if (code != CURLE_OK) /* readers see this text, so it names no address */
         source_fail(f->context, "cannot reach the schema registry: %s", curl_easy_strerror(code));
-    else if (f->status != 200)
-        source_fail(f->context, "the schema registry returned status %ld", f->status);
-    else if (!json_is(json_get(reply, "schema"), JSON_STRING))
+    else if (ok && !json_is(json_get(reply, "schema"), JSON_STRING))
         source_fail(f->context, "the schema registry returned an invalid reply");
     else
         return reply;
@@ -220,13 +217,12 @@ static bool fetch_root(struct fetch *f, const char *id, struct buf *out) {
 /* Call fetch_close even if this fails. */
 static bool fetch_open(struct fetch *f, struct source_context *context, long timeout_ms) {
     *f = (struct fetch){.context = context};
-    buf_init(&f->reply, REPLY_BYTES_MAX);
+    buf_init(&f->reply.body, REPLY_BYTES_MAX);
     f->curl = transport_new_with_ca(context, source_option(context->config, "schema-registry"),
                                     "schema-registry-ca", f->error);
     if (f->curl == NULL)
         return false;
     curl_easy_setopt(f->curl, CURLOPT_TIMEOUT_MS, timeout_ms);
-    transport_set_output(f->curl, &f->reply);
     set_headers(f);
     struct credential_provider *provider = provider_of(context->config);
     return provider != NULL ? set_token(f, provider) : set_secret(f);
@@ -235,12 +231,12 @@ static bool fetch_open(struct fetch *f, struct source_context *context, long tim
 static void fetch_close(struct fetch *f) {
     transport_free(f->curl);
     curl_slist_free_all(f->headers);
-    buf_release(&f->reply);
+    buf_release(&f->reply.body);
 }
 
 /* A schema may be missing (404) or belong to another user (403). */
 static bool is_available(const struct fetch *f) {
-    return f->status == 200 || f->status == 403 || f->status == 404;
+    return f->reply.status == 200 || f->reply.status == 403 || f->reply.status == 404;
 }
 
 bool registry_fetch(struct source_context *context, const char *id, struct buf *out,

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "outbound/proxy.h"
+#include "sources/throttle.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -42,6 +43,17 @@ void rest_client_release(struct rest_client *c) {
     transport_free(c->prototype);
 }
 
+static void read_answer(struct rest_request *r) {
+    const int64_t wait_ms = answer_wait_ms(r->curl);
+    r->quote = transport_quote(r->client->context, r->reply, buf_span(&r->received));
+    r->may_have_effect = !answer_is_refusal(r->status, wait_ms > 0);
+    if (wait_ms == 0)
+        return;
+    char answer[SOURCE_TEXT_MAX];
+    snprintf(answer, sizeof answer, "%s: HTTP status %ld%s", r->action, r->status, r->quote.text);
+    source_throttle_start(r->client->context, r->action, wait_ms, answer);
+}
+
 static void finish(const CURLMsg *message) {
     char *pointer = NULL;
     curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &pointer);
@@ -57,10 +69,12 @@ static void finish(const CURLMsg *message) {
         struct json_error error;
         r->reply = json_parse_lossy(buf_span(&r->received), &error);
         curl_easy_getinfo(r->curl, CURLINFO_RESPONSE_CODE, &r->status);
+        if (r->status >= 400)
+            read_answer(r);
     } else if (r->code == CURLE_WRITE_ERROR) {
         snprintf(r->error, sizeof r->error, "the reply to %s exceeds %zu bytes", r->action,
                  r->received.max);
-    } else if (r->code == CURLE_ABORTED_BY_CALLBACK && r->was_sent) {
+    } else if (r->code == CURLE_ABORTED_BY_CALLBACK && r->is_sent_once && r->may_have_effect) {
         snprintf(r->error, sizeof r->error, "%s: the connection was closed without a reply",
                  r->action);
     }
@@ -140,17 +154,21 @@ static size_t receive_bytes(char *bytes, size_t size, size_t count, void *reques
 }
 
 /* If a reused connection closes without a reply, libcurl silently sends the request again on a new one. */
-static int refuse_second_copy(void *request, char *remote_ip, char *local_ip, int remote_port,
-                              int local_port) {
+static int before_sending(void *request, char *remote_ip, char *local_ip, int remote_port,
+                          int local_port) {
     struct rest_request *r = request;
     (void)remote_ip, (void)local_ip, (void)remote_port, (void)local_port;
-    if (r->was_sent)
+    if (r->is_sent_once && r->may_have_effect)
         return CURL_PREREQFUNC_ABORT;
-    r->was_sent = true;
+    r->may_have_effect = true;
     return CURL_PREREQFUNC_OK;
 }
 
 void rest_request_start(struct rest_request *r, const char *url, long silence_seconds) {
+    if (!source_throttle_check(r->client->context, r->action)) {
+        rest_request_fail(r);
+        return;
+    }
     rest_request_add_header(r, "Expect:", span_str(""));
     r->curl = curl_easy_duphandle(r->client->prototype);
     assert(r->curl != NULL);
@@ -164,10 +182,8 @@ void rest_request_start(struct rest_request *r, const char *url, long silence_se
     curl_easy_setopt(r->curl, CURLOPT_WRITEFUNCTION, receive_bytes);
     curl_easy_setopt(r->curl, CURLOPT_WRITEDATA, r);
     curl_easy_setopt(r->curl, CURLOPT_HTTPHEADER, r->headers);
-    if (r->is_sent_once) {
-        curl_easy_setopt(r->curl, CURLOPT_PREREQFUNCTION, refuse_second_copy);
-        curl_easy_setopt(r->curl, CURLOPT_PREREQDATA, r);
-    }
+    curl_easy_setopt(r->curl, CURLOPT_PREREQFUNCTION, before_sending);
+    curl_easy_setopt(r->curl, CURLOPT_PREREQDATA, r);
     if (r->body.n > 0) {
         curl_easy_setopt(r->curl, CURLOPT_POSTFIELDS, r->body.p);
         curl_easy_setopt(r->curl, CURLOPT_POSTFIELDSIZE, (long)r->body.n);
@@ -176,6 +192,8 @@ void rest_request_start(struct rest_request *r, const char *url, long silence_se
 }
 
 void rest_request_fail(struct rest_request *r) {
+    if (r->curl != NULL)
+        curl_multi_remove_handle(r->client->multi, r->curl);
     memcpy(r->error, r->client->context->error, sizeof r->error);
     r->is_done = true;
 }
@@ -187,12 +205,7 @@ void rest_request_resume(struct rest_request *r) {
 }
 
 int64_t rest_request_date(const struct rest_request *r) {
-    struct curl_header *header;
-    if (r->status == 0 ||
-        curl_easy_header(r->curl, "Date", 0, CURLH_HEADER, -1, &header) != CURLHE_OK)
-        return 0;
-    const int64_t seconds = curl_getdate(header->value, NULL);
-    return seconds > 0 && seconds < INT64_MAX / 2000 ? seconds * 1000 : 0;
+    return r->status != 0 ? answer_date(r->curl) : 0;
 }
 
 void rest_request_wait(struct rest_request *r) {

@@ -12,7 +12,7 @@ struct rest_client {
 
 struct rest_request {
     struct rest_client *client;
-    const char *action;            /* for error texts */
+    const char *action;            /* for error texts and sources/throttle.h */
     struct json_writer parameters; /* writes to `body` */
     struct buf body;               /* a request without one is a GET */
     const char *method;            /* instead of GET or POST, or NULL */
@@ -29,9 +29,10 @@ struct rest_request {
     struct buf received; /* the reply, unless it is JSON */
     size_t reply_bytes;
     char error[SOURCE_TEXT_MAX]; /* if the status is 0 */
+    struct answer_text quote;    /* if the status is that of an error */
+    bool may_have_effect;        /* it was sent, and not refused */
 
     /* Private. */
-    bool was_sent;
     CURL *curl;
     struct curl_slist *headers;
 };
@@ -47,9 +48,9 @@ struct rest_request *rest_request_new(struct rest_client *c, const char *action,
 void rest_request_free(struct rest_request *r); /* cancels it; accepts NULL */
 /* `prefix` includes the colon. The value must not contain control characters. */
 void rest_request_add_header(struct rest_request *r, const char *prefix, struct span value);
-/* The request fails if the server is silent for that long. */
+/* The request fails if the server is silent for that long, and at once during a wait that the server has asked for. */
 void rest_request_start(struct rest_request *r, const char *url, long silence_seconds);
-/* Instead of starting it: ends the request with the error of the last source_fail(). */
+/* Ends the request, whether it has started or not, with the error of the last source_fail(). */
 void rest_request_fail(struct rest_request *r);
 void rest_request_resume(struct rest_request *r);
 void rest_request_wait(struct rest_request *r);

@@ -71,6 +71,7 @@ static void set_outcome(struct round_letter *letter, struct source_delivery *d, 
         d->outcome == SOURCE_RETRY && d->result[0] == '\0' && error ? error : d->result, text);
     memcpy(d->result, text, sizeof text);
     letter->text = span_str(d->result);
+    letter->is_deferred = d->outcome == SOURCE_DEFERRED;
     letter->outcome = d->outcome == SOURCE_SENT      ? ROUND_SENT
                       : d->outcome == SOURCE_REFUSED ? ROUND_REFUSED
                       : letter->text.n > 0           ? ROUND_FAILED
@@ -82,9 +83,15 @@ static bool send_round(struct source_session *session) {
     const struct connector *connector = session->definition->connector;
     struct source_delivery *deliveries = (void *)w->deliveries.p;
     size_t count = prepare(w);
-    bool ok = count == 0 ||
-              (source_session_connect(session, connector->writer_open, connector->writer_close) &&
-               connector->send(session->handle, deliveries, count));
+    if (count == 0)
+        return true;
+    if (!source_session_connect(session, connector->writer_open, connector->writer_close)) {
+        for (size_t i = 0; i < count; i++)
+            source_delivery_settle(&deliveries[i], SOURCE_DEFERRED,
+                                   span_str(session->context.error));
+        return false;
+    }
+    const bool ok = connector->send(session->handle, deliveries, count);
     if (!ok)
         (void)disconnect(session);
     return ok;

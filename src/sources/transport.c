@@ -1,6 +1,10 @@
 #include "sources/transport.h"
 
+#include "base/redact.h"
+#include "base/secrets.h"
+#include "credentials/provider.h"
 #include "outbound/proxy.h"
+#include "sources/throttle.h"
 
 #include <assert.h>
 
@@ -76,19 +80,6 @@ void transport_free(CURL *curl) {
     curl_global_cleanup();
 }
 
-CURLcode transport_perform(CURL *curl, const char *url, char error[static CURL_ERROR_SIZE],
-                           long *ret_status) {
-    curl_easy_setopt(curl, CURLOPT_URL, url);
-    proxy_apply(curl, url);
-    const CURLcode code = curl_easy_perform(curl);
-    *ret_status = 0;
-    if (proxy_has_failed(curl, code, error, CURL_ERROR_SIZE))
-        return CURLE_PROXY;
-    if (code == CURLE_OK)
-        curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, ret_status);
-    return code;
-}
-
 static size_t receive_bytes(char *bytes, size_t size, size_t count, void *ctx) {
     struct buf *received = ctx;
     if (size * count > received->max - received->n)
@@ -97,9 +88,57 @@ static size_t receive_bytes(char *bytes, size_t size, size_t count, void *ctx) {
     return size * count;
 }
 
-void transport_set_output(CURL *curl, struct buf *out) {
+struct answer_text transport_quote(const struct source_context *context, const struct json *json,
+                                   struct span body) {
+    static const char *const sent_secrets[] = {"token", "password", "schema-registry-auth"};
+    struct answer_text quote = answer_quote(json, body);
+    struct redactor secrets = {0};
+    for (size_t i = 0; i < sizeof sent_secrets / sizeof sent_secrets[0]; i++) {
+        const char *name = source_option(context->config, sent_secrets[i]);
+        struct secret_error unused;
+        char *value = name != NULL ? secret_read(span_str(name), &unused) : NULL;
+        const char *colon = value != NULL ? strchr(value, ':') : NULL; /* USER:PASSWORD */
+        redactor_add(&secrets, span_str(value));
+        redactor_add(&secrets, span_str(colon != NULL ? colon + 1 : NULL));
+        secret_free(value);
+    }
+    redactor_overwrite(&secrets, (uint8_t *)quote.text, strlen(quote.text));
+    redactor_release(&secrets);
+    credential_redact(context->config->credentials, quote.text);
+    return quote;
+}
+
+static bool fail_with_answer(struct source_context *context, CURL *curl, const char *server,
+                             struct transport_reply *reply) {
+    struct json_error unused;
+    struct json *json = json_parse_lossy(buf_span(&reply->body), &unused);
+    reply->quote = transport_quote(context, json, buf_span(&reply->body));
+    json_free(json);
+    source_fail(context, "%s returned status %ld%s", server, reply->status, reply->quote.text);
+    const int64_t wait_ms = answer_wait_ms(curl);
+    if (wait_ms > 0)
+        source_throttle_start(context, server, wait_ms, context->error);
+    return false;
+}
+
+bool transport_perform(struct source_context *context, CURL *curl, const char *server,
+                       const char *url, char error[static CURL_ERROR_SIZE],
+                       struct transport_reply *reply) {
+    buf_clear(&reply->body);
+    *reply = (struct transport_reply){.body = reply->body};
+    if (!source_throttle_check(context, server))
+        return false;
+    curl_easy_setopt(curl, CURLOPT_URL, url);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, receive_bytes);
-    curl_easy_setopt(curl, CURLOPT_WRITEDATA, out);
+    curl_easy_setopt(curl, CURLOPT_WRITEDATA, &reply->body);
+    proxy_apply(curl, url);
+    reply->code = curl_easy_perform(curl);
+    if (proxy_has_failed(curl, reply->code, error, CURL_ERROR_SIZE))
+        reply->code = CURLE_PROXY;
+    if (reply->code != CURLE_OK)
+        return transport_fail(context, reply->code, error);
+    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &reply->status);
+    return reply->status == 200 || fail_with_answer(context, curl, server, reply);
 }
 
 bool transport_fail(struct source_context *context, CURLcode code, const char *error) {

@@ -2,6 +2,7 @@
  * handle connects directly; HTTP requests use the proxy through transport_perform() or sources/rest.h. One thread at a time. */
 #pragma once
 
+#include "outbound/answer.h"
 #include "sources/connector.h"
 
 #include <curl/curl.h>
@@ -25,11 +26,21 @@ CURL *transport_new_with_ca(struct source_context *context, const char *url, con
                             char error[static CURL_ERROR_SIZE]);
 void transport_free(CURL *curl); /* accepts NULL */
 
-/* Makes an HTTP request, through the proxy if one applies. `error` is the handle's. Returns CURLE_PROXY if the proxy
- * caused a failure. The status is 0 unless the result is CURLE_OK. */
-CURLcode transport_perform(CURL *curl, const char *url, char error[static CURL_ERROR_SIZE],
-                           long *ret_status);
-/* Appends the reply to `out`. A reply over its maximum fails with CURLE_WRITE_ERROR. */
-void transport_set_output(CURL *curl, struct buf *out);
+struct transport_reply {
+    CURLcode
+        code; /* CURLE_PROXY if the proxy caused a failure; CURLE_WRITE_ERROR if the body is too large */
+    long status;              /* of a complete reply, else 0 */
+    struct buf body;          /* the caller sets its maximum, and releases it */
+    struct answer_text quote; /* if the status is not 200 */
+};
+
+/* Makes an HTTP request, through the proxy if one applies, and not during a wait that the server has asked for. Fails unless
+ * the status is 200. `server` is for error texts: "the schema registry". `error` is the handle's. */
+bool transport_perform(struct source_context *context, CURL *curl, const char *server,
+                       const char *url, char error[static CURL_ERROR_SIZE],
+                       struct transport_reply *reply);
+/* As answer_quote(), without the source's credentials. */
+struct answer_text transport_quote(const struct source_context *context, const struct json *json,
+                                   struct span body);
 /* Calls source_fail() with libcurl's message. */
 bool transport_fail(struct source_context *context, CURLcode code, const char *error);

@@ -106,13 +106,17 @@ static void select_batch(struct source_write_back *w) {
     w->stage = w->count > 0 ? STAGE_SELECTED : STAGE_SENT;
 }
 
+static bool is_final(enum source_outcome outcome) {
+    return outcome == SOURCE_SENT || outcome == SOURCE_REFUSED;
+}
+
 /* A refused letter is given up only if the topic accepted a later one, which shows that the record is at fault. Moves the
  * cursor back to the first that has to be sent again. */
 static void review(struct source_write_back *w) {
     size_t end = w->count, i = 0;
     while (end > 0 && w->deliveries[end - 1].outcome != SOURCE_SENT)
         end--;
-    for (; i < end && w->deliveries[i].outcome != SOURCE_RETRY; i++) {
+    for (; i < end && is_final(w->deliveries[i].outcome); i++) {
         w->runner->totals.sent += w->deliveries[i].outcome == SOURCE_SENT;
         if (w->deliveries[i].outcome == SOURCE_SENT)
             continue;

@@ -15,7 +15,7 @@ struct engine;
 
 enum round_outcome {
     ROUND_UNTRIED,
-    ROUND_FAILED,  /* it may have reached the broker, and is sent again after a delay */
+    ROUND_FAILED,  /* it is sent again after a delay */
     ROUND_REFUSED, /* it becomes the dead letter that it was */
     ROUND_SENT,
 };
@@ -29,6 +29,7 @@ struct round_letter {
 
     /* Set by the sender. */
     enum round_outcome outcome;
+    bool is_deferred;   /* failed: the broker certainly did not store it */
     struct span text;   /* sent: the broker's id, or empty; otherwise the error. UTF-8 */
     uint64_t digest;    /* sent: as in struct source_item */
     int64_t observe_ms; /* sent: until it counts as not returned */

@@ -282,7 +282,7 @@ static enum err record_outcome(struct engine *e, int64_t now, int64_t clock_ms,
         all->has_withdrawals |= l->is_withdrawn;
         if (r->outcome == ROUND_UNTRIED)
             return OK;
-        l->may_be_repeat = true;
+        l->may_be_repeat |= !r->is_deferred;
         l->lane->failed += l->backoff_ms == 0;
         l->backoff_ms = next_backoff(l->backoff_ms);
         l->retry_at = clock_ms + l->backoff_ms;

@@ -71,9 +71,10 @@ const struct json *pulsar_admin_wait(struct rest_request *r) {
     if (r->status == 200 && json_is(r->reply, JSON_OBJECT))
         return r->reply;
     if (r->status == 401 || r->status == 403)
-        snprintf(r->error, sizeof r->error, "the role may not read the topic's statistics");
+        snprintf(r->error, sizeof r->error, "the role may not read the topic's statistics%s",
+                 r->quote.text);
     else if (r->status != 0)
-        snprintf(r->error, sizeof r->error, "the admin API answered HTTP %ld without statistics",
-                 r->status);
+        snprintf(r->error, sizeof r->error, "the admin API answered HTTP %ld without statistics%s",
+                 r->status, r->quote.text);
     return NULL;
 }

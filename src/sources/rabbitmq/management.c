@@ -25,25 +25,19 @@ bool rabbit_management_check(struct source_context *context) {
 static struct json *read_listing(struct source_context *context, CURL *curl, const char *url,
                                  const char *kind, bool is_single, size_t bytes_max,
                                  char error[static CURL_ERROR_SIZE]) {
-    struct buf body;
+    struct transport_reply reply = {.body.max = bytes_max};
     struct json_error ignored;
-    long status = 0;
-    buf_init(&body, bytes_max);
-    transport_set_output(curl, &body);
-    CURLcode code = transport_perform(curl, url, error, &status);
-    struct json *listing =
-        code == CURLE_OK && status == 200 ? json_parse_lossy(buf_span(&body), &ignored) : NULL;
-    buf_release(&body);
+    const bool ok = transport_perform(context, curl, "the management API", url, error, &reply);
+    struct json *listing = ok ? json_parse_lossy(buf_span(&reply.body), &ignored) : NULL;
+    buf_release(&reply.body);
     if (json_is(listing, is_single ? JSON_OBJECT : JSON_ARRAY))
         return listing;
     json_free(listing);
-    if (code == CURLE_WRITE_ERROR)
+    if (reply.code == CURLE_WRITE_ERROR)
         source_fail(context, "the list of %s exceeds %zu bytes", kind, bytes_max);
-    else if (code != CURLE_OK)
-        transport_fail(context, code, error);
-    else
-        source_fail(context, "the management API did not list the %s (HTTP status %ld)", kind,
-                    status);
+    else if (reply.status != 0)
+        source_fail(context, "the management API did not list the %s (HTTP status %ld)%s", kind,
+                    reply.status, reply.quote.text);
     return NULL;
 }
 

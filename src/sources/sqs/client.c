@@ -189,7 +189,6 @@ static void wait_for_all(struct rest_request *const *requests, size_t count) {
     for (size_t i = 0; i < count; i++) {
         if (requests[i]->is_done)
             continue;
-        rest_request_reset(requests[i]);
         source_fail(requests[i]->client->context, "%s: SQS did not reply in time",
                     requests[i]->action);
         rest_request_fail(requests[i]);
