@@ -7,8 +7,8 @@
 #include "base/percent.h"
 #include "base/redact.h"
 #include "base/secrets.h"
+#include "outbound/answer.h"
 #include "wire/atom/scalars.h"
-#include "wire/atom/xml.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -108,33 +108,13 @@ static const char *quote(struct credential_fetch *f, struct span text, size_t by
     return (const char *)credential_keep(f, cut).p;
 }
 
-static struct span first_text(const struct json *object, const char *const *names) {
-    struct span text = {0};
-    for (; *names != NULL && text.n == 0; names++)
-        text = member_text(object, *names);
-    return text;
-}
-
 bool credential_fail_reply(struct credential_fetch *f, const char *server,
                            const struct credential_reply *reply) {
-    const struct json *nested = json_get(reply->json, "error");
-    const struct json *error = json_is(nested, JSON_OBJECT) ? nested : reply->json;
-    struct span code =
-        first_text(error, (const char *const[]){"error", "status", "code", "Code", NULL});
-    struct span message =
-        first_text(error, (const char *const[]){"error_description", "message", "Message", NULL});
     struct arena arena = {0};
-    if (reply->json == NULL) {
-        struct xml_error unused;
-        const struct xml *root = xml_parse(reply->body, &arena, &unused),
-                         *list = xml_child(root, "Errors"),
-                         *element = xml_child(list != NULL ? list : root, "Error");
-        code = xml_child_text(element, "Code");
-        message = xml_child_text(element, "Message");
-    }
+    const struct answer_error e = answer_error_read(reply->json, reply->body, &arena);
     credential_fail(f, "%s answered with HTTP status %ld%s%s%s%s", server, reply->status,
-                    code.n > 0 ? ": " : "", quote(f, code, CODE_BYTES_MAX),
-                    message.n > 0 ? ": " : "", quote(f, message, MESSAGE_BYTES_MAX));
+                    e.code.n > 0 ? ": " : "", quote(f, e.code, CODE_BYTES_MAX),
+                    e.message.n > 0 ? ": " : "", quote(f, e.message, MESSAGE_BYTES_MAX));
     arena_release(&arena);
     return false;
 }

@@ -17,6 +17,7 @@ struct credential_fetch {
             lifetime_ms; /* from now; TIME_NEVER if it does not expire; 0 or less: for one use */
     } result;
     int64_t server_now; /* the Date header of the last reply, or this machine's time */
+    int64_t wait_ms;    /* that a Retry-After header has asked for, or 0 */
     char error[CREDENTIAL_ERROR_MAX];
 
     /* Private. */

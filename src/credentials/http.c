@@ -2,6 +2,7 @@
 #include "credentials/fetch.h"
 
 #include "base/clock.h"
+#include "outbound/answer.h"
 #include "outbound/proxy.h"
 
 #include <assert.h>
@@ -86,13 +87,8 @@ static CURLcode perform(CURL *curl, const atomic_bool *stopping) {
 }
 
 static int64_t server_time(CURL *curl) {
-    const int64_t now = clock_now_ms();
-    struct curl_header *date;
-    if (curl_easy_header(curl, "Date", 0, CURLH_HEADER, -1, &date) != CURLHE_OK)
-        return now;
-    const int64_t seconds = curl_getdate(date->value, NULL);
-    const bool is_valid = seconds > 0 && seconds < INT64_MAX / 2000;
-    return is_valid && llabs(seconds * 1000 - now) > SKEW_MIN_MS ? seconds * 1000 : now;
+    const int64_t now = clock_now_ms(), date = answer_date(curl);
+    return date > 0 && llabs(date - now) > SKEW_MIN_MS ? date : now;
 }
 
 static bool exchange(struct credential_fetch *f, const struct credential_request *request,
@@ -117,6 +113,7 @@ static bool exchange(struct credential_fetch *f, const struct credential_request
     *ret = (struct credential_reply){.body = text, .json = credential_json(f, text)};
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &ret->status);
     f->server_now = server_time(curl);
+    f->wait_ms = answer_wait_ms(curl);
     return true;
 }
 

@@ -60,17 +60,24 @@ static bool read_seconds(const struct json *value, int64_t *ret) {
     return true;
 }
 
+/* An Azure VM returns a cached token with its original `expires_in`, so the earlier of the two limits applies. */
+static int64_t read_lifetime_seconds(const struct json *reply, int64_t now) {
+    int64_t seconds = LIFETIME_SECONDS_MAX, expires_on;
+    const bool has_duration = read_seconds(json_get(reply, "expires_in"), &seconds);
+    if (read_seconds(json_get(reply, "expires_on"), &expires_on))
+        seconds = MIN(seconds, MAX(expires_on - MAX(now / 1000, 0), 0));
+    else if (!has_duration)
+        seconds = LIFETIME_SECONDS_DEFAULT;
+    return MIN(seconds, LIFETIME_SECONDS_MAX);
+}
+
 bool oauth2_read_token(struct credential_fetch *f, const char *server, const struct json *reply) {
     const struct span token = member_text(reply, "access_token");
     if (!is_visible_ascii(token))
         return credential_fail(f, "the reply of %s has no valid access_token", server);
-    int64_t seconds = LIFETIME_SECONDS_DEFAULT;
-    if (!read_seconds(json_get(reply, "expires_in"), &seconds) &&
-        read_seconds(json_get(reply, "expires_on"), &seconds))
-        seconds -= MIN(MAX(f->server_now / 1000, 0), seconds);
     credential_hide(f, token);
     f->result.token = token;
-    f->result.lifetime_ms = MIN(seconds, LIFETIME_SECONDS_MAX) * 1000;
+    f->result.lifetime_ms = read_lifetime_seconds(reply, f->server_now) * 1000;
     return true;
 }
 

@@ -130,7 +130,7 @@ static void record_success(struct credential_provider *p, const struct credentia
     p->state.failing_since = p->backoff_ms = 0;
 }
 
-static void record_failure(struct credential_provider *p, const char *error) {
+static void record_failure(struct credential_provider *p, const char *error, int64_t wait_ms) {
     const int64_t now = clock_awake_ms();
     const bool is_valid = now < p->valid_until;
     snprintf(p->state.error, sizeof p->state.error, "%s", error);
@@ -145,7 +145,7 @@ static void record_failure(struct credential_provider *p, const char *error) {
     int64_t delay_ms = p->backoff_ms - clock_monotonic_us() % (p->backoff_ms / 4);
     if (is_valid)
         delay_ms = MIN(delay_ms, MAX((p->valid_until - now) / 2, BACKOFF_MIN_MS));
-    p->attempt_at = now + delay_ms;
+    p->attempt_at = now + MAX(delay_ms, wait_ms);
 }
 
 /* Called without the mutex. */
@@ -161,7 +161,7 @@ static void attempt(struct credential_provider *p) {
     if (ok)
         record_success(p, &f, started_at);
     else if (!atomic_load(&p->is_stopping))
-        record_failure(p, f.error);
+        record_failure(p, f.error, f.wait_ms);
     p->state.origin = f.origin;
     p->secrets_version = version;
     p->is_refused = false;
@@ -206,7 +206,7 @@ static void request_attempt(struct credential_provider *p) {
         pthread_join(p->thread, NULL);
     p->has_thread = p->is_running = pthread_create(&p->thread, NULL, thread_main, p) == 0;
     if (!p->has_thread)
-        record_failure(p, "cannot start a thread");
+        record_failure(p, "cannot start a thread", 0);
 }
 
 /* -- life cycle ------------------------------------------------------------------------------ */
