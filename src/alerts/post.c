@@ -5,8 +5,10 @@
 #include "base/json_member.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "base/redact.h"
 #include "engine/messages.h"
 #include "engine/queues.h"
+#include "outbound/answer.h"
 #include "outbound/webhook_client.h"
 #include "service/dispatcher.h"
 #include "service/service.h"
@@ -26,10 +28,11 @@
 /* Further alerts for a slow receiver are deferred, so that they do not fill the window. */
 #define RECEIVER_BACKLOG_MAX 128
 #define DEFER_MS 30000
+#define ERROR_SIZE 600
 #define RETIRED_MAX 64
 #define REFUSAL "the address is private: only a server with --alerts-private calls it"
 
-/* A destination with claimed alerts. The first is being sent. */
+/* A destination that has claimed alerts, of which the first is being sent, or that has asked for a pause. */
 struct receiver {
     struct webhook_call call; /* first */
     LIST_ENTRY(receiver) link;
@@ -37,6 +40,7 @@ struct receiver {
     char *name; /* see receiver_name */
     struct dispatch *backlog[RECEIVER_BACKLOG_MAX];
     unsigned first, count;
+    int64_t paused_at, pause_ms;
 };
 
 struct alerts_post {
@@ -122,6 +126,28 @@ void alerts_post_retire(struct alerts_post *p, const struct alert *alert) {
 
 /* -- out ------------------------------------------------------------------------------------- */
 
+/* The rest of the pause that the receiver has asked for. It ends if the server's time moves back. */
+static int64_t pause_left_ms(const struct receiver *r) {
+    const int64_t elapsed_ms = service_now(r->post->service) - r->paused_at;
+    return elapsed_ms >= 0 && elapsed_ms < r->pause_ms ? r->pause_ms - elapsed_ms : 0;
+}
+
+/* The error of a failed call, with the receiver's own text. */
+static void describe_failure(const struct webhook_call *call, char ret[static ERROR_SIZE]) {
+    const struct webhook_result *r = &call->result;
+    struct json_error unused;
+    struct json *reply = json_parse_lossy(buf_span(&r->body), &unused),
+                *request = json_parse(buf_span(&call->body), &unused);
+    snprintf(ret, ERROR_SIZE, "%s%s", r->refusal != ADDRESS_ALLOWED ? REFUSAL : r->error,
+             answer_quote(reply, buf_span(&r->body)).text);
+    struct redactor secrets = {0};
+    redactor_add(&secrets, member_text(request, "routing_key"));
+    redactor_overwrite(&secrets, (uint8_t *)ret, strlen(ret));
+    redactor_release(&secrets);
+    json_free(request);
+    json_free(reply);
+}
+
 static void fail(struct dispatch *d, enum dispatch_result result, const char *error_class,
                  const char *error) {
     log_warn("alert %" PRIu64 " was not delivered: %s: %s", dispatch_message_id(d), error_class,
@@ -154,14 +180,15 @@ static void add_headers(struct service *s, struct webhook_call *call, const stru
                         uint64_t message_id) {
     char text[ALERT_SIGNATURE_SIZE];
     snprintf(text, sizeof text, "%" PRIu64, message_id);
-    webhook_call_add_header(call, span_str("Content-Type"), span_str("application/json"));
-    webhook_call_add_header(call, span_str("Nixie-Message"), span_str(text));
     struct buf authorization;
     buf_init(&authorization, SIZE_MAX);
     url_add_authorization(alert->url, &authorization);
     if (authorization.n > 0)
         webhook_call_add_header(call, span_str("Authorization"), buf_span(&authorization));
     buf_release(&authorization);
+    call->secret_header_bytes = call->headers.n;
+    webhook_call_add_header(call, span_str("Content-Type"), span_str("application/json"));
+    webhook_call_add_header(call, span_str("Nixie-Message"), span_str(text));
     if (alert->secret_bytes > 0) {
         int64_t wall_seconds = service_system_time(s) / 1000;
         alert_sign(span_of(alert->secret, alert->secret_bytes), wall_seconds, buf_span(&call->body),
@@ -192,8 +219,10 @@ static void on_call_done(struct webhook_call *call);
 static bool start_call(struct receiver *r, struct dispatch *d) {
     struct alerts_post *p = r->post;
     struct service *s = p->service;
-    if (s->draining || s->is_outbound_off) {
-        dispatch_complete(d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED});
+    const int64_t pause_ms = pause_left_ms(r);
+    if (s->draining || s->is_outbound_off || pause_ms > 0) {
+        dispatch_complete(
+            d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED, .delay_ms = pause_ms});
         return false;
     }
     struct message_view m;
@@ -228,15 +257,32 @@ static void remove_first(struct receiver *r) {
     r->count--;
 }
 
-/* Starts the receiver's next call, or frees the receiver. */
+static void receiver_free(struct receiver *r) {
+    LIST_REMOVE(r, link);
+    free(r->name);
+    free(r);
+}
+
+/* Starts the receiver's next call, or frees the receiver unless it is paused. */
 static void advance(struct receiver *r) {
     for (; r->count > 0; remove_first(r)) {
         if (start_call(r, r->backlog[r->first]))
             return;
     }
-    LIST_REMOVE(r, link);
-    free(r->name);
-    free(r);
+    if (pause_left_ms(r) == 0)
+        receiver_free(r);
+}
+
+static void fail_call(struct receiver *r, struct dispatch *d) {
+    const struct webhook_result *result = &r->call.result;
+    r->paused_at = service_now(r->post->service);
+    r->pause_ms = 1000 * result->retry_after_seconds;
+    if (r->pause_ms == 0 && answer_is_throttling(result->status, false))
+        r->pause_ms = BACKOFF_BASE_MS;
+    char error[ERROR_SIZE];
+    describe_failure(&r->call, error);
+    fail(d, result->refusal != ADDRESS_ALLOWED ? DISPATCH_REJECTED : DISPATCH_FAILED,
+         result->error_class, error);
 }
 
 static void on_call_done(struct webhook_call *call) {
@@ -245,10 +291,8 @@ static void on_call_done(struct webhook_call *call) {
     struct dispatch *d = r->backlog[r->first];
     if (result->is_cancelled)
         dispatch_complete(d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED});
-    else if (result->refusal != ADDRESS_ALLOWED)
-        fail(d, DISPATCH_REJECTED, result->error_class, REFUSAL);
     else if (result->error_class[0] != '\0')
-        fail(d, DISPATCH_FAILED, result->error_class, result->error);
+        fail_call(r, d);
     else
         dispatch_complete(d, &(struct dispatch_outcome){.result = DISPATCH_SUCCEEDED});
     webhook_call_release(call);
@@ -316,9 +360,9 @@ static void on_test_done(struct webhook_call *call) {
         assert(is_added); /* the URL is the same */
         return;
     }
-    const char *error = r->is_cancelled ? "the server stopped or reloaded its settings"
-                        : r->refusal != ADDRESS_ALLOWED ? REFUSAL
-                                                        : r->error;
+    char error[ERROR_SIZE] = "the server stopped or reloaded its settings";
+    if (!r->is_cancelled)
+        describe_failure(call, error);
     t->done(t->ctx, r->status, span_str(r->is_cancelled ? "Cancelled" : r->error_class),
             span_str(has_failed ? error : ""));
     webhook_call_release(call);
@@ -365,6 +409,10 @@ void alerts_post_set_rules(struct alerts_post *p, const struct address_rules *ru
 void alerts_post_free(struct alerts_post *p) {
     webhook_client_free(p->client);
     dispatch_close(p->target);
+    for (struct receiver *r = LIST_FIRST(&p->receivers), *next; r != NULL; r = next) {
+        next = LIST_NEXT(r, link);
+        receiver_free(r);
+    }
     free(p->retired);
     free(p);
 }
