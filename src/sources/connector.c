@@ -68,3 +68,9 @@ void source_delivery_settle(struct source_delivery *d, enum source_outcome outco
     result = span_cut_utf8(result.n > 0 ? result : span_str(""), sizeof d->result - 1);
     snprintf(d->result, sizeof d->result, "%.*s", (int)result.n, result.p);
 }
+
+void source_deliveries_settle(struct source_delivery *deliveries, size_t count,
+                              enum source_outcome outcome, const char *result) {
+    for (size_t i = 0; i < count; i++)
+        source_delivery_settle(&deliveries[i], outcome, span_str(result));
+}

@@ -44,6 +44,7 @@ struct source_config {
     const struct json *options; /* an object of strings, or NULL */
     struct credential_provider *credentials, *registry_credentials; /* sources/auth.h; or NULL */
     struct source_throttle *throttle;                               /* sources/throttle.h */
+    void *shared; /* from the connector's shared_new(), or NULL */
 };
 
 /* Set with `--option NAME=VALUE`. */
@@ -167,6 +168,8 @@ struct source_delivery {
 /* Sets the outcome, and as much of the result as fits. */
 void source_delivery_settle(struct source_delivery *d, enum source_outcome outcome,
                             struct span result);
+void source_deliveries_settle(struct source_delivery *deliveries, size_t count,
+                              enum source_outcome outcome, const char *result);
 
 struct skip_request;
 
@@ -244,6 +247,10 @@ struct connector {
         is_log; /* all consumers of a topic read the same record, so their letters of it are sent once */
     const char
         *return_refusal; /* why letters cannot be put back where they were collected, or NULL */
+
+    /* Optional: state that all handles of a source share, with a lock of its own. */
+    void *(*shared_new)(void);
+    void (*shared_free)(void *shared);
 
     /* Validates the URL and the option values, without I/O, and refuses `copies` and `since` with the reason if the
      * broker does not allow them. Runs on the event loop. */

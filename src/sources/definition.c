@@ -134,6 +134,8 @@ static void read_members(struct source_definition *d, struct field_errors *error
         check_url(d, errors);
     if (d->connector == NULL)
         return;
+    if (d->connector->shared_new != NULL)
+        c->shared = d->connector->shared_new();
     check_options(d, errors);
     check_purpose(d, errors);
     if (errors->count == 0)
@@ -174,6 +176,8 @@ void source_definition_free(struct source_definition *d) {
     if (d == NULL)
         return;
     source_auth_release(&d->config);
+    if (d->config.shared != NULL)
+        d->connector->shared_free(d->config.shared);
     source_throttle_free(d->config.throttle);
     free(d->config.dead.items);
     free(d->config.allow.items);

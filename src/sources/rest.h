@@ -58,6 +58,10 @@ void rest_request_wait(struct rest_request *r);
 void rest_request_reset(struct rest_request *r);
 /* The time in the reply's Date header, or 0. */
 int64_t rest_request_date(const struct rest_request *r);
+/* For the deliveries of a failed request that may succeed later. */
+static inline enum source_outcome rest_request_retry_outcome(const struct rest_request *r) {
+    return r->may_have_effect ? SOURCE_RETRY : SOURCE_DEFERRED;
+}
 
 /* True if a credential can be sent in a header as it is. */
 bool rest_is_visible_ascii(struct span s);

@@ -86,9 +86,7 @@ static bool send_round(struct source_session *session) {
     if (count == 0)
         return true;
     if (!source_session_connect(session, connector->writer_open, connector->writer_close)) {
-        for (size_t i = 0; i < count; i++)
-            source_delivery_settle(&deliveries[i], SOURCE_DEFERRED,
-                                   span_str(session->context.error));
+        source_deliveries_settle(deliveries, count, SOURCE_DEFERRED, session->context.error);
         return false;
     }
     const bool ok = connector->send(session->handle, deliveries, count);

@@ -156,15 +156,10 @@ bool pubsub_request_finish(struct rest_request *r) {
     if (r->status == 401)
         source_bearer_refused(context->config->credentials,
                               ((const struct pubsub_client *)r->client)->generation);
-    const struct json *error = json_get(r->reply, "error");
-    struct span code = member_text(error, "status"), message = member_text(error, "message");
-    if (code.n == 0)
-        return source_fail(context, "%s: HTTP status %ld without a valid Pub/Sub reply", r->action,
-                           r->status);
-    code = span_cut_utf8(code, 40);
-    message = message.n > 0 ? span_cut_utf8(message, 350) : span_str("no details");
-    return source_fail(context, "%s: %.*s: %.*s", r->action, (int)code.n, code.p, (int)message.n,
-                       message.p);
+    if (r->status < 400 || member_text(json_get(r->reply, "error"), "status").n == 0)
+        return source_fail(context, "%s: HTTP status %ld without a valid Pub/Sub reply%s",
+                           r->action, r->status, r->quote.text);
+    return source_fail(context, "%s%s", r->action, r->quote.text);
 }
 
 /* An error page from a proxy or another kind of server says nothing about the resource. */

@@ -141,14 +141,15 @@ static bool finish_request(struct writer *w, const struct publication *p) {
                is_rejected = pubsub_request_is_rejected(r),
                is_invalid = is_rejected && r->status != 403 && r->status != 404;
     if (is_rejected && r->status == 404)
-        source_fail(context, "the topic does not exist");
+        source_fail(context, "the topic does not exist (%s)", context->error);
     if (is_rejected && r->status == 403)
-        source_fail(context, "the permission pubsub.topics.publish is missing: %s", context->error);
+        source_fail(context, "publishing, which needs pubsub.topics.publish, was denied: %s",
+                    context->error);
     for (size_t i = 0; i < p->count && !(is_invalid && p->count > 1); i++)
         source_delivery_settle(&w->deliveries[p->indexes[i]],
                                is_sent       ? SOURCE_SENT
                                : is_rejected ? SOURCE_REFUSED
-                                             : SOURCE_RETRY,
+                                             : rest_request_retry_outcome(r),
                                span_str(is_sent ? "" : context->error));
     rest_request_free(r);
     return is_invalid;
@@ -177,7 +178,8 @@ bool pubsub_writer_send(void *writer, struct source_delivery *deliveries, size_t
     const int64_t now = clock_awake_ms();
     const struct route *route = find_route(w, deliveries, now);
     if (route == NULL && (route = load_route(w, deliveries)) == NULL) {
-        source_delivery_settle(deliveries, SOURCE_RETRY, span_str(w->client.rest.context->error));
+        source_delivery_settle(deliveries, SOURCE_DEFERRED,
+                               span_str(w->client.rest.context->error));
         return true;
     }
     w->deliveries = deliveries;

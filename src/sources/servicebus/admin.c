@@ -102,13 +102,16 @@ struct bus_settings bus_query_finish(struct bus_admin *a, struct rest_request *r
     if (r->status == 200)
         settings = bus_settings_read(buf_span(&r->received));
     if (r->status == 0) {
-        if (r->code != CURLE_OK) /* otherwise it was not sent, for lack of a token */
+        if (r->code !=
+            CURLE_OK) /* otherwise it was not sent, for lack of a token or during a wait */
             a->resumes_at = clock_awake_ms() + SUSPENSION_MS;
         snprintf(a->error, sizeof a->error, "%.400s", r->error);
     } else if (r->status == 401 || r->status == 403) {
-        snprintf(a->error, sizeof a->error, "the credentials lack the right Manage");
+        snprintf(a->error, sizeof a->error, "the credentials lack the right Manage%s",
+                 r->quote.text);
     } else if (!settings.is_known) {
-        snprintf(a->error, sizeof a->error, "the reply (HTTP %ld) has no description", r->status);
+        snprintf(a->error, sizeof a->error, "the reply (HTTP %ld) has no description%s", r->status,
+                 r->quote.text);
     }
     rest_request_free(r);
     return settings;

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "outbound/answer.h"
 #include "sources/bearer.h"
 #include "wire/amqp1/message.h"
 #include "wire/amqp1/sas.h"
@@ -15,6 +16,7 @@
 
 #define HOST_SIZE 256
 #define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+#define WAIT_PHRASE "Please wait "
 #define REPLY_ADDRESS "nixie-cbs"
 
 enum {
@@ -106,6 +108,14 @@ static void copy_text(char *to, size_t size, struct span text) {
     snprintf(to, size, "%.*s", (int)text.n, (const char *)text.p);
 }
 
+/* Service Bus states the wait only in its text: "Please wait 2 seconds and try again." */
+static int64_t read_wait_ms(const char *text) {
+    const char *phrase = strstr(text, WAIT_PHRASE);
+    return phrase != NULL ? 1000 * answer_parse_retry_after_seconds(phrase + strlen(WAIT_PHRASE),
+                                                                    clock_now_ms())
+                          : 0;
+}
+
 struct bus_error bus_error_of(const struct amqp1_error *error) {
     static const char *const permanent[] = {
         "amqp:not-found",
@@ -127,6 +137,9 @@ struct bus_error bus_error_of(const struct amqp1_error *error) {
     for (size_t i = 0; i < sizeof permanent / sizeof permanent[0]; i++)
         e.is_permanent |= strcmp(condition, permanent[i]) == 0;
     e.is_missing = strcmp(condition, "amqp:not-found") == 0;
+    e.is_over_limit = strcmp(condition, "com.microsoft:server-busy") == 0 ||
+                      strcmp(condition, "amqp:resource-limit-exceeded") == 0;
+    e.wait_ms = read_wait_ms(description);
     return e;
 }
 
@@ -166,6 +179,7 @@ static int64_t read_status(const struct amqp1_message *m, const char *const fiel
     ret_error->is_permanent = ret_error->is_missing = status == 404;
     snprintf(ret_error->text, sizeof ret_error->text, "%s (status %" PRId64 "): %s",
              status == 404 ? "the entity does not exist" : refusal, status, description);
+    ret_error->wait_ms = read_wait_ms(description);
     return status;
 }
 

@@ -13,7 +13,9 @@
 struct bus_error {
     bool is_permanent; /* the same request would be refused again */
     char text[SOURCE_TEXT_MAX];
-    bool is_missing; /* the entity does not exist */
+    bool is_missing;    /* the entity does not exist */
+    bool is_over_limit; /* the namespace is throttled, or the entity is full */
+    int64_t wait_ms;    /* that the broker asks for, or 0 */
 };
 
 /* The caller zeroes it, and keeps it until it is detached or the client is closed. */

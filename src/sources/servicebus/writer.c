@@ -4,9 +4,12 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "sources/throttle.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+
+#define SEND_ACTION "transfer"
 
 enum {
     WINDOW = 250,
@@ -39,8 +42,22 @@ struct writer {
     size_t unconfirmed;
 };
 
-static void settle_failed(struct source_delivery *d, const struct bus_error *e) {
-    source_delivery_settle(d, e->is_permanent ? SOURCE_REFUSED : SOURCE_RETRY, span_str(e->text));
+static void obey_wait(const struct writer *w, const struct bus_error *e) {
+    if (e->wait_ms > 0)
+        source_throttle_start(w->shared.context, SEND_ACTION, e->wait_ms, e->text);
+}
+
+/* After a rejection for a timeout or an internal error, the broker may have the message. */
+static void settle_rejected(const struct writer *w, struct source_delivery *d,
+                            const struct amqp1_state *state) {
+    const struct bus_error e = bus_error_of(&state->error);
+    const bool is_definite = e.is_over_limit || state->outcome == AMQP1_RELEASED;
+    obey_wait(w, &e);
+    source_delivery_settle(d,
+                           e.is_permanent ? SOURCE_REFUSED
+                           : is_definite  ? SOURCE_DEFERRED
+                                          : SOURCE_RETRY,
+                           span_str(e.text));
 }
 
 static void on_outcome(void *writer, const struct amqp1_outcome *o) {
@@ -48,12 +65,10 @@ static void on_outcome(void *writer, const struct amqp1_outcome *o) {
     for (struct transfer *t = w->window; t < w->window + w->unconfirmed; t++) {
         if (t->id != o->id)
             continue;
-        if (o->state->outcome == AMQP1_ACCEPTED) {
+        if (o->state->outcome == AMQP1_ACCEPTED)
             t->delivery->outcome = SOURCE_SENT;
-        } else {
-            const struct bus_error error = bus_error_of(&o->state->error);
-            settle_failed(t->delivery, &error);
-        }
+        else
+            settle_rejected(w, t->delivery, o->state);
         *t = w->window[--w->unconfirmed];
         return;
     }
@@ -163,18 +178,27 @@ static void describe_sent(struct writer *w, struct source_delivery *d) {
 
 bool bus_writer_send(void *writer, struct source_delivery *deliveries, size_t count) {
     struct writer *w = writer;
-    if (!open_link(w, deliveries->topic) || !bus_wait(w->shared.client, has_credit, w))
-        return false;
-    if (!w->link->is_attached) {
-        for (size_t i = 0; i < count; i++)
-            settle_failed(&deliveries[i], &w->link->error);
-        return true;
+    struct source_context *context = w->shared.context;
+    const bool is_throttled = !source_throttle_check(context, SEND_ACTION);
+    if (is_throttled || !open_link(w, deliveries->topic) ||
+        !bus_wait(w->shared.client, has_credit, w)) {
+        source_deliveries_settle(deliveries, count, SOURCE_DEFERRED, context->error);
+        return is_throttled;
     }
-    bool ok = send_window(w, deliveries, count);
+    const struct bus_error *closure = &w->link->error;
+    bool ok = true;
+    if (w->link->is_attached)
+        ok = send_window(w, deliveries, count);
+    else
+        source_deliveries_settle(deliveries, count,
+                                 closure->is_permanent ? SOURCE_REFUSED : SOURCE_DEFERRED,
+                                 closure->text);
+    if (!w->link->is_attached)
+        obey_wait(w, closure);
     /* The next attach shows whether the error of a link that has closed is permanent. */
     for (; w->unconfirmed > 0; w->unconfirmed--)
         source_delivery_settle(w->window[w->unconfirmed - 1].delivery, SOURCE_RETRY,
-                               span_str(ok ? w->link->error.text : w->shared.context->error));
+                               span_str(ok ? closure->text : context->error));
     for (struct source_delivery *d = deliveries; d < deliveries + count; d++)
         if (d->outcome == SOURCE_SENT && !d->is_return)
             describe_sent(w, d);

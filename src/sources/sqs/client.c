@@ -165,8 +165,8 @@ bool sqs_request_check(const struct rest_request *r) {
     if (is_credential_error(code))
         credential_refused(context->config->credentials, client_of(r)->generation);
     if (code.n == 0)
-        return source_fail(context, "%s: HTTP status %ld without an SQS reply", r->action,
-                           r->status);
+        return source_fail(context, "%s: HTTP status %ld without an SQS reply%s", r->action,
+                           r->status, r->quote.text);
     return source_fail(context, "%s: %.*s: %.*s", r->action, (int)code.n, code.p, (int)message.n,
                        message.p);
 }
@@ -221,13 +221,20 @@ bool sqs_request_run(struct rest_request *r) {
 
 /* -- errors ---------------------------------------------------------------------------------- */
 
+/* SQS also reports throttling with the status 503. */
+static bool is_throttling(struct span code) {
+    return matches_any(code,
+                       (const char *const[]){"*Throttl*", "*Limit*", "TooManyRequests*", NULL});
+}
+
 /* Limits that pass, and credentials that may be renewed. */
 static bool is_transient(struct span code) {
-    return matches_any(
-        code, (const char *const[]){"*Throttl*", "*Limit*", "TooManyRequests*", "*Expired*",
-                                    "*Timeout*", "*Signature*", "*Token*", "UnrecognizedClient*",
-                                    "InvalidAccessKey*", "InvalidSecurity", "AuthFailure",
-                                    "RequestTimeTooSkewed", "Internal*", "*Unavailable*", NULL});
+    return is_throttling(code) ||
+           matches_any(code, (const char *const[]){"*Expired*", "*Timeout*", "*Signature*",
+                                                   "*Token*", "UnrecognizedClient*",
+                                                   "InvalidAccessKey*", "InvalidSecurity",
+                                                   "AuthFailure", "RequestTimeTooSkewed",
+                                                   "Internal*", "*Unavailable*", NULL});
 }
 
 static bool is_key_error(struct span code) {
@@ -248,9 +255,17 @@ enum sqs_failure sqs_request_failure(const struct rest_request *r) {
     return SQS_INVALID;
 }
 
-bool sqs_entry_is_refused(const struct json *failed) {
+enum source_outcome sqs_request_outcome(const struct rest_request *r) {
+    if (sqs_request_failure(r) != SQS_TRANSIENT)
+        return SOURCE_REFUSED;
+    return is_throttling(error_code(r)) ? SOURCE_DEFERRED : rest_request_retry_outcome(r);
+}
+
+enum source_outcome sqs_entry_outcome(const struct rest_request *r, const struct json *failed) {
     const struct json *fault = json_get(failed, "SenderFault");
     const struct span code = member_text(failed, "Code");
-    return !is_transient(code) &&
-           (is_key_error(code) || (json_is(fault, JSON_BOOL) && json_bool(fault)));
+    source_fail(r->client->context, "%s%s", r->action, answer_quote(failed, (struct span){0}).text);
+    if (is_key_error(code) || (json_is(fault, JSON_BOOL) && json_bool(fault)))
+        return is_transient(code) ? SOURCE_DEFERRED : SOURCE_REFUSED;
+    return is_throttling(code) ? SOURCE_DEFERRED : SOURCE_RETRY;
 }

@@ -37,5 +37,7 @@ enum sqs_failure {
 };
 /* Classifies a request that sqs_request_check() did not accept. */
 enum sqs_failure sqs_request_failure(const struct rest_request *r);
-/* True if an element of a batch reply's `Failed` would fail again. */
-bool sqs_entry_is_refused(const struct json *failed);
+/* For the deliveries of such a request. */
+enum source_outcome sqs_request_outcome(const struct rest_request *r);
+/* For an element of a batch reply's `Failed`. Calls source_fail() with its error. */
+enum source_outcome sqs_entry_outcome(const struct rest_request *r, const struct json *failed);

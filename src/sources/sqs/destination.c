@@ -104,11 +104,12 @@ static void inspect_return(const struct sqs_queue *q, struct source_destination 
             q->name);
 }
 
-static void report_missing(struct source_destination *d) {
+static void report_missing(const struct sqs_queue *q, struct source_destination *d) {
     const bool is_transport = d->example_count > 0 && span_equal(d->topic, d->consumer) &&
                               span_equal_str(d->examples->origin.dialect, "symfony");
     source_destination_report(
-        d, FINDING_WARNING, "The queue %.*s does not exist.%s", (int)d->topic.n, d->topic.p,
+        d, FINDING_WARNING, "The queue %.*s " SQS_NOT_FOUND " (%s).%s", (int)d->topic.n, d->topic.p,
+        q->error,
         is_transport
             ? " That is the name of a Symfony transport: add the source again with --replace --option default-topic=TRANSPORT=QUEUE, and run nixie source remap."
             : sqs_name_hint(d->topic));
@@ -117,7 +118,7 @@ static void report_missing(struct source_destination *d) {
 static void inspect_queue(const struct source_config *config, const struct sqs_queue *q,
                           struct source_destination *d) {
     if (q->error[0] != '\0' && q->failure == SQS_NO_QUEUE) {
-        report_missing(d);
+        report_missing(q, d);
     } else if (q->url[0] == '\0') {
         source_destination_report(d, FINDING_WARNING, "The queue %s cannot be looked up (%s).",
                                   q->name, q->error);

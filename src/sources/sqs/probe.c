@@ -70,6 +70,22 @@ static bool report_queue(struct source_context *context, const struct sqs_queue 
     return sqs_check_fifo_fits(context, q->name);
 }
 
+/* Reports each name that discovery has not found, with the answer of SQS. */
+static void report_not_found(struct sqs_client *client, struct source_names names,
+                             const struct sqs_queues *found, struct source_report *report) {
+    for (size_t i = 0; i < names.count; i++) {
+        const char *name = names.items[i];
+        if (strchr(name, '*') != NULL || sqs_queues_index(found, name) < found->count)
+            continue;
+        struct sqs_queue q;
+        sqs_queue_init(&q, span_str(name));
+        sqs_queues_find(client, &q, 1);
+        if (q.error[0] != '\0' && q.failure == SQS_NO_QUEUE)
+            source_report_note(report, true, "No queue matches %s.%s It " SQS_NOT_FOUND " (%s).",
+                               name, sqs_name_hint(span_str(name)), q.error);
+    }
+}
+
 static bool probe_reading(struct sqs_client *client, struct source_context *context,
                           struct sqs_queues *list, struct source_report *report) {
     if (!sqs_queues_discover(client, context, list))
@@ -81,7 +97,9 @@ static bool probe_reading(struct sqs_client *client, struct source_context *cont
         if (!report_queue(context, &list->items[i], report))
             return false;
     }
-    if (list->unmatched != NULL)
+    report_not_found(client, context->config->dead, list, report);
+    report_not_found(client, context->config->live, list, report);
+    if (list->unmatched != NULL && strchr(list->unmatched, '*') != NULL)
         source_report_note(report, true, "No queue matches %s.%s", list->unmatched,
                            sqs_name_hint(span_str(list->unmatched)));
     if (list->denied[0] != '\0')
@@ -102,6 +120,8 @@ static void probe_sending(struct sqs_client *client, struct source_context *cont
         source_report_note(report, false,
                            "sqs:SendMessage was tested for only %zu of the allowed queues (%s).",
                            list->count, context->error);
+    else
+        report_not_found(client, context->config->allow, list, report);
     if (list->denied[0] != '\0') /* sending does not need ListQueues */
         source_report_note(report, strstr(list->denied, "ListQueues") == NULL,
                            "sqs:SendMessage could not be tested for %s", list->denied);

@@ -10,8 +10,6 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#define NO_QUEUE "the queue does not exist"
-
 enum { PAGE_QUEUES = 1000, PAGES_MAX = 100, RECEIVES_MAX = 1000, VISIBILITY_SECONDS_MAX = 43200 };
 
 struct discovery {
@@ -59,8 +57,7 @@ bool sqs_queue_check(struct sqs_queue *q, const struct rest_request *r) {
     if (sqs_request_check(r))
         return true;
     q->failure = sqs_request_failure(r);
-    snprintf(q->error, sizeof q->error, "%s",
-             q->failure == SQS_NO_QUEUE ? NO_QUEUE : r->client->context->error);
+    memcpy(q->error, r->client->context->error, sizeof q->error);
     return false;
 }
 
@@ -81,7 +78,8 @@ void sqs_queues_find(struct sqs_client *c, struct sqs_queue *queues, size_t coun
         memcpy(q->url, found.url, sizeof q->url);
         if (sqs_queue_check(q, requests[i]) ? q->url[0] == '\0' : q->failure == SQS_INVALID) {
             q->failure = SQS_NO_QUEUE;
-            snprintf(q->error, sizeof q->error, NO_QUEUE);
+            if (q->error[0] == '\0')
+                snprintf(q->error, sizeof q->error, "GetQueueUrl: the reply has no queue URL");
         }
         rest_request_free(requests[i]);
     }

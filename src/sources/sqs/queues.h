@@ -5,6 +5,8 @@
 #include "sources/sqs/client.h"
 
 #define SQS_NAME_SIZE 256
+/* GetQueueUrl has one error code for both. */
+#define SQS_NOT_FOUND "does not exist, or the credentials may not access it"
 #define SQS_QUEUES_MAX 200
 #define SQS_STORED_BYTES_MAX (1536 * 1024) /* a message of 1 MiB with its metadata */
 

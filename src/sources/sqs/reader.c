@@ -173,11 +173,15 @@ static void on_deleted(void *reader, const char *queue, const struct rest_reques
     struct reader *r = reader;
     feed_of(r, queue)->is_counted = false;
     const bool ok = sqs_request_check(request);
+    const struct json *failed = member_array(request->reply, "Failed");
     if (!ok && sqs_request_failure(request) != SQS_TRANSIENT) {
         back_off(r, queue, request);
-    } else if (!ok || json_count(member_array(request->reply, "Failed")) > 0) {
+    } else if (!ok || json_count(failed) > 0) {
+        if (ok)
+            (void)sqs_entry_outcome(request, json_at(failed, 0));
         source_fail(r->context,
-                    "SQS did not delete a stored message, which will be received again");
+                    "SQS did not delete a stored message, which will be received again (%s)",
+                    r->context->error);
         reader_warn(&r->warning, r->context, queue);
     }
 }
@@ -420,7 +424,8 @@ void sqs_reader_progress(void *reader, struct source_progress *ret) {
     if (r->queues->denied[0] != '\0')
         memcpy(ret->warning, r->queues->denied, sizeof ret->warning);
     else if (r->queues->unmatched != NULL)
-        snprintf(ret->warning, sizeof ret->warning, "no queue matches %s", r->queues->unmatched);
+        snprintf(ret->warning, sizeof ret->warning, "no queue matches %s%s", r->queues->unmatched,
+                 strchr(r->queues->unmatched, '*') ? "" : ": it " SQS_NOT_FOUND);
 }
 
 void sqs_reader_close(void *reader) {

@@ -78,12 +78,8 @@ static void settle_entry(struct sqs_writer *w, const struct rest_request *r, siz
     const struct json *sent = find_entry(r, "Successful", index),
                       *failed = find_entry(r, "Failed", index);
     if (failed != NULL) {
-        const struct span code = span_cut_utf8(member_text(failed, "Code"), 100),
-                          text = span_cut_utf8(member_text(failed, "Message"), 350);
-        source_fail(w->context, "%s: %.*s%s%.*s", r->action, (int)code.n, code.p,
-                    text.n > 0 ? ": " : "", (int)text.n, text.p);
-        source_delivery_settle(d, sqs_entry_is_refused(failed) ? SOURCE_REFUSED : SOURCE_RETRY,
-                               span_str(w->context->error));
+        const enum source_outcome outcome = sqs_entry_outcome(r, failed);
+        source_delivery_settle(d, outcome, span_str(w->context->error));
     } else if (sent != NULL) {
         source_delivery_settle(d, SOURCE_SENT, member_text(sent, "MessageId"));
         d->retry_ms = w->queue.attributes.retry_ms;
@@ -92,9 +88,13 @@ static void settle_entry(struct sqs_writer *w, const struct rest_request *r, siz
     }
 }
 
-static void settle_with_error(struct source_delivery *d, const struct sqs_queue *q) {
-    source_delivery_settle(d, q->failure == SQS_TRANSIENT ? SOURCE_RETRY : SOURCE_REFUSED,
-                           span_str(q->error));
+static void settle_with_error(struct sqs_writer *w, struct source_delivery *d,
+                              enum source_outcome outcome) {
+    if (w->queue.failure == SQS_NO_QUEUE)
+        source_fail(w->context, "the queue " SQS_NOT_FOUND " (%s)", w->queue.error);
+    else
+        source_fail(w->context, "%s", w->queue.error);
+    source_delivery_settle(d, outcome, span_str(w->context->error));
 }
 
 static void round_send(struct sqs_writer *w, struct round *round, bool wants_mark) {
@@ -121,7 +121,7 @@ static void round_send(struct sqs_writer *w, struct round *round, bool wants_mar
             if (ok)
                 settle_entry(w, requests[i], k, b->entries[k]);
             else
-                settle_with_error(b->entries[k], &w->queue);
+                settle_with_error(w, b->entries[k], sqs_request_outcome(requests[i]));
         }
         rest_request_free(requests[i]);
     }
@@ -152,7 +152,8 @@ bool sqs_writer_send(void *writer, struct source_delivery *deliveries, size_t co
     struct sqs_writer *w = writer;
     if (!find_queue(w, deliveries->topic)) {
         for (size_t i = 0; i < count; i++)
-            settle_with_error(&deliveries[i], &w->queue);
+            settle_with_error(w, &deliveries[i],
+                              w->queue.failure == SQS_TRANSIENT ? SOURCE_DEFERRED : SOURCE_REFUSED);
         return true;
     }
     struct round round = {0};
