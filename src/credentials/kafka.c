@@ -230,11 +230,18 @@ static void on_log(const rd_kafka_t *client, int level, const char *facility, co
     log_debug("kafka: %s: %s: %s", rd_kafka_name(client), facility, line);
 }
 
+/* In MSK the principal includes the session name, which EKS Pod Identity changes with each credential. */
+bool kafka_auth_is_principal_change(const char *reason) {
+    return strstr(reason, "Cannot change principals") != NULL;
+}
+
 rd_kafka_resp_err_t kafka_auth_explain(const rd_kafka_t *client, rd_kafka_resp_err_t code,
                                        const char *reason,
                                        char ret_text[static CREDENTIAL_ERROR_MAX]) {
     struct kafka_auth *a = rd_kafka_opaque(client);
     copy_redacted(a, reason, ret_text);
+    if (kafka_auth_is_principal_change(reason))
+        return RD_KAFKA_RESP_ERR__TRANSPORT;
     pthread_mutex_lock(&a->mutex);
     const uint64_t generation = a->generation;
     const bool is_forbidden = code == RD_KAFKA_RESP_ERR__RESOLVE && a->forbidden[0] != '\0' &&

@@ -28,6 +28,8 @@ void kafka_auth_destroy(rd_kafka_t *client, int flags);
 void *kafka_auth_owner(const rd_kafka_t *client);
 struct credential_provider *kafka_auth_provider(const rd_kafka_t *client); /* or NULL */
 
+/* True if an error only ends a session, because the renewed credential has another principal. The client then reconnects. */
+bool kafka_auth_is_principal_change(const char *reason);
 /* Call it for each error of the client. It writes the reason without any token, and reports a refused token to the
  * provider. Returns the code, or RD_KAFKA_RESP_ERR__AUTHENTICATION for a broker that may not receive the credential. */
 rd_kafka_resp_err_t kafka_auth_explain(const rd_kafka_t *client, rd_kafka_resp_err_t code,

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "credentials/kafka.h"
 #include "replica/kafka_conf.h"
 #include "replica/kafka_monitor.h"
 
@@ -98,6 +99,12 @@ static void on_trim_result(struct kafka *k, rd_kafka_event_t *event) {
     k->trim_retry_ms = clock_awake_ms() + TRIM_MS;
 }
 
+/* All brokers also count as down while a client reconnects. In an outage, each broker has an error of its own. */
+static bool is_fault(rd_kafka_event_t *error) {
+    return rd_kafka_event_error(error) != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN &&
+           !kafka_auth_is_principal_change(rd_kafka_event_error_string(error));
+}
+
 static void drain_events(struct kafka *k, rd_kafka_t *client, rd_kafka_queue_t *queue) {
     for (rd_kafka_event_t *event; (event = rd_kafka_queue_poll(queue, 0)) != NULL;) {
         rd_kafka_event_type_t type = rd_kafka_event_type(event);
@@ -108,7 +115,8 @@ static void drain_events(struct kafka *k, rd_kafka_t *client, rd_kafka_queue_t *
         } else if (type == RD_KAFKA_EVENT_ERROR) {
             char text[KAFKA_TROUBLE];
             enum kafka_error_kind kind = kafka_describe_error(client, event, text);
-            kafka_health_report(&k->health, kind, "%s", text);
+            if (is_fault(event))
+                kafka_health_report(&k->health, kind, "%s", text);
             /* After an outage of all brokers, the topic may have lost its end. */
             if (client == k->consumer &&
                 rd_kafka_event_error(event) == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)

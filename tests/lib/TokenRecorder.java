@@ -27,10 +27,11 @@ public final class TokenRecorder implements AuthenticateCallbackHandler {
         for (Callback callback : callbacks) {
             if (callback instanceof OAuthBearerValidatorCallback login) {
                 long expiry = System.currentTimeMillis() + (Files.exists(folder.resolve("brief")) ? 2_000 : 3_600_000);
+                String principal = Files.exists(folder.resolve("rename")) ? "session-" + expiry : "nixie";
                 if (Files.exists(folder.resolve("refuse"))) {
                     login.error("invalid_token_" + login.tokenValue(), null, null);
                 } else {
-                    login.token(new Token(login.tokenValue(), expiry, Set.of(), "nixie", null));
+                    login.token(new Token(login.tokenValue(), expiry, Set.of(), principal, null));
                 }
             } else if (callback instanceof OAuthBearerExtensionsValidatorCallback login) {
                 StringBuilder line = new StringBuilder(login.token().value());

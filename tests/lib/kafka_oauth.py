@@ -43,10 +43,11 @@ class OAuthListener:
 
     def reset(self):
         (self.folder / "logins").write_text("")
-        self.set(refuse=False, brief=False)
+        self.set(refuse=False, brief=False, rename=False)
 
     def set(self, **modes):
-        """refuse: logins fail, with an error that quotes the token. brief: the broker ends new sessions after two seconds."""
+        """refuse: logins fail, with an error that quotes the token. brief: the broker ends new sessions after two seconds.
+        rename: each login has another principal."""
         for name, is_on in modes.items():
             if is_on:
                 (self.folder / name).touch()
