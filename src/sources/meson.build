@@ -91,6 +91,7 @@ sources_files = files(
   'sqs/destination.c',
   'sqs/endpoint.c',
   'sqs/message.c',
+  'sqs/originals.c',
   'sqs/probe.c',
   'sqs/queues.c',
   'sqs/reader.c',

@@ -87,6 +87,14 @@ class Collector:
     def redrive(self, **members):
         return self.call("POST", "/redrives", {"queue": "orders", "all": True, "sample": 0, **members})
 
+    def reports_duplicates(self, job):
+        return any(warning["code"] == "resent" for warning in self.call("GET", f"/redrives/{job['id']}")["warnings"])
+
+    def await_retries(self):
+        """Waits for several failed attempts, and returns the source's error."""
+        eventually(lambda: self.status()["errors"] >= 3 and self.status()["error"], 120)
+        return self.status()["error"]
+
     def refused_letters(self, count=1):
         """Waits for this many letters that the broker refused. Each gets the member `refusal`, the broker's reason."""
         def refused():

@@ -157,6 +157,8 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
         status, reply = self.server.hooks.get(self.action, lambda body, forward: forward(body))(self.body, self.forward)
         text = reply if isinstance(reply, bytes) else json.dumps(reply).encode()
         self.send_response_only(status)
+        if status >= 400 and self.server.retry_after:
+            self.send_header("Retry-After", self.server.retry_after)
         self.send_header("Content-Length", len(text))
         self.end_headers()
         self.wfile.write(text)
@@ -169,6 +171,7 @@ class PubSubProxy(http.server.ThreadingHTTPServer):
 
     It also stands in for Cloud Monitoring: the hook `timeSeries` gets the subscription's id as its body."""
 
+    retry_after = None  # a header of each error reply
     request_queue_size = 64
 
     def __init__(self, target, tls=None):

@@ -122,6 +122,8 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
         self.send_response_only(status)
         self.send_header("Date", self.date_time_string(time.time() + self.server.clock_offset))
         text = json.dumps(reply).encode()
+        if status >= 400 and self.server.retry_after:
+            self.send_header("Retry-After", self.server.retry_after)
         self.send_header("Content-Length", len(text))
         self.end_headers()
         self.wfile.write(text)
@@ -129,6 +131,7 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
 
 class SqsProxy(http.server.ThreadingHTTPServer):
     """Injects faults in front of a server without access keys: hooks[action](body, forward) returns (status, reply)."""
+    retry_after = None  # a header of each error reply
     request_queue_size = 256
     hooks_see_probes = False  # the invalid requests that test permissions
     clock_offset = 0

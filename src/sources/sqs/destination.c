@@ -70,8 +70,17 @@ static void inspect_policy(const struct source_config *config, const struct sqs_
             config->observe_ms / 1000 == 1 ? "" : "s");
 }
 
-static void inspect_order(const struct sqs_queue *q, struct source_destination *d) {
-    if (sqs_name_is_fifo(d->topic))
+static void inspect_order(const struct source_config *config, const struct sqs_queue *q,
+                          struct source_destination *d) {
+    bool lacks_group = false;
+    for (size_t i = 0; i < d->example_count; i++)
+        lacks_group |= sqs_message_group(&d->examples[i]).n == 0;
+    if (sqs_name_is_fifo(d->topic) && lacks_group)
+        source_destination_report(
+            d, source_option(config, "default-message-group") ? FINDING_NOTE : FINDING_WARNING,
+            "In %s, the letters without a message group get the group %s, which the option default-message-group sets.",
+            q->name, sqs_default_group(config));
+    else if (sqs_name_is_fifo(d->topic))
         source_destination_report(
             d, FINDING_NOTE, "In %s, a redriven message follows the newer messages of its group.",
             q->name);
@@ -95,7 +104,7 @@ static void inspect_return(const struct sqs_queue *q, struct source_destination 
     if (q->attributes.messages > 0)
         source_destination_report(
             d, FINDING_WARNING,
-            "The queue %s is not empty. A letter that Nixie could not delete from it will be there twice; the source's status reports failed deletions.",
+            "The queue %s is not empty. A letter that Nixie could not delete from it will be there twice if the server or the source has restarted since.",
             q->name);
     if (sqs_name_is_fifo(d->topic) && q->attributes.messages != 0)
         source_destination_report(
@@ -129,7 +138,7 @@ static void inspect_queue(const struct source_config *config, const struct sqs_q
             d, FINDING_WARNING, "This source collects %s, so the letters would come straight back.",
             q->name);
     } else {
-        inspect_order(q, d);
+        inspect_order(config, q, d);
         if (q->error[0] == '\0')
             inspect_policy(config, q, d);
         else

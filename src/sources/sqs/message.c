@@ -201,24 +201,29 @@ static void put_attributes(struct json_writer *w, const struct attributes *a, bo
     }
 }
 
-struct span sqs_message_group(const struct source_delivery *d) {
-    if (d->record.key.n > 0)
-        return d->record.key;
+const char *sqs_default_group(const struct source_config *config) {
+    const char *group = source_option(config, "default-message-group");
+    return group != NULL ? group : SOURCE_REDRIVE_HEADER;
+}
+
+struct span sqs_message_group(const struct source_record *record) {
+    if (record->key.n > 0)
+        return record->key;
     struct table_item item;
-    for (struct span rest = d->record.metadata.headers; table_next(&rest, &item);) {
+    for (struct span rest = record->metadata.headers; table_next(&rest, &item);) {
         if (item.letter != 'S' || !span_equal_str(item.key, GROUP_HEADER))
             continue;
         const struct span group = span_of(item.value.p + 4, item.value.n - 4);
         if (group.n > 0 && text_is_plain(group))
             return group;
     }
-    return sqs_name_is_fifo(d->topic) ? span_str(SOURCE_REDRIVE_HEADER) : (struct span){0};
+    return (struct span){0};
 }
 
 void sqs_message_write(const struct source_delivery *d, bool wants_mark, struct json_writer *w) {
     const struct source_record *r = &d->record;
     member_put_text(w, "MessageBody", r->value);
-    const struct span group = sqs_message_group(d);
+    const struct span group = sqs_message_group(r);
     if (group.n > 0)
         member_put_text(w, "MessageGroupId", group);
     /* With its first deduplication id, or with none, SQS would confirm the message and drop it. */

@@ -18,7 +18,9 @@ void sqs_message_release(struct sqs_message *m);
 bool sqs_name_is_fifo(struct span queue);
 /* The reason why SQS cannot carry this record, or NULL. */
 const char *sqs_message_refusal(const struct source_record *record);
-struct span sqs_message_group(const struct source_delivery *d); /* empty: none */
+struct span sqs_message_group(const struct source_record *record); /* empty: none */
+/* The group in a FIFO queue of the letters that have none. */
+const char *sqs_default_group(const struct source_config *config);
 /* Writes the members of a SendMessageBatch entry, for a record without a refusal. The redrive mark needs
  * `wants_mark` and a free attribute. */
 void sqs_message_write(const struct source_delivery *d, bool wants_mark, struct json_writer *w);

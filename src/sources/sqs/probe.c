@@ -70,6 +70,24 @@ static bool report_queue(struct source_context *context, const struct sqs_queue 
     return sqs_check_fifo_fits(context, q->name);
 }
 
+/* The messages cannot be examined without receiving them, but only a redrive policy makes SQS record their origin. */
+static void test_origins(struct sqs_client *client, const struct sqs_queue *queues, size_t count,
+                         struct source_report *report) {
+    struct rest_request *requests[SQS_CONCURRENT_REQUESTS] = {0};
+    for (size_t i = 0; i < count; i++)
+        requests[i] = sqs_request_new(client, "ListDeadLetterSourceQueues", queues[i].url);
+    sqs_requests_run(requests, count);
+    for (size_t i = 0; i < count; i++) {
+        if (!queues[i].is_live && sqs_request_check(requests[i]) &&
+            json_count(member_array(requests[i]->reply, "queueUrls")) == 0)
+            source_report_note(
+                report, true,
+                "No redrive policy leads to %s. If Lambda or SNS fills it, Nixie would take letters that it can redrive only to a queue that you name.",
+                queues[i].name);
+        rest_request_free(requests[i]);
+    }
+}
+
 /* Reports each name that discovery has not found, with the answer of SQS. */
 static void report_not_found(struct sqs_client *client, struct source_names names,
                              const struct sqs_queues *found, struct source_report *report) {
@@ -91,9 +109,11 @@ static bool probe_reading(struct sqs_client *client, struct source_context *cont
     if (!sqs_queues_discover(client, context, list))
         return false;
     for (size_t i = 0; i < list->count; i++) {
-        if (i % SQS_CONCURRENT_REQUESTS == 0)
-            sqs_queues_describe(client, &list->items[i],
-                                MIN(list->count - i, SQS_CONCURRENT_REQUESTS));
+        if (i % SQS_CONCURRENT_REQUESTS == 0) {
+            const size_t count = MIN(list->count - i, SQS_CONCURRENT_REQUESTS);
+            sqs_queues_describe(client, &list->items[i], count);
+            test_origins(client, &list->items[i], count, report);
+        }
         if (!report_queue(context, &list->items[i], report))
             return false;
     }

@@ -34,6 +34,7 @@ enum {
     GIVE_BACK_MS = 1000,
     DISCOVERY_MS = 10000,
     COUNT_MS = 1000,
+    ACTIVE_MS = 5000,
     VISIBILITY_SECONDS = 60,
     VISIBILITY_SECONDS_MAX = 43200,
 };
@@ -68,6 +69,7 @@ struct reader {
     size_t next_counted, next_resumed, next_finished;
     struct poll polls[POLLS];
     int64_t discovery_at, count_at, lag;
+    int64_t active_until; /* a message has arrived recently */
     bool has_discovery_failed;
     struct reader_warning warning;
     char error[SOURCE_TEXT_MAX];
@@ -226,6 +228,17 @@ static size_t poll_size(const struct reader *r, size_t index, const struct usage
     return MIN(size, wanted - MIN(wanted, reserved));
 }
 
+/* Idle queues that take turns share one long poll's time, so that each costs the same however many there are. */
+static size_t wait_seconds(const struct reader *r, const struct feed *f, size_t demand) {
+    const size_t polls = MIN(IDLE_POLLS, demand);
+    if (f->window > 1)
+        return 1;
+    if (r->queues->count <= polls)
+        return SQS_POLL_SECONDS;
+    const bool is_quiet = f->last_poll > 0 && clock_awake_ms() >= r->active_until;
+    return is_quiet ? MAX(SQS_POLL_SECONDS * polls / r->queues->count, 1) : 1;
+}
+
 static void start_poll(struct reader *r, struct poll *p, size_t index, size_t size, size_t demand) {
     struct feed *f = &r->feeds[index];
     *p = (struct poll){.queue = r->queues->items[index],
@@ -234,16 +247,15 @@ static void start_poll(struct reader *r, struct poll *p, size_t index, size_t si
                        .failures = f->failures,
                        .is_idle = f->window == 1};
     f->requested += size;
-    f->last_poll = ++r->poll_count;
     p->request = sqs_request_new(r->client, "ReceiveMessage", p->queue.url);
     p->request->pause_bytes = p->reserved_bytes;
-    const bool takes_turns = r->queues->count > MIN(IDLE_POLLS, demand);
     struct json_writer *w = &p->request->parameters;
     sqs_put_all(w, "AttributeNames");
     sqs_put_all(w, "MessageAttributeNames");
     member_put_number(w, "MaxNumberOfMessages", size);
     member_put_number(w, "VisibilityTimeout", r->visibility_seconds);
-    member_put_number(w, "WaitTimeSeconds", p->is_idle && !takes_turns ? SQS_POLL_SECONDS : 1);
+    member_put_number(w, "WaitTimeSeconds", wait_seconds(r, f, demand));
+    f->last_poll = ++r->poll_count;
     sqs_request_start(p->request);
 }
 
@@ -306,7 +318,7 @@ static void take_messages(struct reader *r, struct poll *p, const struct json *m
         sqs_message_release(&m);
         --*wanted;
     }
-    sqs_receipt_add(source_batch_receipt(batch), p->queue.url, stored, count);
+    sqs_receipt_add(source_batch_receipt(batch), &p->queue, stored, count);
 }
 
 /* A paused or full source must not hide dead letters. True if the rest of the reply was given back. */
@@ -338,8 +350,10 @@ static void finish_poll(struct reader *r, struct poll *p, size_t *wanted,
     const struct json *messages = ok ? member_array(p->request->reply, "Messages") : NULL;
     const size_t demand = *wanted, index = sqs_queues_index(r->queues, p->queue.name);
     struct feed *f = &r->feeds[index];
-    if (p->unwanted_since == 0 && json_count(messages) > 0)
+    if (p->unwanted_since == 0 && json_count(messages) > 0) {
         f->is_counted = false;
+        r->active_until = clock_awake_ms() + ACTIVE_MS;
+    }
     take_messages(r, p, messages, wanted, batch);
     if (p->taken < json_count(messages) && !give_back_if_unwanted(r, p, messages, demand))
         return;
@@ -375,7 +389,10 @@ void *sqs_reader_open(struct source_context *context, const struct source_positi
     struct reader *r = mem_alloc(sizeof *r);
     r->context = context;
     r->client = client;
-    r->receipts = (struct sqs_receipts){.client = client, .on_deleted = on_deleted, .owner = r};
+    r->receipts = (struct sqs_receipts){.client = client,
+                                        .originals = context->config->shared,
+                                        .on_deleted = on_deleted,
+                                        .owner = r};
     r->queues = mem_alloc(sizeof *r->queues);
     r->lag = -1;
     if (sqs_visibility_timeout(context, &r->visibility_seconds) && discover(r))

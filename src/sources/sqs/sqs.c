@@ -2,12 +2,15 @@
 
 #include "sources/sqs/destination.h"
 #include "sources/sqs/endpoint.h"
+#include "sources/sqs/message.h"
+#include "sources/sqs/originals.h"
 #include "sources/sqs/probe.h"
 #include "sources/sqs/queues.h"
 #include "sources/sqs/reader.h"
 #include "sources/sqs/writer.h"
 
 #define ACCOUNT_DIGITS 12
+#define GROUP_BYTES_MAX 128
 
 static const struct source_option options[] = {
     {"credentials", "JSON with AccessKeyId, SecretAccessKey and optionally SessionToken", true},
@@ -15,6 +18,7 @@ static const struct source_option options[] = {
     {"account", "AWS account that owns the queues, if it is not that of the credentials", false},
     {"visibility-timeout", "seconds until SQS offers an unstored message again (default 60)",
      false},
+    {"default-message-group", "FIFO group of letters that have none, such as EventBridge's", false},
     TRANSPORT_OPTIONS,
     {0},
 };
@@ -39,6 +43,15 @@ static bool check_account(struct source_context *context) {
            source_fail(context, "the option account must have %d digits", ACCOUNT_DIGITS);
 }
 
+static bool check_default_group(struct source_context *context) {
+    const struct span group = span_str(sqs_default_group(context->config));
+    return (group.n <= GROUP_BYTES_MAX && rest_is_visible_ascii(group)) ||
+           source_fail(
+               context,
+               "the option default-message-group must have at most %d visible ASCII characters",
+               GROUP_BYTES_MAX);
+}
+
 static const char *default_auth(const struct source_config *config) {
     return source_option(config, "credentials") != NULL ? "aws" : NULL;
 }
@@ -57,7 +70,8 @@ static bool check(struct source_context *context) {
     if (context->config->group != NULL)
         return source_fail(context, "SQS has no consumer groups");
     return sqs_check_credentials(context) && check_account(context) &&
-           sqs_endpoint_read(context, &endpoint) && transport_check(context, endpoint.uses_tls) &&
+           check_default_group(context) && sqs_endpoint_read(context, &endpoint) &&
+           transport_check(context, endpoint.uses_tls) &&
            sqs_visibility_timeout(context, &seconds) &&
            check_names(context, context->config->dead) &&
            check_names(context, context->config->live);
@@ -70,6 +84,8 @@ const struct connector sqs_connector = {
     .auth_methods = {"aws"},
     .default_auth = default_auth,
     .removes_records = true,
+    .shared_new = sqs_originals_new,
+    .shared_free = sqs_originals_free,
     .check = check,
     .probe = sqs_probe,
     .reader_open = sqs_reader_open,

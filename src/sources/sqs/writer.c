@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "sources/sqs/members.h"
 #include "sources/sqs/message.h"
+#include "sources/sqs/originals.h"
 
 #include <stdlib.h>
 
@@ -49,7 +50,7 @@ static void round_fill(struct round *round, struct source_delivery *deliveries, 
     size_t group_count = 0;
     const bool is_fifo = sqs_name_is_fifo(deliveries->topic);
     for (struct source_delivery *d = deliveries; d < deliveries + count; d++) {
-        const struct span group = is_fifo ? sqs_message_group(d) : (struct span){0};
+        const struct span group = is_fifo ? sqs_message_group(&d->record) : (struct span){0};
         size_t i = 0;
         while (i < group_count && !span_equal(groups[i], group))
             i++;
@@ -65,18 +66,10 @@ static void round_fill(struct round *round, struct source_delivery *deliveries, 
     }
 }
 
-static const struct json *find_entry(const struct rest_request *r, const char *list, size_t index) {
-    const struct json *entries = member_array(r->reply, list);
-    for (size_t i = 0; i < json_count(entries); i++)
-        if (sqs_number(json_at(entries, i), "Id") == (int64_t)index)
-            return json_at(entries, i);
-    return NULL;
-}
-
 static void settle_entry(struct sqs_writer *w, const struct rest_request *r, size_t index,
                          struct source_delivery *d) {
-    const struct json *sent = find_entry(r, "Successful", index),
-                      *failed = find_entry(r, "Failed", index);
+    const struct json *sent = sqs_find_entry(r->reply, "Successful", index),
+                      *failed = sqs_find_entry(r->reply, "Failed", index);
     if (failed != NULL) {
         const enum source_outcome outcome = sqs_entry_outcome(r, failed);
         source_delivery_settle(d, outcome, span_str(w->context->error));
@@ -137,6 +130,59 @@ static void confirm_refusals(struct sqs_writer *w, const struct round *first) {
     round_send(w, &second, false);
 }
 
+/* Settles the delivery if that fails. */
+static bool delete_original(struct sqs_writer *w, struct source_delivery *d, struct span handle) {
+    struct rest_request *r = sqs_request_new(w->client, "DeleteMessageBatch", w->queue.url);
+    json_name(&r->parameters, "Entries");
+    json_begin(&r->parameters, '[');
+    sqs_begin_entry(&r->parameters, 0);
+    member_put_text(&r->parameters, "ReceiptHandle", handle);
+    json_end(&r->parameters, '}');
+    json_end(&r->parameters, ']');
+    const bool is_deleted = sqs_request_run(r) && sqs_find_entry(r->reply, "Failed", 0) == NULL;
+    if (!is_deleted) {
+        const struct json *failed = sqs_find_entry(r->reply, "Failed", 0);
+        const enum source_outcome outcome =
+            failed != NULL ? sqs_entry_outcome(r, failed) : sqs_request_outcome(r);
+        source_fail(w->context,
+                    "the original may still be in the queue, and cannot be deleted (%s)",
+                    w->context->error);
+        source_delivery_settle(d, outcome == SOURCE_REFUSED ? outcome : SOURCE_DEFERRED,
+                               span_str(w->context->error));
+    }
+    rest_request_free(r);
+    return is_deleted;
+}
+
+/* Deletes the first original that a return would duplicate. Returns the number of deliveries that can be sent now. */
+static size_t prepare_returns(struct sqs_writer *w, struct source_delivery *deliveries,
+                              size_t count) {
+    struct sqs_originals *originals = w->context->config->shared;
+    struct sqs_original original;
+    struct buf handle = {.max = SIZE_MAX};
+    for (struct source_delivery *d = deliveries; d < deliveries + count; d++) {
+        if (!d->is_return ||
+            !sqs_originals_find(originals, sqs_content_hash(d->topic, d->record.value), &handle,
+                                &original))
+            continue;
+        const bool is_deleted = delete_original(w, d, buf_span(&handle));
+        if (is_deleted)
+            sqs_originals_remove(originals, original);
+        buf_release(&handle);
+        return (size_t)(d - deliveries) + is_deleted;
+    }
+    return count;
+}
+
+static void set_default_group(const struct source_config *config,
+                              struct source_delivery *deliveries, size_t count) {
+    if (!sqs_name_is_fifo(deliveries->topic))
+        return;
+    for (struct source_delivery *d = deliveries; d < deliveries + count; d++)
+        if (sqs_message_group(&d->record).n == 0)
+            d->record.key = span_str(sqs_default_group(config));
+}
+
 static bool find_queue(struct sqs_writer *w, struct span name) {
     if (w->queue.url[0] != '\0' && span_equal_str(name, w->queue.name) &&
         clock_awake_ms() < w->queue_expires_at)
@@ -157,7 +203,8 @@ bool sqs_writer_send(void *writer, struct source_delivery *deliveries, size_t co
         return true;
     }
     struct round round = {0};
-    round_fill(&round, deliveries, count);
+    set_default_group(w->context->config, deliveries, count);
+    round_fill(&round, deliveries, prepare_returns(w, deliveries, count));
     round_send(w, &round, true);
     confirm_refusals(w, &round);
     return true;
