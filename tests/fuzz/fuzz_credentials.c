@@ -4,6 +4,7 @@
 #include "credentials/aws.h"
 #include "credentials/cluster.h"
 #include "credentials/kafka_properties.h"
+#include "outbound/answer.h"
 
 #include <assert.h>
 
@@ -19,6 +20,8 @@ static void read_replies(struct credential_fetch *f, struct span body) {
     credential_fail_reply(f, "the server", &reply);
     assert(span_is_utf8(span_str(f->error)) && strchr(f->error, '\n') == NULL);
     assert(strstr(f->error, SECRET) == NULL);
+    const struct answer_text quote = answer_quote(reply.json, body);
+    assert(span_is_utf8(span_str(quote.text)) && strchr(quote.text, '\n') == NULL);
 }
 
 static void read_settings(const struct credential_config *config, const char *text) {

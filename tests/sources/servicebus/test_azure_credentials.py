@@ -2,6 +2,7 @@
 import contextlib
 import functools
 import itertools
+import time
 
 import pytest
 
@@ -60,6 +61,25 @@ def test_tokens_are_renewed_on_the_open_connection(collector, azure, broker, rel
     nixie.redrive()
     assert sorted(broker.take(broker.work, 2)) == ["a", "b"]
     assert_not_revealed(nixie, CLIENT_SECRET, azure.HEADER, "first.federated.token", azure.assertion, *azure.issued)
+
+
+def test_a_cached_token_is_renewed_before_its_own_expiry(collector, azure):
+    azure.answer = lambda _: {"access_token": azure.issue(), "expires_in": "86400", "expires_on": str(int(time.time()) + 4)}
+    nixie = collector("vm")
+    nixie.add()
+    nixie.wait(state="running")
+    azure.await_renewal()
+
+
+def test_the_identity_service_is_not_asked_before_its_retry_after(collector, azure):
+    azure.lifetime = 2
+    nixie = collector("vm")
+    nixie.add()
+    nixie.wait(state="running")
+    azure.headers["Retry-After"], azure.override = "3600", (429, {"error": "too_many"})
+    eventually(lambda: nixie.status()["credentials"]["error"])
+    count = len(azure.requests)
+    assert "too_many" in nixie.await_retries() and len(azure.requests) == count
 
 
 def test_a_chosen_identity_reads_the_settings(collector, azure, broker):
