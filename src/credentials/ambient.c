@@ -228,6 +228,25 @@ static uint64_t default_port(struct span scheme) {
     return span_starts_with(scheme, "kafka") ? 9092 : 0;
 }
 
+static struct span scheme_of(const char *url) {
+    return span_of(url, strcspn(url, ":"));
+}
+
+static struct span authority_of(const char *url) {
+    const char *rest = url + scheme_of(url).n;
+    const char *authority = strncmp(rest, "://", 3) == 0 ? rest + 3 : "";
+    return span_of(authority, strcspn(authority, "/?#"));
+}
+
+bool ambient_is_same_or_listed_host(const struct credential_config *config, const char *url) {
+    struct address own, a;
+    if (!parse_address(authority_of(config->url), &own) || !parse_address(authority_of(url), &a))
+        return false;
+    if (a.port == 0)
+        a.port = default_port(scheme_of(url));
+    return equal_nocase(a.host, own.host) || is_extra_host(config, &a);
+}
+
 bool ambient_allows_url(const struct credential_method *method,
                         const struct credential_config *config, const char *url,
                         char error[static CREDENTIAL_ERROR_MAX]) {
@@ -235,9 +254,8 @@ bool ambient_allows_url(const struct credential_method *method,
         return true;
     if (!ambient_is_permitted(method, config, error))
         return false;
-    const struct span scheme = span_of(url, strcspn(url, ":"));
-    const char *authority = strncmp(url + scheme.n, "://", 3) == 0 ? url + scheme.n + 3 : "";
-    for (struct span rest = span_of(authority, strcspn(authority, "/?#")); rest.p != NULL;) {
+    const struct span scheme = scheme_of(url);
+    for (struct span rest = authority_of(url); rest.p != NULL;) {
         const struct span text = take_until(&rest, ',');
         struct address a;
         if (!parse_address(text, &a)) {

@@ -24,6 +24,8 @@ bool ambient_is_permitted(const struct credential_method *method,
 bool ambient_allows_url(const struct credential_method *method,
                         const struct credential_config *config, const char *url,
                         char error[static CREDENTIAL_ERROR_MAX]);
+/* True if the URL's host is that of the configuration's own URL, or is listed in `ambient-credentials-hosts`. */
+bool ambient_is_same_or_listed_host(const struct credential_config *config, const char *url);
 
 /* Compares label by label, in any case. In the pattern, `*` is one label, a leading `**` is one or more, and `REGION` is
  * an AWS region. */

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/percent.h"
+#include "credentials/ambient.h"
 #include "sources/auth.h"
 #include "sources/servicebus/client.h"
 #include "wire/amqp1/sas.h"
@@ -31,12 +32,38 @@ bool bus_admin_check(struct source_context *context) {
     const struct credential_provider *provider = context->config->credentials;
     if (provider != NULL && !credential_provider_allows(provider, url, context->error))
         return false;
+    if (provider != NULL &&
+        !ambient_is_same_or_listed_host(credential_provider_config(provider), url))
+        return source_fail(
+            context,
+            "the machine's identity is sent to admin-url only if that has the source's host, "
+            "or one in the server setting " AMBIENT_HOSTS_SETTING);
     return has_prefix(url, "https://") ||
            span_equal_str(span_str(source_option(context->config, "tls")), "off") ||
            source_fail(context, "the option admin-url must use https, unless tls is off");
 }
 
-bool bus_admin_init(struct bus_admin *a, struct source_context *context) {
+/* The machine's token is valid for all namespaces, and a host in their domain may be another customer's Azure Relay, which shows
+ * HTTP headers to its owner. The API therefore stays off unless the identity may receive from this namespace. */
+static bool verify_namespace(struct bus_admin *a, const struct source_config *config,
+                             struct bus_client *client) {
+    for (size_t i = 0; i < bus_entity_count(config); i++) {
+        const struct bus_entity entity = bus_entity_at(config, i);
+        struct bus_link link = {0};
+        const bool ok = bus_attach(client, &link, AMQP1_RECEIVER, span_str(entity.path));
+        const bool is_verified = link.is_attached;
+        bus_detach(&link);
+        if (!ok || is_verified)
+            return ok;
+    }
+    buf_clear(&a->url);
+    snprintf(a->error, sizeof a->error,
+             "the machine's identity cannot read any entity of the source");
+    return true;
+}
+
+bool bus_admin_init(struct bus_admin *a, struct source_context *context,
+                    struct bus_client *client) {
     *a = (struct bus_admin){.url.max = SIZE_MAX, .error = "the option admin-url is off or not set"};
     const struct span url = span_str(source_option(context->config, "admin-url")),
                       host = bus_service_host(context->config);
@@ -44,6 +71,9 @@ bool bus_admin_init(struct bus_admin *a, struct source_context *context) {
         buf_printf(&a->url, "https://%.*s", (int)host.n, (const char *)host.p);
     else if (url.n > 0 && !span_equal_str(url, "off"))
         buf_add(&a->url, url.p, url.n - (url.p[url.n - 1] == '/'));
+    if (a->url.n > 0 && context->config->credentials != NULL &&
+        !verify_namespace(a, context->config, client))
+        return false;
     return a->url.n == 0 ||
            (bus_credentials_read(context, &a->credentials) && rest_client_init(&a->rest, context));
 }

@@ -6,6 +6,8 @@
 #include "sources/servicebus/credentials.h"
 #include "sources/servicebus/entities.h"
 
+struct bus_client;
+
 struct bus_admin {
     struct rest_client rest;
     struct bus_credentials credentials;
@@ -27,8 +29,8 @@ struct bus_settings {
 };
 
 bool bus_admin_check(struct source_context *context);
-/* False after source_fail(), if a secret cannot be read. Release it also then. */
-bool bus_admin_init(struct bus_admin *a, struct source_context *context);
+/* False after source_fail(), if a secret cannot be read or the client's connection fails. Release it also then. */
+bool bus_admin_init(struct bus_admin *a, struct source_context *context, struct bus_client *client);
 void bus_admin_release(struct bus_admin *a);
 
 /* Requests the description of a queue, topic or subscription. NULL if the API is not used. */

@@ -210,10 +210,9 @@ void *bus_writer_open(struct source_context *context) {
     w->shared.context = context;
     bus_converter_init(&w->shared.converter);
     buf_init(&w->message, SIZE_MAX);
-    if (bus_admin_init(&w->shared.admin, context))
-        w->shared.client =
-            bus_client_open(context, (struct bus_handlers){.outcome = on_outcome, .owner = w});
-    if (w->shared.client != NULL)
+    w->shared.client =
+        bus_client_open(context, (struct bus_handlers){.outcome = on_outcome, .owner = w});
+    if (w->shared.client != NULL && bus_admin_init(&w->shared.admin, context, w->shared.client))
         return w;
     bus_writer_close(w);
     return NULL;

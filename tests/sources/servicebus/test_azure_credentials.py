@@ -126,3 +126,27 @@ def test_a_listed_port_applies_to_a_url_without_one(collector):
     path, url = "/sources/orders?probe=false&dry_run=true", "servicebus://127.0.0.1"
     assert b"not sent to 127.0.0.1:5672" in nixie.request("PUT", path, nixie.definition(url=url)).body
     nixie.call("PUT", path, nixie.definition({"tls": "on", "admin-url": "off"}, url=url))
+
+
+def test_the_token_is_not_sent_over_http_to_another_namespace(collector):
+    nixie = collector("vm", flags=(*AMBIENT[:3], "alias.servicebus.windows.net", "--outbound", "off"))
+    for name, is_accepted in ("relay", False), ("SHOP", True), ("alias", True):
+        options = {"tls": "on", "admin-url": f"https://{name}.servicebus.windows.net"}
+        definition = nixie.definition(options, url="servicebus://shop.servicebus.windows.net")
+        reply = nixie.request("PUT", "/sources/orders?probe=false&dry_run=true", definition)
+        assert (reply.status < 300, b"the source's host" in reply.body) == (is_accepted, not is_accepted), reply
+
+
+def test_the_token_is_not_sent_over_http_to_a_namespace_without_a_readable_entity(collector, broker):
+    nixie = collector("vm")
+    broker.put(broker.work, ["a"])
+    broker.fail(1)
+    nixie.collect(1)
+    with Relay(broker.server.port) as admin:
+        options = {"admin-url": admin.url.replace("servicebus", "http")}
+        nixie.call("PUT", "/sources/orders?probe=false", nixie.definition(options, dead=["absent"]))
+        nixie.redrive()
+        nixie.wait(sent=1)
+        assert not admin.streams
+        nixie.notes(options=options, dead=["absent", broker.dlq])
+        assert admin.streams
