@@ -152,11 +152,6 @@ static void refuse(struct session *s, const char *mechanism, struct span user) {
         session_finish(s, CLOSE_PROTOCOL);
 }
 
-static bool is_loopback(const char *peer) {
-    return strncmp(peer, "127.", 4) == 0 || strncmp(peer, "[::1]", 5) == 0 ||
-           strncmp(peer, "[::ffff:127.", 12) == 0;
-}
-
 static void start_ok(struct session *s, const amqp_connection_start_ok_t *m) {
     read_properties(s, &m->client_properties);
     s->connected_at = service_now(s->amqp->service);
@@ -174,8 +169,8 @@ static void start_ok(struct session *s, const amqp_connection_start_ok_t *m) {
                      "response of the authentication mechanism %s is ill-formed", name);
         return;
     }
-    s->principal = authenticate_password(s->amqp->service, c.user, c.password,
-                                         is_loopback(conn_peer(s->conn)));
+    s->principal =
+        authenticate_password(s->amqp->service, c.user, c.password, conn_is_local(s->conn));
     if (s->principal.kind == PRINCIPAL_NONE) {
         refuse(s, name, c.user);
         return;

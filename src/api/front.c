@@ -80,7 +80,7 @@ void api_free(struct api *api) {
 
 /* -- what `nixie serve` is told of it --------------------------------------------------------- */
 
-enum { SET_HTTP, SET_HTTP_NAMES, SET_SSO /* plus an enum sso_setting */ };
+enum { SET_HTTP, SET_HTTP_NAMES, SET_TRUST_LOOPBACK, SET_SSO /* plus an enum sso_setting */ };
 
 static const struct setting rows[] = {
     {.name = "http",
@@ -94,6 +94,12 @@ static const struct setting rows[] = {
      .traits = SETTING_LIVE,
      .otherwise = "any with --token or --insecure, otherwise none",
      .help = "host names accepted in requests, in addition to localhost"},
+    {.name = "trust-loopback",
+     .value = "on|off",
+     .id = SET_TRUST_LOOPBACK,
+     .traits = SETTING_LIVE,
+     .otherwise = "on",
+     .help = "off: local clients need a credential too; requires a token"},
     {.name = "sso-proxy",
      .value = "CIDR",
      .id = SET_SSO + SSO_SET_PROXY,
@@ -107,8 +113,13 @@ static const struct setting rows[] = {
     {.name = "sso-grant",
      .value = "GRANT",
      .id = SET_SSO + SSO_SET_GRANT,
-     .traits = SETTING_LIVE | SETTING_REPEATED,
+     .traits = SETTING_LIVE | SETTING_REPEATED | SETTING_GRANT,
      .help = "ROLES QUEUES GROUP: gives a group roles on queue patterns; repeatable"},
+    {.name = "sso-user-grant",
+     .value = "GRANT",
+     .id = SET_SSO + SSO_SET_USER_GRANT,
+     .traits = SETTING_LIVE | SETTING_REPEATED | SETTING_GRANT,
+     .help = "ROLES QUEUES USER: gives roles to the users that match a pattern; repeatable"},
     {.name = "sso-user-header",
      .value = "NAME",
      .id = SET_SSO + SSO_SET_USER_HEADER,
@@ -121,6 +132,12 @@ static const struct setting rows[] = {
      .traits = SETTING_LIVE,
      .otherwise = "X-Forwarded-Groups",
      .help = "header in which the proxy lists the user's groups"},
+    {.name = "sso-groups-separator",
+     .value = "CHAR",
+     .id = SET_SSO + SSO_SET_GROUPS_SEPARATOR,
+     .traits = SETTING_LIVE,
+     .otherwise = ",",
+     .help = "character between the groups in sso-groups-header"},
     {.name = "sso-sign-out-url",
      .value = "URL",
      .id = SET_SSO + SSO_SET_SIGN_OUT_URL,
@@ -159,6 +176,14 @@ static bool set_names(struct api_settings *t, const char *text, struct trouble *
                : trouble_say(trouble, "must be names separated by commas, without a port");
 }
 
+static bool set_trust_loopback(struct api_settings *t, const char *text, struct trouble *trouble) {
+    bool is_on;
+    if (!value_switch(text, &is_on, trouble))
+        return false;
+    t->who->distrusts_loopback = !is_on;
+    return true;
+}
+
 static bool set(void *settings, int id, const char *text, struct trouble *trouble) {
     struct api_settings *t = settings;
     if (id >= SET_SSO) {
@@ -166,6 +191,8 @@ static bool set(void *settings, int id, const char *text, struct trouble *troubl
             t->who->sso = sso_new();
         return sso_set(t->who->sso, (enum sso_setting)(id - SET_SSO), text, trouble);
     }
+    if (id == SET_TRUST_LOOPBACK)
+        return set_trust_loopback(t, text, trouble);
     return id == SET_HTTP ? value_address(text, &t->host, &t->port, trouble)
                           : set_names(t, text, trouble);
 }
@@ -179,6 +206,8 @@ static bool check(void *settings, const struct common_settings *common, struct t
     struct api_settings *t = settings;
     if (t->who->sso != NULL && !sso_check(t->who->sso, t->who->token, trouble))
         return false;
+    if (t->who->distrusts_loopback && t->who->token == NULL)
+        return trouble_say(trouble, "--trust-loopback off requires --token-file or --token");
     t->is_open = !is_loopback(t->host) && t->who->token == NULL;
     if (t->names == NULL && t->who->token == NULL && !common->is_insecure)
         t->names = ""; /* no page of the web gets here by a name of its own */

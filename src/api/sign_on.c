@@ -50,6 +50,22 @@ static bool check_site(const struct service *s, const struct request *r, struct 
                   "pass Host with its port (nginx: $http_host)");
 }
 
+static void refuse_without_grant(const struct sso *sso, struct span name, struct span groups,
+                                 struct sign_on *result) {
+    if (groups.n == 0) {
+        refuse(
+            result, 403,
+            "user %.*s has no access: the proxy sent no groups in %.80s, and no sso-user-grant matches",
+            (int)name.n, (const char *)name.p, sso->groups_header);
+        return;
+    }
+    const bool has_bars =
+        sso->groups_separator[0] != '|' && memchr(groups.p, '|', groups.n) != NULL;
+    refuse(result, 403, "user %.*s has no access: none of the user's groups has an sso-grant%s",
+           (int)name.n, (const char *)name.p,
+           has_bars ? "; if | separates them, set sso-groups-separator" : "");
+}
+
 void sign_on_authenticate(struct service *s, const struct connection *k, const struct request *r,
                           struct sign_on *ret) {
     const struct sso *sso = s->identities->sso;
@@ -71,12 +87,8 @@ void sign_on_authenticate(struct service *s, const struct connection *k, const s
     if (name.n > LIMIT_ACTOR || !span_is_utf8(name)) {
         refuse(ret, 403, "the header %.80s must be at most %d bytes of UTF-8", sso->user_header,
                LIMIT_ACTOR);
-    } else if (groups.n == 0) {
-        refuse(ret, 403, "user %.*s has no access: the proxy sent no groups in %.80s", (int)name.n,
-               (const char *)name.p, sso->groups_header);
-    } else if (!sso_find_grants(sso, groups, &p.person.grants)) {
-        refuse(ret, 403, "user %.*s has no access: none of the user's groups has an sso-grant",
-               (int)name.n, (const char *)name.p);
+    } else if (!sso_find_grants(sso, name, groups, &p.person.grants)) {
+        refuse_without_grant(sso, name, groups, ret);
     } else if (principal_is_valid(s, &p, service_system_time(s))) { /* schedules the expiry */
         memcpy(p.person.name, name.p, name.n);
         ret->principal = p;

@@ -9,6 +9,7 @@
 #include "base/notify.h"
 #include "desk/desk.h"
 #include "net/conn.h"
+#include "net/forwarded.h"
 #include "net/relay.h"
 #include "otlp/otlp.h"
 #include "pubsub/pubsub.h"
@@ -184,9 +185,11 @@ static void list_listeners(const struct fronts *f, bool has_tls, struct service_
         for (unsigned k = 0; k < FRONT_DOORS; k++) {
             if (a->listeners[k] == NULL)
                 continue;
-            const char *port = strrchr(listener_address(a->listeners[k]), ':') + 1;
-            *ret++ = (struct service_listener){a->names[k], (uint16_t)strtoul(port, NULL, 10),
-                                               has_tls && a->is_tls[k]};
+            const char *address = listener_address(a->listeners[k]);
+            const char *port = strrchr(address, ':') + 1;
+            *ret++ =
+                (struct service_listener){a->names[k], (uint16_t)strtoul(port, NULL, 10),
+                                          has_tls && a->is_tls[k], address_is_loopback(address)};
         }
     }
 }

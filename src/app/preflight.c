@@ -172,6 +172,12 @@ bool preflight_certificate(const struct config *c, const struct tls_context *tls
 }
 
 void preflight_warn(const struct config *c) {
+    for (size_t i = 0; i < c->settings->given_count; i++) {
+        const struct given *g = &c->settings->given[i];
+        if (g->is_ambiguous)
+            log_warn("%s:%u: %s " SETTINGS_AMBIGUOUS_COMMENT, c->settings->file, g->line,
+                     g->row->setting->name);
+    }
     if (!c->outbound)
         log_warn("outbound is off: no alerts or webhooks are sent, and sources do not run");
     uint64_t available = system_memory_limit();

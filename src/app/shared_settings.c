@@ -63,6 +63,10 @@ static uint64_t hash_outbound(const struct config *c) {
     return c->outbound;
 }
 
+static uint64_t hash_trust_loopback(const struct config *c) {
+    return c->identities.distrusts_loopback;
+}
+
 static uint64_t hash_sso_secret(const struct config *c) {
     return c->identities.sso != NULL ? hash64(buf_span(&c->identities.sso->secret), 0) : 0;
 }
@@ -104,6 +108,9 @@ static const struct {
     {"sso-user-header", NULL},
     {"sso-groups-header", NULL},
     {"proxy", hash_proxy},
+    {"trust-loopback", hash_trust_loopback},
+    {"sso-user-grant", NULL},
+    {"sso-groups-separator", NULL},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

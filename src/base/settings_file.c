@@ -1,6 +1,7 @@
 #include "base/settings_file.h"
 
 #include "base/encoding.h"
+#include "base/number.h"
 
 #include <string.h>
 #include <strings.h>
@@ -112,6 +113,17 @@ static bool take_name(struct settings_file *f, struct span name, struct settings
     return true;
 }
 
+/* `rest` follows an unquoted value. A comment is clear if it has more space before it, or a space after its
+ * marker and more than a number. */
+static bool is_ambiguous_comment(struct span rest) {
+    const struct span comment = trim(rest);
+    if (comment.n < 2 || rest.p[0] == '\t' || rest.n - comment.n > space_bytes(rest))
+        return false;
+    const struct span text = trim(span_of(comment.p + 1, comment.n - 1));
+    uint64_t number;
+    return text.p == comment.p + 1 || number_parse(without_comment(text), UINT64_MAX, &number);
+}
+
 static bool take_value(struct settings_file *f, struct span value, struct settings_line *ret) {
     if (value.n > 0 && (value.p[0] == '"' || value.p[0] == '\'')) {
         const uint8_t *end = memchr(value.p + 1, value.p[0], value.n - 1);
@@ -123,7 +135,9 @@ static bool take_value(struct settings_file *f, struct span value, struct settin
             return fail(f, "has text after the closing quote");
         value = span_of(value.p + 1, n);
     } else {
-        value = without_comment(value);
+        const size_t n = without_comment(value).n;
+        ret->is_ambiguous = is_ambiguous_comment(span_of(value.p + n, value.n - n));
+        value.n = n;
     }
     ret->value = value;
     return true;

@@ -23,7 +23,8 @@ struct settings_line {
     struct span section; /* as it is written; empty before the first */
     char name[SETTINGS_FILE_NAME];
     struct span value;
-    bool has_value; /* false: the name stands alone */
+    bool has_value;    /* false: the name stands alone */
+    bool is_ambiguous; /* the comment could be a part of the unquoted value, as in "Team #1" */
     unsigned line;
 };
 

@@ -102,6 +102,10 @@ const char *connection_peer(const struct connection *k) {
     return conn_peer(k->conn);
 }
 
+bool connection_is_local(const struct connection *k) {
+    return conn_is_local(k->conn);
+}
+
 void connection_set_later(struct connection *k, struct later *l) {
     k->later = l;
 }

@@ -103,6 +103,7 @@ void http_server_reauthorize(struct http_server *h);
 void *connection_user(const struct connection *k);
 bool connection_is_tls(const struct connection *k);
 const char *connection_peer(const struct connection *k); /* "127.0.0.1:5555" */
+bool connection_is_local(const struct connection *k);    /* as conn_is_local */
 
 /* What replies to a request in a later turn, by connection_answer. */
 struct later {

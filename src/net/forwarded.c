@@ -23,7 +23,7 @@ bool forwarded_apply(const struct forwarded *h, const char *key,
         h->address[sizeof h->address - 1] != '\0' ||
         h->address[strspn(h->address, "0123456789abcdef.:[]")] != '\0')
         return false;
-    if (address_is_loopback(peer) || !address_is_loopback(h->address))
+    if (address_is_localhost(peer) || !address_is_loopback(h->address))
         memcpy(peer, h->address, sizeof h->address);
     return true;
 }
@@ -31,4 +31,8 @@ bool forwarded_apply(const struct forwarded *h, const char *key,
 bool address_is_loopback(const char *address) {
     return strncmp(address, "127.", 4) == 0 || strncmp(address, "[::1]", 5) == 0 ||
            strncmp(address, "[::ffff:127.", 12) == 0;
+}
+
+bool address_is_localhost(const char *address) {
+    return strncmp(address, "127.0.0.1:", 10) == 0 || strncmp(address, "[::1]:", 6) == 0;
 }

@@ -25,3 +25,5 @@ bool forwarded_apply(const struct forwarded *h, const char *key,
 
 /* For "ADDRESS:PORT", as conn_peer and listener_address format it. */
 bool address_is_loopback(const char *address);
+/* True only for 127.0.0.1 and ::1. */
+bool address_is_localhost(const char *address);

@@ -126,6 +126,18 @@ static size_t host_bytes(const char *address) {
     return (size_t)(strrchr(address, ':') - address);
 }
 
+bool conn_is_local(const struct conn *c) {
+    if (address_is_localhost(c->peer))
+        return true;
+    union address own = {0};
+    int bytes = sizeof own;
+    if (!address_is_loopback(c->peer) || uv_tcp_getsockname(&c->tcp, &own.any, &bytes) != 0)
+        return false;
+    char text[ADDRESS_SIZE];
+    format_address(&own, text);
+    return strncmp(c->peer, text, host_bytes(text) + 1) == 0;
+}
+
 bool listener_is_reached_by(const struct listener *l, int fd) {
     union address here = {0}, there = {0};
     socklen_t here_bytes = sizeof here, there_bytes = sizeof there;

@@ -117,9 +117,13 @@ static bool is_named(const struct identities *i, const struct user *u, struct sp
     return u != NULL && u < i->users + i->user_count && span_equal(u->name, name);
 }
 
+bool identity_admits_guest(const struct identities *i) {
+    return i->user_count == 0 && !i->distrusts_loopback;
+}
+
 bool identity_is_user(const struct identities *i, struct span name, struct span password,
                       bool is_near) {
-    if (i->user_count == 0)
+    if (identity_admits_guest(i))
         return is_near && span_equal_str(name, "guest") && span_equal_str(password, "guest");
     for (const struct user *u = find_user(i, name); is_named(i, u, name); u++) {
         if (has_password(u, password))

@@ -32,6 +32,7 @@ struct identities {
     struct sso *sso;        /* service/sso.h; owned. NULL: single sign-on is off */
     struct user *users;     /* none: guest:guest, from this machine only */
     unsigned user_count;
+    bool distrusts_loopback; /* trust-loopback is off; implies a token */
     /* A user that none is of may do everything, unless it is bounded; else what they say, in the vhosts
      * that they name. */
     struct permission *permissions;
@@ -53,6 +54,8 @@ void identities_release(struct identities *i);
 
 /* True when that is the server token. */
 bool identity_has_token(const struct identities *i, struct span given);
+/* True if local clients can log in as guest:guest. */
+bool identity_admits_guest(const struct identities *i);
 /* True when there is such a user with that password. is_near: the user is on this machine. */
 bool identity_is_user(const struct identities *i, struct span name, struct span password,
                       bool is_near);

@@ -79,7 +79,9 @@ struct principal authenticate_token(struct service *s, struct span text, int64_t
 
 struct principal authenticate_password(struct service *s, struct span name, struct span password,
                                        bool is_loopback) {
-    struct principal p = {.kind = PRINCIPAL_USER, .user = name};
+    struct principal p = {.kind = PRINCIPAL_USER,
+                          .user = name,
+                          .is_default_user = identity_admits_guest(s->identities)};
     if (identity_is_user(s->identities, name, password, is_loopback))
         return p;
     p = authenticate_named_token(s, password, service_system_time(s));
@@ -103,7 +105,8 @@ bool principal_is_valid(struct service *s, const struct principal *p, int64_t no
     case PRINCIPAL_NAMED_TOKEN:
         return token_of(s, p) != NULL;
     case PRINCIPAL_USER:
-        return identity_exists(s->identities, p->user);
+        return identity_exists(s->identities, p->user) &&
+               !(p->is_default_user && s->identities->distrusts_loopback);
     case PRINCIPAL_PERSON:
         return sso_of(s, p) != NULL;
     }

@@ -29,11 +29,12 @@ struct sso_grant_set {
 
 struct principal {
     enum principal_kind kind;
-    uint64_t credential; /* a named token's id, or a fingerprint of the settings that admit it */
-    int64_t expires_at;  /* 0: never */
-    uint64_t session;    /* the id of its console session, or 0 */
-    struct span user;    /* of PRINCIPAL_USER; borrowed */
-    enum action action;  /* of the current request; a person's queues depend on it */
+    bool is_default_user; /* logged in as guest:guest, so only its address admitted it */
+    uint64_t credential;  /* a named token's id, or a fingerprint of the settings that admit it */
+    int64_t expires_at;   /* 0: never */
+    uint64_t session;     /* the id of its console session, or 0 */
+    struct span user;     /* of PRINCIPAL_USER; borrowed */
+    enum action action;   /* of the current request; a person's queues depend on it */
     struct {
         char name[LIMIT_ACTOR + 1];
         struct sso_grant_set grants;

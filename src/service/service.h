@@ -52,7 +52,7 @@ struct gauge {
 struct service_listener {
     const char *protocol; /* "http", "amqp" or "amqps" */
     uint16_t port;
-    bool is_tls;
+    bool is_tls, is_loopback;
 };
 #define SERVICE_LISTENERS 18
 

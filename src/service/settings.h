@@ -9,6 +9,8 @@
 #include <sys/stat.h>
 
 #define SETTINGS_MAX 96
+#define SETTINGS_AMBIGUOUS_COMMENT                                                                 \
+    "has a comment that could be a part of its value: put the value in quotes"
 
 /* In the order in which one goes before the other. */
 enum setting_source { SOURCE_FILE, SOURCE_ENVIRONMENT, SOURCE_OPTION, SOURCES };
@@ -23,8 +25,9 @@ struct given {
     const struct settings_row *row;
     char *text; /* NULL: an option without a value */
     enum setting_source source;
-    unsigned line; /* of the file */
-    bool holds;    /* nothing else goes before it */
+    unsigned line;     /* of the file */
+    bool holds;        /* nothing else goes before it */
+    bool is_ambiguous; /* as in struct settings_line */
 };
 
 struct settings {

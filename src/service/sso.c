@@ -1,9 +1,11 @@
 #include "service/sso.h"
 
+#include "base/glob.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/setting.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -20,6 +22,7 @@ struct sso *sso_new(void) {
     struct sso *s = mem_alloc(sizeof *s);
     s->user_header = "X-Forwarded-Email";
     s->groups_header = "X-Forwarded-Groups";
+    s->groups_separator = ",";
     buf_init(&s->secret, SIZE_MAX);
     buf_init(&s->patterns, SIZE_MAX);
     return s;
@@ -98,14 +101,19 @@ static bool read_secret(struct sso *s, const char *path, struct trouble *t) {
 }
 
 /* The group is last, because its name may contain spaces. */
-static bool add_grant(struct sso *s, struct span text, struct trouble *t) {
+static bool add_grant(struct sso *s, struct span text, bool is_for_users, struct trouble *t) {
+    const char *form = is_for_users ? "ROLES QUEUES USER" : "ROLES QUEUES GROUP";
+    const char *kind = is_for_users ? "user" : "group";
     struct span roles, queues, item;
     if (!next_item(&text, BLANKS, &roles) || !next_item(&text, BLANKS, &queues) ||
         trim(text).n == 0 || roles.p[roles.n - 1] == ',' || queues.p[queues.n - 1] == ',')
-        return trouble_say(t, "must be ROLES QUEUES GROUP, without spaces in the two lists, such "
-                              "as: read,produce orders*,billing* payments-team");
+        return trouble_say(t,
+                           "must be %s, without spaces in the two lists, such "
+                           "as: read,produce orders*,billing* %s",
+                           form, is_for_users ? "ada@example.com" : "payments-team");
     if (memchr(text.p, ',', text.n) != NULL)
-        return trouble_say(t, "a group name cannot contain a comma; add one grant for each group");
+        return trouble_say(t, "a %s name cannot contain a comma; add one grant for each %s", kind,
+                           kind);
     if (is_one_of(queues.p[0], QUOTES) || is_one_of(trim(text).p[0], QUOTES))
         return trouble_say(t, "put quotes around the whole grant, not around a part of it");
     if (!span_is_utf8(queues))
@@ -113,13 +121,14 @@ static bool add_grant(struct sso *s, struct span text, struct trouble *t) {
     if (s->grant_count == SSO_GRANTS_MAX)
         return trouble_say(t, "at most %d grants are allowed", SSO_GRANTS_MAX);
     struct sso_grant *g = &s->grants[s->grant_count++];
-    g->group = trim(text);
+    g->subject = trim(text);
+    g->is_for_users = is_for_users;
     buf_init(&g->queues, SIZE_MAX);
     while (next_item(&roles, ",", &item)) {
         int role = role_parse(item);
         if (role < 0)
-            return trouble_say(t, "%.*s is not a role; the form is ROLES QUEUES GROUP", (int)item.n,
-                               (const char *)item.p);
+            return trouble_say(t, "%.*s is not a role; the form is %s", (int)item.n,
+                               (const char *)item.p, form);
         g->roles |= 1U << role;
     }
     bool matches_all = false;
@@ -134,9 +143,9 @@ static bool add_grant(struct sso *s, struct span text, struct trouble *t) {
 }
 
 /* A variable cannot be repeated, so the value may be a list. */
-static bool add_grants(struct sso *s, struct span list, struct trouble *t) {
+static bool add_grants(struct sso *s, struct span list, bool is_for_users, struct trouble *t) {
     for (struct span item; next_item(&list, ";\n", &item);)
-        if (!add_grant(s, item, t))
+        if (!add_grant(s, item, is_for_users, t))
             return false;
     return true;
 }
@@ -164,11 +173,16 @@ bool sso_set(struct sso *s, enum sso_setting id, const char *text, struct troubl
     case SSO_SET_SECRET_FILE:
         return read_secret(s, text, t);
     case SSO_SET_GRANT:
-        return add_grants(s, span_str(text), t);
+    case SSO_SET_USER_GRANT:
+        return add_grants(s, span_str(text), id == SSO_SET_USER_GRANT, t);
     case SSO_SET_USER_HEADER:
         return set_header(&s->user_header, text, t);
     case SSO_SET_GROUPS_HEADER:
         return set_header(&s->groups_header, text, t);
+    case SSO_SET_GROUPS_SEPARATOR:
+        s->groups_separator = text;
+        return (strlen(text) == 1 && (ispunct((unsigned char)text[0]) || text[0] == ' ')) ||
+               trouble_say(t, "must be one punctuation character, such as |, or a space");
     case SSO_SET_SIGN_OUT_URL:
         break;
     }
@@ -178,7 +192,7 @@ bool sso_set(struct sso *s, enum sso_setting id, const char *text, struct troubl
 bool sso_check(struct sso *s, const char *token, struct trouble *t) {
     const char *missing = s->proxy_count == 0   ? "--sso-proxy"
                           : s->secret.n == 0    ? "--sso-secret-file"
-                          : s->grant_count == 0 ? "--sso-grant"
+                          : s->grant_count == 0 ? "--sso-grant or --sso-user-grant"
                                                 : NULL;
     if (missing != NULL)
         return trouble_say(t, "single sign-on also requires %s", missing);
@@ -207,12 +221,20 @@ bool sso_is_secret(const struct sso *s, struct span text) {
     return text.n > 0 && text.n == s->secret.n && CRYPTO_memcmp(text.p, s->secret.p, text.n) == 0;
 }
 
-bool sso_find_grants(const struct sso *s, struct span groups, struct sso_grant_set *ret) {
+static void add_to_set(struct sso_grant_set *set, unsigned i) {
+    set->bits[i / 64] |= UINT64_C(1) << i % 64;
+}
+
+bool sso_find_grants(const struct sso *s, struct span user, struct span groups,
+                     struct sso_grant_set *ret) {
     *ret = (struct sso_grant_set){0};
-    for (struct span group; next_item(&groups, ",", &group);)
+    for (unsigned i = 0; i < s->grant_count; i++)
+        if (s->grants[i].is_for_users && glob_match(s->grants[i].subject, user))
+            add_to_set(ret, i);
+    for (struct span group; next_item(&groups, s->groups_separator, &group);)
         for (unsigned i = 0; i < s->grant_count; i++)
-            if (span_equal(group, s->grants[i].group))
-                ret->bits[i / 64] |= UINT64_C(1) << i % 64;
+            if (!s->grants[i].is_for_users && span_equal(group, s->grants[i].subject))
+                add_to_set(ret, i);
     return sso_roles(s, ret) != 0;
 }
 

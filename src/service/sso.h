@@ -1,5 +1,5 @@
 /* Single sign-on through an authenticating proxy (docs/operations/single-sign-on.md): the settings, and the permissions that they
- * give to groups. A person has a set of grants, each of which applies its roles to its own queues only. Loop thread. */
+ * give to groups and users. A person has a set of grants, each of which applies its roles to its own queues only. Loop thread. */
 #pragma once
 
 #include "outbound/address.h"
@@ -10,7 +10,8 @@
 #define SSO_SECRET_HEADER "Nixie-Proxy-Secret"
 
 struct sso_grant {
-    struct span group; /* borrowed from the settings */
+    struct span subject; /* a group's name or a pattern of users; borrowed from the settings */
+    bool is_for_users;
     unsigned roles;
     struct buf queues; /* for queue_patterns_match */
 };
@@ -20,7 +21,7 @@ struct sso {
     struct sso_grant grants[SSO_GRANTS_MAX];
     unsigned proxy_count, grant_count;
     struct buf secret;
-    const char *user_header, *groups_header;
+    const char *user_header, *groups_header, *groups_separator;
     const char *sign_out_url; /* may be NULL */
     /* Changes with the settings. A set of grants is meaningful only under the version that it came from. */
     uint64_t version;
@@ -31,8 +32,10 @@ enum sso_setting {
     SSO_SET_PROXY,
     SSO_SET_SECRET_FILE,
     SSO_SET_GRANT,
+    SSO_SET_USER_GRANT,
     SSO_SET_USER_HEADER,
     SSO_SET_GROUPS_HEADER,
+    SSO_SET_GROUPS_SEPARATOR,
     SSO_SET_SIGN_OUT_URL,
 };
 
@@ -46,8 +49,9 @@ bool sso_check(struct sso *s, const char *token, struct trouble *t);
 /* `peer` is ADDRESS:PORT. */
 bool sso_is_proxy(const struct sso *s, const char *peer);
 bool sso_is_secret(const struct sso *s, struct span text); /* in constant time */
-/* `groups` is separated by commas. Returns false if none of them has a grant. */
-bool sso_find_grants(const struct sso *s, struct span groups, struct sso_grant_set *ret);
+/* `groups` is the header's value. Returns false if neither the user nor a group has a grant. */
+bool sso_find_grants(const struct sso *s, struct span user, struct span groups,
+                     struct sso_grant_set *ret);
 
 /* The roles that the set has on at least some queues. */
 unsigned sso_roles(const struct sso *s, const struct sso_grant_set *set);

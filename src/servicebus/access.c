@@ -12,11 +12,6 @@
 static const struct principal guest = {.kind = PRINCIPAL_USER,
                                        .user = {(const uint8_t *)"guest", 5}};
 
-bool sb_peer_is_local(const char *peer) {
-    return strncmp(peer, "127.", 4) == 0 || strncmp(peer, "[::1]", 5) == 0 ||
-           strncmp(peer, "[::ffff:127.", 12) == 0;
-}
-
 /* Credentials go unverified only where the client could already do everything without any. */
 static bool is_unverified(const struct servicebus *sb, const struct sb_access *a) {
     const struct service *s = sb->service;

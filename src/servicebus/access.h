@@ -23,7 +23,6 @@ struct sb_access {
     bool has_shown_token; /* a named token also limits a client on a server that verifies nothing */
 };
 
-bool sb_peer_is_local(const char *peer);
 void sb_access_release(struct sb_access *a);
 
 /* Adds the grant of a shared access signature, a named token or the server token. It must cover `path`. */

@@ -361,7 +361,7 @@ static bool on_opened(struct conn *conn, void *listener_ctx) {
     c->conn = conn;
     consumer_group_init(&c->group);
     c->connected_at = service_now(s);
-    c->access.is_local = sb_peer_is_local(conn_peer(conn));
+    c->access.is_local = conn_is_local(conn);
     c->commit.done = on_commit;
     c->stall.done = on_stall;
     c->reservation = (struct reservation){

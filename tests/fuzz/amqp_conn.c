@@ -80,6 +80,11 @@ bool conn_is_tls(const struct conn *c) {
     (void)c;
     return false;
 }
+bool conn_is_local(const struct conn *c) {
+    (void)c;
+    return true;
+}
+
 const char *conn_peer(const struct conn *c) {
     (void)c;
     return "127.0.0.1:1";

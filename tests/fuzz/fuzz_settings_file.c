@@ -36,8 +36,8 @@ static void check_sign_on(const uint8_t *data, size_t size) {
     (void)sso_set(sso, SSO_SET_PROXY, text, &t);
     if (sso_set(sso, SSO_SET_GRANT, text, &t) && sso->grant_count > 0) {
         const struct span queue = span_str("q");
-        (void)sso_find_grants(sso, span_of(data, size), &set);
-        (void)sso_find_grants(sso, sso->grants[0].group, &set);
+        (void)sso_find_grants(sso, span_of(data, size), span_of(data, size), &set);
+        (void)sso_find_grants(sso, sso->grants[0].subject, sso->grants[0].subject, &set);
         assert(sso_permits(sso, &set, ACTION_READ, queue) ==
                queue_patterns_match(sso_queues(sso, &set, ACTION_READ), queue));
     }

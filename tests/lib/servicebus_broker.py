@@ -120,7 +120,8 @@ class ServiceBusCollector(Collector):
 
 class RelayHandler(socketserver.BaseRequestHandler):
     def handle(self):
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.server.target)) as broker:
+        target, source = ("127.0.0.1", self.server.target), (self.server.source, 0)
+        with contextlib.suppress(OSError), socket.create_connection(target, source_address=source) as broker:
             self.server.streams.append(sent := bytearray())
             threading.Thread(target=self.copy, args=(broker, self.request, lambda data: self.server.from_broker(data)),
                              daemon=True).start()
@@ -140,9 +141,9 @@ class Relay(socketserver.ThreadingTCPServer):
 
     daemon_threads = True
 
-    def __init__(self, target):
+    def __init__(self, target, source="127.0.0.1"):
         super().__init__(("127.0.0.1", 0), RelayHandler)
-        self.target, self.streams = target, []
+        self.target, self.source, self.streams = target, source, []
         self.to_broker = self.from_broker = lambda data: data
         self.url = f"servicebus://127.0.0.1:{self.server_address[1]}"
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()

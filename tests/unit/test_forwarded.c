@@ -14,6 +14,7 @@ static bool is_seen_as(const char *client, const char *standby, const char *expe
 static void loopback_is_not_forwarded_between_machines(void) {
     CHECK(is_seen_as("[2001:db8::7]:7", "192.0.2.1:1", "[2001:db8::7]:7"));
     CHECK(is_seen_as("127.0.0.7:7", "127.0.0.1:1", "127.0.0.7:7"));
+    CHECK(is_seen_as("127.0.0.1:7", "127.0.0.6:1", "127.0.0.6:1"));
     CHECK(is_seen_as("127.0.0.7:7", "192.0.2.1:1", "192.0.2.1:1"));
     CHECK(is_seen_as("[::1]:7", "192.0.2.1:1", "192.0.2.1:1"));
 }

@@ -30,6 +30,7 @@
 #include "model/policy/push_policy.h"
 #include "model/scope.h"
 #include "service/cluster.h"
+#include "service/identity.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -424,6 +425,27 @@ static bool add_topic(void *ctx, const struct exchange_view *x) {
     return true;
 }
 
+static void check_guest(struct round *d) {
+    const struct service *s = d->work.api->service;
+    bool has_amqp = false, is_exposed = false;
+    for (const struct service_listener *l = s->listeners; l < s->listeners + SERVICE_LISTENERS;
+         l++) {
+        if (l->port != 0 && span_starts_with(span_str(l->protocol), "amqp")) {
+            has_amqp = true;
+            is_exposed |= !l->is_loopback;
+        }
+    }
+    if (!has_amqp || s->identities->token == NULL || !identity_admits_guest(s->identities))
+        return;
+    const struct finding f = {
+        .code = "D31",
+        .severity = is_exposed ? SEVERITY_WARN : SEVERITY_INFO,
+        .fact = span_str("the server has a token, but AMQP admits guest from loopback, and so from "
+                         "any proxy or sidecar on this machine"),
+        .fix = span_str("nixie serve --trust-loopback off, or --amqp-user USER:PASSWORD")};
+    put_finding(d, &f);
+}
+
 static void check_server(struct round *d) {
     const struct service *s = d->work.api->service;
     const struct doctor_server facts = {
@@ -433,6 +455,7 @@ static void check_server(struct round *d) {
         .audit_entries = engine_stats(d->engine).audit_entries,
     };
     doctor_check_server(&facts, put_finding, d);
+    check_guest(d);
     clock_findings(s, put_finding, d);
     const struct engine_memory m = engine_memory(d->engine);
     const struct doctor_memory memory = {.used_bytes = m.used_bytes,

@@ -81,8 +81,7 @@ static void call_init(struct admin_call *c, const struct admin_client *client,
                              .request = r,
                              .reply = reply,
                              .is_tls = connection_is_tls(client->http.connection),
-                             .access.is_local =
-                                 sb_peer_is_local(connection_peer(client->http.connection))};
+                             .access.is_local = connection_is_local(client->http.connection)};
 }
 
 static void call_release(struct admin_call *c) {

@@ -6,7 +6,7 @@
 {{/* The free-form settings as arguments. Kubernetes reads $$ as $. */}}
 {{- define "nixie.settings" -}}
 {{- $switches := list "alerts-private" "preferred-leader" "sqs-ignore-kms" -}}
-{{- $repeatable := list "amqp-permission" "push-allow" "sso-grant" "sso-proxy" -}}
+{{- $repeatable := list "amqp-permission" "push-allow" "sso-grant" "sso-proxy" "sso-user-grant" -}}
 {{- range $name, $setting := .Values.settings }}
 {{- $values := list }}
 {{- range kindIs "slice" $setting | ternary $setting (list $setting) }}{{ $values = append $values (include "nixie.value" .) }}{{ end }}

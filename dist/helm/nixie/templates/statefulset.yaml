@@ -46,6 +46,8 @@ spec:
             # A subdirectory belongs to the server's user, unlike the root of the volume.
             - --data=/var/lib/nixie/data
             - --token-file=/etc/nixie/secrets/token/token
+            # A sidecar or a forwarded port makes remote clients look local.
+            - --trust-loopback=off
             {{- range $port, $number := $ports }}
             - --{{ eq $port "status" | ternary "status-http" $port }}=0.0.0.0:{{ $number }}
             {{- end }}

@@ -53,6 +53,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D28: ['Fewer than three nodes'],
   D29: ['Policy is overridden'],
   D30: ['Mask matches nothing'],
+  D31: ['The user guest needs no token'],
   D40: ['Memory is running out'],
   D41: ['Requests wait for memory'],
   D42: ['Certificate expiry'],
