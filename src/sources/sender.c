@@ -258,7 +258,6 @@ void source_sender_free(struct source_sender *s) {
         release_letters(w);
         send_round_release(&w->round);
     }
-    engine_lanes_forget(r->service->engine, r->name);
     barrier_cancel(&r->service->barrier, &s->commit);
     source_write_back_free(r->write_back);
     source_observer_free(r->observer);

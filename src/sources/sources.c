@@ -6,6 +6,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "credentials/ambient.h"
+#include "engine/sources/lanes.h"
 #include "engine/sources/sources.h"
 #include "net/loop.h"
 #include "service/front.h"
@@ -118,7 +119,10 @@ static void source_interrupt(struct source *s) {
         atomic_store(&s->runner.sessions[i]->is_stopping, true);
 }
 
-static void source_free(struct source *s) {
+/* Every letter in a rebuilt lane counts as a possible repeat, so a successor inherits lanes without a round in progress. */
+static void source_free(struct source *s, bool has_successor) {
+    if (!has_successor || source_sender_is_settling(s->runner.sender))
+        engine_lanes_forget(s->runner.service->engine, s->runner.name);
     source_reader_free(s->runner.reader);
     source_sender_free(s->runner.sender);
     source_watcher_free(s->runner.watcher);
@@ -308,7 +312,8 @@ static void on_work(void *self) {
     for (struct source **link = &all->first, *s; (s = *link) != NULL;) {
         if (source_turn(all, s)) {
             *link = s->next;
-            source_free(s);
+            struct source_view successor;
+            source_free(s, engine_source(all->service->engine, s->runner.name, &successor));
             has_closed = true;
         } else {
             link = &s->next;
@@ -354,7 +359,7 @@ static void on_free(void *self) {
         source_interrupt(s);
     for (struct source *s; (s = all->first) != NULL;) {
         all->first = s->next;
-        source_free(s);
+        source_free(s, false);
     }
     source_requests_release(&all->requests);
     barrier_cancel(&all->service->barrier, &all->commit);

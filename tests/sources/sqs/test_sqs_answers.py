@@ -53,6 +53,19 @@ def test_retry_after_holds_only_its_action(nixie, broker, proxy, retry_after):
     nixie.wait(collected=2)
 
 
+def test_a_new_definition_ends_the_wait_without_a_doubt(nixie, broker, proxy):
+    proxy.retry_after = "3600"
+    proxy.hooks["SendMessageBatch"] = lambda *_: error(400, "RequestThrottled")
+    broker.put(broker.dlq, ["a"])
+    nixie.collect(1)
+    job = nixie.redrive(topic=broker.work)
+    nixie.wait(state="failing")
+    proxy.hooks.clear()
+    nixie.add(backlog=5)
+    nixie.wait(sent=1)
+    assert not nixie.reports_duplicates(job)
+
+
 def test_a_queue_that_is_not_found_may_be_denied(nixie, broker, proxy):
     proxy.hooks["GetQueueUrl"] = only_for(broker.work, error(400, "QueueDoesNotExist"))
     broker.put(broker.dlq, ["a"])
