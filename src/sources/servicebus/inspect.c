@@ -183,6 +183,10 @@ static bool report_route(struct bus_writer *w, const struct bus_route *r,
                                   TEXT(d->topic), refusal ? refusal : r->sender.error.text);
         return true;
     }
+    if (w->admin.url.n > 0 && !(r->target.is_known && r->consumed.is_known))
+        source_destination_report(d, FINDING_NOTE,
+                                  "The settings of %s cannot be read, and were not checked (%s).",
+                                  r->final, w->admin.error);
     check_duplicate_detection(config, r, d);
     if (d->is_return)
         return true;

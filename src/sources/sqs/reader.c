@@ -122,8 +122,10 @@ static bool discover(struct reader *r) {
 static bool rediscover(struct reader *r) {
     const bool has_failed_before = r->has_discovery_failed;
     r->has_discovery_failed = !discover(r);
-    if (r->has_discovery_failed)
+    if (r->has_discovery_failed) {
         r->discovery_at = clock_awake_ms() + COUNT_MS;
+        reader_warn(&r->warning, r->context, "cannot look up the queues");
+    }
     return !(r->has_discovery_failed && has_failed_before);
 }
 
@@ -144,6 +146,10 @@ static void update_lag(struct reader *r) {
         r->queues->items[indexes[i]].attributes = queues[i].attributes;
         if (queues[i].attributes.messages < 0)
             r->lag = -1;
+        if (queues[i].error[0] != '\0' && queues[i].failure == SQS_TRANSIENT) {
+            source_fail(r->context, "%s", queues[i].error);
+            reader_warn(&r->warning, r->context, queues[i].name);
+        }
     }
     r->count_at = clock_awake_ms() + COUNT_MS;
     int64_t sum = 0;

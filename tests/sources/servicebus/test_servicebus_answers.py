@@ -4,6 +4,8 @@ import struct
 import pytest
 from proton import Data, Described, symbol, ulong
 
+from lib.token_servers import TokenServer
+
 DISPOSITION, REJECTED, ERROR = b"\0\x53\x15", ulong(0x25), ulong(0x1d)
 
 
@@ -44,6 +46,15 @@ def test_only_an_uncertain_send_may_be_a_duplicate(nixie, redrive, condition, is
     job = redrive(condition, "Please wait 1 seconds and try again.")
     nixie.wait(sent=1)
     assert nixie.status()["errors"] > 0 and nixie.reports_duplicates(job) == is_uncertain
+
+
+def test_the_plan_quotes_the_admin_api(nixie, broker):
+    with TokenServer() as admin:
+        admin.override = 429, b"<Error><Code>429</Code><Detail>Too many requests</Detail></Error>"
+        broker.put(broker.dlq, ["a"])
+        nixie.collect(1, options={"admin-url": admin.url})
+        plan = str(nixie.redrive(dry_run=True))
+        assert "cannot be read" in plan and "Too many requests" in plan
 
 
 def test_the_wait_in_the_text_is_obeyed(nixie, redrive):

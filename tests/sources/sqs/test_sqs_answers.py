@@ -66,6 +66,12 @@ def test_a_new_definition_ends_the_wait_without_a_doubt(nixie, broker, proxy):
     assert not nixie.reports_duplicates(job)
 
 
+def test_a_failed_count_is_shown(nixie, proxy):
+    proxy.hooks["GetQueueAttributes"] = lambda *_: error(500, "InternalError")
+    nixie.call("PUT", "/sources/orders?probe=false", nixie.definition())
+    eventually(lambda: "GetQueueAttributes: InternalError: as the test asked" in str(nixie.status()["warning"]))
+
+
 def test_a_queue_that_is_not_found_may_be_denied(nixie, broker, proxy):
     proxy.hooks["GetQueueUrl"] = only_for(broker.work, error(400, "QueueDoesNotExist"))
     broker.put(broker.dlq, ["a"])
