@@ -1,4 +1,4 @@
-/* Lists consumer groups and reads their committed offsets, with any client. Kafka hides the groups that the user may not
+/* Lists consumer groups and reads their committed offsets. Kafka hides the groups that the user may not
  * describe, and librdkafka does not list share groups. Functions that return false have called source_fail(). */
 #pragma once
 
@@ -16,7 +16,8 @@ struct kafka_group_offsets {
     const rd_kafka_topic_partition_list_t *committed; /* of all topics; NULL if there is an error */
 };
 
-/* Calls `visit` once for each group of such a list, in any order. The requests are pipelined. */
+/* Calls `visit` once for each group of such a list, in any order. The requests are pipelined. The client must be closed
+ * after a failure. It needs a group.id, without which librdkafka 2.0 crashes when a coordinator has moved. */
 bool kafka_group_list_visit(struct kafka_client *client, struct span groups,
                             void (*visit)(void *arg, const struct kafka_group_offsets *offsets),
                             void *arg);

@@ -73,8 +73,12 @@ void *kafka_writer_open(struct source_context *context) {
     struct writer *w = mem_alloc(sizeof *w);
     w->mapping = source_dialect_mapping(context->config);
     w->keeps_timestamp = kafka_option_is(context->config, "timestamp", "original");
+    char group[SOURCE_TEXT_MAX]; /* never joined; see kafka_group_list_visit() */
+    kafka_options_group(context->config, group);
     /* A sample may lie behind an open transaction, and end offsets must include it. */
     const struct kafka_property properties[] = {{"isolation.level", "read_uncommitted"},
+                                                {"group.id", group},
+                                                {"enable.auto.commit", "false"},
                                                 {NULL, NULL}};
     if (kafka_client_open(&w->client, context, RD_KAFKA_CONSUMER,
                           kafka_source_conf(context, properties)))
