@@ -13,6 +13,7 @@
 enum original_state {
     ORIGINAL_NOT_NEEDED,
     ORIGINAL_NOT_ALLOWED,
+    ORIGINAL_DENIED,
     ORIGINAL_GONE,
     ORIGINAL_UNCERTAIN,
     ORIGINAL_EQUAL,
@@ -22,6 +23,8 @@ enum original_state {
 static const char *const notes[] = {
     [ORIGINAL_NOT_ALLOWED] =
         "The original record was not fetched, because the source does not allow its topic.",
+    [ORIGINAL_DENIED] =
+        "The original record cannot be read, because the user lacks the Read permission for its topic.",
     [ORIGINAL_GONE] = "The original record is gone or cannot be read.",
     [ORIGINAL_UNCERTAIN] =
         "The original may be gone: the record at its offset does not match, and was not used.",
@@ -170,9 +173,12 @@ static bool restore_original(struct kafka_collector *c, const struct kafka_recor
     const rd_kafka_message_t *message;
     if (!kafka_fetcher_get(c->fetcher, o->topic, (int32_t)o->partition, o->offset, &message))
         return false;
-    *ret_state = ORIGINAL_GONE;
-    if (message == NULL)
+    if (message == NULL) {
+        *ret_state = kafka_fetcher_is_denied(c->fetcher, o->topic, (int32_t)o->partition)
+                         ? ORIGINAL_DENIED
+                         : ORIGINAL_GONE;
         return true;
+    }
     struct kafka_record original = kafka_message_view(&c->original, message);
     const struct kafka_record copy = without_failure_headers(c, record, letter);
     enum kafka_match match = match_original(record, &copy, &original, letter);

@@ -38,6 +38,7 @@ struct cursor {
     int64_t requested;           /* the latest offset */
     rd_kafka_message_t *current; /* the first record at or after it, or NULL */
     int64_t checked_at, used_at;
+    bool is_denied; /* by the latest request */
 };
 
 struct kafka_fetcher {
@@ -122,6 +123,7 @@ static bool cursor_check_range(struct kafka_client *client, struct cursor *c) {
     bool is_missing = error ? kafka_error_is_missing_topic(error)
                             : c->partition >= metadata->topics[0].partition_cnt;
     rd_kafka_metadata_destroy(metadata);
+    c->is_denied = error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
     c->checked_at = clock_awake_ms();
     c->low = c->high = -1;
     return is_missing || kafka_client_watermarks(client, rd_kafka_topic_name(c->topic),
@@ -140,8 +142,8 @@ static bool cursor_advance(struct kafka_client *client, struct cursor *c, int64_
         bool is_past = c->current != NULL && error == RD_KAFKA_RESP_ERR__PARTITION_EOF &&
                        c->current->offset > offset;
         cursor_drop_record(c);
-        if (is_past || error == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET ||
-            error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
+        c->is_denied = error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
+        if (is_past || error == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET || c->is_denied ||
             kafka_error_is_corruption(error)) {
             cursor_stop(c);
             break;
@@ -175,6 +177,7 @@ static bool cursor_seek(struct kafka_fetcher *fetcher, struct cursor *c, int64_t
     }
     cursor_stop(c);
     make_room_to_fetch(fetcher);
+    c->is_denied = false;
     c->queue = rd_kafka_queue_new(client->rk);
     if (rd_kafka_consume_start_queue(c->topic, c->partition, offset, c->queue) != 0)
         return kafka_client_fail(client, "fetch an original record", rd_kafka_last_error());
@@ -200,4 +203,8 @@ bool kafka_fetcher_get(struct kafka_fetcher *fetcher, struct span topic, int32_t
     }
     *ret_message = c->current != NULL && c->current->offset == offset ? c->current : NULL;
     return true;
+}
+
+bool kafka_fetcher_is_denied(struct kafka_fetcher *fetcher, struct span topic, int32_t partition) {
+    return find_cursor(fetcher, topic, partition)->is_denied;
 }

@@ -13,5 +13,7 @@ void kafka_fetcher_free(struct kafka_fetcher *fetcher);
  * until the next call. Returns false after source_fail() if the brokers do not answer. */
 bool kafka_fetcher_get(struct kafka_fetcher *fetcher, struct span topic, int32_t partition,
                        int64_t offset, const rd_kafka_message_t **ret_message);
+/* After kafka_fetcher_get() has found no record in this partition: whether the user may not read it. */
+bool kafka_fetcher_is_denied(struct kafka_fetcher *fetcher, struct span topic, int32_t partition);
 /* Stops prefetching from partitions that were not used for `idle_ms`. Call it regularly. */
 void kafka_fetcher_expire(struct kafka_fetcher *fetcher, int64_t idle_ms);

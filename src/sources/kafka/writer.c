@@ -52,6 +52,7 @@ struct item {
     struct source_delivery *delivery;
     int32_t partition;
     rd_kafka_resp_err_t error;
+    bool may_be_stored;
 };
 
 static void mark_sent(struct item *item, const rd_kafka_message_t *message) {
@@ -65,6 +66,7 @@ static void on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *message, void 
     (void)opaque;
     struct item *item = message->_private;
     item->error = message->err;
+    item->may_be_stored = rd_kafka_message_status(message) != RD_KAFKA_MSG_STATUS_NOT_PERSISTED;
     if (!message->err)
         mark_sent(item, message);
 }
@@ -248,6 +250,7 @@ static struct kafka_client *open_producer(struct writer *w, enum codec codec) {
         {"linger.ms",
          "1000"}, /* flush() ends the wait; librdkafka 2.0 spins in its last millisecond */
         {"message.timeout.ms", "15000"},
+        {"retries", "10"}, /* the timeout would replace the broker's error */
         {"compression.codec", names[codec]},
         {"compression.level", "9"},
         {NULL, NULL},
@@ -273,6 +276,7 @@ static void enqueue(struct writer *w, struct kafka_client *producer, const struc
         d->record.key.n, RD_KAFKA_VTYPE_VALUE, d->record.value.p, d->record.value.n,
         RD_KAFKA_VTYPE_HEADERS, headers, RD_KAFKA_VTYPE_TIMESTAMP, timestamp, RD_KAFKA_VTYPE_OPAQUE,
         item, RD_KAFKA_VTYPE_END);
+    item->may_be_stored = !item->error;
     if (item->error)
         rd_kafka_headers_destroy(headers);
 }
@@ -390,6 +394,17 @@ static bool send_round(struct writer *w, const struct target *target, struct ite
     return true;
 }
 
+/* `round_error` applies to the deliveries that have no error of their own. */
+static void defer_if_not_stored(const struct item *item, const char *round_error) {
+    struct source_delivery *d = item->delivery;
+    if (d->outcome != SOURCE_RETRY || item->may_be_stored)
+        return;
+    if (d->result[0] != '\0')
+        d->outcome = SOURCE_DEFERRED;
+    else if (round_error[0] != '\0')
+        source_delivery_settle(d, SOURCE_DEFERRED, span_str(round_error));
+}
+
 bool kafka_writer_send(void *handle, struct source_delivery *deliveries, size_t count) {
     struct writer *w = handle;
     if (!kafka_topic_name_is_valid(deliveries[0].topic)) {
@@ -398,14 +413,18 @@ bool kafka_writer_send(void *handle, struct source_delivery *deliveries, size_t 
         return true;
     }
     const struct target *target = find_target(w, deliveries[0].topic);
-    if (target == NULL)
+    if (target == NULL) {
+        source_deliveries_settle(deliveries, count, SOURCE_DEFERRED, w->client.context->error);
         return false;
+    }
     struct item *items = mem_alloc(count * sizeof *items);
     for (size_t i = 0; i < count; i++) {
         items[i].delivery = &deliveries[i];
         route(target, &items[i]);
     }
     bool ok = send_round(w, target, items, count);
+    for (size_t i = 0; i < count; i++)
+        defer_if_not_stored(&items[i], ok ? "" : w->client.context->error);
     free(items);
     return ok;
 }

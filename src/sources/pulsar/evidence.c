@@ -100,8 +100,8 @@ static int64_t counter_of(const struct json *object, const char *member) {
 }
 
 static bool conclude_unreadable(const struct observation *o, const struct rest_request *r) {
-    return conclude(o,
-                    r->status >= 400 && r->status < 500 ? EVIDENCE_UNAVAILABLE : EVIDENCE_WAITING,
+    const bool is_final = r->status / 100 == 4 && r->status != 408 && r->status != 429;
+    return conclude(o, is_final ? EVIDENCE_UNAVAILABLE : EVIDENCE_WAITING,
                     "the cursors of %s cannot be read: %s", o->partition, r->error);
 }
 
@@ -149,8 +149,8 @@ static bool conclude_refused(const struct observation *o) {
     if (c->error == PULSAR_NOT_AUTHORIZED)
         return conclude(o, EVIDENCE_UNAVAILABLE,
                         "reading the cursor of %s needs the permission `consume` on %s, or the "
-                        "option admin-url",
-                        o->subscription, o->partition);
+                        "option admin-url: %s",
+                        o->subscription, o->partition, c->context->error);
     return conclude(o, EVIDENCE_WAITING, "the cursor of %s cannot be read: %s", o->subscription,
                     c->context->error);
 }

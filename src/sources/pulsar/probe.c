@@ -36,11 +36,15 @@ static bool test_permission(struct pulsar_client *c, const char *topic, bool is_
     }
     pulsar_disconnect(pool);
     if (!is_granted && c->error == PULSAR_NOT_AUTHORIZED)
-        source_report_note(report, true, "The role lacks the permission `%s` on %s.",
-                           is_sending ? "produce" : "consume", topic);
+        source_report_note(report, true,
+                           "The role lacks the permission `%s` on %s. The broker answered: %s.",
+                           is_sending ? "produce" : "consume", topic, c->context->error);
     else if (!is_granted && c->error < 0)
         source_report_note(report, true, "The broker of %s cannot be reached: %s.", topic,
                            c->context->error);
+    else if (!is_granted)
+        source_report_note(report, false, "The permission `%s` on %s could not be tested: %s.",
+                           is_sending ? "produce" : "consume", topic, c->context->error);
     return is_granted || c->error >= 0;
 }
 

@@ -51,11 +51,18 @@ struct writer {
     struct outgoing window[WINDOW];
 };
 
+/* For a message that the broker has certainly not stored. */
 static void reject(struct source_delivery *d, int error, const char *text) {
     bool is_permanent = error == PULSAR_NOT_AUTHORIZED || error == PULSAR_TOPIC_NOT_FOUND ||
                         error == PULSAR_TOPIC_TERMINATED || error == PULSAR_INVALID_TOPIC ||
                         error == PULSAR_INCOMPATIBLE_SCHEMA || error == PULSAR_NOT_ALLOWED;
-    source_delivery_settle(d, is_permanent ? SOURCE_REFUSED : SOURCE_RETRY, span_str(text));
+    source_delivery_settle(d, is_permanent ? SOURCE_REFUSED : SOURCE_DEFERRED, span_str(text));
+}
+
+/* After other errors, such as those of its storage, the broker may have the message. */
+static bool precedes_storing(uint32_t error) {
+    return error == PULSAR_QUOTA_HOLDS_PRODUCER || error == PULSAR_QUOTA_EXCEEDED ||
+           error == PULSAR_BAD_CHECKSUM || error == PULSAR_TOO_MANY_REQUESTS;
 }
 
 /* -- producers ------------------------------------------------------------------------------- */
@@ -191,7 +198,7 @@ static void drop_producer(struct writer *w, uint64_t id, size_t count) {
         for (struct outgoing *o = w->window; o < w->window + count; o++) {
             if (o->target == t && o->receipts > 0) {
                 o->receipts = 0;
-                reject(o->delivery, 0, t->error_text);
+                source_delivery_settle(o->delivery, SOURCE_RETRY, span_str(t->error_text));
             }
         }
     }
@@ -225,7 +232,10 @@ static bool handle_reply(struct writer *w, const struct pulsar_connection *c, si
     o->receipts--;
     if (error != NULL) {
         o->is_rejected = true;
-        reject(o->delivery, (int)error->error, error->text);
+        reject(o->delivery, (int)error->error,
+               error->text[0] != '\0' ? error->text : "the broker rejected the message");
+        if (o->delivery->outcome == SOURCE_DEFERRED && !precedes_storing(error->error))
+            o->delivery->outcome = SOURCE_RETRY;
     } else if (o->receipts == 0 && !o->is_rejected) {
         confirm(o, receipt->id);
     }
@@ -293,19 +303,21 @@ bool pulsar_writer_refresh(void *writer) {
 
 bool pulsar_send(void *writer, struct source_delivery *deliveries, size_t count) {
     struct writer *w = writer;
-    if (!pulsar_writer_refresh(w) || !prune_targets(w))
-        return false;
-    count = count < WINDOW ? count : WINDOW;
-    for (size_t i = 0; i < count; i++)
+    const char *error = w->shared.client.context->error;
+    const size_t n = count < WINDOW ? count : WINDOW;
+    for (size_t i = 0; i < n; i++)
         w->window[i] = (struct outgoing){.delivery = &deliveries[i],
                                          .native = pulsar_native_of(&deliveries[i].record.origin)};
-    bool ok = send_window(w, count);
-    w->sequence += count;
-    for (struct outgoing *o = w->window; o < w->window + count; o++) {
+    bool ok = pulsar_writer_refresh(w) && prune_targets(w) && send_window(w, n);
+    w->sequence += n;
+    for (struct outgoing *o = w->window; o < w->window + n; o++) {
         if (o->receipts > 0 && !o->is_rejected)
-            reject(o->delivery, 0, w->shared.client.context->error);
+            source_delivery_settle(o->delivery, SOURCE_RETRY, span_str(error));
         pw_free(o->native);
     }
+    for (struct source_delivery *d = deliveries; !ok && d < deliveries + count; d++)
+        if (d->outcome == SOURCE_RETRY && d->result[0] == '\0')
+            source_delivery_settle(d, SOURCE_DEFERRED, span_str(error));
     return ok;
 }
 

@@ -156,6 +156,12 @@ bool rabbit_read(struct rabbit_client *c, int wait_ms, struct rabbit_event *ret)
     if (ret->method.id == AMQP_CONNECTION_BLOCKED_METHOD ||
         ret->method.id == AMQP_CONNECTION_UNBLOCKED_METHOD) {
         c->is_blocked = ret->method.id == AMQP_CONNECTION_BLOCKED_METHOD;
+        if (c->is_blocked) {
+            const amqp_bytes_t reason =
+                ((const amqp_connection_blocked_t *)ret->method.decoded)->reason;
+            snprintf(c->alarm, sizeof c->alarm, "%.*s", (int)reason.len,
+                     reason.len > 0 ? (const char *)reason.bytes : "");
+        }
         *ret = (struct rabbit_event){.frame.type = FRAME_HEARTBEAT};
     }
     if (ret->method.id == METHOD_UPDATE_SECRET_OK)
@@ -182,7 +188,8 @@ bool rabbit_await(struct rabbit_client *c, struct rabbit_event *ret) {
             continue;
         if (c->is_blocked)
             return source_fail(c->context,
-                               "the broker blocks publishers because of a memory or disk alarm");
+                               "the broker blocks publishers because of a memory or disk alarm: %s",
+                               c->alarm);
         return source_fail(c->context, "the broker did not reply within %d seconds",
                            RABBIT_TIMEOUT_MS / 1000);
     }

@@ -35,6 +35,7 @@ struct rabbit_client {
     size_t in_used;
     int64_t written_at, silent_since; /* silent_since is 0 unless the last read timed out */
     uint64_t generation;              /* of the token that the broker has; 0 with a password */
+    char alarm[RABBIT_NAME_MAX + 1];  /* the broker's reason for blocking */
     bool has_heartbeats, is_open;
 };
 

@@ -333,6 +333,9 @@ bool rabbit_sample_observe(struct rabbit_client *c, struct source_sample *sample
     if (rabbit_queue_is_missing(&queue))
         snprintf(sample->reason, sizeof sample->reason, "the queue %.*s does not exist",
                  TEXT(queue.queue));
+    else if (queue.code != 0)
+        snprintf(sample->reason, sizeof sample->reason,
+                 "the broker does not report the depth of the queue: %.400s", queue.error);
     if (is_waiting && sample->evidence == EVIDENCE_TAKEN) {
         o.has_left_wait_queue = true;
         o.drain = (struct drain){0};

@@ -68,10 +68,12 @@ static void count_acknowledgements(struct rabbit_statistics *s, const struct rab
     sample->evidence = EVIDENCE_WAITING;
     sample->ahead = -1;
     sample->is_too_early = clock_awake_ms() < s->current_at;
+    char *error = c->context->error;
+    error[0] = '\0';
     if (sample->is_too_early || !read_figures(c, queue, &f)) {
         snprintf(sample->reason, sizeof sample->reason,
-                 "the management API has no current statistics of the queue %.*s yet", (int)queue.n,
-                 queue.p);
+                 "the management API has no current statistics of the queue %.*s yet%s%.300s",
+                 (int)queue.n, queue.p, error[0] != '\0' ? ": " : "", error);
         return;
     }
     if (s->baseline < 0)

@@ -16,7 +16,7 @@ enum { CHANNEL = RABBIT_FIRST_CHANNEL, ROUND_MAX = 512, ROUND_BYTES = 1024 * 102
 
 struct publication {
     struct source_delivery *delivery;
-    bool is_settled;
+    bool is_settled, is_rejected;
 };
 
 struct writer {
@@ -96,6 +96,7 @@ static void confirm(struct writer *w, uint64_t tag, bool is_multiple, bool is_ac
         p->is_settled = true;
         w->unconfirmed--;
         if (!is_accepted) {
+            p->is_rejected = true;
             snprintf(d->result, sizeof d->result,
                      "the queue %.*s rejected the message; it may be full", (int)d->topic.n,
                      d->topic.p);
@@ -180,8 +181,19 @@ static bool refuse_repeats(const struct writer *w, struct source_delivery *d, si
     return true;
 }
 
-bool rabbit_writer_send(void *writer, struct source_delivery *deliveries, size_t count) {
-    struct writer *w = writer;
+/* A rejected message is not in the queue. If it has left a copy, it remains uncertain, for refuse_repeats(). */
+static void defer_rejected(struct writer *w, struct span queue) {
+    bool has_rejected = false;
+    for (size_t i = 0; i < w->count; i++)
+        has_rejected |= w->in_flight[i].is_rejected;
+    if (!has_rejected || rabbit_queue_dead_letters_overflow(w->client, queue))
+        return;
+    for (size_t i = 0; i < w->count; i++)
+        if (w->in_flight[i].is_rejected)
+            w->in_flight[i].delivery->outcome = SOURCE_DEFERRED;
+}
+
+static bool send_round(struct writer *w, struct source_delivery *deliveries, size_t count) {
     const struct span queue = deliveries[0].topic;
     if (refuse_repeats(w, deliveries, count))
         return true;
@@ -205,6 +217,7 @@ bool rabbit_writer_send(void *writer, struct source_delivery *deliveries, size_t
         !rabbit_router_choose(&w->router, queue, w->routes, n) ||
         !publish(w, deliveries, w->routes, n))
         return false;
+    defer_rejected(w, queue);
     if (w->close_code == 0 || w->close_code == CODE_NOT_FOUND)
         return true;
     /* Finds the message that closed the channel. */
@@ -217,6 +230,16 @@ bool rabbit_writer_send(void *writer, struct source_delivery *deliveries, size_t
             break;
     }
     return true;
+}
+
+bool rabbit_writer_send(void *writer, struct source_delivery *deliveries, size_t count) {
+    struct writer *w = writer;
+    if (send_round(w, deliveries, count))
+        return true;
+    for (struct source_delivery *d = deliveries; d < deliveries + count; d++)
+        if (d->outcome == SOURCE_RETRY && d->result[0] == '\0') /* never written */
+            source_delivery_settle(d, SOURCE_DEFERRED, span_str(w->client->context->error));
+    return false;
 }
 
 bool rabbit_writer_inspect(void *writer, struct source_destination *destinations, size_t count) {
