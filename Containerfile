@@ -11,8 +11,10 @@ RUN make deb
 
 FROM debian:13-slim
 COPY --from=build /nixie/build-deb/nixie.deb /tmp/
+# The package closes /etc/nixie to other users, but a container may run under any user id, with its secrets mounted there.
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends systemd-standalone-sysusers /tmp/nixie.deb \
+    && apt-get install --yes --no-install-recommends curl systemd-standalone-sysusers /tmp/nixie.deb \
+    && chmod 0755 /etc/nixie \
     && rm -rf /tmp/nixie.deb /var/lib/apt/lists/*
 USER nixie
 VOLUME /var/lib/nixie
@@ -20,6 +22,9 @@ VOLUME /var/lib/nixie
 # From outside the container, so it does not start without a token, or NIXIE_TLS_CERT and NIXIE_TLS_KEY for HTTPS.
 ENV NIXIE_HTTP=0.0.0.0:8072
 EXPOSE 8072
-# Status 6: it is there, and wants another token.
-HEALTHCHECK CMD nixie queues --quiet --timeout 5 >/dev/null || [ $? -eq 6 ]
+# A file or an option can also enable TLS. The request has no credential, so the certificate need not be verified.
+HEALTHCHECK CMD address=${NIXIE_SERVER:-$NIXIE_HTTP}; address=${address#*://}; \
+    probe() { curl --fail --silent --show-error --insecure --globoff --noproxy '*' --max-time 5 --header 'Host: localhost' \
+        "$1://${address%%[,/]*}/healthz"; }; \
+    { [ -z "${NIXIE_TLS_CERT-}" ] && probe http; } || probe https || exit 1
 CMD ["nixie", "serve", "--config", "/etc/nixie/nixie.conf"]

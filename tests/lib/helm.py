@@ -68,7 +68,7 @@ class Pod(Server):
         ports = free_ports(len(declared)) if declared else []
         self.ports = {p["name"]: port for p, port in zip(declared, ports, strict=True)}
         self.local = {f"0.0.0.0:{p['containerPort']}": f"127.0.0.1:{self.ports[p['name']]}" for p in declared}
-        secrets = {v["name"]: v["secret"]["secretName"] for v in spec["volumes"]}
+        secrets = {v["name"]: v["secret"]["secretName"] for v in spec["volumes"] if "secret" in v}
         for mount in self.container["volumeMounts"]:
             path = self.local[mount["mountPath"]] = folder / mount["name"]
             path.mkdir(exist_ok=True)
@@ -78,7 +78,8 @@ class Pod(Server):
                 for file, content in files.items():
                     (path / file).write_text(content)
         fields = {"metadata.name": name, "status.podIP": "127.0.0.1"}
-        env = {e["name"]: e["value"] if "value" in e else fields[e["valueFrom"]["fieldRef"]["fieldPath"]] for e in self.container["env"]}
+        env = {e["name"]: e["value"] if "value" in e else fields[e["valueFrom"]["fieldRef"]["fieldPath"]]
+               for e in self.container.get("env", [])}
         super().__init__(folder / "data", amqp=None)
         self.env = {"NIXIE_HTTP": "0.0.0.0:8072", **env}  # the image sets it
 

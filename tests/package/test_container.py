@@ -1,33 +1,10 @@
 """The Containerfile builds the package and a working image on Debian 13. The base image comes from debootstrap, not a registry."""
 import json
 import os
-import shutil
 import sys
-
-import pytest
 
 from lib.machine import output
 from lib.server import ROOT
-
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="debootstrap needs root")
-
-
-@pytest.fixture(scope="module")
-def buildah(tmp_path_factory):
-    """Runs buildah on private storage that holds the image "nixie" and a container "server" of it."""
-    directory = tmp_path_factory.mktemp("container")
-
-    def run(*args):
-        return output("buildah", "--root", directory / "storage", "--runroot", directory / "run", "--storage-driver", "vfs", *args,
-                      env={**os.environ, "BUILDAH_ISOLATION": "chroot", "BUILDAH_FORMAT": "docker"}, timeout=1800)
-
-    run("from", "--name", "base", "scratch")
-    output("debootstrap", "--variant=minbase", "trixie", run("mount", "base").split()[-1], timeout=900)
-    run("commit", "--rm", "base", "debian:13-slim")
-    run("build", "--pull-never", "--tag", "nixie", ROOT)
-    run("from", "--pull-never", "--name", "server", "nixie")
-    yield run
-    shutil.rmtree(directory)
 
 
 def test_image_serves_as_its_own_user(buildah):
