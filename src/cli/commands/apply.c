@@ -33,6 +33,7 @@ struct apply {
     enum stand *stands;      /* of each entry; STAND_SAME once it is applied */
     char (*etags)[ETAG_MAX]; /* of each entry as it was shown; empty: none */
     bool was_confirmed;      /* a person reviewed the differences */
+    bool keeps_omitted;
     size_t created, changed;
     size_t sources_changed, topology_changed;
     struct out out;
@@ -342,7 +343,7 @@ static void put(struct apply *a, struct remote *r, const struct policy_entry *e,
         buf_add_byte(&r->body, '}');
     }
     const char *etag = a->etags[e - a->file.entries];
-    if (a->was_confirmed && etag[0] != '\0')
+    if ((a->was_confirmed || a->keeps_omitted) && etag[0] != '\0')
         remote_header(r, "If-Match: ", etag);
     remote_run(r, "PUT", 0);
 }
@@ -443,7 +444,14 @@ static int compare_all(struct apply *a) {
             return code;
         bool is_there = r->status != 404;
         a->file.entries[i].exists = is_there;
-        errors += check_masks(a, e, is_there ? json_get(r->reply, "policy") : NULL);
+        const struct json *present = is_there ? json_get(r->reply, "policy") : NULL;
+        errors += check_masks(a, e, present);
+        if (a->keeps_omitted)
+            errors += policy_file_keep_omitted(a->cli, &a->file, &a->file.entries[i], present);
+        else if (json_get(present, "push") != NULL && json_get(e->given, "push") == NULL)
+            cli_note(
+                a->cli,
+                "the file omits a queue's push endpoint, which removes it with its secrets; --keep-omitted keeps it");
         bool other_secrets =
             is_there && (has_secret(&e->texts) || has_push(e)) && would_change(a, e);
         a->stands[i] = show(a, e, is_there ? r->reply : NULL, other_secrets);
@@ -537,7 +545,7 @@ static int run(struct apply *a, bool is_sure, bool is_dry_run) {
 }
 
 static const char *file, *reason;
-static bool is_sure, is_dry_run;
+static bool is_sure, is_dry_run, keeps_omitted;
 
 static const struct option_spec options[] = {
     {.name = "file",
@@ -546,6 +554,9 @@ static const struct option_spec options[] = {
      .text = &file,
      .help = "policy file (-: standard input, with --yes or --dry-run)"},
     {.name = "dry-run", .flag = &is_dry_run, .help = "preview the changes without applying them"},
+    {.name = "keep-omitted",
+     .flag = &keeps_omitted,
+     .help = "keep queue settings that the file omits, such as a push endpoint"},
     OPTION_YES(&is_sure),
     OPTION_REASON(&reason),
     OPTION_END,
@@ -555,7 +566,8 @@ static int run_apply(struct cli *cli, char **args) {
     if (file != NULL && args[0] != NULL)
         return cli_usage_error(cli, "%s: one argument too many", args[0]);
     file = file != NULL ? file : args[0];
-    struct apply a = {.cli = cli, .remote = cli->remote, .reason = reason};
+    struct apply a = {
+        .cli = cli, .remote = cli->remote, .reason = reason, .keeps_omitted = keeps_omitted};
     if (file == NULL)
         return cli_usage_error(cli, "which file?");
     int code = policy_file_read(cli, file, &a.file);

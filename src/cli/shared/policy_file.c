@@ -1,6 +1,7 @@
 #include "cli/shared/policy_file.h"
 
 #include "base/glob.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "cli/input.h"
 #include "cli/shared/topology.h"
@@ -170,6 +171,7 @@ int policy_file_read(const struct cli *cli, const char *path, struct policy_file
 
 void policy_file_release(struct policy_file *f) {
     for (size_t i = 0; i < f->count; i++) {
+        json_free(f->entries[i].merged);
         buf_release(&f->entries[i].memory);
         buf_release(&f->entries[i].stored_protocols);
         buf_release(&f->entries[i].amqp_arguments);
@@ -185,4 +187,41 @@ const struct policy_entry *policy_file_find(const struct policy_file *f, struct 
             return &f->entries[i];
     }
     return NULL;
+}
+
+/* Only `push` is merged further, because `nixie push` maintains its secrets. */
+static void put_merged(struct json_writer *w, const struct json *given,
+                       const struct json *present) {
+    json_begin(w, '{');
+    for (size_t i = 0; i < json_count(given); i++) {
+        const struct json *value = json_member_at(given, i);
+        member_put_name(w, json_name_at(given, i));
+        if (span_equal_str(json_name_at(given, i), "push") && json_is(value, JSON_OBJECT))
+            put_merged(w, value, json_get(present, "push"));
+        else
+            json_put_value(w, value);
+    }
+    for (size_t i = 0; json_is(present, JSON_OBJECT) && i < json_count(present); i++) {
+        if (json_get(given, (const char *)json_name_at(present, i).p) == NULL) {
+            member_put_name(w, json_name_at(present, i));
+            json_put_value(w, json_member_at(present, i));
+        }
+    }
+    json_end(w, '}');
+}
+
+size_t policy_file_keep_omitted(const struct cli *cli, const struct policy_file *f,
+                                struct policy_entry *e, const struct json *present) {
+    struct buf text = {.max = SIZE_MAX};
+    struct json_writer w;
+    json_writer_init(&w, &text);
+    put_merged(&w, e->given, present);
+    e->merged = json_parse_stored(buf_span(&text));
+    buf_release(&text);
+    struct field_errors errors = {0};
+    buf_clear(&e->memory);
+    e->policy = policy_from_json(e->merged, &errors, &e->memory, &e->texts);
+    for (unsigned i = 0; i < errors.count; i++)
+        policy_file_error(cli, f, e->queue, errors.items[i].field, errors.items[i].message);
+    return errors.count;
 }
