@@ -330,6 +330,8 @@ enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
     const struct record_queue r = queue_image(q);
     if (has_source(e, queue) && !queue_is_exclusive(q))
         return ERR_IN_USE;
+    if (!act)
+        return emit_deleted(e, q, now, NULL);
     buf_clear(&e->result);
     buf_printf(&e->result, "%s unfinished messages discarded",
                number_grouped(queue_undead(q)).text);

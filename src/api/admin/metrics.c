@@ -53,13 +53,14 @@ struct metrics {
     struct buf names;
     struct numbers *queues;
     size_t count, cap;
+    bool copies_deleted; /* in a second walk, so that they never displace a queue in use */
 };
 
 /* -- queues ---------------------------------------------------------------------------------- */
 
 static bool copy_queue(void *ctx, const struct queue_view *q) {
     struct metrics *m = ctx;
-    if (!queue_patterns_match(m->permitted, q->name))
+    if ((q->deleted_at != 0) != m->copies_deleted || !queue_patterns_match(m->permitted, q->name))
         return true;
     if (m->count == QUEUES_SHOWN_MAX || m->names.n + 2 * LIMIT_QUEUE_NAME > NAMES_BYTES_MAX)
         return false;
@@ -85,9 +86,20 @@ static bool copy_queue(void *ctx, const struct queue_view *q) {
     return true;
 }
 
+/* A deleted queue only stores dead letters, and there can be one for each client that ever connected. */
+static bool is_shown_when_deleted(const char *name, bool has_label, uint64_t value) {
+    const bool is_of_letters = strstr(name, "_dead_") != NULL ||
+                               strcmp(name, "nixie_deaths_total") == 0 ||
+                               strcmp(name, "nixie_queue_messages") == 0;
+    return (is_of_letters && (value > 0 || !has_label)) ||
+           strcmp(name, "nixie_queue_conservation_holds") == 0;
+}
+
 /* With a label of its own besides the queue, unless `label` is NULL. */
 static void put_sample(const struct metrics *m, const char *name, const struct numbers *n,
                        const char *label, const char *label_value, uint64_t value) {
+    if (n->view.deleted_at != 0 && !is_shown_when_deleted(name, label != NULL, value))
+        return;
     buf_add_str(m->out, name);
     buf_add_str(m->out, "{queue=\"");
     buf_add(m->out, m->names.p + n->name_at, n->name_bytes);
@@ -220,6 +232,8 @@ static void put_deliveries(const struct metrics *m) {
     put_head(m->out, "nixie_message_deliveries", "histogram",
              "Deliveries per message at success or dead-lettering, since server start.");
     for (size_t i = 0; i < m->count; i++) {
+        if (m->queues[i].view.deleted_at != 0)
+            continue;
         put_histogram(m, &m->queues[i], "succeeded", &m->queues[i].tally.succeeded);
         put_histogram(m, &m->queues[i], "died", &m->queues[i].tally.died);
     }
@@ -591,6 +605,9 @@ void handle_metrics(struct call *c) {
     m->push = c->service->push;
     m->permitted = call_queues(c);
     enum err e = engine_queues(engine, span_of(NULL, 0), copy_queue, m);
+    assert(e == OK);
+    m->copies_deleted = true;
+    e = engine_queues(engine, span_of(NULL, 0), copy_queue, m);
     assert(e == OK);
 
     if (m->permitted.n == 0)

@@ -122,7 +122,7 @@ struct purge {
 enum err engine_queue_purge_some(struct engine *e, int64_t now, struct span queue,
                                  const struct act *act, struct purge *p) MUST_CHECK;
 /* Deletes it with its bindings, for a program that has done with it: its dead letters stay, and it with
- * them, until the last one went, or somebody uses it again. ERR_NO_QUEUE: also when it was deleted so. */
+ * them, until the last one went, or somebody uses it again. ERR_NO_QUEUE: also when it was deleted so. Without `act`, not audited. */
 enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
                              const struct act *act) MUST_CHECK;
 /* What it had, but for its letters, has to go before it is used again; a verb that uses it removes all of

@@ -5,6 +5,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "engine/backlog.h"
+#include "engine/queues.h"
 #include "engine/routing/topology.h"
 #include "engine/time/clock_guard.h"
 
@@ -108,11 +109,26 @@ bool queue_check(struct consumer_queue *q) {
     return !q->is_deleted;
 }
 
+/* Clients delete temporary queues so often that these entries would displace all others from the audit log. */
+static bool is_deletion_audited(struct engine *engine, struct span queue) {
+    struct queue_amqp_view declared;
+    struct queue_view q;
+    if (engine_queue_amqp(engine, queue, &declared) != OK || !declared.is_declared ||
+        engine_queue(engine, queue, &q) != OK)
+        return true;
+    const bool is_temporary = declared.auto_delete || declared.effective.expires_ms > 0;
+    const uint64_t discarded =
+        q.count[STATE_PENDING] + q.count[STATE_PROCESSING] + q.count[STATE_PARKED];
+    return !declared.exclusive && (!is_temporary || (declared.durable && discarded > 0));
+}
+
 enum err consumers_delete_queue(struct consumers *all, struct span queue, struct span actor,
                                 const char *reason) {
     const struct act act = {.actor = actor, .reason = span_str(reason)};
     struct consumer_queue *q = queue_ref(all, queue);
-    enum err e = engine_queue_vacate(all->service->engine, service_now(all->service), queue, &act);
+    struct engine *engine = all->service->engine;
+    enum err e = engine_queue_vacate(engine, service_now(all->service), queue,
+                                     is_deletion_audited(engine, queue) ? &act : NULL);
     if (e == OK || e == ERR_NO_QUEUE)
         queue_forget(q);
     queue_unref(q, 1);
