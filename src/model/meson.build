@@ -15,6 +15,7 @@ core_sources += files(
   'topic.c',
   'triage.c',
   'dialect/deadline.c',
+  'dialect/easynetq.c',
   'dialect/exception.c',
   'dialect/frameworks.c',
   'dialect/php.c',

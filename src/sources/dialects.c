@@ -250,11 +250,11 @@ static void pack_envelope(struct span stored, struct span properties, struct buf
     envelope_pack(out, &v);
 }
 
-void source_dialect_prepare(const struct source_config *config, struct source_record *r,
-                            struct buf *scratch) {
+const char *source_dialect_prepare(const struct source_config *config, struct source_record *r,
+                                   struct buf *scratch) {
     /* A skipped record comes from its own topic, so it has no envelope or failure headers to remove. */
     if (r->origin.read_from.n + r->origin.dialect.n == 0 && broker_of(config) == DIALECT_KAFKA)
-        return;
+        return NULL;
     struct letter l;
     letter_init(&l, config, r);
     const struct dialect_message m = dialect_prepare(&l.view);
@@ -275,22 +275,27 @@ void source_dialect_prepare(const struct source_config *config, struct source_re
     move_spans(changed, count, scratch);
     buf_release(&envelope);
     dialect_view_release(&l.view);
+    return m.refusal;
 }
 
 void source_dialect_inspect(const struct source_config *config, struct source_destination *d) {
-    const char *obstacle = NULL, *note = NULL;
+    const char *obstacle = NULL, *note = NULL, *refusal = NULL;
     bool may_have_copies = false;
     for (size_t i = 0; i < d->example_count; i++) {
         struct letter l;
         letter_init(&l, config, &d->examples[i]);
         const struct dialect_message m = dialect_prepare(&l.view);
         obstacle = m.obstacle != NULL ? m.obstacle : obstacle;
+        refusal = m.refusal != NULL ? m.refusal : refusal;
         note = m.note != NULL ? m.note : note;
         may_have_copies |= d->examples[i].reason == REASON_REJECTED &&
                            span_equal_str(d->examples[i].origin.dialect, "x-death") &&
                            span_equal_str(span_str(dialect_framework(&l.view)), "symfony");
         dialect_view_release(&l.view);
     }
+    if (refusal != NULL)
+        source_destination_report(d, FINDING_WARNING, "Some letters for %.*s stay dead: %s.",
+                                  (int)d->topic.n, d->topic.p, refusal);
     if (obstacle != NULL)
         source_destination_report(
             d, FINDING_BLIND,

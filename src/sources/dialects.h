@@ -30,9 +30,10 @@ const char *source_dialect_framework(const struct source_config *config,
                                      const struct source_record *record);
 
 /* Prepares a letter for a redrive: unwraps its value, and removes or resets its framework's failure and retry state in the
- * value and in metadata.headers. It may replace the key and `envelope`. New spans point into the record or into `scratch`, which must be empty. */
-void source_dialect_prepare(const struct source_config *config, struct source_record *record,
-                            struct buf *scratch);
+ * value and in metadata.headers. It may replace the key and `envelope`. New spans point into the record or into `scratch`, which must be empty.
+ * Returns NULL, or why the original cannot be restored (static); the letter must then stay dead. */
+const char *source_dialect_prepare(const struct source_config *config, struct source_record *record,
+                                   struct buf *scratch);
 /* Reports what is known to go wrong when the destination's examples are sent to their framework. */
 void source_dialect_inspect(const struct source_config *config, struct source_destination *d);
 /* A hash of the application's message that is the same for a letter and for its next death: it leaves out envelopes and

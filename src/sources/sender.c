@@ -16,6 +16,7 @@ enum { RESERVED_WORKERS = 2 }; /* never taken by a lane that is failing or slow 
 struct letter_memory {
     char *record;
     struct buf prepared, mark;
+    const char *refusal; /* of its dialect; such a letter has no delivery */
 };
 
 struct send_worker {
@@ -57,7 +58,9 @@ static size_t prepare(struct send_worker *w) {
         d->may_be_repeat = letter->may_be_repeat;
         d->is_return = w->round.is_return || source_origin_returns_to(&d->record.origin, d->topic);
         if (!d->is_return)
-            source_dialect_prepare(config, &d->record, &memory[i].prepared);
+            memory[i].refusal = source_dialect_prepare(config, &d->record, &memory[i].prepared);
+        if (memory[i].refusal != NULL)
+            continue;
         if (count++ < i)
             deliveries[count - 1] = *d;
     }
@@ -101,7 +104,7 @@ static void add_letter(void *ctx, const struct message_view *m) {
     struct send_worker *w = ctx;
     struct source_delivery d = {0};
     const struct letter_memory memory = {
-        stored_record_copy(m, false, &d.record), {.max = SIZE_MAX}, {.max = SIZE_MAX}};
+        stored_record_copy(m, false, &d.record), {.max = SIZE_MAX}, {.max = SIZE_MAX}, NULL};
     buf_add(&w->deliveries, &d, sizeof d);
     buf_add(&w->memory, &memory, sizeof memory);
 }
@@ -124,8 +127,15 @@ static void read_outcomes(struct runner *r, struct send_worker *w) {
                         : w->session.context.error[0] ? w->session.context.error
                                                       : "the broker did not answer";
     struct source_delivery *d = (void *)w->deliveries.p;
+    const struct letter_memory *memory = (void *)w->memory.p;
     bool has_failed = false;
     for (struct round_letter *l = w->round.letters; l < w->round.letters + w->round.count; l++) {
+        const char *refusal = memory[l - w->round.letters].refusal;
+        if (refusal != NULL) {
+            l->outcome = ROUND_REFUSED;
+            l->text = span_str(refusal);
+            continue;
+        }
         l->observe_ms = source_observation_ms(r->definition, l->is_duplicate ? 0 : d->retry_ms);
         if (l->is_duplicate) {
             l->outcome = ROUND_SENT;

@@ -48,6 +48,9 @@ static const struct sample samples[] = {
      .headers = "{'original_topic':'a','original_partition':'7','original_consumer_group':'g',"
                 "'original_key':'k','original_attempts':'4','original_size':'own'}",
      .failure = "karafka|a|g|4||", .sent_headers = "{'original_size':'own'}", .sent_key = "k"},
+    {KAFKA, .key = "7",
+     .headers = "{'source_partition':'7','source_consumer_group':'g','source_key':'own'}",
+     .failure = "karafka||g|-1||", .sent_headers = "{'source_key':'own'}"},
     {KAFKA, .headers = "{'source_topic':'own'}", .failure = "|||-1||"},
     {KAFKA,
      .headers =
@@ -96,6 +99,8 @@ static const struct sample samples[] = {
          "'System.AggregateException: 5 unhandled exceptions (slow)\\r\\n ---> Shop.LateException: slow\\r\\n   at X'},'body':'e30='}",
      .failure = "rebus|a||-1|Shop.LateException|slow",
      .sent_value = "{'headers':{'rbs2-msg-id':'1'},'body':'e30='}"},
+    {SQS, .value = "{'headers':{'rbs2-msg-id':'1','rbs2-time-to-be-received':'00:01:00'}}",
+     .failure = "rebus|||-1||", .sent_value = "{'headers':{'rbs2-msg-id':'1'}}"},
     {RABBITMQ,
      .value = "{'Queue':'a','Exception':'Shop.LateException: slow','Message':'{\\'n\\':1}',"
               "'BasicProperties':{'Type':'Order','Headers':{'b':'c'}}}",
@@ -321,6 +326,63 @@ static void check_finding(const struct sample *s, int kind) {
     letter_release(&l);
 }
 
+#define EASYNETQ(body, properties)                                                                 \
+    "{'Queue':'a','Exception':'E','Message':" body ",'BasicProperties':{" properties "}}"
+#define EASYNETQ_HEADER(value) EASYNETQ("''", "'Headers':{'h':" value "}")
+#define WIRE(bytes)                                                                                \
+    { (const uint8_t *)"\1h" bytes, sizeof(bytes) + 1 }
+
+static void easynetq_headers_get_their_wire_types(void) {
+    static const struct {
+        const char *letter;
+        struct span list;
+    } cases[] = {
+        {EASYNETQ_HEADER("{'Type':3,'Value':255}"), WIRE("B\377")},
+        {EASYNETQ_HEADER("{'Type':4,'Value':-1}"), WIRE("b\377")},
+        {EASYNETQ_HEADER("{'Type':5,'Value':-2}"), WIRE("s\377\376")},
+        {EASYNETQ_HEADER("{'Type':6,'Value':2}"), WIRE("I\0\0\0\2")},
+        {EASYNETQ_HEADER("{'Type':7,'Value':2}"), WIRE("i\0\0\0\2")},
+        {EASYNETQ_HEADER("{'Type':8,'Value':2}"), WIRE("l\0\0\0\0\0\0\0\2")},
+        {EASYNETQ_HEADER("{'Type':9,'Value':2}"), WIRE("f\100\0\0\0")},
+        {EASYNETQ_HEADER("{'Type':10,'Value':2}"), WIRE("d\100\0\0\0\0\0\0\0")},
+        {EASYNETQ_HEADER("{'Type':11,'Value':0.10}"), WIRE("D\2\0\0\0\12")},
+        {EASYNETQ_HEADER("{'$type':'System.Byte[], x','$value':'/w=='}"), WIRE("S\0\0\0\1\377")},
+        {EASYNETQ_HEADER("{'$type':'RabbitMQ.Client.AmqpTimestamp, x','UnixTime':2}"),
+         WIRE("T\0\0\0\0\0\0\0\2")},
+        {EASYNETQ_HEADER("{'$type':'List','$values':[true]},'x-death':[{}]"), WIRE("A\0\0\0\2t\1")},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct letter l;
+        letter_init(&l, &(struct sample){RABBITMQ, .value = cases[i].letter});
+        CHECK(source_dialect_prepare(&l.config, &l.record, &l.prepared) == NULL);
+        CHECK(span_equal(l.record.metadata.headers, cases[i].list));
+        letter_release(&l);
+    }
+}
+
+static void letters_that_cannot_be_restored_are_refused(void) {
+    static const struct sample refused[] = {
+        {RABBITMQ, .value = EASYNETQ_HEADER("{'Type':3,'Value':256}")},
+        {RABBITMQ, .value = EASYNETQ_HEADER("{'Type':14,'Value':'?'}")},
+        {RABBITMQ, .value = EASYNETQ_HEADER("{'UnixTime':2}")},
+        {RABBITMQ, .value = EASYNETQ_HEADER("['YQ==']")},
+        {RABBITMQ, .value = EASYNETQ_HEADER("'\\ufffd'")},
+        {RABBITMQ, .value = EASYNETQ("null", "")},
+        {RABBITMQ, .value = EASYNETQ("''", "'Expiration':'soon'")},
+        {RABBITMQ, .value = EASYNETQ("'eyJhIjoxfQ=='", "'Type':'Order'")},
+        {SQS, "{'unwrap':'m','unwrap-encoding':'base64'}", .value = "{'m':'?'}"},
+        {SQS, .headers = "{'ERROR_CODE':'E','IS_PAYLOAD_TRUNCATED':'true'}"},
+        {KAFKA, .key = "7", .headers = "{'original_partition':'7','original_consumer_group':'g'}"},
+    };
+    for (const struct sample *s = refused; s < refused + sizeof refused / sizeof *s; s++) {
+        struct letter l;
+        letter_init(&l, s);
+        CHECK(source_dialect_prepare(&l.config, &l.record, &l.prepared) != NULL);
+        letter_release(&l);
+        check_finding(s, FINDING_WARNING);
+    }
+}
+
 #define ENVELOPE                                                                                   \
     "O:36:\\'Symfony\\\\Component\\\\Messenger\\\\Envelope\\':1:{s:6:\\'stamps\\';a:1:{s:61:\\'Symfony\\\\Component\\\\Messenger\\\\Stamp\\\\SentToFailureTransportStamp\\';a:0:{}}"
 
@@ -403,6 +465,8 @@ int main(void) {
     RUN(samples_are_read_and_prepared);
     RUN(letters_stored_without_a_dialect_are_prepared);
     RUN(easynetq_gets_its_route_and_properties_back);
+    RUN(easynetq_headers_get_their_wire_types);
+    RUN(letters_that_cannot_be_restored_are_refused);
     RUN(the_check_reports_what_a_redrive_cannot_keep);
     RUN(the_check_warns_of_letters_that_symfony_rejected);
     RUN(amqp_clients_of_the_server_use_the_same_table);

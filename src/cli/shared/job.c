@@ -95,7 +95,7 @@ static const char *skip_words(const char *name) {
         [SKIP_HOMELESS] = "whose source queue was deleted or detached",
         [SKIP_TOO_LARGE] = "too large for their queue",
         [SKIP_TAKEN] = "already claimed by a worker",
-        [SKIP_UNSENDABLE] = "that cannot be sent to the broker",
+        [SKIP_UNSENDABLE] = "that cannot be sent",
         [SKIP_NO_ORIGIN] = "without a source queue",
         [SKIP_REFUSED] = "refused by the broker",
         [SKIP_WITHDRAWN] = "withdrawn before they were sent",

@@ -1,8 +1,10 @@
 #include "engine/dead_letters/envelopes.h"
 
+#include "engine/dead_letters/error_queue.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/storage/shared_payloads.h"
 #include "model/dialect/deadline.h"
+#include "model/dialect/dialect.h"
 #include "model/metadata/properties.h"
 #include "wire/amqp1/native.h"
 
@@ -73,6 +75,26 @@ void change_headers(struct engine *e, struct record_message *m, struct span head
         buf_release(&properties);
     }
     m->headers = headers;
+}
+
+void change_properties(struct engine *e, struct record_message *m, struct span list) {
+    struct envelope v;
+    struct properties stored, p;
+    const bool is_valid = envelope_unpack(m->envelope, &v) == OK &&
+                          properties_read(v.properties, &stored) && properties_read(list, &p);
+    assert(is_valid);
+    p.has = (p.has & ~(unsigned)PROPERTY_EXPIRATION) | (stored.has & PROPERTY_DELIVERY_MODE);
+    p.delivery_mode = stored.delivery_mode;
+    struct buf properties = {.max = SIZE_MAX};
+    properties_write(&p, &properties);
+    v.properties = buf_span(&properties);
+    v.expiration = p.expiration;
+    v.native = (struct span){0};
+    change_envelope(e, m, &v);
+    buf_release(&properties);
+    buf_clear(&e->headers);
+    headers_to_json(p.headers, NULL, &e->headers);
+    m->headers = buf_span(&e->headers);
 }
 
 void change_payload(struct engine *e, struct record_message *m, struct span payload) {
@@ -166,4 +188,22 @@ bool remove_deadline(struct engine *e, const struct slot *s, const struct queue 
         change_payload(e, m, buf_span(&e->restored));
     }
     return place != DEADLINE_NONE;
+}
+
+const char *letter_unwrap_refusal(struct engine *e, const struct slot *s, const struct queue *to,
+                                  const struct span *new_payload) {
+    if (to == NULL && slot_source(&e->st, s).n > 0)
+        to = queue_by_name(&e->st, slot_source(&e->st, s));
+    if (!error_queue_may_restore(e, s, to))
+        return NULL;
+    if (new_payload != NULL)
+        return dialect_unwrap_refusal(*new_payload);
+    struct buf memory = {.max = SIZE_MAX};
+    struct record_message m = {0};
+    if (s->payload_bytes <= DIALECT_PREFIX_BYTES ||
+        dialect_may_wrap(read_payload_prefix(e, s, DIALECT_PREFIX_BYTES, &memory)))
+        read_message(e, s, &memory, &m);
+    const char *refusal = dialect_unwrap_refusal(m.payload);
+    buf_release(&memory);
+    return refusal;
 }

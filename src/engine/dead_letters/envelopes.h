@@ -14,6 +14,9 @@ struct span view_headers(const struct message_view *m, struct buf *storage);
 void change_headers(struct engine *e, struct record_message *m, struct span headers);
 /* Replaces the envelope, which is then valid until the next change. `v` may point into the former one. */
 void change_envelope(struct engine *e, struct record_message *m, const struct envelope *v);
+/* Replaces the properties, except the delivery mode, and the headers with those of a valid property list. The JSON headers are
+ * valid until the next call of message_headers. */
+void change_properties(struct engine *e, struct record_message *m, struct span list);
 /* Replaces the payload of a copy, which is then no longer null. */
 void change_payload(struct engine *e, struct record_message *m, struct span payload);
 /* What is sent again to a queue has the exchange and keys of its own publishing, not those that it was
@@ -34,3 +37,8 @@ bool letter_has_deadline(struct engine *e, const struct slot *s, const struct qu
  * where it is stored. False if nothing has changed. The new text is valid until the next call. */
 bool remove_deadline(struct engine *e, const struct slot *s, const struct queue *to,
                      struct record_message *m);
+
+/* Why error_queue_restore cannot take the original out of the letter's payload (static), or NULL. `to` is NULL for the default
+ * destination. `new_payload` is that of an edit, or NULL to read the message. */
+const char *letter_unwrap_refusal(struct engine *e, const struct slot *s, const struct queue *to,
+                                  const struct span *new_payload);

@@ -6,7 +6,6 @@
 #include "engine/mask_scope.h"
 #include "model/dialect/republished.h"
 #include "model/metadata/metadata.h"
-#include "model/metadata/properties.h"
 #include "model/scope.h"
 
 #include <assert.h>
@@ -420,18 +419,9 @@ static void restore_envelope(struct engine *e, const struct queue *from, const s
     assert(err == OK);
     if (v.key_count > 0 || r->exchange.n > 0)
         restore_address(e, from, to, r, &v);
-    struct buf list = {.max = SIZE_MAX};
-    struct properties stored, wrapped;
-    if (wrapped_properties.n > 0 && properties_read(wrapped_properties, &wrapped) &&
-        properties_read(v.properties, &stored)) {
-        wrapped.has |= stored.has & (PROPERTY_HEADERS | PROPERTY_DELIVERY_MODE);
-        wrapped.headers = stored.headers;
-        wrapped.delivery_mode = stored.delivery_mode;
-        properties_write(&wrapped, &list);
-        v.properties = buf_span(&list);
-    }
     change_envelope(e, m, &v);
-    buf_release(&list);
+    if (wrapped_properties.n > 0)
+        change_properties(e, m, wrapped_properties);
 }
 
 bool error_queue_restore(struct engine *e, const struct slot *s, const struct queue *to,

@@ -341,7 +341,8 @@ enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t 
     if (!edit->force && (err = may_send_again(e, queue, s)) != OK)
         return err;
     if (!message_is_intact(e, s) || outbound_route(e, s, edit->topic, edit->has_payload).refusal ||
-        !find_way(e, s, queue_by_name(&e->st, queue), &to))
+        !find_way(e, s, queue_by_name(&e->st, queue), &to) ||
+        (edit->has_payload && letter_unwrap_refusal(e, s, to, &edit->payload)))
         return ERR_NO_HOME;
     if ((err = recall_if_sent(e, s, now, act)) != OK)
         return err;

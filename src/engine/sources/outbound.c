@@ -6,6 +6,7 @@
  *
  * Unsent and sent are STATE_PROCESSING without and with a deadline, so that no worker, expiry or length
  * limit can take the letter. Not returned is STATE_SUCCEEDED for retention, but the ledger counts it as moved out. */
+#include "engine/dead_letters/envelopes.h"
 #include "engine/sources/kept.h"
 #include "engine/sources/lanes.h"
 #include "engine/sources/sources_int.h"
@@ -64,6 +65,8 @@ struct outbound_route outbound_route(struct engine *e, const struct slot *s, str
             "the record has no default destination; choose one with `nixie redrive --topic`";
     else if (route.is_outbound && !source_allows(source, route.topic))
         route.refusal = "the topic matches none of the source's `allow` patterns";
+    else if (!d.is_outbound && !has_new_payload)
+        route.refusal = letter_unwrap_refusal(e, s, NULL, NULL);
     return route;
 }
 
@@ -91,8 +94,10 @@ struct outbound_route outbound_route_of_job(struct engine *e, const struct slot 
     if (job->is_return)
         return route_back(e, s);
     if (job->to)
-        return (struct outbound_route){.refusal =
-                                           destination_of(e, s).is_incomplete ? incomplete : NULL};
+        return (struct outbound_route){
+            .refusal = destination_of(e, s).is_incomplete
+                           ? incomplete
+                           : letter_unwrap_refusal(e, s, queue_by_number(&e->st, job->to), NULL)};
     return outbound_route(e, s, job->to_name, false);
 }
 

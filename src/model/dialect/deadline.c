@@ -7,12 +7,16 @@
 struct task_format {
     const char *sign_text; /* other texts are not parsed */
     const char *sign_path, *deadline_path;
+    bool is_nullable; /* otherwise the member is removed */
 };
 
-static const struct task_format celery_headers = {"\"argsrepr\"", "argsrepr", "expires"};
+static const struct task_format celery_headers = {"\"argsrepr\"", "argsrepr", "expires", true};
 static const struct task_format celery_body = {"\"argsrepr\"", "headers.argsrepr",
-                                               "headers.expires"};
-static const struct task_format laravel_body = {"\"maxTries\"", "displayName", "retryUntil"};
+                                               "headers.expires", true};
+static const struct task_format laravel_body = {"\"maxTries\"", "displayName", "retryUntil", true};
+/* On SQS, Rebus counts from the time of the first send, which is a header too. */
+static const struct task_format rebus_body = {"\"rbs2-", "headers.rbs2-msg-id",
+                                              "headers.rbs2-time-to-be-received", false};
 
 static bool remove_from(struct span text, const struct task_format *format, struct buf *out) {
     if (!text_contains(text, format->sign_text))
@@ -23,7 +27,8 @@ static bool remove_from(struct span text, const struct task_format *format, stru
     const struct json *deadline = is_task ? json_path_get(root, path) : NULL;
     const bool is_set = deadline != NULL && !json_is(deadline, JSON_NULL);
     json_free(root);
-    return is_set && json_edit_set(text, path, span_str("null"), out) == OK;
+    return is_set && (format->is_nullable ? json_edit_set(text, path, span_str("null"), out)
+                                          : json_edit_remove(text, path, out)) == OK;
 }
 
 static bool remove_from_base64(struct span text, const struct task_format *format,
@@ -43,7 +48,7 @@ enum deadline_place deadline_remove(struct span headers, struct span payload, st
     if (remove_from(headers, &celery_headers, out))
         return DEADLINE_IN_HEADERS;
     if (remove_from_base64(payload, &celery_body, out) || remove_from(payload, &celery_body, out) ||
-        remove_from(payload, &laravel_body, out))
+        remove_from(payload, &laravel_body, out) || remove_from(payload, &rebus_body, out))
         return DEADLINE_IN_PAYLOAD;
     return DEADLINE_NONE;
 }
@@ -55,9 +60,10 @@ bool deadline_is_set(struct span headers, struct span payload) {
     return is_set;
 }
 
-/* Laravel writes its settings before the job's data. Celery writes the body first, and its headers after it. */
+/* Laravel and Rebus write their settings before the data. Celery writes the body first, and its headers after it. */
 bool deadline_may_follow(struct span prefix) {
     return text_contains(prefix, laravel_body.sign_text) ||
+           text_contains(prefix, rebus_body.sign_text) ||
            text_starts_with(prefix, span_str("{\"body")) ||
            text_starts_with(prefix, span_str("eyJib2R5")); /* the same in base64 */
 }

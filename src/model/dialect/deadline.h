@@ -1,4 +1,4 @@
-/* Deadlines after which a framework refuses to run a task: Celery's `expires` and Laravel's `retryUntil`
+/* Deadlines after which a framework refuses to run a task: Celery's `expires`, Laravel's `retryUntil` and Rebus's time to be received
  * (docs/decisions/0155-task-deadlines.md). Messages are untrusted. Pure functions; any thread. */
 #pragma once
 
@@ -6,7 +6,7 @@
 
 enum deadline_place { DEADLINE_NONE, DEADLINE_IN_HEADERS, DEADLINE_IN_PAYLOAD };
 
-/* If the message is a task with a deadline, appends the part that holds it to `out`, with the deadline set to null. `headers` is a
+/* If the message is a task with a deadline, appends the part that holds it to `out`, without the deadline. `headers` is a
  * JSON object or empty. */
 enum deadline_place deadline_remove(struct span headers, struct span payload, struct buf *out);
 bool deadline_is_set(struct span headers, struct span payload);

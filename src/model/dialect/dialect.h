@@ -96,12 +96,20 @@ struct dialect_failure dialect_read(struct dialect_view *view);
 /* What a redrive sends. */
 struct dialect_message {
     struct span headers, key, value;
-    struct span properties; /* of AMQP 0-9-1, without headers, if they were wrapped in the body */
+    struct span properties; /* of AMQP 0-9-1, with unfiltered headers, if the body wrapped them */
     /* Clauses for the operator, or NULL: why a second failure would be lost; a change in meaning. */
     const char *obstacle, *note;
+    /* Why the original cannot be restored (static), or NULL. The letter is then unchanged, and must not be sent. */
+    const char *refusal;
 };
 
 struct dialect_message dialect_prepare(struct dialect_view *view);
+
+/* The refusal for a body in a local error queue, which has no mapping. */
+const char *dialect_unwrap_refusal(struct span body);
+#define DIALECT_PREFIX_BYTES 1024
+/* False if a body that begins with these bytes has no such refusal. */
+bool dialect_may_wrap(struct span prefix);
 
 /* A hash of the application's message, without envelopes and retry state. */
 uint64_t dialect_digest(const struct dialect_letter *letter);

@@ -1,9 +1,9 @@
 #include "model/dialect/frameworks.h"
 
 #include "model/arn.h"
+#include "model/dialect/deadline.h"
 #include "model/dialect/exception.h"
 #include "model/dialect/text.h"
-#include "model/metadata/properties.h"
 
 /* -- Kafka ----------------------------------------------------------------------------------- */
 
@@ -27,11 +27,15 @@ void smallrye_parse_error(struct dialect_failure *f) {
         f->texts[DIALECT_ERROR] = (struct span){0};
 }
 
-/* Karafka may replace the key with the number of the partition. */
+/* Before version 2.5, Karafka replaces the key with the number of the partition. It records the key since 2.4.4. */
 void karafka_prepare(struct dialect_view *view, struct dialect_message *m) {
-    const struct span key = dialect_text(view, "original_key|source_key");
-    if (key.p != NULL &&
-        span_equal(m->key, dialect_text(view, "original_partition|source_partition")))
+    if (m->key.n == 0 || !span_equal(m->key, dialect_text(view, "original_partition")))
+        return;
+    const struct span key = dialect_text(view, "original_key");
+    if (key.p == NULL)
+        m->refusal = "Karafka replaced the key without recording it; add the header original_key, "
+                     "which is empty for no key";
+    else
         m->key = key.n > 0 ? key : (struct span){0};
 }
 
@@ -77,38 +81,13 @@ void masstransit_read(struct dialect_view *view, struct dialect_failure *f) {
     f->is_republished = f->texts[DIALECT_TOPIC].n > 0;
 }
 
-/* The consumer needs the original `type` to deserialize the message. */
-void easynetq_prepare(struct dialect_view *view, struct dialect_message *m) {
-    const struct json *wrapped = json_get(dialect_own_body(view), "BasicProperties");
-    struct properties p = {0};
-    const struct {
-        const char *name;
-        enum property flag;
-        struct span *text;
-    } texts[] = {{"ContentType", PROPERTY_CONTENT_TYPE, &p.content_type},
-                 {"ContentEncoding", PROPERTY_CONTENT_ENCODING, &p.content_encoding},
-                 {"CorrelationId", PROPERTY_CORRELATION_ID, &p.correlation_id},
-                 {"ReplyTo", PROPERTY_REPLY_TO, &p.reply_to},
-                 {"MessageId", PROPERTY_MESSAGE_ID, &p.message_id},
-                 {"Type", PROPERTY_TYPE, &p.type},
-                 {"AppId", PROPERTY_APP_ID, &p.app_id}};
-    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        const struct json *v = json_get(wrapped, texts[i].name);
-        if (json_is(v, JSON_STRING) && json_string(v).n <= UINT8_MAX) {
-            p.has |= texts[i].flag;
-            *texts[i].text = json_string(v);
-        }
+void rebus_prepare(struct dialect_view *view, struct dialect_message *m) {
+    struct buf body = {.max = SIZE_MAX};
+    if (deadline_remove((struct span){0}, m->value, &body) == DEADLINE_IN_PAYLOAD) {
+        m->value = dialect_keep(view, buf_span(&body));
+        m->note = "their time to be received is removed, because Rebus deletes an expired message";
     }
-    int64_t priority =
-        dialect_number(dialect_value(view, NULL, "$.BasicProperties.Priority"), UINT8_MAX);
-    if (priority > 0) {
-        p.has |= PROPERTY_PRIORITY;
-        p.priority = (uint8_t)priority;
-    }
-    struct buf list = {.max = SIZE_MAX};
-    properties_write(&p, &list);
-    m->properties = dialect_take(view, &list);
-    m->headers = dialect_header_list(view, json_get(wrapped, "Headers"));
+    buf_release(&body);
 }
 
 /* Unless RabbitMQ dead-lettered it, Rascal forwarded it. An earlier expiry took place in a delay queue. */
@@ -151,4 +130,9 @@ void eventbridge_read(struct dialect_view *view, struct dialect_failure *f) {
                         span_equal(arn_scope(dialect_text(view, "RULE_ARN")), arn_scope(target));
     if (f->is_republished)
         f->texts[DIALECT_TOPIC] = queue;
+}
+
+void eventbridge_prepare(struct dialect_view *view, struct dialect_message *m) {
+    if (span_equal_str(dialect_text(view, "IS_PAYLOAD_TRUNCATED"), "true"))
+        m->refusal = "EventBridge Scheduler truncated the payload (IS_PAYLOAD_TRUNCATED)";
 }

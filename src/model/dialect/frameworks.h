@@ -9,11 +9,17 @@ void spring_amqp_read(struct dialect_view *view, struct dialect_failure *f);
 void smallrye_parse_error(struct dialect_failure *f);
 void karafka_prepare(struct dialect_view *view, struct dialect_message *m);
 void masstransit_read(struct dialect_view *view, struct dialect_failure *f);
-void easynetq_prepare(struct dialect_view *view, struct dialect_message *m);
+void rebus_prepare(struct dialect_view *view, struct dialect_message *m);
 void rascal_read(struct dialect_view *view, struct dialect_failure *f);
 void eventbridge_read(struct dialect_view *view, struct dialect_failure *f);
+void eventbridge_prepare(struct dialect_view *view, struct dialect_message *m);
 void celery_prepare(struct dialect_view *view, struct dialect_message *m);
 void laravel_prepare(struct dialect_view *view, struct dialect_message *m);
+
+/* easynetq.c */
+/* The original's header list. The pointer is NULL if a header cannot be restored. */
+struct span easynetq_headers(struct dialect_view *view);
+void easynetq_prepare(struct dialect_view *view, struct dialect_message *m);
 
 /* symfony.c */
 #define SYMFONY_STAMP "Symfony\\Component\\Messenger\\Stamp\\"

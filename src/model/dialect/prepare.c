@@ -182,7 +182,7 @@ static bool has_mapped_envelope(struct dialect_view *view) {
 }
 
 /* False if the letter has no envelope. */
-static bool unwrap(struct dialect_view *view, struct span *ret_value) {
+static bool unwrap(struct dialect_view *view, struct dialect_message *m) {
     const struct dialect *d = view->dialect;
     const struct json *inner = NULL;
     if (has_mapped_envelope(view))
@@ -193,29 +193,58 @@ static bool unwrap(struct dialect_view *view, struct span *ret_value) {
     if (inner == NULL)
         return false;
     if (view->letter.broker == DIALECT_KAFKA && json_is(inner, JSON_NULL)) {
-        *ret_value = (struct span){0}; /* a tombstone */
+        m->value = (struct span){0}; /* a tombstone */
         return true;
     }
     struct buf bytes = {.max = SIZE_MAX};
     if (!json_is(inner, JSON_STRING) || (is_built_in && d->wraps_json))
         json_dump_exact(inner, &bytes);
-    else if (!view->letter.mapping->is_base64 || base64_decode(json_string(inner), &bytes) != OK)
+    else if (!view->letter.mapping->is_base64)
         buf_add_span(&bytes, json_string(inner));
-    *ret_value = dialect_take(view, &bytes);
+    else if (base64_decode(json_string(inner), &bytes) != OK) {
+        buf_add_span(&bytes, json_string(inner)); /* for the digest */
+        m->refusal = "the wrapped message is not in base64, contrary to the option unwrap-encoding";
+    }
+    m->value = dialect_take(view, &bytes);
     return true;
 }
 
 struct dialect_message dialect_prepare(struct dialect_view *view) {
     const struct dialect *d = view->dialect;
     const struct filter filter = filter_of(view);
-    struct dialect_message m = {
+    struct dialect_message unchanged = {
         .headers = view->letter.headers, .key = view->letter.key, .value = view->letter.value};
-    if (!unwrap(view, &m.value) && d != NULL && d->body_headers != NULL)
+    struct dialect_message m = unchanged;
+    if (!unwrap(view, &m) && d != NULL && d->body_headers != NULL)
         filter_body(&filter, &m);
-    if (d != NULL && d->prepare != NULL)
+    if (m.refusal == NULL && d != NULL && d->prepare != NULL)
         d->prepare(view, &m);
+    if (m.refusal != NULL) {
+        unchanged.refusal = m.refusal;
+        return unchanged;
+    }
     m.headers = filter_headers(&filter, m.headers);
     return m;
+}
+
+/* Only EasyNetQ wraps a message there. It writes four texts first, and the exception is the only long one. */
+bool dialect_may_wrap(struct span prefix) {
+    return text_contains(prefix, "\"Exception\"");
+}
+
+const char *dialect_unwrap_refusal(struct span body) {
+    if (!dialect_may_wrap(body))
+        return NULL;
+    const struct source_origin origin = SOURCE_ORIGIN_UNKNOWN;
+    const struct dialect_mapping mapping = {0};
+    struct dialect_view view;
+    dialect_view_init(&view, &(struct dialect_letter){.broker = DIALECT_RABBITMQ,
+                                                      .mapping = &mapping,
+                                                      .value = body,
+                                                      .origin = &origin});
+    const char *refusal = dialect_prepare(&view).refusal;
+    dialect_view_release(&view);
+    return refusal;
 }
 
 /* -- digests --------------------------------------------------------------------------------- */
@@ -251,9 +280,8 @@ static bool may_have_envelope(const struct dialect_letter *letter) {
 }
 
 uint64_t dialect_digest(const struct dialect_letter *letter) {
-    struct span value = letter->value;
     if (!may_have_envelope(letter))
-        return hash64(value, 0);
+        return hash64(letter->value, 0);
     /* Headers differ between a letter and its next death, so only the value may decide. */
     struct dialect_letter bare = *letter;
     bare.headers = (struct span){0};
@@ -261,9 +289,10 @@ uint64_t dialect_digest(const struct dialect_letter *letter) {
     dialect_view_init(&view, &bare);
     const struct dialect *d = view.dialect;
     uint64_t digest;
-    if (unwrap(&view, &value) || d == NULL ||
+    struct dialect_message m = {.value = letter->value};
+    if (unwrap(&view, &m) || d == NULL ||
         !(d->digest != NULL ? d->digest(&view, &digest) : digest_content(&view, &digest)))
-        digest = hash64(value, 0);
+        digest = hash64(m.value, 0);
     dialect_view_release(&view);
     return digest;
 }

@@ -16,14 +16,13 @@
     [DIALECT_CAUSE_CLASS] = "exception-cause-fqcn",                                                \
     [DIALECT_ERROR] = "exception-message|key-exception-message",                                   \
     [DIALECT_TRACE] = "exception-stacktrace|key-exception-stacktrace"
-#define KARAFKA(p)                                                                                 \
+#define KARAFKA(p, other_header)                                                                   \
     .name = "karafka", .brokers = DIALECT_KAFKA, .marks = p "consumer_group", .is_generic = true,  \
     .prefix = (p),                                                                                 \
     .fields =                                                                                      \
         {POSITION_FIELDS, [DIALECT_CONSUMER] = "consumer_group", [DIALECT_ATTEMPTS] = "attempts"}, \
-    .reset = p "topic|" p "partition|" p "offset|" p "consumer_group|" p "key|" p "attempts|" p    \
-               "trace_id",                                                                         \
-    .prepare = karafka_prepare
+    .reset =                                                                                       \
+        p "topic|" p "partition|" p "offset|" p "consumer_group|" p "attempts|" p other_header
 
 const struct dialect dialect_plain = {
     .fields = {[DIALECT_ERROR_CLASS] = "x-error-class",
@@ -107,8 +106,8 @@ const struct dialect dialects[] = {
                    [DIALECT_ATTEMPTS] = "delivery.count", [DIALECT_ERROR] = "message"},
         .reset = "__dlq.errors.*",
     },
-    {KARAFKA("original_")},
-    {KARAFKA("source_")},
+    {KARAFKA("original_", "key"), .prepare = karafka_prepare},
+    {KARAFKA("source_", "trace_id")}, /* since Karafka 2.5 */
     {
         .name = "nservicebus",
         .brokers = QUEUES,
@@ -152,6 +151,7 @@ const struct dialect dialects[] = {
         .parse_error = exception_parse_dotnet,
         .retry = "rbs2-defer-count",
         .reset = "rbs2-error-details|rbs2-source-queue|rbs2-delivery-count|rbs2-defer-count",
+        .prepare = rebus_prepare,
         .content = "headers.rbs2-msg-id|body",
     },
     {
@@ -159,6 +159,7 @@ const struct dialect dialects[] = {
         .brokers = DIALECT_RABBITMQ,
         .marks = "$.Exception",
         .body_text = "\"BasicProperties\"",
+        .wrapped_headers = easynetq_headers,
         .needs_no_broker_origin = true,
         .fields = {[DIALECT_TOPIC] = "$.Queue",
                    [DIALECT_EXCHANGE] = "$.Exchange",
@@ -238,6 +239,7 @@ const struct dialect dialects[] = {
         .read = eventbridge_read,
         .reset = "ERROR_CODE|ERROR_MESSAGE|RULE_ARN|TARGET_ARN|RETRY_ATTEMPTS|"
                  "EXHAUSTED_RETRY_CONDITION",
+        .prepare = eventbridge_prepare,
     },
     {
         .name = "sns-lambda",

@@ -21,7 +21,8 @@ struct dialect {
     const char *body_text;    /* the body is only parsed if it contains this */
     const char *body_headers; /* the member of the body that holds further headers */
     const char *json_header;  /* the header that holds further headers as a JSON object */
-    bool is_prepended;        /* the first of repeated headers is the newest */
+    struct span (*wrapped_headers)(struct dialect_view *view); /* further headers, as a list */
+    bool is_prepended; /* the first of repeated headers is the newest */
     /* A producer may use the same names, so `reset` applies only to letters of this dialect. */
     bool is_generic;
     bool needs_no_broker_origin; /* never applies to what the broker itself dead-lettered */
@@ -61,7 +62,8 @@ int64_t dialect_number(struct value value, int64_t max);
 const struct json *dialect_body(struct dialect_view *view); /* NULL unless it is JSON */
 /* The same, but only if it contains the dialect's `body_text`. */
 const struct json *dialect_own_body(struct dialect_view *view);
-struct span dialect_header_list(struct dialect_view *view, const struct json *object);
+/* Decodes JSON in base64, and returns any other value itself. */
+struct span dialect_decode_json(struct dialect_view *view, struct span value);
 
 /* Copies the bytes into the view. */
 struct span dialect_keep(struct dialect_view *view, struct span bytes);

@@ -58,7 +58,7 @@ const struct json *dialect_own_body(struct dialect_view *view) {
                : NULL;
 }
 
-static struct span decode_body(struct dialect_view *view, struct span value) {
+struct span dialect_decode_json(struct dialect_view *view, struct span value) {
     struct buf text = {.max = SIZE_MAX};
     if (text_starts_with(value, span_str(JSON_IN_BASE64)) && base64_decode(value, &text) == OK)
         return dialect_take(view, &text);
@@ -66,7 +66,7 @@ static struct span decode_body(struct dialect_view *view, struct span value) {
     return value;
 }
 
-struct span dialect_header_list(struct dialect_view *view, const struct json *object) {
+static struct span dialect_header_list(struct dialect_view *view, const struct json *object) {
     if (!json_is(object, JSON_OBJECT))
         return (struct span){0};
     struct buf table = {.max = SIZE_MAX};
@@ -213,9 +213,12 @@ int64_t dialect_number(struct value value, int64_t max) {
 static void select_dialect(struct dialect_view *view, const struct dialect *d) {
     view->dialect = d;
     view->headers = view->broker_headers;
-    if (d == NULL || (d->body_headers == NULL && d->json_header == NULL))
+    if (d == NULL ||
+        (d->body_headers == NULL && d->json_header == NULL && d->wrapped_headers == NULL))
         return;
     struct buf list = {.max = SIZE_MAX};
+    if (d->wrapped_headers != NULL)
+        buf_add_span(&list, d->wrapped_headers(view));
     if (d->body_headers != NULL)
         buf_add_span(&list,
                      dialect_header_list(view, json_get(dialect_own_body(view), d->body_headers)));
@@ -282,7 +285,7 @@ static bool is_mapping_older(const struct dialect_view *view, size_t rank) {
 
 void dialect_view_init(struct dialect_view *view, const struct dialect_letter *letter) {
     *view = (struct dialect_view){.letter = *letter};
-    view->body_text = decode_body(view, letter->value);
+    view->body_text = dialect_decode_json(view, letter->value);
     view->broker_headers = decode_headers(view, letter->headers);
     const struct dialect *best = NULL;
     size_t best_rank = RANK_NONE;

@@ -79,7 +79,7 @@ const SKIP_REASONS: Record<string, string> = {
   redrive_limit: 'at the redrive limit',
   other_job: 'held by another job',
   edited: 'replaced by an edited copy',
-  unsendable: 'that cannot be sent to the broker',
+  unsendable: 'that cannot be sent',
   refused: 'refused by the broker',
   withdrawn: 'withdrawn before they were sent',
   homeless: 'from a deleted queue',
