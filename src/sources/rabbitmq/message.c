@@ -262,6 +262,17 @@ enum reason rabbit_message_death_reason(const struct source_record *r) {
     return span_equal(death->queue, r->origin.topic) ? death->reason : REASON_NONE;
 }
 
+struct span rabbit_message_expiry_key(const struct source_record *r, struct span queue) {
+    struct envelope v;
+    struct content_head c;
+    read_stored(r, &v, &c);
+    (void)content_take_deaths(&c, &v);
+    for (const struct death *d = v.deaths; d < v.deaths + v.death_count; d++)
+        if (d->reason == REASON_EXPIRED && span_equal(d->queue, queue))
+            return d->key_count > 0 && d->keys[0].n > 0 ? d->keys[0] : span_str("");
+    return (struct span){0};
+}
+
 int64_t rabbit_message_ttl_ms(const struct source_record *r) {
     uint64_t ms;
     return number_parse(read_native(r->origin.native).expiration, EXPIRATION_MS_MAX, &ms)

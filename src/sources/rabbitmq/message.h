@@ -44,8 +44,10 @@ struct span rabbit_message_routing_key(const struct source_record *r, struct spa
                                        bool is_return);
 /* Why RabbitMQ dead-lettered it in origin.topic. REASON_NONE if its consumer published it to the dead-letter queue. */
 enum reason rabbit_message_death_reason(const struct source_record *r);
+/* The routing key with which it last expired in the queue, according to any x-death entry. p is NULL if it never did. */
+struct span rabbit_message_expiry_key(const struct source_record *r, struct span queue);
 static inline bool rabbit_expired_in(const struct source_record *r, struct span queue) {
-    return span_equal(r->origin.topic, queue) && rabbit_message_death_reason(r) == REASON_EXPIRED;
+    return rabbit_message_expiry_key(r, queue).p != NULL;
 }
 /* The time to live with which it is redriven, or -1. */
 int64_t rabbit_message_ttl_ms(const struct source_record *r);

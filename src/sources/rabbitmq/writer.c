@@ -36,17 +36,26 @@ static void refuse(struct source_delivery *d, const char *error) {
     source_delivery_settle(d, SOURCE_REFUSED, span_str(error));
 }
 
-/* A letter that expired in the queue may expire again, and RabbitMQ drops it if the new key has no dead-letter route. */
-static bool may_expire_with_new_key(const struct source_delivery *d,
-                                    const struct rabbit_route *route) {
-    return route->path == RABBIT_NEW_KEY && !d->is_return &&
-           rabbit_expired_in(&d->record, d->topic);
-}
-
-/* Whether the management API shows a dead-letter route to this source, with the queue's name as the key. */
-static bool is_new_key_collected(struct writer *w, struct span queue) {
-    return rabbit_topology_load(&w->topology, w->client) &&
-           rabbit_topology_trace(&w->topology, queue, queue).is_collected;
+/* True if the letter gets the queue's name as a new routing key, and may expire there. RabbitMQ then drops it, unless that
+ * key has a dead-letter route. */
+static bool may_be_lost_at_expiry(struct writer *w, const struct source_delivery *d,
+                                  const struct rabbit_route *route) {
+    if (d->is_return || (route->path != RABBIT_NEW_KEY && route->path != RABBIT_BY_NAME))
+        return false;
+    const struct span old_key = rabbit_message_expiry_key(&d->record, d->topic);
+    const bool has_expired = old_key.p != NULL && !span_equal(old_key, d->topic);
+    const bool is_diverted =
+        route->path == RABBIT_NEW_KEY && !span_equal(d->record.origin.topic, d->topic);
+    if (!has_expired && !is_diverted)
+        return false;
+    struct rabbit_settings s;
+    if (!rabbit_topology_load(&w->topology, w->client) ||
+        !rabbit_topology_settings(&w->topology, d->topic, &s))
+        return has_expired;
+    const bool has_ttl = s.ttl_ms >= 0 || rabbit_message_ttl_ms(&d->record) >= 0;
+    return (has_expired || (has_ttl && s.dead_letter_exchange.p != NULL)) &&
+           s.dead_letter_key.p == NULL &&
+           !rabbit_topology_trace(&w->topology, d->topic, d->topic).is_collected;
 }
 
 static void write_message(struct writer *w, struct source_delivery *d,
@@ -56,10 +65,10 @@ static void write_message(struct writer *w, struct source_delivery *d,
         refuse(d, "the queue does not exist");
         return;
     }
-    if (may_expire_with_new_key(d, route) && !is_new_key_collected(w, d->topic)) {
+    if (may_be_lost_at_expiry(w, d, route)) {
         refuse(
             d,
-            "the message expired in this queue, and could be lost there with another routing key; "
+            "the message may expire in this queue, and could be lost there with another routing key; "
             "choose the work queue as the topic, or permit the exchange " RABBIT_EXCHANGE_PREFIX
             "QUEUE");
         return;
