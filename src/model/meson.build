@@ -10,6 +10,7 @@ core_sources += files(
   'mask.c',
   'message.c',
   'patch.c',
+  'retry_key.c',
   'scope.c',
   'source_record.c',
   'topic.c',

@@ -47,6 +47,7 @@ fuzz_targets = [
   'pubsub_request',
   'pulsar',
   'request',
+  'retry_key',
   'rules',
   'servers',
   'stacktrace',

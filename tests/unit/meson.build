@@ -63,6 +63,7 @@ unit_tests = [
   'json_edit',
   'judge',
   'kept',
+  'key_expiry',
   'keys',
   'late_settling',
   'leadership',

@@ -1,6 +1,5 @@
 """The producer."""
 import base64
-import uuid
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
@@ -11,7 +10,7 @@ BATCH_MAX = 1000
 Payload = str | bytes
 
 
-def enqueue_item(payload: Payload, fields: Mapping[str, Any]) -> dict[str, Any]:
+def enqueue_item(transport: Transport, payload: Payload, fields: Mapping[str, Any]) -> dict[str, Any]:
     if isinstance(payload, str):
         item = {**fields, "payload": payload}
     elif isinstance(payload, bytes):
@@ -19,7 +18,7 @@ def enqueue_item(payload: Payload, fields: Mapping[str, Any]) -> dict[str, Any]:
     else:
         raise TypeError(f"a payload must be str or bytes, not {type(payload).__name__}; serialize it first, for example with json.dumps")
     if item.get("idempotency_key") is None:  # a retry after a lost reply must not enqueue a second message
-        item["idempotency_key"] = uuid.uuid4().hex
+        item["idempotency_key"] = transport.retry_key()
     return item
 
 
@@ -36,7 +35,8 @@ class Client:
 
     def enqueue(self, queue: str, payload: Payload, **fields: Any) -> int:
         """Stores a message durably and returns its ID. `fields` are those of the HTTP API, such as `key` and `delay_seconds`."""
-        message_id: int = self._transport.post(queue_path(queue, "messages"), encode(enqueue_item(payload, fields)))["id"]
+        item = enqueue_item(self._transport, payload, fields)
+        message_id: int = self._transport.post(queue_path(queue, "messages"), encode(item))["id"]
         return message_id
 
     def enqueue_batch(self, queue: str, payloads: Iterable[Payload | tuple[Payload, Mapping[str, Any]]], **fields: Any) -> list[int]:
@@ -49,7 +49,8 @@ class Client:
         for entry in payloads:
             if len(items) == BATCH_MAX:
                 raise ValueError(f"a batch has at most {BATCH_MAX} messages")
-            items.append(enqueue_item(entry[0], {**fields, **entry[1]}) if isinstance(entry, tuple) else enqueue_item(entry, fields))
+            payload, overrides = (entry[0], entry[1]) if isinstance(entry, tuple) else (entry, {})
+            items.append(enqueue_item(self._transport, payload, {**fields, **overrides}))
         ids: list[int] = self._transport.post(queue_path(queue, "messages"), encode(items))["ids"] if items else []
         return ids
 

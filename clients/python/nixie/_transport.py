@@ -2,10 +2,12 @@
 import contextlib
 import http.client
 import json
+import math
 import os
 import random
 import ssl
 import time
+import uuid
 import weakref
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
@@ -17,6 +19,8 @@ DEFAULT_SERVER = "http://127.0.0.1:8072"
 CONNECT_SECONDS_MAX = 5.0
 BACKOFF_SECONDS_MIN = 0.1
 BACKOFF_SECONDS_MAX = 2.0
+KEY_MARGIN_SECONDS = 10
+KEY_SECONDS_MAX = 7 * 86400
 
 
 def encode(value: object) -> bytes:
@@ -101,6 +105,11 @@ class Transport:
 
     def close(self) -> None:
         close_all(self._idle)
+
+    def retry_key(self) -> str:
+        """A new idempotency key whose window covers one `post`: the first attempt, the retries, and a last attempt on each node."""
+        seconds = self.retry_seconds + (1 + len(self.nodes)) * self.timeout + KEY_MARGIN_SECONDS
+        return f"nixie-retry:{math.ceil(min(KEY_SECONDS_MAX, seconds))}:{uuid.uuid4().hex}"
 
     def post(self, path: str, body: bytes | Callable[[], bytes]) -> Any:
         """Repeats `attempt` for `retry_seconds`, so the request must be idempotent. A function gives the body of each attempt."""

@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { Connection, retry } from './connection.js';
 import type { ConnectionOptions } from './options.js';
 
@@ -40,7 +39,7 @@ function encodePayload(payload: Payload): { payload: string } | { payload_base64
   return { payload: JSON.stringify(payload, rejectOpaque) };
 }
 
-function encode(item: BatchItem): object {
+function encode(item: BatchItem, connection: Connection): object {
   const { payload, key, headers, priority, delaySeconds, ttlSeconds, maxRetries, idempotencyKey, ...unknown } = item;
   // Without this check, a misspelled delay in JavaScript would deliver the message at once.
   for (const name of Object.keys(unknown)) throw new TypeError(`unknown option "${name}"`);
@@ -57,7 +56,7 @@ function encode(item: BatchItem): object {
     delay_seconds: delaySeconds,
     ttl_seconds: ttlSeconds,
     max_retries: maxRetries,
-    idempotency_key: idempotencyKey ?? randomUUID(),
+    idempotency_key: idempotencyKey ?? connection.retryKey(),
   };
 }
 
@@ -71,12 +70,13 @@ export class Client {
 
   /** Resolves to the message's ID once it is stored. */
   async enqueue(queue: string, payload: Payload, options: EnqueueOptions = {}): Promise<number> {
-    return ((await this.#post(queue, encode({ ...options, payload }))) as { id: number }).id;
+    return ((await this.#post(queue, encode({ ...options, payload }, this.#connection))) as { id: number }).id;
   }
 
   /** Stores up to 1000 messages atomically. Resolves to their IDs, in order. */
   async enqueueBatch(queue: string, items: readonly BatchItem[]): Promise<number[]> {
-    return items.length === 0 ? [] : ((await this.#post(queue, items.map(encode))) as { ids: number[] }).ids;
+    const body = items.map((item) => encode(item, this.#connection));
+    return items.length === 0 ? [] : ((await this.#post(queue, body)) as { ids: number[] }).ids;
   }
 
   #post(queue: string, body: object): Promise<unknown> {

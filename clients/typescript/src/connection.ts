@@ -1,4 +1,5 @@
 // Requests to a server, or to the nodes of a cluster.
+import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import * as http from 'node:http';
 import * as https from 'node:https';
@@ -10,6 +11,7 @@ import { milliseconds } from './process.js';
 
 const IDLE_TIMEOUT_MS = 60_000; // below the server's default
 const CANCEL_TIMEOUT_MS = 2_000;
+const KEY_MARGIN_MS = 10_000;
 const BACKOFF_MIN_MS = 100;
 const BACKOFF_MAX_MS = 2_000;
 
@@ -113,6 +115,12 @@ export class Connection {
     const token = this.#readToken();
     if (token && /[^ -~]/.test(token)) throw new TypeError('the Nixie token must be one line of ASCII');
     return token ? { authorization: `Bearer ${token}` } : {};
+  }
+
+  /** A new idempotency key whose window covers one call: the first attempt, the retries, and a last attempt on each node. */
+  retryKey(): string {
+    const windowMs = this.retryMs + (1 + this.#nodes.length) * this.timeoutMs + KEY_MARGIN_MS;
+    return `nixie-retry:${String(Math.ceil(windowMs / 1000))}:${randomUUID()}`;
   }
 
   /** Posts to a route of the queue, trying each node at most once. The node that responds also gets the next request. */

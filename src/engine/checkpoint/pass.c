@@ -122,7 +122,8 @@ static bool save_key(struct checkpoint_pass *p) {
         return true;
     const struct queue *q = queue_at(st, slot_at(st, slot_find(st, k->id))->queue);
     put(p, BLOCK_KEY,
-        &(struct row){.columns = {q->number, k->id, (uint64_t)k->until, k->hash.lo, k->hash.hi}});
+        &(struct row){.columns = {q->number, k->id, (uint64_t)key_expires_at(st, k), k->hash.lo,
+                                  k->hash.hi}});
     return true;
 }
 

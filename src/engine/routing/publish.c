@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "model/metadata/metadata.h"
+#include "model/retry_key.h"
 #include "model/scope.h"
 #include "model/topic.h"
 
@@ -340,7 +341,9 @@ static void complete_record(const struct batch *b, const struct copy *c, struct 
     }
     if (m->idempotency_key.n > 0 && !b->topic) {
         r->idempotency_hash = key_hash_to_store(e, c->queue->number, m->idempotency_key);
-        r->idempotency_until = b->now + c->queue->effective.base.idempotency_window_ms;
+        r->idempotency_until =
+            b->now +
+            retry_key_window_ms(m->idempotency_key, c->queue->effective.base.idempotency_window_ms);
     }
     bool may_have_siblings =
         b->topic || (p->queue.n == 0 && b->count > 1) || (p->rest && p->rest->queues);

@@ -4,6 +4,7 @@
 #include "engine/key_hashes.h"
 #include "engine/records/types.h"
 #include "engine/state/retention_hold.h"
+#include "model/retry_key.h"
 
 /* One record removes the keys that expire within this interval, which bounds both the number of records
  * and the work for each. */
@@ -17,9 +18,10 @@ void append_key(struct engine *e, const struct record_topic_key *r) {
 
 void append_topic_key(struct engine *e, int64_t now, const struct exchange *topic, struct span key,
                       uint64_t id) {
+    const int64_t window_ms = retry_key_window_ms(key, topic->idempotency_window_ms);
     append_key(e, &(struct record_topic_key){.hash = key_hash_to_store(e, topic->number, key),
                                              .id = id,
-                                             .until = now + topic->idempotency_window_ms});
+                                             .until = now + window_ms});
 }
 
 int64_t topic_keys_expire(struct engine *e, int64_t now) {

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "engine/state/retention_hold.h"
 
-#include <assert.h>
+#define EXPIRY_STEP_KEYS 16
 
 /* The queue must not be the seed: with similar seeds, XXH3 gives similar short keys the same hash. */
 struct hash128 key_hash(uint64_t queue, struct span key) {
@@ -26,9 +26,13 @@ static uint32_t find(const struct engine_state *st, struct hash128 hash) {
     return 0;
 }
 
+int64_t key_expires_at(const struct engine_state *st, const struct idempotency *k) {
+    return queue_at(st, k->queue)->key_expiry.entries[k->timer].at;
+}
+
 uint64_t key_find(const struct engine_state *st, struct hash128 hash, int64_t now) {
     uint32_t i = find(st, hash);
-    if (!i || st->keys[i].until <= now)
+    if (!i || key_expires_at(st, &st->keys[i]) <= now)
         return 0;
     uint32_t slot = slot_find(st, st->keys[i].id);
     const struct slot *s = slot ? slot_at(st, slot) : NULL;
@@ -40,7 +44,7 @@ uint64_t key_find(const struct engine_state *st, struct hash128 hash, int64_t no
 static uint32_t key_new(struct engine_state *st) {
     uint32_t i = st->free_key;
     if (i) {
-        st->free_key = st->keys[i].next_of_queue;
+        st->free_key = st->keys[i].next_of_chain;
         return i;
     }
     i = ++st->key_count;
@@ -51,65 +55,70 @@ static uint32_t key_new(struct engine_state *st) {
     return i;
 }
 
-static void append(struct engine_state *st, struct queue *q, uint32_t i) {
-    st->keys[i].next_of_queue = 0;
-    if (q->keys_newest)
-        st->keys[q->keys_newest].next_of_queue = i;
-    else
-        q->keys_oldest = i;
-    q->keys_newest = i;
+static uint32_t *timer_of(void *ctx, uint32_t i) {
+    return &((struct engine_state *)ctx)->keys[i].timer;
+}
+
+/* A queue has a heap only while it has keys. */
+static void schedule(struct engine_state *st, struct queue *q, uint32_t i, int64_t until) {
+    if (q->key_expiry.count == 0)
+        timers_init(&q->key_expiry, st, timer_of);
+    st->keys[i].queue = q->place;
+    timers_set(&q->key_expiry, i, until);
+}
+
+static void unschedule(struct engine_state *st, uint32_t i) {
+    struct timers *expiry = &queue_at(st, st->keys[i].queue)->key_expiry;
+    timers_clear(expiry, i);
+    if (expiry->count == 0)
+        timers_release(expiry);
+}
+
+void key_remove(struct engine_state *st, uint32_t i) {
+    unschedule(st, i);
+    hash_index_remove(&st->by_key, i);
+    st->keys[i] = (struct idempotency){.next_of_chain = st->free_key};
+    st->free_key = i;
 }
 
 void key_add(struct engine_state *st, struct queue *q, struct hash128 hash, uint64_t id,
              int64_t until) {
     uint32_t old = find(st, hash);
     if (old) {
-        if (st->keys[old].id == id && until < st->keys[old].until)
-            st->keys[old].until = until; /* corrected after server time moved back */
-        if (st->keys[old].id >= id)
+        const struct idempotency *k = &st->keys[old];
+        /* The window of a message becomes shorter after server time moved back. */
+        if (k->id > id || (k->id == id && until >= key_expires_at(st, k)))
             return; /* the same, or an older message is carried: the key is the newer one's */
-        /* Its window was over: it stays in its queue's order, without meaning, until its time. */
-        hash_index_remove(&st->by_key, old);
-        st->keys[old].id = 0;
+        key_remove(st, old);
     }
     uint32_t i = key_new(st);
-    st->keys[i] = (struct idempotency){.hash = hash, .id = id, .until = until};
+    st->keys[i] = (struct idempotency){.hash = hash, .id = id};
     hash_index_add(&st->by_key, i);
-    append(st, q, i);
-}
-
-static uint32_t take_oldest(struct engine_state *st, struct queue *q) {
-    uint32_t i = q->keys_oldest;
-    q->keys_oldest = st->keys[i].next_of_queue;
-    if (!q->keys_oldest)
-        q->keys_newest = 0;
-    return i;
-}
-
-static void forget(struct engine_state *st, uint32_t i) {
-    if (st->keys[i].id)
-        hash_index_remove(&st->by_key, i);
-    st->keys[i].next_of_queue = st->free_key;
-    st->free_key = i;
+    schedule(st, q, i, until);
 }
 
 void keys_forget_until(struct engine_state *st, struct queue *q, int64_t now) {
-    while (q->keys_oldest && st->keys[q->keys_oldest].until <= now && !grace_is_active(st))
-        forget(st, take_oldest(st, q));
+    for (unsigned n = 0; n < EXPIRY_STEP_KEYS && !grace_is_active(st); n++) {
+        const struct timer_entry *first = timers_first(&q->key_expiry);
+        if (first == NULL || first->at > now)
+            return;
+        key_remove(st, first->owner);
+    }
 }
 
 /* The message may have moved to another queue, or come from it: which of them has its key depends on
  * where it was when the log was read. */
 void keys_leave(struct engine_state *st, struct queue *q) {
-    while (q->keys_oldest) {
-        uint32_t i = take_oldest(st, q);
-        uint32_t slot = st->keys[i].id ? slot_find(st, st->keys[i].id) : 0;
+    while (q->key_expiry.count > 0) {
+        const struct timer_entry last = q->key_expiry.entries[q->key_expiry.count];
+        uint32_t slot = slot_find(st, st->keys[last.owner].id);
         struct queue *to = slot ? queue_at(st, slot_at(st, slot)->queue) : q;
         if (to == q) {
-            forget(st, i);
+            key_remove(st, last.owner);
             continue;
         }
-        append(st, to, i);
+        unschedule(st, last.owner);
+        schedule(st, to, last.owner, last.at);
         queue_plan_upkeep(st, to);
     }
 }

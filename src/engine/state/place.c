@@ -398,8 +398,9 @@ void queue_plan_upkeep(struct engine_state *st, struct queue *q) {
         at = q->breaker_until;
     if (q->guard && q->guard->token_due && q->guard->token_due < at)
         at = q->guard->token_due;
-    if (q->keys_oldest && st->keys[q->keys_oldest].until < at && !grace_is_active(st))
-        at = st->keys[q->keys_oldest].until;
+    const struct timer_entry *key = timers_first(&q->key_expiry);
+    if (key && key->at < at && !grace_is_active(st))
+        at = key->at;
     if (q->backlog_change.is_pending && q->backlog_resume_at < at)
         at = q->backlog_resume_at;
     if (q->deferred_from && q->deferred_resume_at < at)

@@ -146,6 +146,7 @@ static void queue_destroy(struct queue *q) {
     free(q->pause_texts);
     parked_keys_release(q);
     key_table_release(q);
+    timers_release(&q->key_expiry);
     free(q->claimers);
     free(q->texts_memory);
     rules_free(q->rules);

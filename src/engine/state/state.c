@@ -491,6 +491,8 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
         crowd_join(st, i, r->crowd_key);
     if (r->idempotency_until) {
         slot_need_extra(st, s)->idempotency_until = r->idempotency_until;
+        if (r->how == MESSAGE_ACCEPTED) /* a standby and recovery run no timers */
+            keys_forget_until(st, q, r->created_at);
         key_add(st, q, r->idempotency_hash, r->id, r->idempotency_until);
         queue_plan_upkeep(st, q);
     }

@@ -195,10 +195,9 @@ enum set {
 
 /* A known idempotency key. */
 struct idempotency {
-    struct hash128 hash; /* of queue and key */
-    uint64_t id;         /* 0 = a newer entry took its place */
-    int64_t until;
-    uint32_t next_of_chain, next_of_queue; /* next_of_queue also links the free ones */
+    struct hash128 hash;                  /* of queue and key */
+    uint64_t id;                          /* 0 = free, and next_of_chain links the free ones */
+    uint32_t next_of_chain, queue, timer; /* timer: its index in the queue's key_expiry */
 };
 
 struct letter_set {
@@ -346,9 +345,9 @@ struct queue {
     uint32_t dead_trim_group;  /* the place it has reached, 0 = none: it begins */
     uint32_t dead_trim_groups; /* that it has seen */
     struct letter_place dead_trim_after;
-    int64_t moved_trim_at; /* next step of expire_moved (retention.h); 0 = the policy lacks it */
-    uint32_t keys_oldest, keys_newest; /* idempotency entries in order of arrival */
-    uint64_t position;                 /* of its image in the log, 0 = none */
+    int64_t moved_trim_at;    /* next step of expire_moved (retention.h); 0 = the policy lacks it */
+    struct timers key_expiry; /* idempotency keys by the end of their windows */
+    uint64_t position;        /* of its image in the log, 0 = none */
     size_t image_bytes;
     unsigned watchers;
     struct queue_seen seen;
@@ -691,7 +690,9 @@ struct hash128 key_hash(uint64_t queue, struct span key);
 uint64_t key_find(const struct engine_state *st, struct hash128 hash, int64_t now);
 void key_add(struct engine_state *st, struct queue *q, struct hash128 hash, uint64_t id,
              int64_t until);
-void keys_forget_until(struct engine_state *st, struct queue *q, int64_t now);
+int64_t key_expires_at(const struct engine_state *st, const struct idempotency *k);
+void key_remove(struct engine_state *st, uint32_t i);
+void keys_forget_until(struct engine_state *st, struct queue *q, int64_t now); /* a few per call */
 void keys_leave(struct engine_state *st, struct queue *q);
 
 /* Owners in the timer heap. */

@@ -140,13 +140,13 @@ static bool review_message_record(struct step *t, uint32_t index) {
 
 /* -- idempotency keys ------------------------------------------------------------------------ */
 
-/* Keys are forgotten in order of arrival, so an unused one in the future would keep all later ones. */
+/* The key of a removed message has no record to correct, and would stay until its uncorrected time. */
 static bool review_key(struct step *t, uint32_t index) {
     if (index >= t->st->key_count)
         return false;
-    struct idempotency *k = &t->st->keys[index + 1];
-    if (k->until > t->now && (k->id == 0 || key_find(t->st, k->hash, t->now) != k->id))
-        k->until = t->now;
+    const struct idempotency *k = &t->st->keys[index + 1];
+    if (k->id != 0 && key_find(t->st, k->hash, INT64_MIN) == 0)
+        key_remove(t->st, index + 1);
     return true;
 }
 

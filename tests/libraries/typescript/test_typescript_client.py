@@ -43,6 +43,15 @@ def test_the_guides_producer_creates_no_duplicates_when_responses_are_lost(order
     assert stored == [(first, 1, "customer-7", None), (second, 2, None, None), (third, 3, None, 5)]
 
 
+def test_only_automatic_keys_name_a_window(orders, node):
+    with lossy_proxy(orders().url) as (address, requests):
+        node(NIXIE_SERVER=address, code="""
+            await new nixie.Client({ retrySeconds: 600 }).enqueueBatch('orders', [{ payload: 'a' }, { payload: 'b', idempotencyKey: 'own' }]);
+        """).finish()
+    automatic, own = (item["idempotency_key"] for item in json.loads(requests[0]))
+    assert automatic.startswith("nixie-retry:640:") and own == "own"
+
+
 def test_payloads_names_and_refusals(orders, node, refusing):
     q = orders()
     node(NIXIE_SERVER=q.url, REFUSING=refusing, code="""
