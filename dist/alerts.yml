@@ -89,12 +89,12 @@ groups:
           summary: '{{ $labels.queue }}: messages are dead-lettered faster than they are redriven'
           runbook_url: 'docs/runbook.md#nixiedeathsoutrunredrives'
       - alert: NixieDiskNearlyFull
-        expr: 'nixie_log_bytes > 0.8 * nixie_log_capacity_bytes'
+        expr: 'nixie_log_retained_bytes > 0.8 * nixie_log_capacity_bytes'
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: 'the log uses more than 80% of its disk capacity'
+          summary: 'data that compaction cannot free uses more than 80% of the disk capacity'
           runbook_url: 'docs/runbook.md#nixiedisknearlyfull'
       - alert: NixieDown
         expr: 'up == 0 and on (job, instance) present_over_time(nixie_build_info[7d])'
@@ -126,7 +126,7 @@ groups:
           summary: '{{ or $labels.node $labels.instance }}: the disk does not finish writes'
           runbook_url: 'docs/runbook.md#nixiediskhung'
       - alert: NixieDiskFillsUp
-        expr: 'predict_linear((nixie_log_capacity_bytes - nixie_log_bytes)[1h:1m], 4 * 3600) < 0'
+        expr: 'predict_linear((nixie_log_capacity_bytes - (nixie_log_retained_bytes or nixie_log_bytes))[1h:1m], 4 * 3600) < 0'
         for: 15m
         labels:
           severity: warning

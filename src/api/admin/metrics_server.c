@@ -106,6 +106,8 @@ static void put_log(struct buf *out, const struct service *s, const struct engin
             "Log size plus free disk space, capped at --data-max-bytes less the reserve.",
             disk.capacity_bytes);
     put_one(out, "nixie_log_live_bytes", "gauge", "Live data in the log.", engine->live_bytes);
+    put_one(out, "nixie_log_retained_bytes", "gauge", "Disk space that compaction cannot free.",
+            engine_retained_bytes(s->engine));
     put_one(out, "nixie_log_cleaned_bytes_total", "counter", "Bytes rewritten by compaction.",
             engine->cleaned_bytes);
     put_one(out, "nixie_log_syncs_total", "counter", "Syncs to disk.", disk.syncs);

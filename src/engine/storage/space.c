@@ -172,6 +172,20 @@ void engine_report_demand(const struct engine *e, struct log *log) {
     log_set_demand(log, &e->st.footprint.demand);
 }
 
+uint64_t engine_retained_bytes(const struct engine *e) {
+    const struct log *log = e->log;
+    /* A kept copy may be the only one, so the alert must precede its eviction. */
+    uint64_t evictable = e->st.footprint.finished_bytes - e->st.footprint.kept_copy_bytes;
+    if (e->succeeded_percent == 100)
+        evictable -= MIN(evictable, e->st.succeeded_bytes);
+    const uint64_t records = e->st.live_bytes - MIN(evictable, e->st.live_bytes);
+    const uint64_t written = log_bytes(log) - log_skipped(log);
+    if (records >= written)
+        return log_bytes(log);
+    /* The records keep their share of the padding at the ends of segments. */
+    return (uint64_t)((double)records / (double)written * (double)log_bytes(log));
+}
+
 struct space_losses engine_space_losses(const struct engine *e) {
     return e->space_losses;
 }
