@@ -80,6 +80,8 @@ static void end(struct purging *p, enum err e) {
 }
 
 bool purges_go_on(struct amqp *a) {
+    if (service_defers_background(a->service))
+        return false;
     for (struct purging **link = &a->purgings; *link != NULL;) {
         struct purging *p = *link;
         enum err e = step(a, buf_span(&p->queue), buf_span(&p->user), &p->purge);

@@ -31,7 +31,9 @@ static void end(struct work *w) {
 static bool step(struct work *w) {
     parts_open(w->api, &w->parts);
     w->api->parts = w->parts;
+    const uint64_t position = service_position(w->api->service);
     bool is_done = w->step(w);
+    w->has_written |= service_position(w->api->service) != position;
     w->parts = w->api->parts;
     w->api->parts = (struct parts){0};
     return is_done;
@@ -123,6 +125,8 @@ static void on_timer(struct loop_timer *t) {
     if (w->connection == NULL) { /* abandoned */
         *scan_entry(w->api, w->scan_id) = NULL;
         end(w);
+    } else if (w->has_written && service_defers_background(w->api->service)) {
+        loop_timer_start(t, NEXT_TURN_MS);
     } else if (step(w)) {
         w->api->parts = w->parts;
         w->parts = (struct parts){0};

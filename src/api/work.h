@@ -27,6 +27,7 @@ struct work {
     struct loop_aside aside;
     bool is_aside, has_ended; /* the scan is running; the work ended meanwhile */
     uint64_t scan_id;         /* 0 = never suspended */
+    bool has_written;         /* a step appended to the log, so back-pressure applies */
     unsigned slice_steps;
     int64_t slice_ends_us;
     struct buf body;

@@ -76,7 +76,7 @@ static void plan_due(struct serve *v, int64_t now, int64_t at) {
 
 /* What the engine has to do after a start goes on from turn to turn. */
 static void begin_engine(struct serve *v, int64_t now) {
-    if (v->has_begun)
+    if (v->has_begun || service_defers_background(&v->service))
         return;
     v->has_begun = !engine_begin(v->service.engine, now);
     if (!v->has_begun && log_has_room(v->service.log, LOG_USE_ACCEPT, BEGIN_ROOM))

@@ -368,7 +368,7 @@ static int64_t run_timers(struct engine *e, int64_t now) {
     const struct timer_entry *first;
     if (!e->first_tick_at)
         e->first_tick_at = now;
-    bool has_suspects = damage_step(e, now);
+    bool has_suspects = !is_disk_behind(e) && damage_step(e, now);
     while ((first = timers_first(&st->timers)) && first->at <= now) {
         if (budget == 0)
             return now;

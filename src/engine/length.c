@@ -9,6 +9,7 @@
  * A message goes to whoever waits for it before a limit looks at it. So queues that somebody waits at
  * are noted apart, and looked at when those were served (engine_trim). */
 #include "engine/engine_int.h"
+#include "log/log_pressure.h"
 
 /* Of the lowest priority in that lane the one that is there for longest: the first of its last line. */
 static uint32_t head_of_lane(const struct engine_state *st, const struct queue *q, enum lane lane) {
@@ -39,7 +40,7 @@ static uint32_t head_of(const struct engine_state *st, const struct queue *q) {
 }
 
 bool is_disk_behind(const struct engine *e) {
-    return log_unsynced_bytes(e->log) > LIMIT_UNSYNCED / 2;
+    return log_is_behind(e->log, LOG_WRITER_BACKGROUND);
 }
 
 bool relieve(struct engine *e, int64_t now) {

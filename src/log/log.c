@@ -391,6 +391,8 @@ bool log_batch_take(struct log *log) {
     log->taken = log->filling;
     log->filling = (struct chunk_list){0};
     log->taken_end = log->end;
+    log->relocated_taken = log->relocated_filling;
+    log->relocated_filling = 0;
     log->batch_begin = log->durable;
     log->batch_segment = log->segments.items[log->segments.count - 1];
     log->batch_ends_with_mark = log->end > log->durable && !log->unmarked;

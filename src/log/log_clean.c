@@ -55,7 +55,10 @@ static enum err pass_record(void *ctx, const struct log_record *record) {
     const struct pass *pass = ctx;
     if (pass->log->clean_passed < record->position)
         pass->log->clean_passed = record->position;
-    return pass->reader->record(pass->reader->ctx, record);
+    const uint64_t end = pass->log->end;
+    enum err err = pass->reader->record(pass->reader->ctx, record);
+    pass->log->relocated_filling += pass->log->end - end;
+    return err;
 }
 
 static void report(void *ctx, struct log_damage damage, const char *cause) {

@@ -95,11 +95,12 @@ struct log {
     struct chunk_list filling, taken, recent; /* recent: on disk, the oldest is filled next */
     unsigned recent_count;
     uint64_t end, durable, taken_end;
-    unsigned format_max;   /* of records, in a cluster; 0 = no limit */
-    uint64_t confirmed;    /* UINT64_MAX: nobody has to */
-    uint64_t kept;         /* the same: where the log would be cut by now */
-    uint8_t *frame;        /* the open frame's header, in filling.last */
-    uint8_t *frame_before; /* that of the one that ended last */
+    uint64_t relocated_filling, relocated_taken; /* compaction's bytes in these two batches */
+    unsigned format_max;                         /* of records, in a cluster; 0 = no limit */
+    uint64_t confirmed;                          /* UINT64_MAX: nobody has to */
+    uint64_t kept;                               /* the same: where the log would be cut by now */
+    uint8_t *frame;                              /* the open frame's header, in filling.last */
+    uint8_t *frame_before;                       /* that of the one that ended last */
     size_t frame_bytes_max;
     bool batch_out, batch_ends_with_mark, unmarked, look_for_room;
     struct drop *drops;

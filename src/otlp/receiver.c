@@ -111,7 +111,7 @@ void otlp_cancel(struct otlp_caller *caller) {
 static bool is_busy(const void *self) {
     const struct otlp_receiver *r = self;
     return r->current != NULL && r->current->state == UPLOAD_APPLYING &&
-           !service_is_behind(r->service) && !service_is_hung(r->service);
+           !service_defers_background(r->service) && !service_is_hung(r->service);
 }
 
 static void work(void *self) {

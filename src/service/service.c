@@ -1,9 +1,9 @@
 #include "service/service.h"
 
-#include "base/limits.h"
 #include "engine/time/clock_guard.h"
 #include "log/log.h"
 #include "log/log_health.h"
+#include "log/log_pressure.h"
 
 #include <assert.h>
 #include <string.h>
@@ -55,8 +55,16 @@ bool service_has_room(const struct service *s) {
     return log_has_room(s->log, LOG_USE_ACCEPT, 0);
 }
 
+static bool must_wait(const struct service *s, enum log_writer writer) {
+    return log_is_hung(s->log) ? log_unsynced_bytes(s->log) > 0 : log_is_behind(s->log, writer);
+}
+
 bool service_is_behind(const struct service *s) {
-    return log_unsynced_bytes(s->log) >= (log_is_hung(s->log) ? 1 : LIMIT_UNSYNCED);
+    return must_wait(s, LOG_WRITER_CLIENT);
+}
+
+bool service_defers_background(const struct service *s) {
+    return must_wait(s, LOG_WRITER_BACKGROUND);
 }
 
 bool service_is_hung(const struct service *s) {

@@ -142,6 +142,8 @@ void service_step_done(struct service *s);
 bool service_has_room(const struct service *s);
 /* True when so much waits for the disk that nothing more should be taken in. */
 bool service_is_behind(const struct service *s);
+/* The same for work that writes without a new request. It stops first, which leaves room for clients. */
+bool service_defers_background(const struct service *s);
 /* True while a write or sync is overdue (log/log_health.h). Reading from the disk would block the loop. */
 bool service_is_hung(const struct service *s);
 /* Writes to the log, so that even an idle server notices a hung disk. */

@@ -208,7 +208,7 @@ static bool store_next(struct source_reader *r) {
     struct runner *runner = r->runner;
     struct service *service = runner->service;
     struct source_batch *batch = &r->ring[r->stored % RING_BATCHES];
-    if (service_is_behind(service) || awaits_confirmations(r, batch))
+    if (service_defers_background(service) || awaits_confirmations(r, batch))
         return true;
     batch->intake.counts_letters = runner->definition->config.collect_max > 0;
     batch->intake.is_log = runner->definition->connector->is_log;

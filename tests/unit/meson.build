@@ -78,6 +78,7 @@ unit_tests = [
   'log_grow',
   'log_line',
   'log_part',
+  'log_pressure',
   'log_removed',
   'log_reuse',
   'log_shared',

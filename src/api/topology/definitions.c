@@ -367,7 +367,7 @@ static void finish(struct import *im, struct reply *r) {
 static void on_timer(struct loop_timer *t) {
     struct import *im = (struct import *)t;
     struct api *api = im->api;
-    if (service_is_behind(api->service)) {
+    if (service_defers_background(api->service)) {
         loop_timer_start(t, DISK_BEHIND_MS);
         return;
     }

@@ -17,6 +17,7 @@
 #include "engine/records/types.h"
 #include "engine/storage/memory.h"
 #include "engine/storage/space.h"
+#include "log/log_pressure.h"
 #include "model/content/edit.h"
 
 #include <assert.h>
@@ -27,8 +28,6 @@
 #define FRAME_LETTERS 100 /* that change in place, in one frame */
 #define NS_PER_MS 1000000
 #define CATCH_UP_NS 1000000000 /* a job that was held up catches up with its rate for so long */
-/* What jobs have waiting for the disk: everybody else's message waits for it, too. */
-#define UNSYNCED_MOST ((uint64_t)1024 * 1024)
 #define MOVES_PER_LETTER 5 /* one that is written anew takes as long as so many changed in place */
 #define READ_BYTES_PER_MOVE 1024                   /* for the search for a deadline */
 #define MOVES_PER_ENCODING (LIMIT_JOB_LETTERS / 8) /* for a patch through a schema or wrappers */
@@ -295,7 +294,7 @@ static uint32_t send_one(struct engine *e, struct job *j, uint32_t i, const stru
                          int64_t now, uint32_t *extra_work) {
     if (j->image.patch.n > 0)
         return send_patched(e, j, i, to, now, extra_work);
-    if (!to || slot_at(&e->st, i)->is_shared) /* otherwise UNSYNCED_MOST limits the reads */
+    if (!to || slot_at(&e->st, i)->is_shared) /* otherwise back-pressure limits the reads */
         *extra_work += deadline_search_work(e, i);
     send_anew(e, j, i, to, now);
     return 1;
@@ -369,7 +368,7 @@ static uint32_t send_some(struct engine *e, struct job *j, struct queue *to, int
     uint32_t sent = 0, tries = 0;
     while (sent < most && tries + *extra_work < LIMIT_JOB_LETTERS &&
            j->image.counts.remaining > 0 && has_room_for_next(e, j) &&
-           log_unsynced_bytes(e->log) < UNSYNCED_MOST) {
+           !log_is_behind(e->log, LOG_WRITER_JOB)) {
         uint32_t next = j->image.kind == JOB_REDRIVE ? 0 : next_letter(e, j);
         if (next && !release_copies(e, j, next, now))
             break;

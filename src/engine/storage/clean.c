@@ -6,6 +6,7 @@
 #include "engine/storage/space.h"
 #include "engine/upkeep.h"
 #include "log/log_damage.h"
+#include "log/log_pressure.h"
 
 #include <assert.h>
 #include <sys/param.h>
@@ -124,6 +125,8 @@ static bool compact(struct engine *e, size_t bytes) {
 static bool clean_step(struct engine *e) {
     if (e->message.cap > MESSAGE_KEPT)
         buf_release(&e->message);
+    if (log_is_behind(e->log, LOG_WRITER_COMPACTION))
+        return false;
     size_t bytes = pace(e);
     bool is_urgent = space_is_urgent(e);
     bool blocks_recovery = log_has_structural_damage(e->log);
@@ -146,6 +149,6 @@ static bool clean_step(struct engine *e) {
 
 bool engine_clean(struct engine *e) {
     trim_audit(e);
-    bool has_long_stories = stories_shorten(e);
+    bool has_long_stories = !is_disk_behind(e) && stories_shorten(e);
     return clean_step(e) || has_long_stories;
 }

@@ -105,7 +105,7 @@ bool engine_evict(struct engine *e) {
             m->sweep_position = log_end(e->log);
             m->sweep_left = e->st.queue_count;
         }
-        if (m->sweep_left == 0 ||
+        if (m->sweep_left == 0 || is_disk_behind(e) ||
             !log_has_room(e->log, LOG_USE_SETTLE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
             return false;
         m->sweep_left--;
