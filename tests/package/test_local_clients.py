@@ -26,4 +26,4 @@ with Server(sys.argv[1], "--token", "secret", amqp="0.0.0.0:5672") as server:
 @pytest.mark.skipif(os.geteuid() != 0, reason="a network namespace needs root")
 def test_guest_logs_in_at_any_loopback_address_and_the_doctor_warns(tmp_path):
     printed = output("unshare", "--net", "sh", "-c", NETWORK, "sh", sys.executable, "-c", PROGRAM, tmp_path / "data", cwd=ROOT / "tests")
-    assert "D31 warn" in printed.splitlines()
+    assert "D31 info" in printed.splitlines()

@@ -427,19 +427,14 @@ static bool add_topic(void *ctx, const struct exchange_view *x) {
 
 static void check_guest(struct round *d) {
     const struct service *s = d->work.api->service;
-    bool has_amqp = false, is_exposed = false;
-    for (const struct service_listener *l = s->listeners; l < s->listeners + SERVICE_LISTENERS;
-         l++) {
-        if (l->port != 0 && span_starts_with(span_str(l->protocol), "amqp")) {
-            has_amqp = true;
-            is_exposed |= !l->is_loopback;
-        }
-    }
+    bool has_amqp = false;
+    for (const struct service_listener *l = s->listeners; l < s->listeners + SERVICE_LISTENERS; l++)
+        has_amqp |= l->port != 0 && span_starts_with(span_str(l->protocol), "amqp");
     if (!has_amqp || s->identities->token == NULL || !identity_admits_guest(s->identities))
         return;
     const struct finding f = {
         .code = "D31",
-        .severity = is_exposed ? SEVERITY_WARN : SEVERITY_INFO,
+        .severity = SEVERITY_INFO, /* a warning would change the exit status for existing scripts */
         .fact = span_str("the server has a token, but AMQP admits guest from loopback, and so from "
                          "any proxy or sidecar on this machine"),
         .fix = span_str("nixie serve --trust-loopback off, or --amqp-user USER:PASSWORD")};
