@@ -22,6 +22,7 @@
 /* -- configuration --------------------------------------------------------------------------- */
 
 struct credential_provider;
+struct source_throttle;
 
 struct source_names {
     const char **items;
@@ -42,6 +43,8 @@ struct source_config {
     int64_t observe_ms;   /* 0: derived from the broker's retry settings */
     const struct json *options; /* an object of strings, or NULL */
     struct credential_provider *credentials, *registry_credentials; /* sources/auth.h; or NULL */
+    struct source_throttle *throttle;                               /* sources/throttle.h */
+    void *shared; /* from the connector's shared_new(), or NULL */
 };
 
 /* Set with `--option NAME=VALUE`. */
@@ -140,6 +143,7 @@ enum source_outcome {
     SOURCE_RETRY, /* not attempted if `result` is empty; otherwise not confirmed. It is sent again */
     SOURCE_SENT,  /* the broker has confirmed it */
     SOURCE_REFUSED, /* not stored, and an operator has to act: no such topic, no permission, too large */
+    SOURCE_DEFERRED, /* certainly not stored, for a reason that may pass: throttled, not connected. It is sent again */
 };
 
 struct source_delivery {
@@ -164,6 +168,8 @@ struct source_delivery {
 /* Sets the outcome, and as much of the result as fits. */
 void source_delivery_settle(struct source_delivery *d, enum source_outcome outcome,
                             struct span result);
+void source_deliveries_settle(struct source_delivery *deliveries, size_t count,
+                              enum source_outcome outcome, const char *result);
 
 struct skip_request;
 
@@ -241,6 +247,10 @@ struct connector {
         is_log; /* all consumers of a topic read the same record, so their letters of it are sent once */
     const char
         *return_refusal; /* why letters cannot be put back where they were collected, or NULL */
+
+    /* Optional: state that all handles of a source share, with a lock of its own. */
+    void *(*shared_new)(void);
+    void (*shared_free)(void *shared);
 
     /* Validates the URL and the option values, without I/O, and refuses `copies` and `since` with the reason if the
      * broker does not allow them. Runs on the event loop. */

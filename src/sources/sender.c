@@ -16,6 +16,7 @@ enum { RESERVED_WORKERS = 2 }; /* never taken by a lane that is failing or slow 
 struct letter_memory {
     char *record;
     struct buf prepared, mark;
+    const char *refusal; /* of its dialect; such a letter has no delivery */
 };
 
 struct send_worker {
@@ -57,7 +58,9 @@ static size_t prepare(struct send_worker *w) {
         d->may_be_repeat = letter->may_be_repeat;
         d->is_return = w->round.is_return || source_origin_returns_to(&d->record.origin, d->topic);
         if (!d->is_return)
-            source_dialect_prepare(config, &d->record, &memory[i].prepared);
+            memory[i].refusal = source_dialect_prepare(config, &d->record, &memory[i].prepared);
+        if (memory[i].refusal != NULL)
+            continue;
         if (count++ < i)
             deliveries[count - 1] = *d;
     }
@@ -71,6 +74,7 @@ static void set_outcome(struct round_letter *letter, struct source_delivery *d, 
         d->outcome == SOURCE_RETRY && d->result[0] == '\0' && error ? error : d->result, text);
     memcpy(d->result, text, sizeof text);
     letter->text = span_str(d->result);
+    letter->is_deferred = d->outcome == SOURCE_DEFERRED;
     letter->outcome = d->outcome == SOURCE_SENT      ? ROUND_SENT
                       : d->outcome == SOURCE_REFUSED ? ROUND_REFUSED
                       : letter->text.n > 0           ? ROUND_FAILED
@@ -82,9 +86,13 @@ static bool send_round(struct source_session *session) {
     const struct connector *connector = session->definition->connector;
     struct source_delivery *deliveries = (void *)w->deliveries.p;
     size_t count = prepare(w);
-    bool ok = count == 0 ||
-              (source_session_connect(session, connector->writer_open, connector->writer_close) &&
-               connector->send(session->handle, deliveries, count));
+    if (count == 0)
+        return true;
+    if (!source_session_connect(session, connector->writer_open, connector->writer_close)) {
+        source_deliveries_settle(deliveries, count, SOURCE_DEFERRED, session->context.error);
+        return false;
+    }
+    const bool ok = connector->send(session->handle, deliveries, count);
     if (!ok)
         (void)disconnect(session);
     return ok;
@@ -96,7 +104,7 @@ static void add_letter(void *ctx, const struct message_view *m) {
     struct send_worker *w = ctx;
     struct source_delivery d = {0};
     const struct letter_memory memory = {
-        stored_record_copy(m, false, &d.record), {.max = SIZE_MAX}, {.max = SIZE_MAX}};
+        stored_record_copy(m, false, &d.record), {.max = SIZE_MAX}, {.max = SIZE_MAX}, NULL};
     buf_add(&w->deliveries, &d, sizeof d);
     buf_add(&w->memory, &memory, sizeof memory);
 }
@@ -119,8 +127,15 @@ static void read_outcomes(struct runner *r, struct send_worker *w) {
                         : w->session.context.error[0] ? w->session.context.error
                                                       : "the broker did not answer";
     struct source_delivery *d = (void *)w->deliveries.p;
+    const struct letter_memory *memory = (void *)w->memory.p;
     bool has_failed = false;
     for (struct round_letter *l = w->round.letters; l < w->round.letters + w->round.count; l++) {
+        const char *refusal = memory[l - w->round.letters].refusal;
+        if (refusal != NULL) {
+            l->outcome = ROUND_REFUSED;
+            l->text = span_str(refusal);
+            continue;
+        }
         l->observe_ms = source_observation_ms(r->definition, l->is_duplicate ? 0 : d->retry_ms);
         if (l->is_duplicate) {
             l->outcome = ROUND_SENT;
@@ -253,7 +268,6 @@ void source_sender_free(struct source_sender *s) {
         release_letters(w);
         send_round_release(&w->round);
     }
-    engine_lanes_forget(r->service->engine, r->name);
     barrier_cancel(&r->service->barrier, &s->commit);
     source_write_back_free(r->write_back);
     source_observer_free(r->observer);

@@ -14,6 +14,7 @@
 #include "engine/records/types.h"
 #include "engine/storage/memory.h"
 #include "engine/storage/space.h"
+#include "log/log_pressure.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -23,8 +24,6 @@
 #define FRAME_LETTERS 100 /* that change in place, in one frame */
 #define NS_PER_MS 1000000
 #define CATCH_UP_NS 1000000000 /* a job that was held up catches up with its rate for so long */
-/* What jobs have waiting for the disk: everybody else's message waits for it, too. */
-#define UNSYNCED_MOST ((uint64_t)1024 * 1024)
 #define MOVES_PER_LETTER 5 /* one that is written anew takes as long as so many changed in place */
 #define READ_BYTES_PER_MOVE 1024                   /* for the search for a deadline */
 #define MOVES_PER_ENCODING (LIMIT_JOB_LETTERS / 8) /* for a patch through a schema or wrappers */
@@ -200,7 +199,7 @@ static uint32_t send_some(struct engine *e, struct job *j, int64_t now, uint32_t
     resend_plan_init(&step.plan);
     uint32_t sent = 0, tries = 0;
     while (sent < most && tries + step.extra_work < LIMIT_JOB_LETTERS &&
-           j->image.counts.remaining > 0 && log_unsynced_bytes(e->log) < UNSYNCED_MOST) {
+           j->image.counts.remaining > 0 && !log_is_behind(e->log, LOG_WRITER_JOB)) {
         const uint32_t next = next_letter(e, j);
         if (!next)
             break;

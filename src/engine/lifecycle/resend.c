@@ -222,6 +222,10 @@ static void plan_content(struct engine *e, struct resend_plan *p, const struct e
 
 static enum resend_verdict plan_copy(struct engine *e, struct resend_plan *p,
                                      const struct edit *edit) {
+    if (edit->has_payload)
+        p->refusal = letter_unwrap_refusal(e, p->slot, p->is_move ? p->to : NULL, &edit->payload);
+    if (p->refusal)
+        return RESEND_REFUSED;
     plan_content(e, p, edit);
     const struct record_message *m = &p->message;
     if (m->damaged_at || m->headers.n > LIMIT_HEADERS_OF_AMQP ||

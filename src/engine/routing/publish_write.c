@@ -6,6 +6,7 @@
 #include "engine/lifecycle/successor.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/storage/shared_payloads.h"
+#include "model/retry_key.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -38,7 +39,9 @@ static void complete_record(const struct batch *b, const struct copy *c, struct 
     }
     if (m->idempotency_key.n > 0 && !b->topic) {
         r->idempotency_hash = key_hash_to_store(e, c->queue->number, m->idempotency_key);
-        r->idempotency_until = b->now + c->queue->effective.base.idempotency_window_ms;
+        r->idempotency_until =
+            b->now +
+            retry_key_window_ms(m->idempotency_key, c->queue->effective.base.idempotency_window_ms);
     }
     bool may_have_siblings =
         b->topic || (p->queue.n == 0 && b->count > 1) || (p->rest && p->rest->queues);

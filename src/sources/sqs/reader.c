@@ -34,6 +34,7 @@ enum {
     GIVE_BACK_MS = 1000,
     DISCOVERY_MS = 10000,
     COUNT_MS = 1000,
+    ACTIVE_MS = 5000,
     VISIBILITY_SECONDS = 60,
     VISIBILITY_SECONDS_MAX = 43200,
 };
@@ -68,6 +69,7 @@ struct reader {
     size_t next_counted, next_resumed, next_finished;
     struct poll polls[POLLS];
     int64_t discovery_at, count_at, lag;
+    int64_t active_until; /* a message has arrived recently */
     bool has_discovery_failed;
     struct reader_warning warning;
     char error[SOURCE_TEXT_MAX];
@@ -120,8 +122,10 @@ static bool discover(struct reader *r) {
 static bool rediscover(struct reader *r) {
     const bool has_failed_before = r->has_discovery_failed;
     r->has_discovery_failed = !discover(r);
-    if (r->has_discovery_failed)
+    if (r->has_discovery_failed) {
         r->discovery_at = clock_awake_ms() + COUNT_MS;
+        reader_warn(&r->warning, r->context, "cannot look up the queues");
+    }
     return !(r->has_discovery_failed && has_failed_before);
 }
 
@@ -142,6 +146,10 @@ static void update_lag(struct reader *r) {
         r->queues->items[indexes[i]].attributes = queues[i].attributes;
         if (queues[i].attributes.messages < 0)
             r->lag = -1;
+        if (queues[i].error[0] != '\0' && queues[i].failure == SQS_TRANSIENT) {
+            source_fail(r->context, "%s", queues[i].error);
+            reader_warn(&r->warning, r->context, queues[i].name);
+        }
     }
     r->count_at = clock_awake_ms() + COUNT_MS;
     int64_t sum = 0;
@@ -173,11 +181,15 @@ static void on_deleted(void *reader, const char *queue, const struct rest_reques
     struct reader *r = reader;
     feed_of(r, queue)->is_counted = false;
     const bool ok = sqs_request_check(request);
+    const struct json *failed = member_array(request->reply, "Failed");
     if (!ok && sqs_request_failure(request) != SQS_TRANSIENT) {
         back_off(r, queue, request);
-    } else if (!ok || json_count(member_array(request->reply, "Failed")) > 0) {
+    } else if (!ok || json_count(failed) > 0) {
+        if (ok)
+            (void)sqs_entry_outcome(request, json_at(failed, 0));
         source_fail(r->context,
-                    "SQS did not delete a stored message, which will be received again");
+                    "SQS did not delete a stored message, which will be received again (%s)",
+                    r->context->error);
         reader_warn(&r->warning, r->context, queue);
     }
 }
@@ -222,6 +234,17 @@ static size_t poll_size(const struct reader *r, size_t index, const struct usage
     return MIN(size, wanted - MIN(wanted, reserved));
 }
 
+/* Idle queues that take turns share one long poll's time, so that each costs the same however many there are. */
+static size_t wait_seconds(const struct reader *r, const struct feed *f, size_t demand) {
+    const size_t polls = MIN(IDLE_POLLS, demand);
+    if (f->window > 1)
+        return 1;
+    if (r->queues->count <= polls)
+        return SQS_POLL_SECONDS;
+    const bool is_quiet = f->last_poll > 0 && clock_awake_ms() >= r->active_until;
+    return is_quiet ? MAX(SQS_POLL_SECONDS * polls / r->queues->count, 1) : 1;
+}
+
 static void start_poll(struct reader *r, struct poll *p, size_t index, size_t size, size_t demand) {
     struct feed *f = &r->feeds[index];
     *p = (struct poll){.queue = r->queues->items[index],
@@ -230,16 +253,15 @@ static void start_poll(struct reader *r, struct poll *p, size_t index, size_t si
                        .failures = f->failures,
                        .is_idle = f->window == 1};
     f->requested += size;
-    f->last_poll = ++r->poll_count;
     p->request = sqs_request_new(r->client, "ReceiveMessage", p->queue.url);
     p->request->pause_bytes = p->reserved_bytes;
-    const bool takes_turns = r->queues->count > MIN(IDLE_POLLS, demand);
     struct json_writer *w = &p->request->parameters;
     sqs_put_all(w, "AttributeNames");
     sqs_put_all(w, "MessageAttributeNames");
     member_put_number(w, "MaxNumberOfMessages", size);
     member_put_number(w, "VisibilityTimeout", r->visibility_seconds);
-    member_put_number(w, "WaitTimeSeconds", p->is_idle && !takes_turns ? SQS_POLL_SECONDS : 1);
+    member_put_number(w, "WaitTimeSeconds", wait_seconds(r, f, demand));
+    f->last_poll = ++r->poll_count;
     sqs_request_start(p->request);
 }
 
@@ -302,7 +324,7 @@ static void take_messages(struct reader *r, struct poll *p, const struct json *m
         sqs_message_release(&m);
         --*wanted;
     }
-    sqs_receipt_add(source_batch_receipt(batch), p->queue.url, stored, count);
+    sqs_receipt_add(source_batch_receipt(batch), &p->queue, stored, count);
 }
 
 /* A paused or full source must not hide dead letters. True if the rest of the reply was given back. */
@@ -334,8 +356,10 @@ static void finish_poll(struct reader *r, struct poll *p, size_t *wanted,
     const struct json *messages = ok ? member_array(p->request->reply, "Messages") : NULL;
     const size_t demand = *wanted, index = sqs_queues_index(r->queues, p->queue.name);
     struct feed *f = &r->feeds[index];
-    if (p->unwanted_since == 0 && json_count(messages) > 0)
+    if (p->unwanted_since == 0 && json_count(messages) > 0) {
         f->is_counted = false;
+        r->active_until = clock_awake_ms() + ACTIVE_MS;
+    }
     take_messages(r, p, messages, wanted, batch);
     if (p->taken < json_count(messages) && !give_back_if_unwanted(r, p, messages, demand))
         return;
@@ -371,7 +395,10 @@ void *sqs_reader_open(struct source_context *context, const struct source_positi
     struct reader *r = mem_alloc(sizeof *r);
     r->context = context;
     r->client = client;
-    r->receipts = (struct sqs_receipts){.client = client, .on_deleted = on_deleted, .owner = r};
+    r->receipts = (struct sqs_receipts){.client = client,
+                                        .originals = context->config->shared,
+                                        .on_deleted = on_deleted,
+                                        .owner = r};
     r->queues = mem_alloc(sizeof *r->queues);
     r->lag = -1;
     if (sqs_visibility_timeout(context, &r->visibility_seconds) && discover(r))
@@ -420,7 +447,8 @@ void sqs_reader_progress(void *reader, struct source_progress *ret) {
     if (r->queues->denied[0] != '\0')
         memcpy(ret->warning, r->queues->denied, sizeof ret->warning);
     else if (r->queues->unmatched != NULL)
-        snprintf(ret->warning, sizeof ret->warning, "no queue matches %s", r->queues->unmatched);
+        snprintf(ret->warning, sizeof ret->warning, "no queue matches %s%s", r->queues->unmatched,
+                 strchr(r->queues->unmatched, '*') ? "" : ": it " SQS_NOT_FOUND);
 }
 
 void sqs_reader_close(void *reader) {

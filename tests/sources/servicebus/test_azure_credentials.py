@@ -2,6 +2,7 @@
 import contextlib
 import functools
 import itertools
+import time
 
 import pytest
 
@@ -62,6 +63,25 @@ def test_tokens_are_renewed_on_the_open_connection(collector, azure, broker, rel
     assert_not_revealed(nixie, CLIENT_SECRET, azure.HEADER, "first.federated.token", azure.assertion, *azure.issued)
 
 
+def test_a_cached_token_is_renewed_before_its_own_expiry(collector, azure):
+    azure.answer = lambda _: {"access_token": azure.issue(), "expires_in": "86400", "expires_on": str(int(time.time()) + 4)}
+    nixie = collector("vm")
+    nixie.add()
+    nixie.wait(state="running")
+    azure.await_renewal()
+
+
+def test_the_identity_service_is_not_asked_before_its_retry_after(collector, azure):
+    azure.lifetime = 2
+    nixie = collector("vm")
+    nixie.add()
+    nixie.wait(state="running")
+    azure.headers["Retry-After"], azure.override = "3600", (429, {"error": "too_many"})
+    eventually(lambda: nixie.status()["credentials"]["error"])
+    count = len(azure.requests)
+    assert "too_many" in nixie.await_retries() and len(azure.requests) == count
+
+
 def test_a_chosen_identity_reads_the_settings(collector, azure, broker):
     azure.identity = "user-assigned"
     nixie = collector("vm")
@@ -106,3 +126,27 @@ def test_a_listed_port_applies_to_a_url_without_one(collector):
     path, url = "/sources/orders?probe=false&dry_run=true", "servicebus://127.0.0.1"
     assert b"not sent to 127.0.0.1:5672" in nixie.request("PUT", path, nixie.definition(url=url)).body
     nixie.call("PUT", path, nixie.definition({"tls": "on", "admin-url": "off"}, url=url))
+
+
+def test_the_token_is_not_sent_over_http_to_another_namespace(collector):
+    nixie = collector("vm", flags=(*AMBIENT[:3], "alias.servicebus.windows.net", "--outbound", "off"))
+    for name, is_accepted in ("relay", False), ("SHOP", True), ("alias", True):
+        options = {"tls": "on", "admin-url": f"https://{name}.servicebus.windows.net"}
+        definition = nixie.definition(options, url="servicebus://shop.servicebus.windows.net")
+        reply = nixie.request("PUT", "/sources/orders?probe=false&dry_run=true", definition)
+        assert (reply.status < 300, b"the source's host" in reply.body) == (is_accepted, not is_accepted), reply
+
+
+def test_the_token_is_not_sent_over_http_to_a_namespace_without_a_readable_entity(collector, broker):
+    nixie = collector("vm")
+    broker.put(broker.work, ["a"])
+    broker.fail(1)
+    nixie.collect(1)
+    with Relay(broker.server.port) as admin:
+        options = {"admin-url": admin.url.replace("servicebus", "http")}
+        nixie.call("PUT", "/sources/orders?probe=false", nixie.definition(options, dead=["absent"]))
+        nixie.redrive()
+        nixie.wait(sent=1)
+        assert not admin.streams
+        nixie.notes(options=options, dead=["absent", broker.dlq])
+        assert admin.streams
