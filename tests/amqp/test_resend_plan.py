@@ -31,6 +31,15 @@ def make_letter(channel, queue, body="{}"):
     reject(channel, queue)
 
 
+def make_delayed_letter(channel, queue):
+    work, delay = f"{queue}.work", f"{queue}.delay"
+    channel.queue_declare(work, durable=True, arguments=leads_to(queue))
+    channel.queue_declare(delay, durable=True, arguments=leads_to(work))
+    channel.basic_publish("", delay, "{}", pika.BasicProperties(expiration="1"))
+    reject(channel, work)
+    return work, delay
+
+
 def letter_path(broker, queue):
     [letter] = broker.request("GET", f"/dead?queue={queue}")["letters"]
     return f"/queues/{queue}/messages/{letter['id']}"
@@ -47,11 +56,7 @@ def resend(broker, verb, queue, **options):
 @pytest.mark.parametrize("verb", VERBS)
 @pytest.mark.parametrize("delay_queue", ["kept", "deleted", "recreated"])
 def test_a_delayed_letter_returns_to_the_queue_where_it_failed(broker, channel, queue, verb, delay_queue):
-    work, delay = f"{queue}.work", f"{queue}.delay"
-    channel.queue_declare(work, durable=True, arguments=leads_to(queue))
-    channel.queue_declare(delay, durable=True, arguments=leads_to(work))
-    channel.basic_publish("", delay, "{}", pika.BasicProperties(expiration="1"))
-    reject(channel, work)
+    work, delay = make_delayed_letter(channel, queue)
     if delay_queue != "kept":
         channel.queue_delete(delay)
     if delay_queue == "recreated":
@@ -63,6 +68,14 @@ def test_a_delayed_letter_returns_to_the_queue_where_it_failed(broker, channel, 
     channel.basic_reject(method.delivery_tag, requeue=False)
     eventually(lambda: depth(channel, queue))
     assert resend(broker, "redrive", queue, dry_run=True)["destinations"] == [work]
+
+
+@pytest.mark.parametrize("verb", ["redrive", "patch"])
+def test_a_letter_that_is_sent_to_its_delay_queue_leaves_it_again(broker, channel, queue, verb):
+    work, delay = make_delayed_letter(channel, queue)
+    path = f"/redrives/{resend(broker, verb, queue, to=delay)['id']}"
+    channel.basic_ack(receive(channel, work)[0].delivery_tag)
+    eventually(lambda: broker.request("GET", path)["succeeded"] == 1)
 
 
 @pytest.mark.parametrize("verb", VERBS)

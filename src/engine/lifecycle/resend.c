@@ -1,5 +1,6 @@
 #include "engine/lifecycle/resend.h"
 
+#include "base/number.h"
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/error_queue.h"
@@ -195,6 +196,22 @@ static void apply_edit(struct engine *e, const struct edit *edit, int64_t now,
     }
 }
 
+/* After a delay, the consumer saw the address of the delay's route. If `to` names the delay queue, the message needs its own
+ * expiration again, or it would never leave. */
+static void restore_address(struct engine *e, struct resend_plan *p) {
+    struct record_message *m = &p->message;
+    const struct span after_delay = queue_after_delay(e, p);
+    struct span vhost, failed_in = {0};
+    if (span_equal(after_delay, name_of(p->to)))
+        scope_split(after_delay, &vhost, &failed_in);
+    restore_publishing(e, m, failed_in);
+    struct envelope v;
+    uint64_t ms;
+    if (after_delay.n > 0 && span_equal(m->origin, name_of(p->to)) &&
+        envelope_unpack(m->envelope, &v) == OK && number_parse(v.expiration, INT64_MAX / 2, &ms))
+        p->delay_ms = ms > 0 ? (int64_t)ms : 1;
+}
+
 /* Makes the message that the consumer expects: with its former address, and without its framework's failure state and deadline. */
 static void plan_content(struct engine *e, struct resend_plan *p, const struct edit *edit) {
     const struct slot *s = p->slot;
@@ -202,13 +219,8 @@ static void plan_content(struct engine *e, struct resend_plan *p, const struct e
     struct record_message *m = &p->message;
     read_content(e, p);
     *m = p->stored;
-    if (to) {
-        struct span vhost, failed_in = {0};
-        const struct span after_delay = queue_after_delay(e, p);
-        if (span_equal(after_delay, name_of(to)))
-            scope_split(after_delay, &vhost, &failed_in);
-        restore_publishing(e, m, failed_in);
-    }
+    if (to)
+        restore_address(e, p);
     if (edit)
         apply_edit(e, edit, p->now, m);
     const bool was_reset =
@@ -345,8 +357,9 @@ static void enter_same_queue(struct engine *e, const struct resend_plan *p,
 static void enter_other_queue(const struct engine *e, struct resend_plan *p) {
     struct record_message *m = &p->message;
     const struct source_image saved = source_settings(e, p->slot, p->to, m);
+    const int64_t ttl_ms = p->delay_ms ? p->delay_ms : saved.ttl_ms;
     const struct entry_request request = {
-        .ttl_ms = saved.ttl_ms ? saved.ttl_ms : -1, .priority = saved.priority, .is_resent = true};
+        .ttl_ms = ttl_ms ? ttl_ms : -1, .priority = saved.priority, .is_resent = true};
     message_enter(e, p->to, p->now, request, m);
     if (m->source.queue && slot_source(&e->st, p->slot).n == 0) /* a copy that failed on its own */
         m->failed_id = 0;

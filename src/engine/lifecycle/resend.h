@@ -38,7 +38,7 @@ struct resend_plan {
 
     /* Private */
     struct resend_request request;
-    int64_t now;
+    int64_t now, delay_ms;
     bool is_move, is_copy;
     struct record_message stored, message;
     struct buf stored_texts, changed_texts;
