@@ -22,7 +22,7 @@ static void put_versions(struct json_writer *w, const struct group_view *g) {
         view_number(w, "count", g->versions[i].count);
         /* A cancelled message becomes a letter without a death. */
         const uint64_t count = g->versions[i].count, deaths = g->versions[i].total;
-        view_number(w, "total", deaths > count ? deaths : count);
+        view_number(w, "total", g->reason == REASON_MANUAL && count > deaths ? count : deaths);
         json_end(w, '}');
     }
     json_end(w, ']');
