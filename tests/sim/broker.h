@@ -43,7 +43,6 @@ enum broker_op_kind {
     BROKER_REPLAY,
     BROKER_DISCARD,
     BROKER_EDIT,
-    BROKER_JOB,
     BROKER_TICK,
     BROKER_BEGIN,
     BROKER_OPS
@@ -51,30 +50,34 @@ enum broker_op_kind {
 
 /* What the engine did of itself, in order. */
 enum doing_kind {
-    DOING_DIES,    /* in the course of a verb */
-    DOING_EXPIRES, /* a time to live */
-    DOING_LENGTH,  /* the head of a queue that is too long dies */
-    DOING_LEASE,   /* a lease ends: it fails */
-    DOING_SENT,    /* a letter, by its job */
-    DOING_SKIPPED, /* the same, as too large */
+    DOING_DIES,      /* in the course of a verb */
+    DOING_EXPIRES,   /* a time to live */
+    DOING_LENGTH,    /* the head of a queue that is too long dies */
+    DOING_LEASE,     /* a lease ends: it fails */
+    DOING_WITHDRAWN, /* a resent message, from a deleted queue */
     DOING_EXCHANGE_GONE,
     DOING_QUEUE_BACK, /* a queue's image, in use: it may have been deleted before */
     DOING_QUEUE_GONE,
     DOING_CLEARED,   /* by a purge */
     DOING_WAIT_ENDS, /* looked for with a full disk only */
-    DOING_FOUND,     /* a letter, by a job that is to send it */
 };
 struct doing {
     enum doing_kind kind;
     uint64_t id;
-    unsigned frame; /* of the operation */
-    uint64_t job;   /* that found it */
-    bool is_death;  /* else it goes on waiting */
-    bool waits;     /* dead, and there is no route yet */
-    bool went;      /* dead, and on to other queues: */
+    unsigned frame;   /* of the operation */
+    bool is_death;    /* else it goes on waiting */
+    bool waits;       /* dead, and there is no route yet */
+    bool is_at_limit; /* dead without a failure */
+    bool went;        /* dead, and on to other queues: */
     size_t to_count;
     uint64_t to[BROKER_QUEUES]; /* numbers */
-    bool is_taken;              /* the model did it, too */
+    /* The world of the life cycle checks these decisions. */
+    bool is_letter[BROKER_QUEUES], is_plain_move;
+    struct withdrawal {
+        enum reason reason;
+        int64_t died_at, updated_at;
+    } withdrawn;
+    bool is_taken; /* the model did it, too */
 };
 
 struct broker_item {
@@ -129,8 +132,9 @@ struct broker_op {
     int64_t now;
     struct place name, to;
     struct broker_exchange exchange;
-    bool to_exchange, has_to, if_unused, discard, force, clear_deaths, has_payload, has_headers;
-    bool vacate; /* queue delete: as programs do it, who know nothing of dead letters */
+    bool to_exchange, if_unused, discard, force, clear_deaths, has_payload, has_headers;
+    bool was_delayed; /* replay, edit: look_was_delayed */
+    bool vacate;      /* queue delete: as programs do it, who know nothing of dead letters */
     uint8_t arguments, headers, priority;
     struct broker_declare declare;
     struct broker_policy policy;
@@ -199,15 +203,10 @@ struct broker_message {
     bool
         is_unrouted; /* pending: it died, and waits for a route to where its queue sends the dead */
     bool waiting;    /* pending: not ready before a tick says so */
-    bool behind;     /* a job sent it: all others go first */
     bool sent_again; /* after it died in this queue */
     bool has_moved;  /* it died in another queue, and is a letter here while nobody has it */
-    uint64_t failure;    /* shared by the copies of a dead letter; 0 = none */
-    bool is_released;    /* a copy whose letter was resent or discarded */
-    uint64_t remains_in; /* the job that is to send it, 0 = none */
-    /* A worker had it when that job was made, or took it since: given back in time, the job finds it. */
-    uint64_t may_join;
-    uint64_t sent_by; /* the last one that did */
+    uint64_t failure; /* shared by the copies of a dead letter; 0 = none */
+    bool is_released; /* a copy whose letter was resent or discarded */
     uint8_t retry_count, max_retries, priority, headers;
     uint32_t deliveries, deliveries_before, redrive_count;
     uint32_t untried; /* of the deliveries since it was last sent again */
@@ -243,18 +242,8 @@ struct broker_queue {
     struct ledger ledger;
     uint64_t deliveries, failures, redriven, expired, max_length;
     uint64_t deaths_by[REASON_COUNT];
-    unsigned passed; /* messages handed out since one was that a job sent again */
     uint64_t claims; /* messages handed out since the start */
 };
-
-/* A redrive. */
-struct broker_job {
-    uint64_t queue; /* number */
-    uint64_t number;
-    bool has_to, clear_deaths;
-    uint64_t to; /* a queue's number */
-};
-#define BROKER_JOBS 64 /* remembered, the newest */
 
 struct broker {
     uint64_t next_id, next_queue, next_exchange;
@@ -265,8 +254,6 @@ struct broker {
     struct broker_exchange exchanges[BROKER_EXCHANGES];
     struct broker_binding bindings[BROKER_BINDINGS];
     struct broker_policy policies[BROKER_POLICIES];
-    uint64_t job_count; /* since ever */
-    struct broker_job jobs[BROKER_JOBS];
     struct broker_message *messages; /* in no order */
 };
 
@@ -294,6 +281,7 @@ struct settings broker_settings(struct broker *b, const struct broker_queue *q,
                                 const struct broker_policy **ret_policy);
 /* The alternate exchange that holds: a text. */
 int broker_alternate(struct broker *b, const struct broker_exchange *x);
+bool broker_is_resent(const struct broker_message *x);
 bool broker_is_ready(const struct broker_message *x);
 bool broker_is_letter(const struct broker *b, const struct broker_message *x);
 /* True if the message is one of several copies of a dead letter. */

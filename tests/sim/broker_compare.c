@@ -183,9 +183,9 @@ static void same_counts(struct sight *s, const struct broker *b, const struct br
         const struct broker_message *x = &b->messages[i];
         if (x->queue != q->number)
             continue;
-        counts[x->state]++;
+        counts[q->is_deleted && broker_is_resent(x) ? STATE_DEAD : x->state]++;
         dead_by[x->reason] += x->state == STATE_DEAD;
-        ready += broker_is_ready(x);
+        ready += !q->is_deleted && broker_is_ready(x);
         bytes += q->is_deleted && x->state != STATE_DEAD ? 0 : x->bytes;
     }
     number(s, "pending", (int64_t)v->count[STATE_PENDING], counts[STATE_PENDING]);
@@ -433,18 +433,12 @@ static void same_moves(struct sight *s, struct engine *e, struct span queue,
         same_text(s, "the last one", span_str(story.last), span_str(last));
 }
 
-/* A job that was made just before a crash finds its letters after it. */
-static void same_job(struct sight *s, const struct message_view *v,
-                     const struct broker_message *x) {
-    bool remains = v->job_part == JOB_PART_REMAINING;
-    if (remains || v->job == x->remains_in)
-        number(s, "the job that is to send it", remains ? v->job : 0, (int64_t)x->remains_in);
-}
-
 static void same_message(struct sight *s, struct broker *b, struct engine *e,
                          const struct broker_message *x) {
     const struct broker_queue *q = broker_queue_of(b, x->queue);
     struct message_view v;
+    if (q->is_deleted && broker_is_resent(x)) /* until it is withdrawn */
+        return;
     see(s, "message %" PRIu64 " of queue %s", x->id, place_words(q->name));
     if (engine_message(e, place_name(q->name), x->id, &v) != OK) {
         missing(s);
@@ -456,8 +450,6 @@ static void same_message(struct sight *s, struct broker *b, struct engine *e,
         number(s, "is_unroutable", v.is_unroutable, x->is_unroutable);
     }
     number(s, "is_letter", v.is_letter, broker_is_letter(b, x));
-    if (broker_is_letter(b, x))
-        same_job(s, &v, x);
     number(s, "retry_count", v.retry_count, x->retry_count);
     number(s, "max_retries", v.max_retries, x->max_retries);
     number(s, "priority", v.priority, x->priority);
@@ -483,17 +475,9 @@ bool broker_same_message(struct broker *b, struct engine *e, const struct broker
 
 /* -- all ------------------------------------------------------------------------------------------------------- */
 
-static bool see_newest_job(void *ctx, const struct job_view *v) {
-    struct compared *c = ctx;
-    see(&c->s, "jobs");
-    number(&c->s, "the newest", v->number, (int64_t)c->b->job_count);
-    return false;
-}
-
 bool broker_same(struct broker *b, struct engine *e, char *text, size_t text_bytes) {
     struct compared c = {.s = {.text = text, .bytes = text_bytes}, .b = b};
-    engine_jobs(e, 0, 0, 0, see_newest_job, &c);
-    if (c.s.differs || !broker_same_queues(b, e, text, text_bytes) ||
+    if (!broker_same_queues(b, e, text, text_bytes) ||
         !broker_same_topology(b, e, text, text_bytes))
         return false;
     for (size_t i = 0; i < b->queue_count && !c.s.differs; i++)

@@ -3,6 +3,7 @@
 #include "sim/broker_int.h"
 #include "sim/broker_world.h"
 
+#include "engine/dead_letters/envelopes.h"
 #include "engine/engine_int.h"
 
 /* -- for the time of an operation: what holds for queues and exchanges is not what they were given ------ */
@@ -288,15 +289,18 @@ static void drop_unroutable(struct engine *e, const struct slot *s) {
 }
 
 static void forget_where_it_died(struct engine *e, const struct slot *s) {
-    struct renewal renewal;
-    struct record_state unused = {0};
-    renewal_plan(e, s, NULL, true, 0, &unused, &renewal);
-    if (renewal.is_needed) {
-        log_frame_begin(e->log, renewal.bytes);
-        renewal_append(e, s, &renewal, &unused);
-        log_frame_end(e->log);
-    }
-    renewal_release(&renewal);
+    struct record_message m;
+    read_message_to_rewrite(e, s, &e->message, &m);
+    if (!forget_deaths(e, &m))
+        return;
+    m.how = MESSAGE_CARRIED;
+    m.image = slot_image(&e->st, s);
+    struct carry history = {0};
+    carry_plan(e, s, &m, &history);
+    log_frame_begin(e->log, history.bytes);
+    carry_append(e, &m, &history);
+    log_frame_end(e->log);
+    carry_release(&history);
 }
 
 static void forget_arrival(struct engine *e, struct slot *s) {

@@ -65,6 +65,7 @@ static bool closes_circle(const struct broker_envelope *v, uint8_t queue) {
 #define LONG_STORY 100
 
 struct ways {
+    const struct doing *observed; /* or NULL */
     size_t n;
     uint64_t queues[BROKER_QUEUES];
     bool by_exchange;
@@ -158,8 +159,16 @@ uint8_t broker_priority_there(struct broker *b, const struct broker_queue *q, ui
     return q->is_declared ? broker_priority_in(b, q, priority) : priority;
 }
 
+static bool became_letter(const struct doing *d, uint64_t queue) {
+    for (size_t i = 0; d && i < d->to_count; i++)
+        if (d->to[i] == queue)
+            return d->is_letter[i];
+    return false;
+}
+
 /* Its time there leads on, or it had been there before it first was where it comes from. */
-static bool is_on_its_way(struct broker *b, const struct broker_message *x, uint64_t from) {
+static bool is_on_its_way(struct broker *b, const struct broker_message *x, uint64_t from,
+                          const struct ways *w) {
     const struct broker_queue *to = broker_queue_of(b, x->queue);
     const struct broker_policy *policy;
     bool leads_on =
@@ -168,12 +177,14 @@ static bool is_on_its_way(struct broker *b, const struct broker_message *x, uint
     size_t i = first_since_redrive(&x->trail);
     while (i < x->trail.n && x->trail.queues[i] != from && x->trail.queues[i] != to->number)
         i++;
-    return from == to->number || (x->expires_at && leads_on) ||
+    return from == to->number ||
+           (x->expires_at && leads_on && !became_letter(w->observed, to->number)) ||
            (i < x->trail.n && x->trail.queues[i] == to->number);
 }
 
 static void copy_to(struct broker_run *r, const struct broker_message *original,
-                    struct broker_queue *q, struct place from, const struct ways *w) {
+                    struct broker_queue *q, struct place from, const struct ways *w,
+                    bool was_letter) {
     struct broker_message *x = broker_put(r, q);
     x->tag = original->tag;
     x->bytes = original->bytes;
@@ -186,9 +197,13 @@ static void copy_to(struct broker_run *r, const struct broker_message *original,
     x->priority = broker_priority_there(r->b, q, w->priority);
     x->died_at = original->died_at;
     x->reason = original->reason;
+    x->redrive_count = original->redrive_count;
+    x->sent_again = original->sent_again;
     broker_set_ttl(r, x, -1);
     x->has_moved = x->died_at && x->reason != REASON_NONE && !original->is_released &&
-                   !is_on_its_way(r->b, x, broker_queue_at(r->b, from)->number);
+                   !is_on_its_way(r->b, x, broker_queue_at(r->b, from)->number, w);
+    if (!x->has_moved && was_letter)
+        x->redrive_count = 0;
     if (!x->has_moved)
         return;
     if (original->has_moved && !is_same_place(original->source, from) &&
@@ -197,7 +212,6 @@ static void copy_to(struct broker_run *r, const struct broker_message *original,
     x->created_at = original->created_at;
     x->failure = original->failure;
     x->deliveries = x->deliveries_before = original->deliveries;
-    x->redrive_count = original->redrive_count;
     x->source = original->source;
     x->has_source = original->has_moved && !is_same_place(x->source, q->name);
 }
@@ -218,6 +232,7 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
     struct broker_queue *q = broker_queue_of(b, x->queue);
     struct broker_queue *to = broker_queue_of(b, w->queues[0]);
     struct place from = q->name;
+    const bool was_letter = x->state == STATE_DEAD || x->has_moved || x->is_released;
     q->ledger.moved_out++;
     to->ledger.moved_in++;
     if (w->by_exchange)
@@ -249,14 +264,13 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
     x->is_unroutable = false;
     broker_set_ttl(r, x, -1);
     x->has_moved = x->died_at && x->reason != REASON_NONE && !x->is_released && x->has_origin &&
-                   !is_on_its_way(b, x, q->number);
+                   !is_on_its_way(b, x, q->number, w);
     x->has_source = x->has_moved && !is_same_place(x->source, to->name);
-    x->remains_in = 0;
     broker_touch(r, x);
     struct broker_message original = *x;
     x->is_released = false;
     for (size_t i = 1; i < w->n; i++)
-        copy_to(r, &original, broker_queue_of(b, w->queues[i]), from, w);
+        copy_to(r, &original, broker_queue_of(b, w->queues[i]), from, w, was_letter);
     if (w->by_exchange) /* behind what is there already */
         broker_find(b, original.id)->arrival = b->next_id++;
 }
@@ -273,17 +287,15 @@ static bool was_delayed(struct broker *b, const struct broker_queue *q, enum rea
                         const struct ways *w) {
     if (reason != REASON_EXPIRED || w->n == 0 || is_worked_on(b, q))
         return false;
-    const struct broker_queue *to = broker_queue_of(b, w->queues[0]);
-    return w->by_exchange || (to->ledger.accepted > 0 && is_worked_on(b, to));
+    return w->by_exchange || (w->observed && w->observed->is_plain_move);
 }
 
 static void rest(struct broker_run *r, struct broker_message *x, enum reason reason) {
     x->state = STATE_DEAD;
     x->is_released = false;
     x->reason = reason;
-    x->is_retry = x->is_alone = x->in_company = x->behind = false;
+    x->is_retry = x->is_alone = x->in_company = false;
     x->next_at = 0;
-    x->remains_in = 0;
     x->died_at = r->op->now;
     broker_touch(r, x);
 }
@@ -317,7 +329,8 @@ static void find_ways(struct broker_run *r, struct broker_message *x, enum reaso
     const struct broker_queue *q = broker_queue_of(r->b, x->queue);
     const struct broker_policy *policy;
     struct settings s = broker_settings(r->b, q, &policy);
-    *w = (struct ways){.envelope = x->envelope, .trail = marked_trail(x), .priority = x->priority};
+    *w = (struct ways){
+        .observed = d, .envelope = x->envelope, .trail = marked_trail(x), .priority = x->priority};
     if (s.dlx >= 0)
         find_by_exchange(r, x, q, &s, reason, w);
     else
@@ -353,7 +366,7 @@ bool broker_has_way(struct broker_run *r, const struct broker_message *x) {
 /* AMQP's queues keep no letters that nobody rejected, unless they have somewhere to go, or are asked to. */
 static bool is_discarded(struct broker *b, const struct broker_queue *q,
                          const struct broker_message *x, enum reason reason) {
-    if (reason == REASON_EXPIRED && x->redrive_count > 0 && x->reason == REASON_NONE)
+    if (broker_is_resent(x))
         return false;
     const struct broker_policy *policy;
     struct settings s = broker_settings(b, q, &policy);
@@ -386,15 +399,17 @@ static void dead_letter(struct broker_run *r, struct broker_message *x, enum rea
         broker_wait_for_route(r, x, reason, has_waited);
         return;
     }
-    if (w.n == 0 && !w.has_no_room && is_discarded(r->b, q, x, reason)) {
+    if (w.n == 0 && !w.has_no_room && !has_waited && is_discarded(r->b, q, x, reason)) {
         q->ledger.discarded++;
         q->expired += reason == REASON_EXPIRED;
         q->max_length += reason == REASON_MAX_LENGTH;
         broker_remove(r->b, x);
         return;
     }
-    if (was_delayed(r->b, q, reason, &w)) {
-        x->is_retry = x->is_alone = x->in_company = x->behind = false;
+    const bool keeps_cause = x->has_moved && !broker_has_copies(r->b, x);
+    const bool is_evicted = reason == REASON_EXPIRED || reason == REASON_MAX_LENGTH;
+    if (keeps_cause ? is_evicted && w.n > 0 : was_delayed(r->b, q, reason, &w)) {
+        x->is_retry = x->is_alone = x->in_company = false;
         move_on(r, x, reason, &w);
         return;
     }
@@ -403,7 +418,7 @@ static void dead_letter(struct broker_run *r, struct broker_message *x, enum rea
         if (w.n > 0 && !is_same_place(x->origin, broker_queue_of(r->b, w.queues[0])->name))
             x->has_origin = false;
     }
-    if (is_exhausted && w.n == 0 && x->has_source && x->has_moved)
+    if ((is_exhausted || is_evicted) && w.n == 0 && keeps_cause)
         reason = x->reason;
     q->deaths_by[reason]++;
     q->failures += has_failed;
@@ -504,7 +519,7 @@ bool broker_is_over(struct broker *b, struct broker_queue *q) {
     uint64_t n = 0, bytes = 0;
     for (size_t i = 0; i < b->message_count; i++) {
         const struct broker_message *x = &b->messages[i];
-        if (x->queue != q->number || !broker_is_ready(x))
+        if (x->queue != q->number || !broker_is_ready(x) || broker_is_resent(x))
             continue;
         n++;
         bytes += x->bytes;
@@ -519,7 +534,7 @@ bool broker_is_over(struct broker *b, struct broker_queue *q) {
 static bool may_lose(const struct broker_queue *q, const struct broker_message *x) {
     bool is_classic = q->is_declared && !q->declare.is_quorum;
     bool has_waited = x->next_at > 0 && x->next_at >= x->updated_at;
-    return !x->sent_again && !x->behind && !has_waited && x->retry_count == 0 &&
+    return !x->sent_again && !has_waited && x->retry_count == 0 &&
            (is_classic || x->deliveries == x->deliveries_before);
 }
 
@@ -552,11 +567,16 @@ void broker_lose_head(struct broker_run *r, struct doing *d) {
         broker_die(r, x, REASON_MAX_LENGTH, false);
 }
 
+bool broker_is_evicted_letter(struct broker *b, const struct doing *d) {
+    const struct broker_message *x = d->is_at_limit && !d->to_count ? broker_find(b, d->id) : NULL;
+    return x && x->state == STATE_PENDING && x->has_moved && !broker_has_copies(b, x);
+}
+
 void broker_relieve(struct broker_run *r) {
     size_t n = 0;
     for (size_t i = 0; i < r->op->doing_count && !r->is_cut && !r->wrong[0]; i++) {
         struct doing *d = &r->op->doings[i];
-        if (d->is_taken || d->kind != DOING_LENGTH)
+        if (d->is_taken || (d->kind != DOING_LENGTH && !broker_is_evicted_letter(r->b, d)))
             continue;
         broker_lose_head(r, d);
         n++;

@@ -190,6 +190,7 @@ static enum err do_settle(struct world *w, struct broker_op *op, struct broker_r
 
 static enum err do_replay(struct world *w, struct broker_op *op, struct broker_reply *got) {
     (void)got;
+    op->was_delayed = look_was_delayed(w->engine, op->id);
     return engine_replay(w->engine, op->now, place_name(op->name), op->id, op->force,
                          op->clear_deaths, &nobody);
 }
@@ -206,21 +207,9 @@ static enum err do_edit(struct world *w, struct broker_op *op, struct broker_rep
                               .payload = model_bytes(0, op->tag, op->bytes),
                               .headers = table_text(op->headers),
                               .force = op->force};
+    op->was_delayed = look_was_delayed(w->engine, op->id);
     return engine_edit(w->engine, op->now, place_name(op->name), op->id, &edit, &nobody,
                        &got->ids[0]);
-}
-
-static enum err do_job(struct world *w, struct broker_op *op, struct broker_reply *got) {
-    const struct job_new job = {.kind = JOB_REDRIVE,
-                                .queue = place_name(op->name),
-                                .to = op->has_to ? place_name(op->to) : (struct span){0},
-                                .stop_if_ppm = STOP_NEVER,
-                                .force = true,
-                                .clear_deaths = op->clear_deaths};
-    uint32_t number = 0;
-    enum err e = engine_job_start(w->engine, op->now, &job, &number);
-    got->ids[0] = number;
-    return e;
 }
 
 static enum err do_tick(struct world *w, struct broker_op *op, struct broker_reply *got) {
@@ -265,7 +254,6 @@ static const struct {
     [BROKER_REPLAY] = {"replay", do_replay},
     [BROKER_DISCARD] = {"discard", do_discard},
     [BROKER_EDIT] = {"edit", do_edit},
-    [BROKER_JOB] = {"job", do_job},
     [BROKER_TICK] = {"tick", do_tick},
     [BROKER_BEGIN] = {"begin", do_begin},
 };

@@ -8,8 +8,7 @@ struct broker_run {
     struct broker_op *op;
     struct broker_reply *ret;
     unsigned frames_left;
-    unsigned frame_sent; /* the last one in which a job sent letters, by the log's count */
-    bool is_cut;         /* the operation ended before its end */
+    bool is_cut; /* the operation ended before its end */
     char *wrong;
     size_t wrong_bytes;
 };
@@ -86,12 +85,9 @@ void broker_routes_are_used(struct broker_run *r);
 enum err broker_replay(struct broker_run *r);
 enum err broker_edit(struct broker_run *r);
 enum err broker_discard(struct broker_run *r);
-enum err broker_job_start(struct broker_run *r);
-void broker_find_letter(struct broker_run *r, struct doing *d); /* a job does: it is to send it */
-void broker_skip(struct broker_run *r, struct doing *d);
-void broker_send(struct broker_run *r, struct doing *d); /* a letter, by its job */
-void broker_comes_back(struct broker_run *r, struct doing *d);
-void broker_jobs_are_done(struct broker_run *r); /* after a tick: what could be sent was */
+/* A letter that stays in its dead-letter queue keeps its reason, so the log does not show whether it expired or overflowed. */
+bool broker_is_evicted_letter(struct broker *b, const struct doing *d);
+void broker_hand_back(struct broker_run *r, struct doing *d);
 
 /* -- broker_work.c --------------------------------------------------------------------------------------- */
 

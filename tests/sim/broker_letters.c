@@ -1,9 +1,7 @@
-/* What people and jobs do with letters, as the broker's model has it. */
+/* Replays, edits and discards, as the broker's model has it. */
 #include "sim/broker_int.h"
 
 #include <string.h>
-
-/* -- one letter -------------------------------------------------------------------------------------------- */
 
 static bool are_copies(const struct broker_message *x, const struct broker_message *y) {
     return x != y && x->failure == y->failure && x->has_moved && y->has_moved &&
@@ -14,7 +12,7 @@ static bool are_copies(const struct broker_message *x, const struct broker_messa
 static bool precedes(const struct broker_message *x, const struct broker_message *y) {
     if (x->state != y->state)
         return x->state == STATE_PENDING;
-    return !x->remains_in != !y->remains_in ? x->remains_in != 0 : x->id < y->id;
+    return x->id < y->id;
 }
 
 bool broker_has_copies(const struct broker *b, const struct broker_message *x) {
@@ -49,6 +47,10 @@ static bool release_copies(struct broker_run *r, const struct broker_message *x)
     }
 }
 
+bool broker_is_resent(const struct broker_message *x) {
+    return x->redrive_count > 0 && !broker_rests(x) && x->reason == REASON_NONE;
+}
+
 static bool is_moved(const struct broker_message *x) {
     return x->state != STATE_DEAD || x->is_superseded;
 }
@@ -58,9 +60,11 @@ static bool is_in(const struct broker_message *x, const struct broker_queue *q) 
 }
 
 /* The default destination of a letter addressed through `via`; NULL: that queue is gone. */
-static struct broker_queue *way_of(struct broker *b, uint64_t via, const struct broker_message *x) {
-    return via != x->queue || !is_moved(x) ? broker_queue_of(b, via)
-                                           : broker_queue_at(b, x->origin);
+static struct broker_queue *way_of(const struct broker_run *r, uint64_t via,
+                                   const struct broker_message *x) {
+    return via != x->queue || !is_moved(x)
+               ? broker_queue_of(r->b, via)
+               : broker_queue_at(r->b, r->op->was_delayed ? x->source : x->origin);
 }
 
 static enum err find_letter(struct broker_run *r, struct broker_queue **ret_queue,
@@ -80,7 +84,7 @@ static enum err may_go_again(const struct broker_run *r, const struct broker_que
         return ERR_EDITED;
     if (x->redrive_count >= q->native.policy.redrive_limit && !r->op->force)
         return ERR_REDRIVE_LIMIT;
-    return way_of(r->b, q->number, x) ? OK : ERR_NO_HOME;
+    return way_of(r, q->number, x) ? OK : ERR_NO_HOME;
 }
 
 /* Its time to live begins when a worker has it, but where nobody ever works. */
@@ -97,7 +101,6 @@ static void go_again(struct broker_run *r, struct broker_message *x, bool clear_
     x->state = STATE_PENDING;
     x->reason = REASON_NONE;
     x->has_moved = x->is_unrouted = x->is_superseded = false;
-    x->may_join = 0;
     x->retry_count = 0;
     x->next_at = 0;
     x->expires_at = expiry_of_sent(r, x);
@@ -105,18 +108,22 @@ static void go_again(struct broker_run *r, struct broker_message *x, bool clear_
     x->untried = 0;
     x->redrive_count++;
     x->sent_again = true;
-    x->remains_in = 0;
     if (clear_deaths)
         x->envelope.death_count = 0;
     broker_touch(r, x);
 }
 
-/* Its first publishing, which its consumer knows it by. */
-static void restore_publishing(struct broker_envelope *v) {
+/* The address that its consumer knows: that of its first death, or after a delay, of its oldest one in the destination. */
+static void restore_publishing(const struct broker_run *r, struct broker_message *x,
+                               const struct broker_queue *to) {
+    struct broker_envelope *v = &x->envelope;
+    const bool skips_delay = r->op->was_delayed && is_same_place(x->source, to->name);
+    bool is_restored = false;
     for (size_t i = 0; i < v->death_count; i++) {
         const struct broker_death *d = &v->deaths[i];
-        if (!d->is_first)
+        if (!(skips_delay && d->queue == to->name.text) && (!d->is_first || is_restored))
             continue;
+        is_restored = true;
         v->exchange = d->exchange;
         v->key_count = d->key_count;
         v->bcc_count = 0;
@@ -152,7 +159,7 @@ static void send(struct broker_run *r, struct broker_message *x, struct broker_q
         to->ledger.moved_in++;
         broker_take_origin(x, q->name, to->name);
         x->queue = to->number;
-        restore_publishing(&x->envelope);
+        restore_publishing(r, x, to);
     }
     to->redriven++;
     go_again(r, x, clear_deaths);
@@ -169,7 +176,7 @@ enum err broker_replay(struct broker_run *r) {
     e = may_go_again(r, q, x);
     if (e != OK)
         return e;
-    struct broker_queue *to = way_of(r->b, q->number, x);
+    struct broker_queue *to = way_of(r, q->number, x);
     if (!broker_bring_back(r, to) || r->op->error == ERR_DISK_FULL)
         return r->op->error;
     if (!release_copies(r, x) || !broker_frame(r))
@@ -178,7 +185,6 @@ enum err broker_replay(struct broker_run *r) {
     send(r, x, q, to, r->op->clear_deaths);
     if (to == q)
         x->expires_at = x->ttl_ms ? r->op->now + x->ttl_ms : 0;
-    broker_relieve(r);
     return OK;
 }
 
@@ -193,7 +199,6 @@ static void put_edited(struct broker_run *r, struct broker_queue *to, uint64_t i
     x->is_superseded = has_moved;
     x->is_alone = x->is_retry = false;
     x->next_at = 0;
-    x->remains_in = 0;
     broker_touch(r, x);
     *copy = *x;
     copy->id = copy->arrival = new_id;
@@ -226,7 +231,7 @@ static void put_edited(struct broker_run *r, struct broker_queue *to, uint64_t i
         copy->headers = op->headers;
     }
     if (to->number != x->queue) {
-        restore_publishing(&copy->envelope);
+        restore_publishing(r, copy, to);
         take_settings(r, copy, has_moved);
     }
     copy->has_source = copy->is_superseded = false;
@@ -240,18 +245,33 @@ enum err broker_edit(struct broker_run *r) {
     enum err e = find_letter(r, &q, &x);
     if (e == OK)
         e = may_go_again(r, q, x);
-    struct broker_queue *to = e == OK ? way_of(r->b, q->number, x) : NULL;
+    struct broker_queue *to = e == OK ? way_of(r, q->number, x) : NULL;
+    if (e == OK && (to->is_deleted ? r->op->error == ERR_QUEUE_FULL : !broker_fits(r->b, to, 1)))
+        e = ERR_QUEUE_FULL;
     if (e == OK && !broker_bring_back(r, to))
         return r->op->error;
-    if (e == OK && !broker_fits(r->b, to, 1))
-        e = ERR_QUEUE_FULL;
     if (e == OK && r->op->error == ERR_DISK_FULL)
         e = ERR_DISK_FULL;
-    if (e == OK && release_copies(r, x) && broker_frame(r)) {
+    if (e == OK && release_copies(r, x) && broker_frame(r))
         put_edited(r, to, x->id);
-        broker_relieve(r);
-    }
     return e;
+}
+
+void broker_hand_back(struct broker_run *r, struct doing *d) {
+    struct broker_message *x = broker_find(r->b, d->id);
+    d->is_taken = true;
+    if (!x || !broker_is_resent(x) || !broker_queue_of(r->b, x->queue)->is_deleted) {
+        broker_object(r, "message %llu should not be withdrawn", (unsigned long long)d->id);
+    } else if (broker_frame(r)) {
+        x->state = STATE_DEAD;
+        x->redrive_count--;
+        x->is_retry = x->is_alone = x->in_company = x->is_unroutable = false;
+        x->next_at = 0;
+        x->reason = d->withdrawn.reason;
+        x->died_at = d->withdrawn.died_at;
+        broker_touch(r, x);
+        x->updated_at = d->withdrawn.updated_at;
+    }
 }
 
 enum err broker_discard(struct broker_run *r) {
@@ -267,144 +287,4 @@ enum err broker_discard(struct broker_run *r) {
         broker_remove(r->b, x);
     }
     return e;
-}
-
-/* -- jobs -------------------------------------------------------------------------------------------------- */
-
-/* A redrive of all letters of a queue that are dead now, as fast as it can. */
-enum err broker_job_start(struct broker_run *r) {
-    struct broker *b = r->b;
-    const struct broker_op *op = r->op;
-    const struct broker_queue *q = broker_queue_at(b, op->name);
-    const struct broker_queue *to = op->has_to ? broker_queue_at(b, op->to) : NULL;
-    if (!q || (op->has_to && !to))
-        return ERR_NO_QUEUE;
-    if (op->error != OK)
-        return op->error == ERR_TOO_MANY_JOBS ? ERR_TOO_MANY_JOBS : ERR_DISK_FULL;
-    if (!broker_frame(r))
-        return OK;
-    struct broker_job *j = &b->jobs[b->job_count++ % BROKER_JOBS];
-    *j = (struct broker_job){.number = b->job_count,
-                             .queue = q->number,
-                             .has_to = op->has_to && to != q,
-                             .to = to ? to->number : 0,
-                             .clear_deaths = op->clear_deaths};
-    r->ret->ids[0] = j->number;
-    for (size_t i = 0; i < b->message_count; i++) {
-        struct broker_message *x = &b->messages[i];
-        if (is_in(x, q) && broker_is_letter(r->b, x) && !x->remains_in)
-            x->remains_in = j->number;
-        else if (is_in(x, q) && x->has_moved)
-            x->may_join = j->number;
-    }
-    return OK;
-}
-
-static struct broker_job *job_of(struct broker *b, const struct broker_message *x) {
-    for (size_t i = 0; i < BROKER_JOBS; i++)
-        if (b->jobs[i].number == x->remains_in)
-            return &b->jobs[i];
-    return NULL;
-}
-
-/* Many letters that stay in their queue may go in one frame. */
-static bool is_in_next_frame(struct broker_run *r, const struct doing *d) {
-    if (d->frame == r->frame_sent)
-        return true;
-    r->frame_sent = d->frame;
-    return broker_frame(r);
-}
-
-/* Where the job sends the letter; NULL: that queue is gone. */
-static struct broker_queue *way_by(struct broker *b, const struct broker_job *j,
-                                   const struct broker_message *x) {
-    return j->has_to ? broker_queue_of(b, j->to) : way_of(b, j->queue, x);
-}
-
-void broker_find_letter(struct broker_run *r, struct doing *d) {
-    struct broker_message *x = broker_find(r->b, d->id);
-    if (!x || !broker_is_letter(r->b, x) || !(x->remains_in || x->may_join))
-        broker_object(r, "no job should find message %llu", (unsigned long long)d->id);
-    else if (!x->remains_in && is_in_next_frame(r, d))
-        x->remains_in = d->job;
-}
-
-void broker_send(struct broker_run *r, struct doing *d) {
-    struct broker *b = r->b;
-    struct broker_message *x = broker_find(b, d->id);
-    const struct broker_job *j = x && x->remains_in ? job_of(b, x) : NULL;
-    struct broker_queue *to = j ? way_by(b, j, x) : NULL;
-    if (!j || !to || !broker_is_letter(r->b, x)) {
-        broker_object(r, "no job should send message %llu", (unsigned long long)d->id);
-        return;
-    }
-    d->is_taken = true;
-    if (!release_copies(r, x) || !is_in_next_frame(r, d))
-        return;
-    x->behind = true;
-    x->sent_by = j->number;
-    send(r, x, broker_queue_of(b, x->queue), to, j->clear_deaths);
-}
-
-/* There would never be room for it, or its queue is gone. */
-void broker_skip(struct broker_run *r, struct doing *d) {
-    struct broker_message *x = broker_find(r->b, d->id);
-    const struct broker_job *j = x && x->remains_in ? job_of(r->b, x) : NULL;
-    struct broker_queue *to = j ? way_by(r->b, j, x) : NULL;
-    const struct broker_policy *policy;
-    struct settings s = to ? broker_settings(r->b, to, &policy) : (struct settings){0};
-    uint64_t most = to ? to->native.policy.bytes_max : 0;
-    if (!j || (to && !((most && x->bytes > most) || s.length == 0 ||
-                       (s.bytes >= 0 && (int64_t)x->bytes > s.bytes))))
-        broker_object(r, "message %llu should not be too large", (unsigned long long)d->id);
-    else if (broker_frame(r))
-        x->remains_in = 0;
-    d->is_taken = true;
-}
-
-/* It may have to wait for room there, but no longer than there is a limit. */
-static bool may_wait(struct broker_run *r, const struct broker_queue *q) {
-    const struct broker_policy *policy;
-    const struct settings s = broker_settings(r->b, q, &policy);
-    return s.length >= 0 || s.bytes >= 0 || q->native.policy.messages_max ||
-           q->native.policy.bytes_max;
-}
-
-/* A job may send there. */
-void broker_comes_back(struct broker_run *r, struct doing *d) {
-    struct broker *b = r->b;
-    struct broker_queue *q = broker_queue_of(b, d->id);
-    bool is_wanted = false;
-    for (size_t i = 0; i < b->message_count && q && q->is_deleted; i++) {
-        const struct broker_message *x = &b->messages[i];
-        const struct broker_job *j = x->remains_in ? job_of(b, x) : NULL;
-        is_wanted |= j && way_by(b, j, x) == q;
-    }
-    if (q && q->is_deleted && !is_wanted)
-        broker_object(r, "queue %s is no longer deleted", place_words(q->name));
-    if (q && q->is_deleted && broker_frame(r))
-        q->is_deleted = false;
-    d->is_taken = true;
-}
-
-/* One of its letters may have to, and those behind it do. */
-static bool may_be_held_up(struct broker_run *r, const struct broker_job *j) {
-    for (size_t i = 0; i < r->b->message_count; i++) {
-        const struct broker_message *x = &r->b->messages[i];
-        const struct broker_queue *to = x->remains_in == j->number ? way_by(r->b, j, x) : NULL;
-        if (to && may_wait(r, to))
-            return true;
-    }
-    return false;
-}
-
-void broker_jobs_are_done(struct broker_run *r) {
-    for (size_t i = 0; i < r->b->message_count; i++) {
-        const struct broker_message *x = &r->b->messages[i];
-        const struct broker_job *j = x->remains_in ? job_of(r->b, x) : NULL;
-        /* One whose target is gone has stopped. */
-        const struct broker_queue *to = j ? way_by(r->b, j, x) : NULL;
-        if (to && !may_be_held_up(r, j))
-            broker_object(r, "message %llu remains in a job", (unsigned long long)x->id);
-    }
 }

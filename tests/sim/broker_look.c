@@ -12,6 +12,7 @@
 
 static unsigned frame; /* that is looked at */
 static struct broker *before;
+static bool has_overflowed; /* the reason of the last move */
 
 static struct doing *add(struct broker_op *op, enum doing_kind kind, uint64_t id, bool is_death) {
     if (op->doing_count == op->doing_cap) {
@@ -26,8 +27,7 @@ static struct doing *add(struct broker_op *op, enum doing_kind kind, uint64_t id
 /* What became of a message last, or NULL: exchanges and queues have numbers of their own. */
 static struct doing *newest_of(struct broker_op *op, uint64_t id) {
     for (size_t i = op->doing_count; i-- > 0;)
-        if (op->doings[i].id == id && op->doings[i].kind < DOING_EXCHANGE_GONE &&
-            op->doings[i].kind != DOING_SKIPPED)
+        if (op->doings[i].id == id && op->doings[i].kind < DOING_EXCHANGE_GONE)
             return &op->doings[i];
     return NULL;
 }
@@ -45,6 +45,12 @@ static bool has_waited(struct broker_op *op, uint64_t id) {
     return d ? d->waits : x && x->is_unrouted;
 }
 
+/* A delay ended, or a letter expired or overflowed in its dead-letter queue. */
+static void add_plain_move(struct broker_op *op, uint64_t id) {
+    struct doing *d = add(op, has_overflowed ? DOING_LENGTH : DOING_EXPIRES, id, true);
+    d->went = d->is_plain_move = true;
+}
+
 static void look_at_state(struct broker_op *op, const struct record_state *r) {
     enum event event = r->event.event;
     bool waits =
@@ -55,10 +61,11 @@ static void look_at_state(struct broker_op *op, const struct record_state *r) {
         return;
     }
     size_t count = op->doing_count;
-    if (event == EVENT_DEAD_LETTERED && !is_told(op, r->id)) /* its delay was over */
-        add(op, DOING_EXPIRES, r->id, true)->went = true;
-    else if (event == EVENT_REDRIVEN)
-        add(op, DOING_SENT, r->id, false);
+    if (event == EVENT_DEAD_LETTERED && !is_told(op, r->id))
+        add_plain_move(op, r->id);
+    else if (event == EVENT_WITHDRAWN)
+        add(op, DOING_WITHDRAWN, r->id, false)->withdrawn =
+            (struct withdrawal){r->image.reason, r->image.letter.died_at, r->image.updated_at};
     else if (event == EVENT_LEASE_EXPIRED)
         add(op, DOING_LEASE, r->id, is_dead);
     else if (is_dead && event == EVENT_EXPIRED && r->image.reason == REASON_EXPIRED)
@@ -67,25 +74,44 @@ static void look_at_state(struct broker_op *op, const struct record_state *r) {
         add(op, DOING_LENGTH, r->id, true);
     else if (is_dead && (event == EVENT_FAILED || event == EVENT_EXPIRED))
         add(op, DOING_DIES, r->id, true);
-    if (op->doing_count > count)
+    if (op->doing_count > count) {
         op->doings[count].waits = waits;
+        op->doings[count].is_at_limit = event == EVENT_EXPIRED && !waits;
+    }
 }
 
 /* Where the one that died in this frame went. */
 static size_t way_count;
 static uint64_t ways[BROKER_QUEUES];
+static bool is_letter[BROKER_QUEUES];
 
 static void tell_ways(struct broker_op *op) {
     for (size_t i = op->doing_count; i-- > 0 && op->doings[i].frame == frame;) {
         op->doings[i].to_count = way_count;
         memcpy(op->doings[i].to, ways, sizeof ways);
+        memcpy(op->doings[i].is_letter, is_letter, sizeof is_letter);
     }
+}
+
+/* Only an exchange moves a message whose trail is full. */
+static bool is_overflow(const struct record_message *r) {
+    struct envelope v;
+    if (r->trail.n == TRAIL_MAX * TRAIL_ENTRY_BYTES && r->image.arrival > 0 &&
+        envelope_unpack(r->envelope, &v) == OK && v.death_count > 0)
+        return v.deaths[0].reason == REASON_MAX_LENGTH;
+    return r->trail.n > 0 &&
+           trail_has(span_of(r->trail.p + r->trail.n - TRAIL_ENTRY_BYTES, TRAIL_ENTRY_BYTES),
+                     r->moved_from, REASON_MAX_LENGTH);
 }
 
 /* It died in the same frame. */
 static void look_at_message(struct broker_op *op, const struct record_message *r) {
-    if (r->how == MESSAGE_MOVED || (r->how == MESSAGE_ACCEPTED && r->origin.n > 0))
+    if (r->how == MESSAGE_MOVED || (r->how == MESSAGE_ACCEPTED && r->origin.n > 0)) {
+        is_letter[way_count % BROKER_QUEUES] = r->image.letter.group != 0;
         ways[way_count++ % BROKER_QUEUES] = r->queue;
+    }
+    if (r->how == MESSAGE_MOVED)
+        has_overflowed = is_overflow(r);
     if (r->how == MESSAGE_ACCEPTED && r->image.state == STATE_DEAD)
         add(op, DOING_DIES, r->id, true);
     struct doing *d = r->how == MESSAGE_MOVED ? newest_of(op, r->id) : NULL;
@@ -109,11 +135,6 @@ static void look_at_queue(struct broker_op *op, const struct record_queue *r) {
         add(op, DOING_QUEUE_BACK, r->queue, false);
 }
 
-static void look_at_found(struct broker_op *op, const struct record_job_letters *r) {
-    for (uint32_t i = 0; i < r->count; i++)
-        add(op, DOING_FOUND, r->ids[i], false)->job = r->job;
-}
-
 static void look_at(struct broker_op *op, uint8_t type, struct span meta, struct span data) {
     uint64_t ids[RECORD_GONE_IDS];
     struct any_record r;
@@ -132,10 +153,6 @@ static void look_at(struct broker_op *op, uint8_t type, struct span meta, struct
         look_at_queue(op, &r.queue);
     else if (type == RECORD_QUEUE_GONE)
         add(op, DOING_QUEUE_GONE, r.queue_gone.queue, false);
-    else if (type == RECORD_JOB_LETTERS)
-        look_at_found(op, &r.job_letters);
-    else if (type == RECORD_JOB_SKIP)
-        add(op, DOING_SKIPPED, r.job_skip.id, false);
 }
 
 static const uint8_t *bytes_in(const struct chunk_list *list, uint64_t position) {

@@ -79,9 +79,13 @@ struct broker_queue *broker_queue_in_use(struct broker *b, struct place name) {
     return q && !q->is_deleted ? q : NULL;
 }
 
+static bool outlives_queue(const struct broker_message *x) {
+    return broker_rests(x) || broker_is_resent(x);
+}
+
 bool broker_is_seen(const struct broker *b, const struct broker_queue *q) {
     for (size_t i = 0; i < b->message_count && q->is_deleted; i++)
-        if (b->messages[i].queue == q->number && broker_rests(&b->messages[i]))
+        if (b->messages[i].queue == q->number && outlives_queue(&b->messages[i]))
             return true;
     return !q->is_deleted;
 }
@@ -153,7 +157,7 @@ void broker_restart(struct broker *b) {
         x->waiting = x->state == STATE_PENDING && x->next_at > x->updated_at;
     }
     for (size_t i = 0; i < b->queue_count; i++)
-        b->queues[i].passed = 0, b->queues[i].claims = 0; /* neither is durable */
+        b->queues[i].claims = 0; /* it is not durable */
 }
 
 bool broker_is_ready(const struct broker_message *x) {
@@ -365,7 +369,7 @@ void broker_queue_vacate(struct broker_run *r, struct broker_queue *q) {
     q->is_deleted = true;
     q->is_declared = false;
     for (size_t i = b->message_count; i-- > 0;)
-        if (b->messages[i].queue == q->number && !broker_rests(&b->messages[i])) {
+        if (b->messages[i].queue == q->number && !outlives_queue(&b->messages[i])) {
             q->ledger.discarded++;
             broker_remove(b, &b->messages[i]);
         }
@@ -376,6 +380,9 @@ void broker_queue_vacate(struct broker_run *r, struct broker_queue *q) {
 bool broker_bring_back(struct broker_run *r, struct broker_queue *q) {
     if (!q->is_deleted)
         return true;
+    for (size_t i = 0; i < r->op->doing_count; i++)
+        if (r->op->doings[i].kind == DOING_WITHDRAWN && !r->op->doings[i].is_taken)
+            broker_hand_back(r, &r->op->doings[i]);
     struct doing *d = broker_doing(r, q->number, DOING_QUEUE_BACK);
     if (!d && r->op->error != ERR_DISK_FULL)
         broker_object(r, "queue %s is still deleted", place_words(q->name));

@@ -404,15 +404,15 @@ static void step_letter(struct world *w) {
     broker_run(w, op);
 }
 
-/* All letters of a queue: they go in the next tick. */
-static void step_redrive(struct world *w) {
-    struct broker_op *op = broker_op(w, BROKER_JOB, some_queue(w));
-    op->has_to = luck(w, 3);
-    op->to = some_queue(w);
-    op->clear_deaths = luck(w, 3);
-    broker_run(w, op);
-    if (dice(w, 4))
-        tick(w);
+static void step_replays(struct world *w) {
+    const struct place name = some_queue(w);
+    for (int i = 0; i < BROKER_BATCH; i++) {
+        struct broker_op *op = broker_op(w, BROKER_REPLAY, name);
+        op->id = some_message(w, broker_queue_at(&w->broker->live, name),
+                              dice(w, 2) ? STATE_DEAD : STATE_PENDING);
+        op->force = true;
+        broker_run(w, op);
+    }
 }
 
 /* Whoever died most goes on and on, so that there are some with many deaths. */
@@ -495,7 +495,7 @@ static const struct {
     {step_unbind, 25},    {step_declare, 45},  {step_queue_native, 15},   {step_queue_gone, 12},
     {step_purge, 4},      {step_policy, 14},   {step_policy_gone, 14},    {step_publish, 330},
     {step_send, 50},      {step_take, 170},    {step_settle, 220},        {step_letter, 35},
-    {step_redrive, 8},    {step_wander, 140},  {step_turn, 24},           {step_time, 110},
+    {step_replays, 8},    {step_wander, 140},  {step_turn, 24},           {step_time, 110},
     {step_commit, 140},   {step_clean, 70},    {step_crash, 5},           {step_storm, 20},
     {step_disk_fails, 3}, {broker_compare, 8},
 };

@@ -16,7 +16,6 @@ void broker_wait_for_route(struct broker_run *r, struct broker_message *x, enum 
     x->state = STATE_PENDING;
     x->is_unrouted = true;
     x->has_moved = x->is_released = false;
-    x->remains_in = 0;
     x->reason = reason;
     x->is_retry = x->is_alone = x->in_company = false;
     x->next_at = x->expires_at = now + ms;

@@ -156,10 +156,8 @@ static enum err enqueue(struct broker_run *r) {
 
 /* -- consuming ------------------------------------------------------------------------------------------ */
 
-/* What a job sent comes last. The highest priority; of those the one that is there for longest. */
+/* The highest priority; of those the one that is there for longest. */
 static bool goes_before(const struct broker_message *x, const struct broker_message *y) {
-    if (x->behind != y->behind)
-        return y->behind;
     return x->priority != y->priority ? x->priority > y->priority : x->arrival < y->arrival;
 }
 
@@ -186,30 +184,19 @@ static struct broker_message *first_of_turn(struct broker *b, uint64_t queue) {
         return first;
     for (size_t i = 0; i < b->message_count; i++) {
         struct broker_message *x = &b->messages[i];
-        if (x->queue == queue && x->priority == 0 && !x->behind && broker_is_ready(x) &&
+        if (x->queue == queue && x->priority == 0 && broker_is_ready(x) &&
             (!lower || goes_before(x, lower)))
             lower = x;
     }
     return lower && lower->arrival < first->arrival ? lower : first;
 }
 
-/* One in ten is one that a job sent, when the first of them has waited for a second. */
-static struct broker_message *first_to_go(struct broker *b, uint64_t queue, int64_t now) {
-    struct broker_message *sent = NULL;
-    for (size_t i = 0; i < b->message_count && broker_queue_of(b, queue)->passed >= 9; i++) {
-        struct broker_message *x = &b->messages[i];
-        if (x->queue == queue && x->behind && broker_is_ready(x) && (!sent || goes_before(x, sent)))
-            sent = x;
-    }
-    return sent && sent->updated_at + 1000 <= now ? sent : first_of_turn(b, queue);
-}
-
 /* Those that are over die on the way. */
 static struct broker_message *next_ready(struct broker_run *r, uint64_t queue) {
     struct broker_message *x;
-    while (!r->is_cut && !r->wrong[0] && (x = first_to_go(r->b, queue, r->op->now)) &&
-           x->expires_at && x->expires_at <= r->op->now) {
-        if (r->op->full && !broker_doing(r, x->id, DOING_EXPIRES))
+    while (!r->is_cut && !r->wrong[0] && (x = first_of_turn(r->b, queue)) && x->expires_at &&
+           x->expires_at <= r->op->now) {
+        if (r->op->full && !broker_doing(r, x->id, -1))
             return NULL;
         broker_die(r, x, REASON_EXPIRED, false);
     }
@@ -220,13 +207,9 @@ static void hand_out(struct broker_run *r, struct broker_message *x, struct brok
                      bool in_company) {
     int64_t lease_ms = r->op->claim.lease_ms ? r->op->claim.lease_ms : q->native.policy.lease_ms;
     x->state = STATE_PROCESSING;
-    if (x->remains_in)
-        x->may_join = x->remains_in;
-    x->remains_in = 0; /* in no job any more, if it was a letter here */
     x->next_at = lease_ms < 0 ? 0 : r->op->now + lease_ms;
     x->is_retry = false;
     x->in_company = in_company;
-    q->passed = x->behind ? 0 : q->passed + 1;
     q->claims++;
     if (!x->expires_at && x->redrive_count && x->deliveries == x->deliveries_before && x->ttl_ms)
         x->expires_at = r->op->now + x->ttl_ms;
@@ -403,7 +386,6 @@ void broker_work(struct broker_run *r) {
         [BROKER_REPLAY] = broker_replay,
         [BROKER_DISCARD] = broker_discard,
         [BROKER_EDIT] = broker_edit,
-        [BROKER_JOB] = broker_job_start,
     };
     r->ret->error = verbs[r->op->kind](r);
 }
@@ -478,20 +460,18 @@ void broker_tick(struct broker_run *r) {
         struct doing *d = &r->op->doings[i];
         if (d->is_taken)
             continue;
+        if (broker_is_evicted_letter(r->b, d)) {
+            const int64_t expires_at = broker_find(r->b, d->id)->expires_at;
+            d->kind = expires_at && expires_at <= r->op->now ? DOING_EXPIRES : DOING_LENGTH;
+        }
         if (d->kind == DOING_LEASE)
             lease_ends(r, d, broker_find(r->b, d->id));
         else if (d->kind == DOING_EXPIRES)
             expires(r, d, broker_find(r->b, d->id));
         else if (d->kind == DOING_LENGTH)
             broker_lose_head(r, d);
-        else if (d->kind == DOING_FOUND)
-            broker_find_letter(r, d);
-        else if (d->kind == DOING_SENT)
-            broker_send(r, d);
-        else if (d->kind == DOING_SKIPPED)
-            broker_skip(r, d);
-        else if (d->kind == DOING_QUEUE_BACK)
-            broker_comes_back(r, d);
+        else if (d->kind == DOING_WITHDRAWN)
+            broker_hand_back(r, d);
         else if (d->kind == DOING_QUEUE_GONE)
             broker_queue_goes(r, d);
     }
@@ -501,7 +481,6 @@ void broker_tick(struct broker_run *r) {
     if (!r->op->full) {
         nothing_is_due(r);
         broker_routes_are_used(r);
-        broker_jobs_are_done(r);
         if (!r->op->is_rerouting)
             no_queue_is_left(r);
         if (r->op->limit == UINT32_MAX) /* else its frames that empty queues may be missing */

@@ -42,7 +42,7 @@ static bool same_ledger(const struct complaint *c, const char *of, uint64_t id,
 struct sums {
     uint64_t count[STATE_COUNT], ready, held, parked_keys, bytes, dead_by[REASON_COUNT], groups,
         moved_letters, dead_letters;
-    int64_t oldest_death_at, oldest_dead_at;
+    int64_t oldest_death_at, soonest_expiry;
 };
 
 static void take_older(int64_t *oldest, int64_t died_at) {
@@ -65,6 +65,9 @@ static struct sums sums_of(const struct model *m, int queue) {
             s.groups += !seen[cause];
             seen[cause] = true;
             take_older(&s.oldest_death_at, x->died_at);
+            const int64_t keep_ms = m->queues[x->queue].policy.keep_dead_ms;
+            if (keep_ms)
+                take_older(&s.soonest_expiry, x->died_at + keep_ms);
         }
         if (x->queue != queue)
             continue;
@@ -80,7 +83,6 @@ static struct sums sums_of(const struct model *m, int queue) {
         if (x->state != STATE_DEAD)
             continue;
         s.dead_by[x->reason]++;
-        take_older(&s.oldest_dead_at, x->died_at);
     }
     return s;
 }
@@ -102,9 +104,7 @@ static bool same_counts(const struct complaint *c, const struct model *m, int qu
     SAME("queue", id, "groups", v->groups, s.groups);
     SAME("queue", id, "moved_letters", v->moved_letters, s.moved_letters);
     SAME("queue", id, "oldest_death_at", v->oldest_death_at, s.oldest_death_at);
-    int64_t keep_ms = m->queues[queue].policy.keep_dead_ms;
-    SAME("queue", id, "soonest_expiry", v->soonest_expiry,
-         s.oldest_dead_at && keep_ms ? s.oldest_dead_at + keep_ms : 0);
+    SAME("queue", id, "soonest_expiry", v->soonest_expiry, s.soonest_expiry);
     return true;
 }
 
@@ -373,16 +373,16 @@ static bool same_bytes(const struct complaint *c, const struct model_message *x,
 
 static bool same_letter(const struct complaint *c, const struct model *m,
                         const struct model_message *x, const struct message_view *v) {
-    bool is_dead = x->state == STATE_DEAD, is_discarded = x->state == STATE_DISCARDED;
+    bool is_discarded = x->state == STATE_DISCARDED;
     int64_t keep_ms = m->queues[x->queue].policy.keep_dead_ms;
     bool is_letter = model_is_letter(x) || is_discarded;
     SAME("message", x->id, "reason", v->reason, is_letter ? x->reason : REASON_NONE);
     SAME("message", x->id, "died_at", v->died_at, is_letter ? x->died_at : 0);
     SAME("message", x->id, "dead_seq", v->dead_seq, is_letter ? x->dead_seq : 0);
     SAME("message", x->id, "dead_expires_at", v->dead_expires_at,
-         is_discarded         ? x->next_at
-         : is_dead && keep_ms ? x->died_at + keep_ms
-                              : 0);
+         is_discarded           ? x->next_at
+         : is_letter && keep_ms ? x->died_at + keep_ms
+                                : 0);
     SAME("message", x->id, "discard_reason", v->discard_reason,
          is_discarded ? x->why : DISCARD_NONE);
     SAME("message", x->id, "redrive_count", v->redrive_count, x->redrive_count);

@@ -3,7 +3,7 @@
 #include "sim/world.h"
 
 #include "base/clock.h"
-#include "engine/engine_int.h"
+#include "engine/lifecycle/resend.h"
 #include "sim/steps_int.h"
 
 #include <stdio.h>
@@ -146,10 +146,6 @@ static void spoil_jobs(struct world *w, bool begins) {
         struct job *j = st->jobs[i];
         uint32_t *value =
             w->control == CONTROL_JOB_NO_STOP ? &j->image.stop_if_ppm : &j->image.sample;
-        if (w->control == CONTROL_JOB_TOO_FAST) {
-            j->due_ns = 0;
-            continue;
-        }
         if (begins) {
             saved[i] = *value;
             *value = w->control == CONTROL_JOB_NO_STOP ? STOP_NEVER : *value + 3;
@@ -176,7 +172,7 @@ static void spoil_retention(struct world *w, bool begins) {
 }
 
 void world_spoil_tick(struct world *w, bool begins) {
-    if (w->control >= CONTROL_JOB_TOO_FAST && w->control <= CONTROL_JOB_NO_STOP)
+    if (w->control == CONTROL_JOB_NO_SAMPLE || w->control == CONTROL_JOB_NO_STOP)
         spoil_jobs(w, begins);
     else if (w->control == CONTROL_LETTER_EARLY)
         spoil_retention(w, begins);
@@ -242,10 +238,6 @@ bool world_replay_spoilt(struct world *w, const struct op *op) {
         (w->control != CONTROL_AUDIT_LOST && w->control != CONTROL_AUDIT_APART))
         return false;
     const struct act act = model_act(op->who), who = act_cut(&act);
-    struct record_state r = change_of(e, s, op->now, EVENT_REPLAYED);
-    send_again(e, s, op->now, &r);
-    r.image.letter.job_part = JOB_PART_NONE;
-    r.event.worker = who.actor;
     const struct audit_entry entry = {.at = op->now,
                                       .action = AUDIT_REPLAY,
                                       .count = 1,
@@ -254,9 +246,14 @@ bool world_replay_spoilt(struct world *w, const struct op *op) {
                                       .actor = who.actor,
                                       .reason = who.reason,
                                       .result = span_str("sent again, forced")};
-    emit_state(e, &r);
-    if (w->control == CONTROL_AUDIT_LOST)
-        return true;
+    struct resend_plan plan;
+    resend_plan_init(&plan);
+    const struct resend_request request = {.via = queue_at(&e->st, s->queue), .force = true};
+    const bool is_sent = resend_plan(e, s, op->now, &request, &plan) == RESEND_OK &&
+                         resend_commit(e, &plan, who.actor, NULL) == OK;
+    resend_plan_release(&plan);
+    if (!is_sent || w->control == CONTROL_AUDIT_LOST)
+        return is_sent;
     world_write_now(w);
     log_frame_begin(e->log, audit_bytes(&entry));
     append_audit(e, &entry);

@@ -1,7 +1,7 @@
 /* What the engine does not show of a message, but chose: looked up in its memory and its log. */
 #include "sim/model_int.h"
 
-#include "engine/engine_int.h"
+#include "engine/lifecycle/resend.h"
 
 /* As it was right after the failure. */
 static void take_failure(struct engine *e, uint64_t at, size_t bytes, struct looked *ret) {
@@ -15,6 +15,21 @@ static void take_failure(struct engine *e, uint64_t at, size_t bytes, struct loo
     ret->is_alone = r.image.is_alone;
 }
 
+bool look_was_delayed(struct engine *e, uint64_t id) {
+    struct message_view v;
+    if (engine_letter(e, id, &v) != OK || !v.is_letter || v.source.n == 0 ||
+        span_equal(v.source, v.origin))
+        return false;
+    const struct slot *s = slot_at(&e->st, slot_find(&e->st, id));
+    struct resend_plan plan;
+    resend_plan_init(&plan);
+    const struct span home =
+        resend_default_destination(e, s, &(struct resend_request){.home = true}, &plan);
+    const bool was_delayed = span_equal(home, slot_source(&e->st, s));
+    resend_plan_release(&plan);
+    return was_delayed;
+}
+
 struct looked look_inside(struct engine *e, uint64_t id, uint32_t attempt, enum event failure) {
     uint32_t i = slot_find(&e->st, id);
     if (!i)
@@ -23,6 +38,7 @@ struct looked look_inside(struct engine *e, uint64_t id, uint32_t attempt, enum 
     const struct extra *x = slot_extra(&e->st, s);
     struct looked l = {.position = x->history,
                        .waits = s->aside,
+                       .died_at = x->letter ? slot_letter(&e->st, s)->died_at : 0,
                        .exempt_deliveries = s->untried,
                        .in_company = x->in_company,
                        .is_excused = x->is_excused,

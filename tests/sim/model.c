@@ -14,6 +14,7 @@
 void op_release(struct op *op) {
     free(op->seen);
     free(op->ended);
+    free(op->delayed);
     op->seen = op->ended = NULL;
     op->seen_count = op->seen_cap = 0;
 }
@@ -114,7 +115,7 @@ struct model_message *message_put(struct model *m, uint64_t id, int queue, int64
     return &m->messages[i];
 }
 
-void message_remove(struct model *m, size_t i) {
+void model_remove(struct model *m, size_t i) {
     m->free_stories[m->free_story_count++] = m->messages[i].story;
     memmove(&m->messages[i], &m->messages[i + 1], (--m->message_count - i) * sizeof *m->messages);
 }
@@ -560,7 +561,7 @@ static void key_park(struct run *r, struct outcome *ret) {
 static void forget_queue(struct model *m, int queue) {
     for (size_t i = m->message_count; i > 0; i--)
         if (m->messages[i - 1].queue == queue) {
-            message_remove(m, i - 1);
+            model_remove(m, i - 1);
             m->dropping_messages++;
         }
     size_t kept = 0;
@@ -650,6 +651,7 @@ void model_apply(struct model *m, struct op *op, struct engine *look, struct out
         [OP_TICK] = tick_whole,
     };
     struct run r = {m, op, look, op->limit, wrong, wrong_bytes, NULL};
+    model_mark_delayed(&r);
     wrong[0] = '\0';
     op->seen_next = 0;
     if (look)
@@ -673,8 +675,6 @@ void model_restart(struct model *m) {
     model_turns_restart(m);
     for (size_t i = 0; i < m->message_count; i++)
         touch(&m->messages[i], m->messages[i].updated_at);
-    for (size_t i = 0; i < m->job_count; i++)
-        m->jobs[i].is_restarted = true;
     for (int i = 0; i < MODEL_QUEUES; i++) {
         struct model_queue *q = &m->queues[i];
         memset(&q->outcomes, 0, sizeof q->outcomes);

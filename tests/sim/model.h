@@ -114,6 +114,8 @@ struct op {
     bool is_rest;    /* a tick that goes on where a crash ended it */
     uint64_t *ended; /* the messages whose leases had ended by then */
     size_t ended_count;
+    uint64_t *delayed; /* the letters for which look_was_delayed held before it */
+    size_t delayed_count;
     bool ended_tight; /* the disk may have had no room to move a dead letter */
     enum err error;   /* what the engine said, where only it can know (ERR_DISK_FULL) */
     uint64_t end;     /* position in the log after it */
@@ -206,8 +208,9 @@ struct model_message {
     uint64_t origin_id; /* it had where it was imported from; 0 = the same */
     int8_t origin;      /* a queue, -1 = none */
     enum discard_reason why;
-    bool was_moved; /* dead or discarded: it was pending in a dead-letter queue */
-    int source;     /* 1 + the queue where it failed; 0 = the queue that stores it */
+    bool was_delayed; /* look_was_delayed */
+    bool was_moved;   /* dead or discarded: it was pending in a dead-letter queue */
+    int source;       /* 1 + the queue where it failed; 0 = the queue that stores it */
     struct {
         uint64_t serial, rank; /* rank 0 = not ordered */
         int64_t ttl_ms;
@@ -311,14 +314,11 @@ struct model_job {
     uint64_t succeeded_before, died_before; /* what the share of stop_if leaves out */
     int64_t reached_at;                     /* selection has come to this place */
     uint64_t reached_seq;
-    int64_t due_ns;                   /* by its rate, the next letter goes at this time or later */
-    bool is_restarted, may_be_loaded; /* it begins anew */
     bool target_gone; /* what it stopped for; else for the share of those that died again */
     /* Within a tick: */
     bool acts;         /* it may send */
     bool adopts;       /* selects beside others: its counts are taken from the engine */
     bool has_selected; /* selection came to its end */
-    uint64_t went;     /* letters, by its doing */
     uint64_t sent_before;
     struct letter_place last; /* of those that went */
 };
@@ -374,7 +374,7 @@ void model_copy(struct model *to, const struct model *from);
 void model_apply(struct model *m, struct op *op, struct engine *look, struct outcome *ret,
                  char *wrong, size_t wrong_bytes);
 
-/* What a restart changes: who waits is decided anew from times, rates begin anew. */
+/* What a restart changes: who waits is decided anew from times. */
 void model_restart(struct model *m);
 
 /* When the lease of a message in work may end: the time counts in which its worker could report. */
@@ -415,6 +415,10 @@ bool model_matches_waiting(const struct model *m, const struct letter_filter *f,
 bool model_was_sent_since(const struct model_message *x, int64_t at);
 /* Makes the job of the operation, as far as its selection, in a model that is not needed any more. */
 const struct model_job *model_plan(struct model *m, struct op *op);
+
+/* True if the engine takes the origin of a letter in a dead-letter queue for a delay. The models adopt this decision, which the world of
+ * the life cycle checks. (look.c) */
+bool look_was_delayed(struct engine *e, uint64_t id);
 
 /* -- compared (compare.c, compare_letters.c) ------------------------------------------------------ */
 

@@ -80,7 +80,7 @@ static int64_t wait_of(struct run *r, const struct model_message *x, enum event 
     struct looked l = {0};
     if (r->look)
         l = look_inside(r->look, x->id, x->deliveries, event);
-    if (r->look && !l.failed_next_at)
+    if (r->look && !l.failed_next_at && !retention_is_over(r, x))
         object(r, "message %llu should not have died", (unsigned long long)x->id);
     return (int64_t)remember(r, (uint64_t)(l.failed_next_at - r->op->now));
 }
@@ -96,7 +96,7 @@ static int64_t backoff(struct run *r, const struct model_message *x, enum event 
         return most;
     least = v->backoff.jitter == JITTER_FULL ? 0 : most / 2;
     int64_t wait = wait_of(r, x, event);
-    if (wait < least || wait > most)
+    if ((wait < least || wait > most) && !retention_is_over(r, x))
         object(r, "message %llu waits %lld ms, which is not in %lld..%lld",
                (unsigned long long)x->id, (long long)wait, (long long)least, (long long)most);
     return wait;
@@ -179,18 +179,16 @@ static void go_back(struct run *r, struct model_message *x, enum event event,
     x->is_retry = true;
 }
 
-/* A letter that runs out of deliveries in its dead-letter queue, and stays there, keeps its reason. */
-static enum reason stored_reason(const struct model_message *x, enum reason reason, int to) {
-    bool is_exhausted = reason != REASON_PERMANENT && reason != REASON_EXPIRED;
-    return is_exhausted && to < 0 && x->source && x->dead_seq ? x->reason : reason;
-}
-
 /* It says who had it. */
-static void die_of(struct run *r, struct model_message *x, enum reason reason, int to) {
+static void die_of(struct run *r, struct model_message *x, enum reason reason, int to,
+                   bool is_at_limit) {
     x->is_alone = false;
     x->error_worker = x->worker;
     x->error_version = x->version;
-    die(r, x, reason, x->version, to < 0);
+    if (is_at_limit && to < 0 && x->dead_seq)
+        die_in_dlq(r, x);
+    else
+        die(r, x, reason, x->version, to < 0);
 }
 
 static void note_outcome(struct run *r, int queue, const struct meaning *v, uint32_t tag,
@@ -248,7 +246,7 @@ void fail(struct run *r, struct model_message *x, enum event event, uint32_t tag
     bool is_before_crash = was_before_crash(r->op, x);
     if (reason != REASON_NONE) {
         to = target_with_room(r, x, reason);
-        die_of(r, x, is_generic ? stored_reason(x, reason, to) : reason, to);
+        die_of(r, x, reason, to, is_generic && reason != REASON_PERMANENT);
     } else {
         go_back(r, x, event, &v);
     }
@@ -268,7 +266,10 @@ void die_waiting(struct run *r, struct model_message *x, enum reason reason) {
     int to = target_with_room(r, x, reason);
     if (reason == REASON_EXPIRED && to >= 0 && end_delay(r, x, to))
         return;
-    die(r, x, stored_reason(x, reason, to), 0, to < 0);
+    if (to < 0 && x->dead_seq)
+        die_in_dlq(r, x);
+    else
+        die(r, x, reason, x->has_error ? x->error_version : 0, to < 0);
     tell(r->m, x, r->op->now, (struct model_line){.event = EVENT_EXPIRED});
     touch(x, r->op->now);
     if (to >= 0)

@@ -19,6 +19,7 @@ struct model_death {
     int queue, owner;
     enum reason reason;
     bool reopens;
+    size_t kept_group;  /* of a letter that keeps its cause, or 0 */
     bool stays;         /* it does not move on to a target */
     bool is_taken_back; /* no death, but it has a number, too */
     int letter_in;      /* the queue that it moved on to and is a letter in; -1 = none */
@@ -49,6 +50,7 @@ bool engine_has(struct run *r, const struct model_message *x, struct message_vie
 
 struct looked {
     uint32_t exempt_deliveries;
+    int64_t died_at;
     uint64_t position; /* of the newest line of its story: the order in which things were done */
     bool waits, in_company, is_excused;
     enum crowd crowd;
@@ -64,7 +66,7 @@ struct looked look_inside(struct engine *e, uint64_t id, uint32_t attempt, enum 
 
 /* A message of that id, pending and new, with an empty story. Moves those of greater ids. */
 struct model_message *message_put(struct model *m, uint64_t id, int queue, int64_t now);
-void message_remove(struct model *m, size_t i);
+void model_remove(struct model *m, size_t i);
 /* Adds a line to its story; attempt and times are put in. */
 void tell(struct model *m, struct model_message *x, int64_t now, struct model_line line);
 /* It was changed: what follows from that. */
@@ -176,12 +178,15 @@ void make_way(struct run *r);
 
 /* It is dead; `stays`: and does not move on. */
 void die(struct run *r, struct model_message *x, enum reason reason, uint8_t version, bool stays);
+/* A letter reaches a limit of its dead-letter queue, and stays there with its reason, cause and version. */
+void die_in_dlq(struct run *r, struct model_message *x);
 /* It moved on, and is a letter there, too. */
 void letter_lies_in(struct run *r, const struct model_message *x, int queue);
 /* A death reaches its cause group. */
 void group_join(struct run *r, const struct model_death *d);
 /* When it dies of its time to live in a queue that it is sent again to; 0 = not yet. */
 int64_t model_expiry_of_sent(const struct model *m, int queue, int64_t now, int64_t ttl_ms);
+void model_mark_delayed(struct run *r);
 /* Where a letter goes when nobody says where to: -1 = that queue is gone. */
 int model_way_of(const struct model *m, int via, const struct model_message *x);
 void go_again(const struct model *m, struct model_message *x, int64_t now);
@@ -236,4 +241,7 @@ void cancels_end_tick(struct run *r);
 void jobs_begin_tick(struct run *r);
 /* What becomes of dead letters: sent, discarded and purged by jobs, taken by retention. */
 void letters_go(struct run *r);
+/* Retention removes such a letter of a dead-letter queue in the tick in which its lease ends. */
+bool retention_is_over(const struct run *r, const struct model_message *x);
+bool returned_letter_expires(struct run *r, struct model_message *x);
 void jobs_end_tick(struct run *r);

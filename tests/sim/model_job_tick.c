@@ -7,14 +7,11 @@
 
 #include <stdio.h>
 
-#define NS_PER_MS 1000000
-#define CATCH_UP_NS 1000000000
-
 /* -- retention --------------------------------------------------------------------------------------- */
 
 static int64_t retained_until(const struct model *m, const struct model_message *x) {
     int64_t keep_ms = m->queues[x->queue].policy.keep_dead_ms;
-    if (!keep_ms || x->state != STATE_DEAD)
+    if (!keep_ms || !x->dead_seq || !x->group || x->state == STATE_DISCARDED)
         return INT64_MAX;
     int64_t until = x->died_at + keep_ms;
     return until < x->idempotency_until ? x->idempotency_until : until;
@@ -40,27 +37,9 @@ static bool selects_alone(const struct run *r, const struct model_job *j) {
         if (m->jobs[i].acts && &m->jobs[i] != j)
             return false;
     for (size_t i = 0; i < m->message_count; i++)
-        if (m->messages[i].state == STATE_DEAD && retained_until(m, &m->messages[i]) <= r->op->now)
+        if (retained_until(m, &m->messages[i]) <= r->op->now)
             return false;
     return m->dropping_messages == 0 && !j->adopts;
-}
-
-static int64_t interval_ns(const struct model_job *j) {
-    return j->rate_milli ? INT64_C(1000000000000) / (int64_t)j->rate_milli : 0;
-}
-
-/* A restart does not know what went just before. */
-static int64_t first_due(const struct model_job *j, int64_t now) {
-    return now * NS_PER_MS + interval_ns(j);
-}
-
-/* The first time it acts since a restart; on a full disk perhaps not yet. */
-static void load(struct run *r, struct model_job *j) {
-    int64_t due_ns = first_due(j, r->op->now);
-    if (j->is_restarted || (j->may_be_loaded && due_ns < j->due_ns))
-        j->due_ns = due_ns;
-    j->may_be_loaded = (j->is_restarted || j->may_be_loaded) && r->op->full;
-    j->is_restarted = false;
 }
 
 void jobs_begin_tick(struct run *r) {
@@ -70,10 +49,7 @@ void jobs_begin_tick(struct run *r) {
         j->acts = j->state == JOB_SAMPLING || j->state == JOB_RUNNING;
         j->has_selected = false;
         j->adopts = j->adopts && !model_job_has_ended(j);
-        j->went = 0;
         j->sent_before = j->sent;
-        if (j->acts)
-            load(r, j);
         j->last = (struct letter_place){INT64_MIN, 0};
     }
     for (size_t i = 0; i < m->job_count; i++) {
@@ -104,7 +80,6 @@ static void goes(struct run *r, struct model_job *j, const struct model_message 
                (unsigned long long)x->id);
     if (!goes_by_rank(j, x) && is_before(j->last, place))
         j->last = place;
-    j->went++;
 }
 
 static void leaves_group(struct run *r, const struct model_message *x) {
@@ -330,12 +305,24 @@ static bool letter_goes(struct run *r, struct model_message *x) {
     return false;
 }
 
+bool retention_is_over(const struct run *r, const struct model_message *x) {
+    return r->tick && retained_until(r->m, x) <= r->op->now;
+}
+
+bool returned_letter_expires(struct run *r, struct model_message *x) {
+    struct message_view v;
+    if (!retention_is_over(r, x) || !remember(r, r->look && !engine_has(r, x, &v)))
+        return false;
+    went(r, x, true);
+    return true;
+}
+
 void letters_go(struct run *r) {
     struct model *m = r->m;
     find_copies(r);
     for (size_t i = 0; i < m->message_count;)
         if (letter_goes(r, &m->messages[i]))
-            message_remove(m, i);
+            model_remove(m, i);
         else
             i++;
     for (int q = 0; q < MODEL_QUEUES; q++) {
@@ -613,21 +600,6 @@ static void hear_news(struct run *r) {
 
 /* -- after: what has to be ------------------------------------------------------------------------------ */
 
-/* So many letters a second, and when it was held up, those of one second at once. */
-static void check_rate(struct run *r, struct model_job *j) {
-    if (!j->rate_milli || !j->went)
-        return;
-    int64_t interval = interval_ns(j);
-    int64_t now_ns = r->op->now * NS_PER_MS, due = j->due_ns;
-    if (due < now_ns - CATCH_UP_NS)
-        due = now_ns - CATCH_UP_NS;
-    uint64_t most = due > now_ns ? 0 : (uint64_t)((now_ns - due) / interval) + 1;
-    if (j->went > most && !r->op->is_rest)
-        object(r, "job %u: %llu letters went at once, its rate allows %llu", j->number,
-               (unsigned long long)j->went, (unsigned long long)most);
-    j->due_ns = r->op->is_rest ? first_due(j, r->op->now) : due + (int64_t)j->went * interval;
-}
-
 /* None that still remains came before one that went. */
 static void check_order(struct run *r) {
     for (size_t i = 0; i < r->m->message_count; i++) {
@@ -679,7 +651,6 @@ void jobs_end_tick(struct run *r) {
     hear_news(r);
     for (size_t i = 0; i < m->job_count; i++) {
         struct model_job *j = &m->jobs[i];
-        check_rate(r, j);
         bool acts = j->state == JOB_SAMPLING || j->state == JOB_RUNNING;
         if (j->has_selected)
             object(r, "job %u: the audit does not tell that it selected", j->number);

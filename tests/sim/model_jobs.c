@@ -6,8 +6,6 @@
 
 #include <assert.h>
 
-#define NS_PER_MS 1000000
-
 struct model_job *model_job(struct model *m, uint32_t number) {
     return number > 0 && number <= m->job_count && !m->jobs[number - 1].is_forgotten
                ? &m->jobs[number - 1]
@@ -93,8 +91,7 @@ static bool is_wanted(const struct model *m, const struct letter_filter *f, int6
         return (as_letter ? x->died_at : x->created_at) < parsed_at - (int64_t)f->value * 1000;
     case BY_EXPIRES:
         keep_ms = m->queues[x->queue].policy.keep_dead_ms;
-        return keep_ms && x->state == STATE_DEAD &&
-               x->died_at + keep_ms > parsed_at + (int64_t)f->value * 1000;
+        return keep_ms && x->died_at + keep_ms > parsed_at + (int64_t)f->value * 1000;
     case BY_VERSION:
         return x->death_version == f->value;
     case BY_PRIORITY:
@@ -274,7 +271,6 @@ static struct model_job *job_make(struct model *m, const struct op *op) {
         .created_at = op->now,
         .changed_at = op->now,
         .reached_at = INT64_MIN,
-        .due_ns = op->now * NS_PER_MS,
     };
     return j;
 }
@@ -370,6 +366,5 @@ void job_change(struct run *r, struct outcome *ret) {
     if (c->has_stop_if)
         j->stop_if_ppm = c->stop_if_ppm;
     j->changed_at = op->now;
-    j->due_ns = op->now * NS_PER_MS;
     audit_job(r, j, AUDIT_JOB_CHANGED, op->who);
 }

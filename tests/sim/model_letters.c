@@ -127,20 +127,20 @@ static void count_in(struct model_bucket *buckets, size_t *count, size_t size, i
     *count = kept;
 }
 
-static void count_version(struct model_group *g, uint8_t version) {
+static void count_version(struct model_group *g, uint8_t version, unsigned deaths) {
     size_t i = 0;
     while (i < g->version_count && g->versions[i] != version)
         i++;
     if (i == g->version_count)
         g->versions[g->version_count++] = version;
-    g->version_total[i]++;
+    g->version_total[i] += deaths;
 }
 
 /* One that moves on is counted, and leaves its group as it was. */
 void group_join(struct run *r, const struct model_death *d) {
     struct model *m = r->m;
     struct failure_facts facts = facts_of(d);
-    uint64_t key = key_of(&facts);
+    uint64_t key = d->kept_group ? m->groups[d->kept_group - 1].key : key_of(&facts);
     size_t i = group_find(m, d->queue, key);
     if (i == m->group_count) {
         i = group_make(r, d, key);
@@ -156,7 +156,7 @@ void group_join(struct run *r, const struct model_death *d) {
     if (!g->first_seen || d->died_at < g->first_seen)
         g->first_seen = d->died_at;
     if (d->version)
-        count_version(g, d->version);
+        count_version(g, d->version, 1);
     count_in(g->minutes, &g->minute_count, MODEL_MINUTES, d->died_at / 60000);
     count_in(g->hours, &g->hour_count, MODEL_HOURS, d->died_at / 3600000);
 }
@@ -187,7 +187,8 @@ void letter_lies_in(struct run *r, const struct model_message *x, int queue) {
         group_join(r, &d);
 }
 
-void die(struct run *r, struct model_message *x, enum reason reason, uint8_t version, bool stays) {
+static void record_death(struct run *r, struct model_message *x, enum reason reason,
+                         uint8_t version, bool stays, size_t kept_group) {
     struct model_queue *q = &r->m->queues[x->queue];
     x->state = STATE_DEAD;
     x->reason = reason;
@@ -205,7 +206,8 @@ void die(struct run *r, struct model_message *x, enum reason reason, uint8_t ver
         c->died_again++;
     x->was_moved = false;
     struct model_death d = death_of(x, stays);
-    d.reopens = stays || will_be_letter(r->m, x, reason);
+    d.kept_group = kept_group;
+    d.reopens = !kept_group && (stays || will_be_letter(r->m, x, reason));
     if (!r->tick) {
         x->dead_seq = r->m->next_dead_seq++;
         group_join(r, &d);
@@ -218,6 +220,14 @@ void die(struct run *r, struct model_message *x, enum reason reason, uint8_t ver
         object(r, "message %llu should have died", (unsigned long long)x->id);
     d.position = remember(r, l.position);
     r->tick->deaths[r->tick->death_count++] = d;
+}
+
+void die(struct run *r, struct model_message *x, enum reason reason, uint8_t version, bool stays) {
+    record_death(r, x, reason, version, stays, 0);
+}
+
+void die_in_dlq(struct run *r, struct model_message *x) {
+    record_death(r, x, x->reason, x->death_version, true, x->group);
 }
 
 /* -- one letter ---------------------------------------------------------------------------------------- */
@@ -238,10 +248,18 @@ bool model_is_letter(const struct model_message *x) {
     return x->state == STATE_DEAD || (x->state == STATE_PENDING && x->group && x->dead_seq);
 }
 
+void model_mark_delayed(struct run *r) {
+    for (size_t i = 0; i < r->m->message_count; i++)
+        r->m->messages[i].was_delayed = false;
+    for (size_t i = 0; i < r->op->delayed_count; i++)
+        model_find(r->m, r->op->delayed[i])->was_delayed = true;
+}
+
 int model_way_of(const struct model *m, int via, const struct model_message *x) {
     if (via != x->queue || (x->state == STATE_DEAD && !x->was_moved))
         return via;
-    return m->queues[x->origin].exists ? x->origin : -1;
+    const int home = x->was_delayed ? model_owner_of(x) : x->origin;
+    return m->queues[home].exists ? home : -1;
 }
 
 /* The message of the operation in that state (dead: any letter), or an error. */
@@ -364,7 +382,7 @@ void edit(struct run *r, struct outcome *ret) {
     const struct op_item *item = &op->items[0];
     uint32_t bytes = op->has_payload ? item->payload.bytes : x->payload.bytes;
     int to = model_way_of(m, op->queue, x);
-    if (queue_is_full(m, to, 1, bytes))
+    if (op->error == ERR_QUEUE_FULL && queue_is_full(m, to, 1, bytes))
         ret->error = ERR_QUEUE_FULL;
     if (!goes_on(r, ret))
         return;
@@ -429,7 +447,9 @@ void join_taken_back(struct run *r, struct model_message *x) {
         r->m->groups[i].first_seen = r->m->groups[i].last_seen = r->op->now;
     }
     x->group = i + 1;
-    x->death_version = 0;
+    x->death_version = x->has_error ? x->error_version : 0;
+    if (x->death_version)
+        count_version(&r->m->groups[i], x->death_version, 0);
 }
 
 void take_back(struct run *r, struct model_message *x, struct model_line line) {

@@ -178,11 +178,9 @@ static bool is_worked_on(const struct model *m, int queue) {
 bool end_delay(struct run *r, struct model_message *x, int to) {
     struct model *m = r->m;
     int from = x->queue;
-    if (is_worked_on(m, from) || m->queues[to].ledger.accepted == 0 || !is_worked_on(m, to))
+    if (is_worked_on(m, from) ||
+        !remember(r, r->look && look_inside(r->look, x->id, 0, EVENT_NONE).died_at != r->op->now))
         return false;
-    struct job_counts *c = job_leave(m, x);
-    if (c)
-        c->succeeded++;
     x->trail = marked_trail(m, x);
     x->trail.serials[x->trail.n] = (uint32_t)m->queues[from].serial;
     x->trail.reasons[x->trail.n++] = REASON_EXPIRED;

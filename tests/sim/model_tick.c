@@ -55,6 +55,8 @@ static bool has_opened(struct run *r, int queue) {
 /* When the breaker was open by then, the message went back as it was, at once. */
 static enum lease what_was(struct run *r, const struct model_message *x) {
     struct looked l = look_at(r, x);
+    if (!l.position && retention_is_over(r, x))
+        return UNKNOWN;
     if (l.failed_next_at != r->op->now)
         return COSTS;
     if (l.has_counts)
@@ -123,6 +125,8 @@ static bool message_due(struct run *r, struct model_message *x) {
     int64_t now = r->op->now;
     if (x->state == STATE_PENDING && x->expires_at && x->expires_at <= now && was_done(r, x))
         die_waiting(r, x, REASON_EXPIRED);
+    if (x->state == STATE_PENDING && returned_letter_expires(r, x))
+        return true;
     if (x->kept && x->idempotency_until <= now)
         x->kept = false;
     return x->state == STATE_DISCARDED && x->next_at <= now && x->idempotency_until <= now &&
@@ -154,7 +158,7 @@ static void messages_due(struct run *r) {
         }
         if (m->messages[i].group)
             r->tick->group_left[m->messages[i].group - 1] = true;
-        message_remove(m, i);
+        model_remove(m, i);
     }
     waits_end(r);
 }
@@ -227,7 +231,7 @@ static void retention(struct run *r, int queue) {
         if (!by_time && over == 0)
             object(r, "message %llu went before its retention was over", (unsigned long long)x->id);
         over -= !by_time && over > 0;
-        message_remove(m, i);
+        model_remove(m, i);
     }
 }
 
@@ -257,7 +261,7 @@ void make_way(struct run *r) {
         if (!is_there && x->kept)
             object(r, "message %llu keeps a key known, and is gone", (unsigned long long)x->id);
         if (!is_there) {
-            message_remove(m, --i);
+            model_remove(m, --i);
         } else if (remember(r, v.is_emptied) && !x->is_emptied) {
             x->is_emptied = true;
             x->payload = x->headers = (struct content){0};

@@ -3,9 +3,9 @@
  * usage: sim [--world NAME] [--seed N] [--seeds COUNT] [--steps N] [--trace] [--reduce] [--control NAME]
  *            [--fixed] [--fresh-seconds S] [--until-failure]
  *
- * There are five worlds, each with its model: `queues` (what HTTP does: retries, letters, groups, jobs, guards), `brokers` (what AMQP adds:
+ * There are six worlds: `queues` (what HTTP does: retries, letters, groups, jobs, guards), `brokers` (what AMQP adds:
  * exchanges, bindings, policies by pattern, lengths, dead-lettering through exchanges), `subscriptions` (filters, seeks, snapshots, push),
- * `sources` (collecting from another broker, and redriving there) and `clock` (a system clock that jumps).
+ * `sources` (collecting from another broker, and redriving there), `lifecycle` (resends in random topologies) and `clock` (a system clock that jumps).
  * Without --world each seed is run in all of them, and fresh ones in one after the other.
  *
  * Each seed runs in a process of its own, so that a failed assert is one seed's failure. A failure prints the seed, the step and the last
@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "sim/broker_world.h"
 #include "sim/clock_world.h"
+#include "sim/lifecycle_world.h"
 #include "sim/liveness.h"
 #include "sim/seeds.h"
 #include "sim/source_world.h"
@@ -50,7 +51,6 @@ static const char *const control_names[CONTROL_COUNT] = {
     [CONTROL_JOB_SENDS_TWICE] = "job-sends-twice",
     [CONTROL_JOB_COUNT_DRIFT] = "job-count-drift",
     [CONTROL_JOB_ABOVE_FENCE] = "job-above-fence",
-    [CONTROL_JOB_TOO_FAST] = "job-too-fast",
     [CONTROL_JOB_NO_SAMPLE] = "job-no-sample",
     [CONTROL_JOB_NO_STOP] = "job-no-stop",
     [CONTROL_JOB_OVERTAKES] = "job-overtakes",
@@ -120,6 +120,14 @@ static const char *const control_names[CONTROL_COUNT] = {
     [CONTROL_REFUSAL_COSTS] = "refusal-costs",
     [CONTROL_SEND_BEFORE_SYNC] = "send-before-sync",
     [CONTROL_ROUND_FORGOTTEN] = "round-forgotten",
+    [CONTROL_JOB_TOO_FAST] = "job-too-fast",
+    [CONTROL_DELETION_DISCARDS] = "deletion-discards",
+    [CONTROL_RETRY_UNMARKED] = "retry-unmarked",
+    [CONTROL_DEFAULT_IS_DELAY] = "default-is-delay",
+    [CONTROL_RESEND_EVICTS] = "resend-evicts",
+    [CONTROL_MASK_FORGOTTEN] = "mask-forgotten",
+    [CONTROL_KEY_CHANGED] = "key-changed",
+    [CONTROL_CONSUMER_STOPS] = "consumer-stops",
     [CONTROL_GRACE_SKIPPED] = "grace-skipped",
     [CONTROL_RESTORE_UNHELD] = "restore-unheld",
     [CONTROL_EXPIRED_DELIVERED] = "expired-delivered",
@@ -139,9 +147,9 @@ struct options {
     int64_t fresh_ms;
 };
 
-static const struct world_kind *const worlds[] = {&world_of_queues, &world_of_brokers,
+static const struct world_kind *const worlds[] = {&world_of_queues,        &world_of_brokers,
                                                   &world_of_subscriptions, &world_of_sources,
-                                                  &world_of_clock};
+                                                  &world_of_lifecycle,     &world_of_clock};
 #define WORLDS (sizeof worlds / sizeof worlds[0])
 
 static struct report *report; /* shared with the process of a seed */
@@ -326,6 +334,7 @@ static bool control_applies(int control, const struct world_kind *kind) {
     if (control >= CONTROL_LIVENESS)
         return has_liveness_check(kind);
     return kind == (control >= CONTROL_CLOCK           ? &world_of_clock
+                    : control >= CONTROL_LIFECYCLE     ? &world_of_lifecycle
                     : control >= CONTROL_SOURCES       ? &world_of_sources
                     : control >= CONTROL_SUBSCRIPTIONS ? &world_of_subscriptions
                     : control >= CONTROL_BROKERS       ? &world_of_brokers

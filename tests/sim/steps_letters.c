@@ -347,8 +347,12 @@ static void read_plan(struct world *w) {
         model_copy(&w->scratch, &w->live);
         const struct model_job *j = model_plan(&w->scratch, op);
         const struct job_counts *got = &outlook.job.counts, *want = &j->counts;
-        bool is_right = got->selected == want->selected && got->remaining == want->remaining &&
-                        job_skipped(got) == job_skipped(want) &&
+        /* A dry run also counts the letters that the job would skip at their turn. */
+        const uint64_t unsendable = got->skipped[SKIP_HOMELESS] + got->skipped[SKIP_TOO_LARGE] +
+                                    got->skipped[SKIP_UNPATCHABLE];
+        bool is_right = got->selected == want->selected &&
+                        got->remaining + unsendable == want->remaining &&
+                        job_skipped(got) == job_skipped(want) + unsendable &&
                         outlook.job.warnings.at_limit == j->at_limit &&
                         outlook.job.warnings.redriven_before == j->redriven_before &&
                         outlook.job.fence == j->fence &&

@@ -112,7 +112,8 @@ void world_done(struct world *w) {
     log_batch_done(w->log);
     w->report->cleaned += log_stats(w->log).segments_removed - removed;
     w->batch_out = false;
-    w->kind->certain(w, log_durable(w->log));
+    if (w->kind->certain)
+        w->kind->certain(w, log_durable(w->log));
     (void)log_between_batches(w->log);
     if (crash_io_is_dead(w->disk)) {
         world_note(w, "died between batches");

@@ -1,8 +1,7 @@
 /* One simulated server: an engine and its log on a disk that fails, beside a model of what they should do.
  *
- * There are four kinds of it, which share the disk, the log, committing and crashing (world.c): of queues (world_run.c), of a broker with its
- * exchanges (broker_world.c), of subscriptions (subscription_world.h) and of sources (source_world.h). What follows from `live` on is the
- * first one's.
+ * All kinds of it (sim.c) share the disk, the log, committing and crashing (world.c). The members from `live` on belong to the world of
+ * queues (world_run.c).
  *
  * An operation is acknowledged when the batch it went with was synced. `base` is the model after all acknowledged operations, `ops` are
  * those since, `live` is the model after all. After a restart the engine must equal `base` and a prefix of the frames of `ops`: a frame
@@ -29,7 +28,6 @@ enum control {
     CONTROL_JOB_SENDS_TWICE,  /* a letter that a job sent and that died again goes once more */
     CONTROL_JOB_COUNT_DRIFT,  /* a job counts a success that never was */
     CONTROL_JOB_ABOVE_FENCE,  /* a job takes a letter that died after it was made */
-    CONTROL_JOB_TOO_FAST,     /* a second's letters in each tick */
     CONTROL_JOB_NO_SAMPLE,    /* more than the sample */
     CONTROL_JOB_NO_STOP,      /* whatever dies again */
     CONTROL_JOB_OVERTAKES,    /* what a job sent goes before what was there */
@@ -106,7 +104,17 @@ enum control {
     CONTROL_REFUSAL_COSTS,                     /* a refusal counts as a redrive */
     CONTROL_SEND_BEFORE_SYNC,                  /* rounds do not wait for the disk */
     CONTROL_ROUND_FORGOTTEN,                   /* one sender never reports its outcomes */
-    /* clock_world.c: */
+    /* lifecycle_*.c: */
+    CONTROL_LIFECYCLE,
+    CONTROL_JOB_TOO_FAST = CONTROL_LIFECYCLE, /* a second's letters in each tick */
+    CONTROL_DELETION_DISCARDS,                /* a temporary queue takes its letters along */
+    CONTROL_RETRY_UNMARKED,                   /* a republished retry is not recognized */
+    CONTROL_DEFAULT_IS_DELAY,                 /* jobs send to the delay queue */
+    CONTROL_RESEND_EVICTS,                    /* a resend takes the room of a live message */
+    CONTROL_MASK_FORGOTTEN,                   /* a queue loses its mask */
+    CONTROL_KEY_CHANGED,                      /* messages of one key get different ones */
+    CONTROL_CONSUMER_STOPS,                   /* one queue is never drained */
+                                              /* clock_world.c: */
     CONTROL_CLOCK,
     CONTROL_GRACE_SKIPPED = CONTROL_CLOCK, /* a jump starts no grace period */
     CONTROL_RESTORE_UNHELD,                /* a restore holds nothing */
@@ -134,6 +142,7 @@ struct report {
 
 struct world;
 struct broker_world;
+struct lifecycle_world;
 struct source_world;
 struct subscription_world;
 
@@ -141,7 +150,7 @@ struct world_kind {
     const char *name;
     void (*begin)(struct world *w); /* a new log was opened */
     void (*release)(struct world *w);
-    /* What was done up to that position is on disk, and its replies went out. */
+    /* What was done up to that position is on disk, and its replies went out. May be NULL. */
     void (*certain)(struct world *w, uint64_t durable);
     void (*before_crash)(struct world *w); /* releases handles of the engine; may be NULL */
     /* The next process has read a log that ends there: compares, and goes on. */
@@ -177,6 +186,7 @@ struct world {
     struct broker_world *broker;
     struct subscription_world *subscriptions;
     struct source_world *sources;
+    struct lifecycle_world *lifecycle;
     struct model live, base, scratch;
     struct op **ops;
     size_t op_count, op_cap;

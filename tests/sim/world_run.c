@@ -59,6 +59,16 @@ static bool is_tight(const struct log *log) {
     return !log_has_room(log, LOG_USE_ACCEPT, log_frame_bytes_max(log));
 }
 
+static void note_delayed(struct world *w, struct op *op) {
+    for (size_t i = 0; i < w->live.message_count; i++) {
+        const struct model_message *x = &w->live.messages[i];
+        if (!x->source || x->source - 1 == x->origin || !look_was_delayed(w->engine, x->id))
+            continue;
+        op->delayed = mem_grow(op->delayed, (op->delayed_count + 1) * sizeof *op->delayed);
+        op->delayed[op->delayed_count++] = x->id;
+    }
+}
+
 void world_run(struct world *w, struct op *op) {
     if ((w->blocked && op->kind == OP_CLAIM) || !world_has_room(w)) {
         world_op_free(op);
@@ -70,6 +80,8 @@ void world_run(struct world *w, struct op *op) {
     op->now = w->now;
     op->full = is_tight(w->log);
     op->blocked = w->blocked;
+    if (op->kind == OP_TICK || op->kind == OP_REPLAY || op->kind == OP_EDIT)
+        note_delayed(w, op);
     world_spoil_guards(w, op, true);
     op->error = got.error = world_do(w, op, &got);
     world_spoil_guards(w, op, false);
