@@ -137,14 +137,14 @@ struct redrive_step {
     struct job *job;
     int64_t now;
     struct span actor;
+    struct resend_request request;
     struct resend_plan plan;
     uint32_t extra_work; /* in letters that change in place */
 };
 
 static enum resend_verdict plan_letter(struct engine *e, struct redrive_step *step,
                                        const struct slot *s) {
-    const struct resend_request request = resend_request_of_job(e, &step->job->image);
-    const enum resend_verdict verdict = resend_plan(e, s, step->now, &request, &step->plan);
+    const enum resend_verdict verdict = resend_plan(e, s, step->now, &step->request, &step->plan);
     if (!step->plan.is_rewritten || s->is_shared) /* otherwise back-pressure limits the reads */
         step->extra_work += (uint32_t)(step->plan.read_bytes / READ_BYTES_PER_MOVE);
     step->extra_work += step->plan.was_costly ? MOVES_PER_ENCODING : 0;
@@ -155,15 +155,14 @@ static enum resend_verdict plan_letter(struct engine *e, struct redrive_step *st
 static uint32_t redrive_batch(struct engine *e, struct redrive_step *step, uint32_t max) {
     struct job *j = step->job;
     uint64_t ids[FRAME_LETTERS];
-    uint32_t n = 0;
-    const struct slot *s;
+    uint32_t n = 0, next;
     max = begin_batch(e, j, step->actor, max);
     do {
         resend_append(e, &step->plan, step->actor);
         ids[n++] = resend_id(&step->plan);
         j->order.next++;
-    } while (n < max && step->extra_work < LIMIT_JOB_LETTERS && (s = next_in_batch(e, j)) &&
-             plan_letter(e, step, s) == RESEND_OK && step->plan.is_batchable);
+    } while (n < max && step->extra_work < LIMIT_JOB_LETTERS && (next = next_letter(e, j)) &&
+             plan_letter(e, step, slot_at(&e->st, next)) == RESEND_OK && step->plan.is_batchable);
     log_frame_end(e->log);
     /* Not only for an outbound job: the queue may have got its source after the selection. */
     for (uint32_t i = 0; i < n; i++)
@@ -195,7 +194,10 @@ static uint32_t redrive_some(struct engine *e, struct redrive_step *step, const 
 static uint32_t send_some(struct engine *e, struct job *j, int64_t now, uint32_t most,
                           uint32_t *ret_extra_work) {
     char actor[24];
-    struct redrive_step step = {.job = j, .now = now, .actor = job_actor(j->number, actor)};
+    struct redrive_step step = {.job = j,
+                                .now = now,
+                                .actor = job_actor(j->number, actor),
+                                .request = resend_request_of_job(e, &j->image)};
     resend_plan_init(&step.plan);
     uint32_t sent = 0, tries = 0;
     while (sent < most && tries + step.extra_work < LIMIT_JOB_LETTERS &&

@@ -303,11 +303,13 @@ static enum resend_verdict check_letter(struct engine *e, struct resend_plan *p)
 }
 
 static void reset(struct resend_plan *p, const struct slot *s, const struct resend_request *r) {
-    *p = (struct resend_plan){.request = *r,
-                              .slot = s,
-                              .is_copy = r->edit || (r->job && r->job->patch.n > 0),
-                              .stored_texts = p->stored_texts,
-                              .changed_texts = p->changed_texts};
+    p->request = *r;
+    p->slot = s;
+    p->is_copy = r->edit || (r->job && r->job->patch.n > 0);
+    p->is_rewritten = p->is_batchable = p->was_costly = false;
+    p->refusal = NULL;
+    p->read_bytes = 0;
+    p->delay_ms = 0;
 }
 
 struct span resend_default_destination(struct engine *e, const struct slot *s,
