@@ -151,7 +151,7 @@ export const AfterSample = ({ isSample }: { isSample?: boolean }) => (
 );
 
 export const hasKnownVersions = (plan: Plan) =>
-  !plan.outbound && !plan.home && plan.remaining > 0 && plan.versions.reduce((sum, { count }) => sum + count, 0) === plan.remaining;
+  !plan.outbound && !plan.home && plan.remaining > 0 && plan.versions.reduce((sum, { count }) => sum + count, 0) === plan.max_count;
 
 /** A paused source sends nothing, not even a sample. */
 const canBypassPause = (plan: Plan) => !plan.outbound && plan.warnings.some(({ code }) => code === 'paused');
