@@ -358,7 +358,7 @@ static struct record_queue image_of_deleted(const struct engine *e, const struct
         r.dropping = true;
         return r;
     }
-    r.deleted_at = now;
+    r.deleted_at = now != 0 ? now : 1; /* a test clock starts at 0 */
     if (q->effective.is_push)
         r.texts.extensions = policy_extensions_without(q->extensions, "push", storage);
     r.extras = (struct span){0};
