@@ -133,6 +133,7 @@ struct broker_op {
     struct place name, to;
     struct broker_exchange exchange;
     bool to_exchange, if_unused, discard, force, clear_deaths, has_payload, has_headers;
+    uint64_t home;    /* if it was delayed */
     bool was_delayed; /* replay, edit: look_was_delayed */
     bool vacate;      /* queue delete: as programs do it, who know nothing of dead letters */
     uint8_t arguments, headers, priority;

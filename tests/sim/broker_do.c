@@ -190,7 +190,7 @@ static enum err do_settle(struct world *w, struct broker_op *op, struct broker_r
 
 static enum err do_replay(struct world *w, struct broker_op *op, struct broker_reply *got) {
     (void)got;
-    op->was_delayed = look_was_delayed(w->engine, op->id);
+    op->was_delayed = look_was_delayed(w->engine, op->id, &op->home);
     return engine_replay(w->engine, op->now, place_name(op->name), op->id, op->force,
                          op->clear_deaths, &nobody);
 }
@@ -207,7 +207,7 @@ static enum err do_edit(struct world *w, struct broker_op *op, struct broker_rep
                               .payload = model_bytes(0, op->tag, op->bytes),
                               .headers = table_text(op->headers),
                               .force = op->force};
-    op->was_delayed = look_was_delayed(w->engine, op->id);
+    op->was_delayed = look_was_delayed(w->engine, op->id, &op->home);
     return engine_edit(w->engine, op->now, place_name(op->name), op->id, &edit, &nobody,
                        &got->ids[0]);
 }

@@ -62,9 +62,10 @@ static bool is_in(const struct broker_message *x, const struct broker_queue *q) 
 /* The default destination of a letter addressed through `via`; NULL: that queue is gone. */
 static struct broker_queue *way_of(const struct broker_run *r, uint64_t via,
                                    const struct broker_message *x) {
-    return via != x->queue || !is_moved(x)
-               ? broker_queue_of(r->b, via)
-               : broker_queue_at(r->b, r->op->was_delayed ? x->source : x->origin);
+    if (via != x->queue || !is_moved(x))
+        return broker_queue_of(r->b, via);
+    return r->op->was_delayed ? broker_queue_of(r->b, r->op->home)
+                              : broker_queue_at(r->b, x->origin);
 }
 
 static enum err find_letter(struct broker_run *r, struct broker_queue **ret_queue,
@@ -117,7 +118,7 @@ static void go_again(struct broker_run *r, struct broker_message *x, bool clear_
 static void restore_publishing(const struct broker_run *r, struct broker_message *x,
                                const struct broker_queue *to) {
     struct broker_envelope *v = &x->envelope;
-    const bool skips_delay = r->op->was_delayed && is_same_place(x->source, to->name);
+    const bool skips_delay = r->op->was_delayed && r->op->home == to->number;
     bool is_restored = false;
     for (size_t i = 0; i < v->death_count; i++) {
         const struct broker_death *d = &v->deaths[i];

@@ -29,6 +29,7 @@ static struct ledger_entry read_entry(struct engine *e, const struct slot *s) {
         .owner = lifecycle_queue_index(v.source.n > 0 ? v.source : v.queue),
         .origin = lifecycle_queue_index(v.origin),
         .is_letter = v.is_letter,
+        .is_ready = slot_set(s) == SET_READY,
         .is_resent = v.redrive_count > 0 && slot_extra(&e->st, s)->reason == REASON_NONE,
         .is_edited = v.edited_to != 0,
         /* A crash may interrupt the deletion of a queue. */
@@ -97,7 +98,8 @@ static void check_resend(struct world *w, const struct ledger_entry *letter,
                          const struct ledger_entry *m) {
     const bool is_job = m->job_part == JOB_PART_OPEN;
     const int to = is_job ? w->lifecycle->jobs[m->job].to : NO_QUEUE;
-    const bool is_default = m->queue == letter->owner ||
+    const bool is_default = (is_copy_of_retry(letter) && m->queue < WORK_QUEUES) ||
+                            m->queue == letter->owner ||
                             (m->queue == letter->origin &&
                              (m->queue != DELAY || w->lifecycle->has_died_in_delay[m->tag])) ||
                             (m->queue == letter->queue && letter->state == STATE_DEAD);
@@ -105,16 +107,20 @@ static void check_resend(struct world *w, const struct ledger_entry *letter,
     if (!is_job && m->id == letter->id) /* a replay may exceed the limits */
         return;
     const struct effective_policy *p = policy_of(w, m->queue);
-    uint64_t count = 0;
+    uint64_t count = 0, ready = 0;
     FOR_ENTRIES(other, w->lifecycle->after) {
         const struct ledger_entry *old = find(&w->lifecycle->before, other->id);
         const bool has_stayed = old && old->queue == m->queue && old->state == other->state;
-        count += other->queue == m->queue && has_stayed && other->state != STATE_DEAD &&
-                 other->state != STATE_PARKED;
+        const bool was_parked =
+            p->base.order == ORDER_PARK && other->tag % ORDER_KEYS == m->tag % ORDER_KEYS;
+        count += other->queue == m->queue && !was_parked && has_stayed &&
+                 other->state != STATE_DEAD && other->state != STATE_PARKED;
+        ready += other->queue == m->queue && has_stayed && old->is_ready && other->is_ready;
     }
+    const bool fits = (!p->base.messages_max || count < p->base.messages_max) &&
+                      (!is_job || ready < p->ready.messages);
     const bool had_room = letter->queue == m->queue && letter->state != STATE_DEAD;
-    require(w, had_room || !p->base.messages_max || count < p->base.messages_max,
-            "L4: above the limit", m);
+    require(w, had_room || fits, "L4: above the limit", m);
 }
 
 /* A message sheds masks in its first queue, and where the operator sends it. A consumer's copy of a fresh message is a new message. */

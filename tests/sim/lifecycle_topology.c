@@ -8,6 +8,8 @@
 #define DEAD_TOPIC "dead" /* to the DLQ and the parking lot */
 #define ROUTE_TO(exchange, key)                                                                    \
     "\"x-dead-letter-exchange\":\"" exchange "\",\"x-dead-letter-routing-key\":\"" key "\""
+#define AT_LEAST_ONCE                                                                              \
+    ",\"x-queue-type\":\"quorum\",\"x-overflow\":\"reject-publish\",\"x-dead-letter-strategy\":\"at-least-once\""
 #define MASK "\"mask\":[\"payload.card\"]"
 
 static const char *const NAMES[QUEUES] = {"a", "b", "c", "dlq", "lot", "errors", "delay", "relay"};
@@ -97,7 +99,8 @@ static void choose_queues(struct world *w, struct queue_setup *queues) {
     }
     if (dice(w, 2))
         snprintf(queues[DLQ].arguments, sizeof queues->arguments,
-                 "{\"x-message-ttl\":5000," ROUTE_TO("", "lot") "}");
+                 "{\"x-message-ttl\":5000," ROUTE_TO("", "lot") "%s}",
+                 dice(w, 2) ? AT_LEAST_ONCE : "");
     snprintf(queues[DELAY].arguments, sizeof queues->arguments, "{\"x-message-ttl\":2000,%s}",
              dice(w, 2) ? ROUTE_TO("", "a") : ROUTE_TO(FAN_OUT_TOPIC, ""));
     snprintf(queues[ERROR_QUEUE].extensions, sizeof queues->extensions, "{\"error_queue\":true}");

@@ -157,7 +157,7 @@ static void step_replay_or_edit(struct world *w) {
                (const char *)via.p, err_text(err));
     const struct queue_setup *queues = w->lifecycle->queues;
     const bool may_be_gone =
-        queues[m->owner].was_deleted ||
+        is_copy_of_retry(m) || queues[m->owner].was_deleted ||
         (m->origin != NO_QUEUE && (m->origin != DELAY || w->lifecycle->has_died_in_delay[m->tag]) &&
          queues[m->origin].was_deleted);
     if (!(is_edit && err == ERR_QUEUE_FULL) &&
@@ -284,14 +284,14 @@ static void delete_queue(struct world *w, int queue, bool discards) {
 }
 
 static void step_delete_queue(struct world *w) {
-    const int queue = any_entrance(w);
+    const int queue = dice(w, 5) ? any_entrance(w) : PARKING_LOT;
     delete_queue(w, queue, dice(w, 4) == 0);
 }
 
 /* -- steps ------------------------------------------------------------------------------------- */
 
 static void step_declare(struct world *w) {
-    const int queue = any_entrance(w);
+    const int queue = dice(w, 5) ? any_entrance(w) : PARKING_LOT;
     if (w->control == CONTROL_MASK_FORGOTTEN && queue < WORK_QUEUES)
         w->lifecycle->queues[queue].extensions[0] = 0;
     lifecycle_declare(w, queue);

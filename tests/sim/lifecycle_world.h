@@ -41,10 +41,15 @@ struct ledger_entry {
     enum job_part job_part;
     enum state state;
     int queue, owner, origin;
-    bool is_letter, is_resent, is_masked, is_edited;
+    bool is_letter, is_ready, is_resent, is_masked, is_edited;
     /* The clients' actions in the current step. */
     bool is_acknowledged, is_republished, is_removed, is_queue_deleted;
 };
+
+/* The delay has fanned out a retry. The engine does not show the queue where it failed. */
+static inline bool is_copy_of_retry(const struct ledger_entry *letter) {
+    return letter->origin == DELAY && letter->owner == letter->queue;
+}
 
 struct inventory {
     size_t count;

@@ -15,9 +15,9 @@ static void take_failure(struct engine *e, uint64_t at, size_t bytes, struct loo
     ret->is_alone = r.image.is_alone;
 }
 
-bool look_was_delayed(struct engine *e, uint64_t id) {
+bool look_was_delayed(struct engine *e, uint64_t id, uint64_t *ret_home) {
     struct message_view v;
-    if (engine_letter(e, id, &v) != OK || !v.is_letter || v.source.n == 0 ||
+    if (engine_letter(e, id, &v) != OK || !v.is_letter || v.origin.n == 0 ||
         span_equal(v.source, v.origin))
         return false;
     const struct slot *s = slot_at(&e->st, slot_find(&e->st, id));
@@ -25,7 +25,9 @@ bool look_was_delayed(struct engine *e, uint64_t id) {
     resend_plan_init(&plan);
     const struct span home =
         resend_default_destination(e, s, &(struct resend_request){.home = true}, &plan);
-    const bool was_delayed = span_equal(home, slot_source(&e->st, s));
+    const bool was_delayed = !span_equal(home, v.origin);
+    const struct queue *q = queue_by_name(&e->st, home);
+    *ret_home = q && q->place != s->queue ? q->number : 0;
     resend_plan_release(&plan);
     return was_delayed;
 }

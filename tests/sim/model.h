@@ -417,8 +417,8 @@ bool model_was_sent_since(const struct model_message *x, int64_t at);
 const struct model_job *model_plan(struct model *m, struct op *op);
 
 /* True if the engine takes the origin of a letter in a dead-letter queue for a delay. The models adopt this decision, which the world of
- * the life cycle checks. (look.c) */
-bool look_was_delayed(struct engine *e, uint64_t id);
+ * the life cycle checks. *ret_home is then the number of the default destination, or 0. (look.c) */
+bool look_was_delayed(struct engine *e, uint64_t id, uint64_t *ret_home);
 
 /* -- compared (compare.c, compare_letters.c) ------------------------------------------------------ */
 

@@ -382,7 +382,10 @@ void edit(struct run *r, struct outcome *ret) {
     const struct op_item *item = &op->items[0];
     uint32_t bytes = op->has_payload ? item->payload.bytes : x->payload.bytes;
     int to = model_way_of(m, op->queue, x);
-    if (op->error == ERR_QUEUE_FULL && queue_is_full(m, to, 1, bytes))
+    bool has_parked = false; /* the engine decides how much room such messages take */
+    for (size_t i = 0; i < m->message_count && !has_parked; i++)
+        has_parked = m->messages[i].queue == to && model_standing(m, &m->messages[i]) == PARKED;
+    if (queue_is_full(m, to, 1, bytes) && (!has_parked || op->error == ERR_QUEUE_FULL))
         ret->error = ERR_QUEUE_FULL;
     if (!goes_on(r, ret))
         return;

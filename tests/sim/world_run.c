@@ -62,7 +62,8 @@ static bool is_tight(const struct log *log) {
 static void note_delayed(struct world *w, struct op *op) {
     for (size_t i = 0; i < w->live.message_count; i++) {
         const struct model_message *x = &w->live.messages[i];
-        if (!x->source || x->source - 1 == x->origin || !look_was_delayed(w->engine, x->id))
+        if (!x->source || x->source - 1 == x->origin ||
+            !look_was_delayed(w->engine, x->id, &(uint64_t){0}))
             continue;
         op->delayed = mem_grow(op->delayed, (op->delayed_count + 1) * sizeof *op->delayed);
         op->delayed[op->delayed_count++] = x->id;

@@ -84,6 +84,10 @@ static struct span queue_after_delay(struct engine *e, struct resend_plan *p) {
     if (failed_in.n == 0 && !letter_is_moved(e, s) &&
         slot_extra(&e->st, s)->reason != REASON_MANUAL)
         failed_in = name_of(storing_queue(e, p));
+    if (failed_in.n == 0 && m->source.queue) { /* a copy of a retry that the delay fanned out */
+        const struct queue *source = queue_by_number(&e->st, m->source.queue);
+        failed_in = name_of(source ? source : storing_queue(e, p));
+    }
     return !span_equal(failed_in, m->origin) && origin_was_delay(e, m) ? failed_in
                                                                        : (struct span){0};
 }
@@ -117,13 +121,17 @@ static enum resend_verdict choose_destination(struct engine *e, struct resend_pl
 
 /* -- capacity ---------------------------------------------------------------------------------- */
 
+/* Only a resend lets such a queue continue. */
+static bool is_stalled(const struct queue *q) {
+    return q->parked > 0 && q->ready + q->count[STATE_PROCESSING] == 0;
+}
+
 /* Parked messages do not count: they wait for a dead letter, so only a resend can free their room. Their bytes have no counter, and
  * are disregarded once the consumers have nothing else to do. */
 static bool has_unfinished_room(const struct queue *q, uint64_t bytes) {
     const struct policy *limit = &q->effective.base;
     const uint64_t count = q->count[STATE_PENDING] + q->count[STATE_PROCESSING] - q->parked;
-    const bool is_stalled = q->parked > 0 && q->ready + q->count[STATE_PROCESSING] == 0;
-    const uint64_t used = is_stalled ? 0 : q->bytes[STATE_PENDING] + q->bytes[STATE_PROCESSING];
+    const uint64_t used = is_stalled(q) ? 0 : q->bytes[STATE_PENDING] + q->bytes[STATE_PROCESSING];
     return (!limit->messages_max || count < limit->messages_max) &&
            (!limit->bytes_max || used + bytes <= limit->bytes_max);
 }
@@ -133,7 +141,7 @@ static bool is_within_share(const struct record_job *job, const struct queue *q)
     uint64_t max = q->effective.ready.messages;
     if (unfinished_max && unfinished_max < max)
         max = unfinished_max;
-    return job->counts.open == 0 || job->counts.open < max / JOB_SHARE_DIVISOR;
+    return job->counts.open == 0 || job->counts.open < max / JOB_SHARE_DIVISOR || is_stalled(q);
 }
 
 /* A replay may exceed every limit, and an edit the limit of ready messages. Neither evicts a message (state/noted.c). */
