@@ -161,6 +161,9 @@ bool will_be_letter(const struct model *m, const struct model_message *x, enum r
 /* `x` is the letter `of` or its copy, and has arrived in another queue. */
 void restore_settings(const struct model *m, const struct model_message *of,
                       struct model_message *x);
+void model_mark_delayed(struct run *r);
+/* The default destination of a letter; -1 = that queue is gone. */
+int model_way_of(const struct model *m, int via, const struct model_message *x);
 /* A letter is sent again to another queue. */
 void send_to(struct model *m, struct model_message *x, int queue);
 void supersede(struct model_message *x, uint64_t copy);
@@ -186,9 +189,6 @@ void letter_lies_in(struct run *r, const struct model_message *x, int queue);
 void group_join(struct run *r, const struct model_death *d);
 /* When it dies of its time to live in a queue that it is sent again to; 0 = not yet. */
 int64_t model_expiry_of_sent(const struct model *m, int queue, int64_t now, int64_t ttl_ms);
-void model_mark_delayed(struct run *r);
-/* Where a letter goes when nobody says where to: -1 = that queue is gone. */
-int model_way_of(const struct model *m, int via, const struct model_message *x);
 void go_again(const struct model *m, struct model_message *x, int64_t now);
 /* Makes a letter's copy, the message after all others. */
 struct model_message *copy_put(struct model *m, const struct model_message *x, int queue,

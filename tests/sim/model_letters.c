@@ -248,20 +248,6 @@ bool model_is_letter(const struct model_message *x) {
     return x->state == STATE_DEAD || (x->state == STATE_PENDING && x->group && x->dead_seq);
 }
 
-void model_mark_delayed(struct run *r) {
-    for (size_t i = 0; i < r->m->message_count; i++)
-        r->m->messages[i].was_delayed = false;
-    for (size_t i = 0; i < r->op->delayed_count; i++)
-        model_find(r->m, r->op->delayed[i])->was_delayed = true;
-}
-
-int model_way_of(const struct model *m, int via, const struct model_message *x) {
-    if (via != x->queue || (x->state == STATE_DEAD && !x->was_moved))
-        return via;
-    const int home = x->was_delayed ? model_owner_of(x) : x->origin;
-    return m->queues[home].exists ? home : -1;
-}
-
 /* The message of the operation in that state (dead: any letter), or an error. */
 static struct model_message *letter_of(struct run *r, enum state state, struct outcome *ret) {
     struct model_message *x = model_find(r->m, r->op->id);

@@ -109,6 +109,20 @@ void restore_settings(const struct model *m, const struct model_message *of,
     x->source = 0;
 }
 
+void model_mark_delayed(struct run *r) {
+    for (size_t i = 0; i < r->m->message_count; i++)
+        r->m->messages[i].was_delayed = false;
+    for (size_t i = 0; i < r->op->delayed_count; i++)
+        model_find(r->m, r->op->delayed[i])->was_delayed = true;
+}
+
+int model_way_of(const struct model *m, int via, const struct model_message *x) {
+    if (via != x->queue || (x->state == STATE_DEAD && !x->was_moved))
+        return via;
+    const int home = x->was_delayed ? model_owner_of(x) : x->origin;
+    return m->queues[home].exists ? home : -1;
+}
+
 void send_to(struct model *m, struct model_message *x, int queue) {
     size_t group = model_primary(m, m->groups[x->group - 1].key);
     move_to(m, x, queue);

@@ -28,9 +28,12 @@ static enum verdict known(bool is_so) {
 /* True if a letter may have a version that the group does not list. Release 0.4 listed none for expiry and overflow. */
 static bool may_lack_version(const struct look *k) {
     const struct group *g = k->group;
-    return g->image.version_count == GROUP_VERSIONS_STORED ||
-           (g->count_by[REASON_EXPIRED] + g->count_by[REASON_MAX_LENGTH] > 0 &&
-            (!k->slot || slot_extra(k->st, k->slot)->error));
+    if (g->image.version_count == GROUP_VERSIONS_STORED)
+        return true;
+    if (!k->slot)
+        return g->count_by[REASON_EXPIRED] + g->count_by[REASON_MAX_LENGTH] > 0;
+    const struct extra *x = slot_extra(k->st, k->slot);
+    return x->error && (x->reason == REASON_EXPIRED || x->reason == REASON_MAX_LENGTH);
 }
 
 static enum verdict ask_version(const struct look *k, const struct filter_term *t) {
