@@ -258,6 +258,12 @@ void engine_follow_claims(struct engine *e, claim_told *told, void *ctx) {
     e->st.holders = (struct holders){.told = told, .ctx = ctx};
 }
 
+/* A delivery adds the message's history to compaction's debt, which must not take the room for the batch's outcomes. */
+static bool has_room_for_history(const struct engine *e, const struct slot *s) {
+    const size_t bytes = slot_extra(&e->st, s)->history_bytes;
+    return bytes == 0 || log_has_room(e->log, LOG_USE_CLAIM, LOG_DEATH_ROOM + bytes);
+}
+
 enum err engine_claim(struct engine *e, int64_t now, struct span queue, const struct claim *claim,
                       uint64_t *ret_ids, size_t *ret_n) {
     assert(claim->count > 0 && claim->count <= LIMIT_BATCH);
@@ -294,7 +300,8 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
         if (is_alone && claim->is_busy)
             break;
         if (n > 0 && (is_alone || bytes + s->payload_bytes > claim->bytes_max ||
-                      record_bytes + slot_content_bytes(s) > record_bytes_max))
+                      record_bytes + slot_content_bytes(s) > record_bytes_max ||
+                      !has_room_for_history(e, s)))
             break;
         if (!message_is_deliverable(e, s)) {
             damage_set_aside(e, i, now);
