@@ -257,3 +257,28 @@ def test_a_resent_letter_is_accounted_for(shared, request, destination, way, end
     ending(cell)
     cell.consume()
     cell.check_ledger()
+
+
+def test_a_parked_message_does_not_stall_its_job(shared, request):
+    cell = Cell(shared, "redrive", {"policy": {"max_messages": 5}}, ["fail", "ack"])
+    request.addfinalizer(cell.close)
+    cell.prepare()
+    cell.queue(cell.work).park("fail")
+    cell.resend()
+    cell.consume()
+    assert cell.acknowledged() == {"ack"}
+
+
+def test_the_copy_of_a_delayed_retry_returns_to_the_queue_where_it_failed(shared, request):
+    cell = Cell(shared, "replay", {}, [])
+    request.addfinalizer(cell.close)
+    shared.channel.exchange_declare(cell.prefix, "fanout")
+    delay = cell.declare("delay", arguments={"x-message-ttl": DELAY_SECONDS * 1000, "x-dead-letter-exchange": cell.prefix})
+    work, audit = cell.queue(cell.declare("retrying", {"dead_target": {"queue": delay}})), cell.queue(cell.declare("audit"))
+    for queue in work, audit:
+        shared.channel.queue_bind(queue.name, cell.prefix)
+    work.enqueue()
+    work.fail(work.claim(), permanent=True)
+    shared.advance(DELAY_SECONDS)
+    [copy] = audit.letters()
+    assert audit.replay(copy)["queue"] == work.name

@@ -279,13 +279,13 @@ void lifecycle_audit(struct world *w) {
         life->until = log_end(w->log);
         life->from = life->from ? life->from : life->until;
     }
-    FOR_ENTRIES(old, l->before) {
-        check_fate(w, old);
-    }
     check_listing(w);
     for (uint32_t number = 1; number < w->engine->st.next_job; number++)
         if (!l->jobs[number].is_closed)
             engine_jobs(w->engine, w->now, 0, number + 1, check_job, w);
+    FOR_ENTRIES(old, l->before) {
+        check_fate(w, old);
+    }
     l->before.count = l->after.count;
     memcpy(l->before.entries, l->after.entries, l->after.count * sizeof *l->after.entries);
     l->is_resend_step = false;

@@ -51,7 +51,7 @@ static bool may_write(const struct publisher *p, struct span queue) {
 static bool publish(struct world *w, int queue, uint32_t tag, const char *payload,
                     const char *headers) {
     const uint8_t key =
-        (uint8_t)('a' + (w->control == CONTROL_KEY_CHANGED ? dice(w, 26) : tag % ORDER_KEYS));
+        (uint8_t)('a' + tag % (w->control == CONTROL_KEY_CHANGED ? 26 : ORDER_KEYS));
     const struct message_new m = {.payload = span_str(payload),
                                   .headers = span_str(headers),
                                   .key = span_of(&key, 1),
@@ -133,7 +133,7 @@ static void step_republish(struct world *w) {
             headers, sizeof headers,
             "{\"NServiceBus.FailedQ\":\"%s\",\"NServiceBus.ExceptionInfo.Message\":\"no answer\"}",
             (const char *)lifecycle_queue_name(m->queue).p);
-    else if (w->control != CONTROL_RETRY_UNMARKED)
+    else if (w->control != CONTROL_RETRY_UNMARKED || m->job_part != JOB_PART_OPEN)
         snprintf(headers, sizeof headers, "{\"retries\":%" PRIu64 "}", w->report->step);
     m->is_republished = publish(w, to, m->tag, payload, headers);
     if (m->is_republished)
