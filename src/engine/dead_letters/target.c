@@ -296,7 +296,7 @@ static void join_group(struct engine *e, int64_t now, const struct move *move,
 /* A letter blocks its key in the source only while another queue stores it. */
 static void limit_key_hold(const struct move *move, const struct queue *to,
                            struct record_message *m) {
-    if (!m->image.letter.group || move->source.n == 0 ||
+    if (!m->image.letter.group || move->source.n == 0 || m->source.queue == to->number ||
         span_equal(move->source, span_of(to->name, to->name_bytes)))
         m->source.order_rank = 0;
 }

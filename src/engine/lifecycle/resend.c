@@ -69,9 +69,9 @@ static bool origin_was_delay(struct engine *e, const struct record_message *m) {
         const struct queue *q = queue_by_number(&e->st, number);
         if (!q || q->dropping)
             return true;
-        if (q == origin)
-            return q->deleted_at || dead_topic_takes(&q->effective, REASON_EXPIRED) ||
-                   queue_is_delay(e, q, m);
+        if (q == origin) /* a deleted queue may have been restored without its route */
+            return q->deleted_at || q->effective.texts.target.n == 0 ||
+                   dead_topic_takes(&q->effective, REASON_EXPIRED) || queue_is_delay(e, q, m);
     }
     return false;
 }
