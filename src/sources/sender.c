@@ -74,6 +74,7 @@ static void set_outcome(struct round_letter *letter, struct source_delivery *d, 
         d->outcome == SOURCE_RETRY && d->result[0] == '\0' && error ? error : d->result, text);
     memcpy(d->result, text, sizeof text);
     letter->text = span_str(d->result);
+    letter->may_be_repeat = d->may_be_repeat; /* the connector may have repeated it */
     letter->is_deferred = d->outcome == SOURCE_DEFERRED;
     letter->outcome = d->outcome == SOURCE_SENT      ? ROUND_SENT
                       : d->outcome == SOURCE_REFUSED ? ROUND_REFUSED

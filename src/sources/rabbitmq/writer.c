@@ -202,6 +202,25 @@ static void defer_rejected(struct writer *w, struct span queue) {
             w->in_flight[i].delivery->outcome = SOURCE_DEFERRED;
 }
 
+/* Repeats the unconfirmed messages singly, up to the one that closed the channel. The broker may have stored those before it,
+ * and has discarded those after it. */
+static bool isolate_channel_error(struct writer *w, struct source_delivery *d, size_t count) {
+    const uint16_t code = w->close_code;
+    w->close_code = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (d[i].outcome != SOURCE_RETRY)
+            continue;
+        if (w->close_code == code) {
+            d[i].result[0] = '\0'; /* not attempted */
+        } else if (w->close_code == 0) {
+            d[i].may_be_repeat = true;
+            if (!publish(w, &d[i], &w->routes[i], 1))
+                return false;
+        }
+    }
+    return true;
+}
+
 static bool send_round(struct writer *w, struct source_delivery *deliveries, size_t count) {
     const struct span queue = deliveries[0].topic;
     if (refuse_repeats(w, deliveries, count))
@@ -229,16 +248,7 @@ static bool send_round(struct writer *w, struct source_delivery *deliveries, siz
     defer_rejected(w, queue);
     if (w->close_code == 0 || w->close_code == CODE_NOT_FOUND)
         return true;
-    /* Finds the message that closed the channel. */
-    for (size_t i = 0; i < n; i++) {
-        if (deliveries[i].outcome != SOURCE_RETRY)
-            continue;
-        if (!publish(w, &deliveries[i], &w->routes[i], 1))
-            return false;
-        if (w->close_code != 0)
-            break;
-    }
-    return true;
+    return isolate_channel_error(w, deliveries, n);
 }
 
 bool rabbit_writer_send(void *writer, struct source_delivery *deliveries, size_t count) {
