@@ -87,7 +87,8 @@ class Pod(Server):
         def localize(argument):
             argument = re.sub(r"\$\$|\$\((\w+)\)", lambda m: self.env.get(m[1], m[0]) if m[1] else "$", argument)
             for inside, outside in self.local.items():
-                argument = argument.replace(inside, str(outside))
+                if inside != "/tmp":  # the folders of the other mounts may be there
+                    argument = argument.replace(inside, str(outside))
             assert "0.0.0.0:" not in argument, f"{argument} is not a port of the container"
             return argument
 

@@ -43,8 +43,10 @@ def test_a_server_keeps_its_data_and_refuses_guest(root, tmp_path, ids):
     with ImagePod(root, render({"podSecurityContext": ids}), SERVER, tmp_path) as pod:
         eventually(pod.passes_all)
         assert pod.run("id", "-u").stdout == f"{ids.get('runAsUser', 10001)}\n"
-        assert "Read-only" in pod.run("touch", "/tmp/file").stderr
+        assert "Read-only" in pod.run("touch", "/var/tmp/file").stderr
         Client(pod, token=TOKEN).queue("orders").enqueue("kept")
+        export = pod.run("nixie", "export", "orders", "--server", f"127.0.0.1:{pod.port}", "--token-file", "/etc/nixie/secrets/token/token")
+        assert export.returncode == 0, export.stderr
         pod.restart()
         worker = grant(Client(pod, token=TOKEN), "consume")
         assert worker.queue("orders").claim()["payload"] == "kept"

@@ -36,6 +36,7 @@ imagePullSecrets:
   {{- end }}
 {{- end }}
 volumes:
+  - {name: nixie-tmp, emptyDir: {}}
   {{- range $kind, $secret := .Values.secrets }}
   {{- if $secret }}
   - name: secret-{{ $kind }}
@@ -63,8 +64,13 @@ volumeMounts:
   - {name: secret-{{ $kind }}, mountPath: /etc/nixie/secrets/{{ $kind }}, readOnly: true}
   {{- end }}
   {{- end }}
+  {{- $hasTmp := false }}
   {{- range .Values.volumeMounts }}
+  {{- $hasTmp = or $hasTmp (eq (clean .mountPath) "/tmp") }}
   - {{ toJson . }}
+  {{- end }}
+  {{- if not $hasTmp }}
+  - {name: nixie-tmp, mountPath: /tmp}
   {{- end }}
 {{- end -}}
 
