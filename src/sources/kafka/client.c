@@ -283,10 +283,21 @@ static bool is_disconnect(const char *connection_error) {
     return connection_error[0] == '\0' || strstr(connection_error, "Send failed") != NULL;
 }
 
+struct kafka_shared {
+    atomic_bool has_connected; /* so the login options suit the broker */
+};
+
+void *kafka_shared_new(void) {
+    return mem_alloc(sizeof(struct kafka_shared));
+}
+
 /* A broker that expects SASL or TLS closes the connection without an error message. */
 static void report_no_metadata(struct kafka_client *client, rd_kafka_resp_err_t error) {
     const struct source_config *config = client->context->config;
+    const struct kafka_shared *shared = config->shared;
     kafka_client_fail(client, "connect to Kafka", error);
+    if (shared != NULL && atomic_load(&shared->has_connected))
+        return;
     if (error < 0 && is_disconnect(client->connection_error) &&
         source_option(config, "user") == NULL && config->credentials == NULL)
         source_fail(client->context,
@@ -303,6 +314,9 @@ static const rd_kafka_metadata_t *request_metadata(struct kafka_client *client, 
     do
         error = rd_kafka_metadata(client->rk, of_all_topics, topic, &metadata, ++attempt * 1000);
     while (should_retry(client, error, attempt));
+    struct kafka_shared *shared = client->context->config->shared;
+    if (!error && shared != NULL)
+        atomic_store(&shared->has_connected, true);
     if (!error && topic != NULL && metadata->topic_cnt != 1) {
         rd_kafka_metadata_destroy(metadata);
         error = RD_KAFKA_RESP_ERR__BAD_MSG;

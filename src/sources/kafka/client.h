@@ -19,6 +19,9 @@ bool kafka_source_uses_tls(const struct source_config *config);
 rd_kafka_conf_t *kafka_source_conf(struct source_context *context,
                                    const struct kafka_property *properties);
 
+/* The state that a source's clients share. The caller frees it. */
+void *kafka_shared_new(void);
+
 /* Must not move while it is open. */
 struct kafka_client {
     struct source_context *context;

@@ -1,5 +1,6 @@
 #include "sources/kafka/kafka.h"
 
+#include "sources/kafka/client.h"
 #include "sources/kafka/options.h"
 #include "sources/kafka/probe.h"
 #include "sources/kafka/reader.h"
@@ -7,6 +8,8 @@
 #include "sources/kafka/watch.h"
 #include "sources/kafka/writer.h"
 #include "sources/registry.h"
+
+#include <stdlib.h>
 
 static bool check(struct source_context *context) {
     return kafka_options_check(context) && kafka_watch_check(context);
@@ -26,6 +29,8 @@ const struct connector kafka_connector = {
     .is_log = true,
     .return_refusal =
         "collecting removes nothing from Kafka, so the dead-letter topic keeps its own records",
+    .shared_new = kafka_shared_new,
+    .shared_free = free,
     .check = check,
     .probe = probe,
     .reader_open = kafka_reader_open,
