@@ -15,6 +15,27 @@ static struct span first_text(const struct json *object, const char *const *name
     return text;
 }
 
+/* An error is a string, an object with a message, or a list whose first item is either. */
+static struct span message_of(const struct json *error) {
+    static const char *const names[] = {
+        "error_description", "message",      "Message", "reason", "detail",
+        "description",       "errorMessage", "title",   NULL};
+    if (json_is(error, JSON_ARRAY) && json_count(error) > 0)
+        error = json_at(error, 0);
+    return json_is(error, JSON_STRING) ? json_string(error) : first_text(error, names);
+}
+
+/* The title of an error page, as from a proxy. Such pages are seldom well-formed XML. */
+static struct span html_title(struct span page) {
+    static const char tag[] = "<title>";
+    const uint8_t *start = memmem(page.p, page.n, tag, strlen(tag));
+    if (start == NULL)
+        return (struct span){0};
+    start += strlen(tag);
+    const uint8_t *end = memchr(start, '<', page.n - (size_t)(start - page.p));
+    return span_of(start, end != NULL ? (size_t)(end - start) : 0);
+}
+
 static struct answer_error read_xml(struct span body, struct arena *arena) {
     struct xml_error unused;
     const struct xml *root = xml_parse(body, arena, &unused), *list = xml_child(root, "Errors"),
@@ -27,13 +48,11 @@ static struct answer_error read_xml(struct span body, struct arena *arena) {
 struct answer_error answer_error_read(const struct json *json, struct span body,
                                       struct arena *arena) {
     static const char *const codes[] = {"error", "status", "code", "Code", NULL};
-    static const char *const messages[] = {
-        "error_description", "message", "Message", "reason", "detail", NULL};
     if (json == NULL)
         return read_xml(body, arena);
     const struct json *nested = json_get(json, "error");
     const struct json *error = json_is(nested, JSON_OBJECT) ? nested : json;
-    return (struct answer_error){first_text(error, codes), first_text(error, messages)};
+    return (struct answer_error){first_text(error, codes), message_of(error)};
 }
 
 /* Further lines may quote the request with its credentials. */
@@ -54,8 +73,10 @@ struct answer_text answer_quote(const struct json *json, struct span body) {
     const struct answer_error error = answer_error_read(json, body, &arena);
     add_first_line(error.code, &line);
     add_first_line(error.message, &line);
-    if (line.n == 0 && json == NULL && !span_starts_with(encoding_trim(body), "<"))
-        add_first_line(body, &line);
+    add_first_line(message_of(json_get(json, "errors")), &line);
+    add_first_line(message_of(json_get(json, "errorMessages")), &line);
+    if (line.n == 0 && json == NULL)
+        add_first_line(span_starts_with(encoding_trim(body), "<") ? html_title(body) : body, &line);
     struct answer_text result = {0};
     if (line.n > 0)
         memcpy(result.text, line.p, span_cut_utf8(buf_span(&line), sizeof result.text - 1).n);

@@ -47,6 +47,12 @@ def test_retry_after_pauses_all_alerts_of_one_receiver(client):
 @pytest.mark.parametrize(("body", "quote"), [
     (b"channel_not_found\nmore", ": channel_not_found"),
     (b"<html><body>Bad</body></html>", ""),
+    (b"<html><head><title>Blocked by policy</title></head><body><hr></body></html>", ": Blocked by policy"),
+    (b'{"message": "Invalid event", "errors": ["The key is too short"]}', ": Invalid event: The key is too short"),
+    (b'{"errors": [{"message": "no such team"}]}', ": no such team"),
+    (b'{"errorMessages": ["no such project"], "errors": {}}', ": no such project"),
+    (b'{"ok": false, "description": "chat not found"}', ": chat not found"),
+    (b'"quota exceeded"', ": quota exceeded"),
     (b"<Error><Code>400</Code><Detail>Bad</Detail></Error>", ": Bad"),
     (b'{"status": "invalid event", "message": "unknown %s"}' % KEY.encode(), ": invalid event: unknown " + "*" * len(KEY))])
 def test_the_error_quotes_the_receiver_without_secrets(client, body, quote):
