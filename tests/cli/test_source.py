@@ -66,7 +66,7 @@ def test_a_refusal_fails_the_command_and_gives_the_reason(nixie):
     done = nixie.cli.run("redrive", "orders", "--all", "--topic", "missing", "--yes", "-o", "table")
     reason = nixie.message(id)["refusal"]["error"]
     assert done.returncode == 3 and reason
-    assert "1 refused by the broker" in done.stdout and f"The broker's latest refusal: {reason}" in done.stdout
+    assert "1 refused" in done.stdout and f"The latest refusal: {reason}" in done.stdout
     assert any(line.startswith("refusal.error") for line in nixie.cli.table("show", "orders", str(id)))
     nixie.cli.ok("redrive", "orders", "--all", "--yes")
     nixie.cli.ok("source", "recall", "orders", str(id))

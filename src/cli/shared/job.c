@@ -97,7 +97,7 @@ static const char *skip_words(const char *name) {
         [SKIP_TAKEN] = "already claimed by a worker",
         [SKIP_UNSENDABLE] = "that cannot be sent",
         [SKIP_NO_ORIGIN] = "without a source queue",
-        [SKIP_REFUSED] = "refused by the broker",
+        [SKIP_REFUSED] = "refused",
         [SKIP_WITHDRAWN] = "withdrawn before they were sent",
     };
     for (int i = 0; i < SKIP_COUNT; i++) {
@@ -250,7 +250,7 @@ void job_print_counts(const struct json *job) {
              job_state(job) == JOB_WAITING ? "Waiting for the deployment: "
                                            : "The sample is waiting: ",
              &text);
-    add_line(job, "refusal", "The broker's latest refusal: ", &text);
+    add_line(job, "refusal", "The latest refusal: ", &text);
     (void)fwrite(text.p, 1, text.n, stdout);
     buf_release(&text);
 }

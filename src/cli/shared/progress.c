@@ -254,7 +254,7 @@ static void show(struct progress *p) {
                     p->waiting_for);
     }
     if (!p->is_json)
-        show_change(p, "refusal", "the broker refused a letter", p->refusal);
+        show_change(p, "refusal", "a letter was refused", p->refusal);
     if (!p->is_json)
         show_text(p, job, is_new_state);
     else if (is_new_state || now_us - p->shown_us >= WAIT_MS * INT64_C(1000))

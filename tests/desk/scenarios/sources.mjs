@@ -68,9 +68,9 @@ export async function sendRefuseRecall(ui, api, { ids: [id], work, blind }) {
   await ui.fill('Destination on the broker', 'missing');
   await ui.sees(/Destination missing.*Warning: .*missing/, 'dialog');
   await ui.confirm('Redrive 1');
-  await ui.sees(/latest refusal.*1 refused by the broker/);
+  await ui.sees(/latest refusal.*1 refused/);
   await ui.open(`letter/${id}`);
-  await ui.sees(/Dead.*The broker refused it.*Not sent/);
+  await ui.sees(/Dead.*Its redrive was refused.*Not sent/);
 
   await ui.open('letters?q=queue:orders&do=redrive');
   await ui.fill('Destination on the broker', blind);

@@ -80,7 +80,7 @@ const SKIP_REASONS: Record<string, string> = {
   other_job: 'held by another job',
   edited: 'replaced by an edited copy',
   unsendable: 'that cannot be sent',
-  refused: 'refused by the broker',
+  refused: 'refused',
   withdrawn: 'withdrawn before they were sent',
   homeless: 'from a deleted queue',
 };

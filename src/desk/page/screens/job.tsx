@@ -257,7 +257,7 @@ function View(data: Data) {
           Check the consumer first, because sending the remaining messages overrides this stop. If you cancel, they stay dead letters.
         </Notice>
       )}
-      {job.refusal && <Notice tone="warn">The broker's latest refusal: {withPeriod(job.refusal)}</Notice>}
+      {job.refusal && <Notice tone="warn">The latest refusal: {withPeriod(job.refusal)}</Notice>}
       {Boolean(job.new_since) && (
         <Notice>
           {!job.new_since_complete && 'At least '}

@@ -290,7 +290,7 @@ function View(data: Data) {
       </PageHeader>
       {message.refusal && (
         <Notice tone="warn">
-          The broker refused it <Time at={message.refusal.at} />: {message.refusal.error}
+          Its redrive was refused <Time at={message.refusal.at} />: {message.refusal.error}
         </Notice>
       )}
       {message.edited_to && (
