@@ -232,6 +232,9 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
     struct broker_queue *q = broker_queue_of(b, x->queue);
     struct broker_queue *to = broker_queue_of(b, w->queues[0]);
     struct place from = q->name;
+    /* A letter without a source belongs to the queue that stores it, and keeps that owner. */
+    const bool keeps_owner =
+        x->state != STATE_DEAD && x->has_moved && !x->has_source && !broker_has_copies(b, x);
     const bool was_letter = x->state == STATE_DEAD || x->has_moved || x->is_released;
     q->ledger.moved_out++;
     to->ledger.moved_in++;
@@ -271,6 +274,12 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
     x->is_released = false;
     for (size_t i = 1; i < w->n; i++)
         copy_to(r, &original, broker_queue_of(b, w->queues[i]), from, w, was_letter);
+    for (struct broker_message *y = b->messages; keeps_owner && y < b->messages + b->message_count;
+         y++)
+        if (y->has_moved && y->failure == original.failure) {
+            y->source = from;
+            y->has_source = true;
+        }
     if (w->by_exchange) /* behind what is there already */
         broker_find(b, original.id)->arrival = b->next_id++;
 }

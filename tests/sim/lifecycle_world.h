@@ -78,8 +78,8 @@ struct lifecycle_world {
 };
 
 #define FOR_ENTRIES(m, inventory)                                                                  \
-    for (struct ledger_entry *m = (inventory).entries;                                             \
-         m < (inventory).entries + (inventory).count; m++)
+    for (struct ledger_entry * (m) = (inventory).entries;                                          \
+         (m) < (inventory).entries + (inventory).count; (m)++)
 
 /* -- lifecycle_topology.c ---------------------------------------------------------------------- */
 
