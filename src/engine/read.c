@@ -5,6 +5,7 @@
 #include "engine/dead_letters/retention.h"
 #include "engine/engine_int.h"
 #include "engine/masking.h"
+#include "engine/reports/match.h"
 #include "engine/sources/sources_int.h"
 #include "engine/storage/shared_payloads.h"
 
@@ -71,6 +72,17 @@ static void view_holder(struct engine *e, const struct extra *x, struct message_
     v->worker = claim.worker;
     if (v->worker_version.n == 0)
         v->worker_version = claim.worker_version;
+}
+
+/* The version that counts and filters use. If there is none, a consumer that only read the letter in its dead-letter queue must not
+ * supply one. */
+static void view_version(const struct engine *e, const struct slot *s, const struct letter *l,
+                         struct message_view *v) {
+    const struct record_group *g = &group_at(&e->st, l->group)->image;
+    if (l->version < g->version_count)
+        v->worker_version = g->versions[l->version].name;
+    else if (g->version_count < GROUP_VERSIONS_STORED && s->deliveries > last_attempt(e, s))
+        v->worker_version = (struct span){0};
 }
 
 /* The newest line of a discarded letter's story says why. */
@@ -199,9 +211,8 @@ void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
     view_error(e, x, ret);
     if (s->state != STATE_PROCESSING || ret->has_error) /* nobody gave it up yet */
         view_holder(e, x, ret);
-    const struct group *g = l && ret->is_letter ? group_at(&e->st, l->group) : NULL;
-    if (g && l->version < g->image.version_count) /* the version that counts and filters use */
-        ret->worker_version = g->image.versions[l->version].name;
+    if (l && ret->is_letter)
+        view_version(e, s, l, ret);
 }
 
 void view_slot(struct engine *e, const struct slot *s, size_t payload_most,

@@ -80,6 +80,30 @@ def test_a_letter_that_is_inspected_too_often(world, ending):
     assert identity(orders) == before
 
 
+@pytest.mark.parametrize("max_retries", [1, 3])
+@pytest.mark.parametrize("has_error", [False, True])
+def test_a_letter_does_not_get_the_version_of_its_reader(world, has_error, max_retries):
+    dlq = world.queue(max_retries=max_retries)
+    orders = world.queue(dead_target={"queue": dlq.name})
+    orders.enqueue("x", ttl_seconds=60)
+    if has_error:
+        orders.fail(orders.claim(), permanent=True)
+    world.wait(90)
+    assert dlq.claim(worker="inspector", worker_version="9")
+    world.wait(DAY)
+    [letter], [cause] = orders.letters(), orders.groups()
+    assert (letter["death"].get("worker_version"), cause["versions"], orders.letters("version:9")) == (None, [], [])
+
+
+def test_a_cause_counts_a_version_that_failed_only_in_the_dlq(world):
+    dlq = world.queue(max_retries=3)
+    orders = world.queue(dead_target={"queue": dlq.name})
+    fail_one(orders)
+    dlq.fail(dlq.claim(worker="w", worker_version="2"), permanent=True, error_class="KeyError", error="no currency")
+    [cause] = orders.groups()
+    assert {v["version"]: v["count"] for v in cause["versions"]} == {"1.4": 0, "2": len(orders.letters("version:2"))}
+
+
 @pytest.mark.parametrize("has_dlq", [False, True])
 def test_a_message_that_expires_before_its_retry(world, has_dlq):
     target = {"queue": world.queue(max_retries=3).name} if has_dlq else None

@@ -297,13 +297,27 @@ static uint64_t end_of_cause(const struct engine_state *st, uint64_t key, const 
     return end ? slot_at(st, letter_at(st, end)->slot)->id : 0;
 }
 
+/* The primary group lacks a version that failed the letters only in a dead-letter queue. */
+static void add_version(const struct group_version *version, uint64_t count, struct group_view *v) {
+    size_t k = 0;
+    while (k < v->version_count && !span_equal(v->versions[k].name, version->name))
+        k++;
+    if (k == sizeof v->versions / sizeof *v->versions)
+        return;
+    if (k == v->version_count) {
+        v->version_count++;
+        v->versions[k].name = version->name;
+        v->versions[k].total = version->total;
+    }
+    v->versions[k].count += count;
+}
+
 static void add_counts(const struct group *g, struct group_view *v) {
     v->count += g->count;
     v->open += g->open;
     for (unsigned i = 0; i < g->image.version_count; i++)
-        for (size_t k = 0; k < v->version_count && g->version_count[i]; k++)
-            if (span_equal(v->versions[k].name, g->image.versions[i].name))
-                v->versions[k].count += g->version_count[i];
+        if (g->version_count[i] > 0)
+            add_version(&g->image.versions[i], g->version_count[i], v);
 }
 
 /* The fields that filters use. `g` is the cause's primary group; only letters in `scope` count. */
