@@ -72,3 +72,20 @@ def test_the_ttl_of_a_dlq_is_an_expiry_unless_the_letter_moves_on(world, orders,
     assert orders.info()["soonest_expiry"] == (world.time(60) if route == "none" else None)
     world.wait(60)
     assert len(orders.letters()) == (route != "none")
+
+
+@pytest.mark.parametrize("age, left", [(60, 40), (200, 100)])
+@pytest.mark.parametrize("retention_of", ["queue", "dlq", "source"])
+def test_an_undo_restarts_a_retention_that_has_ended(world, orders, dlq, retention_of, age, left):
+    if retention_of == "queue":
+        orders = dlq
+    elif retention_of == "source":
+        orders = world.queue(dead_target={"queue": world.queue(max_retries=3).name}, expire_moved=True, **RETENTION)
+    letter = fail_one(orders)
+    orders.discard(letter)
+    world.wait(age)
+    orders.undiscard(letter)
+    world.wait(left - 1)
+    assert ids(orders.letters()) == [letter]
+    world.wait(1)
+    assert orders.letters() == []

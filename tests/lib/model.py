@@ -240,6 +240,9 @@ class Queue:
         if m.status != "discarded":
             raise Refused(409)
         m.status, m.updated, m.gone, m.why = "dead", now, None, None
+        dead_seconds = self.retention("dead_seconds", None)
+        if dead_seconds is not None and m.died + dead_seconds <= now:
+            m.died = now
         m.story.append((m.deliveries, "undiscarded", now))
         self.discarded -= 1
         return m

@@ -2,6 +2,7 @@
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/letter_source.h"
+#include "engine/dead_letters/retention.h"
 #include "engine/lifecycle/resend.h"
 #include "engine/mask_scope.h"
 #include "engine/sources/kept.h"
@@ -225,6 +226,8 @@ static struct record_state undiscarded(struct engine *e, const struct slot *s, i
     r.image.next_at = 0;
     if (was_moved)
         r.image.expires_at = 0; /* its time there may be over */
+    if (retention_has_ended(&e->st, s, r.image.state, now))
+        r.image.letter.died_at = now;
     r.image.letter.dead_seq = e->st.next_dead_seq;
     return r;
 }

@@ -23,13 +23,28 @@ static bool is_covered(struct letter_place start, const struct slot *s, const st
 }
 
 /* The end of the retention of `q`, which stores or owns the letter; 0 if it does not apply. */
-static int64_t retention_end(const struct engine_state *st, const struct queue *q,
-                             const struct letter *l) {
-    const struct slot *s = slot_at(st, l->slot);
+static int64_t retention_end(const struct queue *q, const struct slot *s, const struct letter *l) {
     const bool applies =
         s->queue == q->place ? is_covered(q->retention_start, s, l) : q->moved_trim_at != 0;
     const int64_t keep_ms = q->effective.base.keep_dead_ms;
     return applies && keep_ms ? l->died_at + keep_ms : 0;
+}
+
+static int64_t first_retention_end(const struct engine_state *st, const struct slot *s,
+                                   const struct letter *l) {
+    const struct span source = group_at(st, l->group)->image.source;
+    const struct queue *owner = source.n > 0 ? queue_by_name(st, source) : NULL;
+    return earlier(retention_end(queue_at(st, s->queue), s, l),
+                   owner ? retention_end(owner, s, l) : 0);
+}
+
+bool retention_has_ended(const struct engine_state *st, const struct slot *s, enum state state,
+                         int64_t now) {
+    struct slot restored = *s;
+    restored.state = (unsigned)state & 7;
+    const struct letter *l = slot_letter(st, s);
+    const int64_t end = l->group ? first_retention_end(st, &restored, l) : 0;
+    return end != 0 && end <= now;
 }
 
 static bool drops_expired(const struct effective_policy *p) {
@@ -40,9 +55,7 @@ static bool drops_expired(const struct effective_policy *p) {
 int64_t letter_expiry(const struct engine_state *st, const struct letter *l) {
     const struct slot *s = slot_at(st, l->slot);
     const struct queue *q = queue_at(st, s->queue);
-    const struct span source = group_at(st, l->group)->image.source;
-    const struct queue *owner = source.n > 0 ? queue_by_name(st, source) : NULL;
-    const int64_t at = earlier(retention_end(st, q, l), owner ? retention_end(st, owner, l) : 0);
+    const int64_t at = first_retention_end(st, s, l);
     return s->state != STATE_DEAD && drops_expired(&q->effective)
                ? earlier(at, slot_extra(st, s)->expires_at)
                : at;
@@ -75,7 +88,7 @@ void retention_view(const struct engine_state *st, const struct queue *q, const 
             continue;
         const struct letter *l = letter_at(st, oldest[i]);
         v->soonest_expiry = earlier(v->soonest_expiry, letter_expiry(st, l));
-        if (retention_end(st, q, l) != 0)
+        if (retention_end(q, slot_at(st, l->slot), l) != 0)
             v->oldest_retained_at = earlier(v->oldest_retained_at, l->died_at);
     }
 }

@@ -13,6 +13,7 @@ struct group;
 struct letter;
 struct queue;
 struct queue_view;
+struct slot;
 
 #define RETENTION_COVERS_ALL ((struct letter_place){INT64_MIN, 1})
 
@@ -31,6 +32,9 @@ bool engine_retention_count(struct engine *e, struct span queue, struct retentio
 
 /* When retention or a time to live discards the letter; 0 = never. */
 int64_t letter_expiry(const struct engine_state *st, const struct letter *l);
+/* True if retention would remove the discarded letter `s` as soon as it is restored to `state`. */
+bool retention_has_ended(const struct engine_state *st, const struct slot *s, enum state state,
+                         int64_t now);
 /* Adds the letters of `g` to the `soonest_expiry` and `oldest_retained_at` of `q`. */
 void retention_view(const struct engine_state *st, const struct queue *q, const struct group *g,
                     struct queue_view *v);
