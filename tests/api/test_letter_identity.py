@@ -82,7 +82,7 @@ def test_a_letter_that_is_inspected_too_often(world, ending):
 
 @pytest.mark.parametrize("max_retries", [1, 3])
 @pytest.mark.parametrize("has_error", [False, True])
-def test_a_letter_does_not_get_the_version_of_its_reader(world, has_error, max_retries):
+def test_a_letter_does_not_get_the_version_or_error_of_its_reader(world, has_error, max_retries):
     dlq = world.queue(max_retries=max_retries)
     orders = world.queue(dead_target={"queue": dlq.name})
     orders.enqueue("x", ttl_seconds=60)
@@ -93,6 +93,7 @@ def test_a_letter_does_not_get_the_version_of_its_reader(world, has_error, max_r
     world.wait(DAY)
     [letter], [cause] = orders.letters(), orders.groups()
     assert (letter["death"].get("worker_version"), cause["versions"], orders.letters("version:9")) == (None, [], [])
+    assert (letter.get("error_class"), orders.letters("error:lease_expired")) == (None, [])
 
 
 def test_a_cause_counts_a_version_that_failed_only_in_the_dlq(world):
@@ -102,6 +103,28 @@ def test_a_cause_counts_a_version_that_failed_only_in_the_dlq(world):
     dlq.fail(dlq.claim(worker="w", worker_version="2"), permanent=True, error_class="KeyError", error="no currency")
     [cause] = orders.groups()
     assert {v["version"]: v["count"] for v in cause["versions"]} == {"1.4": 0, "2": len(orders.letters("version:2"))}
+
+
+def test_a_dlq_with_a_letter_in_flight_does_not_count_those_stored_elsewhere(world):
+    orders, dlq = world.queue(), world.queue(max_retries=3)
+    fail_one(orders)
+    orders.put(dead_target={"queue": dlq.name})
+    fail_one(orders)
+    assert dlq.claim()
+    [cause] = world.client.get(f"/groups?q=queue:{dlq.name}").json["groups"]
+    assert (cause["count"], cause["open"], dlq.letters()) == (0, 1, [])
+
+
+def test_a_late_error_takes_its_death_out_of_the_rates(world):
+    dlq = world.queue(max_retries=1)
+    orders = world.queue(max_retries=1, dead_target={"queue": dlq.name})
+    for name in "ab":
+        orders.enqueue("x", properties={"message_id": name})
+    for queue in orders, dlq:
+        assert queue.claim(lease_seconds=30) and queue.claim(lease_seconds=30)
+        world.wait(120)
+    assert world.client.post(orders.path + "/errors", {"message_id": "a", "error": "no currency"}).status == 204
+    assert [(cause["total"], cause["last_day"], cause["last_hour"]) for cause in orders.groups()] == [(1, 1, 1)] * 2
 
 
 @pytest.mark.parametrize("has_dlq", [False, True])

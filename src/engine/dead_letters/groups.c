@@ -284,17 +284,20 @@ static uint32_t either(const struct engine_state *st, uint32_t a, uint32_t b, bo
     return x_is_first == is_first ? a : b;
 }
 
-/* The id of the cause's oldest or newest letter; 0 = none. */
-static uint64_t end_of_cause(const struct engine_state *st, uint64_t key, const struct queue *scope,
-                             bool is_first) {
-    uint32_t end = 0;
-    for (const struct group *g = NULL; (g = cause_next_in(st, key, scope, g));) {
-        const struct letter_set *sets[] = {&g->dead, &g->moved};
-        for (size_t i = 0; i < 2; i++)
-            end = either(st, end, is_first ? letters_first(st, sets[i]) : letters_last(st, sets[i]),
-                         is_first);
-    }
+/* The id of the oldest or newest among the letters of `g` and the letter `id`; 0 = none. */
+static uint64_t end_with(const struct engine_state *st, const struct group *g, uint64_t id,
+                         bool is_first) {
+    uint32_t end = id ? slot_extra(st, slot_at(st, slot_find(st, id)))->letter : 0;
+    const struct letter_set *sets[] = {&g->dead, &g->moved};
+    for (size_t i = 0; i < 2; i++)
+        end = either(st, end, is_first ? letters_first(st, sets[i]) : letters_last(st, sets[i]),
+                     is_first);
     return end ? slot_at(st, letter_at(st, end)->slot)->id : 0;
+}
+
+static void add_ends(const struct engine_state *st, const struct group *g, struct group_view *v) {
+    v->newest = end_with(st, g, v->newest, false);
+    v->oldest = end_with(st, g, v->oldest, true);
 }
 
 /* The primary group lacks a version that failed the letters only in a dead-letter queue. */
@@ -378,8 +381,8 @@ static void read_ring(const uint32_t *ring, int64_t size, int64_t newest, int64_
 static struct group_view view_of(const struct engine *e, const struct group *g,
                                  const struct queue *scope, int64_t now) {
     struct group_view v = brief_of(e, g, scope);
-    v.newest = end_of_cause(&e->st, v.key, scope, false);
-    v.oldest = end_of_cause(&e->st, v.key, scope, true);
+    for (const struct group *part = NULL; (part = cause_next_in(&e->st, v.key, scope, part));)
+        add_ends(&e->st, part, &v);
     group_window(g, now, &v.hour, &v.day);
     const struct record_group *r = &g->image;
     read_ring(r->minutes, GROUP_MINUTES, r->minute_at, now / 60000, v.minutes);
@@ -537,7 +540,7 @@ static void count_matching_parts(const struct engine *e, const struct filter *fi
     if (filter == NULL || v->stored_in.n == 0)
         return;
     struct group_view matching = *v;
-    matching.count = matching.open = 0;
+    matching.count = matching.open = matching.newest = matching.oldest = 0;
     for (size_t i = 0; i < matching.version_count; i++)
         matching.versions[i].count = 0;
     const struct group *largest = NULL;
@@ -545,10 +548,11 @@ static void count_matching_parts(const struct engine *e, const struct filter *fi
         if (!is_match(e, filter, *v, part, visitor))
             continue;
         add_counts(part, &matching);
+        add_ends(&e->st, part, &matching);
         if (largest == NULL || part->count > largest->count)
             largest = part;
     }
-    if (largest == NULL || matching.count == 0 || matching.count >= v->count)
+    if (largest == NULL || matching.count + matching.open == 0 || matching.count >= v->count)
         return;
     const struct queue *q = queue_at(&e->st, largest->queue);
     matching.stored_in = span_of(q->name, q->name_bytes);

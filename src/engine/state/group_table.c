@@ -186,9 +186,14 @@ void group_count_death(struct record_group *r, int64_t at, uint8_t version) {
         r->hours[hour % GROUP_HOURS]++;
 }
 
+/* Subtracts the latest death up to `number`: a letter's time of death may have been renewed since it was counted. */
 static void ring_subtract(uint32_t *ring, int64_t size, int64_t newest, int64_t number) {
-    if (number >= 0 && number <= newest && number > newest - size && ring[number % size] > 0)
-        ring[number % size]--;
+    for (int64_t i = number < newest ? number : newest; i >= 0 && i > newest - size; i--) {
+        if (ring[i % size] > 0) {
+            ring[i % size]--;
+            return;
+        }
+    }
 }
 
 void group_uncount_death(struct record_group *r, int64_t at, uint8_t version) {
