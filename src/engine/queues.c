@@ -112,9 +112,11 @@ static bool order_may_change(const struct queue *q) {
     return (q->deleted_at ? queue_kept(q) : unfinished(q)) == 0 && q->count[STATE_DISCARDED] == 0;
 }
 
-static enum err check_target(const struct engine *e, struct span queue,
+/* Checks only a new target: a later change of its `allow_from` must not block this queue's other settings. `q` may be NULL. */
+static enum err check_target(const struct engine *e, const struct queue *q, struct span queue,
                              const struct policy_texts *texts) {
-    if (!texts || texts->target.n == 0)
+    if (!texts || texts->target.n == 0 ||
+        (q && span_equal(q->effective.texts.target, texts->target)))
         return OK;
     if (target_makes_cycle(e, queue, texts->target))
         return ERR_TARGET_CYCLE;
@@ -167,7 +169,7 @@ static enum err check_config(const struct engine *e, const struct queue *q, stru
     const struct policy_texts *texts = config->texts;
     assert(!config->policy || texts);
     assert(!config->protocols || config->protocols->n <= LIMIT_EXTRAS);
-    enum err err = check_target(e, name, texts);
+    enum err err = check_target(e, q, name, texts);
     if (err != OK)
         return err;
     if (texts && !log_allows_format(e->log, 3) &&

@@ -27,3 +27,11 @@ def test_it_does_not_restore_a_deleted_queue(world):
     assert world.client.put(queue.path + "?dry_run=true", {}).json["action"] == "create"
     queue.info(expect=404)
     assert queue.put(expect=201, max_retries=7)["policy"]["mask"] == ["payload.card"]
+
+
+@pytest.mark.parametrize("query", ["?dry_run=true", ""])
+def test_a_target_that_excludes_its_source_does_not_block_other_changes(world, query):
+    dlq = world.queue(max_retries=3)
+    queue = world.queue(dead_target={"queue": dlq.name})
+    dlq.put(allow_from=["another"])
+    assert world.client.patch(queue.path + query, {"max_retries": 9}).status == 200
