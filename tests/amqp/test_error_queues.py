@@ -362,3 +362,24 @@ def test_letters_survive_a_kill_a_checkpoint_and_compaction(tmp_path):
         orders = Client(server).queue("orders")
         orders.replay(orders.letters()[0])
         assert set(orders.claim()["headers"]) == {"nixie-redrive"}
+
+
+@pytest.mark.parametrize("target", [None, "audit"])
+@pytest.mark.parametrize("protocol", ["amqp", "http"])
+def test_a_failure_that_overflows_the_error_queue_is_masked_and_no_success(shop, protocol, target):
+    shop.orders.put(mask=["payload.card"])
+    shop.errors.put(error_queue=True, max_messages=1, overflow="dead", dead_target=target and {"queue": target})
+    shop.publish(nservicebus("orders"), body=b'{"card": "4000123412341234"}')
+    job = shop.redrive()
+    shop.errors.enqueue("fills the queue")
+    method, headers, body = shop.receive()
+    if protocol == "amqp":
+        shop.publish(headers | nservicebus("orders"), body=body)
+    else:
+        shop.errors.enqueue(body.decode(), headers=headers | nservicebus("orders"))
+    shop.channel.basic_ack(method.delivery_tag)
+    eventually(lambda: job()["open"] == 0)
+    assert counts(job(), "succeeded", "died_again") == (0, 1)
+    [letter] = shop.errors.letters()
+    assert (letter["queue"], letter["reason"]) == (target or "errors", "max_length")
+    assert "4000123412341234" not in str(letter)

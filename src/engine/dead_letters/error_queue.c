@@ -290,17 +290,25 @@ static const struct slot *find_original(struct arriving *a, const struct publish
     return s != NULL && s->is_resent ? s : marked;
 }
 
+/* False if the message shows no failure. The caller releases ret->failure in any case. */
+static bool arriving_read(struct engine *e, int64_t now, const struct publisher *publisher,
+                          const struct record_message *record, struct arriving *ret) {
+    *ret = (struct arriving){.engine = e,
+                             .now = now,
+                             .queue = queue_by_number(&e->st, record->queue),
+                             .record = *record};
+    read_republished(ret->queue, record, &ret->failure);
+    if (ret->failure.is_failure)
+        ret->redriven = find_original(ret, publisher);
+    return ret->failure.is_failure;
+}
+
 bool error_queue_append(struct engine *e, int64_t now, const struct publisher *publisher,
                         const struct message_new *m, const struct record_message *record) {
-    struct arriving a = {.engine = e,
-                         .now = now,
-                         .queue = queue_by_number(&e->st, record->queue),
-                         .record = *record};
-    read_republished(a.queue, record, &a.failure);
-    const bool is_failure = a.failure.is_failure;
+    struct arriving a;
+    const bool is_failure = arriving_read(e, now, publisher, record, &a);
     if (is_failure) {
         republished_fit_error(&a.failure, report_bytes_max(m));
-        a.redriven = find_original(&a, publisher);
         const struct queue *origin = find_origin(&a);
         a.redrive_count = count_redrives(&a, origin);
         if (origin != NULL && publisher->may_write(publisher, name_of(origin))) {
@@ -314,6 +322,26 @@ bool error_queue_append(struct engine *e, int64_t now, const struct publisher *p
     }
     republished_release(&a.failure);
     return is_failure;
+}
+
+const struct slot *error_queue_overflow(struct engine *e, int64_t now,
+                                        const struct publisher *publisher,
+                                        struct record_message *record) {
+    struct arriving a;
+    const struct slot *original = NULL;
+    if (arriving_read(e, now, publisher, record, &a)) {
+        const struct queue *origin = find_origin(&a);
+        const struct queue *from = a.redriven ? queue_at(&e->st, a.redriven->queue) : NULL;
+        if (from && (!origin || origin == from) && publisher->may_write(publisher, name_of(from)))
+            original = a.redriven;
+        record->trail = a.record.trail;
+    }
+    republished_release(&a.failure);
+    return original;
+}
+
+void error_queue_fail_original(struct engine *e, const struct slot *original) {
+    replace_redriven(&(struct arriving){.engine = e, .redriven = original}, NULL);
 }
 
 /* -- redrive ----------------------------------------------------------------------------------- */

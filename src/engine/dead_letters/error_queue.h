@@ -15,6 +15,14 @@ size_t error_queue_room(const struct engine *e, const struct queue *q, const str
 bool error_queue_append(struct engine *e, int64_t now, const struct publisher *publisher,
                         const struct message_new *m, const struct record_message *record);
 
+/* For a `record` that overflows its error queue instead: adds the masks of its origin, and returns the redriven message whose failure
+ * it reports, or NULL. Writes nothing. */
+const struct slot *error_queue_overflow(struct engine *e, int64_t now,
+                                        const struct publisher *publisher,
+                                        struct record_message *record);
+/* Counts that result, unless it is NULL, as died again. Needs an open frame. */
+void error_queue_fail_original(struct engine *e, const struct slot *original);
+
 /* If the letter `s` came through an error queue, turns `m` back into the message that its framework expects in `to`, and returns
  * true. `to` is NULL if the letter is resent where it is stored. `m` is the letter's record or an edited copy, and `redrive_count`
  * includes this redrive. The new texts are valid until the next call. */

@@ -303,6 +303,8 @@ static void reserve_deaths(struct batch *b) {
         struct arrival a;
         arrival_plan(b->engine, b->now, c->queue, &r, SIZE_MAX, &a);
         c->move_bytes = a.target.count ? a.target.bytes : 0;
+        if (c->may_be_letter || c->may_be_successor) /* it has yet to inherit masks */
+            c->move_bytes += a.target.count * TRAIL_MAX * TRAIL_ENTRY_BYTES;
         moves += c->move_bytes;
         target_release(&a.target);
     }

@@ -171,6 +171,12 @@ static void append_to_error_queue(struct batch *b, const struct copy *c, struct 
     }
 }
 
+static const struct slot *prepare_overflow(const struct batch *b, const struct copy *c,
+                                           struct record_message *r) {
+    return c->may_be_letter ? error_queue_overflow(b->engine, b->now, &b->request->publisher, r)
+                            : NULL;
+}
+
 /* Appends to the open frame. Of a batch that overflows a queue, only the excess dies. */
 static void write_copy(struct batch *b, const struct copy *c) {
     struct record_message r;
@@ -194,6 +200,7 @@ static void write_copy(struct batch *b, const struct copy *c) {
         }
         return;
     }
+    error_queue_fail_original(b->engine, prepare_overflow(b, c, &r));
     struct arrival a;
     arrival_plan(b->engine, b->now, c->queue, &r, c->move_bytes, &a);
     arrival_append(b->engine, b->now, &r, &a);
@@ -224,12 +231,14 @@ static void write_overflow(struct batch *b, const struct copy *c) {
     struct engine *e = b->engine;
     struct record_message r;
     batch_record(b, c, &r);
+    const struct slot *original = prepare_overflow(b, c, &r);
     struct arrival a;
     size_t payload_bytes = unwritten_payload_bytes(b, c);
     size_t room = log_frame_bytes_max(e->log) - 2 * LOG_DEATH_ROOM - c->bytes - payload_bytes;
     arrival_plan(e, b->now, c->queue, &r, room, &a);
     log_frame_begin(e->log, a.bytes + payload_bytes + LOG_STATE_ROOM);
     (void)predecessor_for(b, c); /* which counts the failure in its job */
+    error_queue_fail_original(e, original);
     arrival_append(e, b->now, &r, &a);
     b->shared_payload = r.shared_payload;
     write_payload(b, c);
