@@ -127,6 +127,21 @@ def test_a_late_error_takes_its_death_out_of_the_rates(world):
     assert [(cause["total"], cause["last_day"], cause["last_hour"]) for cause in orders.groups()] == [(1, 1, 1)] * 2
 
 
+def test_a_late_error_leaves_the_totals_of_a_recreated_queue(world):
+    dlq = world.queue(max_retries=3)
+    orders = world.queue(max_retries=1)
+    for name in "ab":
+        orders.delete()
+        world.wait(1)
+        orders.put(max_retries=1, dead_target={"queue": dlq.name})
+        orders.enqueue("x", properties={"message_id": name})
+        assert orders.claim(lease_seconds=30)
+        world.wait(120)
+        assert orders.letters()
+    assert world.client.post(orders.path + "/errors", {"message_id": "a", "error": "no currency"}).status == 204
+    assert [(cause["total"], cause["last_hour"]) for cause in orders.groups()] == [(1, 1)] * 2
+
+
 @pytest.mark.parametrize("has_dlq", [False, True])
 def test_a_message_that_expires_before_its_retry(world, has_dlq):
     target = {"queue": world.queue(max_retries=3).name} if has_dlq else None

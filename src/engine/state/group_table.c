@@ -197,7 +197,8 @@ static void ring_subtract(uint32_t *ring, int64_t size, int64_t newest, int64_t 
 }
 
 void group_uncount_death(struct record_group *r, int64_t at, uint8_t version) {
-    if (r->total == 0) /* a merge or split moves letters without their totals */
+    /* A merge or split moves letters without their totals, and a letter in a DLQ can outlive the group that counted it. */
+    if (r->total == 0 || at < r->first_seen)
         return;
     r->total--;
     if (version < r->version_count && r->versions[version].total > 0)
