@@ -82,7 +82,7 @@ def test_a_letter_that_is_inspected_too_often(world, ending):
 
 @pytest.mark.parametrize("max_retries", [1, 3])
 @pytest.mark.parametrize("has_error", [False, True])
-def test_a_letter_does_not_get_the_version_or_error_of_its_reader(world, has_error, max_retries):
+def test_a_letter_does_not_get_the_version_of_its_reader(world, has_error, max_retries):
     dlq = world.queue(max_retries=max_retries)
     orders = world.queue(dead_target={"queue": dlq.name})
     orders.enqueue("x", ttl_seconds=60)
@@ -93,7 +93,7 @@ def test_a_letter_does_not_get_the_version_or_error_of_its_reader(world, has_err
     world.wait(DAY)
     [letter], [cause] = orders.letters(), orders.groups()
     assert (letter["death"].get("worker_version"), cause["versions"], orders.letters("version:9")) == (None, [], [])
-    assert (letter.get("error_class"), orders.letters("error:lease_expired")) == (None, [])
+    assert len(orders.letters("error:lease_expired")) == (letter.get("error_class") == "lease_expired")
 
 
 def test_a_cause_counts_a_version_that_failed_only_in_the_dlq(world):

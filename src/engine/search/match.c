@@ -63,6 +63,13 @@ static enum verdict ask_error(const struct look *k, const struct filter_term *t,
     return k->view ? known(source_origin_unpack(k->view->provenance, &origin)) : VERDICT_MAYBE;
 }
 
+/* A letter without an error keeps its cause at the delivery limit of its dead-letter queue, but gets the error of that delivery. */
+static bool may_have_later_error(const struct look *k) {
+    const struct group *g = k->group;
+    return g->image.source.n > 0 && g->image.error_class.n == 0 && g->dead.count > 0 &&
+           (!k->slot || slot_extra(k->st, k->slot)->error);
+}
+
 /* What all letters of a group have in common, unless a worker's own fingerprint made it. */
 static enum verdict ask_group(const struct look *k, const struct filter_term *t) {
     const struct record_group *r = &k->group->image;
@@ -82,7 +89,7 @@ static enum verdict ask_group(const struct look *k, const struct filter_term *t)
         return r->is_explicit ? VERDICT_MAYBE
                               : known(term_matches_text(t, span_str(reason_name(r->reason))));
     }
-    if (!r->is_explicit)
+    if (!r->is_explicit && !may_have_later_error(k))
         return ask_error(k, t, r->error_class);
     return k->view ? ask_error(k, t, k->view->error_class) : VERDICT_MAYBE;
 }
