@@ -62,12 +62,14 @@ def test_a_new_retention_covers_stored_letters(world, orders, dlq):
     assert orders.letters() == []
 
 
-@pytest.mark.parametrize("route", ["none", "exchange", "target"])
+@pytest.mark.parametrize("route", ["none", "exchange", "target", "missing target"])
 def test_the_ttl_of_a_dlq_is_an_expiry_unless_the_letter_moves_on(world, orders, dlq, route):
     lot = world.queue(max_retries=3)
     exchange = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": lot.name} if route == "exchange" else {}
     dlq.put(protocols={"amqp": {"arguments": {"x-message-ttl": 60_000, **exchange}}},
-            dead_target={"queue": lot.name} if route == "target" else None)
+            dead_target={"queue": lot.name} if "target" in route else None)
+    if route == "missing target":
+        lot.delete()
     fail_one(orders)
     assert orders.info()["soonest_expiry"] == (world.time(60) if route == "none" else None)
     world.wait(60)

@@ -15,9 +15,14 @@
 #include <assert.h>
 #include <string.h>
 
-/* Some queues drop a message that expires or overflows, unless it has a target. */
-static enum trigger trigger_of(const struct queue *q, enum reason reason, const struct target *t) {
-    const bool has_target = t->count > 0 || t->is_deferred || t->one;
+/* Some queues drop a message that expires or overflows, unless it has a target. For a dead letter, even a target that is
+ * missing or refuses it counts, because no expiry was announced (retention.c). */
+static enum trigger trigger_of(const struct queue *q, enum message_phase phase, enum reason reason,
+                               const struct target *t) {
+    const bool names_target =
+        q->effective.texts.target.n > 0 && q->effective.base.target_reasons & 1U << reason;
+    const bool has_target =
+        t->count > 0 || t->is_deferred || t->one || (names_target && phase == PHASE_IN_DLQ);
     if (has_target || !q->effective.discards_evicted)
         return ON_FAILURE;
     return reason == REASON_EXPIRED      ? ON_DROP_EXPIRED
@@ -98,7 +103,7 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
     target_begin(&t);
     t.worker_version = read_version(e, s, &r->event, &version);
     target_find(e, q, s, now, reported, &t);
-    const enum trigger trigger = trigger_of(q, facts.reason, &t);
+    const enum trigger trigger = trigger_of(q, slot_phase(&e->st, s), facts.reason, &t);
     if (t.count > 0 && t.is_plain_move) {
         emit_plain_move(e, slot, now, with_stored_reason(e, s, facts), &t);
     } else if (t.is_unroutable && q->effective.dead_topic.waits_for_route) {
