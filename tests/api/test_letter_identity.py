@@ -188,3 +188,10 @@ def test_an_error_queue_applies_the_mask_of_a_deleted_origin(world):
         "NServiceBus.ExceptionInfo.Message": f"card {CARD}"})
     [letter] = errors.letters()
     assert CARD not in str([letter, errors.groups()])
+
+
+def test_a_letter_regains_its_priority_in_a_queue_that_ignores_amqp_priorities(world):
+    orders, dlq = world.queue(max_retries=3), world.queue(max_retries=3)
+    declare(orders, dlq)
+    orders.replay(fail_one(orders, priority=7))
+    assert orders.claim()["priority"] == 7

@@ -372,8 +372,10 @@ static void enter_other_queue(const struct engine *e, struct resend_plan *p) {
     struct record_message *m = &p->message;
     const struct source_image saved = source_settings(e, p->slot, p->to, m);
     const int64_t ttl_ms = p->delay_ms ? p->delay_ms : saved.ttl_ms;
-    const struct entry_request request = {
-        .ttl_ms = ttl_ms ? ttl_ms : -1, .priority = saved.priority, .is_resent = true};
+    const struct entry_request request = {.ttl_ms = ttl_ms ? ttl_ms : -1,
+                                          .priority = saved.priority,
+                                          .is_binding = saved.queue == p->to->number,
+                                          .is_resent = true};
     message_enter(e, p->to, p->now, request, m);
     if (m->source.queue && slot_source(&e->st, p->slot).n == 0) /* a copy that failed on its own */
         m->failed_id = 0;
