@@ -367,8 +367,7 @@ static bool same_bytes(const struct complaint *c, const struct model_message *x,
         return differs(c, "message %llu: other texts of its error", (unsigned long long)x->id);
     if (!span_equal(v->worker, model_worker(x->error_worker)) ||
         !span_equal(v->worker_version,
-                    model_version(model_is_letter(x) && x->death_version ? x->death_version
-                                                                         : x->error_version)))
+                    model_version(model_is_letter(x) ? x->death_version : x->error_version)))
         return differs(c, "message %llu: another worker failed it", (unsigned long long)x->id);
     return true;
 }

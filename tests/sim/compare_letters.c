@@ -8,6 +8,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* -- cause groups ---------------------------------------------------------------------------------- */
 
@@ -105,13 +106,19 @@ static bool same_group(const struct complaint *c, const struct model *m, int64_t
          window(g->hours, g->hour_count, MODEL_HOURS, now / 3600000));
     SAME("group", group, "newest", v->newest, s.newest ? s.newest->id : 0);
     SAME("group", group, "oldest", v->oldest, s.oldest ? s.oldest->id : 0);
-    SAME("group", group, "versions", v->version_count, g->version_count);
+    size_t versions = g->version_count;
+    for (uint8_t k = 1; k < MODEL_VERSIONS; k++) {
+        uint64_t shown = 0;
+        for (size_t i = 0; i < v->version_count; i++)
+            shown += span_equal(v->versions[i].name, model_version(k)) ? v->versions[i].count : 0;
+        SAME("group", group, "count of a version", shown, s.versions[k]);
+        versions += shown > 0 && !memchr(g->versions, k, g->version_count); /* only in a DLQ */
+    }
+    SAME("group", group, "versions", v->version_count, versions);
     for (size_t i = 0; i < g->version_count; i++) {
         if (!span_equal(v->versions[i].name, model_version(g->versions[i])))
             return differs(c, "group %zu: another version", group);
         SAME("group", group, "total of a version", v->versions[i].total, g->version_total[i]);
-        SAME("group", group, "count of a version", v->versions[i].count,
-             s.versions[g->versions[i]]);
     }
     return same_group_texts(c, g, v);
 }

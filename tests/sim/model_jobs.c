@@ -93,9 +93,6 @@ static bool is_wanted(const struct model *m, const struct letter_filter *f, int6
         keep_ms = m->queues[x->queue].policy.keep_dead_ms;
         return keep_ms && x->died_at + keep_ms > parsed_at + (int64_t)f->value * 1000;
     case BY_VERSION:
-        if (!x->death_version && x->has_error &&
-            (x->reason == REASON_EXPIRED || x->reason == REASON_MAX_LENGTH))
-            return x->error_version == f->value; /* as for a letter of release 0.4 */
         return x->death_version == f->value;
     case BY_PRIORITY:
         return x->priority > f->value;

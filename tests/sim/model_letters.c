@@ -493,6 +493,9 @@ void undiscard(struct run *r, struct outcome *ret) {
     x->next_at = 0;
     if (x->was_moved)
         x->expires_at = 0;
+    const int64_t keep_ms = r->m->queues[x->queue].policy.keep_dead_ms;
+    if (keep_ms && x->died_at + keep_ms <= r->op->now)
+        x->died_at = r->op->now;
     x->why = DISCARD_NONE;
     x->dead_seq = r->m->next_dead_seq++;
     struct ledger *l = &r->m->queues[x->queue].ledger;

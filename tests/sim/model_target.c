@@ -216,7 +216,8 @@ bool end_delay(struct run *r, struct model_message *x, int to) {
 
 /* Targets must not lead back, and the target has a say. */
 enum err target_check(const struct model *m, int queue, const struct queue_texts *texts) {
-    if (!texts->target)
+    if (!texts->target ||
+        (m->queues[queue].exists && m->queues[queue].texts.target == texts->target))
         return OK;
     for (int at = texts->target - 1; at >= 0;) {
         if (at == queue)
