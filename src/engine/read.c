@@ -74,14 +74,26 @@ static void view_holder(struct engine *e, const struct extra *x, struct message_
         v->worker_version = claim.worker_version;
 }
 
-/* The version that counts and filters use. If there is none, a consumer that only read the letter in its dead-letter queue must not
- * supply one. */
-static void view_version(const struct engine *e, const struct slot *s, const struct letter *l,
+/* True if the letter's last consumer only read it in a dead-letter queue, or held it when it was withdrawn. */
+static bool was_only_held(struct engine *e, const struct slot *s) {
+    const uint64_t history = slot_extra(&e->st, s)->history;
+    struct record_event last = {0};
+    struct buf storage = {.max = SIZE_MAX};
+    size_t bytes;
+    if (history)
+        read_event(e, history, &storage, &last, &bytes);
+    buf_release(&storage);
+    return last.event == EVENT_WITHDRAWN || s->deliveries > last_attempt(e, s);
+}
+
+/* The version that counts and filters use. If there is none, a consumer that did not fail the letter must not supply one. */
+static void view_version(struct engine *e, const struct slot *s, const struct letter *l,
                          struct message_view *v) {
     const struct record_group *g = &group_at(&e->st, l->group)->image;
     if (l->version < g->version_count)
         v->worker_version = g->versions[l->version].name;
-    else if (g->version_count < GROUP_VERSIONS_STORED && s->deliveries > last_attempt(e, s))
+    else if (g->version_count < GROUP_VERSIONS_STORED && v->worker_version.n > 0 &&
+             was_only_held(e, s))
         v->worker_version = (struct span){0};
 }
 

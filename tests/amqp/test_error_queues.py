@@ -383,3 +383,12 @@ def test_a_failure_that_overflows_the_error_queue_is_masked_and_no_success(shop,
     [letter] = shop.errors.letters()
     assert (letter["queue"], letter["reason"]) == (target or "errors", "max_length")
     assert "4000123412341234" not in str(letter)
+
+
+def test_a_withdrawn_letter_does_not_get_the_version_of_its_holder(shop):
+    shop.publish(nservicebus("orders"))
+    shop.redrive()
+    assert shop.orders.claim(worker="w", worker_version="2")
+    shop.channel.queue_delete("orders")
+    eventually(shop.orders.letters)
+    assert shop.orders.letters()[0]["death"].get("worker_version") is None and shop.orders.letters("version:2") == []
