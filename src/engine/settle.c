@@ -12,6 +12,8 @@ static void emit_success(struct engine *e, const struct slot *s, int64_t now, st
     struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
     r.event.detail = detail;
     message_transition(e, &r, ON_ACK);
+    if (s->is_resent && slot_letter(&e->st, s)->has_successor)
+        r.image.letter.redrive_count = 0; /* the queue counts no successful redrive */
     emit_state(e, &r);
 }
 

@@ -121,4 +121,4 @@ def test_what_died_and_is_sent_again_is_kept(broker, channel, declare, kind, way
         channel.basic_publish("", queue, body, pika.BasicProperties(priority=5))
     letter, = broker.letters(queue)
     broker.request("POST", f"/queues/{queue}/messages/{letter['id']}/{way}", {"headers": {"edited": True}} if way == "edit" else {})
-    assert left(channel, queue) == "ya"
+    assert left(channel, queue) == "xya"

@@ -1,5 +1,6 @@
 """A message that is republished, delayed or forwarded keeps its place in its job and in its key (docs/decisions/0210-life-cycle.md)."""
 import itertools
+import json
 
 import pytest
 
@@ -62,11 +63,12 @@ def test_which_copy_takes_over(shop, copy, outcome):
     assert shop.outcome() == outcome
 
 
-def test_the_audit_copy_of_a_retry_is_no_further_retry(shop):
+@pytest.mark.parametrize("last, end", [({"NServiceBus.ProcessingEnded": "now"}, (0, 1, 0)), ({}, (0, 0, 1)), ({"retries": 1}, (0, 0, 1))])
+def test_an_audit_copy_is_a_success_and_a_parked_one_is_not(shop, last, end):
     shop.redrive()
-    for destination, outcome in (shop.work, (1, 0, 0)), (shop.api.queue("audit"), (0, 1, 0)):
+    for destination, more, outcome in (shop.work, {}, (1, 0, 0)), (shop.api.queue("unread"), last, end):
         message = shop.work.claim()
-        destination.enqueue(headers={"NServiceBus.Retries": "1"})
+        destination.enqueue(headers={"NServiceBus.Retries": "1", **more})
         shop.work.succeed(message)
         assert shop.outcome() == outcome
 
@@ -88,14 +90,14 @@ def test_each_of_many_equal_messages_has_one_successor(shop):
 def test_a_retry_inherits_the_mask(shop):
     card = '{"card": "4000123412341234"}'
     shop.work.put(mask=["payload.card"])
-    shop.work.replay(shop.work.dead(card))
+    shop.work.enqueue(card)
     shop.work.claim()
     assert "4000" not in shop.wait.read(shop.wait.enqueue(card, headers={"retries": 1}))["payload"]
 
 
 @pytest.mark.parametrize("order", ["block", "park"])
 @pytest.mark.parametrize("way", ["same queue", "delay queue", "rejection"])
-def test_a_retry_keeps_its_position(shop, order, way):
+def test_only_a_republished_retry_with_park_keeps_its_position(shop, order, way):
     shop.work.put(order=order, protocols=leads_to("wait"))
     for event in "created", "paid":
         shop.work.enqueue(event, key="a")
@@ -107,13 +109,17 @@ def test_a_retry_keeps_its_position(shop, order, way):
         queue.enqueue("created", key="a", headers={"retries": 1}, delay_seconds=delay)
         shop.work.succeed(first)
     shop.restart()
+    if order == "block" or way == "rejection":
+        assert shop.work.claim()["payload"] == "paid"
+        return
+    shop.work.put(order=order, max_messages=1)
     assert shop.work.claim(now=at(5)) is None and shop.work.counts()["parked"] == 0
     for event in "created", "paid":
         assert shop.work.succeed(shop.work.claim(now=at(11)))["payload"] == event
 
 
 def test_a_deleted_retry_releases_its_key(shop):
-    shop.work.put(order="block")
+    shop.work.put(order="park")
     for event in "created", "paid":
         shop.work.enqueue(event, key="a")
     first = shop.work.claim()
@@ -122,6 +128,63 @@ def test_a_deleted_retry_releases_its_key(shop):
     assert shop.work.claim() is None
     shop.wait.delete(discard=True)
     assert shop.work.claim()["payload"] == "paid"
+
+
+def test_a_parking_lot_with_a_time_to_live_holds_no_key(shop):
+    shop.work.put(order="park")
+    shop.api.queue("archive").put()
+    shop.api.queue("lot").put(protocols=leads_to("archive", **{"x-message-ttl": 10_000}))
+    for event in "created", "paid":
+        shop.work.enqueue(event, key="a")
+    first = shop.work.claim()
+    shop.api.queue("lot").enqueue("created", key="a", headers={"retries": 1})
+    shop.work.succeed(first)
+    assert shop.work.claim()["payload"] == "paid"
+
+
+def test_a_resent_letter_that_expires_into_a_dlq_is_a_letter(shop):
+    shop.api.queue("dlq").put()
+    shop.api.queue("idle").put(protocols=leads_to("dlq", **{"x-message-ttl": 10_000}))
+    shop.redrive(to="idle")
+    assert len(shop.api.queue("idle").letters(now=at(11))) == 1 and shop.outcome() == (0, 0, 1)
+
+
+@pytest.mark.parametrize("is_rejected", [False, True])
+@pytest.mark.parametrize("named", ["work", "wait"])
+def test_a_deleted_delay_queue_hands_a_retry_back_to_its_work_queue(shop, is_rejected, named):
+    shop.redrive()
+    message = shop.work.claim()
+    if is_rejected:
+        shop.work.put(dead_target={"queue": "wait"})
+        shop.work.fail(message, permanent=True)
+    else:
+        shop.wait.enqueue(headers={"retries": 1})
+        shop.work.succeed(message)
+    assert shop.api.raw("DELETE", "/api/queues/%2F/wait").status == 204
+    shop.restart()
+    letter, = shop.work.letters()
+    shop.api.queue(named).replay(letter)
+    assert shop.work.claim()["id"] == letter["id"]
+
+
+def test_an_original_that_is_not_acknowledged_keeps_its_redrive_count(shop):
+    shop.redrive()
+    original = shop.work.claim()
+    shop.wait.enqueue(headers={"retries": 1})
+    assert shop.work.fail(original, permanent=True)["death"]["redrive_count"] == 1
+
+
+def test_dramatiq_counts_in_the_payload(shop):
+    def task(queue, **options):
+        return json.dumps({"queue_name": queue, "actor_name": "bill", "options": options, "message_id": "7f"})
+
+    bury(shop.work, 1, payload=task("work"))
+    shop.job = shop.jobs.read_sent(shop.jobs.redrive(queue="work"))
+    for copy in task("work.DQ", retries=1, eta=5), task("work", retries=1):
+        message = shop.work.claim()
+        shop.work.enqueue(copy)
+        shop.work.succeed(message)
+    assert shop.outcome() == (1, 0, 0)
 
 
 def forward_to_two(shop, **second):

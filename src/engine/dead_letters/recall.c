@@ -113,8 +113,17 @@ struct last_death last_death_of(struct engine *e, const struct slot *s) {
 
 /* -- one recall -------------------------------------------------------------------------------- */
 
-static void choose_cause(struct engine *e, const struct slot *s, int64_t now,
-                         const struct last_death *d, struct group_choice *ret) {
+/* A retry in a delay queue belongs to the queue where it failed. */
+static const struct queue *owner_of(struct engine *e, const struct slot *s) {
+    struct record_message m = {0};
+    if (slot_phase(&e->st, s) == PHASE_RESENT && !slot_letter(&e->st, s)->group)
+        read_message_but(e, s, 0, &e->facts, &m);
+    const struct queue *source = m.source.queue ? queue_by_number(&e->st, m.source.queue) : NULL;
+    return source && !source->dropping ? source : queue_at(&e->st, s->queue);
+}
+
+static void choose_cause(struct engine *e, const struct slot *s, const struct queue *owner,
+                         int64_t now, const struct last_death *d, struct group_choice *ret) {
     uint32_t place = slot_letter(&e->st, s)->group;
     const struct span version = d->failure.worker_version.n > 0 ? d->failure.worker_version
                                                                 : error_version(e, s, &e->story);
@@ -127,7 +136,7 @@ static void choose_cause(struct engine *e, const struct slot *s, int64_t now,
         return;
     }
     const struct queue *q = queue_at(&e->st, s->queue);
-    const struct failure_facts own = facts_of(q, d);
+    const struct failure_facts own = facts_of(owner, d);
     struct failure_facts grouped = own;
     grouped.fingerprint.n = 0; /* as at collection, the queue's group_by takes precedence */
     grouped = error_group_by(e, s, grouped);
@@ -145,10 +154,12 @@ static void plan_change(struct engine *e, const struct slot *s, enum trigger tri
     struct message_image *image = &p->change.image;
     const int64_t now = image->updated_at;
     const struct last_death d = last_death_of(e, s);
-    choose_cause(e, s, now, &d, &p->choice);
+    const struct queue *owner = owner_of(e, s);
+    choose_cause(e, s, owner, now, &d, &p->choice);
     message_transition(e, &p->change, trigger);
     image->next_at = 0;
-    image->is_retry = image->is_alone = image->in_company = image->is_unroutable = false;
+    image->is_retry = owner->place != s->queue; /* for letter_is_moved */
+    image->is_alone = image->in_company = image->is_unroutable = false;
     image->reason = d.reason;
     image->first_failed_at = image->first_failed_at ? image->first_failed_at : d.at;
     /* Retention counts from the death, and must not remove the letter as soon as it is recalled. */

@@ -31,9 +31,12 @@ static bool takes_letters(const struct queue *q, size_t payload_bytes) {
 
 /* Without those that are full and refuse what comes: there a letter would be one too many. */
 static bool leave_full_out(struct target *t, size_t payload_bytes, struct queue **routes) {
+    /* A retry that holds its key is always taken back: the messages that wait for it may fill the queue. */
+    const struct record_message *m = &t->message;
+    const uint64_t held_in = m->source.order_rank && !m->image.letter.died_at ? m->source.queue : 0;
     size_t n = 0;
     for (size_t i = 0; i < t->count; i++)
-        if (takes_letters(routes[i], payload_bytes))
+        if (routes[i]->number == held_in || takes_letters(routes[i], payload_bytes))
             routes[n++] = routes[i];
     t->count = n;
     return n > 0;
@@ -106,7 +109,8 @@ static bool is_plain_move(struct engine *e, const struct queue *q, const struct 
     if (letter_keeps_cause(e, s))
         return reason == REASON_EXPIRED || reason == REASON_MAX_LENGTH;
     return reason == REASON_EXPIRED && !queue_is_worked_on(q) &&
-           (dead_topic_takes(&q->effective, reason) || queue_is_delay(e, q, m));
+           ((!s->is_resent && dead_topic_takes(&q->effective, reason)) ||
+            queue_leads_to_work(e, q, m));
 }
 
 /* True for a copy whose failure another copy represents, or represented until it was resolved. */
@@ -307,16 +311,14 @@ static void enter_target(const struct engine *e, const struct queue *to, int64_t
     message_enter(e, to, now, (struct entry_request){.ttl_ms = -1, .priority = t->priority}, m);
 }
 
-/* A retry that waits in delay queues holds its key in its ordered queue, and returns to its position there. */
+/* A republished retry holds its key while it passes through delay queues, and returns to its position. */
 static void follow_key_hold(struct engine *e, const struct move *move, const struct queue *to,
                             struct record_message *m) {
-    const struct queue *source =
-        m->source.order_rank ? queue_by_number(&e->st, m->source.queue) : NULL;
-    const bool is_retry = source && queue_holds_keys_for_retries(source) &&
-                          !m->image.letter.group && log_allows_format(e->log, LIFECYCLE_FORMAT);
-    if (is_retry && to == source && m->image.is_ordered)
+    const bool is_retry = m->source.order_rank && !move->image.letter.died_at;
+    const bool is_back = to->number == m->source.queue;
+    if (is_retry && is_back && m->image.is_ordered)
         m->image.order_rank = m->source.order_rank;
-    if (!is_retry || to == source || !message_is_delayed(e, to, m))
+    if (!is_retry || is_back || !message_is_delayed(e, to, m))
         limit_key_hold(move, to, m);
 }
 
@@ -348,7 +350,7 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
         } else if (!from->effective.dead_topic.is_own) {
             copy.created_at = now; /* an ordinary message that an AMQP exchange routed */
         }
-        limit_key_hold(move, q, &copy);
+        follow_key_hold(e, move, q, &copy);
         append_message(e, &copy);
         if (move->death)
             append_line(e, slot_at(&e->st, slot_find(&e->st, copy.id)), now,

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/engine_int.h"
+#include "model/policy/policy_extensions.h"
 
 #include <stdlib.h>
 
@@ -34,8 +35,9 @@ void republish_index_release(struct republish_index *x) {
 }
 
 static bool matters(const struct engine *e, const struct slot *s) {
-    return s->is_resent ||
-           (queue_holds_keys_for_retries(queue_at(&e->st, s->queue)) && slot_line_place(&e->st, s));
+    const struct queue *q = queue_at(&e->st, s->queue);
+    return s->is_resent || (q->effective.base.order == ORDER_PARK && slot_line_place(&e->st, s)) ||
+           (q->extensions && policy_extension(q->extensions, "mask"));
 }
 
 /* NULL if the entry is stale. */
@@ -68,6 +70,8 @@ void republish_note_claim(struct engine *e, const struct slot *s) {
     struct republish_index *x = &e->republish;
     if (!matters(e, s))
         return;
+    if (s->is_resent)
+        slot_letter(&e->st, s)->has_successor = false;
     if (x->count == x->cap)
         compact(e, x);
     x->entries[++x->count] = (struct in_flight){.id = s->id, .delivery = (uint32_t)s->deliveries};
@@ -75,7 +79,8 @@ void republish_note_claim(struct engine *e, const struct slot *s) {
 
 bool republish_is_possible(const struct engine *e, const struct message_new *m) {
     return e->republish.count > 0 &&
-           (e->st.resent_in_flight > 0 || (m->key.n > 0 && attempt_may_be_retry(m)));
+           (e->st.resent_in_flight > 0 ||
+            ((m->key.n > 0 || e->st.topology.has_had_masks) && attempt_may_be_retry(m)));
 }
 
 static void read_noted(struct engine *e, struct republish_index *x) {

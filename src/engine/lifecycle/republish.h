@@ -1,5 +1,5 @@
 /* Many consumers retry a message, or give it up, by publishing a copy and then acknowledging the original. This index finds the original
- * of such a copy, if that matters: it was resent, or its queue is ordered. Internal to src/engine/.
+ * of such a copy, if that matters: it was resent, or its queue has a mask or `order: park`. Internal to src/engine/.
  *
  * A claim is only noted. Its message is read once, when a copy next has to be matched. The index is a cache, and may have stale entries. */
 #pragma once

@@ -55,12 +55,15 @@ void predecessor_hand_over(struct engine *e, struct predecessor *p, bool has_fai
     assert(s->state == STATE_PROCESSING && INHERITANCE[p->kind].job);
     if (has_failed)
         p->job_heirs = 0;
-    if (!s->is_resent || (has_failed && !log_allows_format(e->log, LIFECYCLE_FORMAT)))
+    if (!s->is_resent)
+        return;
+    slot_letter(&e->st, s)->has_successor = true;
+    if (slot_job_part(e, s) == JOB_PART_NONE ||
+        (has_failed && !log_allows_format(e->log, LIFECYCLE_FORMAT)))
         return;
     struct record_state r = change_of(e, s, (int64_t)s->updated_at, EVENT_NONE);
     message_transition(e, &r, has_failed ? ON_DEAD_SUCCESSOR : ON_SUCCESSOR);
     r.image.is_excused = p->image.is_excused;
-    r.image.letter.redrive_count = 0;
     append_state(e, &r);
 }
 
@@ -119,23 +122,28 @@ static void derive_redrive(struct predecessor *p, struct message_image *m) {
     }
 }
 
-/* In a delay queue, the successor holds its key in the predecessor's queue (state/key_holds.h). */
-static void derive_position(struct engine *e, const struct predecessor *p, const struct queue *to,
-                            struct record_message *m) {
+/* With `order: block`, programs rely on a republished message going to the tail. */
+static bool keeps_position(const struct engine *e, const struct predecessor *p) {
+    return INHERITANCE[p->kind].position && p->image.is_ordered &&
+           (p->kind == SUCCESSOR_EDIT ||
+            queue_at(&e->st, p->slot->queue)->effective.base.order == ORDER_PARK);
+}
+
+/* A retry in a delay queue still belongs to its predecessor's queue, and holds its key there (state/key_holds.h). */
+static void derive_source(struct engine *e, const struct predecessor *p, const struct queue *to,
+                          struct record_message *m) {
     const struct queue *from = queue_at(&e->st, p->slot->queue);
-    if (to == from) {
-        m->image.is_ordered = true;
-        m->image.order_key = p->image.order_key;
-        m->image.order_rank = p->image.order_rank;
-    } else if (queue_holds_keys_for_retries(from) && message_is_delayed(e, to, m) &&
-               log_allows_format(e->log, LIFECYCLE_FORMAT)) {
+    m->source = (struct source_image){.queue = from->number,
+                                      .ttl_ms = p->record->ttl_ms,
+                                      .order_key = p->image.order_key,
+                                      .order_rank = keeps_position(e, p) ? p->image.order_rank : 0,
+                                      .max_retries = p->image.max_retries,
+                                      .priority = p->image.priority};
+    if (message_is_delayed(e, to, m) && log_allows_format(e->log, LIFECYCLE_FORMAT)) {
         (void)need_letter(&m->image);
-        m->source = (struct source_image){.queue = from->number,
-                                          .ttl_ms = p->record->ttl_ms,
-                                          .order_key = p->image.order_key,
-                                          .order_rank = p->image.order_rank,
-                                          .max_retries = p->image.max_retries,
-                                          .priority = p->image.priority};
+        m->origin = name_of(from);
+    } else {
+        m->source = (struct source_image){0};
     }
 }
 
@@ -164,8 +172,13 @@ void message_derive(struct engine *e, struct predecessor *p, struct record_messa
     if (to->effective.archive.is_set && p->kind != SUCCESSOR_EDIT) /* it has no consumers */
         return;
     derive_redrive(p, &m->image);
-    if (row->position && p->image.is_ordered)
-        derive_position(e, p, to, m);
+    if (to->place == p->slot->queue && keeps_position(e, p)) {
+        m->image.is_ordered = true;
+        m->image.order_key = p->image.order_key;
+        m->image.order_rank = p->image.order_rank;
+    } else if (to->place != p->slot->queue && p->kind == SUCCESSOR_RETRY) {
+        derive_source(e, p, to, m);
+    }
 }
 
 void message_derive_letter(const struct engine *e, const struct predecessor *p, struct span owner,

@@ -36,10 +36,6 @@ void key_hold_set(struct engine_state *st, uint32_t slot, const struct source_im
     slot_need_letter(st, slot)->key_hold = holds->count;
 }
 
-bool queue_holds_keys_for_retries(const struct queue *q) {
-    return q->effective.base.order == ORDER_PARK || q->effective.base.order == ORDER_BLOCK;
-}
-
 static bool is_delayed(const struct engine_state *st, const struct slot *s) {
     const struct letter *l = slot_letter(st, s);
     return !l->group && !l->dead_seq && s->state != STATE_SUCCEEDED;
@@ -51,12 +47,9 @@ const struct queue *key_hold_blocks(const struct engine_state *st, const struct 
     const struct letter *l = slot_letter(st, s);
     const struct group *g = l->group ? group_at(st, l->group) : NULL;
     bool has_source = g && (g->position == 0 || g->image.source.n > 0);
-    if (!q || q->dropping || queue_at(st, s->queue)->dropping)
-        return NULL;
-    if (is_delayed(st, s))
-        return queue_holds_keys_for_retries(q) ? q : NULL;
-    bool is_resolved = !has_source || s->state == STATE_DISCARDED || l->edited_to;
-    return q->effective.base.order == ORDER_PARK && !is_resolved ? q : NULL;
+    bool is_resolved = (!has_source && !is_delayed(st, s)) || s->state == STATE_DISCARDED ||
+                       l->edited_to || queue_at(st, s->queue)->dropping;
+    return q && q->effective.base.order == ORDER_PARK && !q->dropping && !is_resolved ? q : NULL;
 }
 
 static void update(struct engine_state *st, struct key_hold *h) {

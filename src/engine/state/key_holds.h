@@ -1,6 +1,6 @@
 /* Key holds: a dead letter that moved out of an ordered queue keeps its position among the messages
  * of its key. If that queue has `order: park`, a placeholder in the key's line blocks later messages
- * as the letter itself would. So does a retry in a delay queue, also with `order: block`.
+ * as the letter itself would. So does a republished retry in a delay queue.
  * Derived from the source images of message records. */
 #pragma once
 
@@ -23,9 +23,6 @@ struct key_holds {
     struct key_hold *items; /* 1..count */
     uint32_t count, cap;
 };
-
-/* True if later messages of a key wait for a retry even when it leaves the queue, or is published again. */
-bool queue_holds_keys_for_retries(const struct queue *q);
 
 /* NULL if the message has none. */
 struct key_hold *key_hold_of(const struct engine_state *st, const struct slot *s);

@@ -12,7 +12,7 @@ enum message_phase image_phase(const struct message_image *m) {
         return m->next_at ? PHASE_OBSERVED : PHASE_UNSENT;
     if (m->state == STATE_PENDING && m->is_unroutable && m->reason != REASON_NONE)
         return PHASE_UNROUTED;
-    if (l->job_part == JOB_PART_OPEN || (l->redrive_count > 0 && m->reason == REASON_NONE))
+    if (l->job_part == JOB_PART_OPEN || (l->redrive_count > 0 && !l->dead_seq))
         return PHASE_RESENT;
     return l->dead_seq ? PHASE_IN_DLQ : PHASE_LIVE;
 }

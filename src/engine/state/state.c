@@ -323,8 +323,8 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
         queue_set_name(st, q, r->name);
     else if (r->dropping && !was_dropping)
         queue_lose_name(st, q);
-    if (orders_anew ||
-        (q->dropping && (q->first_group || queue_undead(q) > 0 || queue_holds_keys_for_retries(q))))
+    if (orders_anew || (q->dropping && (q->first_group || queue_undead(q) > 0 ||
+                                        q->effective.base.order == ORDER_PARK)))
         key_holds_update(st);
     queue_enter_order(st, q);
     if (q->dropping || q->deleted_at) {

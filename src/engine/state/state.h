@@ -165,8 +165,8 @@ struct letter {
     uint32_t deliveries_before;
     uint32_t key_hold; /* index, 0 = none */
     uint16_t redrive_count;
-    uint8_t version, job_part : 2, is_spare : 1; /* letter_copies.h */
-    uint8_t is_in_fan_out : 1;                   /* fan_outs.h */
+    uint8_t version, job_part : 2, is_spare : 1;  /* letter_copies.h */
+    uint8_t is_in_fan_out : 1, has_successor : 1; /* fan_outs.h; lifecycle/successor.h */
 };
 
 /* Those that are ready stand in lanes, each by (priority, id). From which one the next is taken, says

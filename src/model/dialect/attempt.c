@@ -1,6 +1,7 @@
 #include "model/dialect/attempt.h"
 
 #include "base/hash.h"
+#include "base/json_member.h"
 #include "model/dialect/frameworks.h"
 #include "model/dialect/republished.h"
 #include "model/dialect/table.h"
@@ -9,6 +10,7 @@
 
 #include <strings.h>
 
+#define DRAMATIQ_MEMBER "\"actor_name\""
 #define COUNTER_MAX 1000000 /* a larger number is a time */
 
 /* Besides applications' own counters, these match Celery's `retries`, NServiceBus.Retries, MT-Redelivery-Count and rbs2-defer-count. */
@@ -29,7 +31,8 @@ static bool has_counter_word(struct span text) {
 bool attempt_may_be_retry(const struct message_new *m) {
     const bool may_wrap_headers = text_starts_with(m->payload, span_str(JSON_IN_BASE64)) ||
                                   text_contains(m->payload, "eaders\"");
-    return may_wrap_headers || has_counter_word(m->headers) || symfony_is_envelope(m->payload);
+    return may_wrap_headers || has_counter_word(m->headers) || symfony_is_envelope(m->payload) ||
+           text_contains(m->payload, DRAMATIQ_MEMBER);
 }
 
 static uint64_t count_retries(struct dialect_headers headers) {
@@ -41,12 +44,20 @@ static uint64_t count_retries(struct dialect_headers headers) {
     return sum;
 }
 
+/* The message id of a Dramatiq task, or empty. Its worker republishes a retry twice with one count: to the delay queue, and back. */
+static struct span dramatiq_id(struct dialect_view *view) {
+    const struct json *body =
+        text_contains(view->body_text, DRAMATIQ_MEMBER) ? dialect_body(view) : NULL;
+    return member_text(body, "message_id");
+}
+
 struct attempt_marks attempt_marks_read(const struct message_new *m) {
     struct republished r;
     republished_init(&r, (struct span){0}, m);
+    const struct span dramatiq = dramatiq_id(&r.view);
     /* A Celery task may retry with other arguments. */
     const struct span task_id =
-        dialect_text(&r.view, "task").n > 0 ? dialect_text(&r.view, "id") : (struct span){0};
+        dialect_text(&r.view, "task").n > 0 ? dialect_text(&r.view, "id") : dramatiq;
     const struct span message_id = metadata_unpack(m->envelope).properties[STANDARD_MESSAGE_ID];
     const struct attempt_marks marks = {
         .content =
@@ -54,7 +65,9 @@ struct attempt_marks attempt_marks_read(const struct message_new *m) {
         .ids = hash64(message_id, hash64(dialect_text(&r.view, REDRIVE_MARK_HEADER), 0)),
         .retries = count_retries(r.view.headers),
         .has_retry_stamp =
+            (dramatiq.n > 0 && json_get(json_get(dialect_body(&r.view), "options"), "retries")) ||
             symfony_has_retry_stamp(m->payload) || text_contains(m->headers, SYMFONY_RETRY_STAMP),
+        .is_audit = dialect_text(&r.view, "NServiceBus.ProcessingEnded").n > 0,
         .is_failure = r.names_origin};
     republished_release(&r);
     return marks;

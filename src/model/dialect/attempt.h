@@ -5,11 +5,11 @@
 #include "model/message.h"
 
 struct attempt_marks {
-    uint64_t
-        content;  /* a hash of the key and of the application's message, or of Celery's task id */
-    uint64_t ids; /* a hash of ids that a copy may keep or replace */
-    uint64_t retries;     /* the sum of the headers that count attempts */
-    bool has_retry_stamp; /* Symfony's, whose count is not read */
+    uint64_t content; /* a hash of the key and of the application's message, or of its task id */
+    uint64_t ids;     /* a hash of ids that a copy may keep or replace */
+    uint64_t retries; /* the sum of the headers that count attempts */
+    bool has_retry_stamp; /* Symfony's or Dramatiq's, whose count is not read */
+    bool is_audit;        /* NServiceBus has processed it */
     bool is_failure;      /* it has a framework's headers for an error queue */
 };
 
