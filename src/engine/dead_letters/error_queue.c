@@ -112,10 +112,10 @@ static struct queue *find_origin(struct arriving *a) {
     const struct republished *r = &a->failure;
     const struct span name = scoped_like(e, a->queue, r->queue);
     struct queue *named = name.n > 0 ? queue_by_name(&e->st, name) : NULL;
-    const bool was_found_by_content = a->redriven != NULL && r->is_symfony && r->mark.id == 0;
-    if (was_found_by_content)
+    const bool lacks_origin = a->redriven != NULL && r->is_symfony;
+    if (lacks_origin)
         named = queue_at(&e->st, a->redriven->queue);
-    const bool is_certain = was_found_by_content || (r->queue.n > 0 && !r->is_queue_inferred);
+    const bool is_certain = lacks_origin || (r->queue.n > 0 && !r->is_queue_inferred);
     if (named != NULL && (is_certain || named->deleted_at)) /* no route leads to a deleted queue */
         add_masks(a, named);
     if (is_certain)
@@ -226,6 +226,7 @@ static void replace_redriven(struct arriving *a, struct record_message *successo
     predecessor_hand_over(e, &p, successor == NULL);
     if (successor != NULL) {
         message_derive(e, &p, successor);
+        successor_join_job(e, &p, successor);
         a->record.trail = successor->trail;
     }
 }
@@ -282,7 +283,8 @@ static void append_moved_letter(struct arriving *a, const struct queue *origin,
 static const struct slot *find_original(struct arriving *a, const struct publisher *publisher) {
     struct engine *e = a->engine;
     const struct slot *marked = find_redriven(e, a->failure.mark);
-    if ((marked != NULL && marked->is_resent) || e->st.resent_in_flight == 0)
+    if ((marked != NULL && marked->is_resent && !slot_letter(&e->st, marked)->has_successor) ||
+        e->st.resent_in_flight == 0)
         return marked;
     struct attempt_marks copy = attempt_marks_read(&a->failure.message);
     copy.is_failure = true;

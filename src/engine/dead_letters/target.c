@@ -109,8 +109,7 @@ static bool is_plain_move(struct engine *e, const struct queue *q, const struct 
     if (letter_keeps_cause(e, s))
         return reason == REASON_EXPIRED || reason == REASON_MAX_LENGTH;
     return reason == REASON_EXPIRED && !queue_is_worked_on(q) &&
-           ((!s->is_resent && dead_topic_takes(&q->effective, reason)) ||
-            queue_leads_to_work(e, q, m));
+           (dead_topic_takes(&q->effective, reason) || queue_is_delay(e, q, m));
 }
 
 /* True for a copy whose failure another copy represents, or represented until it was resolved. */
@@ -344,6 +343,7 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
             (struct letter_image){.died_at = original->letter.died_at, .version = VERSION_NONE};
         enter_target(e, q, now, t, &copy);
         message_derive(e, &p, &copy);
+        successor_join_job(e, &p, &copy);
         if (stays_letter(e, original, from, q, &copy)) {
             message_derive_letter(e, &p, move->source, &copy);
             join_group(e, now, move, q, &copy.image);

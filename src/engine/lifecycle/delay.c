@@ -45,15 +45,13 @@ static bool expiry_leads_to_work(struct route_search *search, const struct queue
     return is_found;
 }
 
-bool queue_leads_to_work(struct engine *e, const struct queue *q, const struct record_message *m) {
+bool queue_is_delay(struct engine *e, const struct queue *q, const struct record_message *m) {
+    /* A scheduled message has not failed, and may be the first that its work queue receives. */
+    if (m->image.reason == REASON_NONE && !m->source.queue &&
+        dead_topic_takes(&q->effective, REASON_EXPIRED))
+        return true;
     struct envelope v;
     const enum err err = envelope_unpack(m->envelope, &v);
     assert(err == OK);
     return expiry_leads_to_work(&(struct route_search){e, m, HOPS_MAX}, q, v);
-}
-
-bool queue_is_delay(struct engine *e, const struct queue *q, const struct record_message *m) {
-    const bool is_scheduled = m->image.reason == REASON_NONE && !m->source.queue;
-    return (is_scheduled && dead_topic_takes(&q->effective, REASON_EXPIRED)) ||
-           queue_leads_to_work(e, q, m);
 }

@@ -6,8 +6,6 @@
 
 /* True if `m` would reach a work queue by expiring in `q`, and in any further queues on its route. Overwrites e->scoped and
  * e->headers. */
-bool queue_leads_to_work(struct engine *e, const struct queue *q, const struct record_message *m);
-/* The same, but any dead-letter exchange will do for a message that has not failed: it may be the first that its work queue receives. */
 bool queue_is_delay(struct engine *e, const struct queue *q, const struct record_message *m);
 
 /* True if `m`, which has entered `q`, only waits there. */

@@ -108,7 +108,7 @@ static struct letter_image *need_letter(struct message_image *m) {
     return &m->letter;
 }
 
-static void derive_redrive(struct predecessor *p, struct message_image *m) {
+static void derive_redrive(const struct predecessor *p, struct message_image *m) {
     const struct inheritance *row = &INHERITANCE[p->kind];
     const struct letter_image *l = &p->image.letter;
     if (row->redrive_count == COUNT_NEXT)
@@ -116,10 +116,6 @@ static void derive_redrive(struct predecessor *p, struct message_image *m) {
             (uint16_t)(l->redrive_count + (l->redrive_count < REDRIVE_COUNT_MOST));
     else if (row->redrive_count == COUNT_SAME && l->redrive_count > 0 && !l->dead_seq)
         need_letter(m)->redrive_count = l->redrive_count;
-    if (p->job_heirs > 0) {
-        p->job_heirs--;
-        image_join_job(m, l->job, l->fan_out);
-    }
 }
 
 /* With `order: block`, programs rely on a republished message going to the tail. */
@@ -157,7 +153,7 @@ static void derive_failed_id(const struct engine *e, const struct record_message
 
 /* -- the successor ----------------------------------------------------------------------------- */
 
-void message_derive(struct engine *e, struct predecessor *p, struct record_message *m) {
+void message_derive(struct engine *e, const struct predecessor *p, struct record_message *m) {
     const struct inheritance *row = &INHERITANCE[p->kind];
     const struct queue *to = queue_by_number(&e->st, m->queue);
     assert(image_phase(&m->image) == PHASE_LIVE && m->id != p->slot->id);
@@ -179,6 +175,13 @@ void message_derive(struct engine *e, struct predecessor *p, struct record_messa
     } else if (to->place != p->slot->queue && p->kind == SUCCESSOR_RETRY) {
         derive_source(e, p, to, m);
     }
+}
+
+void successor_join_job(const struct engine *e, struct predecessor *p, struct record_message *m) {
+    if (p->job_heirs == 0 || queue_by_number(&e->st, m->queue)->effective.archive.is_set)
+        return;
+    p->job_heirs--;
+    image_join_job(&m->image, p->image.letter.job, p->image.letter.fan_out);
 }
 
 void message_derive_letter(const struct engine *e, const struct predecessor *p, struct span owner,

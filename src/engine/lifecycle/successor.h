@@ -37,7 +37,9 @@ void predecessor_hand_over(struct engine *e, struct predecessor *p, bool has_fai
 int64_t successor_ttl_ms(const struct engine *e, enum successor_kind kind, const struct slot *s,
                          int64_t now);
 /* Applies the table to `m`, which has its own id, queue and image. Its trail is valid until the next mask_carry. */
-void message_derive(struct engine *e, struct predecessor *p, struct record_message *m);
+void message_derive(struct engine *e, const struct predecessor *p, struct record_message *m);
+/* After that, for each successor that predecessor_of counted. */
+void successor_join_job(const struct engine *e, struct predecessor *p, struct record_message *m);
 /* After that, makes `m` a copy of the predecessor's dead letter, without a cause group. `owner` is the queue where it failed. */
 void message_derive_letter(const struct engine *e, const struct predecessor *p, struct span owner,
                            struct record_message *m);

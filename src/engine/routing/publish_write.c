@@ -91,6 +91,13 @@ static bool is_taken(const struct batch *b, const struct copy *c) {
            (c->intake == INTAKE_KILLS && queue_fits(c->queue, 1, message_of(b, c)->payload.n));
 }
 
+/* False for a parking lot or an audit queue, in which a republished message would stay open for ever. */
+static bool may_reach_work(const struct batch *b, const struct queue *q) {
+    const struct effective_policy *p = &q->effective;
+    return b->request->forwarded_id || queue_is_worked_on(q) || q->watchers > 0 ||
+           p->forward_to.n > 0 || p->texts.target.n > 0 || dead_topic_takes(p, REASON_EXPIRED);
+}
+
 struct succession {
     struct predecessor predecessor; /* without a slot if the message has none */
     struct record_message record;
@@ -103,21 +110,25 @@ static struct succession *succession_new(const struct batch *b, const struct cop
     const struct publish *p = b->request;
     struct succession *n = mem_alloc(sizeof *n);
     buf_init(&n->storage, SIZE_MAX);
-    const struct attempt_marks marks = p->forwarded_id
-                                           ? (struct attempt_marks){0}
-                                           : attempt_marks_read(&p->messages[first->message]);
-    size_t count = 0;
-    bool has_failed = marks.is_failure;
+    struct attempt_marks marks = p->forwarded_id ? (struct attempt_marks){0}
+                                                 : attempt_marks_read(&p->messages[first->message]);
+    size_t count = 0, heirs = 0;
+    bool has_failed = false;
     for (const struct copy *c = p->is_partial ? b->copies : first;
          c < b->copies + b->count && c->message == first->message; c++) {
         if (c->may_be_letter && marks.is_failure) /* error_queue_append hands over */
             return n;
-        if (c->may_be_successor && c->intake != INTAKE_REFUSES &&
-            !c->queue->effective.archive.is_set) {
-            count++;
+        if (!c->may_be_successor || c->intake == INTAKE_REFUSES ||
+            c->queue->effective.archive.is_set)
+            continue;
+        count++;
+        if (may_reach_work(b, c->queue)) {
+            heirs++;
             has_failed |= c->error || !is_taken(b, c);
         }
     }
+    marks.is_failure |= heirs == 0 && attempt_is_marked(&marks) && !marks.is_audit;
+    has_failed |= marks.is_failure || heirs == 0;
     const struct slot *s = p->forwarded_id ? slot_at(&e->st, slot_find(&e->st, p->forwarded_id))
                            : count > 0 && attempt_is_marked(&marks)
                                ? republish_take_original(e, &p->publisher, &marks)
@@ -127,7 +138,7 @@ static struct succession *succession_new(const struct batch *b, const struct cop
                                          : marks.is_failure ? SUCCESSOR_FAILURE_COPY
                                                             : SUCCESSOR_RETRY;
         read_message_head(e, s, &n->storage, &n->record);
-        n->predecessor = predecessor_of(e, kind, s, &n->record, count);
+        n->predecessor = predecessor_of(e, kind, s, &n->record, heirs);
         predecessor_hand_over(e, &n->predecessor, has_failed);
     }
     return n;
@@ -184,9 +195,11 @@ static void write_copy(struct batch *b, const struct copy *c) {
     count_copy(b, c, r.id);
     b->shared_payload = r.shared_payload;
     struct predecessor *predecessor = predecessor_for(b, c);
-    /* Several copies for one queue can overflow it. The job then follows the others. */
-    if (predecessor && (predecessor->job_heirs == 0 || is_taken(b, c)))
+    if (predecessor)
         message_derive(b->engine, predecessor, &r);
+    /* Several copies for one queue can overflow it. The job then follows the others. */
+    if (predecessor && is_taken(b, c) && may_reach_work(b, c->queue))
+        successor_join_job(b->engine, predecessor, &r);
     if (is_taken(b, c)) {
         if (predecessor && !c->error)
             successor_append(b->engine, predecessor, &r);
