@@ -142,6 +142,13 @@ def test_a_parking_lot_with_a_time_to_live_holds_no_key(shop):
     assert shop.work.claim()["payload"] == "paid"
 
 
+def test_a_resent_letter_that_expires_into_a_dlq_is_a_letter(shop):
+    shop.api.queue("dlq").put()
+    shop.api.queue("idle").put(protocols=leads_to("dlq", **{"x-message-ttl": 10_000}))
+    shop.redrive(to="idle")
+    assert len(shop.api.queue("idle").letters(now=at(11))) == 1 and shop.outcome() == (0, 0, 1)
+
+
 @pytest.mark.parametrize("is_rejected", [False, True])
 @pytest.mark.parametrize("named", ["work", "wait"])
 def test_a_deleted_delay_queue_hands_a_retry_back_to_its_work_queue(shop, is_rejected, named):

@@ -108,8 +108,9 @@ static bool is_plain_move(struct engine *e, const struct queue *q, const struct 
                           enum reason reason, const struct record_message *m) {
     if (letter_keeps_cause(e, s))
         return reason == REASON_EXPIRED || reason == REASON_MAX_LENGTH;
+    const bool has_failed = slot_extra(&e->st, s)->reason != REASON_NONE;
     return reason == REASON_EXPIRED && !queue_is_worked_on(q) &&
-           (dead_topic_takes(&q->effective, reason) || queue_is_delay(e, q, m));
+           ((has_failed && dead_topic_takes(&q->effective, reason)) || queue_is_delay(e, q, m));
 }
 
 /* True for a copy whose failure another copy represents, or represented until it was resolved. */

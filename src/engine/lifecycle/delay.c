@@ -14,7 +14,8 @@ struct route_search {
 
 /* A parking lot may have a consumer too, but it has no senders, and the message did not fail there. */
 static bool is_work_queue(const struct queue *q, const struct record_message *m) {
-    return q->number == m->source.queue || q->number == m->moved_from ||
+    const bool has_failed = m->image.reason != REASON_NONE; /* a resent letter came from its DLQ */
+    return q->number == m->source.queue || (has_failed && q->number == m->moved_from) ||
            (queue_is_worked_on(q) &&
             (q->ledger.accepted > 0 || trail_includes(trail_since_redrive(m->trail), q->number)));
 }
@@ -47,8 +48,9 @@ static bool expiry_leads_to_work(struct route_search *search, const struct queue
 
 bool queue_is_delay(struct engine *e, const struct queue *q, const struct record_message *m) {
     /* A scheduled message has not failed, and may be the first that its work queue receives. */
-    if (m->image.reason == REASON_NONE && !m->source.queue &&
-        dead_topic_takes(&q->effective, REASON_EXPIRED))
+    const bool had_failed =
+        m->image.reason != REASON_NONE || m->source.queue || m->image.first_failed_at;
+    if (!had_failed && dead_topic_takes(&q->effective, REASON_EXPIRED))
         return true;
     struct envelope v;
     const enum err err = envelope_unpack(m->envelope, &v);
