@@ -76,6 +76,7 @@ struct doing {
     struct withdrawal {
         enum reason reason;
         int64_t died_at, updated_at;
+        bool has_source;
     } withdrawn;
     bool is_taken; /* the model did it, too */
 };
@@ -221,6 +222,7 @@ struct broker_message {
     struct broker_saved {
         int64_t ttl_ms;
         uint8_t max_retries, priority; /* max_retries 0 = nothing is saved */
+        struct place queue;
     } saved;
     struct broker_trail trail;
     /* Its story tells so many moves for a death, and the last one: */

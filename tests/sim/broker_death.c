@@ -246,7 +246,7 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
         x->trail.reasons[x->trail.n++] = reason;
     }
     if (!x->has_source && x->state == STATE_DEAD)
-        x->saved = (struct broker_saved){x->ttl_ms, x->max_retries, x->priority};
+        x->saved = (struct broker_saved){x->ttl_ms, x->max_retries, x->priority, from};
     if (!x->has_source)
         x->source = x->state == STATE_DEAD || !x->has_origin ? from : x->origin;
     if (x->state == STATE_DEAD || !x->has_moved)
@@ -296,7 +296,7 @@ static bool was_delayed(struct broker *b, const struct broker_queue *q, enum rea
                         const struct ways *w) {
     if (reason != REASON_EXPIRED || w->n == 0 || is_worked_on(b, q))
         return false;
-    return w->by_exchange || (w->observed && w->observed->is_plain_move);
+    return w->observed && w->observed->is_plain_move;
 }
 
 static void rest(struct broker_run *r, struct broker_message *x, enum reason reason) {
@@ -543,7 +543,7 @@ bool broker_is_over(struct broker *b, struct broker_queue *q) {
 static bool may_lose(const struct broker_queue *q, const struct broker_message *x) {
     bool is_classic = q->is_declared && !q->declare.is_quorum;
     bool has_waited = x->next_at > 0 && x->next_at >= x->updated_at;
-    return !x->sent_again && !has_waited && x->retry_count == 0 &&
+    return !broker_is_resent(x) && !has_waited && x->retry_count == 0 &&
            (is_classic || x->deliveries == x->deliveries_before);
 }
 

@@ -48,7 +48,7 @@ static bool release_copies(struct broker_run *r, const struct broker_message *x)
 }
 
 bool broker_is_resent(const struct broker_message *x) {
-    return x->redrive_count > 0 && !broker_rests(x) && x->reason == REASON_NONE;
+    return x->redrive_count > 0 && !broker_rests(x) && !x->has_moved && !x->is_released;
 }
 
 static bool is_moved(const struct broker_message *x) {
@@ -64,8 +64,9 @@ static struct broker_queue *way_of(const struct broker_run *r, uint64_t via,
                                    const struct broker_message *x) {
     if (via != x->queue || !is_moved(x))
         return broker_queue_of(r->b, via);
-    return r->op->was_delayed ? broker_queue_of(r->b, r->op->home)
-                              : broker_queue_at(r->b, x->origin);
+    if (r->op->was_delayed)
+        return broker_queue_of(r->b, r->op->home);
+    return x->has_origin ? broker_queue_at(r->b, x->origin) : NULL;
 }
 
 static enum err find_letter(struct broker_run *r, struct broker_queue **ret_queue,
@@ -139,7 +140,7 @@ static void take_settings(struct broker_run *r, struct broker_message *x, bool h
     if (has_moved || x->has_source) {
         const struct policy *p = &to->native.policy;
         if (!x->saved.max_retries)
-            x->saved = (struct broker_saved){p->ttl_ms, p->max_retries, x->priority};
+            x->saved = (struct broker_saved){p->ttl_ms, p->max_retries, x->priority, to->name};
         x->ttl_ms = x->saved.ttl_ms;
         x->max_retries = x->saved.max_retries;
         x->priority = x->saved.priority;
@@ -269,6 +270,8 @@ void broker_hand_back(struct broker_run *r, struct doing *d) {
         x->is_retry = x->is_alone = x->in_company = x->is_unroutable = false;
         x->next_at = 0;
         x->reason = d->withdrawn.reason;
+        x->has_source = x->is_superseded = d->withdrawn.has_source;
+        x->source = x->saved.queue;
         x->died_at = d->withdrawn.died_at;
         broker_touch(r, x);
         x->updated_at = d->withdrawn.updated_at;

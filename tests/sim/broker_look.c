@@ -64,8 +64,8 @@ static void look_at_state(struct broker_op *op, const struct record_state *r) {
     if (event == EVENT_DEAD_LETTERED && !is_told(op, r->id))
         add_plain_move(op, r->id);
     else if (event == EVENT_WITHDRAWN)
-        add(op, DOING_WITHDRAWN, r->id, false)->withdrawn =
-            (struct withdrawal){r->image.reason, r->image.letter.died_at, r->image.updated_at};
+        add(op, DOING_WITHDRAWN, r->id, false)->withdrawn = (struct withdrawal){
+            r->image.reason, r->image.letter.died_at, r->image.updated_at, r->image.is_retry};
     else if (event == EVENT_LEASE_EXPIRED)
         add(op, DOING_LEASE, r->id, is_dead);
     else if (is_dead && event == EVENT_EXPIRED && r->image.reason == REASON_EXPIRED)

@@ -30,7 +30,7 @@ static struct ledger_entry read_entry(struct engine *e, const struct slot *s) {
         .origin = lifecycle_queue_index(v.origin),
         .is_letter = v.is_letter,
         .is_ready = slot_set(s) == SET_READY,
-        .is_resent = v.redrive_count > 0 && slot_extra(&e->st, s)->reason == REASON_NONE,
+        .is_resent = v.redrive_count > 0 && !slot_letter(&e->st, s)->dead_seq && !v.is_unroutable,
         .is_edited = v.edited_to != 0,
         /* A crash may interrupt the deletion of a queue. */
         .is_removed = q->dropping,
