@@ -127,7 +127,10 @@ static void check_resend(struct world *w, const struct ledger_entry *letter,
 static bool passes_on_mask(const struct lifecycle_world *l, const struct ledger_entry *old,
                            const struct ledger_entry *m) {
     const bool is_sent = old->is_letter && m->redrive_count > old->redrive_count;
-    const bool is_elsewhere = m->queue != old->owner || (m->job && l->jobs[m->job].to != NO_QUEUE);
+    /* The mask of a queue that only stored the letter stays there. */
+    const bool was_guest = old->queue != old->owner && old->queue < WORK_QUEUES;
+    const bool is_elsewhere =
+        was_guest || m->queue != old->owner || (m->job && l->jobs[m->job].to != NO_QUEUE);
     return old->is_masked && old->origin != m->queue && !(is_sent && is_elsewhere) &&
            (old->is_resent || !old->is_republished);
 }
