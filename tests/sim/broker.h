@@ -76,7 +76,7 @@ struct doing {
     struct withdrawal {
         enum reason reason;
         int64_t died_at, updated_at;
-        bool has_source;
+        bool is_moved;
     } withdrawn;
     bool is_taken; /* the model did it, too */
 };
@@ -222,7 +222,7 @@ struct broker_message {
     struct broker_saved {
         int64_t ttl_ms;
         uint8_t max_retries, priority; /* max_retries 0 = nothing is saved */
-        struct place queue;
+        uint64_t queue;
     } saved;
     struct broker_trail trail;
     /* Its story tells so many moves for a death, and the last one: */

@@ -246,7 +246,7 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
         x->trail.reasons[x->trail.n++] = reason;
     }
     if (!x->has_source && x->state == STATE_DEAD)
-        x->saved = (struct broker_saved){x->ttl_ms, x->max_retries, x->priority, from};
+        x->saved = (struct broker_saved){x->ttl_ms, x->max_retries, x->priority, q->number};
     if (!x->has_source)
         x->source = x->state == STATE_DEAD || !x->has_origin ? from : x->origin;
     if (x->state == STATE_DEAD || !x->has_moved)

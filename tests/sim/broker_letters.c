@@ -140,16 +140,20 @@ static void take_settings(struct broker_run *r, struct broker_message *x, bool h
     if (has_moved || x->has_source) {
         const struct policy *p = &to->native.policy;
         if (!x->saved.max_retries)
-            x->saved = (struct broker_saved){p->ttl_ms, p->max_retries, x->priority, to->name};
+            x->saved = (struct broker_saved){p->ttl_ms, p->max_retries, x->priority, 0};
         x->ttl_ms = x->saved.ttl_ms;
         x->max_retries = x->saved.max_retries;
         x->priority = x->saved.priority;
     }
+    /* Its source takes any priority back, unless it has levels. */
+    const struct broker_policy *policy;
+    if (x->saved.queue != to->number || broker_settings(r->b, to, &policy).priority >= 0 ||
+        (to->is_declared && to->declare.is_quorum))
+        x->priority = broker_priority_there(r->b, to, x->priority);
     x->has_source = false;
     x->saved = (struct broker_saved){0};
     broker_set_ttl(r, x, x->ttl_ms ? x->ttl_ms : -1);
     x->expires_at = expiry_of_sent(r, x);
-    x->priority = broker_priority_there(r->b, to, x->priority);
 }
 
 /* It goes again, from one queue to the other, or stays where it is. */
@@ -270,8 +274,11 @@ void broker_hand_back(struct broker_run *r, struct doing *d) {
         x->is_retry = x->is_alone = x->in_company = x->is_unroutable = false;
         x->next_at = 0;
         x->reason = d->withdrawn.reason;
-        x->has_source = x->is_superseded = d->withdrawn.has_source;
-        x->source = x->saved.queue;
+        const struct broker_queue *source = broker_queue_of(r->b, x->saved.queue);
+        x->has_source = source && source->number != x->queue;
+        x->is_superseded = d->withdrawn.is_moved;
+        if (source)
+            x->source = source->name;
         x->died_at = d->withdrawn.died_at;
         broker_touch(r, x);
         x->updated_at = d->withdrawn.updated_at;
