@@ -91,3 +91,13 @@ def test_an_undo_restarts_a_retention_that_has_ended(world, orders, dlq, retenti
     assert ids(orders.letters()) == [letter]
     world.wait(1)
     assert orders.letters() == []
+
+
+def test_a_letter_stays_if_the_exchange_of_its_dlq_leads_nowhere(world, orders, dlq):
+    dlq.put(protocols={"servicebus": {}})
+    definition = {"message-ttl": 60_000, "dead-letter-exchange": "unbound"}
+    world.client.put(f"/policies/{dlq.name}", {"pattern": f"^{dlq.name}$", "apply-to": "queues", "definition": definition})
+    letter = fail_one(orders)
+    assert orders.info()["soonest_expiry"] is None
+    world.wait(60)
+    assert [(m["id"], m["status"]) for m in orders.letters()] == [(letter, "dead")]

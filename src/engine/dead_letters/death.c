@@ -20,7 +20,8 @@
 static enum trigger trigger_of(const struct queue *q, enum message_phase phase, enum reason reason,
                                const struct target *t) {
     const bool names_target =
-        q->effective.texts.target.n > 0 && q->effective.base.target_reasons & 1U << reason;
+        dead_topic_takes(&q->effective, reason) ||
+        (q->effective.texts.target.n > 0 && q->effective.base.target_reasons & 1U << reason);
     const bool has_target =
         t->count > 0 || t->is_deferred || t->one || (names_target && phase == PHASE_IN_DLQ);
     if (has_target || !q->effective.discards_evicted)
