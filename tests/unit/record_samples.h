@@ -59,7 +59,7 @@ static const struct any_record SAMPLES[] = {
         .image = {.state = STATE_DEAD, .reason = REASON_PERMANENT, .retry_count = 3, .max_retries = 4,
                   .priority = 5, .deliveries = 6, .untried = 2, .updated_at = 8, .next_at = 9, .expires_at = 10,
                   .first_failed_at = 11, .is_ordered = true, .order_key = 12, .order_rank = 13, .arrival = 14,
-                  .has_letter = true, .letter = {15, 16, 17, 18, 19, JOB_PART_REMAINING, 20, 21, 22, true}}}},
+                  .has_letter = true, .letter = {15, 16, 17, 18, 19, JOB_PART_REMAINING, 0, 20, 21, 22, true}}}},
     {RECORD_GONE, .gone = {1, GONE_PURGED, 3, JOB_PART_OPEN, 2, SAMPLE_IDS}},
     {RECORD_HISTORY, .history = {7, true, EVENT}},
     {RECORD_CLEANED, .number = 3},

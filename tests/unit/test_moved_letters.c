@@ -247,7 +247,7 @@ static void detours_make_no_letters(void) {
     rig_end(&r);
 }
 
-/* Where the dead wait for their burial: from there on they are letters. */
+/* A queue whose time to live leads to a parking lot is a dead-letter queue. */
 static void waits_before_the_last_queue(void) {
     struct rig r;
     topology_begin(&r);
@@ -256,7 +256,7 @@ static void waits_before_the_last_queue(void) {
     declare(&r, "archive", NULL);
     publish(&r, "", "work");
     die(&r, "work", "Timeout", "late");
-    CHECK(letters(&r, NULL, NULL) == 0);
+    CHECK(letters(&r, "work", "error:Timeout reason:rejected") == 1);
     r.now += 10;
     tick(&r);
     CHECK(ready(&r, "archive") == 1 &&
