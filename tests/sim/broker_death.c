@@ -375,7 +375,7 @@ bool broker_has_way(struct broker_run *r, const struct broker_message *x) {
 /* AMQP's queues keep no letters that nobody rejected, unless they have somewhere to go, or are asked to. */
 static bool is_discarded(struct broker *b, const struct broker_queue *q,
                          const struct broker_message *x, enum reason reason) {
-    if (broker_is_resent(x))
+    if (broker_is_resent(x) || (q->native.target >= 0 && (x->has_moved || x->is_released)))
         return false;
     const struct broker_policy *policy;
     struct settings s = broker_settings(b, q, &policy);

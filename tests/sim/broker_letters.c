@@ -275,10 +275,11 @@ void broker_hand_back(struct broker_run *r, struct doing *d) {
         x->next_at = 0;
         x->reason = d->withdrawn.reason;
         const struct broker_queue *source = broker_queue_of(r->b, x->saved.queue);
-        x->has_source = source && source->number != x->queue;
         x->is_superseded = d->withdrawn.is_moved;
-        if (source)
+        if (!x->has_source && source && source->number != x->queue) {
+            x->has_source = true;
             x->source = source->name;
+        }
         x->died_at = d->withdrawn.died_at;
         broker_touch(r, x);
         x->updated_at = d->withdrawn.updated_at;

@@ -136,7 +136,9 @@ static void choose_cause(struct engine *e, const struct slot *s, const struct qu
         return;
     }
     const struct queue *q = queue_at(&e->st, s->queue);
-    const struct failure_facts own = facts_of(owner, d);
+    struct failure_facts own = facts_of(owner, d);
+    if (place) /* it was resent where it was stored, which may be a DLQ */
+        own.queue = group_owner(&e->st, group_at(&e->st, place));
     struct failure_facts grouped = own;
     grouped.fingerprint.n = 0; /* as at collection, the queue's group_by takes precedence */
     grouped = error_group_by(e, s, grouped);
