@@ -276,7 +276,7 @@ void broker_hand_back(struct broker_run *r, struct doing *d) {
         x->reason = d->withdrawn.reason;
         const struct broker_queue *source = broker_queue_of(r->b, x->saved.queue);
         x->is_superseded = d->withdrawn.is_moved;
-        if (!x->has_source && source && source->number != x->queue) {
+        if (d->withdrawn.is_moved && source) {
             x->has_source = true;
             x->source = source->name;
         }
