@@ -110,8 +110,9 @@ static struct succession *succession_new(const struct batch *b, const struct cop
     const struct publish *p = b->request;
     struct succession *n = mem_alloc(sizeof *n);
     buf_init(&n->storage, SIZE_MAX);
-    struct attempt_marks marks = p->forwarded_id ? (struct attempt_marks){0}
-                                                 : attempt_marks_read(&p->messages[first->message]);
+    struct attempt_marks marks = {0};
+    if (!p->forwarded_id)
+        marks = attempt_marks_read(&p->messages[first->message]);
     size_t count = 0, heirs = 0;
     bool has_failed = false;
     for (const struct copy *c = p->is_partial ? b->copies : first;
