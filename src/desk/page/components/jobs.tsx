@@ -81,7 +81,7 @@ const SKIP_REASONS: Record<string, string> = {
   edited: 'replaced by an edited copy',
   unsendable: 'that cannot be sent',
   refused: 'refused',
-  withdrawn: 'withdrawn before they were sent',
+  withdrawn: 'withdrawn before they were sent or processed',
   homeless: 'from a deleted queue',
 };
 
