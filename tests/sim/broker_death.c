@@ -248,7 +248,7 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
     if (!x->has_source && x->state == STATE_DEAD)
         x->saved = (struct broker_saved){x->ttl_ms, x->max_retries, x->priority, q->number};
     if (!x->has_source)
-        x->source = x->state == STATE_DEAD || !x->has_origin ? from : x->origin;
+        x->source = x->state == STATE_DEAD || keeps_owner || !x->has_origin ? from : x->origin;
     if (x->state == STATE_DEAD || !x->has_moved)
         x->failure = x->id << 32 | x->moves;
     broker_take_origin(x, from, to->name);
@@ -274,12 +274,6 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
     x->is_released = false;
     for (size_t i = 1; i < w->n; i++)
         copy_to(r, &original, broker_queue_of(b, w->queues[i]), from, w, was_letter);
-    for (struct broker_message *y = b->messages; keeps_owner && y < b->messages + b->message_count;
-         y++)
-        if (y->has_moved && y->failure == original.failure) {
-            y->source = from;
-            y->has_source = true;
-        }
     if (w->by_exchange) /* behind what is there already */
         broker_find(b, original.id)->arrival = b->next_id++;
 }
