@@ -211,8 +211,6 @@ bool model_same_queue(const struct model *m, struct engine *e, int queue, bool r
 
 /* -- stories ------------------------------------------------------------------------------------- */
 
-#define STORY_JOBS 32
-
 struct story_check {
     const struct complaint *c;
     const struct model_message *x;
@@ -221,8 +219,6 @@ struct story_check {
     bool same;
     struct model_line newest;
     uint32_t told, newest_attempt; /* attempts that have a line */
-    uint32_t jobs[STORY_JOBS];     /* that sent or discarded it: each once */
-    size_t job_count;
 };
 
 /* What a line says of who, and why, in words. */
@@ -279,27 +275,9 @@ static bool same_line(const struct complaint *c, uint64_t id, const struct histo
     return true;
 }
 
-/* No job does anything to a letter twice, whatever the model thinks. */
-static bool is_first_of_job(struct story_check *s, const struct history_entry *entry) {
-    unsigned long job = 0;
-    bool is_by_job = (entry->event == EVENT_REDRIVEN || entry->event == EVENT_PATCHED ||
-                      entry->event == EVENT_DISCARDED) &&
-                     entry->worker.n > 4 && span_equal_str(span_of(entry->worker.p, 4), "job ");
-    for (size_t i = 4; is_by_job && i < entry->worker.n; i++)
-        job = job * 10 + entry->worker.p[i] - '0';
-    for (size_t i = 0; is_by_job && i < s->job_count; i++)
-        if (s->jobs[i] == job)
-            return differs(s->c, "message %llu: job %lu had it twice", (unsigned long long)s->x->id,
-                           job);
-    if (is_by_job && s->job_count < STORY_JOBS)
-        s->jobs[s->job_count++] = (uint32_t)job;
-    return true;
-}
-
 static void check_line(void *ctx, const struct history_entry *entry) {
     struct story_check *s = ctx;
     const struct model_story *story = s->story;
-    s->same = s->same && is_first_of_job(s, entry);
     if (s->same && (story->n <= MODEL_STORY ? s->n < story->n : s->n == 0))
         s->same = same_line(s->c, s->x->id, entry, &story->lines[s->n]);
     s->told += entry->attempt > 0 && entry->attempt != s->newest_attempt;

@@ -197,7 +197,6 @@ static bool same_job_counts(const struct complaint *c, const struct model_job *j
     SAME("job", j->number, "remaining", got->remaining, want->remaining);
     for (int i = 0; i < SKIP_COUNT; i++)
         SAME("job", j->number, job_skip_name((enum job_skip)i), got->skipped[i], want->skipped[i]);
-    SAME("job", j->number, "sent", v->sent, j->sent);
     return true;
 }
 
@@ -211,18 +210,9 @@ static bool same_text(const struct complaint *c, uint32_t job, const char *what,
 static bool same_job_texts(const struct complaint *c, const struct model_job *j,
                            const struct job_view *v) {
     struct span none = {0};
-    char gone[64] = "";
-    if (j->target_gone)
-        snprintf(gone, sizeof gone, "the target queue %s is gone",
-                 (const char *)model_queue_name(j->to).p);
-    if (v->state == JOB_STOPPED && (j->target_gone || v->stop_reason.n == 0) &&
-        !same_text(c, j->number, "stop_reason", v->stop_reason, span_str(gone)))
-        return false;
     return same_text(c, j->number, "queue", v->queue,
                      j->queue >= 0 ? model_queue_name(j->queue) : none) &&
-           same_text(c, j->number, "to", v->to, j->to >= 0 ? model_queue_name(j->to) : none) &&
            same_text(c, j->number, "filter", v->filter, letter_filter_text(&j->filter)) &&
-           same_text(c, j->number, "patch", v->patch, patch_text(j->patch, j->patch_k)) &&
            same_text(c, j->number, "actor", v->actor, model_actor_kept(j->who.actor)) &&
            same_text(c, j->number, "reason", v->reason, model_reason_kept(j->who.reason));
 }
@@ -233,26 +223,10 @@ static bool same_job(const struct complaint *c, const struct model_job *j,
     SAME("job", j->number, "kind", v->kind, j->kind);
     SAME("job", j->number, "fence", v->fence, j->fence);
     SAME("job", j->number, "ages_from", v->ages_from, j->ages_from);
-    SAME("job", j->number, "rate", v->rate_milli, j->rate_milli);
-    SAME("job", j->number, "sample", v->sample,
-         j->sample == SAMPLE_BY_DEFAULT ? LIMIT_SAMPLE : j->sample);
-    SAME("job", j->number, "stop_if", v->stop_if_ppm, j->stop_if_ppm);
-    SAME("job", j->number, "force", v->force, j->force);
     SAME("job", j->number, "why", v->why, j->why);
     SAME("job", j->number, "created_at", v->created_at, j->created_at);
     SAME("job", j->number, "changed_at", v->changed_at, j->changed_at);
     SAME("job", j->number, "ended_at", v->ended_at, j->ended_at);
-    SAME("job", j->number, "redriven_before", v->warnings.redriven_before, j->redriven_before);
-    SAME("job", j->number, "at_limit", v->warnings.at_limit, j->at_limit);
-    size_t versions = 0;
-    for (uint8_t k = 1; k < MODEL_VERSIONS; k++)
-        versions += j->version_total[k] > 0;
-    SAME("job", j->number, "versions", v->version_count, versions);
-    for (size_t i = 0; i < v->version_count; i++)
-        for (uint8_t k = 1; k < MODEL_VERSIONS; k++)
-            if (span_equal(v->versions[i].name, model_version(k)))
-                SAME("job", j->number, "letters of a version", v->versions[i].count,
-                     j->version_total[k]);
     return same_job_texts(c, j, v) && same_job_counts(c, j, v);
 }
 
@@ -417,7 +391,7 @@ bool model_same_counters(const struct model *m, struct engine *e, char *text, si
     SAME("all", 0, "active jobs", engine_stats(e).jobs_active, model_active_jobs(m));
     for (size_t i = m->job_count; i > 0; i--) {
         const struct model_job *j = &m->jobs[i - 1];
-        if (j->is_forgotten || (model_job_has_ended(j) && j->counts.open == 0))
+        if (j->is_forgotten || model_job_has_ended(j))
             continue;
         struct job_check k = {.c = c, .m = m, .at = i, .same = true};
         engine_jobs(e, 0, 0, (uint32_t)i + 1, check_job, &k);

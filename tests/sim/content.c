@@ -164,38 +164,6 @@ struct span headers_bytes(unsigned slot, const struct content *c) {
     return span_of(p, (size_t)snprintf(p, JSON_BYTES, "{\"x\":\"%d\"}", c->k));
 }
 
-struct span patch_text(enum patch_kind patch, int16_t k) {
-    static char text[128];
-    switch (patch) {
-    case PATCH_NONE:
-        return (struct span){0};
-    case PATCH_SET:
-        snprintf(text, sizeof text, "[{\"op\":\"set\",\"path\":\"payload.k\",\"value\":%d}]", k);
-        break;
-    case PATCH_REMOVE:
-        snprintf(text, sizeof text, "[{\"op\":\"remove\",\"path\":\"payload.k\"}]");
-        break;
-    case PATCH_HEADER:
-        snprintf(text, sizeof text, "[{\"op\":\"set\",\"path\":\"header.x\",\"value\":\"%d\"}]", k);
-        break;
-    }
-    return span_str(text);
-}
-
-bool patch_contents(enum patch_kind patch, int16_t k, struct content *headers,
-                    struct content *payload) {
-    if (patch == PATCH_HEADER) {
-        if (!headers->is_json && headers->bytes > 0)
-            return false;
-        *headers = json_headers(k);
-        return true;
-    }
-    if (!payload->is_json)
-        return false;
-    *payload = json_payload(payload->tag, patch == PATCH_SET ? k : -1);
-    return true;
-}
-
 /* -- errors -------------------------------------------------------------------------------------- */
 
 #define TEXTS 256

@@ -63,12 +63,6 @@ struct content json_headers(int16_t k);
 struct span payload_bytes(unsigned slot, const struct content *c);
 struct span headers_bytes(unsigned slot, const struct content *c);
 
-enum patch_kind { PATCH_NONE, PATCH_SET, PATCH_REMOVE, PATCH_HEADER };
-struct span patch_text(enum patch_kind patch, int16_t k); /* valid until the next call */
-/* False when it cannot be applied. */
-bool patch_contents(enum patch_kind patch, int16_t k, struct content *headers,
-                    struct content *payload);
-
 /* -- errors ------------------------------------------------------------------------------------ */
 
 /* A tag with this bit is one of a few causes, each in many wordings: letters of a cause fall into

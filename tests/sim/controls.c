@@ -8,14 +8,14 @@
 
 #include <stdio.h>
 
-/* A dead letter; with a job: one that a job once took. 0 when there is none. */
-static uint32_t any_letter(struct world *w, bool with_job) {
+/* A dead letter. 0 when there is none. */
+static uint32_t any_letter(struct world *w) {
     const struct model *m = &w->live;
     size_t start = m->message_count ? rng_below(&w->rng, m->message_count) : 0;
     for (size_t i = 0; i < m->message_count; i++) {
         const struct model_message *x = &m->messages[(start + i) % m->message_count];
         uint32_t slot = slot_find(&w->engine->st, x->id);
-        if (slot && slot_at(&w->engine->st, slot)->state == STATE_DEAD && (!with_job || x->job))
+        if (slot && slot_at(&w->engine->st, slot)->state == STATE_DEAD)
             return slot;
     }
     return 0;
@@ -26,27 +26,6 @@ static struct letter *letter_of(const struct world *w, uint32_t slot) {
 }
 
 /* -- after an operation -------------------------------------------------------------------------- */
-
-/* Its story says so once more. */
-static void send_twice(struct world *w) {
-    struct engine *e = w->engine;
-    uint32_t slot = any_letter(w, true);
-    if (!slot)
-        return;
-    const struct slot *s = slot_at(&e->st, slot);
-    char job[24];
-    snprintf(job, sizeof job, "job %u", letter_of(w, slot)->job);
-    struct record_history line = {.id = s->id,
-                                  .event = {.event = EVENT_REDRIVEN,
-                                            .attempt = (uint32_t)s->deliveries,
-                                            .at = w->now,
-                                            .previous = slot_extra(&e->st, s)->history,
-                                            .worker = span_str(job)}};
-    uint64_t position;
-    log_frame_begin(e->log, STATE_RECORD_BYTES);
-    append_history(e, &line, &position);
-    log_frame_end(e->log);
-}
 
 /* A job that has not ended; NULL = none. */
 static struct job *any_job(struct world *w) {
@@ -65,7 +44,7 @@ static void drift(struct world *w) {
 
 static void take_above_fence(struct world *w) {
     struct job *j = any_job(w);
-    uint32_t slot = any_letter(w, false);
+    uint32_t slot = any_letter(w);
     if (!j || !slot || letter_of(w, slot)->dead_seq <= j->image.fence)
         return;
     uint64_t id = slot_at(&w->engine->st, slot)->id;
@@ -73,19 +52,6 @@ static void take_above_fence(struct world *w) {
     j->image.counts.remaining++;
     apply_job_letters(&w->engine->st,
                       &(struct record_job_letters){.job = j->number, .count = 1, .ids = &id});
-}
-
-static void overtake(struct world *w) {
-    struct engine_state *st = &w->engine->st;
-    for (size_t i = 0; i < w->live.message_count; i++) {
-        uint32_t slot = slot_find(st, w->live.messages[i].id);
-        struct slot *s = slot ? slot_at(st, slot) : NULL;
-        if (!s || !s->behind || slot_set(s) != SET_READY)
-            continue;
-        set_remove(st, queue_at(st, s->queue), SET_READY, slot);
-        s->behind = 0;
-        set_add(st, queue_at(st, s->queue), SET_READY, slot);
-    }
 }
 
 static void repeat_dead_seq(struct world *w) {
@@ -101,7 +67,7 @@ static void count_no_death(struct world *w) {
 }
 
 static void change_letter(struct world *w) {
-    uint32_t slot = any_letter(w, false);
+    uint32_t slot = any_letter(w);
     if (slot)
         letter_of(w, slot)->redrive_count++;
 }
@@ -123,12 +89,11 @@ static void forget_old_ids(struct world *w) {
 
 void world_spoil(struct world *w) {
     static void (*const spoil[CONTROL_COUNT])(struct world * w) = {
-        [CONTROL_JOB_SENDS_TWICE] = send_twice,       [CONTROL_JOB_COUNT_DRIFT] = drift,
-        [CONTROL_JOB_ABOVE_FENCE] = take_above_fence, [CONTROL_JOB_OVERTAKES] = overtake,
-        [CONTROL_DEAD_SEQ_AGAIN] = repeat_dead_seq,   [CONTROL_GROUP_DRIFT] = count_no_death,
-        [CONTROL_LETTER_TOUCHED] = change_letter,     [CONTROL_LETTER_KEPT] = forget_retention,
-        [CONTROL_ORDER_OVERTAKES] = spoil_order,      [CONTROL_BREAKER_FORGETS] = spoil_breaker,
-        [CONTROL_WAITER_FORGOTTEN] = spoil_waking,    [CONTROL_OLD_ID_FORGOTTEN] = forget_old_ids,
+        [CONTROL_JOB_COUNT_DRIFT] = drift,          [CONTROL_JOB_ABOVE_FENCE] = take_above_fence,
+        [CONTROL_DEAD_SEQ_AGAIN] = repeat_dead_seq, [CONTROL_GROUP_DRIFT] = count_no_death,
+        [CONTROL_LETTER_TOUCHED] = change_letter,   [CONTROL_LETTER_KEPT] = forget_retention,
+        [CONTROL_ORDER_OVERTAKES] = spoil_order,    [CONTROL_BREAKER_FORGETS] = spoil_breaker,
+        [CONTROL_WAITER_FORGOTTEN] = spoil_waking,  [CONTROL_OLD_ID_FORGOTTEN] = forget_old_ids,
         [CONTROL_TURNS_FORGOTTEN] = spoil_turns,
     };
     if (spoil[w->control] && rng_below(&w->rng, 8) == 0)
@@ -139,21 +104,6 @@ void world_spoil(struct world *w) {
 
 #define SAVED_MOST 4096
 static int64_t saved[SAVED_MOST];
-
-static void spoil_jobs(struct world *w, bool begins) {
-    struct engine_state *st = &w->engine->st;
-    for (uint32_t i = 0; i < st->job_count && i < SAVED_MOST; i++) {
-        struct job *j = st->jobs[i];
-        uint32_t *value =
-            w->control == CONTROL_JOB_NO_STOP ? &j->image.stop_if_ppm : &j->image.sample;
-        if (begins) {
-            saved[i] = *value;
-            *value = w->control == CONTROL_JOB_NO_STOP ? STOP_NEVER : *value + 3;
-        } else {
-            *value = (uint32_t)saved[i];
-        }
-    }
-}
 
 static void spoil_retention(struct world *w, bool begins) {
     struct engine_state *st = &w->engine->st;
@@ -172,9 +122,7 @@ static void spoil_retention(struct world *w, bool begins) {
 }
 
 void world_spoil_tick(struct world *w, bool begins) {
-    if (w->control == CONTROL_JOB_NO_SAMPLE || w->control == CONTROL_JOB_NO_STOP)
-        spoil_jobs(w, begins);
-    else if (w->control == CONTROL_LETTER_EARLY)
+    if (w->control == CONTROL_LETTER_EARLY)
         spoil_retention(w, begins);
 }
 
@@ -186,7 +134,7 @@ void world_spoil_pages(struct world *w, bool begins) {
     if (w->control != CONTROL_LETTER_UNLISTED)
         return;
     if (begins)
-        slot = any_letter(w, false);
+        slot = any_letter(w);
     if (!slot)
         return;
     struct group *g = group_at(st, letter_of(w, slot)->group);

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { LETTER_CREDIT = 1000000, BURST_MS = 1000, TURNS_MAX = 1000 };
+enum { LETTER_CREDIT = 1000000, BURST_MS = 1000, YIELD_MS = 1000, TURNS_MAX = 1000 };
 
 /* -- the inventory ----------------------------------------------------------------------------- */
 
@@ -20,6 +20,9 @@ static struct ledger_entry read_entry(struct engine *e, const struct slot *s) {
     struct ledger_entry m = {
         .id = v.id,
         .parent_id = v.parent_id,
+        .dead_seq = v.dead_seq,
+        .bytes = v.payload.n,
+        .updated_at = v.updated_at,
         .tag = (uint32_t)strtoul((const char *)v.payload.p + strlen("{\"tag\":"), NULL, 10),
         .redrive_count = v.redrive_count,
         .job = v.job,
@@ -82,13 +85,25 @@ static bool has_successor(struct lifecycle_world *l, const struct ledger_entry *
     return false;
 }
 
+/* A queue without senders or workers counts as a parking lot. A message dies on its way there, and that queue's limit then applies. */
+static bool has_lot_that_drops(const struct world *w) {
+    for (int i = 0; i < WORK_QUEUES; i++) {
+        const struct queue *q = queue_in_use(&w->engine->st, lifecycle_queue_name(i));
+        if (q && w->lifecycle->queues[i].drops && !(queue_is_worked_on(q) && q->ledger.accepted))
+            return true;
+    }
+    return false;
+}
+
 static void check_fate(struct world *w, const struct ledger_entry *old) {
     struct lifecycle_world *l = w->lifecycle;
     const struct ledger_entry *m = find(&l->after, old->id);
     if (l->is_resend_step && old->queue < WORK_QUEUES && !old->is_letter)
         require(w, m && m->queue == old->queue && m->state != STATE_DEAD, "L4: evicted", old);
     const bool may_drop =
-        !old->is_resent && old->state != STATE_DEAD &&
+        (!old->is_resent ||
+         (old->queue == DELAY && !old->is_queue_deleted && has_lot_that_drops(w))) &&
+        old->state != STATE_DEAD &&
         (old->is_queue_deleted || old->is_republished || l->queues[old->queue].drops);
     require(w, m || old->is_acknowledged || old->is_removed || may_drop || has_successor(l, old),
             "L1: lost", old);
@@ -97,28 +112,36 @@ static void check_fate(struct world *w, const struct ledger_entry *old) {
 static void check_resend(struct world *w, const struct ledger_entry *letter,
                          const struct ledger_entry *m) {
     const bool is_job = m->job_part == JOB_PART_OPEN;
-    const int to = is_job ? w->lifecycle->jobs[m->job].to : NO_QUEUE;
+    const struct job_entry *job = &w->lifecycle->jobs[m->job];
+    const int to = is_job ? job->to : NO_QUEUE;
     const bool is_default = (is_copy_of_retry(letter) && m->queue < WORK_QUEUES) ||
                             m->queue == letter->owner ||
                             (m->queue == letter->origin &&
                              (m->queue != DELAY || w->lifecycle->has_died_in_delay[m->tag])) ||
                             (m->queue == letter->queue && letter->state == STATE_DEAD);
     require(w, to == NO_QUEUE ? is_default : m->queue == to, "L3: wrong destination", m);
+    require(w, !is_job || letter->dead_seq <= job->fence, "L9: it died after its job began", m);
+    require(w, !is_job || job->force || letter->redrive_count < policy_default().redrive_limit,
+            "L9: above the redrive limit", m);
     if (!is_job && m->id == letter->id) /* a replay may exceed the limits */
         return;
     const struct effective_policy *p = policy_of(w, m->queue);
-    uint64_t count = 0, ready = 0;
+    uint64_t count = 0, ready = 0, bytes = m->bytes;
     FOR_ENTRIES(other, w->lifecycle->after) {
         const struct ledger_entry *old = find(&w->lifecycle->before, other->id);
         const bool has_stayed = old && old->queue == m->queue && old->state == other->state;
         const bool was_parked =
             p->base.order == ORDER_PARK && other->tag % ORDER_KEYS == m->tag % ORDER_KEYS;
-        count += other->queue == m->queue && !was_parked && has_stayed &&
-                 other->state != STATE_DEAD && other->state != STATE_PARKED;
+        const bool takes_room = other->queue == m->queue && !was_parked && has_stayed &&
+                                other->state != STATE_DEAD && other->state != STATE_PARKED;
+        count += takes_room;
+        bytes += takes_room ? other->bytes : 0;
         ready += other->queue == m->queue && has_stayed && old->is_ready && other->is_ready;
     }
-    const bool fits = (!p->base.messages_max || count < p->base.messages_max) &&
-                      (!is_job || ready < p->ready.messages);
+    const bool fits =
+        (!p->base.messages_max || count < p->base.messages_max) &&
+        (!p->base.bytes_max || bytes <= p->base.bytes_max || p->base.order == ORDER_PARK) &&
+        (!is_job || ready < p->ready.messages);
     const bool had_room = letter->queue == m->queue && letter->state != STATE_DEAD;
     require(w, had_room || fits, "L4: above the limit", m);
 }
@@ -145,6 +168,16 @@ static bool inherits_mask(struct lifecycle_world *l, const struct ledger_entry *
     return has_predecessor;
 }
 
+static void check_claim_order(struct world *w, const struct ledger_entry *claimed) {
+    if (claimed->job_part != JOB_PART_OPEN || claimed->updated_at + YIELD_MS <= w->now)
+        return;
+    FOR_ENTRIES(m, w->lifecycle->after) {
+        const struct ledger_entry *old = find(&w->lifecycle->before, m->id);
+        const bool was_passed = old && old->queue == claimed->queue && old->is_ready && m->is_ready;
+        require(w, !was_passed || m->job, "L11: overtaken", m);
+    }
+}
+
 static void check_message(struct world *w, const struct ledger_entry *m) {
     struct lifecycle_world *l = w->lifecycle;
     const struct ledger_entry *same = find(&l->before, m->id),
@@ -159,6 +192,8 @@ static void check_message(struct world *w, const struct ledger_entry *m) {
         check_resend(w, old, m);
     require(w, m->is_masked || !(old ? passes_on_mask(l, old, m) : inherits_mask(l, m)),
             "L6: unmasked", m);
+    if (same && same->is_ready && m->state == STATE_PROCESSING)
+        check_claim_order(w, same);
     if (m->state != STATE_PROCESSING || policy_of(w, m->queue)->base.order == ORDER_NONE)
         return;
     for (const struct ledger_entry *other = l->after.entries; other < m; other++)
@@ -204,10 +239,20 @@ static void check_rate(struct world *w, struct job_entry *j, const struct job_vi
         world_fail(w, "L5: job %u exceeds its rate", v->number);
 }
 
+static bool has_twin(struct inventory *inventory, const struct ledger_entry *m) {
+    FOR_ENTRIES(other, *inventory) {
+        if (other != m && other->tag == m->tag && other->job == m->job)
+            return true;
+    }
+    return false;
+}
+
 static void check_outcomes(struct world *w, const struct job_entry *j, const struct job_view *v) {
-    uint64_t acks = 0, removals = 0, open = 0;
+    uint64_t acks = 0, final_acks = 0, removals = 0, open = 0;
     FOR_ENTRIES(m, w->lifecycle->before) {
         acks += m->job == v->number && m->is_acknowledged;
+        final_acks += m->job == v->number && m->is_acknowledged && m->job_part == JOB_PART_OPEN &&
+                      !has_twin(&w->lifecycle->before, m);
         removals +=
             m->job == v->number && (m->is_removed || (m->is_queue_deleted && !m->is_resent));
     }
@@ -216,6 +261,11 @@ static void check_outcomes(struct world *w, const struct job_entry *j, const str
     }
     if (v->counts.succeeded > j->counts.succeeded + acks)
         world_fail(w, "L2: job %u counts a success without an acknowledgement", v->number);
+    if (v->counts.succeeded < j->counts.succeeded + final_acks)
+        world_fail(w, "L2: job %u misses a success", v->number);
+    if (j->unproven_max && v->counts.succeeded == 0 &&
+        v->counts.open + v->counts.died_again > j->unproven_max)
+        world_fail(w, "L10: job %u sends more than its sample", v->number);
     if (v->counts.discarded > j->counts.discarded + removals)
         world_fail(w, "L2: job %u counts a discard without a removal", v->number);
     if (v->counts.open > open || (open > 0 && v->counts.open == 0) || !job_counts_hold(&v->counts))
@@ -227,8 +277,9 @@ static void check_progress(struct world *w, const struct job_view *v) {
     const struct queue_setup *queues = w->lifecycle->queues;
     const int full = lifecycle_queue_index(v->warnings.full);
     const bool may_wait =
-        v->rate_milli ||
-        (full != NO_QUEUE && (queues[full].ready_max || queues[full].policy.messages_max));
+        v->rate_milli || log_stats(w->log).full || (v->sample > 0 && v->counts.open > 0) ||
+        (full != NO_QUEUE && (queues[full].ready_max || queues[full].policy.messages_max ||
+                              queues[full].policy.bytes_max));
     if (v->state == JOB_RUNNING && v->counts.remaining > 0 && !may_wait)
         world_fail(w, "L4: job %u waits without a reason", v->number);
     bool has_deletions = false;

@@ -25,10 +25,11 @@ int lifecycle_queue_index(struct span name) {
     return NO_QUEUE;
 }
 
-void lifecycle_expect(struct world *w, const char *operation, enum err result) {
+bool lifecycle_expect(struct world *w, const char *operation, enum err result) {
     w->report->operations++;
-    if (result != OK)
+    if (result != OK && !(result == ERR_DISK_FULL && log_stats(w->log).full))
         world_fail(w, "%s: %s", operation, err_text(result));
+    return result == OK;
 }
 
 static void declare_arguments(struct world *w, struct span name, const struct queue_setup *q) {
@@ -55,6 +56,8 @@ void lifecycle_declare(struct world *w, int queue) {
     if (err != ERR_NOT_EMPTY ||
         !q->was_deleted) /* a resend may have restored it without its order */
         lifecycle_expect(w, "put", err);
+    if (err == ERR_DISK_FULL)
+        return;
     if (q->arguments[0])
         declare_arguments(w, name, q);
     const struct binding_new binding = {
@@ -72,6 +75,7 @@ static void choose_work_queue(struct world *w, struct queue_setup *q) {
                                          "," ROUTE_TO("", "missing")};
     q->policy.order = dice(w, 2) ? ORDER_NONE : dice(w, 2) ? ORDER_BLOCK : ORDER_PARK;
     q->policy.messages_max = dice(w, 3) ? 0 : 2 + dice(w, 6);
+    q->policy.bytes_max = dice(w, 4) ? 0 : 100 + dice(w, 200);
     q->policy.ttl_ms = dice(w, 3) ? 0 : 8000;
     if (dice(w, 2))
         snprintf(q->extensions, sizeof q->extensions, "{" MASK "}");

@@ -2,7 +2,7 @@
 #include "sim/lifecycle_world.h"
 
 #include "base/mem.h"
-#include "engine/engine_int.h"
+#include "engine/lifecycle/resend.h"
 #include "sim/purge.h"
 
 #include <inttypes.h>
@@ -10,6 +10,8 @@
 #include <stdlib.h>
 
 enum { MESSAGES_MANY = 20, JOBS_ACTIVE_MAX = 3, HEALING_ROUNDS = 200, TEXT_BYTES = 128 };
+
+#define PATCH "[{\"op\":\"set\",\"path\":\"payload.k\",\"value\":1}]"
 
 static const struct act admin = {.actor = {(const uint8_t *)"sim", 3}};
 
@@ -47,7 +49,7 @@ static bool may_write(const struct publisher *p, struct span queue) {
     return lifecycle_queue_index(queue) != NO_QUEUE;
 }
 
-/* False if the queue is full. */
+/* False if the queue or the disk is full. */
 static bool publish(struct world *w, int queue, uint32_t tag, const char *payload,
                     const char *headers) {
     const uint8_t key =
@@ -62,6 +64,8 @@ static bool publish(struct world *w, int queue, uint32_t tag, const char *payloa
                               .count = 1,
                               .publisher.may_write = may_write};
     lifecycle_declare(w, queue);
+    if (!queue_in_use(&w->engine->st, p.queue))
+        return false;
     const enum err err = engine_publish(w->engine, w->now, &p, &(struct enqueued){0});
     world_note(w, "publish tag %u to queue %d %s: %s", tag, queue, headers, err_text(err));
     lifecycle_expect(w, "publish", err == ERR_QUEUE_FULL ? OK : err);
@@ -99,11 +103,10 @@ static void settle(struct world *w, struct ledger_entry *m, enum settle_action a
         .action = action, .id = m->id, .delay_ms = -1, .error = span_str("no answer")};
     enum err result;
     world_note(w, "settle message %" PRIu64 " with action %d", m->id, action);
-    lifecycle_expect(
-        w, "settle",
-        engine_settle(w->engine, w->now, lifecycle_queue_name(m->queue), &item, 1, &result));
-    lifecycle_expect(w, "settle", result);
-    m->is_acknowledged = action == SETTLE_SUCCEED && !m->is_republished;
+    const enum err err =
+        engine_settle(w->engine, w->now, lifecycle_queue_name(m->queue), &item, 1, &result);
+    m->is_acknowledged = lifecycle_expect(w, "settle", err == OK ? result : err) &&
+                         action == SETTLE_SUCCEED && !m->is_republished;
 }
 
 static void step_settle(struct world *w) {
@@ -168,20 +171,45 @@ static void step_replay_or_edit(struct world *w) {
     w->lifecycle->is_resend_step = true;
 }
 
+static uint64_t count_in_dry_run(struct world *w, const struct job_new *job) {
+    struct job_plan *plan = NULL;
+    struct job_outlook outlook = {0};
+    if (engine_job_plan_begin(w->engine, w->now, job, &plan) == OK)
+        while (!engine_job_plan_step(w->engine, w->now, plan, &outlook))
+            ;
+    engine_job_plan_end(plan);
+    return outlook.job.counts.selected;
+}
+
 static void start_job(struct world *w, int queue, int to, struct job_new job) {
     job.queue = lifecycle_queue_name(queue);
     job.to = lifecycle_queue_name(
         w->control == CONTROL_DEFAULT_IS_DELAY && job.kind == JOB_REDRIVE && !job.home ? DELAY
                                                                                        : to);
     job.act = admin;
+    const struct job_entry entry = {.to = to == queue ? NO_QUEUE : to,
+                                    .force = job.force,
+                                    .fence = w->engine->st.next_dead_seq - 1,
+                                    .unproven_max = job.stop_if_ppm == STOP_NEVER ? 0 : job.sample};
+    if (w->control == CONTROL_JOB_NO_SAMPLE)
+        job.sample *= 2;
+    if (w->control == CONTROL_JOB_NO_STOP)
+        job.stop_if_ppm = STOP_NEVER;
+    const uint64_t planned = count_in_dry_run(w, &job);
     uint32_t number;
     const enum err err = engine_job_start(w->engine, w->now, &job, &number);
-    if (err == ERR_NO_QUEUE)
+    if (err == ERR_NO_QUEUE || !lifecycle_expect(w, "job start", err))
         return;
-    lifecycle_expect(w, "job start", err);
+    struct job_view v;
+    lifecycle_expect(w, "read job", engine_job(w->engine, w->now, number, &v));
+    /* A move task has no dry run. */
+    if (job.kind == JOB_REDRIVE && !job.only_in_use && !v.is_selecting &&
+        v.counts.selected != planned)
+        world_fail(w, "L9: job %u selects %" PRIu64 " letters, and its dry run %" PRIu64, number,
+                   v.counts.selected, planned);
     world_note(w, "job %u of kind %d from queue %d to %d, home %d", number, job.kind, queue, to,
                job.home);
-    w->lifecycle->jobs[number] = (struct job_entry){.to = to == queue ? NO_QUEUE : to};
+    w->lifecycle->jobs[number] = entry;
     lifecycle_restart_rate(w, number);
     w->lifecycle->is_resend_step = job.kind == JOB_REDRIVE;
     FOR_ENTRIES(m, w->lifecycle->before) {
@@ -212,7 +240,7 @@ static void step_redrive(struct world *w) {
     job.force = dice(w, 4) != 0;
     job.clear_deaths = dice(w, 4) == 0;
     job.only_in_use = dice(w, 4) == 0;
-    job.patch = patch_text(has_room && dice(w, 4) == 0 ? PATCH_SET : PATCH_NONE, 1);
+    job.patch = span_str(has_room && dice(w, 4) == 0 ? PATCH : "");
     start_job(w, dice(w, 2) ? m->owner : m->queue, to, job);
 }
 
@@ -220,10 +248,12 @@ static void change_job(struct world *w, uint32_t number, enum job_state state,
                        uint64_t rate_milli) {
     const struct job_change change = {
         .has_state = true, .state = state, .has_rate = true, .rate_milli = rate_milli};
+    if (job_by_number(&w->engine->st, number)->image.state == JOB_STOPPED)
+        w->lifecycle->jobs[number].unproven_max = 0;
     world_note(w, "job %u becomes %s", number, job_state_name(state));
-    lifecycle_expect(w, "job change",
-                     engine_job_change(w->engine, w->now, number, &change, &admin));
-    lifecycle_restart_rate(w, number);
+    if (lifecycle_expect(w, "job change",
+                         engine_job_change(w->engine, w->now, number, &change, &admin)))
+        lifecycle_restart_rate(w, number);
 }
 
 static void step_change_job(struct world *w) {
@@ -245,10 +275,10 @@ static void step_discard_letter(struct world *w) {
     if (!m)
         return;
     world_note(w, "discard message %" PRIu64, m->id);
-    m->is_removed = true;
-    lifecycle_expect(w, "discard",
-                     engine_discard(w->engine, w->now, lifecycle_queue_name(m->queue), m->id,
-                                    DISCARD_FIXED, &admin));
+    m->is_removed =
+        lifecycle_expect(w, "discard",
+                         engine_discard(w->engine, w->now, lifecycle_queue_name(m->queue), m->id,
+                                        DISCARD_FIXED, &admin));
 }
 
 static void step_removal_job(struct world *w) {
@@ -275,7 +305,8 @@ static void delete_queue(struct world *w, int queue, bool discards) {
     const enum err err = discards || w->control == CONTROL_DELETION_DISCARDS
                              ? engine_queue_delete(w->engine, w->now, name, true, &admin)
                              : engine_queue_vacate(w->engine, w->now, name, &admin);
-    lifecycle_expect(w, "delete", err == ERR_NO_QUEUE ? OK : err);
+    if (!lifecycle_expect(w, "delete", err == ERR_NO_QUEUE ? OK : err))
+        return;
     w->lifecycle->queues[queue].was_deleted = true;
     FOR_ENTRIES(m, w->lifecycle->before) {
         m->is_queue_deleted = m->queue == queue;
@@ -301,6 +332,35 @@ static void step_time(struct world *w) {
     w->now += (int64_t)dice(w, 1500);
 }
 
+static void send_again(struct world *w, const struct job *j, const struct slot *s) {
+    struct engine *e = w->engine;
+    const struct resend_request request = resend_request_of_job(e, &j->image);
+    struct resend_plan plan;
+    resend_plan_init(&plan);
+    apply_job_letters(&e->st, &(struct record_job_letters){
+                                  .job = j->number, .count = 1, .ids = &(uint64_t){s->id}});
+    if (resend_plan(e, s, w->now, &request, &plan) == RESEND_OK)
+        lifecycle_expect(w, "resend", resend_commit(e, &plan, admin.actor, NULL));
+    resend_plan_release(&plan);
+    lifecycle_audit(w);
+}
+
+/* The controls that change a message in the engine's memory. */
+static void spoil_message(struct world *w, const struct ledger_entry *m) {
+    struct engine_state *st = &w->engine->st;
+    const uint32_t slot = slot_find(st, m->id);
+    if (w->control == CONTROL_JOB_OVERTAKES && m->is_ready) {
+        struct slot *s = slot_at(st, slot);
+        set_remove(st, queue_at(st, s->queue), SET_READY, slot);
+        s->behind = 0;
+        set_add(st, queue_at(st, s->queue), SET_READY, slot);
+    }
+    const struct job *j = job_by_number(st, m->job);
+    if (w->control == CONTROL_JOB_SENDS_TWICE && m->state == STATE_DEAD &&
+        m->job_part == JOB_PART_NONE && j && j->image.kind == JOB_REDRIVE && !job_has_ended(j))
+        send_again(w, j, slot_at(st, slot));
+}
+
 static void step(struct world *w) {
     static const struct {
         unsigned weight;
@@ -310,11 +370,15 @@ static void step(struct world *w) {
         {60, step_republish},  {40, step_replay_or_edit}, {30, step_redrive},
         {15, step_change_job}, {8, step_discard_letter},  {3, step_removal_job},
         {2, step_purge},       {5, step_delete_queue},    {20, step_declare},
-        {130, step_time},      {150, step_commit},        {20, step_clean},
-        {3, step_crash},       {4, world_verify},
+        {130, step_time},      {148, step_commit},        {20, step_clean},
+        {3, step_crash},       {4, world_verify},         {2, step_fault},
     };
+    room_in_time(w);
     if (!world_has_room(w))
         return;
+    FOR_ENTRIES(m, w->lifecycle->before) {
+        spoil_message(w, m);
+    }
     uint64_t choice = dice(w, 1000);
     size_t i = 0;
     while (choice >= steps[i].weight)
@@ -342,6 +406,9 @@ static void consume_all(struct world *w) {
 static void heal(struct world *w) {
     struct lifecycle_world *l = w->lifecycle;
     const struct engine_state *st = &w->engine->st;
+    crash_io_fail(w->disk, 0, 0, 0, 0);
+    room_again(w);
+    (void)world_commit(w);
     /* A resend restores a deleted queue without its TTL. */
     if (l->queues[DELAY].was_deleted)
         delete_queue(w, DELAY, false);

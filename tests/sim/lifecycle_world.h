@@ -4,13 +4,16 @@
  * It does not predict the engine's state. A ledger records the clients' actions and the messages after each step, and checks promises:
  *
  * L1 A dead or resent message ends only by an acknowledgement, an explicit removal, or a successor. A crash loses no durable message.
- * L2 A job counts a success only for a final acknowledgement, and a discard only for a removal. Its open letters exist.
+ * L2 A job counts a success only for a final acknowledgement, and a discard only for a removal. It misses no success, and its open letters exist.
  * L3 A letter goes to the named queue, or by default to a queue where it failed, not to a delay that it passed.
  * L4 A resend evicts no other message. A job exceeds no limit, and waits or skips only with a reason.
  * L5 A job keeps to its rate, with bursts of at most one second.
  * L6 A masked message and its successors stay masked.
  * L7 An ordered queue has one message of a key in flight.
- * L8 Every dead letter is listed. Once the faults end, every message is acknowledged and every job ends. */
+ * L8 Every dead letter is listed. Once the faults end, every message is acknowledged and every job ends.
+ * L9 A job selects the letters of its dry run, and sends each at most once. Without `force`, it keeps to the redrive limit.
+ * L10 Until a success or an operator's decision, a job that may stop sends only its sample.
+ * L11 For a second, a job's message does not overtake live traffic. */
 #pragma once
 
 #include "sim/steps_int.h"
@@ -36,7 +39,8 @@ struct queue_setup {
 
 /* An unfinished or dead message. Successors share its tag. */
 struct ledger_entry {
-    uint64_t id, parent_id;
+    uint64_t id, parent_id, dead_seq, bytes;
+    int64_t updated_at;
     uint32_t tag, redrive_count, job;
     enum job_part job_part;
     enum state state;
@@ -58,7 +62,9 @@ struct inventory {
 
 struct job_entry {
     int to;
-    uint64_t sent;
+    uint64_t sent, fence;
+    uint32_t unproven_max; /* L10; 0 = no limit */
+    bool force;
     int64_t credit, credit_at; /* in millionths of a letter */
     struct job_counts counts;
     bool is_closed; /* ended, with nothing open */
@@ -88,8 +94,8 @@ int lifecycle_queue_index(struct span name); /* or NO_QUEUE */
 void lifecycle_create_topology(struct world *w);
 /* Creates or restores the queue with its settings and bindings. */
 void lifecycle_declare(struct world *w, int queue);
-/* Fails unless the result is OK. */
-void lifecycle_expect(struct world *w, const char *operation, enum err result);
+/* True for OK, and false if the disk is full. Any other result fails the run. */
+bool lifecycle_expect(struct world *w, const char *operation, enum err result);
 
 /* -- lifecycle_ledger.c ------------------------------------------------------------------------ */
 

@@ -402,9 +402,7 @@ static void succeed(struct run *r, struct model_message *x) {
     struct model_queue *q = &m->queues[x->queue];
     q->ledger.succeeded++;
     q->redriven_succeeded += x->redrive_count > 0;
-    struct job_counts *c = job_leave(m, x);
-    if (c)
-        c->succeeded++;
+    (void)job_leave(m, x);
     tell(m, x, now, (struct model_line){.event = EVENT_SUCCEEDED});
     /* Of a success at the first attempt nothing is kept but that. */
     struct model_story *story = &m->stories[x->story];

@@ -75,12 +75,7 @@ struct op_item {
 struct op_job {
     enum job_kind kind;
     struct letter_filter filter;
-    int to; /* -1 = none */
-    enum patch_kind patch;
-    int16_t patch_k;
-    uint64_t rate_milli;
-    uint32_t sample, stop_if_ppm;
-    bool force, has_fence;
+    bool has_fence;
     uint64_t fence;
     int64_t ages_from; /* 0 = now */
     uint32_t number;   /* to be changed */
@@ -215,8 +210,7 @@ struct model_message {
         uint64_t serial, rank; /* rank 0 = not ordered */
         int64_t ttl_ms;
         uint8_t max_retries;
-    } saved;             /* its settings in the source */
-    uint64_t lost_cause; /* until the end of a tick: it was sent to a queue without that group */
+    } saved; /* its settings in the source */
 };
 
 /* What was seen in a window of time, told apart by sixteenths of it. */
@@ -297,29 +291,21 @@ struct model_job {
     uint32_t number;
     enum job_kind kind;
     enum job_state state;
-    bool selecting, sample_passed, force, is_forgotten;
-    int queue, to; /* -1: all; each its own */
-    uint64_t queue_serial, to_serial;
+    bool selecting, is_forgotten;
+    int queue; /* -1: all */
+    uint64_t queue_serial;
     struct letter_filter filter;
-    enum patch_kind patch;
-    int16_t patch_k;
-    uint64_t fence, rate_milli;
-    uint32_t sample, stop_if_ppm;
+    uint64_t fence;
     enum discard_reason why;
     struct who who;
     int64_t created_at, changed_at, ended_at, ages_from;
     struct job_counts counts;
-    uint64_t sent, redriven_before, at_limit;
-    uint64_t version_total[MODEL_VERSIONS];
-    uint64_t succeeded_before, died_before; /* what the share of stop_if leaves out */
-    int64_t reached_at;                     /* selection has come to this place */
+    int64_t reached_at; /* selection has come to this place */
     uint64_t reached_seq;
-    bool target_gone; /* what it stopped for; else for the share of those that died again */
     /* Within a tick: */
-    bool acts;         /* it may send */
-    bool adopts;       /* selects beside others: its counts are taken from the engine */
-    bool has_selected; /* selection came to its end */
-    uint64_t sent_before;
+    bool acts;                /* it is running */
+    bool adopts;              /* selects beside others: its counts are taken from the engine */
+    bool has_selected;        /* selection came to its end */
     struct letter_place last; /* of those that went */
 };
 

@@ -11,11 +11,7 @@ static bool is_meant(const struct model *m, const struct model_job *j,
 }
 
 static void take(struct run *r, struct model_job *j, struct model_message *x) {
-    uint32_t job =
-        x->part == JOB_PART_OPEN || job_of(r->m, x) ? x->job : j->number; /* another one had it */
-    if (x->part == JOB_PART_OPEN && r->tick && r->tick->letters_went)
-        r->m->jobs[x->job - 1]
-            .sent_before++; /* it was sent in this tick, and is over as the sample is */
+    uint32_t job = job_of(r->m, x) ? x->job : j->number; /* another one had it */
     j->counts.selected++;
     j->counts.discarded++;
     take_back(

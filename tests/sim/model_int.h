@@ -35,7 +35,6 @@ struct tick {
     struct model_death deaths[MODEL_MESSAGES]; /* they reach their groups in the order of the log */
     bool group_left[MODEL_GROUPS];             /* a letter of it went */
     uint64_t purged_due[MODEL_QUEUES]; /* purged, and due for retention as well: which was it? */
-    bool letters_went;                 /* what jobs send is sent */
     bool costs_nothing;                /* the lease that ends now, as the engine has it */
 };
 
@@ -101,7 +100,7 @@ void join_crowd(struct run *r, struct model_message *x);
 size_t count_ready(const struct model *m, int queue);
 /* The next that a claim gets; NULL = none. */
 struct model_message *model_first_ready(struct model *m, int queue, int64_t now);
-/* It goes although others would have gone before it, or a job sent it. */
+/* It goes although others would have gone before it. */
 bool model_went_behind(const struct model *m, const struct model_message *x);
 bool is_same_line(struct key a, uint64_t a_rank, struct key b, uint64_t b_rank);
 /* The other one stands in the line of its key. */
@@ -189,10 +188,6 @@ void letter_lies_in(struct run *r, const struct model_message *x, int queue);
 void group_join(struct run *r, const struct model_death *d);
 /* When it dies of its time to live in a queue that it is sent again to; 0 = not yet. */
 int64_t model_expiry_of_sent(const struct model *m, int queue, int64_t now, int64_t ttl_ms);
-void go_again(const struct model *m, struct model_message *x, int64_t now);
-/* Makes a letter's copy, the message after all others. */
-struct model_message *copy_put(struct model *m, const struct model_message *x, int queue,
-                               int64_t now);
 void discard(struct model *m, struct model_message *x, int64_t now, struct model_line line);
 /* One that waits ends as discarded; the line says by whom. */
 void take_back(struct run *r, struct model_message *x, struct model_line line);
@@ -211,19 +206,12 @@ void change_group(struct run *r, struct outcome *ret);
 
 /* The letter's part in its job is over: the counts that say what became of it, NULL when it has none. */
 struct job_counts *job_leave(struct model *m, struct model_message *x);
-/* A redrive takes these by rank, not by time of death. */
-bool goes_by_rank(const struct model_job *j, const struct model_message *x);
-bool queue_is_there(const struct model *m, int queue, uint64_t serial);
-/* Where the job sends the letter: -1 = that queue is gone. */
-int way_by(const struct model *m, const struct model_job *j, const struct model_message *x);
 void job_start(struct run *r, struct outcome *ret);
 void job_change(struct run *r, struct outcome *ret);
 /* In which job that has not ended the letter remains; NULL = none. */
 struct model_job *job_of(struct model *m, const struct model_message *x);
 /* Selection goes on as far as it did in the engine; true when it came to its end. */
 bool job_select(struct run *r, struct model_job *j);
-/* The default sample becomes a number. */
-void job_end_selection(struct model_job *j);
 void audit_job(struct run *r, const struct model_job *j, enum audit_action action, struct who who);
 /* The engine's view of a job, without those that are new since. False: there is none. */
 bool job_view_of(struct engine *e, int64_t now, uint32_t number, struct job_view *ret);
@@ -239,7 +227,7 @@ void cancels_end_tick(struct run *r);
 /* -- model_job_tick.c: the parts of a tick, in this order ---------------------------------------------- */
 
 void jobs_begin_tick(struct run *r);
-/* What becomes of dead letters: sent, discarded and purged by jobs, taken by retention. */
+/* What becomes of dead letters: discarded and purged by jobs, taken by retention. */
 void letters_go(struct run *r);
 /* Retention removes such a letter of a dead-letter queue in the tick in which its lease ends. */
 bool retention_is_over(const struct run *r, const struct model_message *x);

@@ -1,5 +1,5 @@
-/* Jobs over many letters, as the model has them: making, selecting, sending, changing. What a tick
- * does of it is in model_job_tick.c. */
+/* The model of jobs that remove messages: their start, selection and changes. Their ticks are in model_job_tick.c. Redrives have no
+ * model; lifecycle_world.h checks their promises. */
 #include "sim/model_int.h"
 
 #include "base/limits.h"
@@ -29,29 +29,11 @@ struct model_job *job_of(struct model *m, const struct model_message *x) {
 }
 
 struct job_counts *job_leave(struct model *m, struct model_message *x) {
-    struct model_job *j = x->part == JOB_PART_OPEN ? model_job(m, x->job) : job_of(m, x);
-    if (j && x->part == JOB_PART_OPEN)
-        j->counts.open--;
-    else if (j)
+    struct model_job *j = job_of(m, x);
+    if (j)
         j->counts.remaining--;
     x->part = JOB_PART_NONE;
     return j ? &j->counts : NULL;
-}
-
-bool goes_by_rank(const struct model_job *j, const struct model_message *x) {
-    return j->kind == JOB_REDRIVE && (x->is_ordered || (x->source && x->saved.rank));
-}
-
-bool queue_is_there(const struct model *m, int queue, uint64_t serial) {
-    return m->queues[queue].exists && m->queues[queue].serial == serial;
-}
-
-int way_by(const struct model *m, const struct model_job *j, const struct model_message *x) {
-    if (j->to >= 0)
-        return j->to;
-    return j->queue >= 0 && queue_is_there(m, j->queue, j->queue_serial)
-               ? model_way_of(m, j->queue, x)
-               : -1;
 }
 
 /* -- filters ----------------------------------------------------------------------------------------- */
@@ -159,29 +141,9 @@ static void select_one(struct model *m, struct model_job *j, struct model_messag
         j->counts.skipped[SKIP_OTHER_JOB]++;
         return;
     }
-    if (j->kind == JOB_REDRIVE) {
-        bool at_limit = x->redrive_count >= m->queues[j->queue].policy.redrive_limit;
-        j->redriven_before += x->redrive_count > 0;
-        j->at_limit += at_limit;
-        if (!j->force && (x->edited_to || at_limit)) {
-            j->counts.skipped[x->edited_to ? SKIP_EDITED : SKIP_REDRIVE_LIMIT]++;
-            return;
-        }
-        if (x->death_version)
-            j->version_total[x->death_version]++;
-    }
     j->counts.remaining++;
     x->job = j->number;
     x->part = JOB_PART_REMAINING;
-}
-
-void job_end_selection(struct model_job *j) {
-    j->selecting = false;
-    if (j->sample == SAMPLE_BY_DEFAULT)
-        j->sample = j->counts.selected > LIMIT_SAMPLE_FROM ? LIMIT_SAMPLE : 0;
-    j->sample_passed |= j->sample == 0;
-    if (j->sample_passed && j->state == JOB_SAMPLING)
-        j->state = JOB_RUNNING;
 }
 
 struct job_look {
@@ -224,7 +186,7 @@ bool job_select(struct run *r, struct model_job *j) {
     const struct model_message *x = next_candidate(r->m, j);
     if (x)
         object(r, "job %u did not select message %llu", j->number, (unsigned long long)x->id);
-    job_end_selection(j);
+    j->selecting = false;
     return true;
 }
 
@@ -242,30 +204,19 @@ void audit_job(struct run *r, const struct model_job *j, enum audit_action actio
 
 static struct model_job *job_make(struct model *m, const struct op *op) {
     const struct op_job *p = &op->job;
-    bool is_redrive = p->kind == JOB_REDRIVE, samples = is_redrive && p->sample > 0;
-    bool has_target = p->to >= 0 && p->to != op->queue;
     uint64_t fence = (p->kind == JOB_CANCEL ? m->next_id : m->next_dead_seq) - 1;
     assert(m->job_count < MODEL_JOBS);
     struct model_job *j = &m->jobs[m->job_count++];
     *j = (struct model_job){
         .number = (uint32_t)m->job_count,
         .kind = p->kind,
-        .state = samples ? JOB_SAMPLING : JOB_RUNNING,
+        .state = JOB_RUNNING,
         .selecting = true,
-        .sample_passed = !samples,
-        .force = p->force,
         .queue = op->queue,
-        .to = has_target ? p->to : -1,
         .queue_serial = op->queue >= 0 ? m->queues[op->queue].serial : 0,
-        .to_serial = has_target ? m->queues[p->to].serial : 0,
         .filter = p->filter,
-        .patch = p->patch,
-        .patch_k = p->patch_k,
         .fence = p->has_fence && p->fence < fence ? p->fence : fence,
         .ages_from = p->ages_from ? p->ages_from : op->now,
-        .rate_milli = p->rate_milli,
-        .sample = samples ? p->sample : 0,
-        .stop_if_ppm = is_redrive ? p->stop_if_ppm : STOP_NEVER,
         .why = op->why,
         .who = op->who,
         .created_at = op->now,
@@ -283,7 +234,7 @@ static void forget_oldest(struct run *r) {
     for (size_t i = 0; i < m->job_count; i++) {
         struct model_job *j = &m->jobs[i];
         kept += !j->is_forgotten;
-        if (!oldest && !j->is_forgotten && model_job_has_ended(j) && j->counts.open == 0)
+        if (!oldest && !j->is_forgotten && model_job_has_ended(j))
             oldest = j;
     }
     if (kept >= LIMIT_JOBS_KEPT && oldest && next_frame(r))
@@ -292,8 +243,7 @@ static void forget_oldest(struct run *r) {
 
 void job_start(struct run *r, struct outcome *ret) {
     const struct op *op = r->op;
-    bool is_there = (op->queue < 0 || r->m->queues[op->queue].exists) &&
-                    (op->job.to < 0 || r->m->queues[op->job.to].exists);
+    bool is_there = op->queue < 0 || r->m->queues[op->queue].exists;
     if (!is_there)
         ret->error = ERR_NO_QUEUE;
     else if (model_active_jobs(r->m) >= LIMIT_JOBS_ACTIVE)
@@ -325,27 +275,11 @@ const struct model_job *model_plan(struct model *m, struct op *op) {
     j->counts.remaining = j->counts.selected;
     for (struct model_message *x; j->kind != JOB_CANCEL && (x = next_candidate(m, j));)
         select_one(m, j, x);
-    job_end_selection(j);
+    j->selecting = false;
     return j;
 }
 
 /* -- changing ------------------------------------------------------------------------------------------ */
-
-static void change_state(struct model_job *j, int64_t now, enum job_state state) {
-    if (state == JOB_PAUSED && j->state != JOB_STOPPED) {
-        j->state = JOB_PAUSED;
-    } else if (state == JOB_CANCELLED) {
-        j->state = JOB_CANCELLED;
-        j->ended_at = now;
-    } else if (state == JOB_RUNNING && j->state == JOB_STOPPED) {
-        j->sample_passed = true;
-        j->succeeded_before = j->counts.succeeded;
-        j->died_before = j->counts.died_again;
-        j->state = JOB_RUNNING;
-    } else if (state == JOB_RUNNING && j->state == JOB_PAUSED) {
-        j->state = j->sample_passed ? JOB_RUNNING : JOB_SAMPLING;
-    }
-}
 
 void job_change(struct run *r, struct outcome *ret) {
     const struct op *op = r->op;
@@ -360,11 +294,9 @@ void job_change(struct run *r, struct outcome *ret) {
     if (ret->error != OK || model_job_has_ended(j) || !next_frame(r))
         return;
     if (c->has_state)
-        change_state(j, op->now, c->state);
-    if (c->has_rate)
-        j->rate_milli = c->rate_milli;
-    if (c->has_stop_if)
-        j->stop_if_ppm = c->stop_if_ppm;
+        j->state = c->state;
+    if (j->state == JOB_CANCELLED)
+        j->ended_at = op->now;
     j->changed_at = op->now;
     audit_job(r, j, AUDIT_JOB_CHANGED, op->who);
 }

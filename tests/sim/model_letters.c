@@ -198,12 +198,9 @@ static void record_death(struct run *r, struct model_message *x, enum reason rea
     x->death_version = version;
     q->deaths_by[reason]++;
     q->redriven_died += x->redrive_count > 0;
-    bool was_wanted = x->part == JOB_PART_REMAINING;
     struct job_counts *c = job_leave(r->m, x);
-    if (c && was_wanted)
+    if (c)
         c->skipped[SKIP_TAKEN]++;
-    else if (c)
-        c->died_again++;
     x->was_moved = false;
     struct model_death d = death_of(x, stays);
     d.kept_group = kept_group;
@@ -291,7 +288,7 @@ int64_t model_expiry_of_sent(const struct model *m, int queue, int64_t now, int6
     return ttl_ms && !is_worked_on ? now + ttl_ms : 0;
 }
 
-void go_again(const struct model *m, struct model_message *x, int64_t now) {
+static void go_again(const struct model *m, struct model_message *x, int64_t now) {
     x->state = STATE_PENDING;
     x->deliveries_before = x->deliveries;
     x->exempt_deliveries = 0;
@@ -332,8 +329,8 @@ void replay(struct run *r, struct outcome *ret) {
     tell(r->m, x, r->op->now, line);
 }
 
-struct model_message *copy_put(struct model *m, const struct model_message *x, int queue,
-                               int64_t now) {
+static struct model_message *copy_put(struct model *m, const struct model_message *x, int queue,
+                                      int64_t now) {
     struct model_message of = *x; /* it may move */
     struct model_message *c = message_put(m, m->next_id, queue, now);
     c->max_retries = of.max_retries;

@@ -130,13 +130,10 @@ static bool is_ready(const struct model *m, const struct model_message *x) {
     return x->state == STATE_PENDING && !x->waiting && model_standing(m, x) == GOES;
 }
 
-/* What a job sent goes behind all else, and before that what there are many of. When retries have had their
- * share, they go behind these. */
-enum turn { AT_ONCE, OF_MANY, OF_MOST, TRIED_ENOUGH, SENT_BY_JOB, TURNS };
+/* Messages of crowded keys go behind the others. Retries that have had their share go last. */
+enum turn { AT_ONCE, OF_MANY, OF_MOST, TRIED_ENOUGH, TURNS };
 
 static enum turn turn_of(const struct model_message *x, bool fresh_first) {
-    if (x->part == JOB_PART_OPEN)
-        return SENT_BY_JOB;
     if (x->crowd >= CROWD_MANY)
         return x->crowd == CROWD_MANY ? OF_MANY : OF_MOST;
     return fresh_first && x->retry_count > 0 ? TRIED_ENOUGH : AT_ONCE;
@@ -184,12 +181,12 @@ struct model_message *model_first_ready(struct model *m, int queue, int64_t now)
 
 bool model_went_behind(const struct model *m, const struct model_message *x) {
     enum turn turn = turn_of(x, false);
-    for (size_t i = 0; i < m->message_count && turn > AT_ONCE && turn < SENT_BY_JOB; i++) {
+    for (size_t i = 0; i < m->message_count && turn > AT_ONCE; i++) {
         const struct model_message *other = &m->messages[i];
         if (other->queue == x->queue && is_ready(m, other) && turn_of(other, false) < turn)
             return true;
     }
-    return turn == SENT_BY_JOB;
+    return false;
 }
 
 size_t count_ready(const struct model *m, int queue) {

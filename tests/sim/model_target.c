@@ -129,8 +129,6 @@ void send_to(struct model *m, struct model_message *x, int queue) {
     restore_settings(m, x, x);
     if (m->groups[group].queue == queue && m->groups[group].failed_in == queue)
         x->group = group + 1;
-    else
-        x->lost_cause = m->groups[group].key;
 }
 
 void supersede(struct model_message *x, uint64_t copy) {

@@ -199,18 +199,6 @@ static void deaths_join(struct run *r) {
     }
 }
 
-/* In a recreated source, a death of this tick may have created the group before a job sent the letter. */
-static void rejoin_causes(struct run *r) {
-    for (size_t i = 0; i < r->m->message_count; i++) {
-        struct model_message *x = &r->m->messages[i];
-        struct message_view v;
-        if (x->lost_cause && !x->group &&
-            remember(r, r->look && engine_has(r, x, &v) && v.group_key == x->lost_cause))
-            x->group = model_primary(r->m, x->lost_cause) + 1;
-        x->lost_cause = 0;
-    }
-}
-
 /* -- retention of what succeeded ---------------------------------------------------------------------- */
 
 /* Which succeeded messages retention let go: each must be allowed to go. */
@@ -292,16 +280,13 @@ void tick(struct run *r) {
     t.death_count = 0;
     memset(t.group_left, 0, m->group_count * sizeof *t.group_left);
     memset(t.purged_due, 0, sizeof t.purged_due);
-    t.letters_went = false;
     r->tick = &t;
     jobs_begin_tick(r);
     cancels_go_on(r);
     letters_go(r);
-    t.letters_went = true;
     messages_due(r);
     cancels_go_on(r);
     deaths_join(r);
-    rejoin_causes(r);
     for (int q = 0; q < MODEL_QUEUES; q++)
         if (m->queues[q].exists)
             retention(r, q);

@@ -3,7 +3,7 @@
  * usage: sim [--world NAME] [--seed N] [--seeds COUNT] [--steps N] [--trace] [--reduce] [--control NAME]
  *            [--fixed] [--fresh-seconds S] [--until-failure]
  *
- * There are six worlds: `queues` (what HTTP does: retries, letters, groups, jobs, guards), `brokers` (what AMQP adds:
+ * There are six worlds: `queues` (what HTTP does: retries, letters, groups, removals, guards), `brokers` (what AMQP adds:
  * exchanges, bindings, policies by pattern, lengths, dead-lettering through exchanges), `subscriptions` (filters, seeks, snapshots, push),
  * `sources` (collecting from another broker, and redriving there), `lifecycle` (resends in random topologies) and `clock` (a system clock that jumps).
  * Without --world each seed is run in all of them, and fresh ones in one after the other.
@@ -48,12 +48,8 @@ static const char *const control_names[CONTROL_COUNT] = {
     [CONTROL_DOUBLE_CLAIM] = "double-claim",
     [CONTROL_CHECKPOINT_WRONG] = "checkpoint-wrong",
     [CONTROL_HANG_UNNOTICED] = "hang-unnoticed",
-    [CONTROL_JOB_SENDS_TWICE] = "job-sends-twice",
     [CONTROL_JOB_COUNT_DRIFT] = "job-count-drift",
     [CONTROL_JOB_ABOVE_FENCE] = "job-above-fence",
-    [CONTROL_JOB_NO_SAMPLE] = "job-no-sample",
-    [CONTROL_JOB_NO_STOP] = "job-no-stop",
-    [CONTROL_JOB_OVERTAKES] = "job-overtakes",
     [CONTROL_AUDIT_LOST] = "audit-lost",
     [CONTROL_AUDIT_APART] = "audit-apart",
     [CONTROL_DEAD_SEQ_AGAIN] = "dead-seq-again",
@@ -121,6 +117,10 @@ static const char *const control_names[CONTROL_COUNT] = {
     [CONTROL_SEND_BEFORE_SYNC] = "send-before-sync",
     [CONTROL_ROUND_FORGOTTEN] = "round-forgotten",
     [CONTROL_JOB_TOO_FAST] = "job-too-fast",
+    [CONTROL_JOB_SENDS_TWICE] = "job-sends-twice",
+    [CONTROL_JOB_NO_SAMPLE] = "job-no-sample",
+    [CONTROL_JOB_NO_STOP] = "job-no-stop",
+    [CONTROL_JOB_OVERTAKES] = "job-overtakes",
     [CONTROL_DELETION_DISCARDS] = "deletion-discards",
     [CONTROL_RETRY_UNMARKED] = "retry-unmarked",
     [CONTROL_DEFAULT_IS_DELAY] = "default-is-delay",

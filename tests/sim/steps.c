@@ -215,7 +215,7 @@ static const struct {
 } steps[] = {
     {step_enqueue, 200},    {step_claim, 220},      {step_settle, 220},   {step_replay, 24},
     {step_edit, 6},         {step_discard, 10},     {step_undiscard, 6},  {step_cancel, 6},
-    {step_import, 5},       {step_group, 6},        {step_job_start, 8},  {step_job_change, 12},
+    {step_import, 5},       {step_group, 6},        {step_job_start, 4},  {step_job_change, 12},
     {step_clock, 100},      {step_commit, 140},     {step_clean, 90},     {step_read, 30},
     {step_letters, 10},     {step_watch, 10},       {step_queue_put, 12}, {step_queue_pause, 6},
     {step_queue_delete, 3}, {step_turn_target, 12}, {step_crash, 4},      {step_fault, 3},
@@ -280,8 +280,7 @@ static void resume_all(struct world *w) {
     }
 }
 
-/* A job waits as long as its letter is bigger than all that the queue may hold, and looks often while a slow
- * queue keeps it waiting. */
+/* A rate limit would make the end of the run slow. */
 static void lift_limits(struct world *w) {
     for (int q = 0; q < MODEL_QUEUES; q++) {
         const struct model_queue *queue = &w->live.queues[q];

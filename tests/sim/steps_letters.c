@@ -182,27 +182,6 @@ static struct letter_filter any_filter(struct world *w) {
     return f;
 }
 
-static uint64_t any_rate(struct world *w) {
-    static const uint64_t rates[] = {0, 0, 0, 100, 1000, 7777, 50000, 1000000000};
-    return rates[dice(w, sizeof rates / sizeof *rates)];
-}
-
-static uint32_t any_stop_if(struct world *w) {
-    uint64_t luck = dice(w, 3);
-    return luck == 0 ? STOP_NEVER : luck == 1 ? 200000 : (uint32_t)dice(w, 1000001);
-}
-
-/* Copies that patching jobs may still make, and those of this one. */
-static uint64_t copies_to_come(const struct model *m, int queue) {
-    uint64_t n = 0;
-    for (size_t i = 0; i < m->message_count; i++)
-        n += (queue < 0 || m->messages[i].queue == queue) && model_is_letter(&m->messages[i]);
-    for (size_t i = 0; i < m->job_count; i++)
-        if (m->jobs[i].patch && !model_job_has_ended(&m->jobs[i]))
-            n += m->jobs[i].counts.remaining;
-    return n;
-}
-
 /* What is known only of the dead is no word of its filter; nor is a version, of which a claim tells, too. */
 static void fill_cancel(struct world *w, struct op *op) {
     static const enum filter_by words[] = {BY_CLASS,  BY_REDRIVES, BY_PAYLOAD,
@@ -225,9 +204,8 @@ static void fill_cancel(struct world *w, struct op *op) {
 static struct op *any_job(struct world *w) {
     struct op *op = world_op(w, OP_JOB_START, any_queue(w));
     struct op_job *p = &op->job;
-    uint64_t luck = dice(w, 15);
-    p->kind = luck < 8 ? JOB_REDRIVE : luck < 11 ? JOB_DISCARD : luck < 12 ? JOB_PURGE : JOB_CANCEL;
-    p->to = -1;
+    uint64_t luck = dice(w, 7);
+    p->kind = luck < 3 ? JOB_DISCARD : luck < 4 ? JOB_PURGE : JOB_CANCEL;
     op->who = any_who(w);
     if (p->kind == JOB_CANCEL) {
         fill_cancel(w, op);
@@ -242,16 +220,6 @@ static struct op *any_job(struct world *w) {
         op->why = (enum discard_reason)(1 + dice(w, DISCARD_COUNT - 1));
         op->queue = dice(w, 3) ? op->queue : -1;
     }
-    if (p->kind != JOB_REDRIVE)
-        return op;
-    p->to = dice(w, 4) ? -1 : any_queue(w);
-    if (dice(w, 4) == 0 && copies_to_come(&w->live, op->queue) < 300)
-        p->patch = (enum patch_kind)(1 + dice(w, PATCH_HEADER));
-    p->patch_k = (int16_t)dice(w, 5);
-    p->rate_milli = any_rate(w);
-    p->sample = dice(w, 2) ? SAMPLE_BY_DEFAULT : (uint32_t)dice(w, 6);
-    p->stop_if_ppm = any_stop_if(w);
-    p->force = dice(w, 4) == 0;
     return op;
 }
 
@@ -290,13 +258,8 @@ void step_job_change(struct world *w) {
     struct op_job *p = &op->job;
     p->number = any_job_number(w);
     op->who = any_who(w);
-    const struct model_job *j = model_job(&w->live, p->number);
     p->change.has_state = dice(w, 4) != 0;
     p->change.state = states[dice(w, sizeof states / sizeof *states)];
-    p->change.has_rate = j && j->kind == JOB_REDRIVE && dice(w, 4) == 0;
-    p->change.rate_milli = any_rate(w);
-    p->change.has_stop_if = j && j->kind == JOB_REDRIVE && dice(w, 4) == 0;
-    p->change.stop_if_ppm = any_stop_if(w);
     world_run(w, op);
 }
 
@@ -307,13 +270,12 @@ bool jobs_go_on(struct world *w) {
         if (model_job_has_ended(j))
             continue;
         all_ended = false;
-        if (j->state != JOB_PAUSED && j->state != JOB_STOPPED)
+        if (j->state != JOB_PAUSED)
             continue;
         struct op *op = world_op(w, OP_JOB_CHANGE, -1);
         op->job.number = j->number;
         op->job.change.has_state = true;
-        op->job.change.state =
-            j->state == JOB_STOPPED && j->target_gone ? JOB_CANCELLED : JOB_RUNNING;
+        op->job.change.state = JOB_RUNNING;
         world_run(w, op);
     }
     return all_ended;
@@ -347,15 +309,8 @@ static void read_plan(struct world *w) {
         model_copy(&w->scratch, &w->live);
         const struct model_job *j = model_plan(&w->scratch, op);
         const struct job_counts *got = &outlook.job.counts, *want = &j->counts;
-        /* A dry run also counts the letters that the job would skip at their turn. */
-        const uint64_t unsendable = got->skipped[SKIP_HOMELESS] + got->skipped[SKIP_TOO_LARGE] +
-                                    got->skipped[SKIP_UNPATCHABLE];
-        bool is_right = got->selected == want->selected &&
-                        got->remaining + unsendable == want->remaining &&
-                        job_skipped(got) == job_skipped(want) + unsendable &&
-                        outlook.job.warnings.at_limit == j->at_limit &&
-                        outlook.job.warnings.redriven_before == j->redriven_before &&
-                        outlook.job.fence == j->fence &&
+        bool is_right = got->selected == want->selected && got->remaining == want->remaining &&
+                        job_skipped(got) == job_skipped(want) && outlook.job.fence == j->fence &&
                         outlook.n == (want->remaining < 3 ? want->remaining : 3);
         if (!is_right)
             world_fail(w, "plan of a job: %llu selected, %llu remain; should be %llu, %llu",

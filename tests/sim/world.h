@@ -25,12 +25,8 @@ enum control {
     CONTROL_CHECKPOINT_WRONG,  /* a checkpoint stores wrong positions of failures */
     CONTROL_HANG_UNNOTICED,    /* a hung sync counts as progress */
     /* controls.c: */
-    CONTROL_JOB_SENDS_TWICE,  /* a letter that a job sent and that died again goes once more */
     CONTROL_JOB_COUNT_DRIFT,  /* a job counts a success that never was */
     CONTROL_JOB_ABOVE_FENCE,  /* a job takes a letter that died after it was made */
-    CONTROL_JOB_NO_SAMPLE,    /* more than the sample */
-    CONTROL_JOB_NO_STOP,      /* whatever dies again */
-    CONTROL_JOB_OVERTAKES,    /* what a job sent goes before what was there */
     CONTROL_AUDIT_LOST,       /* a change without its entry */
     CONTROL_AUDIT_APART,      /* its entry is in another frame */
     CONTROL_DEAD_SEQ_AGAIN,   /* one number for two deaths */
@@ -107,14 +103,18 @@ enum control {
     /* lifecycle_*.c: */
     CONTROL_LIFECYCLE,
     CONTROL_JOB_TOO_FAST = CONTROL_LIFECYCLE, /* a second's letters in each tick */
-    CONTROL_DELETION_DISCARDS,                /* a temporary queue takes its letters along */
-    CONTROL_RETRY_UNMARKED,                   /* a republished retry is not recognized */
-    CONTROL_DEFAULT_IS_DELAY,                 /* jobs send to the delay queue */
-    CONTROL_RESEND_EVICTS,                    /* a resend takes the room of a live message */
-    CONTROL_MASK_FORGOTTEN,                   /* a queue loses its mask */
-    CONTROL_KEY_CHANGED,                      /* messages of one key get different ones */
-    CONTROL_CONSUMER_STOPS,                   /* one queue is never drained */
-                                              /* clock_world.c: */
+    CONTROL_JOB_SENDS_TWICE,   /* a letter that a job sent and that died again goes once more */
+    CONTROL_JOB_NO_SAMPLE,     /* more than the sample */
+    CONTROL_JOB_NO_STOP,       /* whatever dies again */
+    CONTROL_JOB_OVERTAKES,     /* what a job sent goes before what was there */
+    CONTROL_DELETION_DISCARDS, /* a temporary queue takes its letters along */
+    CONTROL_RETRY_UNMARKED,    /* a republished retry is not recognized */
+    CONTROL_DEFAULT_IS_DELAY,  /* jobs send to the delay queue */
+    CONTROL_RESEND_EVICTS,     /* a resend takes the room of a live message */
+    CONTROL_MASK_FORGOTTEN,    /* a queue loses its mask */
+    CONTROL_KEY_CHANGED,       /* messages of one key get different ones */
+    CONTROL_CONSUMER_STOPS,    /* one queue is never drained */
+                               /* clock_world.c: */
     CONTROL_CLOCK,
     CONTROL_GRACE_SKIPPED = CONTROL_CLOCK, /* a jump starts no grace period */
     CONTROL_RESTORE_UNHELD,                /* a restore holds nothing */
