@@ -10,7 +10,7 @@ def samples(page, language):
 
 def files(page, language):
     """Returns the samples whose first line is a comment with a file name, by that name."""
-    return {match[1]: text for text in samples(page, language) if (match := re.match(r"// ([\w-]+\.\w+)\n", text))}
+    return {match[1]: text for text in samples(page, language) if (match := re.match(r"(?://|#) ([\w/-]+\.\w+)\n", text))}
 
 
 def replaced(text, old, new):

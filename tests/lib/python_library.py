@@ -33,7 +33,7 @@ def install(folder):
 
     pip("wheel", "--no-build-isolation", "--wheel-dir", folder, source)
     shutil.rmtree(source)
-    pip("install", "--target", site, *folder.glob("nixie-*-py3-none-any.whl"))
+    pip("install", "--target", site, *folder.glob("nixie*-py3-none-any.whl"))
     return site
 
 

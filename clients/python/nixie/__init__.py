@@ -1,9 +1,10 @@
 """Producer, worker and error-reporting hooks for the Nixie message queue."""
 from . import hooks
-from ._client import Client
+from ._client import Client, Duplicate
 from ._errors import ApiError, NixieError, PermanentError, UnavailableError
 from ._message import Message
 from ._reporter import Reporter
 from ._worker import Worker
 
-__all__ = ["ApiError", "Client", "Message", "NixieError", "PermanentError", "Reporter", "UnavailableError", "Worker", "hooks"]
+__version__ = "0.4.0"
+__all__ = ["ApiError", "Client", "Duplicate", "Message", "NixieError", "PermanentError", "Reporter", "UnavailableError", "Worker", "hooks"]

@@ -1,25 +1,27 @@
 """The producer."""
-import base64
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from ._arguments import Duration, Payload, message_fields, seconds
+from ._errors import ApiError
 from ._transport import Transport, encode, queue_path
 
 BATCH_MAX = 1000
 
-Payload = str | bytes
+
+class Duplicate(int):
+    """The result of an enqueue that stored nothing: the ID of an earlier message with the same `idempotency_key`."""
 
 
-def enqueue_item(transport: Transport, payload: Payload, fields: Mapping[str, Any]) -> dict[str, Any]:
-    if isinstance(payload, str):
-        item = {**fields, "payload": payload}
-    elif isinstance(payload, bytes):
-        item = {**fields, "payload_base64": base64.b64encode(payload).decode()}
-    else:
-        raise TypeError(f"a payload must be str or bytes, not {type(payload).__name__}; serialize it first, for example with json.dumps")
-    if item.get("idempotency_key") is None:  # a retry after a lost reply must not enqueue a second message
-        item["idempotency_key"] = transport.retry_key()
-    return item
+def mark_duplicates(ids: list[int], count: int, items: list[dict[str, Any]]) -> list[int]:
+    """The reply to a batch only counts its duplicates. IDs increase, so the new messages have the highest ones."""
+    new = set(sorted(set(ids), reverse=True)[:len(ids) - count])
+    results = []
+    for message_id, item in zip(ids, items, strict=True):
+        # A duplicate of an automatic key is a retry of this same call.
+        results.append(message_id if message_id in new or item.get("idempotency_key") is None else Duplicate(message_id))
+        new.discard(message_id)
+    return results
 
 
 class Client:
@@ -30,18 +32,18 @@ class Client:
     """
 
     def __init__(self, server: str | Sequence[str] | None = None, *, token: str | None = None, cacert: str | None = None,
-                 timeout: float = 15, retry_seconds: float = 30) -> None:
-        self._transport = Transport(server, token, cacert, timeout, retry_seconds)
+                 timeout: Duration = 15, retry_seconds: Duration = 30) -> None:
+        self._transport = Transport(server, token, cacert, seconds("timeout", timeout), seconds("retry_seconds", retry_seconds))
 
     def enqueue(self, queue: str, payload: Payload, **fields: Any) -> int:
-        """Stores a message durably and returns its ID. `fields` are those of the HTTP API, such as `key` and `delay_seconds`."""
-        item = enqueue_item(self._transport, payload, fields)
-        message_id: int = self._transport.post(queue_path(queue, "messages"), encode(item))["id"]
-        return message_id
+        """Stores a message durably and returns its ID, or a `Duplicate`. `fields` are those of the HTTP API, such as `delay_seconds`."""
+        item = message_fields(payload, fields)
+        reply = self._transport.request("POST", queue_path(queue, "messages"), encode(self._with_retry_key(item)))
+        return mark_duplicates([reply.json["id"]], int(reply.status == 200), [item])[0]
 
     def enqueue_batch(self, queue: str, payloads: Iterable[Payload | tuple[Payload, Mapping[str, Any]]], **fields: Any) -> list[int]:
         """Stores up to 1000 messages atomically and returns their IDs. A pair (payload, fields) overrides the common `fields`."""
-        if isinstance(payloads, str | bytes):
+        if isinstance(payloads, str | bytes | Mapping):
             raise TypeError("enqueue_batch takes a list of payloads; use enqueue for one")
         if "idempotency_key" in fields:
             raise ValueError("each message needs its own idempotency_key; pass pairs of payload and fields")
@@ -49,10 +51,30 @@ class Client:
         for entry in payloads:
             if len(items) == BATCH_MAX:
                 raise ValueError(f"a batch has at most {BATCH_MAX} messages")
+            if isinstance(entry, tuple) and (len(entry) < 2 or not isinstance(entry[1], Mapping)):
+                raise TypeError("a tuple in a batch must be a pair of a payload and a dict of fields")
             payload, overrides = (entry[0], entry[1]) if isinstance(entry, tuple) else (entry, {})
-            items.append(enqueue_item(self._transport, payload, {**fields, **overrides}))
-        ids: list[int] = self._transport.post(queue_path(queue, "messages"), encode(items))["ids"] if items else []
-        return ids
+            items.append(message_fields(payload, {**fields, **overrides}))
+        if not items:
+            return []
+        reply = self._transport.post(queue_path(queue, "messages"), encode([self._with_retry_key(item) for item in items]))
+        return mark_duplicates(reply["ids"], reply["duplicates"], items)
+
+    def cancel(self, queue: str, message_id: int) -> bool:
+        """Cancels a pending message. Returns False if it is being processed, has finished or is not in the queue."""
+        if not isinstance(message_id, int) or isinstance(message_id, bool):
+            raise TypeError(f"message_id must be the integer that enqueue returned, not {message_id!r}")
+        try:
+            self._transport.request("DELETE", queue_path(queue, f"messages/{message_id}"), b"")
+        except ApiError as error:
+            if error.status not in (404, 409):
+                raise
+            return "is discarded" in error.detail  # as in a retry after a lost reply
+        return True
+
+    def _with_retry_key(self, item: dict[str, Any]) -> dict[str, Any]:
+        """A retry after a lost reply must not enqueue a second message."""
+        return item | {"idempotency_key": self._transport.retry_key()} if item.get("idempotency_key") is None else item
 
     def close(self) -> None:
         """Closes the idle connections. A later request opens a new one."""

@@ -1,20 +1,33 @@
 """A claimed message and its lease."""
 import base64
 import json
+import math
 import time
+from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
+
+from ._arguments import Payload, message_fields
 
 
 class Lease:
     """Deadlines are on the monotonic clock, so the worker's wall clock need not agree with the server's."""
 
     def __init__(self, raw: dict[str, Any], now: float) -> None:
-        self.reference = {"id": raw["id"], "lease": raw["lease"]}
-        length = datetime.fromisoformat(raw["lease_expires_at"]) - datetime.fromisoformat(raw["updated_at"])
-        self.seconds = max(1, int(length.total_seconds()))
+        self.reference = {"id": raw["id"], "lease": raw.get("lease")}
+        self.seconds = math.inf  # for a message that was not claimed, as in a unit test
+        if "lease_expires_at" in raw:
+            length = datetime.fromisoformat(raw["lease_expires_at"]) - datetime.fromisoformat(raw["updated_at"])
+            self.seconds = max(1, int(length.total_seconds()))
+        self._claimed_at = now
+        self.set_limit(raw)
         self.has_ended = False
         self.renew(now)
+
+    def set_limit(self, reply: dict[str, Any]) -> None:
+        """The replies to a claim and to each extension have the queue's current time limit."""
+        self.limit_seconds: float = reply.get("max_attempt_seconds", math.inf)
+        self.deadline = self._claimed_at + self.limit_seconds
 
     def renew(self, now: float) -> None:
         self.extend_at = now + self.seconds / 3
@@ -28,10 +41,18 @@ class Message:
         self.raw = raw
         self.id: int = raw["id"]
         self.queue: str = raw["queue"]
-        self.attempt: int = raw["attempt"]
+        self.attempt: int = raw.get("attempt", 1)
         self.key: str | None = raw.get("key")
         self.headers: dict[str, Any] = raw.get("headers") or {}
         self._lease = Lease(raw, time.monotonic())
+
+    @classmethod
+    def create(cls, payload: Payload, *, id: int = 1, queue: str = "test", attempt: int = 1, key: str | int | None = None,
+               headers: Mapping[str, Any] | None = None, lease_lost: bool = False) -> "Message":
+        """Builds a message for a unit test of a handler. The payload is encoded as by `Client.enqueue`."""
+        message = cls(message_fields(payload, {"id": id, "queue": queue, "attempt": attempt, "key": key, "headers": headers}))
+        message._lease.has_ended = lease_lost
+        return message
 
     @property
     def payload(self) -> bytes:

@@ -1,7 +1,7 @@
 """The network side of a running worker: claims, lease extensions and settlements.
 
 1. Each of the `concurrency` slots is free, reserved for a claim in flight, or holds one message from its claim until its handler has
-   returned and its outcome is sent. A claimed message can therefore start at once.
+   returned or timed out, and its outcome is sent. A claimed message can therefore start at once.
 2. The poller thread long-polls for the free slots. The settler thread sends outcomes and extensions in batches, and claims for the slots
    that they free in the same request. It never long-polls, so an idle slot delays no outcome.
 3. A claim in flight is never aborted: its messages would stay leased and then count as failed. A request that must time out
@@ -28,6 +28,10 @@ LINGER_SECONDS = 0.001  # lets short jobs that were claimed together be settled 
 BATCH_MAX = 1000
 BATCH_BYTES = 1024 * 1024
 
+Outcome = dict[str, Any]
+SUCCEED: Outcome = {"action": "succeed"}
+RELEASE: Outcome = {"action": "release"}
+
 
 class Item(NamedTuple):
     message: Message
@@ -39,33 +43,34 @@ def make_item(message: Message, fields: dict[str, Any]) -> Item:
 
 
 class Session:
-    def __init__(self, transport: Transport, queue: str, concurrency: int, claim: dict[str, Any], grace_seconds: float | None) -> None:
+    def __init__(self, transport: Transport, queue: str, concurrency: int, claim: dict[str, Any], grace_seconds: float) -> None:
         self._transport, self._claim = transport, claim
         self._claim_path, self._settle_path = queue_path(queue, "claim"), queue_path(queue, "settle")
-        self._grace_seconds = math.inf if grace_seconds is None else grace_seconds
+        self._grace_seconds = grace_seconds
         self._lock = threading.RLock()
         self._wake_poller, self._wake_settler = threading.Condition(self._lock), threading.Condition(self._lock)
-        self._free = concurrency
+        self._free = concurrency  # `hold_slot` can make it negative
         self._running: set[Message] = set()
         self._outcomes: list[Item] = []
         self._is_polling = True
         self._is_stop_announced = False
         self._stopped_at = self._abandon_at = math.inf
         self._lease_seconds = math.inf  # of the latest claim
+        self._next_deadline = math.inf  # no running message times out earlier
         self._batch_bytes = BATCH_BYTES
         self.is_stopping = False
         self.error: BaseException | None = None
 
-    def run(self, dispatch: Callable[[Message], object]) -> None:
-        """Returns after the shutdown. `dispatch` must not block, and must lead to one call of `finish`."""
-        self._dispatch = dispatch
+    def run(self, dispatch: Callable[[Message], object], time_out: Callable[[Message], None]) -> None:
+        """Returns after the shutdown. `dispatch` must lead to one call of `finish`, and `time_out` must call `abandon`. Neither may block."""
+        self._dispatch, self._time_out = dispatch, time_out
         threading.Thread(target=self._run_poller, name="nixie-poller", daemon=True).start()
         try:
             self._settle_until_done()
         except BaseException as error:
-            self._fail(error)
+            self.fail(error)
 
-    def finish(self, message: Message, outcome: dict[str, Any]) -> None:
+    def finish(self, message: Message, outcome: Outcome) -> None:
         item = make_item(message, outcome)
         with self._lock:
             if message not in self._running:  # abandoned
@@ -89,13 +94,29 @@ class Session:
             self._wake_poller.notify()
             self._wake_settler.notify()
 
-    def _fail(self, error: BaseException) -> None:
-        self.error = self.error or error
+    def fail(self, error: BaseException) -> None:
+        if self.error is None:
+            self.error = error
+            log.error("the worker is stopping: %s", error)  # a service may not await its worker until much later
         self.stop()
+
+    def hold_slot(self) -> Callable[[], None]:
+        """Reduces the concurrency by one, until the returned function is called."""
+        def add(count: int) -> None:
+            with self._lock:
+                self._add_free(count)
+
+        add(-1)
+        return lambda: add(1)
+
+    def abandon(self, message: Message, outcome: Outcome) -> None:
+        """Settles a message whose handler has not returned."""
+        self.finish(message, outcome)
+        message._lease.has_ended = True
 
     def _add_free(self, count: int) -> None:
         self._free += count
-        if self._free:
+        if self._free > 0:
             self._wake_poller.notify()
 
     def _accept(self, claimed: list[dict[str, Any]], slots: int) -> None:
@@ -105,6 +126,7 @@ class Session:
             self._add_free(slots - len(messages))
             if messages:
                 self._lease_seconds = messages[0]._lease.seconds
+                self._next_deadline = min(self._next_deadline, messages[0]._lease.deadline)
                 self._wake_settler.notify()
         for message in messages:
             self._dispatch(message)
@@ -120,7 +142,7 @@ class Session:
         try:
             self._poll_until_stopped()
         except BaseException as error:
-            self._fail(error)
+            self.fail(error)
         with self._lock:
             self._is_polling = False
             self._wake_settler.notify()
@@ -129,7 +151,7 @@ class Session:
         backoff = Backoff(self._transport)
         while True:
             with self._lock:
-                self._wake_poller.wait_for(lambda: self._free or self.is_stopping)
+                self._wake_poller.wait_for(lambda: self._free > 0 or self.is_stopping)
                 if self.is_stopping:
                     return
                 slots = min(self._free, BATCH_MAX)
@@ -146,7 +168,7 @@ class Session:
     def _poll(self, slots: int) -> Any:
         body = encode(self._claim | {"count": slots, "wait_seconds": POLL_SECONDS})
         try:
-            return self._transport.attempt(self._claim_path, body, POLL_SECONDS + self._transport.timeout)["messages"]
+            return self._transport.attempt("POST", self._claim_path, body, POLL_SECONDS + self._transport.timeout).json["messages"]
         except ApiError as error:
             if error.status == 409:  # for example, another consumer has exclusive access for now
                 raise UnavailableError(str(error)) from error
@@ -162,7 +184,7 @@ class Session:
                     return
                 outcomes, extensions = self._take_outcomes(), self._due_extensions()
                 timeout = self._settle_timeout(backoff)
-                count = 0 if self.is_stopping or timeout < self._transport.timeout else len(outcomes)
+                count = 0 if self.is_stopping or timeout < self._transport.timeout else max(0, len(outcomes) + min(0, self._free))
             try:
                 claimed = self._settle(outcomes, extensions[:BATCH_MAX - len(outcomes)], count, timeout)
                 backoff.failures = 0
@@ -182,7 +204,7 @@ class Session:
                 claimed = []
                 for item in extensions:
                     item.message._lease.has_ended = True
-                self._fail(error)
+                self.fail(error)
             self._accept(claimed, len(outcomes))
 
     def _settle_timeout(self, backoff: Backoff) -> float:
@@ -212,8 +234,9 @@ class Session:
             abandon_at = max(self._abandon_at, self._stopped_at + POLL_SECONDS + 1) if self._is_polling else self._abandon_at
             if now >= abandon_at:
                 for message in list(self._running):
-                    self.finish(message, {"action": "release"})
-                    message._lease.has_ended = True
+                    self.abandon(message, RELEASE)
+            if now >= self._next_deadline:
+                self._time_out_overdue(now)
             if self._outcomes:
                 self._wake_settler.wait_for(lambda: not self._running, LINGER_SECONDS)
                 return True
@@ -222,8 +245,13 @@ class Session:
             due = min((message._lease.extend_at for message in self._running if not message._lease.has_ended), default=math.inf)
             if due <= now:
                 return True
-            due = min(due, abandon_at) if self._running else math.inf
+            due = min(due, abandon_at, self._next_deadline) if self._running else math.inf
             self._wake_settler.wait(None if due == math.inf else due - now)
+
+    def _time_out_overdue(self, now: float) -> None:
+        for message in [message for message in self._running if message._lease.deadline <= now]:
+            self._time_out(message)
+        self._next_deadline = min((message._lease.deadline for message in self._running), default=math.inf)
 
     def _take_outcomes(self) -> list[Item]:
         """Takes at most half a batch, so that outcomes cannot crowd out extensions."""
@@ -246,7 +274,7 @@ class Session:
         body = b'{"items":[%b]%b}' % (b",".join(item.body for item in items), claim)
         sent_at = time.monotonic()
         try:
-            reply = self._transport.attempt(self._settle_path, body, timeout)
+            reply = self._transport.attempt("POST", self._settle_path, body, timeout).json
         except ApiError as error:
             if error.status != 404:
                 raise
@@ -255,12 +283,14 @@ class Session:
             if "error" in result:
                 log.warning("the outcome of %r was a repetition, or was refused: %s", item.message, result["error"]["title"])
         for item, result in zip(extensions, reply["results"][len(outcomes):], strict=True):
-            self._apply_extension(item.message, result.get("error"), sent_at)
+            self._apply_extension(item.message, result, sent_at)
         return reply.get("messages", [])
 
-    @staticmethod
-    def _apply_extension(message: Message, problem: dict[str, Any] | None, sent_at: float) -> None:
-        if problem is None:
+    def _apply_extension(self, message: Message, result: dict[str, Any], sent_at: float) -> None:
+        with self._lock:
+            message._lease.set_limit(result)
+            self._next_deadline = min(self._next_deadline, message._lease.deadline)
+        if (problem := result.get("error")) is None:
             message._lease.renew(sent_at)
         elif problem["status"] >= 500:
             message._lease.extend_at = sent_at + min(1, message._lease.seconds / 3)

@@ -30,9 +30,16 @@ def encode(value: object) -> bytes:
 def queue_path(queue: str, action: str) -> str:
     if not queue:
         raise ValueError("the queue name is empty")
+    if not isinstance(queue, str):
+        raise TypeError(f"the queue name must be a string, not {type(queue).__name__}")
     if "/" in queue or queue in (".", "..", "-"):  # proxies rewrite such paths
         return f"/queues/-/{action}?path_name={quote(queue, safe='')}"
     return f"/queues/{quote(queue, safe='')}/{action}"
+
+
+class Reply(NamedTuple):
+    status: int
+    json: Any
 
 
 class Node(NamedTuple):
@@ -107,28 +114,31 @@ class Transport:
         close_all(self._idle)
 
     def retry_key(self) -> str:
-        """A new idempotency key whose window covers one `post`: the first attempt, the retries, and a last attempt on each node."""
+        """A new idempotency key whose window covers one `request`: the first attempt, the retries, and a last attempt on each node."""
         seconds = self.retry_seconds + (1 + len(self.nodes)) * self.timeout + KEY_MARGIN_SECONDS
         return f"nixie-retry:{math.ceil(min(KEY_SECONDS_MAX, seconds))}:{uuid.uuid4().hex}"
 
     def post(self, path: str, body: bytes | Callable[[], bytes]) -> Any:
+        return self.request("POST", path, body).json
+
+    def request(self, method: str, path: str, body: bytes | Callable[[], bytes]) -> Reply:
         """Repeats `attempt` for `retry_seconds`, so the request must be idempotent. A function gives the body of each attempt."""
         backoff = Backoff(self)
         while True:
             try:
-                return self.attempt(path, body() if callable(body) else body, self.timeout)
+                return self.attempt(method, path, body() if callable(body) else body, self.timeout)
             except UnavailableError as error:
                 delay = backoff.next_delay(error)
                 if backoff.is_exhausted():
                     raise
             time.sleep(delay)
 
-    def attempt(self, path: str, body: bytes, timeout: float) -> Any:
-        """Posts to the current node and returns the decoded reply. If that node is unavailable, the next becomes current."""
+    def attempt(self, method: str, path: str, body: bytes, timeout: float) -> Reply:
+        """Sends one request to the current node. If that node is unavailable, the next becomes current."""
         index, token = self._current, self._token
         node = self.nodes[index]
         try:
-            response, reply = self._exchange(index, path, body, timeout)
+            response, reply = self._exchange(index, method, path, body, timeout)
         except ssl.SSLCertVerificationError as error:
             raise NixieError(f"{node.host}:{node.port}: {error.verify_message}; check the certificate and NIXIE_CACERT") from error
         except (OSError, http.client.HTTPException) as error:
@@ -137,11 +147,11 @@ class Transport:
 
         if response.status // 100 == 2:
             try:
-                return json.loads(reply) if reply else None
+                return Reply(response.status, json.loads(reply) if reply else None)
             except ValueError:
                 raise NixieError(f"{node.host}:{node.port} is not a Nixie server: its reply is not JSON") from None
         if response.status == 401 and self._reload_token() != token:
-            return self.attempt(path, body, timeout)
+            return self.attempt(method, path, body, timeout)
         refusal = api_error(response, reply)
         if response.status < 500 and response.status not in (408, 429):
             raise refusal
@@ -158,19 +168,19 @@ class Transport:
                 self._token = read_token(self._token_file)
         return self._token
 
-    def _exchange(self, index: int, path: str, body: bytes, timeout: float) -> tuple[http.client.HTTPResponse, bytes]:
+    def _exchange(self, index: int, method: str, path: str, body: bytes, timeout: float) -> tuple[http.client.HTTPResponse, bytes]:
         if self._pid != os.getpid():  # the parent process still uses these connections
             self.close()
             self._pid = os.getpid()
         # The server may have closed an idle connection, which does not mean that it is unavailable.
         with contextlib.suppress(IndexError, ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError):
-            return self._send(index, self._idle[index].pop(), path, body, timeout)
+            return self._send(index, self._idle[index].pop(), method, path, body, timeout)
         node, connect_timeout = self.nodes[index], min(timeout, self.timeout, CONNECT_SECONDS_MAX)
         connection = (http.client.HTTPSConnection(node.host, node.port, timeout=connect_timeout, context=self._tls) if node.is_tls
                       else http.client.HTTPConnection(node.host, node.port, timeout=connect_timeout))
-        return self._send(index, connection, path, body, timeout)
+        return self._send(index, connection, method, path, body, timeout)
 
-    def _send(self, index: int, connection: http.client.HTTPConnection, path: str, body: bytes,
+    def _send(self, index: int, connection: http.client.HTTPConnection, method: str, path: str, body: bytes,
               timeout: float) -> tuple[http.client.HTTPResponse, bytes]:
         headers = {"Content-Type": "application/json"}
         if self._token:
@@ -181,7 +191,7 @@ class Transport:
             assert connection.sock is not None
             connection.sock.settimeout(timeout)
             with contextlib.suppress(ConnectionError, ssl.SSLEOFError):  # a 413 can arrive before the whole body is sent
-                connection.request("POST", self.nodes[index].prefix + path, body, headers)
+                connection.request(method, self.nodes[index].prefix + path, body, headers)
             response = connection.getresponse()
             reply = response.read()
         except BaseException:

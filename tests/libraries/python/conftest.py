@@ -46,7 +46,7 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
 
         def forward():
             with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.server.target, timeout=120)) as connection:
-                connection.request("POST", self.path, body)
+                connection.request(self.command, self.path, body)
                 response = connection.getresponse()
                 return response.status, response.read()
 
@@ -59,6 +59,8 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
         self.send_header("Content-Length", str(len(reply[1])))
         self.end_headers()
         self.wfile.write(reply[1])
+
+    do_DELETE = do_POST
 
 
 @pytest.fixture

@@ -83,7 +83,7 @@ def test_refusals_name_their_cause(nixie, producer, server, queue):
 
 
 def test_bad_arguments(nixie, producer):
-    for call, message in [(lambda: producer.enqueue("q", {"a": 1}), "json.dumps"),
+    for call, message in [(lambda: producer.enqueue("q", {1}), "json.dumps"),
                           (lambda: producer.enqueue("", "x"), "queue name"),
                           (lambda: producer.enqueue_batch("q", "text"), "list of payloads"),
                           (lambda: producer.enqueue_batch("q", ["x"] * 1001), "at most 1000"),

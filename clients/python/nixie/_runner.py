@@ -1,0 +1,195 @@
+"""Runs the handler for each claimed message, and turns its result into an outcome.
+
+1. An ordinary function runs in one of `concurrency` threads. They are daemons, so an abandoned one does not keep the process alive.
+2. All coroutines run on one event loop, including those that an ordinary function returns.
+3. A handler that reaches the time limit is interrupted: its task is cancelled, or its thread is abandoned and replaced. A thread that
+   finds its message missing from `_threads` has been abandoned.
+"""
+import asyncio
+import contextlib
+import functools
+import inspect
+import logging
+import threading
+from collections.abc import Callable
+from queue import SimpleQueue
+from typing import Any
+
+from . import _django, _stacks
+from ._errors import NixieError, PermanentError, describe
+from ._message import Message
+from ._session import RELEASE, SUCCEED, Outcome, Session
+
+log = logging.getLogger("nixie")
+
+ABANDONED_THREADS_MAX = 32  # or the concurrency, if that is higher
+CLEANUP_SECONDS = 5  # the time that a cancelled task has to end
+
+
+def cancel(task: asyncio.Task[Any]) -> None:
+    """Also ends a task that suppresses the cancellation, for which asyncio.run would wait forever."""
+    def close() -> None:
+        if task.cancel():
+            discard(task.get_coro())
+
+    task.cancel()
+    task.get_loop().call_later(CLEANUP_SECONDS, close)
+
+
+def discard(result: object) -> None:
+    """Closes a coroutine, which raises GeneratorExit in it if it has started."""
+    if inspect.iscoroutine(result):
+        result.close()
+
+
+class Runner:
+    def __init__(self, session: Session, handler: Callable[[Message], Any], concurrency: int,
+                 permanent: tuple[type[BaseException], ...]) -> None:
+        self.is_async = inspect.iscoroutinefunction(handler) or inspect.iscoroutinefunction(type(handler).__call__)
+        self._session, self._handler, self._concurrency, self._permanent = session, handler, concurrency, permanent
+        self._inbox: SimpleQueue[Message | None] = SimpleQueue()
+        self._threads: dict[Message, threading.Thread] = {}
+        self._abandoned: list[threading.Thread] = []
+        self._tasks: dict[Message, asyncio.Task[Outcome]] = {}
+        self._loop_lock = threading.Lock()
+
+    def run(self, loop: asyncio.AbstractEventLoop | None) -> None:
+        """Returns after the session. The owner of `loop` must then await `cancel_tasks`. Without a loop, one is started on demand."""
+        self._loop = loop
+        threads = 0 if self.is_async else self._concurrency
+        try:
+            for number in range(threads):
+                self._start_thread(f"nixie-handler-{number}")
+            self._session.run(self._dispatch, self._time_out)
+        except RuntimeError as error:  # too many threads
+            self._session.fail(error)
+        for _ in range(threads):
+            self._inbox.put(None)
+        if loop is None and self._loop is not None:
+            self._stop_own_loop(self._loop)
+
+    async def cancel_tasks(self) -> None:
+        for task in self._tasks.values():
+            cancel(task)
+        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+
+    def _dispatch(self, message: Message) -> None:
+        if self.is_async:
+            self._submit(message)
+        else:
+            self._inbox.put(message)
+
+    def _failure(self, message: Message, error: BaseException) -> Outcome:
+        if error.__traceback__ is not None:
+            error.__traceback__ = error.__traceback__.tb_next  # the trace starts in the handler
+        with contextlib.suppress(BaseException):  # an exception that cannot be printed must not cost the slot
+            log.warning("%r failed", message, exc_info=error)
+        return {"action": "fail", "permanent": isinstance(error, (PermanentError, self._permanent)), **describe(error)}
+
+    def _time_out(self, message: Message) -> None:
+        def report(stack: _stacks.Stack) -> None:
+            fields = _stacks.describe_timeout(message._lease.limit_seconds, stack)
+            log.warning("%r timed out\n%s", message, fields["detail"])
+            self._session.abandon(message, {"action": "fail", **fields})
+
+        if (thread := self._threads.pop(message, None)) is not None:
+            report(_stacks.of_thread(thread, below=Runner._work.__code__))
+            self._replace(thread)
+            return
+        if (task := self._tasks.get(message)) is not None:
+            report(_stacks.of_coroutine(task.get_coro()))
+            task.get_loop().call_soon_threadsafe(cancel, task)
+        else:  # not started
+            self._session.abandon(message, RELEASE)
+        if self._loop is not None:  # a blocked loop could not start another message, so the slot stays taken until the loop responds
+            self._loop.call_soon_threadsafe(self._session.hold_slot())
+
+    # Threads
+
+    def _start_thread(self, name: str) -> None:
+        threading.Thread(target=self._work, name=name, daemon=True).start()
+
+    def _work(self) -> None:
+        thread = threading.current_thread()
+        while (message := self._inbox.get()) is not None:
+            if self._session.is_stopping or message._lease.has_ended:
+                self._session.finish(message, RELEASE)
+                continue
+            self._threads[message] = thread
+            try:
+                if _django.is_in_use():
+                    _django.close_broken_connections()
+                result, outcome = self._handler(message), SUCCEED
+            except BaseException as error:
+                result, outcome = None, self._failure(message, error)
+            if self._threads.pop(message, None) is None:
+                discard(result)
+                return
+            if result is not None and inspect.isawaitable(result):
+                self._submit(message, result)
+            else:
+                self._session.finish(message, outcome)
+
+    def _replace(self, thread: threading.Thread) -> None:
+        self._abandoned = [other for other in self._abandoned if other.is_alive()] + [thread]
+        if len(self._abandoned) > max(ABANDONED_THREADS_MAX, self._concurrency):
+            self._session.fail(NixieError(f"{len(self._abandoned)} handler threads are hung; restart the process to free them"))
+        self._start_thread(thread.name)
+
+    # Tasks
+
+    def _submit(self, message: Message, awaitable: object = None) -> None:
+        """Schedules the awaitable that the handler has returned, or else the handler itself."""
+        try:
+            self._event_loop().call_soon_threadsafe(self._start_task, message, awaitable)
+        except (RuntimeError, OSError) as error:  # the loop is closed or cannot start
+            discard(awaitable)
+            self._session.fail(error)
+            self._session.finish(message, RELEASE)
+
+    def _start_task(self, message: Message, awaitable: object) -> None:
+        if message._lease.has_ended or (awaitable is None and self._session.is_stopping):
+            discard(awaitable)
+            self._session.finish(message, RELEASE)
+            return
+        task = self._tasks[message] = asyncio.create_task(self._await(message, awaitable))
+        task.add_done_callback(functools.partial(self._finish_task, message))
+
+    async def _await(self, message: Message, awaitable: Any) -> Outcome:
+        try:
+            await (self._handler(message) if awaitable is None else awaitable)
+            return SUCCEED
+        except BaseException as error:
+            if message._lease.has_ended:
+                return RELEASE
+            if isinstance(error, asyncio.CancelledError):
+                await asyncio.sleep(0)  # if all tasks were cancelled, this lets `run_async` begin the shutdown first
+                if self._session.is_stopping:
+                    return RELEASE
+            outcome = self._failure(message, error)
+        if _django.is_in_use():  # only after a failure: a check before each job would queue behind the queries of all others
+            with contextlib.suppress(Exception):
+                await _django.close_broken_connections_async()
+        return outcome
+
+    def _finish_task(self, message: Message, task: asyncio.Task[Outcome]) -> None:
+        self._session.finish(message, RELEASE if task.cancelled() or task.exception() else task.result())
+        del self._tasks[message]
+
+    def _event_loop(self) -> asyncio.AbstractEventLoop:
+        def serve(loop: asyncio.AbstractEventLoop) -> None:
+            with contextlib.closing(loop):
+                loop.run_forever()
+                loop.run_until_complete(self.cancel_tasks())
+
+        with self._loop_lock:
+            if self._loop is None:
+                loop = asyncio.new_event_loop()
+                self._loop_thread = threading.Thread(target=serve, args=(loop,), name="nixie-loop", daemon=True)
+                self._loop_thread.start()
+                self._loop = loop
+            return self._loop
+
+    def _stop_own_loop(self, loop: asyncio.AbstractEventLoop) -> None:
+        loop.call_soon_threadsafe(loop.stop)
+        self._loop_thread.join(CLEANUP_SECONDS + 1)

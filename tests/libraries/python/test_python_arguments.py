@@ -1,0 +1,63 @@
+"""Duplicates, cancellation, conversion of arguments, and messages for unit tests."""
+import uuid
+from datetime import timedelta
+
+import pytest
+
+from lib import guides
+from lib.client import seconds
+
+
+@pytest.fixture
+def producer(nixie, proxy):
+    return nixie.Client(proxy.address, timeout=timedelta(minutes=2))
+
+
+def test_duplicates_are_marked(nixie, producer, queue):
+    first, again = (producer.enqueue(queue.name, "x", idempotency_key="old") for _ in range(2))
+    assert (type(first), type(again), again) == (int, nixie.Duplicate, first)
+    ids = producer.enqueue_batch(queue.name, [("x", {"idempotency_key": key}) for key in ("new", "old", None, "new", "last")])
+    assert [isinstance(id, nixie.Duplicate) for id in ids] == [False, True, False, True, False]
+
+
+def test_cancel(producer, queue):
+    running, waiting = producer.enqueue_batch(queue.name, ["a", "b"])
+    queue.claim()
+    assert [producer.cancel(queue.name, id) for id in (running, waiting, 2**50)] == [False, True, False]
+    assert [queue.read(id)["status"] for id in (running, waiting)] == ["processing", "discarded"]
+
+
+def test_a_lost_reply_changes_no_result(producer, proxy, queue):
+    proxy.intercept = lambda _path, forward: [forward(), None][len(proxy.requests) % 2]
+    id = producer.enqueue(queue.name, "x")
+    assert type(id) is int and producer.cancel(queue.name, id) and len(proxy.requests) == 4
+
+
+def test_conversions(producer, queue):
+    id = producer.enqueue(queue.name, {"a": [1]}, key=7, idempotency_key=uuid.uuid4(), delay_seconds=1.2, ttl_seconds=timedelta(minutes=1))
+    message = queue.read(id, now=None)
+    created, available, expires = (seconds(message[name]) for name in ("created_at", "available_at", "expires_at"))
+    assert (message["payload"], message["key"], available - created, expires - created) == ('{"a": [1]}', "7", 2, 60)
+
+
+def test_wrong_arguments(nixie, producer, proxy):
+    for call, message in [(lambda: producer.enqueue_batch("q", {"a": 1}), "list of payloads"),
+                          (lambda: producer.enqueue_batch("q", [("a", "b")]), "pair"),
+                          (lambda: producer.enqueue({"a": 1}, "q"), "queue name"),
+                          (lambda: producer.enqueue("q", "x", delay_seconds=float("inf")), "delay_seconds"),
+                          (lambda: producer.cancel("q", None), "message_id"),
+                          (lambda: nixie.Client(timeout="5"), "timeout"),
+                          (lambda: nixie.Worker("q", lambda: None), "one argument"),
+                          (lambda: nixie.Worker("q", print, grace_seconds="5"), "grace_seconds"),
+                          (lambda: nixie.Worker("q", print, version=2), "version"),
+                          (lambda: nixie.Worker("q", print, client=proxy.address), "nixie.Client")]:
+        with pytest.raises((TypeError, ValueError), match=message):
+            call()
+    assert not proxy.requests
+
+
+def test_messages_without_a_server(nixie):
+    exec(*guides.samples("testing-handlers.md", "python"), {})
+    message = nixie.Message.create(b"\xff", key=7, headers={"a": 1}, lease_lost=True)
+    assert (message.payload, message.key, message.headers, message.lease_lost) == (b"\xff", "7", {"a": 1}, True)
+    assert not nixie.Message({"id": 1, "queue": "q", "payload": "x"}).lease_lost
