@@ -8,7 +8,9 @@ import type { TLSSocket } from 'node:tls';
 import { NixieError } from './errors.js';
 import type { ConnectionOptions } from './options.js';
 import { milliseconds } from './process.js';
+import { Semaphore } from './semaphore.js';
 
+const REQUESTS_MAX = 128; // in flight; each needs its own socket
 const IDLE_TIMEOUT_MS = 60_000; // below the server's default
 const CANCEL_TIMEOUT_MS = 2_000;
 const KEY_MARGIN_MS = 10_000;
@@ -18,6 +20,12 @@ const BACKOFF_MAX_MS = 2_000;
 interface Node {
   url: URL;
   agent: http.Agent;
+}
+
+interface Request {
+  method: 'POST' | 'DELETE';
+  path: string;
+  body: unknown;
 }
 
 interface Response {
@@ -92,6 +100,8 @@ export class Connection {
   readonly #readToken: () => string | undefined;
   #authorization: Record<string, string>;
   #current = 0;
+  readonly #requests = new Semaphore(REQUESTS_MAX);
+  #lastOutage: { error: NixieError; at: number } | undefined;
 
   constructor(options: ConnectionOptions) {
     const { env } = process;
@@ -123,42 +133,68 @@ export class Connection {
     return `nixie-retry:${String(Math.ceil(windowMs / 1000))}:${randomUUID()}`;
   }
 
-  /** Posts to a route of the queue, trying each node at most once. The node that responds also gets the next request. */
-  async post(queue: string, route: string, body: unknown, limits: Limits): Promise<unknown> {
-    const path = pathOf(queue, route);
+  post(queue: string, route: string, body: unknown, limits: Limits): Promise<unknown> {
+    return this.#inTurn({ method: 'POST', path: pathOf(queue, route), body }, limits);
+  }
+
+  delete(queue: string, route: string, limits: Limits): Promise<unknown> {
+    return this.#inTurn({ method: 'DELETE', path: pathOf(queue, route), body: undefined }, limits);
+  }
+
+  /** A request may wait for its turn beyond its deadline, unless all nodes have failed since the start of its retry period. */
+  async #inTurn(request: Request, limits: Limits): Promise<unknown> {
+    const turn = this.#requests.acquire();
+    try {
+      if (turn) {
+        await turn;
+        if (limits.signal?.aborted) throw new NixieError('the request was cancelled', { transient: true });
+        const { deadline = Infinity } = limits;
+        const outage = this.#lastOutage;
+        if (performance.now() > deadline && outage && outage.at >= deadline - this.retryMs) throw outage.error;
+      }
+      return await this.#withFailover(request, limits);
+    } finally {
+      this.#requests.release();
+    }
+  }
+
+  /** Tries each node at most once. The node that responds also gets the next request. */
+  async #withFailover(request: Request, limits: Limits): Promise<unknown> {
     const first = this.#current;
     let failure: NixieError | undefined;
     for (const offset of this.#nodes.keys()) {
       const index = (first + offset) % this.#nodes.length;
       try {
-        return await this.#authorized(this.#nodes[index] as Node, path, JSON.stringify(body), limits);
+        return await this.#authorized(this.#nodes[index] as Node, request, limits);
       } catch (error) {
         if (!(error instanceof NixieError) || (error.status !== undefined && error.status < 500)) throw error;
         if (!failure?.transient) failure = error;
-        if (limits.signal?.aborted) break;
+        if (limits.signal?.aborted) throw failure;
         if (this.#current === index) this.#current = (index + 1) % this.#nodes.length;
       }
     }
-    throw failure as NixieError;
+    this.#lastOutage = { error: failure as NixieError, at: performance.now() };
+    throw this.#lastOutage.error;
   }
 
   /** After a 401, tries again if the token file has changed. */
-  async #authorized(node: Node, path: string, data: string, limits: Limits): Promise<unknown> {
+  async #authorized(node: Node, request: Request, limits: Limits): Promise<unknown> {
     const used = this.#authorization.authorization;
-    let response = await this.#send(node, path, data, limits);
+    let response = await this.#send(node, request, limits);
     if (response.status === 401) {
       this.#authorization = this.#readAuthorization();
-      if (this.#authorization.authorization !== used) response = await this.#send(node, path, data, limits);
+      if (this.#authorization.authorization !== used) response = await this.#send(node, request, limits);
     }
     return parseResponse(response);
   }
 
-  #send(node: Node, path: string, data: string, limits: Limits): Promise<Response> {
+  #send(node: Node, { method, path, body }: Request, limits: Limits): Promise<Response> {
     const { url, agent } = node;
     const { signal } = limits;
+    const data = JSON.stringify(body);
     return new Promise((resolve, reject) => {
       const request = (url.protocol === 'https:' ? https : http).request(url, {
-        method: 'POST',
+        method,
         path: url.pathname.replace(/\/$/, '') + path,
         headers: { 'content-type': 'application/json', ...this.#authorization },
         agent,
@@ -175,7 +211,7 @@ export class Connection {
         const untrusted = Boolean((request.socket as TLSSocket | null)?.authorizationError);
         request.destroy();
         if (request.reusedSocket && (cause.code === 'ECONNRESET' || cause.code === 'EPIPE') && !signal?.aborted) {
-          resolve(this.#send(node, path, data, limits)); // the server had closed the idle connection
+          resolve(this.#send(node, { method, path, body }, limits)); // the server had closed the idle connection
         } else {
           reject(new NixieError(`${url.origin}: ${cause.message || String(cause.code)}`, { cause, transient: !untrusted }));
         }
@@ -185,7 +221,8 @@ export class Connection {
       };
       // Closing only the sending side ends a long poll, but still delivers messages that the server has just claimed for it.
       const cancel = (): void => {
-        request.socket?.end();
+        if (request.socket) request.socket.end();
+        else request.destroy(); // nothing has been sent
         clearTimeout(timer);
         timer = setTimeout(expire, CANCEL_TIMEOUT_MS);
       };

@@ -2,37 +2,20 @@
 // 2. A lease is extended from the claim until the server has the outcome.
 // 3. Every request about a message carries its lease token, so it is safe to repeat.
 import { setMaxListeners } from 'node:events';
+import { checkOptions, checkQueue } from './arguments.js';
 import { Connection, errorOf, isTransient, type Limits, type Problem, retry } from './connection.js';
 import { type ErrorClass, isPermanent, type NixieError } from './errors.js';
 import { describe } from './failure.js';
+import { type Message, messageOf, type RawMessage } from './message.js';
 import type { ProcessOptions } from './options.js';
 import { checkHandler, identityOf, loggerOf, milliseconds } from './process.js';
+import { listen } from './signals.js';
 
 const CLAIM_MAX = 1000;
 const WAIT_SECONDS = 20;
 const RELEASE_TIMEOUT_MS = 2_000;
 const WARNING_INTERVAL_MS = 30_000;
 const DUPLICATE_SIGNAL_MS = 500; // under `npm start`, one Ctrl-C arrives twice
-const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
-
-export interface Message {
-  /** The same in every attempt. */
-  readonly id: number;
-  readonly queue: string;
-  /** 1 for the first delivery. */
-  readonly attempt: number;
-  readonly key: string | undefined;
-  readonly headers: Readonly<Record<string, unknown>>;
-  /** The message object of the HTTP API. */
-  readonly raw: Readonly<Record<string, unknown>>;
-  /** Aborted when the lease is lost or the shutdown's grace period ends. Another worker may then get the message. */
-  readonly signal: AbortSignal;
-  bytes(): Uint8Array;
-  /** Throws if the payload is not UTF-8. */
-  text(): string;
-  /** Throws if the payload is not JSON. */
-  json(): unknown;
-}
 
 /** The message succeeds when the handler returns, and the attempt fails when it throws. */
 export type Handler = (message: Message) => unknown;
@@ -50,14 +33,9 @@ export interface WorkerOptions extends ProcessOptions {
   signal?: AbortSignal | undefined;
 }
 
-interface Claimed extends Record<string, unknown> {
-  id: number;
+interface Claimed extends RawMessage {
   lease: string;
-  attempt: number;
-  payload: string | null;
-  payload_base64?: string;
-  key?: string;
-  headers?: Record<string, unknown>;
+  max_attempt_seconds?: number;
   updated_at: string;
   lease_expires_at: string;
 }
@@ -67,12 +45,23 @@ interface Action {
   [field: string]: unknown;
 }
 
-function messageOf(queue: string, claimed: Claimed, signal: AbortSignal): Message {
-  const { id, attempt, key, headers = {}, payload, payload_base64: base64 = '' } = claimed;
-  const bytes = (): Uint8Array => (payload === null ? Buffer.from(base64, 'base64') : Buffer.from(payload));
-  const text = (): string => payload ?? new TextDecoder('utf-8', { fatal: true }).decode(bytes());
-  const json = (): unknown => JSON.parse(text().replace(/^\uFEFF/, ''));
-  return { id, queue, attempt, key, headers, raw: claimed, signal, bytes, text, json };
+/** The queue's `max_attempt_seconds`, which can change while a handler runs. */
+class TimeLimit {
+  readonly #startedAt = performance.now();
+  #timer: NodeJS.Timeout | undefined;
+  onExceeded: ((seconds: number) => void) | undefined;
+
+  set(seconds: number | undefined): void {
+    clearTimeout(this.#timer);
+    if (seconds === undefined || !this.onExceeded) return;
+    const remaining = Math.max(0, seconds - (performance.now() - this.#startedAt) / 1000);
+    this.#timer = setTimeout(this.onExceeded, milliseconds('max_attempt_seconds', remaining), seconds);
+  }
+
+  end(): void {
+    clearTimeout(this.#timer);
+    this.onExceeded = undefined;
+  }
 }
 
 /** Both times are from the server's clock, so the worker's clock does not matter. */
@@ -102,8 +91,10 @@ class Worker {
     options: WorkerOptions,
   ) {
     const { concurrency = 1, leaseSeconds, graceSeconds = Infinity, permanent = [] } = options;
+    checkQueue(queue);
     checkHandler(handler);
-    if (!permanent.every((type) => typeof type === 'function')) throw new TypeError('permanent must be a list of classes');
+    if (!Array.isArray(options.permanent ?? []) || !permanent.every((type) => typeof type === 'function'))
+      throw new TypeError('permanent must be a list of classes');
     if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError('concurrency must be a positive integer');
     const { name, version } = identityOf(options);
     this.#connection = new Connection(options);
@@ -173,11 +164,12 @@ class Worker {
   async #process(claimed: Claimed): Promise<void> {
     const cancelled = new AbortController();
     const settled = new AbortController();
+    const timeLimit = new TimeLimit();
     let handled = false;
-    const extending = this.#keepLease(claimed, settled.signal, () => {
+    const extending = this.#keepLease(claimed, timeLimit, settled.signal, () => {
       if (!handled) cancelled.abort(new Error('the lease was lost'));
     });
-    const action = this.#stopping.signal.aborted ? { action: 'release' as const } : await this.#handle(claimed, cancelled);
+    const action = this.#stopping.signal.aborted ? { action: 'release' as const } : await this.#handle(claimed, timeLimit, cancelled);
     handled = true;
     try {
       const limits = this.#outcomeLimits(claimed);
@@ -189,8 +181,8 @@ class Worker {
     await extending;
   }
 
-  /** Runs the handler until it ends or the grace period does. */
-  async #handle(claimed: Claimed, cancelled: AbortController): Promise<Action> {
+  /** Runs the handler until it ends, or abandons it at the end of the time limit or the grace period. */
+  async #handle(claimed: Claimed, timeLimit: TimeLimit, cancelled: AbortController): Promise<Action> {
     const graceEnded = this.#graceEnded.signal;
     let abandon = (): void => undefined;
     try {
@@ -200,6 +192,13 @@ class Worker {
           resolve({ action: 'release' });
         };
         graceEnded.addEventListener('abort', abandon);
+        timeLimit.onExceeded = (seconds) => {
+          const error = `the attempt exceeded the time limit of ${String(seconds)} s`;
+          this.#warn(`message ${String(claimed.id)} failed: ${error}`);
+          cancelled.abort(new Error(error));
+          resolve({ action: 'fail', error_class: 'attempt_timeout', error });
+        };
+        timeLimit.set(claimed.max_attempt_seconds);
         Promise.resolve(this.handler(messageOf(this.queue, claimed, cancelled.signal))).then(() => {
           resolve({ action: 'succeed' });
         }, reject);
@@ -211,6 +210,7 @@ class Worker {
       this.#warn(`message ${String(claimed.id)} failed: ${failure.error_class}: ${failure.error}`);
       return { action: 'fail', ...failure, permanent: isPermanent(error, this.#permanent) };
     } finally {
+      timeLimit.end();
       graceEnded.removeEventListener('abort', abandon);
     }
   }
@@ -219,7 +219,7 @@ class Worker {
    * Extends the lease after each third of it, and at once when the shutdown begins, until `settled`. Calls `onLost` if the server
    * refuses, or has not confirmed an extension for the length of the lease. Never rejects.
    */
-  async #keepLease(claimed: Claimed, settled: AbortSignal, onLost: () => void): Promise<void> {
+  async #keepLease(claimed: Claimed, timeLimit: TimeLimit, settled: AbortSignal, onLost: () => void): Promise<void> {
     const seconds = leaseSecondsOf(claimed);
     const limits = { timeoutMs: this.#timeoutMs(claimed), signal: settled };
     const stopping = this.#stopping.signal;
@@ -228,13 +228,13 @@ class Worker {
     const extend = async (): Promise<void> => {
       const sentAt = performance.now();
       announced = stopping.aborted;
-      await this.#settle(claimed, { action: 'extend', lease_seconds: seconds, stopping: announced }, limits);
+      await this.#settle(claimed, { action: 'extend', lease_seconds: seconds, stopping: announced }, limits, timeLimit);
       clearTimeout(expiry);
       expiry = setTimeout(onLost, Math.max(0, sentAt + seconds * 1000 - performance.now()));
     };
     try {
       for (;;) {
-        if (announced || !stopping.aborted) await pauseUntilAny((seconds * 1000) / 3, [settled, stopping]);
+        await pauseUntilAny((seconds * 1000) / 3, announced ? [settled] : [settled, stopping]);
         if (settled.aborted) return;
         await retry(extend, limits, this.#warnOfRetry);
       }
@@ -264,15 +264,17 @@ class Worker {
     return Math.min(this.#connection.timeoutMs, Math.max(1000, (leaseSecondsOf(claimed) * 1000) / 3));
   }
 
-  async #settle({ id, lease }: Claimed, action: Action, limits: Limits): Promise<void> {
+  async #settle({ id, lease }: Claimed, action: Action, limits: Limits, timeLimit?: TimeLimit): Promise<void> {
     const response = await this.#connection.post(this.queue, 'settle', { items: [{ id, lease, ...action }] }, limits);
-    const problem = (response as { results: { error?: Problem }[] }).results[0]?.error;
-    if (problem) throw errorOf(problem);
+    const result = (response as { results: { error?: Problem; max_attempt_seconds?: number }[] }).results[0];
+    timeLimit?.set(result?.max_attempt_seconds);
+    if (result?.error) throw errorOf(result.error);
   }
 }
 
-/** Waits for the time to pass, or for one of the signals that is not aborted yet. */
+/** Waits for the time to pass, or until one of the signals is aborted. */
 function pauseUntilAny(ms: number, signals: AbortSignal[]): Promise<void> {
+  if (signals.some((signal) => signal.aborted)) return Promise.resolve();
   return new Promise((resolve) => {
     const end = (): void => {
       clearTimeout(timer);
@@ -289,15 +291,17 @@ function pauseUntilAny(ms: number, signals: AbortSignal[]): Promise<void> {
  * a claim for a reason that retrying cannot fix, such as a wrong token.
  */
 export async function work(queue: string, handler: Handler, options: WorkerOptions = {}): Promise<void> {
+  checkOptions(options);
   const { signal } = options;
+  if (signal && typeof signal.addEventListener !== 'function') throw new TypeError('signal must be an AbortSignal');
   const worker = new Worker(queue, handler, options);
   if (signal?.aborted) return;
   if (signal) signal.addEventListener('abort', worker.stop);
-  else for (const name of STOP_SIGNALS) process.on(name, worker.onSignal);
+  const stopListening = signal ? undefined : listen(worker.onSignal);
   try {
     await worker.run();
   } finally {
     signal?.removeEventListener('abort', worker.stop);
-    for (const name of STOP_SIGNALS) process.off(name, worker.onSignal);
+    stopListening?.();
   }
 }

@@ -31,7 +31,7 @@ def project(tmp_path_factory):
     assert [path.name for path in (app / "node_modules").glob("[!.]*")] == ["nixie"]
     (app.parent / "node_modules").symlink_to(modules(HERE).parent)
 
-    for page in ("typescript.md", "sqs-consumer.md", "amqplib.md"):
+    for page in ("typescript.md", "sqs-consumer.md", "amqplib.md", "express.md", "testing-handlers.md"):
         for name, text in guides.files(page, "ts").items():
             (app / name).write_text(text)
     (app / "lambda.ts").write_text(guides.samples("lambda.md", "ts")[0])

@@ -1,0 +1,47 @@
+import { encodePayload, type Payload } from './client.js';
+
+export interface Message {
+  /** The same in every attempt. */
+  readonly id: number;
+  readonly queue: string;
+  /** 1 for the first delivery. */
+  readonly attempt: number;
+  readonly key: string | undefined;
+  readonly headers: Readonly<Record<string, unknown>>;
+  /** The message object of the HTTP API. */
+  readonly raw: Readonly<Record<string, unknown>>;
+  /** Aborted when the lease is lost, or the time limit or the shutdown's grace period ends. Another worker may then get it. */
+  readonly signal: AbortSignal;
+  bytes(): Uint8Array;
+  /** Throws if the payload is not UTF-8. */
+  text(): string;
+  /** Throws if the payload is not JSON. */
+  json(): unknown;
+}
+
+export interface RawMessage extends Record<string, unknown> {
+  id: number;
+  attempt: number;
+  payload: string | null;
+  payload_base64?: string;
+  key?: string | undefined;
+  headers?: Record<string, unknown>;
+}
+
+export function messageOf(queue: string, raw: RawMessage, signal: AbortSignal): Message {
+  const { id, attempt, key, headers = {}, payload, payload_base64: base64 = '' } = raw;
+  const bytes = (): Uint8Array => (payload === null ? Buffer.from(base64, 'base64') : Buffer.from(payload));
+  const text = (): string => payload ?? new TextDecoder('utf-8', { fatal: true }).decode(bytes());
+  const json = (): unknown => JSON.parse(text().replace(/^\uFEFF/, ''));
+  return { id, queue, attempt, key, headers, raw, signal, bytes, text, json };
+}
+
+/** Builds a message for a unit test of a handler. The payload is encoded as by `Client.enqueue`. */
+export function createMessage(
+  payload: Payload,
+  fields: Partial<Pick<Message, 'id' | 'queue' | 'attempt' | 'key' | 'headers' | 'signal'>> = {},
+): Message {
+  const { id = 1, queue = 'test', attempt = 1, key, headers = {}, signal = new AbortController().signal, ...unknown } = fields;
+  for (const name of Object.keys(unknown)) throw new TypeError(`unknown field "${name}"`);
+  return messageOf(queue, { id, queue, attempt, key, headers, payload: null, ...encodePayload(payload) }, signal);
+}

@@ -1,0 +1,43 @@
+"""Installation from a Git URL, with the guides' commands. The other tests install the built packages."""
+import importlib.metadata
+import json
+import shutil
+import sys
+
+import pytest
+
+from lib import runbook, sdk
+from lib.server import ROOT
+
+
+@pytest.fixture(scope="module")
+def clone(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("clone")
+    shutil.copytree(ROOT / "clients", folder / "clients", ignore=shutil.ignore_patterns("node_modules", "build", "*.egg-info"))
+    for name in ".gitignore", "package.json":
+        shutil.copy(ROOT / name, folder)
+    runbook.run_commands("git init && git add . && git -c user.name=Test -c user.email=test@example.com commit -m Test", cwd=folder)
+    return folder
+
+
+@pytest.fixture
+def version():
+    return runbook.run_commands("nixie --version").split()[1]
+
+
+def test_python(clone, version, tmp_path):
+    pip = f"{sys.executable} -m pip install --no-index --no-cache-dir --no-build-isolation --target {tmp_path}"
+    runbook.run("Install", page="docs/workers/python.md", replace={"pip install": pip, "CLONE": clone})
+    distribution, = importlib.metadata.distributions(path=[str(tmp_path)])
+    assert (distribution.name, distribution.version) == ("nixie-queue", version)
+    assert runbook.run_commands(f"{sys.executable} -S -c 'import nixie; print(nixie.__version__)'", cwd=tmp_path).strip() == version
+
+
+def test_typescript(clone, version, tmp_path):
+    sdk.need("npm")
+    (tmp_path / "package.json").write_text("{}")
+    runbook.run("Install", block=1, page="docs/workers/typescript.md", cwd=tmp_path, replace={"CLONE": clone},
+                env={"npm_config_prefer_offline": "true", "npm_config_audit": "false"})
+    for manifest in "package.json", "clients/typescript/package.json":
+        assert json.loads((tmp_path / "node_modules/nixie" / manifest).read_text())["version"] == version
+    runbook.run_commands("""node -e "require('nixie').createMessage(''); import('nixie').then((esm) => esm.createMessage(''))" """, cwd=tmp_path)
