@@ -73,6 +73,7 @@ struct round {
     struct kept sharer_seen; /* how far that has come; empty: it begins */
     size_t sharer_looks;     /* left in this step */
     size_t key_bytes;        /* read for keys */
+    size_t sample_bytes;     /* read by check_unordered_keys */
     size_t mask_bytes;       /* examined for masks */
     struct doctor_keys keys;
     size_t redrive_count;
@@ -237,19 +238,47 @@ static bool look_at_keys(struct round *d, struct span name) {
     return d->key_bytes < KEYS_READ_MAX;
 }
 
-/* Frameworks send what failed to an error queue, with headers that say why: it wants no worker. */
-static bool keeps_failures(struct round *d, struct span name) {
-    struct list first = {.state = STATE_PENDING, .limit = 1};
-    struct message_view m;
+/* False if it is absent or far behind other messages, or if `*bytes_read` is at its limit. */
+static bool read_oldest(struct round *d, struct span name, enum state state, size_t *bytes_read,
+                        struct message_view *ret) {
+    struct list first = {.state = (int)state, .limit = 1};
     uint64_t id;
     size_t n = 0;
-    /* One far behind others tells nothing. */
-    if (!engine_list_some(d->engine, name, &first, &id, &n) || n == 0 ||
-        d->key_bytes >= KEYS_READ_MAX ||
-        engine_message_in_parts(d->engine, name, id, &m, NULL) != OK)
+    if (*bytes_read >= KEYS_READ_MAX || !engine_list_some(d->engine, name, &first, &id, &n) ||
+        n == 0 || engine_message_in_parts(d->engine, name, id, ret, NULL) != OK)
         return false;
-    d->key_bytes += m.payload.n + m.headers.n;
-    return told_is_failure(m.headers);
+    *bytes_read += ret->payload.n + ret->headers.n;
+    return true;
+}
+
+/* Frameworks send what failed to an error queue, with headers that say why: it wants no worker. */
+static bool keeps_failures(struct round *d, struct span name) {
+    struct message_view m;
+    return read_oldest(d, name, STATE_PENDING, &d->key_bytes, &m) && told_is_failure(m.headers);
+}
+
+/* A queue without an order does not track keys, so this samples its messages. */
+static void check_unordered_keys(struct round *d, struct span name) {
+    static const enum state states[] = {STATE_PROCESSING, STATE_PENDING, STATE_SUCCEEDED};
+    struct queue_view q;
+    if (engine_queue_brief(d->engine, name, &q) != OK || q.effective->base.order != ORDER_NONE ||
+        q.effective->base.is_fair)
+        return;
+    for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
+        struct message_view m;
+        if (!read_oldest(d, name, states[i], &d->sample_bytes, &m) || m.key.n == 0)
+            continue;
+        const struct finding f = {
+            .code = "D135",
+            .severity = SEVERITY_INFO,
+            .queue = name,
+            .fact = span_str(
+                "messages have ordering keys, but order is none, so messages with one key can run at once"),
+            .fix = span_str("set order: block while the queue is empty"),
+        };
+        put_finding(d, &f);
+        return;
+    }
 }
 
 static enum doctor_target look_at_target(struct round *d, const struct patient *p) {
@@ -407,6 +436,8 @@ static void check_patient(struct round *d, const struct patient *p) {
     doctor_check_queue(&facts, put_finding, d);
     policy_report(&sources, check_override, &(struct override_check){&facts, d});
     check_ignored(d, &facts);
+    if (s.use == USE_WORK && q.protocols.n == 0) /* other protocols have their own setting */
+        check_unordered_keys(d, name);
     mask_findings(d->engine, name, &d->mask_bytes, put_finding, d);
     struct source_status source;
     if (!sources_status(d->work.api->service->sources, name, &source))

@@ -96,6 +96,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D115: ['Log of a node is damaged'],
   D117: ['Too many reported errors wait'],
   D118: ['Reported errors are ambiguous'],
+  D135: ['Ordering keys have no effect'],
 };
 
 async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {
