@@ -1,5 +1,6 @@
 """A claimed message and its lease."""
 import base64
+import functools
 import json
 import math
 import time
@@ -10,15 +11,18 @@ from typing import Any
 from ._arguments import Payload, message_fields
 
 
+@functools.lru_cache(maxsize=16)  # the messages of one claim have the same times
+def seconds_between(start: str, end: str) -> int:
+    return max(1, int((datetime.fromisoformat(end) - datetime.fromisoformat(start)).total_seconds()))
+
+
 class Lease:
     """Deadlines are on the monotonic clock, so the worker's wall clock need not agree with the server's."""
 
     def __init__(self, raw: dict[str, Any], now: float) -> None:
-        self.reference = {"id": raw["id"], "lease": raw.get("lease")}
-        self.seconds = math.inf  # for a message that was not claimed, as in a unit test
-        if "lease_expires_at" in raw:
-            length = datetime.fromisoformat(raw["lease_expires_at"]) - datetime.fromisoformat(raw["updated_at"])
-            self.seconds = max(1, int(length.total_seconds()))
+        self.message_id, self.token = raw["id"], raw.get("lease")
+        # A message of a unit test has no lease.
+        self.seconds = seconds_between(raw["updated_at"], raw["lease_expires_at"]) if "lease_expires_at" in raw else math.inf
         self._claimed_at = now
         self.set_limit(raw)
         self.has_ended = False

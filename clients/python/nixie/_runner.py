@@ -42,6 +42,10 @@ def discard(result: object) -> None:
         result.close()
 
 
+def outcome_of(task: asyncio.Task[Outcome]) -> Outcome:
+    return RELEASE if task.cancelled() or task.exception() else task.result()
+
+
 class Runner:
     def __init__(self, session: Session, handler: Callable[[Message], Any], concurrency: int,
                  permanent: tuple[type[BaseException], ...]) -> None:
@@ -73,11 +77,12 @@ class Runner:
             cancel(task)
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
-    def _dispatch(self, message: Message) -> None:
+    def _dispatch(self, messages: list[Message]) -> None:
         if self.is_async:
-            self._submit(message)
+            self._submit(dict.fromkeys(messages))
         else:
-            self._inbox.put(message)
+            for message in messages:
+                self._inbox.put(message)
 
     def _failure(self, message: Message, error: BaseException) -> Outcome:
         if error.__traceback__ is not None:
@@ -96,11 +101,14 @@ class Runner:
             report(_stacks.of_thread(thread, below=Runner._work.__code__))
             self._replace(thread)
             return
-        if (task := self._tasks.get(message)) is not None:
-            report(_stacks.of_coroutine(task.get_coro()))
+        task = self._tasks.get(message)
+        if task is not None and task.done():  # a blocked loop has not collected the result
+            self._session.abandon(message, outcome_of(task))
+        elif task is None or (stack := _stacks.of_coroutine(task.get_coro())) is None:
+            self._session.abandon(message, RELEASE)  # not started
+        else:
+            report(stack)
             task.get_loop().call_soon_threadsafe(cancel, task)
-        else:  # not started
-            self._session.abandon(message, RELEASE)
         if self._loop is not None:  # a blocked loop could not start another message, so the slot stays taken until the loop responds
             self._loop.call_soon_threadsafe(self._session.hold_slot())
 
@@ -126,7 +134,7 @@ class Runner:
                 discard(result)
                 return
             if result is not None and inspect.isawaitable(result):
-                self._submit(message, result)
+                self._submit({message: result})
             else:
                 self._session.finish(message, outcome)
 
@@ -138,24 +146,26 @@ class Runner:
 
     # Tasks
 
-    def _submit(self, message: Message, awaitable: object = None) -> None:
-        """Schedules the awaitable that the handler has returned, or else the handler itself."""
+    def _submit(self, awaitables: dict[Message, Any]) -> None:
+        """Schedules the awaitable that the handler has returned for each message or, for None, the handler itself."""
         try:
-            self._event_loop().call_soon_threadsafe(self._start_task, message, awaitable)
+            self._event_loop().call_soon_threadsafe(self._start_tasks, awaitables)
         except (RuntimeError, OSError) as error:  # the loop is closed or cannot start
-            discard(awaitable)
             self._session.fail(error)
-            self._session.finish(message, RELEASE)
+            for message, awaitable in awaitables.items():
+                discard(awaitable)
+                self._session.finish(message, RELEASE)
 
-    def _start_task(self, message: Message, awaitable: object) -> None:
-        if message._lease.has_ended or (awaitable is None and self._session.is_stopping):
-            discard(awaitable)
-            self._session.finish(message, RELEASE)
-            return
-        task = self._tasks[message] = asyncio.create_task(self._await(message, awaitable))
-        task.add_done_callback(functools.partial(self._finish_task, message))
+    def _start_tasks(self, awaitables: dict[Message, Any]) -> None:
+        loop = asyncio.get_running_loop()
+        for message, awaitable in awaitables.items():
+            task = self._tasks[message] = loop.create_task(self._await(message, awaitable))
+            task.add_done_callback(functools.partial(self._finish_task, message))
 
     async def _await(self, message: Message, awaitable: Any) -> Outcome:
+        if message._lease.has_ended or (awaitable is None and self._session.is_stopping):
+            discard(awaitable)
+            return RELEASE
         try:
             await (self._handler(message) if awaitable is None else awaitable)
             return SUCCEED
@@ -173,7 +183,7 @@ class Runner:
         return outcome
 
     def _finish_task(self, message: Message, task: asyncio.Task[Outcome]) -> None:
-        self._session.finish(message, RELEASE if task.cancelled() or task.exception() else task.result())
+        self._session.finish(message, outcome_of(task))
         del self._tasks[message]
 
     def _event_loop(self) -> asyncio.AbstractEventLoop:

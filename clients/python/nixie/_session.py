@@ -39,7 +39,10 @@ class Item(NamedTuple):
 
 
 def make_item(message: Message, fields: dict[str, Any]) -> Item:
-    return Item(message, encode(message._lease.reference | fields))
+    lease = message._lease
+    if fields is SUCCEED:  # several times faster than encoding a dict
+        return Item(message, b'{"id":%d,"lease":%b,"action":"succeed"}' % (lease.message_id, encode(lease.token)))
+    return Item(message, encode({"id": lease.message_id, "lease": lease.token, **fields}))
 
 
 class Session:
@@ -61,8 +64,8 @@ class Session:
         self.is_stopping = False
         self.error: BaseException | None = None
 
-    def run(self, dispatch: Callable[[Message], object], time_out: Callable[[Message], None]) -> None:
-        """Returns after the shutdown. `dispatch` must lead to one call of `finish`, and `time_out` must call `abandon`. Neither may block."""
+    def run(self, dispatch: Callable[[list[Message]], None], time_out: Callable[[Message], None]) -> None:
+        """Returns after the shutdown. `dispatch` must lead to a `finish` per message, and `time_out` to `abandon`. Neither may block."""
         self._dispatch, self._time_out = dispatch, time_out
         threading.Thread(target=self._run_poller, name="nixie-poller", daemon=True).start()
         try:
@@ -128,8 +131,8 @@ class Session:
                 self._lease_seconds = messages[0]._lease.seconds
                 self._next_deadline = min(self._next_deadline, messages[0]._lease.deadline)
                 self._wake_settler.notify()
-        for message in messages:
-            self._dispatch(message)
+        if messages:
+            self._dispatch(messages)
 
     @staticmethod
     def _retry_delay(backoff: Backoff, action: str, error: UnavailableError) -> float:

@@ -26,11 +26,13 @@ def of_thread(thread: threading.Thread, below: CodeType) -> Stack:
     return _callees(sys._current_frames().get(thread.ident or 0), lambda frame: frame.f_code is below)
 
 
-def of_coroutine(coroutine: Any) -> Stack:
-    """Omits the frame of the coroutine itself."""
+def of_coroutine(coroutine: Any) -> Stack | None:
+    """Omits the frame of the coroutine itself. Returns None if it has not started."""
     if getattr(coroutine, "cr_running", False):  # it blocks the thread of its loop
         return max((_callees(top, lambda frame: frame is coroutine.cr_frame) for top in sys._current_frames().values()), key=len)
     stack, awaited = [], getattr(coroutine, "cr_await", None)
+    if awaited is None:
+        return None
     while (frame := getattr(awaited, "cr_frame", None)) is not None:
         stack.append((frame, frame.f_lineno or frame.f_code.co_firstlineno))
         awaited = getattr(awaited, "cr_await", None)
