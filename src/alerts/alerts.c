@@ -1,11 +1,13 @@
 #include "alerts/alerts.h"
 
+#include "alerts/digest.h"
 #include "alerts/incidents.h"
 #include "alerts/post.h"
 #include "alerts/watch.h"
 #include "base/hash.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "engine/alert_state.h"
 #include "engine/sources/sources.h"
 #include "outbound/url.h"
 #include "service/service.h"
@@ -14,6 +16,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define LOOK_MS 2000
 #define QUEUES_A_LOOK 32  /* the others at the next ones, in turn */
@@ -32,6 +35,9 @@ struct alerts {
     struct alert_list *defaults, *none;
     int64_t defaults_since; /* 0: no sweep has applied them yet */
     struct buf swept_to;    /* the name of a queue */
+    uint64_t cause_events;  /* engine_cause_event_count at `scanned_at` */
+    int64_t scanned_at;
+    struct digest_schedule digests;
     struct buf body;
     struct source_status source; /* of the queue being checked */
 };
@@ -56,7 +62,8 @@ static struct watch *add(struct alerts *a, const struct queue_view *q) {
     }
     struct watch *w = a->watches[a->count++] = watch_new(q);
     hash_table_add(&a->by_name, &w->by_name, hash64(q->name, 0));
-    watch_set_alerts(w, a->none, 0, 0);
+    w->alerts = a->none; /* without watch_set_alerts, which would drop the stored cursors */
+    a->none->references++;
     return w;
 }
 
@@ -72,6 +79,20 @@ static bool has_default(const struct alerts *a, const struct queue_view *q) {
            !span_equal_str(q->name, ALERTS_QUEUE);
 }
 
+static struct incident_context incident_context_of(const struct alerts *a) {
+    return (struct incident_context){a->watches, a->count, a->post};
+}
+
+static void sample_deaths(const struct alerts *a, struct watch *w, const struct queue_view *q,
+                          int64_t now) {
+    watch_look(w, (struct deaths_sample){now, q->deaths,
+                                         engine_muted_deaths(a->service->engine, q->name)});
+}
+
+static void save(const struct alerts *a, struct watch *w) {
+    alert_state_save(&w->state, a->service->engine, watch_name(w));
+}
+
 /* Brings the watch's alerts up to date with the policy and the default. */
 static void update(struct alerts *a, struct watch *w, int64_t now) {
     struct queue_view q = {0};
@@ -81,21 +102,23 @@ static void update(struct alerts *a, struct watch *w, int64_t now) {
                              : exists   ? q.texts->alerts
                                         : span_of(NULL, 0);
     w->is_default = is_default;
-    if (span_equal(text, buf_span(&w->alerts->text)))
+    if (w->alerts != a->none && span_equal(text, buf_span(&w->alerts->text)))
         return;
     struct alert_list *own = is_default ? NULL : alert_list_new(text);
     struct alert_list *list = is_default ? a->defaults : own;
-    incidents_retire(w, list, a->post, now);
+    incidents_retire(w, list, incident_context_of(a), now);
     watch_set_alerts(w, list, now, q.breaker_opened);
     alert_list_unref(own);
+    save(a, w);
 }
 
 /* Starts to watch a queue in which nothing had failed at the previous sweep, so that all its failures are news. */
 static struct watch *add_with_default(struct alerts *a, const struct queue_view *q, int64_t now) {
     struct watch *w = add(a, q);
+    w->is_default = true;
     if (a->defaults_since != 0) {
         watch_set_alerts(w, a->defaults, a->defaults_since, 0);
-        watch_look(w, &(struct queue_view){0}, now);
+        watch_look(w, (struct deaths_sample){.at = now});
     }
     return w;
 }
@@ -138,11 +161,12 @@ static void sweep(struct alerts *a, int64_t now) {
     a->defaults_since = now;
     for (size_t i = 0; i < a->count; i++)
         update(a, a->watches[i], now);
+    alerts_post_start(a->post);
 }
 
 static bool add_if_alerted(void *ctx, const struct queue_view *q) {
     if (q->texts->alerts.n > 0 || q->alert_state.n > 0)
-        watch_look(add(ctx, q), q, 0); /* the baseline for the rate */
+        sample_deaths(ctx, add(ctx, q), q, 0); /* the baseline for the rate */
     return true;
 }
 
@@ -185,6 +209,7 @@ void alerts_free(struct alerts *a) {
     hash_table_release(&a->by_name);
     alert_list_unref(a->defaults);
     alert_list_unref(a->none);
+    digest_schedule_release(&a->digests);
     buf_release(&a->swept_to);
     buf_release(&a->body);
     free(a);
@@ -197,27 +222,41 @@ void alerts_note(struct alerts *a, struct span queue, int64_t now) {
     struct watch *w = find(a, queue);
     if (w == NULL && q.texts->alerts.n > 0) {
         w = add(a, &q);
-        watch_look(w, &q, now); /* the rate counts from here, not from the first check */
+        sample_deaths(a, w, &q, now); /* the rate counts from here, not from the first check */
     }
-    if (w != NULL)
-        update(a, w, now);
+    if (w == NULL)
+        return;
+    update(a, w, now);
+    w->state.is_changed = true; /* the queue may have been deleted and created again */
+    save(a, w);
 }
 
 /* -- looking --------------------------------------------------------------------------------- */
 
-static void raise_alert(struct alerts *a, struct watch *w, size_t i, const struct queue_view *q,
-                        int64_t now) {
+/* Raises alert i if its condition holds. */
+static void check(struct alerts *a, struct watch *w, size_t i, struct stopped_jobs *stopped,
+                  int64_t now) {
+    struct queue_view q;
+    if (engine_queue(a->service->engine, watch_name(w), &q) != OK)
+        return;
+    sample_deaths(a, w, &q, now);
+    w->desk_url = a->service->desk_url;
+    buf_clear(&a->body);
+    if (!watch_ask(w, a->service->engine, i, &q, stopped, now, &a->body))
+        return;
     const struct alert *alert = &w->alerts->items[i];
     struct alert_route route = {.is_default = w->is_default};
     if (alert->format == ALERT_PAGERDUTY)
-        route.incident = incident_open(w, i, now);
-    /* First, so that no trigger is durable without the incident that resolves it. */
-    alert_state_save(&w->state, a->service->engine, watch_name(w));
+        route.incident = incident_open(w, i, buf_span(&a->body), incident_context_of(a), now);
+    save(a, w); /* first, so that no trigger is durable without the incident that resolves it */
     enum err err = alerts_post_put(a->post, now, watch_name(w), alert, &route, buf_span(&a->body));
-    if (err == OK)
-        watch_told(w, i, q, now);
-    else
+    if (err != OK) {
         log_warn("cannot raise an alert: %s", err_text(err)); /* the next look tries */
+        return;
+    }
+    watch_told(w, i, &q, now);
+    if (digest_applies(alert))
+        digest_note_sent(&a->digests, alert->kind, w->alerts->receivers[i], now);
 }
 
 /* False: the queue has no alerts any more. */
@@ -226,19 +265,16 @@ static bool look(struct alerts *a, struct watch *w, struct stopped_jobs *stopped
     struct queue_view q;
     update(a, w, now);
     w->source = sources_status(a->service->sources, watch_name(w), &a->source) ? &a->source : NULL;
-    w->desk_url = a->service->desk_url;
-    /* Anew for each: what it points to is valid until the engine is called again. */
-    for (size_t i = 0; i < w->alerts->count && engine_queue(e, watch_name(w), &q) == OK; i++) {
-        if (i == 0)
-            watch_look(w, &q, now);
-        buf_clear(&a->body);
-        if (watch_ask(w, e, i, &q, stopped, now, &a->body))
-            raise_alert(a, w, i, &q, now);
+    if (engine_queue_brief(e, watch_name(w), &q) == OK)
+        sample_deaths(a, w, &q, now);
+    for (size_t i = 0; i < w->alerts->count; i++) {
+        if (!alert_is_about_causes(w->alerts->items[i].kind))
+            check(a, w, i, stopped, now);
     }
-    incidents_review(w, e, a->post, stopped, now);
+    incidents_review(w, e, incident_context_of(a), stopped, now);
     if (w->state.snoozed_until != 0 && (w->state.snoozed_until <= now || w->alerts->count == 0))
         alert_state_snooze(&w->state, 0);
-    alert_state_save(&w->state, e, watch_name(w));
+    save(a, w);
     return w->alerts->text.n > 0 || w->state.is_changed;
 }
 
@@ -256,12 +292,64 @@ static void look_around(struct alerts *a, int64_t now) {
     }
 }
 
+/* -- new and regressed causes, which do not wait for the rotation ---------------------------- */
+
+static void note_cause_event(void *ctx, struct span queue, int64_t at) {
+    struct alerts *a = ctx;
+    struct watch *w = find(a, queue);
+    struct queue_view q;
+    if (w == NULL && engine_queue_brief(a->service->engine, queue, &q) == OK && has_default(a, &q))
+        w = add_with_default(a, &q, a->scanned_at);
+    if (w != NULL)
+        w->cause_event_at = MAX(w->cause_event_at, at);
+}
+
+/* Runs in every turn, so that a queue under the default stores its cursors together with its first cause. */
+static void scan_causes(struct alerts *a, int64_t now) {
+    const uint64_t events = engine_cause_event_count(a->service->engine);
+    if (events == a->cause_events || a->count + a->defaults->count == 0)
+        return;
+    const int64_t since = MIN(a->scanned_at, now);
+    const size_t known = a->count;
+    a->cause_events = events;
+    a->scanned_at = now;
+    engine_cause_events(a->service->engine, since, note_cause_event, a);
+    for (size_t i = known; i < a->count; i++)
+        save(a, a->watches[i]);
+}
+
+static bool may_announce(const struct alerts *a, struct watch *w, size_t i, enum alert_kind kind,
+                         int64_t now) {
+    return w->alerts->items[i].kind == kind && watch_has_news(w, i, now) &&
+           digest_is_due(&a->digests, kind, w->alerts->receivers[i], now);
+}
+
+/* One kind at a time, because only consecutive alerts form a digest. */
+static void announce(struct alerts *a, enum alert_kind kind, int64_t now) {
+    for (size_t k = 0; k < a->count; k++) {
+        struct watch *w = a->watches[k];
+        for (size_t i = 0; i < w->alerts->count; i++) {
+            if (may_announce(a, w, i, kind, now))
+                check(a, w, i, NULL, now);
+        }
+        save(a, w);
+    }
+}
+
 void alerts_turn(struct alerts *a, int64_t now) {
     /* A test's clock stands, jumps and goes back: then each turn looks. */
-    bool looks = a->service->test_clock || a->service->is_time_reset || now >= a->look_at;
-    if (looks && now > 0 && !a->service->draining) {
+    const bool is_due = a->service->test_clock || a->service->is_time_reset || now >= a->look_at;
+    const bool looks = is_due && now > 0 && !a->service->draining;
+    if (looks) {
         a->look_at = now + LOOK_MS;
         look_around(a, now);
+    }
+    if (a->defaults_since != 0)
+        scan_causes(a, now);
+    if (looks) {
+        digest_schedule_advance(&a->digests, now);
+        announce(a, ALERT_NEW_GROUP, now);
+        announce(a, ALERT_REGRESSED_GROUP, now);
     }
     alerts_post_turn(a->post);
 }
@@ -329,7 +417,7 @@ bool alerts_snooze(struct alerts *a, struct span queue, int64_t now, int64_t unt
     if (w->alerts->count == 0)
         return false;
     alert_state_snooze(&w->state, until > now ? until : 0);
-    alert_state_save(&w->state, a->service->engine, queue);
+    save(a, w);
     return true;
 }
 

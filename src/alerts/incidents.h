@@ -5,11 +5,19 @@
 #include "alerts/post.h"
 #include "alerts/watch.h"
 
-/* The incident for a trigger of alert i, which is opened if necessary. Call it before watch_told. */
-uint64_t incident_open(struct watch *w, size_t i, int64_t now);
+/* Queues with the same error share an incident: each stores it under the same id, and the last one resolves it. */
+struct incident_context {
+    struct watch *const *watches; /* of all queues */
+    size_t count;
+    struct alerts_post *post;
+};
+
+/* The incident for a trigger of alert i, which is opened or joined if necessary. Call it before watch_told. */
+uint64_t incident_open(struct watch *w, size_t i, struct span document, struct incident_context all,
+                       int64_t now);
 /* Resolves the incidents whose conditions have been clear for a minute. */
-void incidents_review(struct watch *w, struct engine *e, struct alerts_post *post,
+void incidents_review(struct watch *w, struct engine *e, struct incident_context all,
                       struct stopped_jobs *stopped, int64_t now);
 /* Resolves the incidents of the alerts that `next` lacks. Call it before watch_set_alerts. */
-void incidents_retire(struct watch *w, const struct alert_list *next, struct alerts_post *post,
+void incidents_retire(struct watch *w, const struct alert_list *next, struct incident_context all,
                       int64_t now);

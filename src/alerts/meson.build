@@ -1,5 +1,6 @@
 core_sources += files(
   'alerts.c',
+  'digest.c',
   'formats.c',
   'incidents.c',
   'post.c',

@@ -1,5 +1,6 @@
 #include "alerts/post.h"
 
+#include "alerts/digest.h"
 #include "alerts/formats.h"
 #include "alerts/sign.h"
 #include "base/json_member.h"
@@ -18,21 +19,23 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define CALL_TIMEOUT_MS 10000
 #define BACKOFF_BASE_MS 5000
 #define BACKOFF_CAP_MS 900000
 #define RETRIES 10 /* together some 80 minutes */
 #define HEADERS_BYTES_MAX (16 * 1024)
-#define WINDOW 4096
+#define WINDOW 32768
 /* Further alerts for a slow receiver are deferred, so that they do not fill the window. */
-#define RECEIVER_BACKLOG_MAX 128
+#define RECEIVER_BACKLOG_MAX 1024
+#define DIGEST_BYTES_MAX (2 * 1024 * 1024) /* of the combined documents */
 #define DEFER_MS 30000
 #define ERROR_SIZE 600
 #define RETIRED_MAX 64
 #define REFUSAL "the address is private: only a server with --alerts-private calls it"
 
-/* A destination that has claimed alerts, of which the first is being sent, or that has asked for a pause. */
+/* A destination that has claimed alerts, or that has asked for a pause. */
 struct receiver {
     struct webhook_call call; /* first */
     LIST_ENTRY(receiver) link;
@@ -40,6 +43,8 @@ struct receiver {
     char *name; /* see receiver_name */
     struct dispatch *backlog[RECEIVER_BACKLOG_MAX];
     unsigned first, count;
+    unsigned sending; /* alerts in the current call, from the first */
+    int64_t retry_ms; /* if that call fails; 0 leaves the delay to the policy */
     int64_t paused_at, pause_ms;
 };
 
@@ -149,11 +154,13 @@ static void describe_failure(const struct webhook_call *call, char ret[static ER
 }
 
 static void fail(struct dispatch *d, enum dispatch_result result, const char *error_class,
-                 const char *error) {
+                 const char *error, int64_t delay_ms) {
     log_warn("alert %" PRIu64 " was not delivered: %s: %s", dispatch_message_id(d), error_class,
              error);
-    const struct dispatch_outcome outcome = {
-        .result = result, .error_class = span_str(error_class), .error = span_str(error)};
+    const struct dispatch_outcome outcome = {.result = result,
+                                             .delay_ms = delay_ms,
+                                             .error_class = span_str(error_class),
+                                             .error = span_str(error)};
     dispatch_complete(d, &outcome);
 }
 
@@ -215,18 +222,21 @@ static bool add_call(struct alerts_post *p, struct webhook_call *call,
 
 static void on_call_done(struct webhook_call *call);
 
-/* Returns false if it completed the dispatch instead. */
-static bool start_call(struct receiver *r, struct dispatch *d) {
-    struct alerts_post *p = r->post;
-    struct service *s = p->service;
-    const int64_t pause_ms = pause_left_ms(r);
-    if (s->draining || s->is_outbound_off || pause_ms > 0) {
-        dispatch_complete(
-            d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED, .delay_ms = pause_ms});
-        return false;
-    }
+static struct dispatch *backlog_at(const struct receiver *r, unsigned i) {
+    return r->backlog[(r->first + i) % RECEIVER_BACKLOG_MAX];
+}
+
+/* Valid until the next call of the engine. */
+struct queued_alert {
+    struct alert_event event; /* its `alert` is NULL if it is withdrawn */
+    const struct watch *watch;
+    uint64_t failures;
+};
+
+static struct queued_alert read_alert(const struct alerts_post *p, const struct dispatch *d) {
     struct message_view m;
-    if (engine_message(s->engine, span_str(ALERTS_QUEUE), dispatch_message_id(d), &m) != OK ||
+    if (engine_message(p->service->engine, span_str(ALERTS_QUEUE), dispatch_message_id(d), &m) !=
+            OK ||
         m.payload.n > ALERT_BODY_MAX)
         m = (struct message_view){0};
     struct json *headers = json_parse_stored(m.headers);
@@ -237,16 +247,71 @@ static bool start_call(struct receiver *r, struct dispatch *d) {
                                     span_equal_str(member_text(headers, "action"), "resolve")};
     event.alert = find_alert(p, w, headers, event.resolves);
     json_free(headers);
+    return (struct queued_alert){event, w, m.retry_count};
+}
+
+/* Appends one document for the alerts of this kind at the head of the backlog, and returns their number. */
+static unsigned combine(const struct receiver *r, enum alert_kind kind, struct buf *out) {
+    struct json *documents[RECEIVER_BACKLOG_MAX];
+    unsigned count = 0;
+    for (size_t bytes = 0; count < r->count && bytes < DIGEST_BYTES_MAX; count++) {
+        const struct alert_event event = read_alert(r->post, backlog_at(r, count)).event;
+        if (event.alert == NULL || event.alert->kind != kind)
+            break;
+        if (count == 0)
+            buf_add_span(out, event.document);
+        documents[count] = json_parse_container(event.document);
+        bytes += event.document.n;
+    }
+    if (count > 1) {
+        buf_clear(out);
+        digest_write(kind, documents, count, out);
+    }
+    for (unsigned i = 0; i < count; i++)
+        json_free(documents[i]);
+    return count;
+}
+
+/* Returns false if the URL is invalid. */
+static bool send_first(struct receiver *r, struct queued_alert first) {
+    struct buf digest = {.max = SIZE_MAX};
+    unsigned count = 1;
+    if (digest_applies(first.event.alert)) {
+        count = combine(r, first.event.alert->kind, &digest);
+        first.event.document = buf_span(&digest);
+    }
+    const bool is_added = add_call(r->post, &r->call, on_call_done, &first.event,
+                                   dispatch_message_id(backlog_at(r, 0)));
+    r->sending = is_added ? count : 0;
+    /* The longest backoff, because jitter would scatter a digest into single messages. */
+    r->retry_ms =
+        count > 1 ? MIN(BACKOFF_BASE_MS << MIN(first.failures + 1, RETRIES), BACKOFF_CAP_MS) : 0;
+    buf_release(&digest);
+    return is_added;
+}
+
+/* Returns false if it completed the dispatch instead. */
+static bool start_call(struct receiver *r, struct dispatch *d) {
+    struct alerts_post *p = r->post;
+    struct service *s = p->service;
+    const int64_t pause_ms = pause_left_ms(r);
+    if (s->draining || s->is_outbound_off || pause_ms > 0) {
+        dispatch_complete(
+            d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED, .delay_ms = pause_ms});
+        return false;
+    }
+    const struct queued_alert first = read_alert(p, d);
+    const struct alert_event event = first.event;
     if (event.alert == NULL)
-        fail(d, DISPATCH_REJECTED, "Withdrawn", "the queue's policy has no such alert any more");
+        fail(d, DISPATCH_REJECTED, "Withdrawn", "the queue's policy has no such alert any more", 0);
     else if (event.alert->format == ALERT_PAGERDUTY && !event.resolves &&
-             alert_state_find(&w->state, event.incident) == NULL)
+             alert_state_find(&first.watch->state, event.incident) == NULL)
         /* A retry that followed the resolution would open an incident that nothing resolves. */
         dispatch_complete(d, &(struct dispatch_outcome){
                                  .result = DISPATCH_SUCCEEDED,
                                  .detail = span_str("not sent: the incident is already resolved")});
-    else if (!add_call(p, &r->call, on_call_done, &event, dispatch_message_id(d)))
-        fail(d, DISPATCH_REJECTED, "Transfer", "the URL is invalid");
+    else if (!send_first(r, first))
+        fail(d, DISPATCH_REJECTED, "Transfer", "the URL is invalid", 0);
     else
         return true;
     return false;
@@ -273,7 +338,7 @@ static void advance(struct receiver *r) {
         receiver_free(r);
 }
 
-static void fail_call(struct receiver *r, struct dispatch *d) {
+static void fail_call(struct receiver *r) {
     const struct webhook_result *result = &r->call.result;
     r->paused_at = service_now(r->post->service);
     r->pause_ms = 1000 * result->retry_after_seconds;
@@ -281,22 +346,26 @@ static void fail_call(struct receiver *r, struct dispatch *d) {
         r->pause_ms = BACKOFF_BASE_MS;
     char error[ERROR_SIZE];
     describe_failure(&r->call, error);
-    fail(d, result->refusal != ADDRESS_ALLOWED ? DISPATCH_REJECTED : DISPATCH_FAILED,
-         result->error_class, error);
+    for (unsigned i = 0; i < r->sending; i++)
+        fail(backlog_at(r, i),
+             result->refusal != ADDRESS_ALLOWED ? DISPATCH_REJECTED : DISPATCH_FAILED,
+             result->error_class, error, r->retry_ms);
 }
 
 static void on_call_done(struct webhook_call *call) {
     struct receiver *r = (struct receiver *)call;
     const struct webhook_result *result = &call->result;
-    struct dispatch *d = r->backlog[r->first];
-    if (result->is_cancelled)
-        dispatch_complete(d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED});
-    else if (result->error_class[0] != '\0')
-        fail_call(r, d);
-    else
-        dispatch_complete(d, &(struct dispatch_outcome){.result = DISPATCH_SUCCEEDED});
+    const bool has_failed = !result->is_cancelled && result->error_class[0] != '\0';
+    const struct dispatch_outcome outcome = {.result = result->is_cancelled ? DISPATCH_RELEASED
+                                                                            : DISPATCH_SUCCEEDED};
+    if (has_failed)
+        fail_call(r);
+    for (; r->sending > 0; r->sending--) {
+        if (!has_failed)
+            dispatch_complete(backlog_at(r, 0), &outcome);
+        remove_first(r);
+    }
     webhook_call_release(call);
-    remove_first(r);
     advance(r);
 }
 
@@ -330,12 +399,17 @@ static void send_alert(void *ctx, int64_t now, struct dispatch *d, const struct 
         return;
     }
     r->backlog[(r->first + r->count++) % RECEIVER_BACKLOG_MAX] = d;
-    if (r->count == 1)
-        advance(r);
 }
 
+/* Calls start only here, after the whole batch has arrived, so that its alerts can form a digest. */
 static void flush_alerts(void *ctx) {
-    webhook_client_flush(((struct alerts_post *)ctx)->client);
+    struct alerts_post *p = ctx;
+    for (struct receiver *r = LIST_FIRST(&p->receivers), *next; r != NULL; r = next) {
+        next = LIST_NEXT(r, link);
+        if (r->sending == 0)
+            advance(r);
+    }
+    webhook_client_flush(p->client);
 }
 
 /* -- tests ----------------------------------------------------------------------------------- */
@@ -390,7 +464,6 @@ struct alerts_post *alerts_post_new(struct service *service, const struct addres
     struct alerts_post *p = mem_alloc(sizeof *p);
     const struct dispatch_config config = {.queue = span_str(ALERTS_QUEUE),
                                            .protocol = "push",
-                                           .window = {WINDOW, SIZE_MAX},
                                            .send = send_alert,
                                            .flush = flush_alerts,
                                            .ctx = p};
@@ -400,6 +473,10 @@ struct alerts_post *alerts_post_new(struct service *service, const struct addres
     p->target = dispatch_open(service->dispatcher, &config);
     alerts_post_set_rules(p, rules);
     return p;
+}
+
+void alerts_post_start(struct alerts_post *p) {
+    dispatch_set_window(p->target, (struct dispatch_window){WINDOW, SIZE_MAX});
 }
 
 void alerts_post_set_rules(struct alerts_post *p, const struct address_rules *rules) {

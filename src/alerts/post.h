@@ -30,6 +30,8 @@ struct alert_route {
 
 struct alerts_post *alerts_post_new(struct service *service, const struct address_rules *rules,
                                     struct alerts_lookup lookup);
+/* Starts delivery. Until the lookup knows all alerts, stored messages would count as withdrawn. */
+void alerts_post_start(struct alerts_post *p);
 void alerts_post_set_rules(struct alerts_post *p, const struct address_rules *rules);
 void alerts_post_free(struct alerts_post *p);
 

@@ -39,6 +39,14 @@ void alert_state_read(struct span json, struct alert_state *ret) {
                                                    .since = member_integer(v, "since", 0),
                                                    .until = member_integer(v, "until", 0)});
     }
+    const struct json *cursors = member_array(state, "cursors");
+    for (size_t i = 0; i < json_count(cursors) && i < ALERTS_MAX; i++) {
+        const struct json *v = json_at(cursors, i);
+        const int kind = alert_kind_parse(member_text(v, "kind"));
+        if (kind >= 0)
+            ret->cursors[i] = (struct alert_cursor){
+                alert_id_get(v, "receiver"), (enum alert_kind)kind, member_integer(v, "since", 0)};
+    }
     ret->is_changed = false;
     json_free(state);
 }
@@ -47,6 +55,26 @@ void alert_state_release(struct alert_state *s) {
     free(s->incidents);
 }
 
+/* Returns their number. */
+static size_t write_cursors(const struct alert_state *s, struct json_writer *w) {
+    size_t count = 0;
+    json_name(w, "cursors");
+    json_begin(w, '[');
+    for (const struct alert_cursor *c = s->cursors; c < s->cursors + ALERTS_MAX; c++) {
+        if (c->since == 0)
+            continue;
+        count++;
+        json_begin(w, '{');
+        alert_id_put(w, "receiver", c->receiver);
+        member_put_text(w, "kind", span_str(alert_kind_name(c->kind)));
+        member_put_number(w, "since", (uint64_t)c->since);
+        json_end(w, '}');
+    }
+    json_end(w, ']');
+    return count;
+}
+
+/* Leaves `out` empty for an empty state. */
 static void write_state(const struct alert_state *s, struct buf *out) {
     struct json_writer w;
     json_writer_init(&w, out);
@@ -65,15 +93,17 @@ static void write_state(const struct alert_state *s, struct buf *out) {
         json_end(&w, '}');
     }
     json_end(&w, ']');
+    const size_t cursors = write_cursors(s, &w);
     json_end(&w, '}');
+    if (s->snoozed_until == 0 && s->count + cursors == 0)
+        buf_clear(out);
 }
 
 void alert_state_save(struct alert_state *s, struct engine *e, struct span queue) {
     if (!s->is_changed)
         return;
     struct buf json = {.max = SIZE_MAX};
-    if (s->snoozed_until != 0 || s->count > 0)
-        write_state(s, &json);
+    write_state(s, &json);
     const enum err err = engine_queue_set_alert_state(e, queue, buf_span(&json));
     s->is_changed = err != OK && err != ERR_NO_QUEUE;
     buf_release(&json);

@@ -1,5 +1,5 @@
-/* The part of a queue's alerting that survives a restart and a failover: its snooze and its open PagerDuty incidents.
- * The queue's record stores it as JSON. Internal to src/alerts/. Loop thread. */
+/* The part of a queue's alerting that survives a restart and a failover: its snooze, its open PagerDuty incidents and
+ * the progress of its announcements. The queue's record stores it as JSON. Internal to src/alerts/. Loop thread. */
 #pragma once
 
 #include "base/json.h"
@@ -14,6 +14,16 @@ struct incident {
     /* It covers the causes that appeared in this interval, which ends with its latest trigger. */
     int64_t since, until;
     int64_t clear_since; /* when its condition ended; 0: it has not. Not durable */
+    /* Other queues with the same error may join it until then. Not durable. */
+    uint64_t error_hash;
+    int64_t joinable_until;
+};
+
+/* An alert has announced the causes that appeared, or regressed, before `since`. */
+struct alert_cursor {
+    uint64_t receiver;
+    enum alert_kind kind;
+    int64_t since; /* 0: unused */
 };
 
 /* Zeros are an empty state. */
@@ -21,7 +31,8 @@ struct alert_state {
     int64_t snoozed_until; /* 0: no snooze */
     struct incident *incidents;
     size_t count;
-    bool is_changed; /* since it was last saved */
+    struct alert_cursor cursors[ALERTS_MAX]; /* by the index of the alert */
+    bool is_changed;                         /* since it was last saved */
 };
 
 /* Ignores what it does not understand. */

@@ -5,9 +5,9 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/percent.h"
+#include "engine/alert_state.h"
 #include "engine/dead_letters/distinctions.h"
 #include "engine/dead_letters/letters.h"
-#include "engine/reports.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/policy/push_policy.h"
 
@@ -71,14 +71,29 @@ struct span watch_name(const struct watch *w) {
     return span_of(w->name, w->name_bytes);
 }
 
+/* The stored cursor of alert i, or else one that starts at `since`. */
+static struct alert_cursor cursor_of(const struct alert_state *s, const struct alert_list *list,
+                                     size_t i, int64_t since) {
+    for (const struct alert_cursor *c = s->cursors; c < s->cursors + ALERTS_MAX; c++) {
+        if (c->kind == list->items[i].kind && c->receiver == list->receivers[i])
+            return *c;
+    }
+    return (struct alert_cursor){list->receivers[i], list->items[i].kind, since};
+}
+
 void watch_set_alerts(struct watch *w, struct alert_list *list, int64_t since, uint64_t opened) {
     struct alert_told told[ALERTS_MAX] = {0};
+    struct alert_cursor cursors[ALERTS_MAX] = {0};
     for (size_t i = 0; i < list->count; i++) {
         int before = alert_list_find(w->alerts, list->items[i].kind, list->receivers[i]);
-        told[i] =
-            before >= 0 ? w->told[before] : (struct alert_told){.since = since, .opened = opened};
+        told[i] = before >= 0 ? w->told[before] : (struct alert_told){.opened = opened};
+        if (alert_is_about_causes(list->items[i].kind))
+            cursors[i] =
+                cursor_of(&w->state, list, i, MAX(since, 1)); /* a test clock starts at 0 */
     }
     memcpy(w->told, told, sizeof told);
+    memcpy(w->state.cursors, cursors, sizeof cursors);
+    w->state.is_changed = true;
     list->references++;
     alert_list_unref(w->alerts);
     w->alerts = list;
@@ -90,30 +105,35 @@ static const struct deaths_sample *sample_back(const struct watch *w, size_t n) 
     return &w->samples[(w->sample_next + WATCH_SAMPLES - 1 - n) % WATCH_SAMPLES];
 }
 
-void watch_look(struct watch *w, const struct queue_view *q, int64_t now) {
-    bool goes_back = w->sample_count > 0 && sample_back(w, 0)->at > now;
-    if (goes_back || q->deaths < w->deaths_seen)
+void watch_look(struct watch *w, struct deaths_sample sample) {
+    if (sample.at < w->latest.at || sample.deaths < w->latest.deaths ||
+        sample.muted < w->latest.muted)
         w->sample_count = 0; /* a test's clock, or a new queue with the same name */
-    if (w->sample_count == 0 || now - sample_back(w, 0)->at >= SAMPLE_MS) {
-        w->samples[w->sample_next] = (struct deaths_sample){.at = now, .deaths = q->deaths};
+    if (w->sample_count == 0 || sample.at - sample_back(w, 0)->at >= SAMPLE_MS) {
+        w->samples[w->sample_next] = sample;
         w->sample_next = (w->sample_next + 1) % WATCH_SAMPLES;
         if (w->sample_count < WATCH_SAMPLES)
             w->sample_count++;
     }
-    if (q->deaths != w->deaths_seen || goes_back) {
-        w->deaths_seen = q->deaths;
-        w->died_at = now;
-    }
+    w->latest = sample;
 }
 
-/* Since the newest sample that is a minute old, or the oldest there is. */
-static uint64_t deaths_a_minute(const struct watch *w, const struct queue_view *q, int64_t now) {
-    for (size_t i = 0; i < w->sample_count; i++) {
-        const struct deaths_sample *s = sample_back(w, i);
-        if (now - s->at >= MINUTE_MS || i + 1 == w->sample_count)
-            return q->deaths - s->deaths;
-    }
-    return 0;
+/* The newest sample that is a minute old, or the oldest there is. */
+static const struct deaths_sample *minute_ago(const struct watch *w) {
+    size_t i = 0;
+    while (i + 1 < w->sample_count && w->latest.at - sample_back(w, i)->at < MINUTE_MS)
+        i++;
+    return sample_back(w, i);
+}
+
+static uint64_t deaths_a_minute(const struct watch *w) {
+    return w->latest.deaths - minute_ago(w)->deaths;
+}
+
+/* A late error can mute a death of an earlier minute. */
+static uint64_t unmuted_deaths_a_minute(const struct watch *w) {
+    const uint64_t deaths = deaths_a_minute(w), muted = w->latest.muted - minute_ago(w)->muted;
+    return deaths - MIN(muted, deaths);
 }
 
 /* -- causes ---------------------------------------------------------------------------------- */
@@ -146,7 +166,8 @@ struct causes {
     struct distinctions distinctions;
     enum alert_kind kind;
     int64_t since, until;
-    size_t unresolved; /* of the n */
+    bool is_owned_only; /* omits the causes that another queue reports */
+    size_t unresolved;  /* of the n */
     size_t muted;
     size_t n;                 /* all of them: CAUSES_SHOWN are written */
     char key[GROUP_KEY_SIZE]; /* of the last group written */
@@ -169,12 +190,17 @@ static bool is_silenced(const struct causes *c, const struct group_view *g) {
 }
 
 static bool is_all_muted(const struct causes *c) {
-    return (c->kind == ALERT_DEAD_LETTER || c->kind == ALERT_RATE) && c->n == 0 && c->muted > 0;
+    return c->kind == ALERT_RATE && c->n == 0 && c->muted > 0;
+}
+
+static bool has_other_owner(struct engine *e, const struct group_view *g) {
+    struct queue_view owner;
+    return !span_equal(g->source, g->queue) && engine_queue_brief(e, g->source, &owner) == OK;
 }
 
 static bool is_listed(const struct causes *c, const struct group_view *g) {
     int64_t at = c->kind == ALERT_NEW_GROUP ? g->first_seen : g->regressed_at;
-    if (is_silenced(c, g))
+    if (is_silenced(c, g) || (c->is_owned_only && has_other_owner(c->distinctions.engine, g)))
         return false;
     if ((c->kind == ALERT_NEW_GROUP) == (g->regressed_at == 0) && at > 0)
         at = MAX(at, g->announce_at);
@@ -225,9 +251,10 @@ static void add_groups(struct causes *c, const struct watch *w, struct engine *e
                  : c->kind == ALERT_REGRESSED_GROUP ? GROUPS_BY_LAST_SEEN
                                                     : GROUPS_BY_COUNT,
         .with_empty = alert_is_about_causes(c->kind),
-        .limit = LIMIT_BATCH,
+        .limit = alert_is_about_causes(c->kind) ? 2 * LIMIT_GROUPS : LIMIT_BATCH,
     };
     uint64_t ignored;
+    c->is_owned_only = w->is_default && alert_is_about_causes(c->kind);
     c->distinctions = (struct distinctions){.engine = e};
     engine_groups(e, now, &query, add_cause, c, &ignored);
     distinctions_release(&c->distinctions);
@@ -287,26 +314,23 @@ static bool is_endpoint_gone(const struct queue_view *q) {
 }
 
 /* The default covers both a queue and its dead-letter queue, but only the letters' owner reports them. */
-static bool leaves_to_owner(const struct watch *w, const struct alert *a,
-                            const struct queue_view *q) {
-    bool is_about_letters = alert_is_about_causes(a->kind) || a->kind == ALERT_DEAD_LETTER;
-    return w->is_default && is_about_letters && q->dead_letters > 0 && q->owned_letters == 0;
+static bool has_old_letter(const struct watch *w, const struct engine *e, const struct alert *a,
+                           const struct queue_view *q, int64_t now) {
+    if (w->is_default && q->owned_letters == 0)
+        return false;
+    const int64_t oldest = engine_oldest_unmuted_death(e, q->name);
+    return oldest != 0 && now - oldest >= a->after_ms;
 }
 
 /* Whether it has something to tell, as far as the queue itself shows. */
-static bool may_hold(const struct watch *w, const struct alert *a, struct alert_told *t,
-                     const struct queue_view *q, int64_t now) {
-    int64_t oldest = q->oldest_death_at, kept_from = q->oldest_retained_at;
-    if (leaves_to_owner(w, a, q))
-        return false;
+static bool may_hold(const struct watch *w, const struct engine *e, const struct alert *a,
+                     struct alert_told *t, const struct queue_view *q, int64_t now) {
+    int64_t kept_from = q->oldest_retained_at;
     switch (a->kind) {
     case ALERT_DEAD_LETTER:
-        return oldest != 0 && now - oldest >= a->after_ms;
+        return has_old_letter(w, e, a, q, now);
     case ALERT_RATE:
-        return deaths_a_minute(w, q, now) >= a->per_minute;
-    case ALERT_NEW_GROUP:
-    case ALERT_REGRESSED_GROUP:
-        return w->died_at >= t->since || w->announce_at >= t->since;
+        return unmuted_deaths_a_minute(w) >= a->per_minute;
     case ALERT_OLDEST_AGE:
         return kept_from != 0 && (double)(now - kept_from) * MILLION >=
                                      (double)q->policy->keep_dead_ms * a->share_ppm;
@@ -314,6 +338,8 @@ static bool may_hold(const struct watch *w, const struct alert *a, struct alert_
         return q->soonest_expiry != 0 && q->soonest_expiry - now <= a->within_ms;
     case ALERT_BREAKER_OPENED:
         return q->breaker != BREAKER_CLOSED || q->breaker_opened > t->opened || is_endpoint_gone(q);
+    case ALERT_NEW_GROUP:
+    case ALERT_REGRESSED_GROUP:
     case ALERT_REDRIVE_STOPPED:
         return true;
     case ALERT_SOURCE_FAILING:
@@ -337,7 +363,7 @@ static void say(struct buf *out, const struct watch *w, const struct alert *a,
                    q->dead_letters, age_s);
         break;
     case ALERT_RATE: {
-        const uint64_t count = deaths_a_minute(w, q, now);
+        const uint64_t count = unmuted_deaths_a_minute(w);
         buf_printf(out, ": %" PRIu64 " %s dead-lettered within a minute", count,
                    count == 1 ? "message" : "messages");
         break;
@@ -400,7 +426,7 @@ static void write_body(struct watch *w, const struct alert *a, const struct queu
     member_put_number(out, "dead", q->dead_letters);
     put_time(out, "oldest_death", q->oldest_death_at);
     put_time(out, "soonest_expiry", q->soonest_expiry);
-    member_put_number(out, "deaths_a_minute", deaths_a_minute(w, q, now));
+    member_put_number(out, "deaths_a_minute", deaths_a_minute(w));
     if (a->kind == ALERT_BREAKER_OPENED) {
         member_put_text(out, "breaker", span_str(breaker_state_name(q->breaker)));
         member_put_text(out, "breaker_cause", q->breaker_cause);
@@ -433,16 +459,30 @@ void watch_write_test(struct span queue, enum alert_kind kind, struct span desk_
     json_end(&w, '}');
 }
 
+static bool is_held_back(const struct watch *w, size_t i, int64_t now) {
+    const int64_t at = w->told[i].at;
+    return now < w->state.snoozed_until ||
+           (at != 0 && at <= now && now < at + w->alerts->items[i].repeat_ms);
+}
+
+static void move_cursor(struct watch *w, size_t i, int64_t now) {
+    w->state.is_changed |= w->state.cursors[i].since != now;
+    w->state.cursors[i].since = now;
+}
+
+bool watch_has_news(struct watch *w, size_t i, int64_t now) {
+    if (w->state.cursors[i].since > now) /* the clock was set back */
+        move_cursor(w, i, now);
+    return w->cause_event_at >= w->state.cursors[i].since && !is_held_back(w, i, now);
+}
+
 bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_view *q,
                struct stopped_jobs *stopped, int64_t now, struct buf *body) {
     const struct alert *a = &w->alerts->items[i];
-    struct alert_told *t = &w->told[i];
-    w->announce_at = engine_last_announcement(e);
-    if (!may_hold(w, a, t, q, now) || now < w->state.snoozed_until ||
-        (t->at != 0 && t->at <= now && now < t->at + a->repeat_ms))
+    if (!may_hold(w, e, a, &w->told[i], q, now) || is_held_back(w, i, now))
         return false;
     struct causes c;
-    causes_init(&c, a->kind, t->since, now);
+    causes_init(&c, a->kind, w->state.cursors[i].since, now);
     c.desk = w->desk_url;
     if (a->kind == ALERT_REDRIVE_STOPPED)
         add_stopped(&c, w, e, stopped, now);
@@ -457,7 +497,7 @@ bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_v
     if (holds && engine_queue(e, watch_name(w), &again) == OK)
         write_body(w, a, &again, &c, now, body);
     else if (is_news)
-        t->since = now;
+        move_cursor(w, i, now);
     buf_release(&c.out);
     return holds;
 }
@@ -473,7 +513,7 @@ bool watch_persists(const struct watch *w, struct engine *e, size_t i, const str
     if (a->kind == ALERT_BREAKER_OPENED)
         return q->breaker != BREAKER_CLOSED || is_endpoint_gone(q);
     const bool is_about_queue = a->kind != ALERT_REDRIVE_STOPPED && !alert_is_about_causes(a->kind);
-    if (is_about_queue && !may_hold(w, a, &t, q, now))
+    if (is_about_queue && !may_hold(w, e, a, &t, q, now))
         return false;
     struct causes c;
     causes_init(&c, a->kind, incident->since, incident->until);
@@ -489,8 +529,9 @@ bool watch_persists(const struct watch *w, struct engine *e, size_t i, const str
 
 void watch_told(struct watch *w, size_t i, const struct queue_view *q, int64_t now) {
     w->told[i] = (struct alert_told){.at = now,
-                                     .since = now,
                                      .opened = q->breaker_opened,
                                      .lost = w->source != NULL ? w->source->totals.lost : 0,
                                      .met_since = w->told[i].met_since};
+    if (alert_is_about_causes(w->alerts->items[i].kind))
+        move_cursor(w, i, now);
 }

@@ -13,7 +13,6 @@
 /* What an alert of the policy has told. */
 struct alert_told {
     int64_t at;        /* 0 = never */
-    int64_t since;     /* news begin here */
     uint64_t opened;   /* the breaker, by then */
     uint64_t lost;     /* the source's total, by then */
     int64_t met_since; /* of a source's condition; 0 = not met */
@@ -23,15 +22,10 @@ struct alert_told {
 #define WATCH_SAMPLES 40
 struct deaths_sample {
     int64_t at;
-    uint64_t deaths;
+    uint64_t deaths, muted;
 };
 
 struct source_status;
-
-/* True for the kinds that report each cause once. */
-static inline bool alert_is_about_causes(enum alert_kind k) {
-    return k == ALERT_NEW_GROUP || k == ALERT_REGRESSED_GROUP;
-}
 
 /* A parsed list of alerts. */
 struct alert_list {
@@ -60,9 +54,8 @@ struct watch {
     struct alert_state state;
     struct deaths_sample samples[WATCH_SAMPLES]; /* a ring */
     size_t sample_count, sample_next;
-    uint64_t deaths_seen; /* by the newest look; only deaths make or reopen a group */
-    int64_t died_at;      /* the look that saw the newest */
-    int64_t announce_at;  /* engine_last_announcement */
+    struct deaths_sample latest;
+    int64_t cause_event_at; /* the latest of engine_cause_events */
 };
 
 /* Redrives that stopped by themselves, found once a look when somebody asks. */
@@ -81,7 +74,9 @@ struct span watch_name(const struct watch *w);
 void watch_set_alerts(struct watch *w, struct alert_list *list, int64_t since, uint64_t opened);
 
 /* Notes what the queue looks like now; before watch_ask. */
-void watch_look(struct watch *w, const struct queue_view *q, int64_t now);
+void watch_look(struct watch *w, struct deaths_sample sample);
+/* True if alert i, which is about causes, may have causes to announce and is not held back. Cheap. */
+bool watch_has_news(struct watch *w, size_t i, int64_t now);
 
 /* True when alert i has something to tell, which is appended to `body` as JSON (ALERT_BODY_MAX). */
 bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_view *q,

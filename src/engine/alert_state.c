@@ -1,10 +1,11 @@
-/* The durable state of a queue's alerts, which the engine stores without interpreting it. */
 #include "engine/alert_state.h"
 
+#include "base/clock.h"
 #include "engine/engine_int.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 enum err engine_queue_set_alert_state(struct engine *e, struct span queue, struct span state) {
     const struct queue *q = queue_by_name(&e->st, queue);
@@ -36,4 +37,41 @@ void engine_audit_snooze(struct engine *e, int64_t now, struct span queue, int64
                                       .result = span_str(result)};
     const enum err ignored = emit_audit_entry(e, LOG_USE_OPTIONAL, &entry);
     (void)ignored;
+}
+
+uint64_t engine_cause_event_count(const struct engine *e) {
+    return e->st.cause_events;
+}
+
+void engine_cause_events(const struct engine *e, int64_t since,
+                         void (*f)(void *ctx, struct span queue, int64_t at), void *ctx) {
+    for (const struct group *g = NULL; (g = group_next_in(&e->st, NULL, g));) {
+        const struct record_group *r = &g->image;
+        const int64_t seen_at = MAX(r->first_seen, r->regressed_at);
+        const int64_t at = r->announce_at == TIME_NEVER ? seen_at : MAX(seen_at, r->announce_at);
+        if (at < since)
+            continue;
+        f(ctx, group_owner(&e->st, g), at);
+        for (const struct group *part = NULL; (part = cause_next_in(&e->st, r->key, NULL, part));) {
+            const struct queue *q = queue_at(&e->st, part->queue);
+            if (part->image.source.n > 0)
+                f(ctx, span_of(q->name, q->name_bytes), at);
+        }
+    }
+}
+
+uint64_t engine_muted_deaths(const struct engine *e, struct span queue) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    return q != NULL ? q->muted_deaths : 0;
+}
+
+int64_t engine_oldest_unmuted_death(const struct engine *e, struct span queue) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    int64_t oldest = TIME_NEVER;
+    for (const struct group *g = NULL; q != NULL && (g = group_next_in(&e->st, q, g));) {
+        const struct group *primary = cause_primary(&e->st, g->image.key);
+        if (primary != NULL && !primary->image.rules.is_muted)
+            oldest = MIN(oldest, group_oldest_death(&e->st, g));
+    }
+    return oldest != TIME_NEVER ? oldest : 0;
 }

@@ -1,4 +1,4 @@
-/* The audit entry of a snooze. Loop thread. */
+/* The engine's support for alerts. Loop thread. */
 #pragma once
 
 #include "engine/engine.h"
@@ -6,3 +6,15 @@
 /* 0 seconds is the end of a snooze. A full disk does not prevent a snooze, so the entry is then omitted. */
 void engine_audit_snooze(struct engine *e, int64_t now, struct span queue, int64_t seconds,
                          const struct act *act);
+
+/* Grows whenever a cause appears or regresses, or the time of its announcement changes. */
+uint64_t engine_cause_event_count(const struct engine *e);
+/* Calls f for each cause whose latest such event is at `since` or later, with each queue that owns or stores its letters.
+ * f must not change the engine. */
+void engine_cause_events(const struct engine *e, int64_t since,
+                         void (*f)(void *ctx, struct span queue, int64_t at), void *ctx);
+
+/* A counter of the queue's deaths in muted causes. Only differences within one run of the server are meaningful. */
+uint64_t engine_muted_deaths(const struct engine *e, struct span queue);
+/* The time of death of the queue's oldest letter whose cause is not muted, or 0. */
+int64_t engine_oldest_unmuted_death(const struct engine *e, struct span queue);

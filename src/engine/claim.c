@@ -97,7 +97,7 @@ static void note_claimer(struct queue *q, int64_t now, struct span version) {
         if (c->at < oldest->at)
             oldest = c;
     }
-    oldest->at = now;
+    oldest->first_at = oldest->at = now;
     oldest->bytes = (uint8_t)version.n;
     memcpy(oldest->version, version.p, version.n);
 }

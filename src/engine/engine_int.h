@@ -67,6 +67,7 @@ struct engine {
     uint64_t begun;                 /* engine_begin: the queue it has come to */
     uint32_t made_way;              /* engine_queue_is_free: messages removed since engine_trim */
     uint64_t emptied_seen;          /* st.emptied_groups when no group could be forgotten */
+    uint32_t emptied_seen_share;    /* for this share or a larger one (group_quota.h) */
     struct long_stories {
         uint64_t *ids; /* of messages */
         size_t count, cap;

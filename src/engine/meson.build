@@ -67,6 +67,8 @@ core_sources += files(
   'dead_letters/error_queue.c',
   'dead_letters/error_report.c',
   'dead_letters/group_search.c',
+  'dead_letters/group_versions.c',
+  'dead_letters/group_quota.c',
   'dead_letters/group_rules.c',
   'dead_letters/groups.c',
   'dead_letters/import.c',

@@ -60,6 +60,3 @@ struct report_stats {
     int64_t last_at[REPORT_OUTCOME_COUNT];
 };
 struct report_stats engine_report_stats(const struct engine *e);
-
-/* The latest `announce_at` of any cause (struct group_view). */
-int64_t engine_last_announcement(const struct engine *e);

@@ -3,7 +3,7 @@
 #include "engine/dead_letters/regroup.h"
 #include "model/policy/policy_extensions.h"
 
-enum { GROUPS_COMPARED_MAX = 1000 };
+enum { GROUPS_COMPARED_MAX = 1000, RECENT_MS = 7 * 24 * 3600 * 1000 };
 
 void group_read_cause(const struct engine *e, struct failure_facts facts,
                       struct failure_cause *ret) {
@@ -25,7 +25,22 @@ static bool is_in_use(const struct engine_state *st, uint64_t key) {
     return !cause_is_empty(st, key) || group_must_stay(st, g);
 }
 
-static struct group_search_result search_similar(const struct engine_state *st,
+/* A fixed bug is no evidence about a later failure. A group without letters therefore counts only if the same lines failed recently,
+ * as when letters are consumed at once. A learned pattern lasts longer, so that its regressions and its triage stay with it. */
+static bool is_evidence(const struct engine_state *st, int64_t now, const struct group *g,
+                        const struct cause_signature *failure) {
+    const struct record_group *r = &g->image;
+    for (const struct group *part = NULL; (part = cause_next_in(st, r->key, NULL, part));)
+        if (part->count + part->open > 0)
+            return true;
+    const bool is_recent = now - r->last_seen < RECENT_MS,
+               has_same_lines = r->lines == failure->lines;
+    if (r->pattern.n == 0 || memchr(r->pattern.p, *PATTERN_ANY, r->pattern.n) == NULL)
+        return is_recent && has_same_lines;
+    return is_recent || (has_same_lines && r->lines != 0) || group_must_stay(st, g);
+}
+
+static struct group_search_result search_similar(const struct engine_state *st, int64_t now,
                                                  const struct queue *q,
                                                  struct failure_cause *cause) {
     struct cause_search search = {.cause = cause};
@@ -33,7 +48,8 @@ static struct group_search_result search_similar(const struct engine_state *st,
     for (size_t n = 0; place != 0 && n < GROUPS_COMPARED_MAX; n++) {
         const struct group *g = group_at(st, place);
         const struct cause_signature signature = {g->image.site, g->image.lines, g->image.pattern};
-        if (cause_search_offer(&search, g->image.key, &signature))
+        if (signature.site == cause->signature.site && is_evidence(st, now, g, &cause->signature) &&
+            cause_search_offer(&search, g->image.key, &signature))
             break;
         place = g->next_of_queue;
     }
@@ -41,7 +57,7 @@ static struct group_search_result search_similar(const struct engine_state *st,
                                         .replaces_pattern = search.is_new_variable};
 }
 
-struct group_search_result group_search(const struct engine *e, const struct queue *q,
+struct group_search_result group_search(const struct engine *e, int64_t now, const struct queue *q,
                                         const struct failure_facts *facts,
                                         struct failure_cause *cause) {
     const bool is_supported = log_allows_format(e->log, GROUP_SIGNATURE_FORMAT);
@@ -55,5 +71,5 @@ struct group_search_result group_search(const struct engine *e, const struct que
         return (struct group_search_result){0};
     }
     const struct queue *owner = queue_by_name(&e->st, facts->queue);
-    return search_similar(&e->st, owner != NULL ? owner : q, cause);
+    return search_similar(&e->st, now, owner != NULL ? owner : q, cause);
 }

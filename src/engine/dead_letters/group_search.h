@@ -14,6 +14,6 @@ struct group_search_result {
 };
 
 /* Updates the key and the pattern of `cause`, which was read from `facts`. `q` stores the letter. */
-struct group_search_result group_search(const struct engine *e, const struct queue *q,
+struct group_search_result group_search(const struct engine *e, int64_t now, const struct queue *q,
                                         const struct failure_facts *facts,
                                         struct failure_cause *cause);

@@ -1,9 +1,12 @@
 /* Cause groups: where a death belongs, and what people see and say of them. */
 #include "engine/storage/space.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "engine/dead_letters/group_list.h"
+#include "engine/dead_letters/group_quota.h"
 #include "engine/dead_letters/group_search.h"
+#include "engine/dead_letters/group_versions.h"
 #include "engine/dead_letters/regroup.h"
 #include "engine/records/types.h"
 #include "engine/reports/late_error.h"
@@ -14,39 +17,6 @@
 #include <stdlib.h>
 
 /* -- where a death belongs ------------------------------------------------------------------- */
-
-/* The one that has been quiet for longest, of those that say nothing to anybody; 0 = none. */
-static uint32_t find_forgettable(struct engine *e, uint64_t kept) {
-    if (e->emptied_seen == e->st.emptied_groups)
-        return 0; /* none became empty since there was none */
-    const struct group *quietest = NULL;
-    for (uint32_t i = 1; i <= e->st.group_count; i++) {
-        const struct group *g = e->st.groups[i];
-        if (!g || !group_is_empty(g) || group_must_stay(&e->st, g) || g->image.key == kept ||
-            !cause_is_empty(&e->st, g->image.key))
-            continue;
-        if (!quietest || g->image.last_seen < quietest->image.last_seen)
-            quietest = g;
-    }
-    if (!quietest)
-        e->emptied_seen = e->st.emptied_groups;
-    return quietest ? quietest->number : 0;
-}
-
-/* The place of a worker version in the group's table; a new one is added to the image. */
-static uint8_t version_place(struct record_group *image, struct span version, bool *ret_is_new) {
-    *ret_is_new = false;
-    if (version.n == 0)
-        return VERSION_NONE;
-    for (uint8_t i = 0; i < image->version_count; i++)
-        if (span_equal(image->versions[i].name, version))
-            return i;
-    if (image->version_count == GROUP_VERSIONS_STORED)
-        return VERSION_NONE;
-    image->versions[image->version_count] = (struct group_version){.name = version};
-    *ret_is_new = true;
-    return image->version_count++;
-}
 
 static void begin_group(struct engine *e, int64_t now, const struct queue *q,
                         const struct failure_facts *facts, uint64_t key, struct group_choice *c) {
@@ -67,17 +37,28 @@ static void begin_group(struct engine *e, int64_t now, const struct queue *q,
     c->is_written = true;
 }
 
-/* Another letter came to a group that was done with. */
-static bool reopen(const struct engine *e, int64_t now, struct record_group *image) {
-    if (image->state != GROUP_RESOLVED && !cause_is_empty(&e->st, image->key))
+/* The time of death cannot date an alert, because a source collects its letters later. */
+static void announce(const struct engine *e, int64_t at, struct record_group *image) {
+    if (log_allows_format(e->log, GROUP_RULES_FORMAT))
+        image->announce_at = at;
+}
+
+/* Reopens a resolved group for a new letter. The alert waits for a failure on a current version. True if the image changed. */
+static bool reopen(const struct engine *e, int64_t now, const struct queue *q, struct span version,
+                   struct record_group *image) {
+    const bool regresses = (image->state == GROUP_RESOLVED || cause_is_empty(&e->st, image->key)) &&
+                           (image->total != 0 || image->moved_in_seq != 0);
+    if (!regresses && image->announce_at != TIME_NEVER)
         return false;
-    if (image->total == 0 && image->moved_in_seq == 0)
-        return false;
-    image->state = GROUP_OPEN;
-    image->state_at = now;
-    image->regressed_at = now;
-    image->quiet_ms = now > image->last_seen ? now - image->last_seen : 0;
-    return true;
+    const bool is_superseded = group_version_is_superseded(q, now, image, version);
+    announce(e, is_superseded ? TIME_NEVER : now, image);
+    if (regresses) {
+        image->state = GROUP_OPEN;
+        image->state_at = now;
+        image->regressed_at = now;
+        image->quiet_ms = now > image->last_seen ? now - image->last_seen : 0;
+    }
+    return regresses || !is_superseded;
 }
 
 /* An upgraded group (letter_upgrade.h) has a key that was derived from the name of its dead-letter
@@ -90,10 +71,13 @@ static struct group *find_group(const struct engine *e, const struct queue *q, s
     return g;
 }
 
-static void finish_choice(struct group_choice *ret, struct span worker_version) {
-    bool is_new_version;
-    ret->version = version_place(&ret->image, worker_version, &is_new_version);
-    ret->is_written |= is_new_version;
+static void finish_choice(const struct engine *e, struct group_choice *ret,
+                          struct span worker_version) {
+    ret->version = group_version_find(&ret->image, worker_version);
+    if (ret->version == VERSION_NONE && worker_version.n > 0) {
+        ret->version = group_version_add(&e->st, &ret->image, worker_version);
+        ret->is_written |= ret->version != VERSION_NONE;
+    }
     ret->group = ret->image.group;
     if (ret->forgotten)
         ret->bytes += log_record_bytes(STATE_RECORD_BYTES, 0);
@@ -128,12 +112,10 @@ static bool widen_group(struct engine *e, const struct failure_cause *cause,
 }
 
 /* True if a new group fits, if necessary in place of an empty one that is not of the cause `kept`. */
-static bool make_room(struct engine *e, uint64_t kept, struct group_choice *c) {
-    if (!space_allows_diagnostics(e, 0))
-        return false;
-    if (e->st.live_groups >= LIMIT_GROUPS)
-        c->forgotten = find_forgettable(e, kept);
-    return e->st.live_groups < LIMIT_GROUPS || c->forgotten != 0;
+static bool make_room(struct engine *e, const struct queue *q, struct span owner, uint64_t key,
+                      uint64_t kept, struct group_choice *c) {
+    return space_allows_diagnostics(e, 0) &&
+           group_quota_admit(e, q, owner, key, kept, &c->forgotten);
 }
 
 /* Begins a group that looks like `model`. */
@@ -163,10 +145,11 @@ bool group_choose_routed(struct engine *e, int64_t now, const struct queue *q,
     if (g) {
         ret->image = g->image;
         ret->image.group = g->number;
-        ret->is_written = stays && reopen(e, now, &ret->image);
-    } else if (make_room(e, model->key, ret)) {
+        ret->is_written = stays && reopen(e, now, q, worker_version, &ret->image);
+    } else if (make_room(e, q, group_owner(&e->st, route->model), key, model->key, ret)) {
         begin_like(e, now, q, route->model, key, ret);
         ret->image.title = route->title;
+        announce(e, stays ? now : 0, &ret->image);
     } else {
         return false;
     }
@@ -177,7 +160,7 @@ bool group_choose_routed(struct engine *e, int64_t now, const struct queue *q,
             (struct group_rules){.split_from = model->key, .is_muted = model->rules.is_muted};
     }
     mark_mixed(route->is_mixed, ret);
-    finish_choice(ret, worker_version);
+    finish_choice(e, ret, worker_version);
     return true;
 }
 
@@ -190,14 +173,14 @@ void group_choose_for(struct engine *e, int64_t now, const struct queue *q,
                                         .fingerprint = span_str(OTHER_CAUSES_TITLE)};
     struct failure_cause *cause = &e->chosen_cause;
     group_read_cause(e, *facts, cause);
-    struct group_search_result match = group_search(e, q, facts, cause);
+    struct group_search_result match = group_search(e, now, q, facts, cause);
     struct group *g = find_group(e, q, facts->queue, &cause->key);
     struct group_route route;
     if (group_route(e, cause->key, subject, &route) &&
         group_choose_routed(e, now, q, &route, worker_version, stays, ret))
         return;
     *ret = (struct group_choice){0};
-    if (!g && !make_room(e, 0, ret)) {
+    if (!g && !make_room(e, q, facts->queue, cause->key, cause->key, ret)) {
         facts = &other;
         match = (struct group_search_result){0};
         group_read_cause(e, *facts, cause);
@@ -206,16 +189,17 @@ void group_choose_for(struct engine *e, int64_t now, const struct queue *q,
     if (g) {
         ret->image = g->image;
         ret->image.group = g->number;
-        ret->is_written = stays && reopen(e, now, &ret->image);
+        ret->is_written = stays && reopen(e, now, q, worker_version, &ret->image);
         if (ret->is_written)
             placeholder_delay_alerts(e, now, facts, &ret->image);
         ret->is_written |= widen_group(e, cause, match, &ret->image);
     } else {
         begin_group(e, now, q, facts, cause->key, ret);
         describe_group(e, cause, &ret->image);
+        announce(e, stays ? now : 0, &ret->image);
         placeholder_delay_alerts(e, now, facts, &ret->image);
     }
-    finish_choice(ret, worker_version);
+    finish_choice(e, ret, worker_version);
 }
 
 void group_choose(struct engine *e, int64_t now, const struct queue *q,
@@ -234,12 +218,13 @@ bool group_choose_like(struct engine *e, int64_t now, const struct queue *to,
         ret->image = g->image;
         ret->image.group = g->number;
         mark_mixed(from->image.is_explicit, ret);
-    } else if (e->st.live_groups < LIMIT_GROUPS || make_room(e, from->image.key, ret)) {
+    } else if (e->st.live_groups < LIMIT_GROUPS ||
+               make_room(e, to, group_owner(&e->st, from), key, from->image.key, ret)) {
         begin_like(e, now, to, from, key, ret);
     } else {
         return false;
     }
-    finish_choice(ret, worker_version);
+    finish_choice(e, ret, worker_version);
     return true;
 }
 

@@ -1,7 +1,9 @@
 #include "engine/reports/late_error.h"
 
+#include "base/clock.h"
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/error_report.h"
+#include "engine/dead_letters/group_versions.h"
 #include "engine/dead_letters/regroup.h"
 #include "engine/masking.h"
 #include "engine/records/types.h"
@@ -24,7 +26,7 @@ static bool expects_reports(const struct engine *e) {
 void placeholder_delay_alerts(const struct engine *e, int64_t now,
                               const struct failure_facts *facts, struct record_group *image) {
     if (error_is_placeholder(facts->error_class, facts->error, facts->detail) && expects_reports(e))
-        image->announce_at = now + PLACEHOLDER_GRACE_MS;
+        image->announce_at = MAX(image->announce_at, now + PLACEHOLDER_GRACE_MS);
 }
 
 /* -- the history ------------------------------------------------------------------------------- */
@@ -88,23 +90,12 @@ struct move {
     uint8_t storage[LIMIT_WORKER];
 };
 
-static uint8_t version_index(const struct record_group *r, struct span version) {
-    for (uint8_t i = 0; i < r->version_count; i++)
-        if (span_equal(r->versions[i].name, version))
-            return i;
-    return VERSION_NONE;
-}
-
 /* 0 if the cause has no letters. */
 static int64_t oldest_death(const struct engine_state *st, uint64_t key) {
-    int64_t oldest = 0;
-    for (const struct group *g = NULL; (g = cause_next_in(st, key, NULL, g));) {
-        const uint32_t firsts[] = {letters_first(st, &g->dead), letters_first(st, &g->moved)};
-        for (size_t k = 0; k < 2; k++)
-            if (firsts[k] != 0 && (oldest == 0 || letter_at(st, firsts[k])->died_at < oldest))
-                oldest = letter_at(st, firsts[k])->died_at;
-    }
-    return oldest;
+    int64_t oldest = TIME_NEVER;
+    for (const struct group *g = NULL; (g = cause_next_in(st, key, NULL, g));)
+        oldest = MIN(oldest, group_oldest_death(st, g));
+    return oldest != TIME_NEVER ? oldest : 0;
 }
 
 /* Open letters are in neither set, so any of them counts. */
@@ -126,7 +117,7 @@ static void leave_cause(struct engine *e, const struct move *m, const struct que
         return;
     struct record_group image = g->image;
     if (is_counted)
-        group_uncount_death(&image, m->died_at, version_index(&image, m->old_version));
+        group_uncount_death(&image, m->died_at, group_version_find(&image, m->old_version));
     const bool is_empty = cause_is_empty(&e->st, m->old_key);
     if (image.total == 0 && (q == m->home ? is_empty : group_is_empty(g)) &&
         !group_must_stay(&e->st, g)) {
@@ -189,9 +180,10 @@ static void join_home(struct engine *e, const struct slot *s, const struct recor
         c.image.regressed_at = g->image.regressed_at;
         c.image.quiet_ms = g->image.quiet_ms;
         c.image.announce_at = g->image.announce_at;
-    } else if (g == NULL || c.image.regressed_at == m->now) {
-        c.image.announce_at = m->now; /* alerts have already looked at the time of the death */
     }
+    const struct group *old = cause_primary(&e->st, m->old_key);
+    if (c.image.rules.is_muted && old != NULL && !old->image.rules.is_muted)
+        queue_at(&e->st, m->home->place)->muted_deaths++;
     join_cause(e, m, &c);
     m->home_group = c.group;
 }
@@ -210,7 +202,7 @@ static void move_copy(struct engine *e, const struct slot *s, const struct move 
     const struct queue *q = queue_at(&e->st, s->queue);
     const struct group *home = group_by_number(&e->st, m->home_group);
     struct group_choice c = {.group = home->number,
-                             .version = version_index(&home->image, m->version),
+                             .version = group_version_find(&home->image, m->version),
                              .image = home->image};
     if (q != m->home && !group_choose_like(e, m->now, q, home, m->version, &c))
         return;

@@ -44,10 +44,6 @@ struct report_stats engine_report_stats(const struct engine *e) {
     return stats;
 }
 
-int64_t engine_last_announcement(const struct engine *e) {
-    return e->st.last_announcement;
-}
-
 static void count_outcome(struct engine *e, int64_t now, enum report_outcome outcome) {
     e->reports.stats.outcomes[outcome]++;
     e->reports.stats.last_at[outcome] = now;

@@ -2,6 +2,7 @@
  * come: it is there without one until then, and is counted by the letters all the same. */
 #include "engine/state/state.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 
 #include <assert.h>
@@ -49,6 +50,7 @@ static void link_to_queue(struct engine_state *st, struct group *g, struct queue
     if (g->next_of_queue)
         group_at(st, g->next_of_queue)->previous_of_queue = g->place;
     q->first_group = g->place;
+    q->groups++;
 }
 
 struct group *group_of_record(struct engine_state *st, uint32_t number, struct queue *q) {
@@ -69,6 +71,7 @@ struct group *group_of_record(struct engine_state *st, uint32_t number, struct q
 
 static void unlink_from_queue(struct engine_state *st, struct group *g) {
     struct queue *q = queue_at(st, g->queue);
+    q->groups--;
     if (q->dead_trim_group == g->place) { /* a walk goes on behind it */
         q->dead_trim_group = g->next_of_queue;
         q->dead_trim_after = (struct letter_place){INT64_MIN, 0};
@@ -109,8 +112,8 @@ void apply_group(struct engine_state *st, const struct record_group *r, uint64_t
         hash_index_remove(&st->groups_by_source, g->place);
     if (r->moved_in_seq >= st->next_dead_seq)
         st->next_dead_seq = r->moved_in_seq + 1;
-    if (r->announce_at > st->last_announcement)
-        st->last_announcement = r->announce_at;
+    st->cause_events += g->position == 0 || r->regressed_at != g->image.regressed_at ||
+                        r->announce_at != g->image.announce_at;
     st->may_regroup |= r->rules.task != REGROUP_NONE;
     keep_texts(g, r);
     if (g->position == 0)
@@ -123,6 +126,15 @@ void apply_group(struct engine_state *st, const struct record_group *r, uint64_t
     g->image_bytes = bytes;
     if (follows_its_letters && r->source.n == 0)
         key_holds_update(st);
+}
+
+int64_t group_oldest_death(const struct engine_state *st, const struct group *g) {
+    const uint32_t firsts[] = {letters_first(st, &g->dead), letters_first(st, &g->moved)};
+    int64_t oldest = TIME_NEVER;
+    for (size_t k = 0; k < 2; k++)
+        if (firsts[k] != 0 && letter_at(st, firsts[k])->died_at < oldest)
+            oldest = letter_at(st, firsts[k])->died_at;
+    return oldest;
 }
 
 bool group_is_empty(const struct group *g) {

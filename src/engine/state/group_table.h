@@ -33,6 +33,8 @@ struct group *group_of_record(struct engine_state *st, uint32_t number, struct q
 void group_count_death(struct record_group *r, int64_t at, uint8_t version);
 void group_uncount_death(struct record_group *r, int64_t at, uint8_t version);
 void group_window(const struct group *g, int64_t now, uint64_t *ret_hour, uint64_t *ret_day);
+int64_t group_oldest_death(const struct engine_state *st,
+                           const struct group *g);           /* or TIME_NEVER */
 bool group_is_empty(const struct group *g);                  /* no letter names it */
 void group_remove(struct engine_state *st, struct group *g); /* it is empty */
 void groups_release(struct engine_state *st);

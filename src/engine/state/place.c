@@ -103,6 +103,8 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
     struct group *g = l->group ? group_at(st, l->group) : NULL;
     q->unsent += slot_set(s) == SET_UNSENT;
     q->not_returned += s->is_kept_copy;
+    if (g && l->version < GROUP_VERSIONS_STORED)
+        g->version_users[l->version]++;
     if (slot_is_letter(s, l)) {
         assert(g);
         g->count++;
@@ -140,6 +142,8 @@ static void leave_group(struct engine_state *st, struct queue *q, const struct s
     struct group *g = l->group ? group_at(st, l->group) : NULL;
     q->unsent -= slot_set(s) == SET_UNSENT;
     q->not_returned -= s->is_kept_copy;
+    if (g && l->version < GROUP_VERSIONS_STORED)
+        g->version_users[l->version]--;
     if (slot_is_letter(s, l)) {
         assert(g);
         g->count--;

@@ -161,10 +161,18 @@ static bool is_death(const struct record_state *r) {
            (e == EVENT_FAILED || e == EVENT_LEASE_EXPIRED || e == EVENT_EXPIRED);
 }
 
-static void count_event(struct queue *q, const struct record_state *r) {
+static void count_death(const struct engine_state *st, struct queue *q,
+                        const struct message_image *m) {
+    const struct group *g = group_by_number(st, m->letter.group);
+    q->deaths_by[m->reason]++;
+    q->muted_deaths += g != NULL && g->image.rules.is_muted;
+}
+
+static void count_event(const struct engine_state *st, struct queue *q,
+                        const struct record_state *r) {
     bool was_redriven = r->image.has_letter && r->image.letter.redrive_count > 0;
     if (is_death(r)) {
-        q->deaths_by[r->image.reason]++;
+        count_death(st, q, &r->image);
         q->redriven_died += was_redriven;
     }
     switch (r->event.event) {
@@ -447,7 +455,7 @@ static void count_message(struct engine_state *st, struct queue *q,
     case MESSAGE_COPIED:
         q->ledger.accepted++;
         if (r->image.state == STATE_DEAD) /* there was no room for it in its queue */
-            q->deaths_by[r->image.reason]++;
+            count_death(st, q, &r->image);
         if (r->image.letter.group)
             count_letter(st, q, &r->image.letter);
         break;
@@ -537,7 +545,7 @@ static void remember(struct engine_state *st, struct slot *s, const struct recor
 void apply_state(struct engine_state *st, const struct record_state *r, uint64_t position,
                  size_t bytes) {
     struct queue *q = queue_of_record(st, r->queue);
-    count_event(q, r);
+    count_event(st, q, r);
     job_count_event(st, r);
     note_dead_seq(st, &r->image.letter);
     if (is_death(r))

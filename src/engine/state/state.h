@@ -223,6 +223,7 @@ struct group {
     uint64_t emptied_seq; /* next_dead_seq when it last became empty; not in a checkpoint */
     uint32_t count_by[REASON_COUNT];
     uint64_t version_count[GROUP_VERSIONS_STORED]; /* letters now */
+    uint32_t version_users[GROUP_VERSIONS_STORED]; /* messages in any state */
     struct letter_set dead, moved;                 /* together `count` */
     uint64_t position;
     size_t image_bytes;
@@ -269,7 +270,7 @@ struct guard {
 
 /* A worker version that asked for work lately. */
 struct claimer {
-    int64_t at; /* 0 = unused */
+    int64_t first_at, at; /* 0 = unused */
     uint8_t bytes;
     char version[LIMIT_WORKER];
 };
@@ -304,7 +305,7 @@ struct queue {
     struct effective_policy effective;
     struct ledger ledger;
     uint64_t deliveries, failures;
-    uint64_t deaths_by[REASON_COUNT];
+    uint64_t deaths_by[REASON_COUNT], muted_deaths; /* muted_deaths is not durable */
     uint64_t redriven, redriven_succeeded, redriven_died;
     int64_t paused_at;
     char *pause_texts; /* by, then reason */
@@ -330,7 +331,7 @@ struct queue {
     uint64_t resent;                /* slots with is_resent */
     uint64_t unsent;                /* the size of SET_UNSENT */
     uint64_t not_returned;          /* outbound letters in STATE_SUCCEEDED */
-    uint32_t first_group;           /* place */
+    uint32_t first_group, groups;   /* place, count */
     struct claimer *claimers;       /* CLAIMERS, or NULL */
     int64_t claimed_at;             /* since the start */
     uint64_t count[STATE_COUNT];
@@ -392,10 +393,10 @@ struct engine_state {
 
     struct group **groups; /* by place; 0 is unused */
     uint32_t group_count, group_cap, live_groups;
-    uint64_t letter_arrivals;  /* how often a letter entered SET_DEAD; not durable */
-    uint64_t emptied_groups;   /* how often one became empty */
-    bool may_regroup;          /* false if no group has a regroup_task */
-    int64_t last_announcement; /* the highest announce_at */
+    uint64_t letter_arrivals; /* how often a letter entered SET_DEAD; not durable */
+    uint64_t emptied_groups;  /* how often one became empty */
+    bool may_regroup;         /* false if no group has a regroup_task */
+    uint64_t cause_events;    /* see engine_cause_event_count */
     uint32_t *free_groups;
     uint32_t free_group_count, free_group_cap;
     struct hash_index groups_by_number, groups_by_key, groups_by_source;

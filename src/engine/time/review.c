@@ -248,8 +248,10 @@ static bool review_group(struct step *t, uint32_t index) {
     if (!g)
         return true;
     struct any_record r = {RECORD_GROUP, .group = g->image};
-    const int64_t shift_ms = correct(t, &r.group.first_seen) + correct(t, &r.group.last_seen) +
-                             correct(t, &r.group.state_at) + correct(t, &r.group.regressed_at);
+    const int64_t shift_ms =
+        correct(t, &r.group.first_seen) + correct(t, &r.group.last_seen) +
+        correct(t, &r.group.state_at) + correct(t, &r.group.regressed_at) +
+        (r.group.announce_at != TIME_NEVER && correct(t, &r.group.announce_at));
     /* A death during the jump has pushed the earlier ones out of the rings. */
     if (r.group.minute_at > t->now / MINUTE_MS) {
         struct time_review *review = &t->engine->clock.review;

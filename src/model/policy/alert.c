@@ -168,7 +168,8 @@ static void read_alert(const struct json *v, size_t number, struct field_errors 
         memcpy(ret->secret, secret.p, secret.n);
     ret->secret_bytes = secret.n;
     ret->repeat_ms =
-        1000 * field_int(&f, "repeat_seconds", REPEAT_SECONDS_LEAST, YEAR_SECONDS, 3600);
+        1000 * field_int(&f, "repeat_seconds", REPEAT_SECONDS_LEAST, YEAR_SECONDS,
+                         alert_is_about_causes(ret->kind) ? ALERT_CAUSES_SECONDS : 3600);
 }
 
 /* -- all of them ----------------------------------------------------------------------------- */

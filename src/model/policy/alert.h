@@ -30,6 +30,13 @@ enum alert_kind {
 };
 #define ALERT_KIND_COUNT 12
 #define ALERT_LAG_DEFAULT 10000
+/* The default interval between alerts about causes. With the grace period for late errors, it stays below a minute. */
+#define ALERT_CAUSES_SECONDS 40
+
+/* True for the kinds that report each cause once. */
+static inline bool alert_is_about_causes(enum alert_kind k) {
+    return k == ALERT_NEW_GROUP || k == ALERT_REGRESSED_GROUP;
+}
 
 static inline bool alert_is_about_source(enum alert_kind k) {
     return k >= ALERT_SOURCE_FAILING;

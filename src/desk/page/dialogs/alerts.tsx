@@ -133,7 +133,7 @@ function AlertFields({ id, alert, onChange }: { id: string; alert: Alert; onChan
           onChange={(kind) => onChange({ ...alert, ...noThresholds, kind })}
         />
         {Object.entries(KINDS[kind].defaults ?? {}).map(([name, value]) => number(name as Threshold, THRESHOLDS[name as Threshold], value))}
-        {number('repeat_seconds', 'At most every (seconds)', 3600)}
+        {number('repeat_seconds', 'At most every (seconds)', kind === 'new_group' || kind === 'regressed_group' ? 40 : 3600)}
         <Menu
           id={`${id}-format`}
           label="Send to"

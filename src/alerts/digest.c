@@ -1,0 +1,132 @@
+#include "alerts/digest.h"
+
+#include "base/json_member.h"
+#include "base/mem.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { ENTRIES_MAX = 5, QUEUES_NAMED_MAX = 50 };
+
+bool digest_applies(const struct alert *a) {
+    return alert_is_about_causes(a->kind) && (a->format == ALERT_SLACK || a->format == ALERT_TEAMS);
+}
+
+/* -- the document ---------------------------------------------------------------------------- */
+
+struct entry {
+    const struct json *cause; /* the first with its title */
+    struct span first_queue, last_queue;
+    uint64_t letters, queues;
+};
+
+struct digest {
+    struct entry entries[ENTRIES_MAX];
+    size_t count;
+    uint64_t causes, merged;
+};
+
+static void add_cause(struct digest *d, struct span queue, const struct json *cause) {
+    struct entry *entry = d->entries;
+    while (entry < d->entries + d->count &&
+           !span_equal(member_text(entry->cause, "title"), member_text(cause, "title")))
+        entry++;
+    if (entry == d->entries + ENTRIES_MAX)
+        return;
+    if (entry == d->entries + d->count)
+        d->entries[d->count++] = (struct entry){.cause = cause, .first_queue = queue};
+    else
+        d->merged++;
+    entry->letters += (uint32_t)member_integer(cause, "count", 0);
+    entry->queues += !span_equal(entry->last_queue, queue);
+    entry->last_queue = queue;
+}
+
+static void put_entry(struct json_writer *w, const struct entry *entry) {
+    struct buf queues = {.max = SIZE_MAX};
+    buf_add_span(&queues, entry->first_queue);
+    if (entry->queues > 1)
+        buf_printf(&queues, " and %" PRIu64 " more", entry->queues - 1);
+    json_begin(w, '{');
+    member_put_text(w, "distinction", buf_span(&queues));
+    member_put_text(w, "title", member_text(entry->cause, "title"));
+    member_put_text(w, "culprit", member_text(entry->cause, "culprit"));
+    member_put_text(w, "link", member_text(entry->cause, "link"));
+    member_put_number(w, "count", entry->letters);
+    json_end(w, '}');
+    buf_release(&queues);
+}
+
+void digest_write(enum alert_kind kind, struct json *const *documents, size_t count,
+                  struct buf *out) {
+    struct digest d = {0};
+    for (size_t i = 0; i < count; i++) {
+        const struct json *causes = member_array(documents[i], "causes");
+        d.causes += (uint32_t)member_integer(documents[i], "causes_total", 0);
+        for (size_t k = 0; k < json_count(causes); k++)
+            add_cause(&d, member_text(documents[i], "queue"), json_at(causes, k));
+    }
+    struct buf summary = {.max = SIZE_MAX};
+    buf_printf(&summary, "%" PRIu64 " %s in ", d.causes,
+               kind == ALERT_NEW_GROUP ? "new failure causes" : "resolved causes recurred");
+    for (size_t i = 0; i < count && i < QUEUES_NAMED_MAX; i++) {
+        buf_add_str(&summary, i > 0 ? ", " : "");
+        buf_add_span(&summary, member_text(documents[i], "queue"));
+    }
+    if (count > QUEUES_NAMED_MAX)
+        buf_printf(&summary, " and %zu more", count - QUEUES_NAMED_MAX);
+    struct json_writer w;
+    json_writer_init(&w, out);
+    json_begin(&w, '{');
+    member_put_text(&w, "summary", buf_span(&summary));
+    member_put_number(&w, "causes_total", d.causes > d.merged ? d.causes - d.merged : 0);
+    json_name(&w, "causes");
+    json_begin(&w, '[');
+    for (size_t i = 0; i < d.count; i++)
+        put_entry(&w, &d.entries[i]);
+    json_end(&w, ']');
+    json_end(&w, '}');
+    buf_release(&summary);
+}
+
+/* -- the schedule ---------------------------------------------------------------------------- */
+
+struct digest_sent {
+    enum alert_kind kind;
+    uint64_t receiver;
+    int64_t at;
+};
+
+static const struct digest_sent *find_sent(const struct digest_schedule *s, enum alert_kind kind,
+                                           uint64_t receiver) {
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->items[i].kind == kind && s->items[i].receiver == receiver)
+            return &s->items[i];
+    }
+    return NULL;
+}
+
+void digest_schedule_release(struct digest_schedule *s) {
+    free(s->items);
+}
+
+void digest_schedule_advance(struct digest_schedule *s, int64_t now) {
+    for (size_t i = s->count; i-- > 0;) {
+        if (now < s->items[i].at || (now - s->items[i].at) / 1000 >= ALERT_CAUSES_SECONDS)
+            s->items[i] = s->items[--s->count];
+    }
+}
+
+bool digest_is_due(const struct digest_schedule *s, enum alert_kind kind, uint64_t receiver,
+                   int64_t now) {
+    const struct digest_sent *sent = find_sent(s, kind, receiver);
+    return sent == NULL || sent->at == now;
+}
+
+void digest_note_sent(struct digest_schedule *s, enum alert_kind kind, uint64_t receiver,
+                      int64_t now) {
+    if (find_sent(s, kind, receiver) != NULL)
+        return;
+    s->items = mem_grow(s->items, (s->count + 1) * sizeof *s->items);
+    s->items[s->count++] = (struct digest_sent){kind, receiver, now};
+}

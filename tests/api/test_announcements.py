@@ -1,0 +1,170 @@
+"""Every new cause is announced within a minute, an outage pages once, and muted or outdated failures raise nothing."""
+import json
+
+import pytest
+from test_alert_formats import actions, advance, alert, delivered, endpoint, fail, raised, restart, serve, take, texts  # noqa: F401
+
+from lib.client import Client, at
+from lib.observe import eventually
+
+# ruff: noqa: F811
+
+
+def announced(client):
+    return [[cause["error_class"] for cause in json.loads(m["payload"])["causes"]] for m in raised(client)]
+
+
+def default(*alerts):
+    return "--alerts-default", json.dumps(alerts)
+
+
+@pytest.mark.parametrize("is_default", [False, True])
+@pytest.mark.parametrize("restarts", [False, True])
+def test_each_cause_is_announced_once_within_a_minute(serve, endpoint, is_default, restarts):
+    rule = alert(endpoint, "json", "new_group")
+    client = serve(*default(rule) if is_default else ())
+    queue = client.queue("orders")
+    queue.put(alerts=None if is_default else [rule])
+    wait = restart if restarts else advance
+    fail(queue, error_class="First")
+    wait(client, 1)
+    fail(queue, error_class="Second")
+    advance(client, 2)
+    fail(queue, error_class="Third")
+    wait(client, 45)
+    assert announced(client) == [["First"], ["Third", "Second"]]
+    wait(client, 200)
+    assert len(raised(client)) == 2
+
+
+def test_a_kill_directly_after_the_first_failure_of_a_queue(start, endpoint):
+    client = Client(start("--alerts-private", *default(alert(endpoint, "json", "new_group")), test_clock=False))
+    fail(client.queue("orders"))
+    client.server.restart(kill=True)
+    assert take(endpoint)["queue"] == "orders"
+
+
+def test_a_cause_whose_letters_failed_before_they_arrived(serve, endpoint):
+    client = serve()
+    origin = serve().queue("orders")
+    fail(origin)
+    advance(client, 100)
+    client.queue("orders").put(alerts=[alert(endpoint, "json", "new_group")])
+    client.take_in("orders", origin.letters(exact="yes", attempts="yes"))
+    advance(client, 101)
+    assert announced(client) == [["Boom"]]
+
+
+def test_a_cause_after_the_clock_was_set_back(serve, endpoint):
+    client = serve()
+    client.queue("orders").put(now=at(5000), alerts=[alert(endpoint, "json", "new_group")])
+    restart(client, 10)
+    fail(client.queue("orders"))
+    advance(client, 11)
+    assert announced(client) == [["Boom"]]
+
+
+@pytest.mark.parametrize("form, element", [("slack", "plain_text"), ("teams", "TextRun")])
+def test_an_outage_is_one_chat_message(serve, endpoint, form, element):
+    client = serve(*default(alert(endpoint, form, "new_group")))
+    for i in range(150):
+        fail(client.queue(f"q{i}"), "refused", "Database")
+    fail(client.queue("other"))
+    advance(client, 1)
+    assert texts(take(endpoint), element)[-4:] == [
+        "[q0 and 149 more] Database: refused", "150 dead letters", "[other] Boom: boom", "1 dead letter"]
+    for second in (5, 20):
+        advance(client, second)
+        fail(client.queue(f"late{second}"))
+    advance(client, 45)
+    assert texts(take(endpoint), element)[0] == "2 new failure causes in late5, late20"
+
+
+def test_a_combined_message_is_retried_as_one(serve, endpoint):
+    client = serve(*default(alert(endpoint, "slack", "new_group")))
+    endpoint.status = 500
+    for i in range(20):
+        fail(client.queue(f"q{i}"))
+    advance(client, 1)
+    first = take(endpoint)
+    eventually(lambda: all(m["retry_count"] == 1 for m in raised(client)))
+    endpoint.status = 200
+    for second in range(2, 13):
+        advance(client, second)
+    assert take(endpoint) == first
+    delivered(client)
+
+
+@pytest.mark.parametrize("kind", ["new_group", "dead_letter"])
+def test_an_outage_is_one_incident_until_the_last_queue_recovers(serve, endpoint, kind):
+    client = serve(*default(alert(endpoint, "pagerduty", kind)))
+    queues = [client.queue(f"q{i}") for i in range(10)]
+    letters = []
+    for i, queue in enumerate(queues):
+        letters.append(fail(queue, f"no connection for order {i}", "Database"))
+        advance(client, i + 1)
+    fail(client.queue("other"))
+    advance(client, 20)
+    *outage, other = (take(endpoint)["dedup_key"] for _ in range(11))
+    assert len(set(outage)) == 1 and other not in outage
+    for queue, letter in zip(queues[:-1], letters[:-1], strict=True):
+        queue.discard(letter)
+    restart(client, 30)
+    advance(client, 100)
+    assert "resolve" not in actions(client)
+    queues[-1].discard(letters[-1])
+    advance(client, 200)
+    assert ["nixie-" + m["headers"]["incident"] for m in raised(client) if m["headers"]["action"] == "resolve"] == outage[:1]
+
+
+@pytest.mark.parametrize("target", [None, {"queue": "dlq"}])
+@pytest.mark.parametrize("rule", [{"kind": "rate", "per_minute": 3}, {"kind": "dead_letter", "after_seconds": 30}])
+def test_muted_letters_count_for_no_threshold(serve, endpoint, rule, target):
+    client = serve()
+    queue = client.queue("orders")
+    client.queue("dlq").put()
+    client.change_group(fail(queue, error_class="Muted")["death"]["group"], muted=True)
+    queue.put(alerts=[alert(endpoint, "json", **rule)], dead_target=target)
+    for _ in range(5):
+        fail(queue, error_class="Muted")
+    advance(client, 40)
+    fail(queue)
+    advance(client, 41)
+    assert raised(client) == []
+    fail(queue), fail(queue)
+    advance(client, 70)
+    assert announced(client) == [["Boom"]]
+
+
+def fail_on(queue, version):
+    queue.enqueue("x")
+    return queue.fail(queue.claim(worker_version=version), permanent=True, error_class="Boom", error="boom")
+
+
+@pytest.mark.parametrize("later", ["new", "old"], ids=["the fix fails", "rollback"])
+def test_a_failure_on_an_old_version_raises_no_regression(serve, endpoint, later):
+    client = serve()
+    queue = client.queue("orders")
+    queue.put(alerts=[alert(endpoint, "json", "regressed_group")])
+    client.change_group(fail_on(queue, "old")["death"]["group"], state="resolved")
+    advance(client, 10)
+    queue.claim(worker_version="new")
+    fail_on(queue, "old"), fail_on(queue, "old")
+    advance(client, 11)
+    restart(client, 200)
+    assert raised(client) == []
+    fail_on(queue, later)
+    advance(client, 201)
+    assert announced(client) == [["Boom"]]
+
+
+def test_a_canary_is_no_old_version(serve, endpoint):
+    client = serve()
+    queue = client.queue("orders")
+    queue.put(alerts=[alert(endpoint, "json", "regressed_group")])
+    queue.claim(worker_version="stable")
+    advance(client, 10)
+    client.change_group(fail_on(queue, "canary")["death"]["group"], state="resolved")
+    fail_on(queue, "canary")
+    advance(client, 11)
+    assert announced(client) == [["Boom"]]
