@@ -16,6 +16,7 @@ import { GroupingDialog, GroupingNotice } from '../dialogs/grouping';
 import { NoteDialog } from '../dialogs/note';
 import { EXTERNAL_CONSUMERS, PauseDialog } from '../dialogs/queue';
 import { RedriveDialog } from '../dialogs/redrive';
+import { ResolveDialog } from '../dialogs/resolve';
 import { findFacets, type Facet } from '../lib/facets';
 import { term } from '../lib/filter';
 import { count, duration, number, percent, secondsSince } from '../lib/format';
@@ -179,6 +180,7 @@ function View({ filter, group, queue, page, comparison, jobs }: Loaded<typeof lo
           },
           ...(group.count ? bulkActions : []),
           { name: 'note', label: group.owner ? 'Owner and note' : 'Assign to me', shortcut: 'n', dialog: <NoteDialog group={group} /> },
+          group.state !== 'resolved' && { name: 'resolve', label: 'Resolve', dialog: <ResolveDialog group={group} /> },
           { name: 'grouping', label: 'Mute, merge or split', dialog: <GroupingDialog group={group} /> },
         ]}
       />

@@ -1,0 +1,5 @@
+"""Resolving a cause in the console."""
+
+
+def test_resolve(browser, serve):
+    browser.run("resolve.resolveCause", serve())
