@@ -1,9 +1,11 @@
 #include "engine/masking.h"
 
+#include "base/json_member.h"
 #include "engine/dead_letters/error_report.h"
 #include "engine/dead_letters/group_search.h"
 #include "engine/mask_scope.h"
 #include "engine/sources/schemas.h"
+#include "engine/sources/sources.h"
 #include "model/content/mask_request.h"
 #include "model/content/path.h"
 #include "model/metadata/envelope.h"
@@ -28,6 +30,26 @@ struct collection {
     size_t count;
 };
 
+static bool add_mapped_errors(void *ctx, struct span queue) {
+    struct collection *c = ctx;
+    static const struct {
+        const char *header, *body;
+    } fields[] = {{"header-error-class", "body-error-class"},
+                  {"header-error", "body-error"},
+                  {"header-stack-trace", "body-stack-trace"}};
+    struct source_view source;
+    if (queue.n == 0 || !engine_source(c->engine, queue, &source))
+        return true;
+    const struct json *options = json_get(source.definition, "options");
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        const struct span header = member_text(options, fields[i].header);
+        if (header.n > 0)
+            mask_add_error_header(&c->mask, header);
+        c->mask.has_errors_in_payload |= member_text(options, fields[i].body).n > 0;
+    }
+    return true;
+}
+
 /* False once everything is hidden. */
 static bool collect(void *ctx, struct span queue) {
     struct collection *c = ctx;
@@ -42,6 +64,7 @@ static bool collect(void *ctx, struct span queue) {
     if (c->count == MASKS_MAX) {
         mask_add_entry(&c->mask, span_str("payload"));
         mask_add_entry(&c->mask, span_str("header.*"));
+        mask_add_entry(&c->mask, span_str(MASK_ERROR));
     }
     return true;
 }
@@ -50,12 +73,19 @@ static bool has_masks(const struct engine *e) {
     return e->st.topology.has_had_masks;
 }
 
+/* A source's mapping matters whichever of the message's queues has the entry `error`. */
+static struct mask finish_mask(struct collection *c, const struct message_view *m) {
+    if (c->mask.hides_errors)
+        (void)mask_queues_each(c->engine, m, add_mapped_errors, c);
+    return c->mask;
+}
+
 struct mask mask_compile(const struct engine *e, const struct message_view *m) {
     if (!has_masks(e))
         return (struct mask){0};
     struct collection c = {.engine = e};
     (void)mask_queues_each(e, m, collect, &c);
-    return c.mask;
+    return finish_mask(&c, m);
 }
 
 struct mask mask_compile_for_cause(const struct engine *e, const struct message_view *m) {
@@ -64,7 +94,7 @@ struct mask mask_compile_for_cause(const struct engine *e, const struct message_
     struct collection c = {.engine = e};
     if (mask_queues_each(e, m, collect, &c))
         (void)mask_destinations_each(e, m->queue, collect, &c);
-    return c.mask;
+    return finish_mask(&c, m);
 }
 
 /* Releases the mask. */
@@ -197,7 +227,7 @@ void mask_history_line(struct engine *e, const struct slot *s, struct masked_his
     h->is_read = true;
     (void)quotes_hide_in_failure(&h->reader.quotes,
                                  (struct failure_texts){&line->error_class, &line->error,
-                                                        &line->detail, &line->fingerprint});
+                                                        &line->detail, &line->fingerprint, false});
 }
 
 /* -- jobs and audit entries ---------------------------------------------------------------------- */
@@ -270,9 +300,9 @@ static bool may_quote(const struct engine *e, const struct failure_facts *facts)
 /* Frames are hashed from the original stack trace, because a value may be the name of a function. */
 static struct failure_facts hide_in_facts(struct engine *e, struct failure_facts facts) {
     struct span detail = facts.detail;
-    (void)quotes_hide_in_failure(
-        &e->masked.cause.quotes,
-        (struct failure_texts){&facts.error_class, &facts.error, &detail, &facts.fingerprint});
+    (void)quotes_hide_in_failure(&e->masked.cause.quotes,
+                                 (struct failure_texts){&facts.error_class, &facts.error, &detail,
+                                                        &facts.fingerprint, true});
     if (detail.p != facts.detail.p)
         facts.masked_detail = detail;
     return facts;

@@ -23,7 +23,8 @@ void mask_check(const struct json *mask, struct field_errors *errors) {
         if (!json_is(entry, JSON_STRING) || json_string(entry).n > MASK_PATH_BYTES)
             field_error_add(errors, "", "mask", "out_of_range",
                             "entry %zu must be a path of at most %d bytes", i, MASK_PATH_BYTES);
-        else if ((error = path_check_mask(json_string(entry))) != NULL)
+        else if (!span_equal_str(json_string(entry), MASK_ERROR) &&
+                 (error = path_check_mask(json_string(entry))) != NULL)
             field_error_add(errors, "", "mask", "out_of_range", "entry %zu: %s", i, error);
     }
 }
@@ -44,7 +45,8 @@ bool mask_includes(const struct json *mask, const struct json *other) {
 
 static bool covers(const struct json *mask, struct span entry) {
     return has_entry(mask, entry) ||
-           has_entry(mask, span_str(entry.p[0] == 'h' ? "header.*" : "payload"));
+           (!span_equal_str(entry, MASK_ERROR) &&
+            has_entry(mask, span_str(entry.p[0] == 'h' ? "header.*" : "payload")));
 }
 
 bool mask_merge(const struct json *mask, const struct json *other, struct buf *out) {
@@ -54,7 +56,9 @@ bool mask_merge(const struct json *mask, const struct json *other, struct buf *o
     if (count == json_count(mask))
         return false;
     if (count > MASK_PATHS_MAX) {
-        buf_add_str(out, "[\"payload\",\"header.*\"]");
+        const bool hides_errors =
+            has_entry(mask, span_str(MASK_ERROR)) || has_entry(other, span_str(MASK_ERROR));
+        buf_printf(out, "[\"payload\",\"header.*\"%s]", hides_errors ? ",\"" MASK_ERROR "\"" : "");
         return true;
     }
     struct json_writer w;
@@ -83,6 +87,10 @@ static void paths_release(struct mask_paths *paths) {
 }
 
 void mask_add_entry(struct mask *m, struct span entry) {
+    if (span_equal_str(entry, MASK_ERROR)) {
+        m->hides_errors = true;
+        return;
+    }
     const char *error;
     struct path *p = path_parse(entry, &error);
     if (p == NULL) /* fail closed */
@@ -99,9 +107,20 @@ void mask_add(struct mask *m, const struct json *entries) {
         mask_add_entry(m, json_string(json_at(entries, i)));
 }
 
+void mask_add_error_header(struct mask *m, struct span name) {
+    const char *error;
+    struct buf text = {.max = SIZE_MAX};
+    buf_add_str(&text, "header.");
+    buf_add_span(&text, name);
+    struct path *p = path_parse(buf_span(&text), &error);
+    paths_add(&m->error_headers, p != NULL ? p : path_parse(span_str("header.*"), &error));
+    buf_release(&text);
+}
+
 void mask_release(struct mask *m) {
     paths_release(&m->payload);
     paths_release(&m->headers);
+    paths_release(&m->error_headers);
     *m = (struct mask){0};
 }
 

@@ -8,6 +8,7 @@
 #include "model/fields.h"
 
 #define MASK_PLACEHOLDER "[masked]"
+#define MASK_ERROR "error" /* the entry that reduces errors to their classes and frames */
 #define MASK_PATHS_MAX 32
 #define MASK_PATH_BYTES 200
 #define MASK_PAYLOAD_BYTES (256 * 1024) /* a larger payload is not parsed */
@@ -28,14 +29,19 @@ struct mask_paths {
 /* The compiled entries of one or more queues. Starts as zeros, which is the empty mask. */
 struct mask {
     struct mask_paths payload, headers;
+    bool hides_errors;
+    /* The places from which a source's own mapping reads errors. */
+    struct mask_paths error_headers;
+    bool has_errors_in_payload;
 };
 
 void mask_add(struct mask *m, const struct json *entries); /* NULL adds nothing */
 void mask_add_entry(struct mask *m, struct span entry);
+void mask_add_error_header(struct mask *m, struct span name);
 void mask_release(struct mask *m);
 
 static inline bool mask_is_empty(const struct mask *m) {
-    return m->payload.count + m->headers.count == 0;
+    return m->payload.count + m->headers.count == 0 && !m->hides_errors;
 }
 
 /* Both return true if they hid anything, and add the hidden strings and numbers to `hidden`. */

@@ -1,6 +1,7 @@
 core_sources += files(
   'content.c',
   'edit.c',
+  'error_mask.c',
   'exposure.c',
   'mask_request.c',
   'path.c',

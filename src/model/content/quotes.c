@@ -2,7 +2,8 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
-#include "model/mask.h"
+#include "model/content/error_mask.h"
+#include "model/fingerprint/placeholder.h"
 #include "model/metadata/envelope.h"
 #include "model/metadata/properties.h"
 #include "model/metadata/value.h"
@@ -72,15 +73,33 @@ static bool redact_name(struct quotes *q, struct span *text, size_t bytes_max,
                                                             : redact(q, text, bytes_max, storage);
 }
 
+/* Leaves only the class and the frames. The server's own fixed texts, such as "rejected", stay too. */
+static bool reduce_failure(struct quotes *q, struct failure_texts t) {
+    const struct span none = {0};
+    bool is_hidden = t.detail->n > 0;
+    struct buf trace = {.max = SIZE_MAX};
+    if (error_mask_write_trace(*t.detail, *t.error_class, &trace))
+        *t.detail = span_cut_utf8(buf_span(&trace), LIMIT_DETAIL);
+    else
+        (void)hide(t.detail);
+    buf_release(&q->failure[0]);
+    q->failure[0] = trace;
+    is_hidden |= !error_is_placeholder(none, *t.error, none) && hide(t.error);
+    is_hidden |= !quotes_is_class_name(*t.error_class) && hide(t.error_class);
+    is_hidden |= !t.is_for_cause && hide(t.fingerprint);
+    return is_hidden;
+}
+
 bool quotes_hide_in_failure(struct quotes *q, struct failure_texts t) {
     if (!q->has_mask)
         return false;
     /* The response of a webhook can be a page or a compressed body that repeats the request. */
     const bool is_response =
         t.error_class->n == strlen("Http422") && glob_match(span_str("Http*"), *t.error_class);
-    bool is_hidden = q->is_incomplete || is_response
-                         ? hide(t.detail)
-                         : redact(q, t.detail, LIMIT_DETAIL, &q->failure[0]);
+    bool is_hidden = q->hides_errors && reduce_failure(q, t);
+    is_hidden |= q->is_incomplete || is_response
+                     ? hide(t.detail)
+                     : redact(q, t.detail, LIMIT_DETAIL, &q->failure[0]);
     is_hidden |= q->is_incomplete ? hide(t.error) : redact(q, t.error, LIMIT_ERROR, &q->failure[1]);
     is_hidden |= redact_name(q, t.error_class, LIMIT_ERROR_CLASS, &q->failure[2]);
     is_hidden |= redact_name(q, t.fingerprint, LIMIT_FINGERPRINT, &q->failure[3]);
@@ -89,17 +108,9 @@ bool quotes_hide_in_failure(struct quotes *q, struct failure_texts t) {
 
 /* -- headers ----------------------------------------------------------------------------------- */
 
-/* `name` ends with a NUL. */
-static bool is_error_header(struct span name) {
-    static const char *const words[] = {"error", "exception", "fault", "reason", "stack"};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (strcasestr((const char *)name.p, words[i]) != NULL)
-            return true;
-    return false;
-}
-
-static bool hide_in_headers(struct quotes *q, bool hides_errors, struct span *headers) {
-    if (!hides_errors && !redactor_finds(&q->hidden, *headers))
+static bool hide_in_headers(struct quotes *q, const struct mask *mask, bool hides_errors,
+                            struct span *headers) {
+    if (!hides_errors && !mask->hides_errors && !redactor_finds(&q->hidden, *headers))
         return false;
     struct json *root = json_parse_container(*headers);
     struct buf *out = &q->headers;
@@ -113,7 +124,8 @@ static bool hide_in_headers(struct quotes *q, bool hides_errors, struct span *he
         buf_add_byte(out, ':');
         const size_t start = out->n;
         json_dump_exact(json_member_at(root, i), out);
-        if ((hides_errors && is_error_header(json_name_at(root, i))) ||
+        if ((hides_errors && error_mask_is_error_name(json_name_at(root, i))) ||
+            (mask->hides_errors && error_mask_hides_header(mask, root, i)) ||
             may_quote(q, span_of(out->p + start, out->n - start))) {
             out->n = start;
             buf_add_str(out, "\"" MASK_PLACEHOLDER "\"");
@@ -217,21 +229,24 @@ static void hide_in_provenance(struct quotes *q, struct span *provenance) {
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         (void)hide_name_if_quoting(q, names[i]);
     (void)hide_if_quoting(q, &o.message_id);
+    if (q->hides_errors && !quotes_is_class_name(o.root_class))
+        (void)hide(&o.root_class);
     o.native = (struct span){0};
     buf_init(&q->provenance, SIZE_MAX);
     source_origin_pack(&o, &q->provenance);
     *provenance = buf_span(&q->provenance);
 }
 
-bool quotes_hide_in_message(struct quotes *q, struct message_view *m,
+bool quotes_hide_in_message(struct quotes *q, const struct mask *mask, struct message_view *m,
                             struct span original_headers) {
     bool is_hidden = quotes_hide_in_failure(
-        q, (struct failure_texts){&m->error_class, &m->error, &m->detail, &m->fingerprint});
+        q, (struct failure_texts){&m->error_class, &m->error, &m->detail, &m->fingerprint, false});
     /* The headers of an edited copy may quote values that the edit replaced. */
     const bool hides_errors = q->is_incomplete || m->parent_id != 0;
     const struct span headers = m->headers;
-    if (hide_in_headers(q, hides_errors, &m->headers) && original_headers.n == 0)
+    if (hide_in_headers(q, mask, hides_errors, &m->headers) && original_headers.n == 0)
         original_headers = headers;
+    m->is_masked |= is_hidden && q->hides_errors;
     if (!m->is_masked && original_headers.n == 0) /* then no value is hidden */
         return is_hidden;
     (void)hide_if_quoting(q, &m->key);

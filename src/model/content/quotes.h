@@ -3,12 +3,13 @@
 #pragma once
 
 #include "base/redact.h"
+#include "model/mask.h"
 #include "model/message.h"
 
 /* Starts as zeros. */
 struct quotes {
     struct redactor hidden;
-    bool has_mask;
+    bool has_mask, hides_errors;
     bool
         is_incomplete; /* the mask hid content that was not inspected, so `hidden` lacks its values */
     bool
@@ -20,10 +21,12 @@ void quotes_release(struct quotes *q);
 
 /* Masks the headers, key, envelope, provenance and error of `m`, after its payload and headers were masked by path. If that changed
  * the headers, `original_headers` are the former ones. The new texts are valid until the release. True if it hid anything. */
-bool quotes_hide_in_message(struct quotes *q, struct message_view *m, struct span original_headers);
+bool quotes_hide_in_message(struct quotes *q, const struct mask *mask, struct message_view *m,
+                            struct span original_headers);
 
 struct failure_texts {
     struct span *error_class, *error, *detail, *fingerprint;
+    bool is_for_cause; /* the entry `error` then leaves the fingerprint, which selects the cause */
 };
 
 /* Masks one failure of the message. The new texts are valid until the next call. True if it hid anything. */

@@ -1,5 +1,6 @@
 #include "model/content/reader.h"
 
+#include "model/content/error_mask.h"
 #include "model/metadata/metadata.h"
 #include "model/metadata/value.h"
 
@@ -69,6 +70,15 @@ static bool mask_payload(struct message_reader *r, struct message_view *m,
     return is_masked || m->decoded != NULL;
 }
 
+/* Notes no hidden values, because the frames of the error would be among them. */
+static void hide_payload(struct message_reader *r, struct message_view *m) {
+    content_release(&r->content);
+    r->source = m->payload = span_str(MASK_PLACEHOLDER);
+    if (m->decoded != NULL && !m->decoded->is_error)
+        m->decoded->text = span_str("\"" MASK_PLACEHOLDER "\"");
+    m->is_masked = true;
+}
+
 /* A collected letter may have its headers only in the envelope. */
 static struct span stored_headers(struct message_reader *r, const struct message_view *m) {
     if (m->headers.n > 0 || m->provenance.n == 0)
@@ -111,7 +121,11 @@ static bool note_repeated_headers(struct message_reader *r, struct span list,
 static void mask_message(struct message_reader *r, struct message_view *m,
                          const struct mask *mask) {
     r->quotes.has_mask = true;
+    r->quotes.hides_errors = mask->hides_errors;
+    const bool has_error_in_payload = mask->hides_errors && error_mask_hides_payload(mask, m);
     const bool is_payload_masked = mask->payload.count > 0 && mask_payload(r, m, mask);
+    if (has_error_in_payload)
+        hide_payload(r, m);
     r->quotes.is_incomplete |= m->is_emptied;
     const struct span headers = m->headers = stored_headers(r, m);
     const bool is_header_masked =
@@ -121,7 +135,7 @@ static void mask_message(struct message_reader *r, struct message_view *m,
     m->is_masked |= is_payload_masked || is_header_masked;
     m->is_masked |= note_repeated_headers(r, metadata_unpack(m->envelope).headers, mask);
     m->is_masked |=
-        quotes_hide_in_message(&r->quotes, m, is_header_masked ? headers : (struct span){0});
+        quotes_hide_in_message(&r->quotes, mask, m, is_header_masked ? headers : (struct span){0});
 }
 
 void reader_open(struct message_reader *r, struct message_view *m, const struct mask *mask) {
