@@ -95,10 +95,23 @@ static bool has_lot_that_drops(const struct world *w) {
     return false;
 }
 
+/* A letter that leaves for another queue releases its key. The next message then counts against the limit, as a new one would. */
+static bool has_unparked(struct lifecycle_world *l, int queue) {
+    FOR_ENTRIES(old, l->before) {
+        if (old->queue != queue || old->state != STATE_PARKED)
+            continue;
+        const struct ledger_entry *m = find(&l->after, old->id);
+        if (!m || m->is_ready || m->queue != queue || m->state == STATE_DEAD)
+            return true;
+    }
+    return false;
+}
+
 static void check_fate(struct world *w, const struct ledger_entry *old) {
     struct lifecycle_world *l = w->lifecycle;
     const struct ledger_entry *m = find(&l->after, old->id);
-    if (l->is_resend_step && old->queue < WORK_QUEUES && !old->is_letter)
+    if (l->is_resend_step && old->queue < WORK_QUEUES && !old->is_letter &&
+        !has_unparked(l, old->queue))
         require(w, m && m->queue == old->queue && m->state != STATE_DEAD, "L4: evicted", old);
     const bool may_drop =
         (!old->is_resent ||

@@ -51,12 +51,14 @@ void lifecycle_declare(struct world *w, int queue) {
     const struct policy_texts texts = {.target = lifecycle_queue_name(q->target),
                                        .extensions = span_str(q->extensions)};
     bool is_new;
-    const enum err err =
-        engine_queue_put(w->engine, w->now, name, &q->policy, &texts, &(struct act){0}, &is_new);
-    if (err != ERR_NOT_EMPTY ||
-        !q->was_deleted) /* a resend may have restored it without its order */
-        lifecycle_expect(w, "put", err);
-    if (err == ERR_DISK_FULL)
+    struct policy policy = q->policy;
+    enum err err =
+        engine_queue_put(w->engine, w->now, name, &policy, &texts, &(struct act){0}, &is_new);
+    if (err == ERR_NOT_EMPTY && q->was_deleted) { /* a resend has restored it without its order */
+        policy.order = ORDER_NONE;
+        err = engine_queue_put(w->engine, w->now, name, &policy, &texts, &(struct act){0}, &is_new);
+    }
+    if (!lifecycle_expect(w, "put", err))
         return;
     if (q->arguments[0])
         declare_arguments(w, name, q);
