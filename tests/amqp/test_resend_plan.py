@@ -159,3 +159,71 @@ def test_a_restored_temporary_queue_accepts_its_declaration(broker, connect, cha
         connect().channel().queue_declare(work, durable=True)
     assert refusal.value.reply_code == (405 if "exclusive" in declared else 406)
     assert receive(owner, work)[2] == b"{}"
+
+
+def letters(broker, queue):
+    return broker.request("GET", f"/dead?queue={queue}")["letters"]
+
+
+def fan_out(channel, exchange, *queues):
+    channel.exchange_declare(exchange, "fanout", durable=True)
+    for name in queues:
+        channel.queue_bind(name, exchange)
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_retry_that_returns_through_a_fan_out_leaves_no_letter(broker, channel, queue, order):
+    work, other = [f"{queue}.a", f"{queue}.b"][::order]
+    delay = f"{queue}.delay"
+    for name in sorted([work, other]):
+        channel.queue_declare(name, durable=True, arguments=leads_to(delay))
+    channel.queue_declare(delay, durable=True, arguments={"x-message-ttl": 1, "x-dead-letter-exchange": f"{queue}.events"})
+    fan_out(channel, f"{queue}.events", *sorted([work, other]))
+    make_letter(channel, work)
+    channel.basic_ack(receive(channel, work)[0].delivery_tag)
+    assert depth(channel, other) == 1
+    assert letters(broker, work) == letters(broker, other) == []
+
+
+def test_a_delay_queue_stays_one_after_an_operator_removed_a_message(broker, channel, queue):
+    work, delay = f"{queue}.work", f"{queue}.delay"
+    channel.queue_declare(work, durable=True, arguments=leads_to(queue))
+    channel.queue_declare(delay, durable=True, arguments=leads_to(work))
+    for _ in range(100):
+        channel.basic_publish("", delay, "{}", pika.BasicProperties(expiration="1"))
+    eventually(lambda: depth(channel, work) == 100)
+    channel.queue_purge(work)
+    channel.basic_publish("", delay, "stuck")
+    channel.basic_ack(receive(channel, delay)[0].delivery_tag)
+    make_delayed_letter(channel, queue)
+    assert letters(broker, delay) == []
+    assert resend(broker, "redrive", queue, dry_run=True)["destinations"] == [work]
+
+
+def test_a_copy_that_fails_on_its_own_after_a_replay_returns_to_its_own_queue(broker, channel, queue):
+    work, audit, store = f"{queue}.work", f"{queue}.audit", f"{queue}.store"
+    channel.queue_declare(work, durable=True, arguments={"x-dead-letter-exchange": f"{queue}.failed"})
+    for name in (audit, store):
+        channel.queue_declare(name, durable=True)
+    fan_out(channel, f"{queue}.failed", audit, store)
+    make_letter(channel, work)
+    reject(channel, audit)
+    resend(broker, "replay", audit)
+    broker.request("PUT", f"/policies/{audit}", {"pattern": f"^{audit}$", "apply-to": "queues",
+                                                 "definition": {"dead-letter-exchange": "", "dead-letter-routing-key": queue}})
+    reject(channel, audit)
+    assert resend(broker, "redrive", queue, dry_run=True)["destinations"] == [audit]
+
+
+def test_a_withdrawn_letter_does_not_show_the_error_of_an_earlier_death(broker, channel, queue):
+    broker.request("PATCH", f"/queues/{queue}", {"max_deliveries": 1})
+    make_letter(channel, queue)
+    resend(broker, "replay", queue)
+    channel.basic_reject(receive(channel, queue)[0].delivery_tag, requeue=True)
+    assert channel.basic_get(queue)[0] is None
+    [before] = letters(broker, queue)
+    resend(broker, "replay", queue)
+    channel.queue_delete(queue)
+    eventually(lambda: letters(broker, queue))
+    [after] = letters(broker, queue)
+    assert (after["reason"], after["last_error"]) == ("delivery_limit", before["last_error"])

@@ -177,6 +177,10 @@ static bool is_on_its_way(struct broker *b, const struct broker_message *x, uint
     size_t i = first_since_redrive(&x->trail);
     while (i < x->trail.n && x->trail.queues[i] != from && x->trail.queues[i] != to->number)
         i++;
+    for (size_t k = 0; k < w->n; k++) /* a retry that returns */
+        if (w->queues[k] == x->saved.queue && w->observed && w->observed->is_plain_move &&
+            !became_letter(w->observed, to->number))
+            return true;
     return from == to->number ||
            (x->expires_at && leads_on && !became_letter(w->observed, to->number)) ||
            (i < x->trail.n && x->trail.queues[i] == to->number);
@@ -416,7 +420,10 @@ static void dead_letter(struct broker_run *r, struct broker_message *x, enum rea
         move_on(r, x, reason, &w);
         return;
     }
-    if (broker_has_copies(r->b, x) || x->is_released) { /* the failure is this queue's own */
+    const bool is_replayed_copy =
+        x->sent_again && !x->has_source && x->saved.queue && x->saved.queue != q->number;
+    if (broker_has_copies(r->b, x) || x->is_released ||
+        is_replayed_copy) { /* the failure is this queue's own */
         x->has_source = false;
         if (w.n > 0 && !is_same_place(x->origin, broker_queue_of(r->b, w.queues[0])->name))
             x->has_origin = false;

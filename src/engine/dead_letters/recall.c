@@ -9,16 +9,19 @@
 
 /* -- the last death ---------------------------------------------------------------------------- */
 
+/* Searches the history back to the resend that preceded the last death. */
 static bool find_failure(struct engine *e, const struct slot *s, struct record_event *ret) {
     const struct extra *x = slot_extra(&e->st, s);
     struct record_event line;
     size_t bytes;
-    for (uint64_t at = x->error ? x->error : x->history; at; at = line.previous) {
+    unsigned resends = 0;
+    for (uint64_t at = x->error ? x->error : x->history; at && resends < 2; at = line.previous) {
         read_event(e, at, &e->cause, &line, &bytes);
         if (at == x->error || line.event == EVENT_FAILED || line.event == EVENT_LEASE_EXPIRED) {
             *ret = line;
             return true;
         }
+        resends += line.event == EVENT_REPLAYED || line.event == EVENT_REDRIVEN;
     }
     return false;
 }

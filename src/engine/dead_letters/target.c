@@ -114,8 +114,13 @@ static bool is_plain_move(struct engine *e, const struct queue *q, const struct 
 }
 
 /* True for a copy whose failure another copy represents, or represented until it was resolved. */
-static bool is_secondary_copy(const struct engine *e, const struct slot *s) {
+static bool is_secondary_copy(const struct engine *e, const struct slot *s,
+                              const struct record_message *m) {
     const struct letter *l = slot_letter(&e->st, s);
+    if (s->is_resent) /* in place, after a failure of its own */
+        return l->group && m->source.queue &&
+               m->source.queue != queue_at(&e->st, s->queue)->number &&
+               slot_source(&e->st, s).n == 0;
     return l && l->dead_seq && (!l->group || failure_is_shared(&e->st, s));
 }
 
@@ -190,7 +195,7 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
     m->how = MESSAGE_MOVED;
     m->moved_from = q->number;
     m->queue = to->number;
-    set_origin(e, q, to, s && !t->is_plain_move && is_secondary_copy(e, s), m);
+    set_origin(e, q, to, s && !t->is_plain_move && is_secondary_copy(e, s, m), m);
     if (s)
         carry_plan(e, s, m, &t->carry);
     else
@@ -238,16 +243,6 @@ static bool is_final_stop(struct engine *e, const struct queue *from, const stru
            !message_is_delayed(e, to, m);
 }
 
-/* `died`: the image before the move. */
-static bool stays_letter(struct engine *e, const struct message_image *died,
-                         const struct queue *from, const struct queue *to,
-                         const struct record_message *m) {
-    bool has_died =
-        died->letter.died_at && died->reason != REASON_NONE; /* else it was sent again */
-    bool is_released_copy = died->letter.dead_seq && !died->letter.group;
-    return has_died && !is_released_copy && is_final_stop(e, from, to, m);
-}
-
 bool target_keeps_letter(struct engine *e, const struct queue *q, int64_t now,
                          const struct target *t) {
     if (t->count == 0)
@@ -269,7 +264,26 @@ struct move {
     const struct record_state *death;
     struct span worker_version;
     bool keeps_cause;
+    bool ends_retry_delay;
 };
+
+/* True if a delay returns the message to the queue where it failed. Copies for other queues are then no dead letters either. */
+static bool ends_retry_delay(const struct target *t) {
+    const struct record_message *m = &t->message;
+    for (size_t i = 0; t->is_plain_move && !m->image.letter.dead_seq && i < t->count; i++)
+        if (t->queues[i]->number == m->source.queue)
+            return true;
+    return false;
+}
+
+static bool stays_letter(struct engine *e, const struct move *move, const struct queue *to,
+                         const struct record_message *m) {
+    const struct message_image *died = &move->image;
+    bool has_died = died->letter.died_at && died->reason != REASON_NONE; /* else it was resent */
+    bool is_released_copy = died->letter.dead_seq && !died->letter.group;
+    return has_died && !is_released_copy && !move->ends_retry_delay &&
+           is_final_stop(e, move->from, to, m);
+}
 
 /* True if a split may have chosen the letter's cause, which the facts alone then do not lead to. */
 static bool may_be_routed(const struct engine *e, const struct slot *s) {
@@ -345,7 +359,7 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
         enter_target(e, q, now, t, &copy);
         message_derive(e, &p, &copy);
         successor_join_job(e, &p, &copy);
-        if (stays_letter(e, original, from, q, &copy)) {
+        if (stays_letter(e, move, q, &copy)) {
             message_derive_letter(e, &p, move->source, &copy);
             join_group(e, now, move, q, &copy.image);
         } else if (!from->effective.dead_topic.is_own) {
@@ -365,6 +379,8 @@ static struct span take_source(const struct engine *e, const struct slot *s,
     struct span source = slot_source(&e->st, s);
     if (source.n > 0 || !log_allows_format(e->log, SOURCE_FORMAT))
         return source;
+    if (letter_keeps_cause(e, s))
+        return letter_owner(e, s);
     if (s->state != STATE_DEAD)
         return m->origin; /* it leaves a delay queue */
     if (m->source.queue)  /* a copy that was never redriven has failed on its own */
@@ -395,11 +411,12 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
                         .death = death,
                         .worker_version = t->worker_version,
                         .keeps_cause = t->is_resumed || letter_keeps_cause(e, s)};
+    move.ends_retry_delay = ends_retry_delay(t);
     struct record_state moved = change_of(e, s, m->image.updated_at, EVENT_DEAD_LETTERED);
     message_transition(e, &moved, ON_MOVE);
     m->image = moved.image;
     enter_target(e, to, now, t, m);
-    bool is_letter = stays_letter(e, &move.image, from, to, m);
+    bool is_letter = stays_letter(e, &move, to, m);
     if (!is_letter) /* it is being retried, so a redrive of the source must not send a copy */
         move.source = (struct span){0};
     if (t->shares_payload)
