@@ -31,6 +31,7 @@ static struct worker_who worker_identity(const struct session *s, struct span qu
     return (struct worker_who){.protocol = "amqp",
                                .queue = queue,
                                .name = worker_name(s),
+                               .version = span_str(s->version != NULL ? s->version : ""),
                                .address = span_str(conn_peer(s->conn)),
                                .client = span_str(s->client != NULL ? s->client : "")};
 }
@@ -114,7 +115,8 @@ enum err amqp_consumer_new(struct channel *c, struct span queue,
     who.name = span_of(memcpy(name, who.name.p, who.name.n), who.name.n);
     who.tag = k->tag;
     k->base.ops = &ops;
-    k->base.claim = (struct claim){.lease_ms = CLAIM_HELD, .worker = who.name};
+    k->base.claim =
+        (struct claim){.lease_ms = CLAIM_HELD, .worker = who.name, .worker_version = who.version};
     k->base.group = &s->group;
     k->base.credit.limit = c->prefetch;
     k->base.shared_credit = &c->credit;
@@ -178,6 +180,7 @@ enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bo
     const struct claim claim = {.count = 1,
                                 .lease_ms = CLAIM_HELD,
                                 .worker = who.name,
+                                .worker_version = who.version,
                                 .holder = workers_ask(&s->workers, service_now(s), &who)};
     uint64_t id;
     size_t n = 0;

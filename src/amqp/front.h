@@ -86,6 +86,8 @@ struct session {
     char *vhost, *user, *name; /* name: the client's own, for the log; owned */
     char *client;              /* the library that it uses, as it says; owned */
     bool is_told;              /* the log, why it failed */
+    char *version;             /* of the worker, or NULL; owned */
+    bool has_no_ack_timeout;
     /* what the client said it can do */
     bool can_cancel_notify, can_blocked, can_auth_close;
     bool has_published, was_told_blocked;

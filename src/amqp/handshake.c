@@ -131,6 +131,10 @@ static void read_properties(struct session *s, const amqp_table_t *t) {
     const amqp_field_value_t *name = find(t, "connection_name", AMQP_FIELD_KIND_UTF8);
     if (name != NULL && method_is_string(name->value.bytes))
         s->name = text_of(span_cut_utf8(method_span(name->value.bytes), LIMIT_AMQP_NAME));
+    const amqp_field_value_t *version = find(t, "x-nixie-version", AMQP_FIELD_KIND_UTF8);
+    if (version != NULL && method_is_string(version->value.bytes))
+        s->version = text_of(span_cut_utf8(method_span(version->value.bytes), LIMIT_WORKER));
+    s->has_no_ack_timeout = says_yes(t, "x-nixie-no-ack-timeout");
     const amqp_field_value_t *can = find(t, "capabilities", AMQP_FIELD_KIND_TABLE);
     if (can == NULL)
         return;

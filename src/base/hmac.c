@@ -3,6 +3,11 @@
 #include <assert.h>
 #include <openssl/evp.h>
 
+void sha256_digest(struct span data, uint8_t ret[static SHA256_BYTES]) {
+    const int ok = EVP_Digest(data.p, data.n, ret, NULL, EVP_sha256(), NULL);
+    assert(ok == 1);
+}
+
 void hmac_sha256(struct span key, const struct span *parts, size_t count,
                  uint8_t ret[static HMAC_BYTES]) {
     char algorithm[] = "SHA256";

@@ -42,6 +42,8 @@ struct delivery_ref {
     uint64_t id;
     uint32_t lease, generation; /* as in a receipt */
 };
+/* False unless the queue has exactly one message in flight. */
+bool engine_sole_delivery(const struct engine *e, struct span queue, struct delivery_ref *ret);
 /* Stores the report's texts as the error of a delivery in progress, without settling it. They apply if it then fails without an
  * error of its own. ERR_NO_QUEUE, ERR_NO_MESSAGE, ERR_STALE_LEASE, ERR_WRONG_STATE (it is a dead letter), ERR_DISK_FULL. */
 enum err engine_attach_error(struct engine *e, int64_t now, struct delivery_ref delivery,

@@ -1,4 +1,5 @@
 // Hooks for consumers of other protocols. The parameter types name only the members that a hook reads, so no framework is imported.
+import { createHash } from 'node:crypto';
 import { checkHandler } from './process.js';
 import { Reporter } from './reporter.js';
 
@@ -16,6 +17,7 @@ export interface LambdaRecord {
 }
 
 export interface AmqpMessage {
+  content?: unknown;
   properties: { messageId?: unknown; headers?: Record<string, unknown> | undefined };
 }
 
@@ -67,11 +69,22 @@ export function sqsBatchHandler<M extends SqsMessage, R>(
   };
 }
 
+function digestOf(content: unknown): string | undefined {
+  return content instanceof Uint8Array ? `sha256:${createHash('sha256').update(content).digest('hex')}` : undefined;
+}
+
 /** Reports the error of an amqplib message. Call it before `nack` or `reject`. Never rejects. */
 export function reportAmqp(queue: string, message: AmqpMessage | null, error: unknown, reporter = shared): Promise<void> {
   const text = (value: unknown): string | undefined => (typeof value === 'string' || typeof value === 'number' ? String(value) : undefined);
   const { messageId, headers } = message?.properties ?? {};
-  return reporter.report(queue, text(messageId || headers?.['x-nixie-id']), error, text(headers?.['x-nixie-lease']));
+  const id = text(messageId || headers?.['x-nixie-id']) ?? digestOf(message?.content);
+  return reporter.report(queue, id, error, text(headers?.['x-nixie-lease']));
+}
+
+/** Returns AMQP client properties that give a connection's deliveries the same worker name and version as the reports. */
+export function amqpProperties(reporter = shared): Record<string, string> {
+  const { name, version } = reporter.identity;
+  return { connection_name: name, ...(version && { 'x-nixie-version': version }) };
 }
 
 /**

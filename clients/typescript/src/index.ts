@@ -1,6 +1,6 @@
 export { type BatchItem, Client, type EnqueueOptions, type EnqueueResult, type Payload } from './client.js';
 export { NixieError, PermanentError } from './errors.js';
-export { lambdaBatch, reportAmqp, reportError, sqsBatchHandler, sqsHandler } from './hooks.js';
+export { amqpProperties, lambdaBatch, reportAmqp, reportError, sqsBatchHandler, sqsHandler } from './hooks.js';
 export type { AmqpMessage, LambdaRecord, SqsMessage } from './hooks.js';
 export { createMessage, type Message } from './message.js';
 export type { ConnectionOptions } from './options.js';

@@ -36,6 +36,11 @@ export class Reporter {
     this.#log = loggerOf(options);
   }
 
+  /** The worker name and version in its reports. */
+  get identity(): { name: string; version: string | undefined } {
+    return identityOf(this.#options);
+  }
+
   /**
    * Resolves when Nixie has the error, or after `waitSeconds`, while retries continue in the background. After such a timeout, calls
    * do not wait at all for 30 seconds, or until a report succeeds in time again. A `receipt`, such as a lease token, is tried before the ID.
@@ -49,7 +54,7 @@ export class Reporter {
       });
       if (!messageId) throw new Error('the message has no ID');
       if (this.#pending >= PENDING_MAX) throw new Error('too many reports are waiting for the server');
-      const { name, version } = identityOf(this.#options);
+      const { name, version } = this.identity;
       const fields = { ...describe(error), worker: name, version };
       const byId = withLateTimestamp({ ...fields, message_id: String(messageId) });
       const sending = this.#send(connection, queue, receipt ? { ...fields, receipt } : byId, byId, waitMs);

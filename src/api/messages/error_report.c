@@ -11,7 +11,7 @@ enum { MESSAGE_ID_BYTES_MAX = 1024 };
 
 struct request_body {
     struct error_report report;
-    bool has_receipt;
+    bool has_receipt, is_sole_delivery;
     struct delivery_ref delivery;
     struct trace_context context;
     char number[24];
@@ -31,11 +31,17 @@ static void read_subject(const struct fields *f, struct request_body *b) {
     const struct span receipt = field_string(f, "receipt", SIZE_MAX);
     const struct span trace = field_string(f, "traceparent", SIZE_MAX);
     read_message_id(f, b);
+    b->is_sole_delivery = field_bool(f, "sole_delivery", false);
     if (f->errors->count > 0)
         return;
     const bool has_id = b->report.message_id.n > 0;
     b->has_receipt = receipt.p != NULL;
-    if (b->has_receipt && (has_id || trace.n > 0)) {
+    if (b->is_sole_delivery) {
+        if (b->has_receipt || has_id || trace.n > 0 || b->report.failed_at > 0)
+            field_error_add(
+                f->errors, "", "sole_delivery", "not_allowed",
+                "cannot be combined with receipt, message_id, traceparent or timestamp_ms");
+    } else if (b->has_receipt && (has_id || trace.n > 0)) {
         field_error_add(f->errors, "", "receipt", "not_allowed",
                         "cannot be combined with message_id or traceparent");
     } else if (b->has_receipt) {
@@ -57,9 +63,9 @@ static void read_subject(const struct fields *f, struct request_body *b) {
 
 static void read_body(const struct json *json, struct field_errors *errors,
                       struct request_body *b) {
-    static const char *const names[] = {"receipt", "message_id",  "traceparent", "timestamp_ms",
-                                        "error",   "error_class", "detail",      "fingerprint",
-                                        "worker",  "version",     NULL};
+    static const char *const names[] = {"receipt", "message_id",  "traceparent",   "timestamp_ms",
+                                        "error",   "error_class", "detail",        "fingerprint",
+                                        "worker",  "version",     "sole_delivery", NULL};
     if (!json_is(json, JSON_OBJECT)) {
         field_error_add(errors, "", "body", "wrong_type", "must be an object");
         return;
@@ -102,6 +108,15 @@ static void report_by_receipt(struct call *c, const struct request_body *b) {
         reply_error(&c->reply, err);
 }
 
+static void report_sole_delivery(struct call *c, struct request_body *b) {
+    if (engine_sole_delivery(call_engine(c), c->queue, &b->delivery))
+        report_by_receipt(c, b);
+    else
+        reply_conflict(
+            c,
+            "the queue does not have exactly one message in flight: name the message by its id or payload");
+}
+
 static void report_by_key(struct call *c, const struct request_body *b) {
     enum report_outcome outcome;
     const enum err err = engine_report_error(call_engine(c), c->now, &b->report, &outcome);
@@ -124,7 +139,11 @@ void handle_error_report(struct call *c) {
         return;
     struct request_body body = {.report = {.queue = c->queue, .permitted = call_queues(c)}};
     read_body(json, &c->api->errors, &body);
-    if (call_is_valid(c))
-        (body.has_receipt ? report_by_receipt : report_by_key)(c, &body);
+    if (call_is_valid(c)) {
+        if (body.is_sole_delivery)
+            report_sole_delivery(c, &body);
+        else
+            (body.has_receipt ? report_by_receipt : report_by_key)(c, &body);
+    }
     json_free(json);
 }

@@ -67,6 +67,18 @@ enum err error_attach(struct engine *e, int64_t now, const struct slot *s,
     return OK;
 }
 
+bool engine_sole_delivery(const struct engine *e, struct span queue, struct delivery_ref *ret) {
+    const struct queue *q = queue_in_use(&e->st, queue);
+    const uint32_t i =
+        q && q->count[STATE_PROCESSING] == 1 ? set_first(&e->st, q, SET_PROCESSING) : 0;
+    if (i == 0)
+        return false;
+    const struct slot *s = slot_at(&e->st, i);
+    *ret =
+        (struct delivery_ref){s->id, (uint32_t)s->deliveries, (uint32_t)e->st.identity.generation};
+    return true;
+}
+
 enum err engine_attach_error(struct engine *e, int64_t now, struct delivery_ref delivery,
                              const struct error_report *report) {
     uint32_t i;

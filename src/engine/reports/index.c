@@ -197,6 +197,7 @@ static uint32_t add_message(struct engine *e, int64_t now, const struct slot *s)
                 (struct index_entry){.key = keys.items[i],
                                      .id = s->id & LIMIT_ID,
                                      .is_task = keys.items[i] == keys.task,
+                                     .is_payload = keys.items[i] == keys.payload,
                                      .is_shadowed = (keys.shadowed >> i & 1) != 0});
     return 1 + (uint32_t)(e->message.n / BYTES_PER_READ);
 }

@@ -17,9 +17,9 @@ struct slot;
 
 struct index_entry {
     uint64_t key; /* 0 for a free entry */
-    uint64_t id : 62;
-    uint64_t is_task : 1, is_shadowed : 1; /* as in struct report_keys */
-    uint32_t next;                         /* in its chain, or in the free list */
+    uint64_t id : 61;
+    uint64_t is_task : 1, is_payload : 1, is_shadowed : 1; /* as in struct report_keys */
+    uint32_t next;                                         /* in its chain, or in the free list */
 };
 
 /* The report that gave a collected letter its error. */

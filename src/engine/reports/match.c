@@ -172,6 +172,24 @@ static bool was_retried(const struct engine *e, const struct report_match *earli
            span_equal(failed_in(e, earlier->slot), failed_in(e, later->slot));
 }
 
+static bool lacks_error(struct engine *e, const struct report_match *m) {
+    const uint64_t position = slot_extra(&e->st, m->slot)->error;
+    struct record_event line = {0};
+    size_t bytes;
+    if (position != 0)
+        read_event(e, position, &e->story, &line, &bytes);
+    return m->slot->state != STATE_SUCCEEDED && m->slot->state != STATE_DISCARDED &&
+           (line.attempt != m->attempt || !event_has_error(&line));
+}
+
+/* A hook reports before it settles, and a consumer starts with its oldest message. */
+static bool is_likelier(const struct slot *a, const struct slot *b) {
+    const bool is_in_flight = a->state == STATE_PROCESSING;
+    if (is_in_flight != (b->state == STATE_PROCESSING))
+        return is_in_flight;
+    return is_in_flight ? a->id < b->id : a->id > b->id;
+}
+
 static struct report_match match_key(struct engine *e, const struct record_report *r,
                                      uint64_t key) {
     struct report_match best = {0};
@@ -183,6 +201,11 @@ static struct report_match match_key(struct engine *e, const struct record_repor
         const struct report_match m = candidate_of(e, it, r);
         if (m.count == 0)
             continue;
+        if (it->is_payload) {
+            if (lacks_error(e, &m) && (best.count == 0 || is_likelier(m.slot, best.slot)))
+                best = m;
+            continue;
+        }
         is_task = is_task && it->is_task;
         if (best.count == 0 || (is_task && was_retried(e, &best, &m)))
             best = m;

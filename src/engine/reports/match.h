@@ -3,7 +3,8 @@
  * M1 A candidate has one of the report's keys, failed in a queue of the report's scope, and was delivered before the error occurred
  *    and since it was last redriven. Time only excludes messages; it never chooses among them. An edit counts as
  *    a redrive of the original.
- * M2 Exactly one candidate is a match. The copies of a dead letter are one candidate, and so are the retries of a task. */
+ * M2 Exactly one candidate is a match. The copies of a dead letter are one candidate, and so are the retries of a task.
+ * M3 Messages that are named by their payload are interchangeable, so the report goes to one that still lacks an error. */
 #pragma once
 
 #include "engine/engine_int.h"

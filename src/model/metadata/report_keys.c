@@ -1,9 +1,11 @@
 #include "model/metadata/report_keys.h"
 
 #include "base/hash.h"
+#include "base/hmac.h"
 #include "base/json_member.h"
 #include "base/number.h"
 #include "model/content/content.h"
+#include "model/dialect/text.h"
 #include "model/metadata/metadata.h"
 #include "model/source_record.h"
 
@@ -16,6 +18,7 @@
 enum { SEED_ID = 1, SEED_TRACE, SEED_FALLBACK };
 /* Far from SEED_ID: with similar seeds, similar short ids would have the same hash. */
 #define SEED_SENDER UINT64_C(0x9e3779b97f4a7c15)
+#define DIGEST_PREFIX "sha256:"
 enum { HEX_ID_DIGITS = 32, UUID_BYTES = 36, TRACE_HEADERS_MAX = 4 };
 
 /* -- trace headers ----------------------------------------------------------------------------- */
@@ -185,6 +188,28 @@ static void add_wrapped_headers(struct report_keys *keys, struct span payload) {
     content_release(&content);
 }
 
+static void add_dramatiq_id(struct report_keys *keys, struct span payload) {
+    if (!text_contains(payload, "\"actor_name\""))
+        return;
+    struct json *body = json_parse_container(payload);
+    const struct span id = member_text(body, "message_id");
+    if (id.n > 0 && member_text(body, "actor_name").n > 0) {
+        keys->task = report_key_of_id(id);
+        add_key(keys, keys->task);
+    }
+    json_free(body);
+}
+
+static void add_payload_digest(struct report_keys *keys, struct span payload) {
+    uint8_t digest[SHA256_BYTES];
+    char id[sizeof DIGEST_PREFIX + 2 * sizeof digest] = DIGEST_PREFIX;
+    sha256_digest(payload, digest);
+    for (size_t i = 0; i < sizeof digest; i++)
+        number_put_hex(digest[i], 2, id + strlen(DIGEST_PREFIX) + 2 * i);
+    keys->payload = report_key_of_id(span_str(id));
+    add_key(keys, keys->payload);
+}
+
 /* Returns true if the broker replaced the id that the worker saw. A numeric id is not the worker's: Pub/Sub assigns it in the
  * dead-letter topic, and for Service Bus it is the sequence number. */
 static bool add_origin(struct report_keys *keys, const struct source_origin *o) {
@@ -225,4 +250,10 @@ void report_keys_read(const struct message_view *m, struct report_keys *ret) {
     add_headers(ret, headers, has_lost_id);
     json_free(headers);
     add_wrapped_headers(ret, m->payload);
+    if (m->payload.p == NULL)
+        return;
+    if (ret->task == 0)
+        add_dramatiq_id(ret, m->payload);
+    if (sender_id.n == 0)
+        add_payload_digest(ret, m->payload);
 }

@@ -22,12 +22,13 @@ uint64_t report_key_of_number(uint64_t id);
 /* A fallback key is for a report that also has an id. Only a letter whose broker replaced that id has one. */
 uint64_t report_key_of_trace(const struct trace_context *context, bool is_fallback);
 
-#define REPORT_KEYS_PER_MESSAGE 25
+#define REPORT_KEYS_PER_MESSAGE 26
 
 struct report_keys {
     uint64_t items[REPORT_KEYS_PER_MESSAGE]; /* distinct */
     size_t count;
-    uint64_t task; /* the item that the retries of a task share, or 0 */
+    uint64_t task;    /* the item that the retries of a task share, or 0 */
+    uint64_t payload; /* the item that messages with equal payloads share, or 0 */
     /* A bit for each item that is this server's id of a message whose sender gave it another number. An AMQP worker means the latter. */
     uint32_t shadowed;
 };

@@ -4,9 +4,7 @@
 #include "base/hmac.h"
 #include "base/number.h"
 
-#include <assert.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
 
 static struct hex_digest hex_of(const uint8_t digest[static SIGN_KEY_BYTES]) {
     struct hex_digest h = {0};
@@ -16,11 +14,8 @@ static struct hex_digest hex_of(const uint8_t digest[static SIGN_KEY_BYTES]) {
 }
 
 struct hex_digest sign_hash(struct span bytes) {
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned n = 0;
-    int done = EVP_Digest(bytes.n > 0 ? (const void *)bytes.p : "", bytes.n, digest, &n,
-                          EVP_sha256(), NULL);
-    assert(done == 1 && n == SIGN_KEY_BYTES);
+    uint8_t digest[SHA256_BYTES];
+    sha256_digest(bytes, digest);
     return hex_of(digest);
 }
 
