@@ -221,6 +221,7 @@ struct failure {
     enum event event; /* EVENT_FAILED, EVENT_LEASE_EXPIRED */
     bool is_generic;  /* as in struct settle; implied by an expired lease */
     bool permanent;
+    bool is_rejection;
     int64_t delay_ms; /* -1 = the backoff */
     int64_t delay_min_ms;
     enum pushback pushback;
@@ -241,6 +242,11 @@ void release_message(struct engine *e, struct slot *s, int64_t now, int64_t dela
 /* AMQP's two ways to give back a message in processing. */
 void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
 void reject_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
+/* Replaces both in a queue with `retry_rejected`. */
+void fail_rejected(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
+/* The masked error class, copied because the message may be gone when the breaker opens. Empty if it cannot open. */
+struct span breaker_cause(struct engine *e, const struct slot *s, struct span error_class,
+                          uint8_t storage[static LIMIT_ERROR_CLASS]);
 
 /* -- lengths (length.c) ------------------------------------------------------------------------ */
 

@@ -11,6 +11,7 @@ core_sources += files(
   'claim.c',
   'delivery/arrival.c',
   'delivery/outcome.c',
+  'delivery/rejection.c',
   'due.c',
   'engine.c',
   'guard.c',

@@ -1,5 +1,6 @@
 #include "engine/settle.h"
 
+#include "engine/delivery/rejection.h"
 #include "engine/guard.h"
 #include "engine/rewind.h"
 #include "engine/routing/unrouted.h"
@@ -12,7 +13,7 @@ static void emit_success(struct engine *e, const struct slot *s, int64_t now, st
     struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
     r.event.detail = detail;
     message_transition(e, &r, ON_ACK);
-    if (s->is_resent && slot_letter(&e->st, s)->has_successor)
+    if (s->is_resent && s->has_successor)
         r.image.letter.redrive_count = 0; /* the queue counts no successful redrive */
     emit_state(e, &r);
 }
@@ -23,13 +24,15 @@ static void succeed(struct engine *e, struct slot *s, int64_t now, const struct 
     if (s->state == STATE_PROCESSING) /* else that attempt was counted when its lease ran out */
         duration_note(q, now - (int64_t)s->updated_at);
     end_note(q, true, s->deliveries);
+    const bool has_failed = q->effective.retries_rejected && note_handled_failure(e, s, now);
     if (!detail && slot_has_no_story(&e->st, s))
         emit_run(e, s->id,
                  &(struct record_run){.queue = q->number, .event = EVENT_SUCCEEDED, .at = now});
     else
         emit_success(e, s, now,
                      detail ? span_cut_utf8(*detail, LIMIT_ERROR_CLASS) : (struct span){0});
-    breaker_note(e, q, now, true, (struct span){0});
+    if (!has_failed)
+        breaker_note(e, q, now, true, (struct span){0});
 }
 
 void succeed_message(struct engine *e, struct slot *s, int64_t now) {
@@ -189,13 +192,11 @@ static void settle_delivery(struct engine *e, struct slot *s, int64_t now,
         extend(e, s, now, item);
         return;
     case SETTLE_RETURN:
-        return_message(e, s, now, item);
+    case SETTLE_REJECT:
+        settle_rejection(e, s, now, item);
         break;
     case SETTLE_DEFER:
         defer(e, s, now);
-        break;
-    case SETTLE_REJECT:
-        reject_message(e, s, now, item);
         break;
     }
     rewind_after_failure(e, successor, now);

@@ -4,6 +4,7 @@
 #include "model/dialect/dialect.h"
 #include "model/dialect/republished.h"
 #include "model/dialect/text.h"
+#include "model/dialect/workflow.h"
 #include "model/metadata/header_table.h"
 #include "model/metadata/told.h"
 #include "model/metadata/value.h"
@@ -53,6 +54,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (json_is(headers, JSON_OBJECT)) {
         table_wire_from_json(headers, &table);
         (void)told_read(headers);
+        (void)task_is_timer(text_before(input, "\n"), text_after(input, "\n"));
+        (void)celery_kind_of(text_before(input, "\n"), text_after(input, "\n"));
         (void)deadline_is_set(text_before(input, "\n"), text_after(input, "\n"));
         try_republished(text_before(input, "\n"), text_after(input, "\n"));
     }

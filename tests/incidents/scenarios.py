@@ -4,6 +4,7 @@ import time
 
 from incidents.ledger import CRASH, CURRENCY, OK, SHIPPING, TIMEOUT, healthy
 from incidents.redrive import Redrive
+from lib.advice import alternatives
 
 BAD_CURRENCY, BAD_SHIPPING = "XTS", "drone"
 WORKER_DIED = re.compile(r"died|crash|killed|signal|exit|(worker|consumer) ?(was )?lost", re.IGNORECASE)
@@ -95,9 +96,9 @@ def follow_outage_advice(drill):
     assert doctor.returncode in (0, 10, 11), doctor.stderr
     for finding in doctor.rows:
         if "outage" in finding["fact"]:
-            settings = re.findall(r"([\w.]+): (\{.*?\}|[^\s,]+)", finding["fix"].split(", or ")[0])
-            assert settings, f"the drill cannot follow this advice: {finding}"
-            drill.cli("queues", queue, *(f"--set={name}={value}" for name, value in settings))
+            options = alternatives(finding["fix"])
+            assert options, f"the drill cannot follow this advice: {finding}"
+            drill.cli("queues", queue, *options[0])
     if drill.status()["policy"]["breaker"]:
         drill.configure(**{"breaker.open_seconds": 1})
 

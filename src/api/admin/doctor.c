@@ -365,10 +365,13 @@ static void check_override(void *ctx, const struct reported_setting *s) {
     buf_release(&fact);
 }
 
-static void look_at_lifetime(struct round *d, struct span name, struct doctor_state *s) {
+static void look_at_declaration(struct round *d, const struct queue_view *q, struct span name,
+                                struct doctor_state *s) {
     struct queue_amqp_view amqp;
-    s->is_temporary =
-        engine_queue_amqp(d->engine, name, &amqp) == OK && (amqp.exclusive || amqp.auto_delete);
+    if (engine_queue_amqp(d->engine, name, &amqp) != OK)
+        return;
+    s->may_reject = amqp.is_declared || q->deaths_by[REASON_REJECTED] > 0;
+    s->is_temporary = amqp.exclusive || amqp.auto_delete;
     s->holds_replies = s->is_temporary && amqp.effective.expires_ms > 0;
 }
 
@@ -396,7 +399,7 @@ static void check_patient(struct round *d, const struct patient *p) {
                                             .is_missing = p->redrive->is_missing,
                                             .to = kept(&p->redrive->to)};
     enum doctor_target target = look_at_target(d, p);
-    look_at_lifetime(d, name, &s);
+    look_at_declaration(d, &q, name, &s);
     s.use = engine_queue_use(d->engine, name);
     if (s.use == USE_WORK && q.ready > 0 && q.ledger.succeeded + q.failures == 0 &&
         keeps_failures(d, name))

@@ -43,13 +43,18 @@ static void set_dead(const struct engine *e, struct message_image *m, int64_t no
     m->letter.dead_seq = e->st.next_dead_seq;
 }
 
+/* The text of a rejection without an error is not part of the cause. */
+static struct failure_facts without_placeholder(struct failure_facts facts) {
+    if (facts.reason == REASON_REJECTED && span_equal_str(facts.error, "rejected"))
+        facts.error.n = 0;
+    return facts;
+}
+
 /* The facts with the reason for which the message became a dead letter. */
 static struct failure_facts with_stored_reason(const struct engine *e, const struct slot *s,
                                                struct failure_facts facts) {
     facts.reason = (enum reason)slot_extra(&e->st, s)->reason;
-    if (facts.reason == REASON_REJECTED && span_equal_str(facts.error, "rejected"))
-        facts.error.n = 0; /* a placeholder that is not part of the cause */
-    return facts;
+    return without_placeholder(facts);
 }
 
 /* The worker version at the last failure, which is `death` itself unless a limit ends the message. A failure that names none has that
@@ -223,7 +228,9 @@ static void die_of_failure(struct engine *e, struct record_state *r, uint32_t sl
     if (r->event.worker_version.n == 0)
         r->event.worker_version = claim.worker_version;
     struct failure_facts facts = facts_of(e, slot_at(&e->st, slot), &r->event, reason);
-    emit_death(e, r, slot, now, &facts, is_generic && reason != REASON_PERMANENT);
+    facts = without_placeholder(facts);
+    emit_death(e, r, slot, now, &facts,
+               is_generic && reason != REASON_PERMANENT && reason != REASON_REJECTED);
 }
 
 /* Decides, and puts the decision into the change `r`. For a dead letter, the caller does the rest. */
@@ -267,9 +274,8 @@ static int64_t retry_delay_ms(struct engine *e, const struct queue *q, const str
     return ms > f->delay_min_ms ? ms : f->delay_min_ms;
 }
 
-/* The masked error class, copied because the message may be gone when the breaker opens. Empty if it cannot open. */
-static struct span breaker_cause(struct engine *e, const struct slot *s, struct span error_class,
-                                 uint8_t storage[static LIMIT_ERROR_CLASS]) {
+struct span breaker_cause(struct engine *e, const struct slot *s, struct span error_class,
+                          uint8_t storage[static LIMIT_ERROR_CLASS]) {
     const struct queue *q = queue_at(&e->st, s->queue);
     if (!q->effective.base.breaker.is_on && q->breaker == BREAKER_CLOSED && q->rules == NULL)
         return (struct span){0};
@@ -315,7 +321,8 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     if (d.action == DECISION_DEAD_LETTER) {
         if (f->is_generic)
             (void)use_specific_error(e, s, true, &r.event);
-        die_of_failure(e, &r, slot_find(&e->st, s->id), now, d.reason, f->is_generic);
+        die_of_failure(e, &r, slot_find(&e->st, s->id), now,
+                       f->is_rejection ? REASON_REJECTED : d.reason, f->is_generic);
     } else {
         r.image.next_at = now + retry_delay_ms(e, q, f, rule, &d, is_probe);
         r.image.is_retry = true;
@@ -438,6 +445,23 @@ static struct record_state change_by_receiver(struct engine *e, const struct slo
     if (event == EVENT_FAILED && !r.image.first_failed_at)
         r.image.first_failed_at = now;
     return r;
+}
+
+void fail_rejected(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
+    struct record_event error = change_by_receiver(e, s, now, EVENT_FAILED, item).event;
+    if (item->error_class.n == 0 && !use_specific_error(e, s, false, &error) && !tells_error(item))
+        read_facts(e, s, &error);
+    const struct failure f = {.event = EVENT_FAILED,
+                              .is_generic = error.error_class.n + error.error.n == 0,
+                              .is_rejection = true,
+                              .delay_ms = -1,
+                              .error_class = error.error_class,
+                              .error = error.error.n > 0 ? error.error : span_str("rejected"),
+                              .detail = error.detail,
+                              .fingerprint = error.fingerprint,
+                              .worker = error.worker,
+                              .worker_version = error.worker_version};
+    count_failure(e, s, now, &f);
 }
 
 void reject_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {

@@ -283,12 +283,16 @@ static void append_moved_letter(struct arriving *a, const struct queue *origin,
 static const struct slot *find_original(struct arriving *a, const struct publisher *publisher) {
     struct engine *e = a->engine;
     const struct slot *marked = find_redriven(e, a->failure.mark);
-    if ((marked != NULL && marked->is_resent && !slot_letter(&e->st, marked)->has_successor) ||
-        e->st.resent_in_flight == 0)
+    if ((marked != NULL && marked->is_resent && !marked->has_successor) ||
+        (e->st.resent_in_flight == 0 && !e->republish.has_had_retry_rejected))
         return marked;
     struct attempt_marks copy = attempt_marks_read(&a->failure.message);
     copy.is_failure = true;
     const struct slot *s = republish_take_original(e, publisher, &copy);
+    if (s != NULL && !s->is_resent) {
+        struct predecessor p = predecessor_of(e, SUCCESSOR_FAILURE_COPY, s, NULL, 0);
+        predecessor_hand_over(e, &p, true);
+    }
     return s != NULL && s->is_resent ? s : marked;
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/engine_int.h"
+#include "model/metadata/told.h"
 #include "model/policy/policy_extensions.h"
 
 #include <stdlib.h>
@@ -36,7 +37,8 @@ void republish_index_release(struct republish_index *x) {
 
 static bool matters(const struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
-    return s->is_resent || (q->effective.base.order == ORDER_PARK && slot_line_place(&e->st, s)) ||
+    return s->is_resent || q->effective.retries_rejected ||
+           (q->effective.base.order == ORDER_PARK && slot_line_place(&e->st, s)) ||
            (q->extensions && policy_extension(q->extensions, "mask"));
 }
 
@@ -66,12 +68,12 @@ static void compact(const struct engine *e, struct republish_index *x) {
     x->entries = mem_grow(x->entries, (x->cap + (size_t)1) * sizeof *x->entries);
 }
 
-void republish_note_claim(struct engine *e, const struct slot *s) {
+void republish_note_claim(struct engine *e, struct slot *s) {
     struct republish_index *x = &e->republish;
     if (!matters(e, s))
         return;
-    if (s->is_resent)
-        slot_letter(&e->st, s)->has_successor = false;
+    s->has_successor = false;
+    x->has_had_retry_rejected |= queue_at(&e->st, s->queue)->effective.retries_rejected;
     if (x->count == x->cap)
         compact(e, x);
     x->entries[++x->count] = (struct in_flight){.id = s->id, .delivery = (uint32_t)s->deliveries};
@@ -80,6 +82,8 @@ void republish_note_claim(struct engine *e, const struct slot *s) {
 bool republish_is_possible(const struct engine *e, const struct message_new *m) {
     return e->republish.count > 0 &&
            (e->st.resent_in_flight > 0 ||
+            (e->republish.has_had_retry_rejected &&
+             (attempt_may_be_retry(m) || told_is_failure(m->headers))) ||
             ((m->key.n > 0 || e->st.topology.has_had_masks) && attempt_may_be_retry(m)));
 }
 

@@ -1,5 +1,6 @@
 /* Many consumers retry a message, or give it up, by publishing a copy and then acknowledging the original. This index finds the original
- * of such a copy, if that matters: it was resent, or its queue has a mask or `order: park`. Internal to src/engine/.
+ * of such a copy, if that matters: it was resent, or its queue has a mask, `order: park` or `retry_rejected`.
+ * Internal to src/engine/.
  *
  * A claim is only noted. Its message is read once, when a copy next has to be matched. The index is a cache, and may have stale entries. */
 #pragma once
@@ -16,12 +17,13 @@ struct republish_index {
     uint32_t count, cap, indexed;
     struct hash_index by_content;
     struct buf message;
+    bool has_had_retry_rejected; /* a claim from such a queue was noted */
 };
 
 void republish_index_init(struct republish_index *x);
 void republish_index_release(struct republish_index *x);
 
-void republish_note_claim(struct engine *e, const struct slot *s);
+void republish_note_claim(struct engine *e, struct slot *s);
 /* A quick check without false negatives. */
 bool republish_is_possible(const struct engine *e, const struct message_new *m);
 /* Returns the message in flight that `copy` follows, and forgets it. NULL if there is none in a queue that the publisher may write to. */

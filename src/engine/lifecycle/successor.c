@@ -55,10 +55,8 @@ void predecessor_hand_over(struct engine *e, struct predecessor *p, bool has_fai
     assert(s->state == STATE_PROCESSING && INHERITANCE[p->kind].job);
     if (has_failed)
         p->job_heirs = 0;
-    if (!s->is_resent)
-        return;
-    slot_letter(&e->st, s)->has_successor = true;
-    if (slot_job_part(e, s) == JOB_PART_NONE ||
+    slot_at(&e->st, slot_find(&e->st, s->id))->has_successor = true;
+    if (!s->is_resent || slot_job_part(e, s) == JOB_PART_NONE ||
         (has_failed && !log_allows_format(e->log, LIFECYCLE_FORMAT)))
         return;
     struct record_state r = change_of(e, s, (int64_t)s->updated_at, EVENT_NONE);

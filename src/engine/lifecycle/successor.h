@@ -29,7 +29,7 @@ struct predecessor predecessor_of(const struct engine *e, enum successor_kind ki
                                   const struct slot *s, const struct record_message *record,
                                   size_t count);
 /* Records that the outcome of a resent message in flight is no longer that of its redrive. `has_failed`: a successor is dead on arrival.
- * It sets the letter's `has_successor`, which lasts for this delivery and is not durable.
+ * It sets the slot's `has_successor`, which lasts for this delivery and is not durable.
  * Call it before the first message_derive, in the same frame, with LOG_STATE_ROOM. */
 void predecessor_hand_over(struct engine *e, struct predecessor *p, bool has_failed);
 

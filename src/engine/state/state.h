@@ -80,9 +80,10 @@ struct slot {
     uint32_t next;        /* in the chain of its id, or of the free slots */
     uint16_t untried;     /* deliveries that came back and count for no limit */
     uint8_t priority;
-    uint8_t crowd : 2;        /* enum crowd */
-    uint8_t is_kept_copy : 1; /* in SET_SENT */
-    uint8_t is_resent : 1;    /* in PHASE_RESENT or PHASE_UNSENT */
+    uint8_t crowd : 2;         /* enum crowd */
+    uint8_t is_kept_copy : 1;  /* in SET_SENT */
+    uint8_t is_resent : 1;     /* in PHASE_RESENT or PHASE_UNSENT */
+    uint8_t has_successor : 1; /* lifecycle/successor.h */
 };
 #define UPDATED_AT_MOST ((UINT64_C(1) << 42) - 1)
 #define POSITION8_MOST ((UINT64_C(1) << 56) - 1)
@@ -165,8 +166,8 @@ struct letter {
     uint32_t deliveries_before;
     uint32_t key_hold; /* index, 0 = none */
     uint16_t redrive_count;
-    uint8_t version, job_part : 2, is_spare : 1;  /* letter_copies.h */
-    uint8_t is_in_fan_out : 1, has_successor : 1; /* fan_outs.h; lifecycle/successor.h */
+    uint8_t version, job_part : 2, is_spare : 1; /* letter_copies.h */
+    uint8_t is_in_fan_out : 1;                   /* fan_outs.h */
 };
 
 /* Those that are ready stand in lanes, each by (priority, id). From which one the next is taken, says

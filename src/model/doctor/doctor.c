@@ -1,6 +1,7 @@
 #include "model/doctor/doctor.h"
 
 #include "base/number.h"
+#include "model/doctor/doctor_outage.h"
 #include "model/doctor/doctor_push.h"
 #include "model/doctor/doctor_subscription.h"
 #include "model/policy/rules.h"
@@ -15,7 +16,6 @@
 #define HOUR_MS (60 * MINUTE_MS)
 #define DAY_MS (24 * HOUR_MS)
 
-#define HORIZON_LEAST_MS (15 * MINUTE_MS)
 #define RETRIES_SENSIBLE 100
 #define UNASKED_MOST_MS (10 * MINUTE_MS)
 #define EXPIRY_SOON_MS DAY_MS
@@ -163,36 +163,9 @@ static void fix_command(struct check *c, const char *command, const char *after)
 
 /* -- of the policy --------------------------------------------------------------------------- */
 
-/* The mean wait after failure n. */
-static int64_t mean_delay_ms(const struct backoff *b, unsigned n) {
-    struct backoff plain = *b;
-    plain.jitter = JITTER_NONE;
-    int64_t wait_ms = backoff_delay_ms(&plain, n, 0);
-    switch (b->jitter) {
-    case JITTER_NONE:
-        return wait_ms;
-    case JITTER_FULL:
-        return wait_ms / 2;
-    case JITTER_EQUAL:
-        return wait_ms - wait_ms / 4;
-    }
-    return wait_ms;
-}
-
 static void put_origin(struct check *c, const char *setting) {
     if (c->q->sources != NULL)
         policy_describe_origin(c->q->sources, setting, &c->fact);
-}
-
-int64_t doctor_horizon_ms(const struct policy *p) {
-    unsigned attempts = attempt_limit_of(p).count;
-    int64_t sum_ms = 0;
-    for (unsigned n = 1; n < attempts && n < p->max_retries; n++)
-        sum_ms += mean_delay_ms(&p->backoff, n);
-    /* The policy of an SQS queue, whose workers fail by letting the lease expire. */
-    if (sum_ms == 0 && p->max_retries == LIMIT_POLICY_RETRIES)
-        return (attempts - 1) * p->lease_ms;
-    return sum_ms;
 }
 
 static void check_keeping(struct check *c) {
@@ -211,7 +184,8 @@ static void check_keeping(struct check *c) {
         put_span(&c->fact, horizon_ms);
         buf_add_str(&c->fact, " for which a message is retried");
     }
-    buf_add_str(&c->fix, "retention.dead_seconds: 1209600 (two weeks), or null to keep them");
+    buf_printf(&c->fix, "retention.dead_seconds: %snull to keep them",
+               horizon_ms <= 14 * DAY_MS ? "1209600 (two weeks), or " : "");
     tell(c, is_kept ? "D02" : "D01", is_kept ? SEVERITY_WARN : SEVERITY_CRITICAL);
 }
 
@@ -236,20 +210,33 @@ static void check_retries(struct check *c) {
     tell(c, "D03", limit.count == LIMIT_POLICY_RETRIES ? SEVERITY_INFO : SEVERITY_WARN);
 }
 
-static void check_horizon(struct check *c) {
-    int64_t horizon_ms = doctor_horizon_ms(c->q->policy);
-    if (c->q->policy->breaker.is_on || horizon_ms >= HORIZON_LEAST_MS)
+static void check_outage(struct check *c) {
+    const struct policy policy = outage_policy(c->q);
+    const struct attempt_limit limit = attempt_limit_of(&policy);
+    const int64_t horizon_ms = doctor_horizon_ms(&policy);
+    const bool is_immediate = doctor_redelivers_at_once(c->q);
+    if (outage_is_unnoticed(c->q)) {
+        buf_add_str(&c->fact,
+                    "rejected and republished messages bypass max_retries and the circuit "
+                    "breaker: an outage dead-letters healthy messages");
+    } else if (policy.breaker.is_on ||
+               (is_immediate ? limit.count > LIMIT_POLICY_RETRIES : horizon_ms >= OUTAGE_MS)) {
         return;
-    const struct attempt_limit limit = attempt_limit_of(c->q->policy);
-    put_count(&c->fact, limit.count, "attempt");
-    put_origin(c, limit.name);
-    buf_add_str(&c->fact, limit.count == 1 ? " takes " : " take ");
-    put_span(&c->fact, horizon_ms);
-    buf_add_str(&c->fact,
-                ", and there is no circuit breaker: a longer outage dead-letters healthy messages");
-    buf_add_str(
-        &c->fix,
-        "set breaker: {}, or a backoff and max_retries that span at least 15m (nixie plan shows how long)");
+    } else if (is_immediate) {
+        buf_printf(&c->fact,
+                   "abandoned messages are redelivered at once, and MaxDeliveryCount is %u: an "
+                   "outage can quickly dead-letter healthy messages",
+                   limit.count);
+    } else {
+        put_count(&c->fact, limit.count, "attempt");
+        put_origin(c, limit.name);
+        buf_add_str(&c->fact, limit.count == 1 ? " takes " : " take ");
+        put_span(&c->fact, horizon_ms);
+        buf_add_str(
+            &c->fact,
+            ", and there is no circuit breaker: a longer outage dead-letters healthy messages");
+    }
+    outage_advise(c->q, &c->fix);
     tell(c, "D04", SEVERITY_INFO);
 }
 
@@ -529,8 +516,7 @@ void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void 
     check_keeping(&c);
     if ((use == USE_WORK || use == USE_UNREAD) && !is_temporary) {
         check_retries(&c);
-        if (!doctor_check_abandon(q, found, ctx))
-            check_horizon(&c);
+        check_outage(&c);
         check_endless(&c);
     }
     if (q->state != NULL) {

@@ -102,6 +102,7 @@ struct doctor_state {
     bool is_throttled_by_proxy;
     bool is_dead_topic_unbound; /* its dead_letter_topic is missing or has no binding */
     bool is_temporary;          /* exclusive or auto-delete: it ends with its consumer */
+    bool may_reject;            /* it was declared over AMQP, or has had a rejection */
     bool holds_replies;         /* temporary with x-expires: reading it is optional */
     uint64_t expired;           /* dead letters with that reason */
     int64_t soonest_expiry;     /* 0 = never */

@@ -67,8 +67,9 @@ void doctor_check_ignored(const struct doctor_queue *q, struct span arguments,
     add_names(arguments, is_delayed_retry, &fact);
     add_names(definition, is_delayed_retry, &fact);
     if (fact.n > 0)
-        add_finding(&r, "D92", SEVERITY_WARN, buf_span(&fact),
-                    "delay retries with the queue's backoff or a delay queue");
+        add_finding(
+            &r, "D92", SEVERITY_WARN, buf_span(&fact),
+            "set retry_rejected: true to delay retries with the queue's backoff, or use a delay queue");
     buf_clear(&fact);
     add_names(arguments, is_unknown_argument, &fact);
     add_names(definition, is_unsupported_key, &fact);

@@ -4,8 +4,6 @@
 #include "model/policy/pubsub_settings.h"
 #include "model/policy/servicebus_settings.h"
 
-#include <stdio.h>
-
 bool doctor_retries_like_pubsub(const struct doctor_queue *q) {
     return q->sources != NULL && protocol_settings_has(q->sources->protocols, &pubsub_schema) &&
            attempt_limit_of(q->policy).count == LIMIT_POLICY_RETRIES;
@@ -15,25 +13,10 @@ bool doctor_is_servicebus(const struct doctor_queue *q) {
     return q->sources != NULL && protocol_settings_has(q->sources->protocols, &servicebus_schema);
 }
 
-bool doctor_check_abandon(const struct doctor_queue *q, doctor_found *found, void *ctx) {
+bool doctor_redelivers_at_once(const struct doctor_queue *q) {
     struct backoff backoff = q->policy->backoff;
     backoff.jitter = JITTER_NONE;
-    if (!doctor_is_servicebus(q) || backoff_delay_ms(&backoff, 1, 0) > 0)
-        return false;
-    char fact[160];
-    (void)snprintf(fact, sizeof fact,
-                   "abandoned messages are redelivered at once, and MaxDeliveryCount is %u: an "
-                   "outage can quickly dead-letter healthy messages",
-                   attempt_limit_of(q->policy).count);
-    const struct finding f = {
-        .code = "D04",
-        .severity = SEVERITY_INFO,
-        .queue = q->name,
-        .fact = span_str(fact),
-        .fix = span_str("set breaker: {}, or a backoff, which also delays abandoned messages")};
-    if (!q->policy->breaker.is_on && attempt_limit_of(q->policy).count <= LIMIT_POLICY_RETRIES)
-        found(ctx, &f);
-    return true;
+    return doctor_is_servicebus(q) && backoff_delay_ms(&backoff, 1, 0) == 0;
 }
 
 void doctor_check_subscription(const struct doctor_queue *q, doctor_found *found, void *ctx) {

@@ -7,7 +7,7 @@
 bool doctor_retries_like_pubsub(const struct doctor_queue *q);
 /* Its workers fail by abandoning a message, which carries no error and does not wait for the lock to expire. */
 bool doctor_is_servicebus(const struct doctor_queue *q);
-/* D04 for a Service Bus queue without a backoff. False for any other queue. */
-bool doctor_check_abandon(const struct doctor_queue *q, doctor_found *found, void *ctx);
+/* True for a Service Bus queue without a backoff. */
+bool doctor_redelivers_at_once(const struct doctor_queue *q);
 
 void doctor_check_subscription(const struct doctor_queue *q, doctor_found *found, void *ctx);

@@ -166,6 +166,8 @@ const struct policy_field policy_fields[] = {
      .help = "Applies `retention.dead_seconds` to dead letters that moved to a DLQ"},
     {"error_queue", POLICY_BOOL, EXTENSION,
      .help = "A message that a framework publishes here with its error becomes a [dead letter of its origin](../../guides/error-queues.md)"},
+    {"retry_rejected", POLICY_BOOL, EXTENSION,
+     .help = "Applies retries, rules and the circuit breaker to [rejected messages](../../guides/retries.md#rejected-messages)"},
     {"push", POLICY_OBJECT, EXTENSION, .check = push_policy_check, .expected = "an object with `url`",
      .help = "[Delivers messages to a webhook](../../guides/webhooks.md#policy); claims then return 409"},
     {"dead_letter_topic", POLICY_TEXT, EXTENSION, 1, LIMIT_QUEUE_NAME, .expected = "a topic name",

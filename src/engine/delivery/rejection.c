@@ -1,0 +1,54 @@
+#include "engine/delivery/rejection.h"
+
+#include "engine/dead_letters/envelopes.h"
+#include "engine/dead_letters/error_report.h"
+#include "engine/guard.h"
+#include "model/dialect/workflow.h"
+
+static bool is_framework_timer(struct engine *e, const struct slot *s) {
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    return task_is_timer(message_headers(e, &m), m.payload);
+}
+
+bool note_handled_failure(struct engine *e, const struct slot *s, int64_t now) {
+    struct queue *q = queue_at(&e->st, s->queue);
+    struct record_event error;
+    if (s->state != STATE_PROCESSING)
+        return false;
+    bool may_count = true;
+    if (!error_find_specific(e, s, false, &error)) {
+        if (!s->has_successor)
+            return false;
+        error = (struct record_event){.error_class = span_str("republished")};
+        may_count = !is_framework_timer(e, s);
+    }
+    struct rule rule;
+    if (!may_count || !rules_find(q->rules, error.error_class, error.error, &rule))
+        rule.action = RULE_RETRY;
+    may_count &= rule.action == RULE_RETRY && breaker_sees(q, error.error_class);
+    uint8_t storage[LIMIT_ERROR_CLASS];
+    const struct span cause = breaker_cause(e, s, error.error_class, storage);
+    if (rule.action == RULE_PAUSE)
+        breaker_open(e, q, now, cause);
+    else if (may_count)
+        breaker_note(e, q, now, false, cause);
+    else
+        breaker_probe_back(e, q);
+    return true;
+}
+
+void settle_rejection(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
+    const bool is_failure =
+        queue_at(&e->st, s->queue)->effective.retries_rejected && item->tried == WAS_TRIED;
+    /* Symfony rejects a message after republishing it, so a retry would duplicate it. */
+    if (is_failure && !s->has_successor) {
+        fail_rejected(e, s, now, item);
+    } else if (item->action == SETTLE_RETURN) {
+        return_message(e, s, now, item);
+    } else {
+        if (is_failure)
+            (void)note_handled_failure(e, s, now);
+        reject_message(e, s, now, item);
+    }
+}

@@ -1,0 +1,11 @@
+/* The policy member `retry_rejected`: failures that a consumer expresses by rejecting, requeuing or republishing a message
+ * (docs/guides/retries.md). Internal to src/engine/. */
+#pragma once
+
+#include "engine/engine_int.h"
+
+/* Applies SETTLE_REJECT or SETTLE_RETURN to a message in flight. */
+void settle_rejection(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
+/* If the consumer has republished the message or reported its error, tells the breaker and returns true. Call it before the message
+ * is settled. */
+bool note_handled_failure(struct engine *e, const struct slot *s, int64_t now);

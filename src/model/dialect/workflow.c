@@ -1,0 +1,58 @@
+#include "model/dialect/workflow.h"
+
+#include "base/json_member.h"
+#include "model/content/content.h"
+
+struct task {
+    struct layers content;
+    struct json *own_headers;
+    const struct json *headers, *body; /* NULL if they are not JSON */
+};
+
+/* On brokers without headers, Celery keeps them in a wrapper around the payload. */
+static void task_init(struct task *t, struct span headers, struct span payload) {
+    content_open(&t->content, payload.p != NULL ? payload : span_str(""));
+    t->headers = t->own_headers = json_parse_container(headers);
+    t->body = content_last(&t->content)->root;
+    for (size_t i = 0; i < t->content.count; i++)
+        if (t->content.layers[i].wrapper == WRAPPER_CELERY)
+            t->headers = json_get(t->content.layers[i].root, "headers");
+}
+
+static void task_release(struct task *t) {
+    json_free(t->own_headers);
+    content_release(&t->content);
+}
+
+/* Celery polls a chord by retrying a task. A message in Dramatiq's delay queue has an `eta`. */
+bool task_is_timer(struct span headers, struct span payload) {
+    struct task t;
+    task_init(&t, headers, payload);
+    const bool is_timer =
+        span_equal_str(member_text(t.headers, "task"), "celery.chord_unlock") ||
+        (json_get(t.body, "actor_name") && json_get(json_get(t.body, "options"), "eta"));
+    task_release(&t);
+    return is_timer;
+}
+
+/* The body is [args, kwargs, {"chord": ..., "chain": [...]}]. */
+static bool body_names_chord(const struct json *body) {
+    const struct json *links =
+        json_is(body, JSON_ARRAY) && json_count(body) == 3 ? json_at(body, 2) : NULL;
+    const struct json *chain = json_get(links, "chain");
+    for (size_t i = 0; json_is(chain, JSON_ARRAY) && i < json_count(chain); i++)
+        if (json_is(json_get(json_get(json_at(chain, i), "options"), "chord"), JSON_OBJECT))
+            return true;
+    return json_is(json_get(links, "chord"), JSON_OBJECT);
+}
+
+/* If the body is pickled or unread, any member of a group may be in a chord. */
+enum celery_kind celery_kind_of(struct span headers, struct span payload) {
+    struct task t;
+    task_init(&t, headers, payload);
+    const bool is_task = member_text(t.headers, "task").n > 0;
+    const bool is_member =
+        t.body != NULL ? body_names_chord(t.body) : member_text(t.headers, "group").n > 0;
+    task_release(&t);
+    return !is_task ? CELERY_NONE : is_member ? CELERY_CHORD_MEMBER : CELERY_TASK;
+}

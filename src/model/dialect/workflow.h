@@ -1,0 +1,15 @@
+/* The part that a task plays in its framework's own scheduling. Messages are untrusted; `headers` is a JSON object or empty, and
+ * `payload` may be unread. Pure functions; any thread. */
+#pragma once
+
+#include "base/bytes.h"
+
+/* True if the framework republishes the task because it is waiting, and not because it failed. */
+bool task_is_timer(struct span headers, struct span payload);
+
+enum celery_kind {
+    CELERY_NONE,
+    CELERY_TASK,
+    CELERY_CHORD_MEMBER /* a chord waits for the task, or for its chain */
+};
+enum celery_kind celery_kind_of(struct span headers, struct span payload);

@@ -1,0 +1,93 @@
+"""The policy member `retry_rejected`."""
+import contextlib
+import json
+
+import pika
+import pytest
+
+from lib.client import Client
+
+NO_BACKOFF = {"kind": "fixed", "base_seconds": 0}
+BREAKER = {"min_outcomes": 2, "open_seconds": 3600}
+
+
+@pytest.fixture
+def orders(broker, queue):
+    with contextlib.closing(Client(broker)) as client:
+        yield client.queue(queue)
+
+
+def publish(channel, name, body="order", **headers):
+    channel.basic_publish("", name, body, pika.BasicProperties(headers=headers))
+
+
+def reject_all(channel, orders, requeue=False, error_class=None):
+    """Returns the number of deliveries."""
+    for count in range(50):
+        method = channel.basic_get(orders.name)[0]
+        if method is None:
+            return count
+        if error_class:
+            assert orders.client.post(orders.path + "/errors", {"sole_delivery": True, "error_class": error_class, "error": "no"}).status == 204
+        channel.basic_reject(method.delivery_tag, requeue=requeue)
+    pytest.fail("the message is redelivered without end")
+
+
+@pytest.mark.parametrize("requeue", [False, True])
+@pytest.mark.parametrize("headers, error_class", [({}, None), ({}, "Timeout"), ({"task": "bill", "id": "1", "argsrepr": "()"}, None)])
+def test_the_last_attempt_has_the_cause_of_a_plain_rejection(channel, orders, requeue, headers, error_class):
+    publish(channel, orders.name, **headers)
+    assert reject_all(channel, orders, error_class=error_class) == 1
+    orders.put(retry_rejected=True, backoff=NO_BACKOFF, max_retries=4)
+    publish(channel, orders.name, **headers)
+    assert reject_all(channel, orders, requeue, error_class) == 4
+    assert [(group["reason"], group["count"]) for group in orders.groups()] == [("rejected", 2)]
+
+
+@pytest.mark.parametrize("error_class, status", [("Invalid", "dead"), ("Timeout", "pending")])
+def test_rules_and_the_backoff_apply(channel, orders, error_class, status):
+    orders.put(retry_rejected=True, backoff={"kind": "fixed", "base_seconds": 3600}, rules=[{"error": "Invalid", "action": "dead"}])
+    publish(channel, orders.name)
+    assert reject_all(channel, orders, error_class=error_class) == 1
+    assert [message["status"] for message in orders.all()] == [status]
+
+
+def dramatiq(**options):
+    return {"body": json.dumps({"actor_name": "bill", "message_id": "1", "options": options})}
+
+
+UNLOCK = {"task": "celery.chord_unlock", "id": "1"}
+FAULT = {"x-exception-message": "down", "x-exception-stacktrace": "java.io.IOException: down", "x-original-exchange": "",
+         "x-original-routingKey": "orders"}
+
+
+@pytest.mark.parametrize("policy, target_policy, original, copy, state", [
+    ({}, {}, {}, {"retries": 1}, "open"),
+    ({}, {}, {}, FAULT, "open"),
+    ({}, {"error_queue": True}, {}, FAULT, "open"),
+    ({}, {}, dramatiq(), dramatiq(retries=1, eta=5), "open"),
+    ({"retry_rejected": False}, {}, {}, {"retries": 1}, "closed"),
+    ({"breaker": BREAKER | {"error": "Timeout"}}, {}, {}, {"retries": 1}, "closed"),
+    ({}, {}, {}, {}, "closed"),  # the next stage of a pipeline
+    ({}, {}, dramatiq(retries=1, eta=5), dramatiq(retries=1), "closed"),
+    ({}, {}, UNLOCK, UNLOCK | {"retries": 1}, "closed")])
+def test_the_breaker_counts_republished_failures(channel, orders, policy, target_policy, original, copy, state):
+    orders.put(**{"retry_rejected": True, "breaker": BREAKER} | policy)
+    orders.client.queue(orders.name + ".next").put(**target_policy)
+    for _ in range(2):
+        publish(channel, orders.name, **original)
+        method = channel.basic_get(orders.name)[0]
+        publish(channel, orders.name + ".next", **copy)
+        channel.basic_ack(method.delivery_tag)
+    channel.basic_qos()
+    assert ((orders.info()["breaker"] or {}).get("state", "closed"), orders.counts()["succeeded"]) == (state, 2)
+
+
+def test_a_message_that_was_republished_and_rejected_is_not_retried_twice(channel, orders):
+    orders.put(retry_rejected=True, backoff=NO_BACKOFF, breaker=BREAKER | {"min_outcomes": 1})
+    publish(channel, orders.name)
+    method = channel.basic_get(orders.name)[0]
+    publish(channel, orders.name, retries=1)
+    channel.basic_reject(method.delivery_tag, requeue=False)
+    channel.basic_qos()
+    assert (orders.info()["breaker"]["state"], orders.counts()["pending"]) == ("open", 1)

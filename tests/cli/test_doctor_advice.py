@@ -1,0 +1,151 @@
+"""Following a piece of the doctor's advice removes its finding, and causes no warning. D04 is in tests/matrix/test_outage_advice.py."""
+import contextlib
+import os
+import shlex
+import subprocess
+
+import pytest
+
+from lib.advice import alternatives
+from lib.client import T0, Client, at
+from lib.server import NIXIE, environment
+
+URL = "http://127.0.0.1:9/"  # never called
+PUSH = {"push": {"url": URL}}
+
+
+class Operator:
+    def __init__(self, server, client):
+        self.server, self.client, self.queue = server, client, client.queue("q")
+
+    def findings(self):
+        return {finding["code"]: finding for finding in self.client.get("/doctor?queue=q").json["findings"]}
+
+    def type(self, command):
+        variables = {"PATH": f"{os.path.dirname(NIXIE)}:{os.environ['PATH']}", "NIXIE_SERVER": f"http://127.0.0.1:{self.server.port}"}
+        done = subprocess.run(["sh", "-ec", command], env=environment(variables), stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                              timeout=60)
+        assert done.returncode == 0, (command, done.stderr)
+        return done.stdout
+
+
+def settings(operator, fix):
+    operator.type(shlex.join(["nixie", "queues", "q", *alternatives(fix)[0]]).replace("...", f'"{URL}"'))
+
+
+def command(operator, fix):
+    operator.type(fix)
+
+
+def words(quote, translation):
+    """For advice in prose: a quote from it, and the command that it asks for."""
+    def follow(operator, fix):
+        assert quote in fix
+        if fix.startswith("nixie "):
+            assert operator.type(fix.partition(";")[0]), "the command lists nothing"
+        operator.type(translation)
+    return follow
+
+
+def acknowledge(operator, fix):
+    listing, action = fix.split("; then ")
+    key = operator.queue.groups()[0]["key"]
+    assert key in operator.type(listing)
+    operator.type(action.replace("KEY", key))
+
+
+def work(operator, fix):
+    operator.type(fix.replace("-- COMMAND", "--until-empty -- true"))
+
+
+def target(**policy):
+    return lambda queue: queue.client.queue("t").put(**policy)
+
+
+def paused_target(queue):
+    target()(queue)
+    queue.client.queue("t").pause()
+
+
+def shared_target(queue):
+    for name, policy in {"t": {}, "own": {}, "other": {"owner": "bob", **TARGET}}.items():
+        queue.client.queue(name).put(**policy)
+
+
+def later(seconds, action):
+    def stage(queue):
+        getattr(queue, action)()
+        queue.client.now = at(seconds)
+    return stage
+
+
+def slow_attempts(queue):
+    queue.batch([{"payload": "x"}] * 100)
+    taken = queue.claim_many(100, lease_seconds=600)
+    queue.client.now = at(20)
+    queue.settle([{"id": m["id"], "lease": m["lease"], "action": "succeed"} for m in taken])
+
+
+def dead_twice(queue):
+    queue.replay(queue.dead())
+    queue.fail(queue.claim())
+
+
+def redrive(then):
+    def stage(queue):
+        for _ in range(5):
+            queue.dead()
+        target()(queue)
+        queue.client.post("/redrives", {"queue": "q", "all": True, "to": "t", "rate": 1})
+        then(queue.client.queue("t"))
+    return stage
+
+
+TARGET = {"dead_target": {"queue": "t"}}
+SET = "nixie queues q --set "
+CASES = [
+    ("D01", {"retention": {"dead_seconds": 30}}, None, settings),
+    ("D02", {"retention": {"dead_seconds": 3600}}, None, settings),
+    ("D02", {"retention": {"dead_seconds": 86400}, "max_retries": 30, "backoff": {"kind": "fixed", "base_seconds": 86400}}, None, settings),
+    ("D03", {"max_retries": 1}, None, settings),
+    ("D03", {"max_retries": 200}, None, settings),
+    ("D03", {"max_retries": 250, "max_deliveries": 1000}, None, settings),
+    ("D05", {"lease_seconds": 10}, slow_attempts, settings),
+    ("D06", {}, later(601, "enqueue"), work),
+    ("D07", TARGET, None, command),
+    ("D07", TARGET, target(allow_from=["other"]), words("name q in allow_from of t", """nixie queues t --set 'allow_from=["q"]'""")),
+    ("D07", TARGET, target(dead_target={"queue": "u"}), words("dead_target: null", "nixie queues t --set dead_target=null")),
+    ("D08", {"redrive_limit": 1}, dead_twice, words("discard them", "nixie discard q 1 --why other")),
+    ("D09", {"retention": {"dead_seconds": 86400}}, later(60, "dead"), words("raise retention.dead_seconds", SET + "retention.dead_seconds=14d")),
+    ("D10", {}, later(5 * 3600, "dead"), acknowledge),
+    ("D11", {}, None, settings),
+    ("D15", TARGET, paused_target, command),
+    ("D15", {}, redrive(lambda to: to.pause()), command),
+    ("D15", {}, redrive(lambda to: to.delete(discard=True)), command),
+    ("D21", {"alerts": [{"kind": "new_group", "url": URL}]}, None, settings),
+    ("D22", {"owner": "ann", **TARGET}, shared_target, words("a separate dead_target", SET + "dead_target.queue=own")),
+    ("D23", {"rules": [{"action": "release"}]}, None, settings),
+    ("D29", {"ttl_seconds": 60, "protocols": {"amqp": {"arguments": {"x-message-ttl": 5000}}}}, None,
+     words("remove one of the two", SET + "ttl_seconds=null")),
+    ("D43", {"ttl_seconds": 1}, later(60, "enqueue"), words("set retention.dead_seconds", SET + "retention.dead_seconds=14d")),
+    ("D70", {**PUSH, "max_retries": 2}, None, words("remove max_retries and backoff", SET + "max_retries=null --set backoff=null")),
+    ("D71", PUSH, None, words("of kind breaker_opened", SET + f"""'alerts=[{{"kind": "breaker_opened", "url": "{URL}"}}]'""")),
+    ("D90", {"protocols": {"servicebus": {"requires_session": True}}}, None, settings),
+    ("D91", {"protocols": {"servicebus": {"max_size_mib": 2048}}}, None, words("set max_bytes", SET + "max_bytes=1000000")),
+    ("D96", {"protocols": {"sqs": {"kms_key": "a"}}}, None, words("remove the attribute", SET + "protocols.sqs.kms_key=null")),
+]
+
+
+@pytest.mark.parametrize("code, policy, stage, follow", CASES, ids=[case[0] for case in CASES])
+def test_following_the_advice(start, code, policy, stage, follow):
+    server = start("--push-allow", "127.0.0.1", "--alerts-private")
+    with contextlib.closing(Client(server, now=T0)) as client:
+        operator = Operator(server, client)
+        operator.queue.put(**policy)
+        if stage:
+            stage(operator.queue)
+        before = operator.findings()
+        follow(operator, before[code]["fix"])
+        after = operator.findings()
+    assert code not in after, before[code]["fix"]
+    assert [finding for name, finding in after.items() if name not in before and finding["severity"] != "info"] == []
