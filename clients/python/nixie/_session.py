@@ -61,7 +61,7 @@ class Session:
         self._lease_seconds = math.inf  # of the latest claim
         self._next_deadline = math.inf  # no running message times out earlier
         self._batch_bytes = BATCH_BYTES
-        self.is_stopping = False
+        self.is_stopping = self.has_abandoned = False
         self.error: BaseException | None = None
 
     def run(self, dispatch: Callable[[list[Message]], None], time_out: Callable[[Message], None]) -> None:
@@ -114,6 +114,7 @@ class Session:
 
     def abandon(self, message: Message, outcome: Outcome) -> None:
         """Settles a message whose handler has not returned."""
+        self.has_abandoned = True
         self.finish(message, outcome)
         message._lease.has_ended = True
 

@@ -2,6 +2,7 @@
 import contextlib
 import os
 import signal
+import threading
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -9,7 +10,7 @@ from typing import Any
 SIGNALS = (signal.SIGTERM, signal.SIGINT)
 DUPLICATE_SECONDS = 0.5  # a wrapper that forwards signals makes one that is sent to the process group arrive twice
 
-_listeners: list[Callable[[], None]] = []
+_listeners: list[Callable[[int], None]] = []
 _deferred = contextlib.ExitStack()  # runs when the last worker has stopped
 
 
@@ -37,7 +38,7 @@ class _Handler:
         elif (now := time.monotonic()) >= self._ignored_until:
             self._ignored_until = now + DUPLICATE_SECONDS
             for listener in _listeners:
-                listener()
+                listener(number)
             if _is_application_handler(self.previous):
                 self._forward(number, frame)
 
@@ -59,7 +60,7 @@ def _restore() -> None:
 
 
 @contextlib.contextmanager
-def listening(listener: Callable[[], None], *, defer: bool) -> Iterator[None]:
+def listening(listener: Callable[[int], None], *, defer: bool) -> Iterator[None]:
     """Calls the listener for each signal, and then the application's handler: at once, or with `defer` at the end. Main thread only."""
     _listeners.append(listener)
     if len(_listeners) == 1:
@@ -73,6 +74,18 @@ def listening(listener: Callable[[], None], *, defer: bool) -> Iterator[None]:
         if not _listeners:
             _restore()
             _deferred.close()
+
+
+def resend(number: int) -> None:
+    """Interrupts a blocking call of the main thread. Any thread may call it."""
+    if hasattr(signal, "pthread_kill"):
+        signal.pthread_kill(threading.main_thread().ident or 0, number)
+
+
+def terminate(number: int) -> None:
+    signal.signal(number, signal.SIG_DFL)
+    signal.raise_signal(number)
+    os._exit(128 + number)  # process 1 of a container has no default action
 
 
 def _reset_in_child() -> None:

@@ -2,6 +2,7 @@
 import asyncio
 import contextlib
 import inspect
+import logging
 import math
 import threading
 from collections.abc import Callable, Iterator
@@ -11,8 +12,10 @@ from ._arguments import Duration, round_up, seconds
 from ._client import Client
 from ._identity import worker_name, worker_version
 from ._message import Message
-from ._runner import Runner
+from ._runner import CLEANUP_SECONDS, Runner
 from ._session import Session
+
+STUCK_SECONDS = CLEANUP_SECONDS + 2
 
 ExceptionTypes = type[BaseException] | tuple[type[BaseException], ...]
 
@@ -56,7 +59,9 @@ class Worker:
         grace = math.inf if grace_seconds is None else seconds("grace_seconds", grace_seconds)
         self._session = Session((client or Client())._transport, queue, concurrency, claim, grace)
         self._runner = Runner(self._session, handler, concurrency, permanent)
-        self._has_run = self._is_stop_requested = False
+        self._has_run = self._is_stop_requested = self._is_stuck = False
+        self._signal: int | None = None
+        self._returned = threading.Event()
 
     def run(self, *, signals: bool = True) -> None:
         """Works until `stop` is called or, in the main thread with `signals`, until SIGTERM or SIGINT. A worker runs only once.
@@ -65,7 +70,7 @@ class Worker:
         """
         with self._running(signals, is_blocking=True):
             if self._runner.is_async:
-                return asyncio.run(self._serve())
+                return asyncio.run(self._serve(owns_loop=True))
             thread = threading.Thread(target=self._runner.run, args=(None,), name="nixie-settler", daemon=True)
             thread.start()
             try:
@@ -77,17 +82,28 @@ class Worker:
     async def run_async(self, *, signals: bool = True) -> None:
         """Like `run`, in the current event loop. Cancelling it has the effect of `stop`, or ends the grace period after a `stop`."""
         with self._running(signals, is_blocking=False):
-            await self._serve()
+            await self._serve(owns_loop=False)
 
     def stop(self) -> None:
         """Begins a graceful shutdown and returns at once. Any thread or handler may call it."""
         self._is_stop_requested = True
         self._session.stop()
 
-    def _on_signal(self) -> None:
+    def _on_signal(self, number: int) -> None:
+        if self._is_stuck:
+            _signals.terminate(number)
+        self._signal = number
         self._session.stop(abandon=self._session.is_stopping)
 
-    async def _serve(self) -> None:
+    def _watch_shutdown(self) -> None:
+        """An abandoned handler that blocks the loop or its executor keeps asyncio.run from returning. A signal then ends the process."""
+        if self._session.has_abandoned and not self._returned.wait(STUCK_SECONDS):
+            logging.getLogger("nixie").error("an abandoned handler blocks the shutdown")
+            self._is_stuck = True
+            if self._signal is not None:
+                _signals.resend(self._signal)
+
+    async def _serve(self, owns_loop: bool) -> None:
         loop = asyncio.get_running_loop()
         done = asyncio.Event()
 
@@ -96,6 +112,8 @@ class Worker:
                 self._runner.run(loop)
             finally:
                 loop.call_soon_threadsafe(done.set)
+            if owns_loop:
+                self._watch_shutdown()
 
         threading.Thread(target=run, name="nixie-settler", daemon=True).start()
         cancellation = None
@@ -118,6 +136,9 @@ class Worker:
         self._has_run = True
         is_main_thread = threading.current_thread() is threading.main_thread()
         with _signals.listening(self._on_signal, defer=is_blocking) if signals and is_main_thread else contextlib.nullcontext():
-            yield
+            try:
+                yield
+            finally:
+                self._returned.set()
         if self._session.error is not None:
             raise self._session.error

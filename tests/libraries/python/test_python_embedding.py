@@ -99,3 +99,14 @@ sys.unraisablehook = lambda _: None
 worker = nixie.Worker(QUEUE, handle, grace_seconds=0)
 worker.run()
 """) == (0, "pending")
+
+
+@pytest.mark.parametrize("call", ["time.sleep(600)", "await asyncio.to_thread(time.sleep, 600)"])
+def test_sigterm_ends_the_process_although_a_coroutine_blocks(run, call):
+    assert run(f"""
+nixie._worker.STUCK_SECONDS = 1
+async def handle(message):
+    signal.raise_signal(signal.SIGTERM)
+    {call}
+nixie.Worker(QUEUE, handle, grace_seconds=0).run()
+""") == (-15, "pending")
