@@ -139,6 +139,8 @@
 #define LIMIT_UNDISCARD_MS 86400000     /* then a discarded letter is gone */
 #define LIMIT_SAMPLE 10                 /* the default sample, of a job over more than */
 #define LIMIT_SAMPLE_FROM 100           /* so many letters */
+#define LIMIT_PROBES 40                 /* failed probes and samples at which a waiting job stops */
+#define LIMIT_PROBE_INTERVAL_MS 7200000 /* their interval doubles up to this */
 #define LIMIT_STOP_OUTCOMES 20          /* a running job stops for its share only after so many */
 /* after an absence of the server: for workers to come back and report; those of `nixie work` try again
  * every 5 s at the latest */

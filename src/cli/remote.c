@@ -445,7 +445,9 @@ static const char *advice(const struct remote *r) {
     case 413:
         return "; check the server's --payload-max and --body-max, and the queue's limits";
     case 429:
-        return "; the queue's max_messages or max_bytes is reached";
+        return span_equal_str(reply_text(r->reply, "title"), "too many jobs")
+                   ? "; list them with nixie jobs, and cancel some"
+                   : "; the queue's max_messages or max_bytes is reached";
     case 503:
         return "; try again in a moment";
     case 507:

@@ -137,7 +137,6 @@ static uint32_t nearer(const struct engine_state *st, uint32_t a, uint32_t b) {
  * but a queue that never runs empty would keep them for ever. So after a second one message in ten is such a
  * one. */
 #define SHARE_OF_THOSE_BEHIND 10
-#define WAIT_BEHIND_MS 1000
 
 /* The first of them when it is their turn, else 0. */
 static uint32_t turn_of_those_behind(const struct engine_state *st, const struct queue *q,

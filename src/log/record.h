@@ -258,6 +258,8 @@ enum job_outcome {
     JOB_OUTCOME_REPLAYED = 8,
     JOB_OUTCOME_EDITED = 9,
     JOB_OUTCOME_WITHDRAWN = 10,
+    /* Replaces an earlier outcome, so the letter has no previous role: */
+    JOB_OUTCOME_RESELECTED = 11, /* it died in a failed sample, and remains again */
 };
 
 struct record_state {
@@ -439,6 +441,13 @@ struct record_job {
     /* Format 4: as in struct job_new. The job sends nothing while it awaits the deployment. */
     bool when_deployed, awaits_deployment;
     uint16_t quiet_seconds;
+    /* Format 5: repeated samples of a job with `when_deployed` (engine/jobs/deployment.c). */
+    bool lacks_versions; /* only a probe can show a deployment */
+    bool is_probing;     /* the sample is limited to its first letter */
+    bool
+        is_reselecting; /* it takes back the letters of a failed sample, and has reached the cursor */
+    uint8_t failed_samples; /* including probes */
+    uint64_t sent_before;   /* the current sample */
 };
 
 /* Marks them; the job's image in the same frame counts them. */

@@ -115,24 +115,39 @@ static void job_texts(const struct record_job *r, struct span ret[static JOB_TEX
     ret[8] = r->idempotency_key;
 }
 
+static bool job_needs_format_5(const struct record_job *j) {
+    return j->counts.unverified > 0 || j->lacks_versions || j->is_probing || j->is_reselecting ||
+           j->failed_samples > 0 || j->sent_before > 0;
+}
+
 static void code_job_additions(struct codec *c, struct record_job *j) {
     CODE(c, j->ages_from, 8);
     CODE(c, j->unjudged, 8);
     CODE_FLAGS(c, &j->home, &j->hold, &j->takes_plain, &j->only_in_use, &j->is_outbound,
                &j->bypass_pause, &j->without_evidence, &j->is_return);
     CODE(c, j->counts.skipped[SKIP_HOMELESS], 8);
+    const bool has_format_5 = job_needs_format_5(j);
+    const bool has_flags = j->when_deployed || has_format_5;
     int end = SKIP_COUNT; /* older formats do not know the last counts */
-    while (!j->when_deployed && end > SKIP_UNSENDABLE && j->counts.skipped[end - 1] == 0)
+    while (!has_flags && end > SKIP_UNSENDABLE && j->counts.skipped[end - 1] == 0)
         end--;
     for (int i = SKIP_TOO_LARGE; i < SKIP_COUNT && code_has_more(c, i < end); i++)
         CODE(c, j->counts.skipped[i], 8);
     static_assert(SKIP_COUNT == 12, "a further count must be stored after these flags");
-    if (code_has_more(c, j->when_deployed))
+    if (code_has_more(c, has_flags))
         CODE_FLAGS(c, &j->when_deployed, &j->awaits_deployment);
-    if (code_has_more(c, j->when_deployed && j->quiet_seconds != 0)) {
-        CODE(c, j->quiet_seconds, 2);
+    if (!code_has_more(c, (j->when_deployed && j->quiet_seconds != 0) || has_format_5))
+        return;
+    CODE(c, j->quiet_seconds, 2);
+    if (!code_has_more(c, has_format_5)) {
         code_require(c, j->when_deployed && j->quiet_seconds != 0);
+        return;
     }
+    CODE(c, j->counts.unverified, 8);
+    CODE_FLAGS(c, &j->lacks_versions, &j->is_probing, &j->is_reselecting);
+    CODE(c, j->failed_samples, 1);
+    CODE(c, j->sent_before, 8);
+    code_require(c, job_needs_format_5(j));
 }
 
 void job_fields(struct codec *c, struct any_record *r) {

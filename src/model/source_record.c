@@ -126,7 +126,17 @@ void redrive_mark_write(struct redrive_mark mark, struct buf *out) {
     buf_add_i64(out, mark.created_at);
 }
 
+void redrive_mark_add_attempt(uint32_t attempt, struct buf *out) {
+    if (attempt > 0) {
+        buf_add_byte(out, '-');
+        buf_add_u64(out, attempt);
+    }
+}
+
 struct redrive_mark redrive_mark_parse(struct span text) {
+    const uint8_t *attempt = text.n > 0 ? memchr(text.p, '-', text.n) : NULL;
+    if (attempt)
+        text.n = (size_t)(attempt - text.p);
     const uint8_t *first = text.n > 0 ? memchr(text.p, '.', text.n) : NULL;
     const uint8_t *last = first ? memrchr(text.p, '.', text.n) : NULL;
     uint64_t id, count, at;

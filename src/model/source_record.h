@@ -71,6 +71,8 @@ struct redrive_mark {
 };
 
 void redrive_mark_write(struct redrive_mark mark, struct buf *out);
+/* Keeps a written mark unique although probes reuse a redrive count. 0 adds nothing, and the parser ignores the addition. */
+void redrive_mark_add_attempt(uint32_t attempt, struct buf *out);
 struct redrive_mark redrive_mark_parse(struct span text); /* all zero if it is malformed */
 
 /* The members of a source's definition, ended by NULL. */

@@ -75,6 +75,8 @@ const char *job_skip_name(enum job_skip s);
 struct job_counts {
     uint64_t selected, succeeded, died_again, open, discarded, remaining;
     uint64_t skipped[SKIP_COUNT];
+    uint64_t
+        unverified; /* format 5: part of `succeeded`; no proof shows that a consumer took them */
 };
 uint64_t job_skipped(const struct job_counts *c); /* the sum */
 bool job_counts_hold(const struct job_counts *c);

@@ -5,6 +5,7 @@
 #include "service/service.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #define CHECK_MS 900  /* less than the interval at which an idle loop turns */
 #define STALL_MS 2000 /* more than that interval */
@@ -14,7 +15,7 @@ struct census {
     const struct job_view *job;
     struct span queue;
     int64_t now;
-    uint32_t active, unversioned;
+    uint32_t active, unversioned, unversioned_http;
     uint64_t in_hand;
     struct span failed_version, other_version; /* one of each that is running, or empty */
 };
@@ -35,6 +36,7 @@ static bool count_worker(void *ctx, const struct worker *w) {
         return true;
     c->active++;
     c->in_hand += w->in_hand;
+    c->unversioned_http += w->who.version.n == 0 && strcmp(w->who.protocol, "http") == 0;
     if (w->who.version.n == 0)
         c->unversioned++;
     else if (has_failed_on(c->job, w->who.version))
@@ -76,12 +78,18 @@ static int64_t observed_since(const struct deployments *d, const struct job_view
 }
 
 /* Appends the reason for the result. */
-static bool is_deployed(const struct deployments *d, struct engine *e, const struct census *c,
-                        struct buf *detail) {
+static enum deployment judge_deployment(const struct deployments *d, struct engine *e,
+                                        const struct census *c, struct buf *detail) {
     if (c->failed_version.n > 0) {
         add_version("a worker still runs version ", c->failed_version, detail);
+    } else if (c->job->lacks_versions) {
+        buf_add_str(detail, "worker versions are unknown");
+        return DEPLOYMENT_UNKNOWN;
     } else if (c->unversioned > 0) {
         buf_add_str(detail, "an active worker does not report its version");
+        /* Every HTTP worker can report one, so it is probably yet to be replaced. */
+        if (c->unversioned_http == 0)
+            return DEPLOYMENT_UNKNOWN;
     } else if (c->active == 0) {
         buf_add_str(detail, "the queue has no active worker");
     } else if (c->now - observed_since(d, c->job) <= c->job->quiet_ms) {
@@ -94,9 +102,9 @@ static bool is_deployed(const struct deployments *d, struct engine *e, const str
     } else {
         buf_printf(detail, "%" PRIu32 " active worker%s", c->active, c->active == 1 ? "" : "s");
         add_version(", version ", c->other_version, detail);
-        return true;
+        return DEPLOYMENT_DONE;
     }
-    return false;
+    return DEPLOYMENT_PENDING;
 }
 
 void deployments_turn(struct deployments *d, struct service *s, int64_t now) {
@@ -117,7 +125,7 @@ void deployments_turn(struct deployments *d, struct service *s, int64_t now) {
         after = job.number;
         const struct census census = take_census(s, &job, now);
         struct buf detail = {.max = SIZE_MAX};
-        const bool result = is_deployed(d, s->engine, &census, &detail);
+        const enum deployment result = judge_deployment(d, s->engine, &census, &detail);
         engine_deployment_report(s->engine, now, after, result, buf_span(&detail));
         buf_release(&detail);
     }

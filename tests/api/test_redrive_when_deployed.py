@@ -87,8 +87,8 @@ def test_a_version_without_the_fix_costs_only_the_sample(scene):
     scene.settle(scene.claim(NEW, 1))
     scene.sent(2)
     scene.settle(scene.claim(NEW), "fail", permanent=True, error="boom")
-    eventually(lambda: scene.job()["state"] == "stopped")
-    assert scene.job()["remaining"] == 3
+    eventually(lambda: scene.job()["remaining"] == 5)
+    scene.waits(f"still runs version {NEW}")
 
 
 def test_a_rollback_suspends_the_job_and_the_wait_earns_no_burst(scene):
@@ -192,35 +192,35 @@ def test_the_workers_of_the_destination_count(scene):
     scene.sent(1)
 
 
-def test_it_is_refused_where_versions_are_unknown(scene):
+def test_it_probes_where_versions_are_unknown(scene):
     scene.fail(1)
     scene.fail(1, None)
     for reply in (scene.redrive(), scene.redrive(dry_run=True)):
-        assert reply.status == 409 and "worker_version" in reply.json["detail"]
-    assert scene.client.get("/redrives").json["count"] == 0
+        assert reply.status < 300
+    assert scene.job()["probes"]
     assert scene.redrive(all=False, filter=f"version:{OLD}").status == 202
 
 
-def test_it_is_refused_for_too_many_versions(scene):
+def test_it_probes_for_too_many_versions(scene):
     for i in range(17):
         scene.fail(1, f"1.{i}")
-    assert "more worker versions" in scene.redrive().json["detail"]
+    assert scene.redrive().json["probes"]
 
 
-def test_a_late_letter_without_a_version_cancels_the_job_before_it_sends(scene):
+def test_a_late_letter_without_a_version_makes_the_job_probe(scene):
     for _ in range(12):
         scene.fail(1000)
     scene.fail(1, None)
     assert scene.redrive().status == 202
-    eventually(lambda: scene.job()["state"] == "cancelled")
-    assert scene.job()["sent"] == 0 and "worker_version" in scene.job()["stop_reason"]
+    eventually(lambda: scene.job()["state"] == "waiting")
+    assert scene.job()["sent"] == 0 and scene.job()["probes"]
 
 
 def test_letters_in_a_dead_letter_queue_are_redriven_through_their_own_queue(scene):
     scene.client.queue("dlq").put()
     scene.queue.put(dead_target={"queue": "dlq"})
     scene.fail(1)
-    assert "the queue in which they failed" in scene.redrive(queue="dlq").json["detail"]
+    assert scene.redrive(queue="dlq", dry_run=True).json["probes"]
     scene.redrive()
     scene.advance(100)
     scene.claim(NEW)
@@ -240,5 +240,5 @@ def test_the_command_line(scene):
     repeated = nixie("redrive", "--all-queues", "queue:orders", "--when-deployed", "--yes")
     assert "taken by another job" in repeated.stderr and "none runs version" not in repeated.stderr, repeated
     scene.fail(1, None)
-    refused = nixie("redrive", "orders", "--all", "--when-deployed", "--yes")
-    assert refused.returncode != 0 and "worker_version" in refused.stderr
+    probing = nixie("redrive", "orders", "--all", "--when-deployed", "--yes", "--no-wait")
+    assert probing.returncode == 0 and "up to 40 times" in probing.stderr

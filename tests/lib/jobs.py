@@ -37,12 +37,13 @@ def check_members(j):
     assert isinstance(j["selecting"], bool) and isinstance(j["force"], bool), j
 
 
-TO_A_BROKER = {"outbound", "not_returned", "unsent", "waiting_for", "refusal", "topic", "return", "without_evidence"}
+TO_A_BROKER = {"outbound", "not_returned", "unsent", "waiting_for", "refusal", "topic", "return", "without_evidence", "unverified"}
+PACE = {"window", "estimated_seconds"}
 
 
 def check_job(j, listed=False):
     wanted = ALL | {"id", "state"} | (set() if listed else NEW_SINCE)
-    assert wanted <= set(j) <= wanted | {"patch", "why", "bypass_pause", "awaiting_approval", *TO_A_BROKER}, f"members: {set(j) ^ wanted}"
+    assert wanted <= set(j) - PACE <= wanted | {"patch", "why", "bypass_pause", "awaiting_approval", *TO_A_BROKER}, f"members: {set(j) ^ wanted}"
     check_members(j)
     assert is_whole(j["id"]) and j["id"] > 0 and j["state"] in STATES, j
     assert (j["ended_at"] is not None) == (j["state"] in ENDED), j
@@ -55,7 +56,7 @@ def check_job(j, listed=False):
 
 def check_plan(p):
     wanted = ALL | NEW_SINCE | {"dry_run", "complete", "examples"}
-    assert wanted <= set(p) <= wanted | {"patch", "why", "max_count", "bypass_pause", "destinations", "other_jobs"}, f"members: {set(p) ^ wanted}"
+    assert wanted <= set(p) - PACE <= wanted | {"patch", "why", "max_count", "bypass_pause", "destinations", "other_jobs"}, f"members: {set(p) ^ wanted}"
     check_members(p)
     assert p["dry_run"] is True and isinstance(p["complete"], bool) and len(p["examples"]) <= 3, p
     return p

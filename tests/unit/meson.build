@@ -28,6 +28,7 @@ unit_tests = [
   'dialects',
   'differences',
   'deployment',
+  'pacing_sim',
   'dispatcher',
   'dead',
   'damage',

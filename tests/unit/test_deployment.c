@@ -29,7 +29,7 @@ static void the_wait_needs_format_4_and_is_durable(void) {
     rig_restart(&rig);
     CHECK_EQ(job_after_a_tick(&rig, number).state, JOB_WAITING);
     CHECK_EQ(job_after_a_tick(&rig, number).sent, 0);
-    engine_deployment_report(rig.engine, rig.now, number, true, span_str("version 2"));
+    engine_deployment_report(rig.engine, rig.now, number, DEPLOYMENT_DONE, span_str("version 2"));
     rig_restart(&rig);
     CHECK(job_after_a_tick(&rig, number).when_deployed);
     CHECK_EQ(job_after_a_tick(&rig, number).sent, 3);

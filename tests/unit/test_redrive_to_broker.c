@@ -360,7 +360,7 @@ static void letters_that_go_to_workers_are_no_evidence(void) {
     uint64_t id;
     rig_die(&rig, &local, 1, &id);
     pass(1);
-    store(letter("orders", "a"), 2);
+    store(letter("orders", "a"), 1);
     uint32_t number = redrive((struct job_new){.sample = 1});
     CHECK_EQ(engine_sample_next(rig.engine, NAME, 0), 0);
     rig_claim(&rig, &local, 1, &id);

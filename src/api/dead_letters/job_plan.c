@@ -141,13 +141,6 @@ static void put_related(const struct job_outlook *outlook, struct json_writer *w
     }
 }
 
-bool job_plan_refuse(struct reply *reply, const struct job_outlook *outlook) {
-    if (outlook->deployment_refusal != NULL)
-        reply_problem(reply, 409, "cannot wait for a deployment", "%s",
-                      outlook->deployment_refusal);
-    return outlook->deployment_refusal != NULL;
-}
-
 /* A job compares `max_count` with its selection, and skips these letters only when their turn comes. */
 static uint64_t count_after_selection(const struct job_counts *c) {
     return c->remaining + c->skipped[SKIP_HOMELESS] + c->skipped[SKIP_NO_ORIGIN] +
@@ -161,8 +154,6 @@ static bool go_on(struct work *work) {
         p->is_counted = engine_job_plan_step(s->engine, work->now, p->plan, &p->outlook);
         work->looked_at = p->outlook.looked_at;
         work->matched = p->outlook.job.counts.selected;
-        if (job_plan_refuse(&work->reply, &p->outlook))
-            return true;
         if (!p->is_counted)
             return false;
         send_check_begin(&p->check, s, kept(&p->queue), p->outlook.targets);

@@ -8,9 +8,6 @@
  * the JSON that it was read from; the caller releases what is left of both. */
 void job_plan_reply(struct call *c, struct job_body *body, struct json **json);
 
-/* Sets the reply and returns true if the letters examined so far make the job impossible. */
-bool job_plan_refuse(struct reply *reply, const struct job_outlook *outlook);
-
 /* The members `before` and `after` of a preview, masked. Without `content`, only `before`. */
 void view_before_and_after(struct engine *e, const struct message_view *letter,
                            const struct edited_content *content, struct json_writer *w);

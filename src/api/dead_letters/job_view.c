@@ -16,6 +16,7 @@ static void put_counts(const struct job_counts *counts, bool is_outbound, struct
     if (is_outbound) {
         view_flag(w, "outbound", true);
         view_number(w, "not_returned", counts->succeeded);
+        view_number(w, "unverified", counts->unverified);
     }
     view_number(w, "died_again", counts->died_again);
     view_number(w, "open", counts->open);
@@ -189,6 +190,19 @@ static void put_versions(const struct job_view *j, struct json_writer *w) {
     json_end(w, ']');
 }
 
+static void put_pace(const struct job_view *j, bool is_plan, struct json_writer *w) {
+    const int64_t ms = is_plan ? job_plan_duration_ms(j) : j->estimated_ms;
+    if (ms >= 500)
+        view_number(w, "estimated_seconds", (uint64_t)(ms + 500) / 1000);
+    if (j->window > 0)
+        view_number(w, "window", j->window);
+    if (j->when_deployed) {
+        view_flag(w, "probes", j->lacks_versions);
+        view_number(w, "failed_samples", j->failed_samples);
+        view_number(w, "max_failed_samples", LIMIT_PROBES);
+    }
+}
+
 void view_job(const struct job_view *j, enum job_shown shown, struct json_writer *w) {
     bool is_plan = shown == SHOWN_PLAN;
     if (!is_plan)
@@ -200,11 +214,12 @@ void view_job(const struct job_view *j, enum job_shown shown, struct json_writer
     put_settings(j, w);
     put_counts(&j->counts, j->is_outbound, w);
     view_number(w, "sent", j->sent);
+    put_pace(j, is_plan, w);
     if (j->is_outbound && !is_plan) {
         view_number(w, "unsent", j->unsent);
         view_text_or_null(w, "waiting_for", j->waiting_for);
         view_text_or_null(w, "refusal", j->refusal);
-    } else if (j->state == JOB_WAITING) {
+    } else if (j->state == JOB_WAITING || j->waiting_for.n > 0) {
         view_text_or_null(w, "waiting_for", j->waiting_for);
     }
     if (shown != SHOWN_LISTED) {

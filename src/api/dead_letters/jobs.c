@@ -52,21 +52,8 @@ static bool check_queue(struct call *c, struct span name) {
     return false;
 }
 
-/* Examines as many letters as one step can. A later letter without a version cancels the job during its selection. */
-static bool can_await_deployment(struct call *c, const struct job_new *job) {
-    struct job_plan *plan;
-    struct job_outlook outlook;
-    if (engine_job_plan_begin(call_engine(c), c->now, job, &plan) != OK)
-        return true; /* the start reports the error */
-    (void)engine_job_plan_step(call_engine(c), c->now, plan, &outlook);
-    engine_job_plan_end(plan);
-    return !job_plan_refuse(&c->reply, &outlook);
-}
-
 static void start(struct call *c, const struct job_new *job) {
     uint32_t number;
-    if (job->when_deployed && !can_await_deployment(c, job))
-        return;
     enum err e = job->is_return ? source_return_start(c, job, &number)
                                 : engine_job_start(call_engine(c), c->now, job, &number);
     if (e != OK) {

@@ -63,15 +63,18 @@ static bool is_number(const struct json *v) {
 static void add_rate_row(const struct json *plan, struct buf *out) {
     const struct json *rate = json_get(plan, "rate");
     begin_row("rate", out);
-    if (!is_number(rate) || json_number(rate) <= 0) {
-        buf_add_str(out, "unlimited\n");
-        return;
-    }
-    double seconds = (double)job_number(plan, "remaining") / json_number(rate);
-    buf_printf(out, "%g per second", json_number(rate));
-    if (seconds < 1e9 && !is_incomplete(plan)) {
+    const bool is_limited = is_number(rate) && json_number(rate) > 0;
+    double seconds = (double)job_number(plan, "estimated_seconds");
+    if (is_limited && seconds == 0) /* an older server has no estimate */
+        seconds = (double)job_number(plan, "remaining") / json_number(rate);
+    if (is_limited)
+        buf_printf(out, "%g per second", json_number(rate));
+    else
+        buf_add_str(out, "unlimited");
+    if (seconds > 0 && seconds < 1e9 && !is_incomplete(plan)) {
         buf_add_str(out, ", in about ");
         text_add_duration(1000 * (int64_t)(seconds + 0.5), out);
+        buf_add_str(out, job_number(plan, "sample") > 0 ? " if the consumers keep up" : "");
     }
     buf_add_byte(out, '\n');
 }
@@ -109,20 +112,29 @@ static void add_evidence_row(const struct json *plan, struct buf *out) {
             ? "not required: the sample passes even if no consumer takes it\n"
         : is_blind
             ? "a second failure would not be seen, so the job will stop after the sample; --without-evidence overrides that\n"
-            : "the job stops after the sample, unless the broker shows that a consumer took it\n");
+            : "the job waits until the broker shows that a consumer took the letters; without proof, it goes slowly\n");
 }
 
-static void add_deployment_row(const struct json *plan, struct buf *out) {
+static void add_deployment_rows(const struct json *plan, struct buf *out) {
     const struct json *versions = json_get(plan, "versions");
-    if (!member_is_true(plan, "when_deployed") || json_count(versions) == 0)
+    const bool probes = member_is_true(plan, "probes");
+    if (!member_is_true(plan, "when_deployed") || (json_count(versions) == 0 && !probes))
         return;
     begin_row("starts", out);
-    buf_add_str(out, "when there are active workers, and none runs version ");
-    for (size_t i = 0; i < json_count(versions); i++) {
+    buf_add_str(out, probes ? "when a probe succeeds, because worker versions are unknown"
+                            : "when there are active workers, and none runs version ");
+    for (size_t i = 0; !probes && i < json_count(versions); i++) {
         buf_add_str(out, i > 0 ? " or " : "");
         text_escape(reply_text(json_at(versions, i), "version"), TEXT_ONE_LINE, out);
     }
     buf_add_byte(out, '\n');
+    if (job_number(plan, "max_failed_samples") == 0)
+        return;
+    begin_row("probes", out);
+    buf_printf(out, "%sone letter after ", probes ? "" : "if workers report no version: ");
+    text_add_duration(1000 * (int64_t)job_number(plan, "quiet_seconds"), out);
+    buf_printf(out, ", then at growing intervals, up to %s times\n",
+               number_grouped(job_number(plan, "max_failed_samples")).text);
 }
 
 static void add_skip_row(const struct json *plan, struct buf *out) {
@@ -206,7 +218,7 @@ void bulk_show_plan(const struct bulk *b, const struct cli *cli, const struct js
     send_check_add_topics(plan, &text);
     add_text_row(plan, "why", &text);
     if (job_is_redrive(plan)) {
-        add_deployment_row(plan, &text);
+        add_deployment_rows(plan, &text);
         add_rate_row(plan, &text);
         add_sample_row(plan, &text);
         add_evidence_row(plan, &text);

@@ -176,8 +176,10 @@ static void add_rows(const struct json *job, struct buf *out) {
         const char *words;
     } rows[] = {
         {job_number(job, "succeeded"), "succeeded"},
-        {job_number(job, "not_returned"),
+        {job_number(job, "not_returned") - job_number(job, "unverified"),
          member_is_true(job, "return") ? "put back" : "sent and not returned"},
+        {job_number(job, "unverified"),
+         "sent and not returned, but unverified: no proof that a consumer took them"},
         {job_number(job, "died_again"), "died again"},
         {sent_and_open(job), "sent, and not finished yet"},
         {job_number(job, "unsent"), "unsent: not confirmed by the broker"},
@@ -251,8 +253,9 @@ void job_print_counts(const struct json *job) {
     buf_add_byte(&text, '\n');
     add_rows(job, &text);
     add_line(job, "waiting_for",
-             job_state(job) == JOB_WAITING ? "Waiting for the deployment: "
-                                           : "The sample is waiting: ",
+             job_state(job) == JOB_WAITING    ? "Waiting for the deployment: "
+             : job_state(job) == JOB_SAMPLING ? "The sample is waiting: "
+                                              : "Waiting: ",
              &text);
     add_line(job, "refusal", "The latest refusal: ", &text);
     (void)fwrite(text.p, 1, text.n, stdout);

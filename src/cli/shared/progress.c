@@ -178,9 +178,14 @@ static void add_pace(const struct progress *p, const struct json *job, struct bu
         add_rate(rate, out);
     else if (json_is(limit, JSON_INTEGER) || json_is(limit, JSON_REAL))
         rate = json_number(limit);
-    if (rate > 0 && left / rate < 1e9) {
+    /* A paced job sends in bursts, so its recent rate is no guide. */
+    const bool is_paced = job_number(job, "window") > 0;
+    const double seconds = is_paced   ? (double)reply_number(job, "estimated_seconds", -1)
+                           : rate > 0 ? left / rate
+                                      : -1;
+    if (seconds >= 0 && seconds < 1e9) {
         buf_add_str(out, " | ETA ");
-        text_add_duration(1000 * (int64_t)(left / rate + 0.5), out);
+        text_add_duration(1000 * (int64_t)(seconds + 0.5), out);
     }
 }
 
@@ -249,8 +254,9 @@ static void show(struct progress *p) {
     if (!p->is_json && !is_selecting && !job_is_over(job)) {
         show_warnings(p, job);
         show_change(p, "waiting_for",
-                    job_state(job) == JOB_WAITING ? "waiting for the deployment"
-                                                  : "the sample is waiting",
+                    job_state(job) == JOB_WAITING    ? "waiting for the deployment"
+                    : job_state(job) == JOB_SAMPLING ? "the sample is waiting"
+                                                     : "waiting",
                     p->waiting_for);
     }
     if (!p->is_json)

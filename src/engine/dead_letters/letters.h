@@ -357,13 +357,17 @@ struct job_view {
     uint32_t sample; /* 0 = none */
     uint32_t stop_if_ppm;
     bool force, clear_deaths, home, hold, bypass_pause, without_evidence, is_return;
-    bool when_deployed;
+    bool when_deployed, lacks_versions; /* as in struct record_job */
+    unsigned failed_samples;
+    uint64_t window;           /* 0 = the job is not paced, or has ended */
+    int64_t estimated_ms;      /* until a running job is done; 0 = unknown */
+    int64_t round_ms;          /* a plan: the expected time from a send until its outcome */
     int64_t quiet_ms;          /* as in struct job_new, with the default applied */
     bool is_awaiting_approval; /* stopped only by `hold`, after a good sample */
     struct job_counts counts;
     uint64_t sent;           /* to a broker: only those that it has confirmed */
     uint64_t unsent;         /* part of counts.open: not yet confirmed by the broker */
-    struct span waiting_for; /* of an outbound sample or a waiting job; or empty */
+    struct span waiting_for; /* or empty */
     struct span refusal;     /* the broker's latest, or empty; lost in a restart */
     uint64_t new_since;      /* letters that match and died after the fence, now */
     bool new_since_is_complete;
@@ -379,8 +383,6 @@ struct job_view {
 struct job_outlook {
     struct job_view job; /* its counts.selected, skipped, remaining; warnings, versions, fence */
     uint64_t looked_at;
-    const char
-        *deployment_refusal; /* why `when_deployed` is impossible, or NULL; set in every step */
     const struct send_targets
         *targets; /* of an outbound job (engine/sources/targets.h), else NULL */
     size_t destination_count, other_job_count;
@@ -400,6 +402,8 @@ void engine_job_plan_use_scan(struct job_plan *p, struct scan *scan); /* before 
 bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
                           struct job_outlook *ret);
 void engine_job_plan_end(struct job_plan *p); /* NULL is fine */
+/* The duration of a planned redrive if its consumers keep up. */
+int64_t job_plan_duration_ms(const struct job_view *plan);
 
 /* Makes the job and does the first step of its selection; the rest happens in engine_tick.
  * ERR_NO_QUEUE, ERR_TOO_MANY_JOBS (LIMIT_JOBS_ACTIVE not ended), ERR_DISK_FULL. */
@@ -430,10 +434,11 @@ enum err engine_job_change(struct engine *e, int64_t now, uint32_t number,
 
 /* Finds the first job after number `after` that has `when_deployed` and letters to send, and is not paused or stopped. */
 bool engine_deployment_next(struct engine *e, int64_t now, uint32_t after, struct job_view *ret);
-/* Lets such a job send, or makes it wait. `detail` describes the workers, for the job's view and the audit log. Without
+enum deployment { DEPLOYMENT_PENDING, DEPLOYMENT_DONE, DEPLOYMENT_UNKNOWN };
+/* Makes such a job wait, send or probe. `detail` describes the workers, for the job's view and the audit log. Without
  * disk space the job is unchanged, so the caller repeats its report. */
-void engine_deployment_report(struct engine *e, int64_t now, uint32_t number, bool is_deployed,
-                              struct span detail);
+void engine_deployment_report(struct engine *e, int64_t now, uint32_t number,
+                              enum deployment deployment, struct span detail);
 
 /* -- the audit (audit.c) --------------------------------------------------------------------- */
 

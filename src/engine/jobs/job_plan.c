@@ -3,10 +3,12 @@
 
 #include "base/mem.h"
 #include "engine/dead_letters/error_queue.h"
+#include "engine/jobs/pacing.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define READS_PER_ENCODING (LIMIT_JOB_READS / 8) /* for a patch through a schema or wrappers */
 
@@ -83,6 +85,7 @@ static void view_destinations(const struct engine *e, int64_t now, const struct 
         if (o->destination_count == 0 ||
             !(w->is_paused || w->has_no_worker || w->old_version_claims))
             view_job_warnings(e, now, &p->image, q, &o->job);
+        o->job.round_ms = MAX(o->job.round_ms, pacing_round_ms(q));
         o->destinations[o->destination_count++] = span_of(q->name, q->name_bytes);
     }
 }
@@ -148,7 +151,6 @@ bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
     *ret = p->found;
     ret->looked_at = p->walk.looked_at;
     ret->job.counts = r->counts;
-    ret->deployment_refusal = p->selection.deployment_refusal;
     if (!is_complete)
         return false;
     r->selecting = false;

@@ -2,6 +2,7 @@
  * job_plan.c. */
 #include "engine/jobs/jobs.h"
 
+#include "engine/jobs/pacing.h"
 #include "engine/masking.h"
 #include "engine/records/types.h"
 #include "engine/state/pause_bypass.h"
@@ -59,7 +60,7 @@ const struct filter *job_filter(struct job *j) {
 
 /* -- showing --------------------------------------------------------------------------------- */
 
-static int64_t quiet_ms_of(const struct record_job *r) {
+int64_t job_quiet_ms(const struct record_job *r) {
     return r->quiet_seconds != 0 ? r->quiet_seconds * INT64_C(1000) : LIMIT_WORKER_SEEN_MS;
 }
 
@@ -78,6 +79,11 @@ static const struct queue *receiver(const struct engine *e, const struct record_
                                               : NULL;
 }
 
+bool queue_has_worker(const struct queue *q, int64_t now) {
+    const bool was_seen = q->claimed_at && now - q->claimed_at <= LIMIT_WORKER_SEEN_MS;
+    return was_seen || q->watchers > 0 || q->count[STATE_PROCESSING] > 0;
+}
+
 void view_job_warnings(const struct engine *e, int64_t now, const struct record_job *r,
                        const struct queue *q, struct job_view *v) {
     struct job_warnings *w = &v->warnings;
@@ -88,7 +94,8 @@ void view_job_warnings(const struct engine *e, int64_t now, const struct record_
     for (unsigned i = 0; i < r->version_count; i++) {
         v->versions[i] =
             (struct job_version){.name = r->versions[i].name, .count = r->versions[i].total};
-        v->versions[i].is_claiming = q && is_claiming(q, now - quiet_ms_of(r), r->versions[i].name);
+        v->versions[i].is_claiming =
+            q && is_claiming(q, now - job_quiet_ms(r), r->versions[i].name);
         w->old_version_claims |= v->versions[i].is_claiming;
     }
     if (!q || job_state_is_over(r->state))
@@ -100,11 +107,9 @@ void view_job_warnings(const struct engine *e, int64_t now, const struct record_
         w->is_source_paused = source.is_paused;
         w->is_source_full = source_definition(e, source.name)->coverage == COVERAGE_FULL;
     }
-    bool was_seen = q->claimed_at && now - q->claimed_at <= LIMIT_WORKER_SEEN_MS;
-    bool is_at_work = q->watchers > 0 || q->count[STATE_PROCESSING] > 0;
     bool skips_all = r->counts.selected > 0 && r->counts.selected == job_skipped(&r->counts);
-    w->has_no_worker = !skips_all && !r->is_outbound && !r->is_return && !was_seen && !is_at_work &&
-                       engine_queue_use(e, w->queue) != USE_DELAY;
+    w->has_no_worker = !skips_all && !r->is_outbound && !r->is_return &&
+                       !queue_has_worker(q, now) && engine_queue_use(e, w->queue) != USE_DELAY;
 }
 
 bool job_exceeds_stop_if(const struct record_job *r, uint64_t died, uint64_t of) {
@@ -112,11 +117,14 @@ bool job_exceeds_stop_if(const struct record_job *r, uint64_t died, uint64_t of)
 }
 
 static bool is_awaiting_approval(const struct record_job *r) {
-    return r->state == JOB_STOPPED && r->hold && !r->sample_passed && r->sent >= r->sample &&
+    return r->state == JOB_STOPPED && r->hold && !r->sample_passed && job_sample_unsent(r) == 0 &&
            r->counts.open == 0 && !span_equal_str(r->stop_reason, JOB_DISCARDED_REASON) &&
-           !job_exceeds_stop_if(r, r->counts.died_again - r->died_before,
-                                r->counts.succeeded + r->counts.died_again) &&
+           !job_exceeds_stop_if(r, r->counts.died_again - r->died_before, job_outcomes(r)) &&
            (!r->is_outbound || span_equal_str(r->stop_reason, JOB_HOLD_REASON));
+}
+
+bool job_locks_letters(const struct record_job *r) {
+    return r->state != JOB_STOPPED || is_awaiting_approval(r);
 }
 
 struct job_view view_of_job(const struct engine *e, int64_t now, const struct record_job *r) {
@@ -150,7 +158,9 @@ struct job_view view_of_job(const struct engine *e, int64_t now, const struct re
         .without_evidence = r->without_evidence,
         .is_return = r->is_return,
         .when_deployed = r->when_deployed,
-        .quiet_ms = quiet_ms_of(r),
+        .lacks_versions = r->lacks_versions,
+        .failed_samples = r->failed_samples,
+        .quiet_ms = job_quiet_ms(r),
         .is_awaiting_approval = is_awaiting_approval(r),
         .counts = r->counts,
         .sent = r->sent,
@@ -212,8 +222,7 @@ static struct job_view view_job(struct engine *e, int64_t now, const struct job 
     v.warnings.resent = j->sending.resent;
     if (image.awaits_deployment && job_needs_deployment(&image))
         v.state = JOB_WAITING;
-    if (v.state == JOB_WAITING || (image.state == JOB_SAMPLING && image.is_outbound))
-        v.waiting_for = span_str(j->sending.waiting_for);
+    pacing_view(e, now, j, &v);
     return v;
 }
 
@@ -429,8 +438,8 @@ static void change_state(struct record_job *r, int64_t now, enum job_state state
         if (r->state == JOB_STOPPED) {
             /* Whoever resumes has seen the sample. */
             r->sample_passed = true;
-            r->succeeded_before = r->counts.succeeded;
-            r->died_before = r->counts.died_again;
+            r->is_probing = false;
+            job_reset_share(r);
             r->stop_reason = (struct span){0};
         }
         r->state = r->sample_passed ? JOB_RUNNING : JOB_SAMPLING;
@@ -463,8 +472,12 @@ enum err engine_job_change(struct engine *e, int64_t now, uint32_t number,
                                                    : LOG_USE_OPTIONAL;
     if (!log_has_room(e->log, use, job_bytes(&r) + audit_bytes(&entry)))
         return ERR_DISK_FULL;
-    if (j->image.state == JOB_STOPPED && r.state == JOB_RUNNING)
+    if (j->image.state == JOB_STOPPED && r.state == JOB_RUNNING) {
         j->sending.suspects = 0;
+        /* If no failure can return, a window would wait for nothing. */
+        r.without_evidence |=
+            span_starts_with(j->image.stop_reason, NO_EVIDENCE) && log_allows_format(e->log, 4);
+    }
     emit_job(e, &r, &entry);
     j->due_ns = now * 1000000;
     bool withdraws = r.state == JOB_CANCELLED && (r.is_outbound || lanes_count(e, number) > 0);

@@ -5,6 +5,8 @@
 #include "engine/lifecycle/resend.h"
 #include "engine/sources/sources_int.h"
 
+#define LOOKS_PER_LETTER 5 /* so many letters looked at take as long as one that is changed */
+#define PROBE_FORMAT 5
 #define JOB_HOLD_REASON "the sample has finished; the rest waits for an operator to resume the job"
 #define JOB_DISCARDED_REASON "the sample was discarded before any of it was processed"
 
@@ -21,6 +23,10 @@ struct job_view view_of_job(const struct engine *e, int64_t now, const struct re
 /* Replaces the view's warnings with those about the destination `q`, which may be NULL. */
 void view_job_warnings(const struct engine *e, int64_t now, const struct record_job *r,
                        const struct queue *q, struct job_view *v);
+bool queue_has_worker(const struct queue *q, int64_t now);
+int64_t job_quiet_ms(const struct record_job *r);
+/* False if other jobs may take its remaining letters. */
+bool job_locks_letters(const struct record_job *r);
 /* True if more than the job's `stop_if` share of `of` messages died again. */
 bool job_exceeds_stop_if(const struct record_job *r, uint64_t died, uint64_t of);
 
@@ -33,13 +39,15 @@ void emit_job(struct engine *e, const struct record_job *r, const struct audit_e
 struct selection {
     struct engine *engine;
     struct record_job *job;
-    struct outbound_route route;    /* of the last letter */
-    const char *deployment_refusal; /* as in struct job_outlook */
+    struct outbound_route route; /* of the last letter */
 };
 bool selection_add(struct selection *sel, const struct slot *s, const struct letter *l);
-/* Bounded steps (selection.c). Both return the work done, in letters. */
+/* Bounded steps (selection.c, order.c). All return the work done, in letters. */
 uint32_t job_select_some(struct engine *e, struct job *j, int64_t now);
 uint32_t job_load_some(struct engine *e, struct job *j);
+uint32_t job_reselect_some(struct engine *e, struct job *j);
+/* The queue that has all of the job's letters, or NULL. */
+const struct queue *job_search_scope(const struct engine *e, const struct record_job *r);
 /* A plan between its steps. */
 struct job_plan {
     struct record_job image;
@@ -69,9 +77,10 @@ void job_resume_deferred(struct engine *e, struct job *j);
 
 /* True for a job with `when_deployed` that would otherwise send now. */
 bool job_needs_deployment(const struct record_job *r);
-/* Why the job cannot wait for the fix of a letter that it has just counted, or NULL. */
-const char *deployment_refusal(const struct selection *sel, const struct record_group *g,
-                               const struct letter *l);
+/* For a letter of the job: true if it died in an earlier sample or probe. */
+bool job_has_tried(const struct record_job *r, const struct letter *l);
+/* Makes the job wait again after a failed sample or probe. */
+void deployment_retry(struct engine *e, struct job *j, int64_t now, const char *failure);
 
 /* "job 7": who did it, in a story. */
 struct span job_actor(uint32_t number, char text[static 24]);

@@ -2,8 +2,8 @@
  *
  *   selecting: looks for letters up to the fence and marks them as its own ("remaining")
  *   waiting:   with `when_deployed`, sends nothing until the workers run a fix (deployment.c)
- *   sampling:  sends the first few, then waits for what becomes of them
- *   running:   sends (or discards) the rest at its rate
+ *   sampling:  sends a sample (order.c), and waits for its outcomes
+ *   running:   sends (or discards) the rest, within its window (pacing.h) and rate
  *
  * A letter goes in one frame: it is either still dead and remaining, or on its way and open. */
 #include "base/number.h"
@@ -11,6 +11,7 @@
 #include "engine/dead_letters/letter_source.h"
 #include "engine/jobs/job_audit.h"
 #include "engine/jobs/jobs.h"
+#include "engine/jobs/pacing.h"
 #include "engine/records/types.h"
 #include "engine/storage/memory.h"
 #include "engine/storage/space.h"
@@ -20,6 +21,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
 
 #define FRAME_LETTERS 100 /* that change in place, in one frame */
 #define NS_PER_MS 1000000
@@ -185,6 +188,7 @@ static uint32_t redrive_some(struct engine *e, struct redrive_step *step, const 
     j->full = verdict == RESEND_NO_ROOM ? step->plan.to->number : 0;
     if (verdict != RESEND_OK)
         return 0;
+    j->window.destination = step->plan.to->number;
     if (step->plan.is_batchable)
         return redrive_batch(e, step, max);
     return (expects_rewrite || has_space_for(e, j, s, step->plan.is_rewritten)) &&
@@ -252,24 +256,48 @@ static void finish(struct engine *e, struct job *j, int64_t now) {
     change_state(e, j, now, JOB_DONE, AUDIT_JOB_DONE, result);
 }
 
-/* True when too many died again: the job is stopped. `of`: what their share is taken of. */
-static bool stops(struct engine *e, struct job *j, int64_t now, uint64_t of) {
+#define DIED_AGAIN " died again"
+#define FAILURE_TEXT_MAX 192
+
+/* True if the share is too high. */
+static bool describe_failures(const struct job *j, struct failure_share share,
+                              char ret[static FAILURE_TEXT_MAX]) {
     const struct record_job *r = &j->image;
-    uint64_t died = r->counts.died_again - r->died_before + j->sending.suspects;
-    if (!job_exceeds_stop_if(r, died, of))
+    if (!job_exceeds_stop_if(r, share.failed, share.total))
         return false;
     const char *others = " or led to a new dead letter in the same topic";
-    char result[192];
-    snprintf(result, sizeof result, "%s of %s died again%s: %.3g %%, more than %.3g %%",
-             number_grouped(died).text, number_grouped(of).text,
-             j->sending.suspects > 0 ? others : "", 100.0 * (double)died / (double)of,
-             (double)r->stop_if_ppm / 10000);
-    change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, result);
+    snprintf(ret, FAILURE_TEXT_MAX, "%s of %s" DIED_AGAIN "%s: %.3g %%, more than %.3g %%",
+             number_grouped(share.failed).text, number_grouped(share.total).text,
+             j->sending.suspects > 0 ? others : "",
+             100.0 * (double)share.failed / (double)share.total, (double)r->stop_if_ppm / 10000);
     return true;
 }
 
-static uint64_t outcomes(const struct record_job *r) {
-    return r->counts.succeeded - r->succeeded_before + r->counts.died_again - r->died_before;
+static void stop(struct engine *e, struct job *j, int64_t now, const char *reason) {
+    change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, reason);
+}
+
+static bool stops_for_failures(struct engine *e, struct job *j, int64_t now, uint64_t total_min) {
+    const struct failure_share share = job_failure_share(e, j);
+    char reason[FAILURE_TEXT_MAX];
+    if (share.total < total_min || !describe_failures(j, share, reason))
+        return false;
+    stop(e, j, now, reason);
+    return true;
+}
+
+/* Once all outcomes are known, the job ends or its reason gets the final figures. */
+static void review_stopped(struct engine *e, struct job *j, int64_t now) {
+    struct record_job r = job_image(j);
+    char reason[FAILURE_TEXT_MAX];
+    if (r.counts.remaining == 0) {
+        finish(e, j, now);
+    } else if (memmem(r.stop_reason.p, r.stop_reason.n, DIED_AGAIN, strlen(DIED_AGAIN)) &&
+               describe_failures(j, job_failure_share(e, j), reason) &&
+               !span_equal_str(r.stop_reason, reason)) {
+        r.stop_reason = span_str(reason);
+        emit_record(e, &(struct any_record){RECORD_JOB, .job = r});
+    }
 }
 
 /* True if the target queue is gone: the job is stopped. */
@@ -281,52 +309,71 @@ static bool stops_without_target(struct engine *e, struct job *j, int64_t now) {
     char result[LIMIT_QUEUE_NAME + 32];
     snprintf(result, sizeof result, "the target queue %.*s is gone", (int)r->to_name.n,
              (const char *)r->to_name.p);
-    change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, result);
+    stop(e, j, now, result);
     return true;
+}
+
+/* For a sample that was sent completely. True if it has failed. */
+static bool sample_fails(struct engine *e, struct job *j, int64_t now) {
+    const struct record_job *r = &j->image;
+    if (!r->when_deployed || !log_allows_format(e->log, PROBE_FORMAT))
+        return r->counts.remaining > 0 && stops_for_failures(e, j, now, 0);
+    const struct failure_share share = job_failure_share(e, j);
+    char reason[FAILURE_TEXT_MAX] = "the probe" DIED_AGAIN;
+    if (r->counts.open > 0 ||
+        !(r->is_probing ? share.failed > 0 : describe_failures(j, share, reason)))
+        return false;
+    deployment_retry(e, j, now, reason);
+    return true;
+}
+
+/* For a sample or probe that has all its outcomes and has not failed. */
+static void end_sample(struct engine *e, struct job *j, int64_t now) {
+    struct record_job r = job_image(j);
+    char reason[SAMPLE_REASON_MAX];
+    if (sample_lacks_evidence(j, reason)) {
+        stop(e, j, now, reason);
+    } else if (job_outcomes(&r) == 0 && r.counts.discarded > 0) {
+        if (!stops_without_target(e, j, now))
+            stop(e, j, now, JOB_DISCARDED_REASON);
+    } else if (r.is_probing) {
+        r.is_probing = false;
+        emit_record(e, &(struct any_record){RECORD_JOB, .job = r});
+    } else if (r.hold) {
+        stop(e, j, now, JOB_HOLD_REASON);
+    } else {
+        change_state(e, j, now, JOB_RUNNING, AUDIT_JOB_CHANGED, "the sample is good");
+    }
 }
 
 /* Whether the job goes on to send. */
 static bool goes_on(struct engine *e, struct job *j, int64_t now) {
     const struct record_job *r = &j->image;
+    const bool is_sample_sent = r->state == JOB_SAMPLING &&
+                                (job_sample_unsent(r) == 0 || r->counts.remaining == 0) &&
+                                (r->sample > 0 || !r->awaits_deployment);
+    if (is_sample_sent && sample_fails(e, j, now))
+        return false;
     if (r->counts.remaining == 0) {
         if (r->counts.open == 0)
             finish(e, j, now);
-        else if (r->is_outbound && outcomes(r) >= LIMIT_STOP_OUTCOMES &&
-                 lanes_count(e, j->number) > 0)
-            (void)stops(e, j, now, outcomes(r)); /* which holds the unsent letters */
+        else if (r->is_outbound && !job_is_paced(r) && lanes_count(e, j->number) > 0)
+            (void)stops_for_failures(e, j, now,
+                                     LIMIT_STOP_OUTCOMES); /* which holds the unsent letters */
         return false;
     }
-    if (r->kind != JOB_REDRIVE)
-        return true;
-    if (r->state == JOB_SAMPLING && r->sent >= r->sample) {
-        if (stops(e, j, now, r->counts.open ? r->sample : outcomes(r)) || r->counts.open > 0)
-            return false;
-        char reason[SAMPLE_REASON_MAX];
-        if (sample_lacks_evidence(j, reason)) {
-            change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, reason);
-            return false;
-        }
-        if (outcomes(r) == 0 && r->counts.discarded > 0) {
-            if (!stops_without_target(e, j, now))
-                change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, JOB_DISCARDED_REASON);
-            return false;
-        }
-        bool holds = r->hold && r->counts.remaining > 0;
-        change_state(e, j, now, holds ? JOB_STOPPED : JOB_RUNNING, AUDIT_JOB_CHANGED,
-                     holds ? JOB_HOLD_REASON : "the sample is good");
-        if (holds)
-            return false;
-    }
-    return r->state == JOB_SAMPLING || outcomes(r) < LIMIT_STOP_OUTCOMES ||
-           !stops(e, j, now, outcomes(r));
+    if (r->state == JOB_SAMPLING && r->failed_samples >= LIMIT_PROBES)
+        stop(e, j, now, "the last probe or sample failed, so the fix has not arrived");
+    else if (is_sample_sent && r->counts.open == 0)
+        end_sample(e, j, now);
+    return r->state == JOB_RUNNING ? !stops_for_failures(e, j, now, LIMIT_STOP_OUTCOMES)
+                                   : r->state == JOB_SAMPLING && !is_sample_sent;
 }
 
-/* How many may go now, by sample and rate. */
-static uint32_t quota(struct job *j, int64_t now) {
+/* How many of `room` letters the rate admits now. */
+static uint32_t quota(struct job *j, int64_t now, uint64_t room) {
     const struct record_job *r = &j->image;
-    uint64_t n = LIMIT_JOB_LETTERS;
-    if (r->state == JOB_SAMPLING && r->sample - r->sent < n)
-        n = r->sample - r->sent;
+    const uint64_t n = MIN(room, LIMIT_JOB_LETTERS);
     if (r->rate_milli == 0)
         return (uint32_t)n;
     int64_t now_ns = now * NS_PER_MS;
@@ -347,13 +394,21 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
     if (stops_without_target(e, j, now))
         return 1;
     if (r->is_outbound && !source_definition(e, r->queue_name)) {
-        change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, "the queue's source was removed");
+        stop(e, j, now, "the queue's source was removed");
         return 1;
     }
     uint64_t remained = r->counts.remaining;
     j->full = 0;
+    const uint64_t room = pacing_room(e, j);
+    if (room == 0) {
+        if (pacing_needs_polling(e, j))
+            plan_next(e, j, now + FULL_PAUSE_MS);
+        return 1;
+    }
     uint32_t extra_work = 0; /* in letters that change in place */
-    uint32_t most = quota(j, now), sent = most ? send_some(e, j, now, most, &extra_work) : 0;
+    uint32_t most = quota(j, now, room), sent = most ? send_some(e, j, now, most, &extra_work) : 0;
+    if (sent > 0)
+        j->window.flight = r->counts.open;
     if (r->rate_milli)
         j->due_ns += (int64_t)sent * interval_ns(r);
     bool is_held_up = most > 0 && remained > 0 && r->counts.remaining == remained;
@@ -368,7 +423,8 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
 bool job_due(struct engine *e, struct job *j, int64_t now, uint32_t *ret_done) {
     *ret_done = 1;
     timers_clear(&e->st.timers, TIMER_OF_JOB | j->number);
-    if (j->image.state != JOB_SAMPLING && j->image.state != JOB_RUNNING)
+    const bool is_settled = j->image.state == JOB_STOPPED && j->image.counts.open == 0;
+    if (j->image.state != JOB_SAMPLING && j->image.state != JOB_RUNNING && !is_settled)
         return true;
     /* Waiting here blocks all timers, so a redrive waits for its own class in send_some. */
     enum log_use use = j->image.kind == JOB_PURGE ? LOG_USE_REMOVE : LOG_USE_SETTLE;
@@ -376,17 +432,27 @@ bool job_due(struct engine *e, struct job *j, int64_t now, uint32_t *ret_done) {
         plan_next(e, j, now);
         return false;
     }
+    if (is_settled) {
+        review_stopped(e, j, now);
+        return true;
+    }
+    if (j->image.is_reselecting) {
+        *ret_done = job_reselect_some(e, j);
+        plan_next(e, j, now);
+        return true;
+    }
     if (!j->is_loaded) {
         *ret_done = job_load_some(e, j);
-        j->due_ns =
-            now * NS_PER_MS + (j->image.rate_milli && !(j->image.is_outbound && j->image.sent == 0)
-                                   ? interval_ns(&j->image)
-                                   : 0);
+        /* Before a restart, it may just have sent a letter. */
+        const bool pauses = j->due_ns == 0 && j->image.rate_milli;
+        j->due_ns = MAX(j->due_ns, now * NS_PER_MS + (pauses ? interval_ns(&j->image) : 0));
         if (!j->is_loaded) {
             plan_next(e, j, now);
             return true;
         }
     }
+    if (!j->image.selecting && !j->image.awaits_deployment)
+        pacing_start(j, now);
     if (j->image.selecting) {
         bool is_of_waiting = j->image.kind == JOB_CANCEL || j->image.takes_plain;
         *ret_done = is_of_waiting ? change_waiting(e, j, now) : job_select_some(e, j, now);

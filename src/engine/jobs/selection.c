@@ -1,31 +1,50 @@
-/* Selects the letters of a job, and puts them in the order in which they go. */
+/* Selects the letters of a job. */
 #include "engine/jobs/jobs.h"
 
 #include "base/number.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/jobs/job_audit.h"
+#include "engine/jobs/pacing.h"
+#include "engine/records/types.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
-#define LOOKS_PER_LETTER 5 /* so many letters looked at take as long as one that is changed */
+/* Letters per step that need a record each. */
+#define TAKEOVERS_MAX 100
+#define RESELECTIONS_MAX 32
 
 /* -- selecting ------------------------------------------------------------------------------- */
 
-static bool is_taken(const struct engine *e, const struct letter *l, uint32_t job) {
-    if (l->job_part != JOB_PART_REMAINING || l->job == job)
-        return false;
-    const struct job *other = job_by_number(&e->st, l->job);
-    return other && !job_has_ended(other);
+/* Another job in which the letter remains, or NULL. */
+static const struct job *other_job(const struct engine *e, const struct slot *s, uint32_t job) {
+    const uint32_t number = slot_letter(&e->st, s)->job;
+    return slot_job_part(e, s) == JOB_PART_REMAINING && number != job
+               ? job_by_number(&e->st, number)
+               : NULL;
 }
 
-static void count_version(struct record_job *r, struct span name) {
+/* False if the version on which the letter failed is unknown, or does not fit. */
+static bool count_version(struct record_job *r, const struct record_group *g,
+                          const struct letter *l) {
+    if (l->version >= g->version_count)
+        return false;
+    const struct span name = g->versions[l->version].name;
     for (unsigned i = 0; i < r->version_count; i++)
         if (span_equal(r->versions[i].name, name)) {
             r->versions[i].total++;
-            return;
+            return true;
         }
-    if (r->version_count < GROUP_VERSIONS_STORED)
-        r->versions[r->version_count++] = (struct group_version){.name = name, .total = 1};
+    if (r->version_count == GROUP_VERSIONS_STORED)
+        return false;
+    r->versions[r->version_count++] = (struct group_version){.name = name, .total = 1};
+    return true;
+}
+
+/* Only the workers of the job's queue, or of `to`, are watched. */
+static bool has_unwatched_workers(const struct record_job *r, const struct record_group *g) {
+    return r->is_outbound || r->home ||
+           (!r->to && g->source.n > 0 && !span_equal(g->source, r->queue_name));
 }
 
 bool selection_add(struct selection *sel, const struct slot *s, const struct letter *l) {
@@ -35,7 +54,8 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
     sel->route = (struct outbound_route){0};
     const struct queue *q = r->queue ? queue_by_number(st, r->queue) : queue_at(st, s->queue);
     bool at_limit = !r->is_return && l->redrive_count >= q->effective.base.redrive_limit;
-    if (is_taken(sel->engine, l, r->job)) {
+    const struct job *other = other_job(sel->engine, s, r->job);
+    if (other && job_locks_letters(&other->image)) {
         r->counts.skipped[SKIP_OTHER_JOB]++;
         return false;
     }
@@ -61,10 +81,8 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
             return false;
         }
         const struct record_group *g = &group_at(st, l->group)->image;
-        if (l->version < g->version_count)
-            count_version(r, g->versions[l->version].name);
-        if (r->when_deployed && !sel->deployment_refusal)
-            sel->deployment_refusal = deployment_refusal(sel, g, l);
+        if (!count_version(r, g, l) || has_unwatched_workers(r, g))
+            r->lacks_versions = r->when_deployed;
     }
     r->counts.remaining++;
     return true;
@@ -83,7 +101,7 @@ struct taking {
     struct selection selection;
     struct job *job;
     uint64_t *ids;
-    uint32_t n, looked;
+    uint32_t n, looked, takeovers;
     bool is_regrouped; /* a cause has received letters since the fence (regroup.h, R4) */
 };
 
@@ -106,10 +124,11 @@ static bool take_letter(void *ctx, const struct slot *s, const struct letter *l)
                        selects_by_cause(filter);
     if (selection_add(&t->selection, s, l)) {
         t->ids[t->n++] = s->id;
+        t->takeovers += other_job(t->selection.engine, s, t->job->number) != NULL;
         job_relate_queues(t->selection.engine, t->job, s);
     }
     t->looked++;
-    return t->looked < LIMIT_JOB_LETTERS;
+    return t->looked < LIMIT_JOB_LETTERS && t->takeovers < TAKEOVERS_MAX;
 }
 
 static void append_letters(struct engine *e, const struct record_job_letters *r) {
@@ -117,6 +136,18 @@ static void append_letters(struct engine *e, const struct record_job_letters *r)
     log_record_append(e->log, RECORD_JOB_LETTERS, span_of(meta, record_job_letters_put(meta, r)),
                       NULL, 0);
     apply_job_letters(&e->st, r);
+}
+
+/* A stopped job skips the letters that it loses. */
+static void append_takeovers(struct engine *e, const struct taking *t) {
+    for (uint32_t i = 0; t->takeovers > 0 && i < t->n; i++) {
+        const struct job *other =
+            other_job(e, slot_at(&e->st, slot_find(&e->st, t->ids[i])), t->job->number);
+        if (other)
+            append_record(
+                e, &(struct any_record){RECORD_JOB_SKIP,
+                                        .job_skip = {other->number, t->ids[i], SKIP_OTHER_JOB}});
+    }
 }
 
 uint32_t job_select_some(struct engine *e, struct job *j, int64_t now) {
@@ -150,7 +181,11 @@ uint32_t job_select_some(struct engine *e, struct job *j, int64_t now) {
                  number_grouped(job_skipped(&r.counts)).text);
         entry.result = span_str(result);
     }
-    const char *refusal = t.selection.deployment_refusal;
+    const char *refusal = NULL;
+    if (r.lacks_versions && !log_allows_format(e->log, PROBE_FORMAT)) {
+        refusal = "worker versions are unknown, and probing requires that all nodes are upgraded";
+        r.lacks_versions = false;
+    }
     if (is_last && j->has_count_max && r.counts.remaining > j->count_max) {
         snprintf(result, sizeof result, "%s letters match now, but only %s were confirmed",
                  number_grouped(r.counts.remaining).text, number_grouped(j->count_max).text);
@@ -162,58 +197,72 @@ uint32_t job_select_some(struct engine *e, struct job *j, int64_t now) {
         entry.result = r.stop_reason = span_str(refusal);
         r.state = JOB_CANCELLED;
         r.changed_at = r.ended_at = now;
+        t.n = t.takeovers > 0 ? 0 : t.n;
     }
     log_frame_begin(e->log, log_record_bytes(RECORD_JOB_LETTERS_META_MAX, 0) + job_bytes(&r) +
-                                audit_bytes(&entry));
+                                audit_bytes(&entry) +
+                                t.takeovers * log_record_bytes(sizeof(struct record_job_skip), 0));
     if (is_last || refusal)
         append_audit(e, &entry);
+    append_takeovers(e, &t);
     if (t.n > 0)
         append_letters(e, &(struct record_job_letters){.job = r.job, .count = t.n, .ids = t.ids});
     append_job(e, &r);
     log_frame_end(e->log);
-    if (is_last && r.is_outbound) { /* their order is in their origins, which job_load_some reads */
-        send_order_release(&j->order);
-        j->is_loaded = false;
-        j->loaded_to = (struct letter_place){0};
-    }
+    if (is_last && (r.is_outbound || r.sample > 0)) /* the order of selection does not apply */
+        job_unload(j);
     return t.looked + 1 + (uint32_t)((w.looked_at + LOOKS_PER_LETTER * w.reads) / LOOKS_PER_LETTER);
 }
 
-/* -- the order of sending -------------------------------------------------------------------- */
+/* -- selecting the letters of a failed sample again ---------------------------------------------- */
 
-struct loading {
-    struct engine *engine;
-    struct job *job;
-    uint32_t reads;
+struct reselection {
+    const struct engine_state *state;
+    struct record_job *job;
+    uint64_t ids[RESELECTIONS_MAX];
+    uint32_t count, count_max;
 };
 
-static bool load_letter(void *ctx, const struct slot *s, const struct letter *l) {
-    struct loading *loading = ctx;
-    if (l->job == loading->job->number && l->job_part == JOB_PART_REMAINING) {
-        if (loading->job->image.is_outbound && letter_is_collected(loading->engine, s))
-            send_order_add(&loading->job->order, s->id, outbound_rank(loading->engine, s));
-        else
-            job_add_letter(&loading->engine->st, loading->job, s);
-        job_relate_queues(loading->engine, loading->job, s);
-        loading->reads += loading->job->image.is_outbound;
-    }
-    return loading->reads < LIMIT_JOB_READS;
+static bool reselect_letter(void *ctx, const struct slot *s, const struct letter *l) {
+    struct reselection *sel = ctx;
+    struct record_job *r = sel->job;
+    if (l->job != r->job || l->job_part != JOB_PART_NONE || !job_has_tried(r, l) ||
+        l->redrive_count == 0 || l->edited_to || letter_lease_of(sel->state, s).token)
+        return true;
+    sel->ids[sel->count++] = s->id;
+    r->lacks_versions |= !count_version(r, &group_at(sel->state, l->group)->image, l);
+    return sel->count < sel->count_max;
 }
 
-/* Finds the letters that say they remain in the job, in the order of going: a step of it; then the job is
- * loaded. Returns how much was done, in letters. */
-uint32_t job_load_some(struct engine *e, struct job *j) {
-    const struct record_job *r = &j->image;
-    struct walk w = {.query = {.oldest_first = true,
-                               .has_after = j->loaded_to.dead_seq > 0,
-                               .after = j->loaded_to},
-                     .only = r->queue ? queue_by_number(&e->st, r->queue) : NULL,
+uint32_t job_reselect_some(struct engine *e, struct job *j) {
+    struct record_job r = job_image(j);
+    struct letter_place next = {r.cursor_died_at, r.cursor_seq};
+    struct walk w = {.query = {.oldest_first = true, .has_after = true, .after = next},
+                     .only = job_search_scope(e, &r),
                      .looked_most = LIMIT_JOB_LOOKS,
-                     .reads_most = 1}; /* for its filter, it reads none */
-    if (w.only && w.only->dropping)
-        w.only = NULL; /* its letters in other queues remain */
-    struct loading loading = {.engine = e, .job = j};
-    j->is_loaded =
-        r->kind == JOB_CANCEL || letters_walk(e, &w, load_letter, &loading, &j->loaded_to);
-    return (uint32_t)(w.looked_at / LOOKS_PER_LETTER) + loading.reads + 1;
+                     .reads_most = 1};
+    const uint64_t failures = r.counts.died_again - r.died_before;
+    struct reselection sel = {
+        .state = &e->st, .job = &r, .count_max = (uint32_t)MIN(failures, RESELECTIONS_MAX)};
+    r.is_reselecting =
+        failures > 0 && (!letters_walk(e, &w, reselect_letter, &sel, &next) || sel.count > 0);
+    r.cursor_died_at = next.died_at;
+    r.cursor_seq = next.dead_seq;
+    if (!r.is_reselecting) {
+        r.lacks_versions |= failures > 0; /* a letter is gone, and its version with it */
+        job_reset_share(&r);
+        r.sent_before = r.sent;
+    }
+    job_unload(j);
+    log_frame_begin(e->log, job_bytes(&r) + sel.count * log_record_bytes(STATE_RECORD_BYTES, 0));
+    append_job(e, &r);
+    for (uint32_t i = 0; i < sel.count; i++) {
+        const struct slot *s = slot_at(&e->st, slot_find(&e->st, sel.ids[i]));
+        struct record_state refund = change_of(e, s, (int64_t)s->updated_at, EVENT_NONE);
+        message_transition(e, &refund, ON_RESELECT);
+        refund.image.letter.redrive_count--;
+        append_state(e, &refund);
+    }
+    log_frame_end(e->log);
+    return sel.count + 1 + (uint32_t)(w.looked_at / LOOKS_PER_LETTER);
 }

@@ -310,10 +310,13 @@ static enum resend_verdict check_letter(struct engine *e, struct resend_plan *p)
     return p->refusal ? RESEND_REFUSED : RESEND_OK;
 }
 
-static void reset(struct resend_plan *p, const struct slot *s, const struct resend_request *r) {
+static void reset(const struct engine *e, struct resend_plan *p, const struct slot *s,
+                  const struct resend_request *r) {
     p->request = *r;
     p->slot = s;
-    p->is_copy = r->edit || (r->job && r->job->patch.n > 0);
+    /* The letter of a failed sample is already the patched copy. */
+    p->is_copy = r->edit ||
+                 (r->job && r->job->patch.n > 0 && !job_has_tried(r->job, slot_letter(&e->st, s)));
     p->is_rewritten = p->is_batchable = p->was_costly = false;
     p->refusal = NULL;
     p->read_bytes = 0;
@@ -323,7 +326,7 @@ static void reset(struct resend_plan *p, const struct slot *s, const struct rese
 struct span resend_default_destination(struct engine *e, const struct slot *s,
                                        const struct resend_request *request,
                                        struct resend_plan *p) {
-    reset(p, s, request);
+    reset(e, p, s, request);
     return goes_home(e, p) ? home_name(e, p) : name_of(request->via);
 }
 
@@ -331,7 +334,7 @@ enum resend_verdict resend_plan(struct engine *e, const struct slot *s, int64_t 
                                 const struct resend_request *request, struct resend_plan *p) {
     assert(slot_is_letter(s, slot_letter(&e->st, s)) || s->is_kept_copy ||
            slot_is_observed(&e->st, s));
-    reset(p, s, request);
+    reset(e, p, s, request);
     p->now = now;
     enum resend_verdict verdict = request->job ? RESEND_OK : check_letter(e, p);
     if (verdict == RESEND_OK)

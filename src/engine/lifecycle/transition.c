@@ -69,6 +69,7 @@ static const struct transition TRANSITIONS[MESSAGE_PHASE_COUNT][TRIGGER_COUNT] =
         [ON_MOVE]             = TO(PENDING, TAKEN),
         [ON_REPLAY]           = TO(PENDING, REPLAYED),
         [ON_REDRIVE]          = TO(PENDING, SENT),
+        [ON_RESELECT]         = STAY(RESELECTED),
         [ON_EDIT]             = STAY(EDITED),
         [ON_PATCH]            = STAY(COPY_SENT),
         [ON_DISCARD]          = TO(DISCARDED, DISCARDED),
@@ -87,6 +88,7 @@ static const struct transition TRANSITIONS[MESSAGE_PHASE_COUNT][TRIGGER_COUNT] =
         [ON_MOVE]             = TO(PENDING, TAKEN),
         [ON_REPLAY]           = TO(PENDING, REPLAYED),
         [ON_REDRIVE]          = TO(PENDING, SENT),
+        [ON_RESELECT]         = STAY(RESELECTED),
         [ON_EDIT]             = TO(DEAD, EDITED),
         [ON_PATCH]            = TO(DEAD, COPY_SENT),
         [ON_DISCARD]          = TO(DISCARDED, DISCARDED),
@@ -225,8 +227,12 @@ void image_transition(struct message_image *m, enum trigger trigger) {
 void message_transition(const struct engine *e, struct record_state *r, enum trigger trigger) {
     const struct transition *t = find(image_phase(&r->image), trigger);
     set_state(&r->image, t);
-    if (r->job_was != JOB_PART_NONE)
+    if (t->outcome == JOB_OUTCOME_RESELECTED) {
+        r->image.letter.job_part = JOB_PART_REMAINING;
+        r->job_outcome = t->outcome;
+    } else if (r->job_was != JOB_PART_NONE) {
         record_outcome(e, r, outcome_in_fan_out(e, r->id, &r->image.letter, t->outcome));
+    }
 }
 
 /* -- removals ---------------------------------------------------------------------------------- */

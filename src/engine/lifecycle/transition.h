@@ -23,8 +23,9 @@ enum trigger {
     /* Operators and jobs */
     ON_REPLAY,
     ON_REDRIVE,
-    ON_EDIT,  /* an edited copy replaces the letter */
-    ON_PATCH, /* the same, by a job */
+    ON_RESELECT, /* its job takes it back after a failed sample; format 5 */
+    ON_EDIT,     /* an edited copy replaces the letter */
+    ON_PATCH,    /* the same, by a job */
     ON_DISCARD,
     ON_UNDISCARD,
     ON_UNDISCARD_TO_DLQ,

@@ -1,5 +1,6 @@
 /* Writes records to the log and applies them. */
 #include "engine/guard.h"
+#include "engine/jobs/pacing.h"
 #include "engine/park.h"
 #include "engine/records/types.h"
 #include "engine/storage/damage_int.h"
@@ -155,6 +156,8 @@ void append_state(struct engine *e, const struct record_state *r) {
         space_fit_failure(e, &fitted.event);
         r = &fitted;
     }
+    if (r->job_was == JOB_PART_OPEN || r->image.letter.job_part == JOB_PART_OPEN)
+        pacing_note_change(e, r);
     uint8_t meta[RECORD_META_MAX];
     size_t n = record_state_put(meta, r);
     assert(n <= STATE_RECORD_BYTES);

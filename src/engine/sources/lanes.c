@@ -104,7 +104,8 @@ struct source_lanes *lanes_of(struct engine *e, const struct queue *q) {
     struct send_order order = {0};
     for (uint32_t i = set_first(&e->st, q, SET_UNSENT); i;) {
         const struct slot *s = slot_at(&e->st, i);
-        send_order_add(&order, s->id, outbound_rank(e, s));
+        uint64_t key;
+        send_order_add(&order, s->id, outbound_rank(e, s, &key));
         i = set_after(&e->st, q, SET_UNSENT, 0, slot_arrival(&e->st, s));
     }
     for (; order.next < order.count; order.next++)

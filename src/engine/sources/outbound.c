@@ -122,10 +122,15 @@ static uint64_t rank_of_times(int64_t timestamp, int64_t died_at) {
     return (uint64_t)time << DELAY_BITS | (uint64_t)delay;
 }
 
-uint64_t outbound_rank(struct engine *e, const struct slot *s) {
+uint64_t outbound_rank(struct engine *e, const struct slot *s, uint64_t *ret_key) {
     struct record_message m;
     struct source_origin origin;
     bool is_ordered = read_origin(e, s, &m, &origin) && (m.key.n > 0 || origin.partition >= 0);
+    *ret_key = 0;
+    if (is_ordered)
+        *ret_key = hash64(origin.topic,
+                          origin.partition >= 0 ? (uint64_t)origin.partition : hash64(m.key, 0)) |
+                   1;
     if (is_ordered && origin.offset >= 0)
         return (uint64_t)origin.offset + 1;
     bool has_timestamp = is_ordered && origin.timestamp >= 0;

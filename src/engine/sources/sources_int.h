@@ -125,8 +125,9 @@ struct outbound_route outbound_route_of_job(struct engine *e, const struct slot 
 struct job *outbound_job(const struct engine *e, const struct slot *s);
 /* Where an outbound letter goes. Valid until the next routing call. */
 struct span outbound_topic(struct engine *e, const struct slot *s);
-/* Letters are sent in the order of this number, which is at least 1. */
-uint64_t outbound_rank(struct engine *e, const struct slot *s);
+/* Letters are sent in the order of this number, which is at least 1.
+ * *ret_key identifies its partition or key, and is 0 if it has neither. */
+uint64_t outbound_rank(struct engine *e, const struct slot *s, uint64_t *ret_key);
 /* Counts the letter for its outbound route. */
 struct send_target *send_targets_add(struct engine *e, struct send_targets *all,
                                      const struct slot *s, const struct outbound_route *route);

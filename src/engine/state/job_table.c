@@ -65,7 +65,7 @@ void jobs_wake_for_room(struct engine_state *st, const struct queue *q) {
             job_wake(st, st->jobs[i]);
 }
 
-static void forget_ids(struct job *j) {
+void job_unload(struct job *j) {
     send_order_release(&j->order);
     job_sending_drop_deferred(&j->sending);
     buf_release(&j->related);
@@ -106,16 +106,16 @@ void apply_job(struct engine_state *st, const struct record_job *r, uint64_t pos
     if (!is_active(j) && was_active) {
         st->jobs_active--;
         timers_clear(&st->timers, TIMER_OF_JOB | j->number);
-        forget_ids(j);
+        job_unload(j);
     }
     job_wake(st, j);
 }
 
-void job_add_letter(const struct engine_state *st, struct job *j, const struct slot *s) {
+uint64_t letter_rank(const struct engine_state *st, const struct slot *s, uint64_t *ret_key) {
     const struct key_hold *hold = key_hold_of(st, s);
     const struct line_place *place = slot_line_place(st, s);
-    uint64_t rank = hold ? hold->rank : place ? place->rank : 0;
-    send_order_add(&j->order, s->id, j->image.kind == JOB_REDRIVE ? rank : 0);
+    *ret_key = hold ? hold->key : place ? place->key : 0;
+    return hold ? hold->rank : place ? place->rank : 0;
 }
 
 void apply_job_letters(struct engine_state *st, const struct record_job_letters *r) {
@@ -129,8 +129,11 @@ void apply_job_letters(struct engine_state *st, const struct record_job_letters 
         struct letter *l = slot_need_letter(st, i);
         l->job = r->job;
         letter_set_job_part(st, l, JOB_PART_REMAINING);
+        uint64_t key;
         if (j->is_loaded)
-            job_add_letter(st, j, slot_at(st, i));
+            send_order_add(&j->order, r->ids[k],
+                           j->image.kind == JOB_REDRIVE ? letter_rank(st, slot_at(st, i), &key)
+                                                        : 0);
     }
 }
 
@@ -140,7 +143,7 @@ static void job_remove(struct engine_state *st, uint32_t i) {
         st->jobs_active--;
     timers_clear(&st->timers, TIMER_OF_JOB | j->number);
     st->live_bytes -= j->image_bytes;
-    forget_ids(j);
+    job_unload(j);
     job_sending_release(&j->sending);
     filter_free(j->filter);
     free(j->texts);
@@ -157,7 +160,7 @@ void apply_job_gone(struct engine_state *st, uint32_t number) {
 
 void jobs_release(struct engine_state *st) {
     for (uint32_t i = 0; i < st->job_count; i++) {
-        forget_ids(st->jobs[i]);
+        job_unload(st->jobs[i]);
         job_sending_release(&st->jobs[i]->sending);
         filter_free(st->jobs[i]->filter);
         free(st->jobs[i]->texts);
@@ -198,10 +201,10 @@ enum job_outcome job_outcome_of(const struct record_state *r) {
         [EVENT_EDITED] = JOB_OUTCOME_EDITED,
         [EVENT_WITHDRAWN] = JOB_OUTCOME_WITHDRAWN,
     };
-    if (!r->image.has_letter || r->job_was == JOB_PART_NONE)
-        return JOB_OUTCOME_NONE;
     if (r->job_outcome != JOB_OUTCOME_NONE)
         return r->job_outcome;
+    if (!r->image.has_letter || r->job_was == JOB_PART_NONE)
+        return JOB_OUTCOME_NONE;
     if (was_taken(r))
         return JOB_OUTCOME_TAKEN;
     const enum job_outcome outcome = implied[r->event.event];
@@ -210,13 +213,18 @@ enum job_outcome job_outcome_of(const struct record_state *r) {
 }
 
 void job_count_event(struct engine_state *st, const struct record_state *r) {
-    if (!r->image.has_letter || r->job_was == JOB_PART_NONE)
+    if (!r->image.has_letter || (r->job_was == JOB_PART_NONE && r->job_outcome == JOB_OUTCOME_NONE))
         return;
     struct job *j = job_of_record(st, r->image.letter.job);
     struct job_counts *c = &j->image.counts;
     switch (job_outcome_of(r)) {
     case JOB_OUTCOME_NONE:
     case JOB_OUTCOME_PASSED_ON:
+        return;
+    case JOB_OUTCOME_RESELECTED:
+        c->died_again--;
+        c->remaining++;
+        j->image.sent--;
         return;
     case JOB_OUTCOME_SENT:
     case JOB_OUTCOME_COPY_SENT:

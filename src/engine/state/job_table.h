@@ -16,8 +16,10 @@ enum job_outcome job_outcome_of(const struct record_state *r);
 /* Both depend on the record alone. */
 void job_count_event(struct engine_state *st, const struct record_state *r);
 void job_count_gone(struct engine_state *st, const struct record_gone *r);
-/* Adds a letter to those of a job that is loaded. */
-void job_add_letter(const struct engine_state *st, struct job *j, const struct slot *s);
+/* A dead letter's position among the messages of its ordering key, and that key's hash. Both are 0 if it has none. */
+uint64_t letter_rank(const struct engine_state *st, const struct slot *s, uint64_t *ret_key);
+/* Forgets the job's lists of letters, so that its next steps build them again. */
+void job_unload(struct job *j);
 /* Schedules a step of the job. */
 void job_wake(struct engine_state *st, struct job *j);
 /* The same for the jobs that wait for room in the queue; NULL: in any. */

@@ -4,8 +4,8 @@
 #include "engine/state/state.h"
 
 bool job_bypasses_pause(const struct record_job *r) {
-    return r->bypass_pause &&
-           (r->sample > 0 ? r->sent <= r->sample : r->sent + r->counts.remaining <= LIMIT_SAMPLE);
+    return r->bypass_pause && (r->sample > 0 ? r->sent <= r->sent_before + r->sample
+                                             : r->sent + r->counts.remaining <= LIMIT_SAMPLE);
 }
 
 void pause_bypass_track(struct engine_state *st, uint32_t job, uint64_t id) {

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stdlib.h>
+#include <string.h>
 
 static bool is_lower(struct ranked_id a, struct ranked_id b) {
     return a.rank != b.rank ? a.rank < b.rank : a.id < b.id;
@@ -45,6 +46,22 @@ void send_order_add(struct send_order *o, uint64_t id, uint64_t rank) {
         heap_push(o, (struct ranked_id){rank, id});
 }
 
+void send_order_postpone(struct send_order *o, uint64_t id) {
+    o->postponed.max = SIZE_MAX;
+    buf_add(&o->postponed, &id, sizeof id);
+}
+
+void send_order_finish(struct send_order *o) {
+    uint64_t id;
+    for (size_t at = 0; at < o->postponed.n; at += sizeof id) {
+        memcpy(&id, o->postponed.p + at, sizeof id);
+        send_order_add(o, id, 0);
+    }
+    buf_release(&o->postponed);
+    free(o->sampler);
+    o->sampler = NULL;
+}
+
 uint64_t send_order_peek(struct send_order *o) {
     if (!o->ids[o->next])
         o->ids[o->next] = heap_pop(o);
@@ -54,5 +71,7 @@ uint64_t send_order_peek(struct send_order *o) {
 void send_order_release(struct send_order *o) {
     free(o->ids);
     free(o->heap);
+    free(o->sampler);
+    buf_release(&o->postponed);
     *o = (struct send_order){0};
 }

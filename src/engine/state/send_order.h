@@ -2,6 +2,8 @@
  * ordering key are taken by rank, because the messages of a key can die in any order. In memory only. */
 #pragma once
 
+#include "base/bytes.h"
+
 #include <stddef.h>
 #include <stdint.h>
 
@@ -14,10 +16,18 @@ struct send_order {
     size_t count, cap, next;
     struct ranked_id *heap;
     size_t heap_count, heap_cap;
+    /* While engine/jobs/order.c builds it: */
+    enum { PASS_NONE, PASS_COUNT, PASS_PICK, PASS_ADD } pass;
+    uint64_t visited;        /* letters in this pass */
+    struct sampler *sampler; /* owned, or NULL */
+    struct buf postponed;    /* ids */
 };
 
 /* rank: 0 = not ordered. All letters are added before the first is taken. */
 void send_order_add(struct send_order *o, uint64_t id, uint64_t rank);
+/* send_order_finish adds this letter after all others. */
+void send_order_postpone(struct send_order *o, uint64_t id);
+void send_order_finish(struct send_order *o);
 /* The id at `next`, which must be below `count`. */
 uint64_t send_order_peek(struct send_order *o);
 /* Leaves it empty. */

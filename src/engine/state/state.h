@@ -35,6 +35,7 @@
 #include "engine/state/holders.h"
 #include "engine/state/job_sending.h"
 #include "engine/state/job_table.h"
+#include "engine/state/job_window.h"
 #include "engine/state/key_holds.h"
 #include "engine/state/key_table.h"
 #include "engine/state/letter_copies.h"
@@ -253,6 +254,8 @@ struct job {
     int64_t due_ns; /* rate: when the next letter is due, nanoseconds since the epoch */
     uint64_t full;  /* number of the queue that has no room for the next letter, 0 = none */
     struct job_sending sending;
+    struct job_window window;
+    struct send_times send_times;
 };
 
 /* What a queue's guards have seen lately. Not durable: after a restart they look anew. */

@@ -53,9 +53,10 @@ export function outcomesOf(job: Job): { label: string; value: number; tone: Tone
     // An external broker's consumers do not report success.
     {
       label: job.return ? 'Put back' : job.outbound ? 'Not returned' : 'Succeeded',
-      value: job.not_returned ?? job.succeeded,
+      value: (job.not_returned ?? job.succeeded) - (job.unverified ?? 0),
       tone: isUnproven(job) ? 'neutral' : 'good',
     },
+    ...(job.unverified ? [{ label: 'Unverified', value: job.unverified, tone: 'neutral' } as const] : []),
     { label: 'Failed again', value: job.died_again, tone: 'bad' },
     { label: 'In progress', value: job.open - (job.unsent ?? 0), tone: 'info' },
     ...(job.unsent ? [{ label: 'Unconfirmed', value: job.unsent, tone: 'neutral' } as const] : []),

@@ -44,14 +44,14 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
   const total = plan.remaining;
   const hasSample = total > SAMPLE;
   const hold = hasSample && then === 'wait';
-  const seconds = total / Number(rate);
+  const seconds = Math.max(Number(rate) ? total / Number(rate) : 0, plan.estimated_seconds ?? 0);
   // The values are empty until the first input.
   const bypasses = canBypassPause(plan) && ('rate' in values ? Boolean(values.bypass) : isSample);
   const warnings = plan.warnings.filter(({ code }) => !bypasses || code !== 'paused');
 
   async function submit({ reason, bypass, unproven, deployed }: Values, key: string) {
     const pace = {
-      sample: hasSample ? Number(sample) : 0,
+      sample: hasSample || deployed ? Number(sample) : 0,
       hold,
       rate: Number(rate) || null,
       stop_if: STOP_IF,
@@ -74,11 +74,11 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
         <JobNotice key={job.id} job={job} />
       ))}
       <Warnings of={{ ...plan, warnings }} />
-      {hasKnownVersions(plan) && (
+      {total > 0 && (
         <Choice
           name="deployed"
           label="Wait until the fix is deployed"
-          help={`Starts when workers are active and none runs version ${failedVersions(plan)}.`}
+          help={hasKnownVersions(plan) ? `Starts when workers are active and none runs version ${failedVersions(plan)}.` : 'Worker versions are unknown, so one message probes for the fix at growing intervals, up to 40 times.'}
         />
       )}
       {canBypassPause(plan) && (
@@ -109,7 +109,7 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
         ) : (
           <QueueInput name="to" label="Destination" placeholder={plan.destinations?.join(', ')} />
         )}
-        <RateInput help={seconds >= 2 && isFinite(seconds) && `About ${duration(Math.round(seconds))} in total.`} />
+        <RateInput help={seconds >= 2 && `About ${duration(Math.round(seconds))} in total.`} />
         {hasSample && <SampleInput max={total} />}
       </div>
       {hasSample && <AfterSample isSample={isSample} />}

@@ -1,0 +1,143 @@
+/* Builds the order in which a job sends its remaining letters, in bounded steps: the sample, and then the rest from the oldest to
+ * the newest. A paced job sends letters that were redriven before last, because they are the most likely to stop it. Neither
+ * exception changes the order within a key. The sample's letters occur twice, and are passed over the second time. */
+#include "engine/jobs/job_audit.h"
+#include "engine/jobs/jobs.h"
+#include "engine/jobs/pacing.h"
+#include "engine/jobs/sampler.h"
+
+#include <sys/param.h>
+
+struct loading {
+    struct engine *engine;
+    struct job *job;
+    uint32_t reads;
+};
+
+static bool is_ordered(const struct queue *q) {
+    return q && q->effective.base.order != ORDER_NONE;
+}
+
+/* The rank is 0 if the order of death applies. */
+static struct sample_letter position_of(struct loading *loading, const struct slot *s) {
+    struct engine *e = loading->engine;
+    const struct record_job *r = &loading->job->image;
+    struct sample_letter p = {.id = s->id};
+    if (r->is_outbound && letter_is_collected(e, s)) {
+        loading->reads++;
+        p.rank = outbound_rank(e, s, &p.key);
+        return p;
+    }
+    p.rank = r->kind == JOB_REDRIVE ? letter_rank(&e->st, s, &p.key) : 0;
+    if (p.rank != 0 || r->sample == 0)
+        return p;
+    /* Its key is not in memory, so all such letters keep their order. */
+    const struct span source = slot_source(&e->st, s);
+    p.key = r->to ? is_ordered(queue_by_number(&e->st, r->to))
+                  : is_ordered(source.n > 0 ? queue_by_name(&e->st, source)
+                                            : queue_at(&e->st, s->queue));
+    return p;
+}
+
+static struct sample_letter ranked(const struct loading *loading, struct sample_letter p) {
+    p.rank = p.rank ? p.rank : loading->job->order.visited;
+    return p;
+}
+
+/* A local letter's cause belongs to the queue where it failed, so it implies the destination. */
+static uint64_t stratum_of(struct loading *loading, const struct slot *s, const struct letter *l) {
+    struct engine *e = loading->engine;
+    if (!loading->job->image.is_outbound)
+        return l->group;
+    loading->reads += slot_extra(&e->st, s)->destination == DESTINATION_UNCACHED;
+    return hash64(outbound_route(e, s, loading->job->image.to_name, false).topic, l->group);
+}
+
+static void add_letter(struct loading *loading, const struct slot *s, bool was_redriven) {
+    struct job *j = loading->job;
+    const struct sample_letter p = position_of(loading, s);
+    if (was_redriven && p.key == 0 && job_is_paced(&j->image))
+        send_order_postpone(&j->order, p.id);
+    else
+        send_order_add(&j->order, p.id, p.rank);
+    if (j->order.sampler)
+        sampler_offer(j->order.sampler, ranked(loading, p));
+    job_relate_queues(loading->engine, j, s);
+}
+
+static bool visit_letter(void *ctx, const struct slot *s, const struct letter *l) {
+    struct loading *loading = ctx;
+    struct job *j = loading->job;
+    if (l->job != j->number || l->job_part != JOB_PART_REMAINING)
+        return true;
+    const bool was_redriven = l->redrive_count > 0 || job_has_tried(&j->image, l);
+    j->order.visited++;
+    if (j->order.pass == PASS_COUNT)
+        sampler_count(j->order.sampler, stratum_of(loading, s, l), was_redriven);
+    else if (j->order.pass == PASS_ADD)
+        add_letter(loading, s, was_redriven);
+    else if (sampler_wants(j->order.sampler, stratum_of(loading, s, l), was_redriven))
+        sampler_pick(j->order.sampler, ranked(loading, position_of(loading, s)));
+    return loading->reads < LIMIT_JOB_READS;
+}
+
+/* A probe is the first letter of the sample. */
+static size_t pick_count(const struct record_job *r) {
+    const bool samples = !r->sample_passed && !r->selecting && r->sample < r->counts.remaining;
+    return samples ? MIN(r->is_probing ? r->sample : job_sample_unsent(r), SAMPLER_PICKS_MAX) : 0;
+}
+
+static void next_pass(struct job *j) {
+    struct send_order *o = &j->order;
+    const size_t picks = pick_count(&j->image);
+    j->loaded_to = (struct letter_place){0};
+    o->visited = 0;
+    switch (o->pass) {
+    case PASS_NONE:
+        o->sampler = picks > 0 ? sampler_new(picks) : NULL;
+        o->pass = picks > 0 ? PASS_COUNT : PASS_ADD;
+        break;
+    case PASS_COUNT: /* small causes alone must not be able to stop the job */
+        sampler_allot(o->sampler, MIN(picks, picks * j->image.stop_if_ppm / 1000000));
+        o->pass = PASS_PICK;
+        break;
+    case PASS_PICK:
+        while (o->count < sampler_pick_count(o->sampler))
+            send_order_add(o, UINT64_MAX, 0);
+        o->pass = PASS_ADD;
+        break;
+    case PASS_ADD:
+        if (o->sampler)
+            sampler_finish(o->sampler, o->ids);
+        send_order_finish(o);
+        j->is_loaded = true;
+        break;
+    }
+}
+
+const struct queue *job_search_scope(const struct engine *e, const struct record_job *r) {
+    const struct queue *q = queue_by_number(&e->st, r->queue);
+    const bool has_moved_letters = r->when_deployed && (r->to || r->home);
+    return q && !q->dropping && !has_moved_letters ? q : NULL;
+}
+
+uint32_t job_load_some(struct engine *e, struct job *j) {
+    struct loading loading = {.engine = e, .job = j};
+    uint64_t looked_at = 0;
+    j->is_loaded = j->image.kind == JOB_CANCEL;
+    while (!j->is_loaded && looked_at < LIMIT_JOB_LOOKS) {
+        struct walk w = {.query = {.oldest_first = true,
+                                   .has_after = j->loaded_to.dead_seq > 0,
+                                   .after = j->loaded_to},
+                         .only = job_search_scope(e, &j->image),
+                         .looked_most = LIMIT_JOB_LOOKS,
+                         .reads_most = 1}; /* without a filter, it reads none */
+        const bool is_pass_over = j->order.pass == PASS_NONE ||
+                                  letters_walk(e, &w, visit_letter, &loading, &j->loaded_to);
+        looked_at += w.looked_at;
+        if (!is_pass_over)
+            break;
+        next_pass(j);
+    }
+    return (uint32_t)(looked_at / LOOKS_PER_LETTER) + loading.reads + 1;
+}

@@ -1,0 +1,190 @@
+#include "engine/jobs/pacing.h"
+
+#include "engine/jobs/jobs.h"
+#include "engine/sources/lanes.h"
+
+#include <sys/param.h>
+
+enum {
+    PREFETCH_TOLERATED_MS = 100,
+    BROKER_TOLERATED_MS = 60000, /* commit intervals and statistics delay a broker's proofs */
+};
+
+bool job_is_paced(const struct record_job *r) {
+    return r->sample > 0 && !r->without_evidence;
+}
+
+uint64_t job_sample_unsent(const struct record_job *r) {
+    const uint64_t end = r->sent_before + (r->is_probing ? 1 : r->sample);
+    return end - MIN(end, r->sent);
+}
+
+/* -- the window -------------------------------------------------------------------------------- */
+
+void pacing_start(struct job *j, int64_t now) {
+    if (!job_is_paced(&j->image) || j->window.size > 0)
+        return;
+    job_window_start(&j->window, j->image.sample, now);
+    j->window.flight = j->image.counts.open;
+}
+
+static bool has_live_backlog(const struct queue *q) {
+    return q->ready > q->ready_in[LANE_BEHIND];
+}
+
+static struct window_success success_of(const struct engine *e, const struct job_window *w,
+                                        const struct slot *s, int64_t elapsed_ms) {
+    if (slot_is_outbound(&e->st, s))
+        return (struct window_success){.buffered_ms = elapsed_ms,
+                                       .tolerated_ms = BROKER_TOLERATED_MS};
+    const struct queue *q = queue_at(&e->st, s->queue);
+    const uint64_t ready = q->ready_in[LANE_BEHIND];
+    /* Without leases, a consumer can prefetch far more than it works on, unless live messages fill its buffer. */
+    const bool may_pile_up = slot_extra(&e->st, s)->next_at == 0 && !has_live_backlog(q);
+    return (struct window_success){.has_reserve = !w->is_behind_live && 2 * ready > w->size,
+                                   .buffered_ms = may_pile_up ? elapsed_ms : 0,
+                                   .tolerated_ms = PREFETCH_TOLERATED_MS};
+}
+
+void pacing_note_change(struct engine *e, const struct record_state *r) {
+    struct job *j = job_by_number(&e->st, r->image.letter.job);
+    if (!j || (j->window.size == 0 && !j->image.is_outbound))
+        return;
+    const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->id));
+    const int64_t now = r->image.updated_at, since = (int64_t)s->updated_at;
+    const bool has_failed = job_outcome_of(r) == JOB_OUTCOME_DIED_AGAIN;
+    const bool is_unsent = slot_set(s) == SET_UNSENT;
+    if (is_unsent && image_phase(&r->image) == PHASE_OBSERVED)
+        send_times_add(&j->send_times, now);
+    if (has_failed)
+        j->send_times.returned_sent_at =
+            MAX(j->send_times.returned_sent_at, is_unsent ? now : since);
+
+    struct job_window *w = &j->window;
+    if (w->size == 0)
+        return;
+    if (has_failed) {
+        job_window_fail(w, now);
+    } else if (r->event.event == EVENT_SUCCEEDED && r->job_was == JOB_PART_OPEN) {
+        const struct window_success success = success_of(e, w, s, now - since);
+        job_window_succeed(w, now, &success);
+    } else if (r->event.event == EVENT_CLAIMED) {
+        w->is_behind_live = has_live_backlog(queue_at(&e->st, s->queue)) &&
+                            now - since < INT64_C(2) * WAIT_BEHIND_MS;
+    }
+}
+
+static const struct queue *destination_of(const struct engine *e, const struct job *j) {
+    const uint64_t planned = j->image.to ? j->image.to : j->image.queue;
+    return queue_by_number(&e->st, j->window.destination ? j->window.destination : planned);
+}
+
+uint64_t pacing_room(const struct engine *e, const struct job *j) {
+    const struct record_job *r = &j->image;
+    if (r->state == JOB_SAMPLING)
+        return job_sample_unsent(r);
+    if (!job_is_paced(r))
+        return UINT64_MAX;
+    /* Parked letters get no outcome, and must not block those of other keys. */
+    const struct queue *q = destination_of(e, j);
+    if (q && q->parked >= r->counts.open && q->parked > 0 && queue_undead(q) == q->parked)
+        return j->window.size;
+    return j->window.size - MIN(j->window.size, r->counts.open);
+}
+
+bool pacing_needs_polling(const struct engine *e, const struct job *j) {
+    const struct queue *q = destination_of(e, j);
+    return (q && q->parked > 0) || lanes_count(e, j->number) > 0;
+}
+
+/* -- the share of failures --------------------------------------------------------------------- */
+
+uint64_t job_outcomes(const struct record_job *r) {
+    return r->counts.succeeded + r->counts.died_again - r->succeeded_before - r->died_before;
+}
+
+struct failure_share job_failure_share(const struct engine *e, const struct job *j) {
+    const struct record_job *r = &j->image;
+    const uint64_t failed = r->counts.died_again - r->died_before + j->sending.suspects;
+    uint64_t open = !r->sample_passed || r->is_outbound ? r->counts.open : 0;
+    /* From a broker, failures return long before successes are known. */
+    if (r->is_outbound && r->sample_passed) {
+        const uint64_t younger =
+            lanes_count(e, j->number) + send_times_count_younger(&j->send_times);
+        open -= MIN(open, younger);
+    }
+    return (struct failure_share){failed, MAX(failed, job_outcomes(r) + open)};
+}
+
+void job_reset_share(struct record_job *r) {
+    r->succeeded_before = r->counts.succeeded;
+    r->died_before = r->counts.died_again;
+}
+
+/* -- the view ---------------------------------------------------------------------------------- */
+
+static int64_t time_at_rate_ms(uint64_t count, uint64_t rate_milli) {
+    return rate_milli ? (int64_t)(count * 1000000 / rate_milli) : 0;
+}
+
+int64_t job_plan_duration_ms(const struct job_view *plan) {
+    const uint64_t count = plan->counts.remaining, sample = MIN(plan->sample, count);
+    const int64_t last_round_ms = count > sample ? plan->round_ms : 0;
+    if (sample == 0 || plan->without_evidence)
+        return (sample ? plan->round_ms : 0) + time_at_rate_ms(count, plan->rate_milli) +
+               last_round_ms;
+    /* The window doubles until the rate becomes the limit. */
+    int64_t ms = 0;
+    for (uint64_t left = count, size = sample; left > 0; left -= MIN(left, size), size *= 2) {
+        const int64_t sending_ms = time_at_rate_ms(MIN(left, size), plan->rate_milli);
+        ms += left > size ? MAX(sending_ms, plan->round_ms) : sending_ms + plan->round_ms;
+    }
+    return ms;
+}
+
+static int64_t median_attempt_ms(const struct guard *g) {
+    uint64_t total = 0;
+    for (size_t i = 0; g && i < sizeof g->durations / sizeof *g->durations; i++)
+        total += g->durations[i];
+    unsigned exponent = 0;
+    for (uint64_t below = 0; 2 * below < total; exponent++)
+        below += g->durations[exponent];
+    return (INT64_C(1) << exponent) / 4; /* the lower bound of its bucket */
+}
+
+int64_t pacing_round_ms(const struct queue *q) {
+    return median_attempt_ms(q->guard) + (has_live_backlog(q) ? WAIT_BEHIND_MS : 0);
+}
+
+static const char *local_wait_reason(const struct queue *q, int64_t now) {
+    if (q->paused_at)
+        return "the destination is paused";
+    if (q->breaker != BREAKER_CLOSED)
+        return "the destination's circuit breaker is open";
+    if (!queue_has_worker(q, now))
+        return "the destination has no active consumer";
+    return "the consumers have not finished the letters that were sent";
+}
+
+void pacing_view(struct engine *e, int64_t now, const struct job *j, struct job_view *v) {
+    const struct record_job *r = &j->image;
+    if (r->kind != JOB_REDRIVE || r->selecting || job_has_ended(j))
+        return;
+    const bool is_running = v->state == JOB_RUNNING;
+    if (job_is_paced(r) && r->sample_passed)
+        v->window = MAX(j->window.size, r->sample);
+    const int64_t ms = job_window_estimate_ms(&j->window, r->counts.remaining + r->counts.open);
+    if (is_running && ms >= 0)
+        v->estimated_ms = MAX(ms, time_at_rate_ms(r->counts.remaining, r->rate_milli));
+
+    const struct queue *q = destination_of(e, j);
+    const bool is_blocked =
+        r->counts.remaining == 0 ||
+        (is_running ? v->window > 0 && r->counts.open >= v->window : job_sample_unsent(r) == 0);
+    if (v->state == JOB_WAITING || (r->is_outbound && r->counts.open > 0)) {
+        const char *error = v->unsent > 0 ? engine_lanes_error(e, r->queue_name) : NULL;
+        v->waiting_for = span_str(error ? error : j->sending.waiting_for);
+    } else if (q && r->counts.open > 0 && is_blocked && (is_running || v->state == JOB_SAMPLING)) {
+        v->waiting_for = span_str(local_wait_reason(q, now));
+    }
+}

@@ -1,0 +1,32 @@
+/* Paces a redrive by its outcomes: feeds its window (state/job_window.h), and computes its share of failures and its duration.
+ * The same for local queues and for brokers. Internal to src/engine/. */
+#pragma once
+
+#include "engine/engine_int.h"
+
+bool job_is_paced(const struct record_job *r);
+/* The letters of the current sample or probe that are still to be sent. */
+uint64_t job_sample_unsent(const struct record_job *r);
+
+/* Starts the window, unless it has started. */
+void pacing_start(struct job *j, int64_t now);
+/* Call before a change of a letter that is open in a job is applied. */
+void pacing_note_change(struct engine *e, const struct record_state *r);
+/* The number of letters that the sample or the window admits now. */
+uint64_t pacing_room(const struct engine *e, const struct job *j);
+/* True if a full window can get room without an outcome, which would wake the job. */
+bool pacing_needs_polling(const struct engine *e, const struct job *j);
+
+/* Both count from the job's start, its resumption after a stop, or its latest sample. */
+uint64_t job_outcomes(const struct record_job *r);
+struct failure_share {
+    uint64_t failed, total;
+};
+struct failure_share job_failure_share(const struct engine *e, const struct job *j);
+/* Makes them count from now. */
+void job_reset_share(struct record_job *r);
+
+/* Sets the view's window, estimate and reason for waiting. */
+void pacing_view(struct engine *e, int64_t now, const struct job *j, struct job_view *v);
+/* The expected time from a send to this queue until the outcome. */
+int64_t pacing_round_ms(const struct queue *q);

@@ -1,0 +1,181 @@
+"""The sample, the window, stopped jobs, and probes for a deployment."""
+import collections
+
+import pytest
+
+from lib.client import Client, at
+
+
+class Scene:
+    def __init__(self, server):
+        self.client, self.seconds = Client(server), 0
+        self.queue = self.client.queue("orders")
+        self.advance(0)
+
+    def advance(self, seconds):
+        """Each request gives the job a step."""
+        self.seconds += seconds
+        for _ in range(4):
+            self.client.get("/queues", now=at(self.seconds))
+
+    def work(self, error=None, count=1000, queue=None, **claim):
+        queue = queue or self.queue
+        messages = queue.claim_many(count, **claim)
+        outcome = {"action": "fail", "permanent": True, "error": "x", "error_class": error} if error else {"action": "succeed"}
+        if messages:
+            queue.settle([{"id": m["id"], **outcome} for m in messages])
+        self.advance(0)
+        return messages
+
+    def drain(self, **how):
+        return [m for batch in iter(lambda: self.work(**how), []) for m in batch]
+
+    def letters(self, count, error="Boom", key=None, **claim):
+        self.queue.batch([{"payload": f'{{"{error}":1}}', **({"key": key} if key else {})}] * count)
+        return [m["id"] for m in self.drain(error=error, **claim)]
+
+    def redrive(self, **options):
+        reply = self.client.post("/redrives", {"queue": "orders", "all": True, **options})
+        assert reply.status < 300, reply.json
+        self.advance(0)
+        return reply.json
+
+    def job(self, *members, number=1):
+        job = self.client.get(f"/redrives/{number}").json
+        return tuple(job.get(member) for member in members)
+
+    def resume(self):
+        self.client.patch("/redrives/1", {"state": "running"})
+        self.advance(0)
+
+    def restart(self):
+        self.client.close()
+        self.client.server.restart(kill=True)
+        self.advance(0)
+
+
+@pytest.fixture
+def scene(start):
+    return Scene(start())
+
+
+def test_the_window_doubles_and_a_relapse_stops_the_job(scene):
+    scene.letters(500)
+    scene.redrive()
+    assert [len(scene.work()) for _ in range(2)] == [10, 20]
+    scene.advance(100)
+    assert scene.job("window", "open", "waiting_for") == (40, 40, "the destination has no active consumer")
+    scene.work("Boom")
+    assert scene.job("state", "window", "remaining") == ("stopped", 10, 430)
+
+
+def test_the_stop_reason_gets_the_final_figures(scene):
+    scene.letters(200)
+    scene.redrive()
+    scene.drain(error="Boom", count=4)
+    assert scene.job("stop_reason")[0].startswith("10 of 10 died again")
+
+
+def test_the_estimate_follows_the_consumer(scene):
+    scene.letters(500)
+    scene.redrive()
+    for _ in range(20):
+        scene.advance(1)
+        scene.work(count=5)
+    assert 60 <= scene.job("estimated_seconds")[0] <= 100
+
+
+def test_the_sample_covers_causes_and_ages(scene):
+    small, large, late = scene.letters(20, "Small"), scene.letters(600, "Large"), scene.letters(300, "Late")
+    scene.redrive()
+    sample = {m["id"] for m in scene.work()}
+    assert [len(sample & set(ids)) for ids in (small, large[:300], large[300:], late)] == [1, 3, 3, 3]
+
+
+def test_letters_that_were_redriven_before_go_last(scene):
+    old = scene.letters(30)
+    scene.redrive()
+    scene.work("Boom")
+    new = scene.letters(150)
+    scene.redrive()
+    assert {m["id"] for _ in range(4) for m in scene.work()} == set(new)
+    assert [m["id"] for m in scene.drain()] == old
+
+
+@pytest.mark.parametrize("target", [None, {"queue": "dlq"}])
+def test_the_sample_keeps_the_order_of_each_key(scene, target):
+    scene.client.queue("dlq").put()
+    scene.queue.put(order="block", dead_target=target)
+    expected, received = {key: scene.letters(8, key=key) for key in "abc"}, collections.defaultdict(list)
+    scene.redrive(sample=6)
+    for m in scene.drain():
+        received[m["key"]].append(m["id"])
+    assert received == expected
+
+
+def test_a_later_job_takes_the_letters_of_a_stopped_one(scene):
+    scene.letters(300, "First")
+    scene.letters(300, "Second")
+    scene.redrive()
+    scene.work("Again")
+    scene.redrive(all=False, filter="error:First")
+    assert len(scene.drain()) == 295
+    scene.restart()
+    assert scene.job("state", "remaining", "skipped_by") == ("stopped", 295, {"other_job": 295})
+    scene.resume()
+    scene.drain(error="Again")
+    scene.redrive()
+    assert len(scene.drain()) == 305
+    assert scene.job("state", "remaining") == ("done", 0)
+
+
+def test_a_held_job_keeps_its_letters(scene):
+    scene.letters(30)
+    scene.redrive(hold=True)
+    scene.work()
+    assert scene.redrive(dry_run=True)["skipped_by"] == {"other_job": 20}
+
+
+def test_failed_samples_cost_no_letter_and_no_redrive(scene):
+    scene.letters(5, worker_version="0")
+    scene.redrive(when_deployed=True)
+    for version in "1234":
+        scene.advance(100)
+        assert len(scene.work("Boom", worker_version=version) + scene.drain(error="Boom", worker_version=version)) == 5
+        assert scene.job("state", "remaining", "failed_samples") == ("waiting", 5, int(version))
+        scene.restart()
+    scene.advance(100)
+    assert [m["redrive_count"] for _ in range(2) for m in scene.work(worker_version="5")] == [1] * 5
+    assert scene.job("state", "succeeded", "died_again") == ("done", 5, 0)
+
+
+@pytest.mark.parametrize("options", [{}, {"sample": 0}, {"queue": "dlq"}, {"to": "other"},
+                                     {"patch": [{"op": "remove", "path": "payload.Boom"}]}], ids=str)
+def test_without_versions_it_probes_at_growing_intervals(scene, options):
+    for name in ("dlq", "other"):
+        scene.client.queue(name).put()
+    scene.queue.put(dead_target={"queue": "dlq"})
+    scene.letters(30)
+    destination, probes = scene.client.queue(options.get("to", "orders")), set()
+    assert scene.redrive(when_deployed=True, dry_run=True, **options)["probes"]
+    scene.redrive(when_deployed=True, **options)
+    for interval in (60, 120, 240):
+        scene.advance(interval - 1)
+        assert "due in 1 s" in scene.job("waiting_for")[0]
+        scene.advance(1)
+        probe, = scene.drain(error="Boom", queue=destination)
+        probes.add(probe["id"])
+        scene.restart()
+    scene.advance(480)
+    assert len(probes) == 3 and [m["redrive_count"] for m in scene.drain(queue=destination)] == [1] * 30
+    assert scene.job("state", "succeeded") == ("done", 30)
+
+
+def test_it_stops_after_the_stated_number_of_probes(scene):
+    scene.letters(2)
+    for _ in range(scene.redrive(when_deployed=True)["max_failed_samples"]):
+        scene.advance(7200)
+        assert len(scene.work("Boom")) == 1
+    assert scene.job("state", "remaining") == ("stopped", 2)
+    scene.resume()
+    assert len(scene.drain()) == 2
