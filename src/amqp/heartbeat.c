@@ -67,10 +67,11 @@ static void look_at_channel(struct channel *c) {
     if (timeout_s == 0 || a->awake_s - c->session->unread_s <= timeout_s ||
         !deliveries_are_late(c, a->awake_s - (uint32_t)timeout_s))
         return;
-    channel_fail(c, CODE_PRECONDITION_FAILED, 0,
-                 "delivery acknowledgement on channel %u timed out. Timeout value used: %" PRId64
-                 " ms. It is set by the queue's x-consumer-timeout, or --amqp-ack-timeout",
-                 c->number, timeout_ms);
+    channel_fail(
+        c, CODE_PRECONDITION_FAILED, 0,
+        "delivery acknowledgement on channel %u timed out. Timeout value used: %" PRId64
+        " ms. It is set by the queue's x-consumer-timeout, or --amqp-ack-timeout, and capped by max_attempt_seconds",
+        c->number, timeout_ms);
 }
 
 /* Ends channels that have held a delivery for too long. Acknowledgements that were not read are not late. */

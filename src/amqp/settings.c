@@ -139,7 +139,7 @@ static bool add_permission(struct amqp_settings *t, const char *text, struct tro
 
 static bool set_ack_timeout(struct amqp_settings *t, const char *text, struct trouble *trouble) {
     if (strcmp(text, "0") != 0)
-        return value_seconds(text, 30 * 86400, &t->ack_timeout_ms, trouble);
+        return value_seconds(text, INT64_C(3650) * 86400, &t->ack_timeout_ms, trouble);
     t->ack_timeout_ms = 0;
     return true;
 }

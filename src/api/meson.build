@@ -20,6 +20,7 @@ core_sources += files(
   'sign_on.c',
   'view.c',
   'work.c',
+  'admin/attempt_findings.c',
   'admin/audit.c',
   'admin/backup.c',
   'admin/backup_pins.c',

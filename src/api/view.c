@@ -165,6 +165,8 @@ static void put_lease(struct json_writer *w, const struct message_view *m) {
     view_text(w, "lease", buf_span(&token));
     view_time(w, "lease_expires_at", m->lease_expires_at);
     view_number(w, "attempt", m->deliveries);
+    if (m->attempt_max_ms != 0)
+        view_number(w, "max_attempt_seconds", (uint64_t)m->attempt_max_ms / 1000);
 }
 
 /* For others than the one who claimed it. */

@@ -25,6 +25,7 @@
 #include "engine/storage/memory.h"
 #include "engine/upkeep.h"
 #include "history/history.h"
+#include "net/conn.h"
 #include "net/loop.h"
 #include "net/tls.h"
 #include "replica/files.h"
@@ -344,6 +345,10 @@ static bool has_large_segments(const struct serve *v) {
     return ok;
 }
 
+static void on_disconnect(void *consumers, const char *peer) {
+    consumers_note_disconnect(consumers, peer);
+}
+
 /* All that is there was read: this server goes on with it. */
 static bool begin_serving(struct serve *v) {
     engine_attach(v->service.engine, v->service.log);
@@ -358,6 +363,7 @@ static bool begin_serving(struct serve *v) {
     resources_limit_memory(&v->service, v->config->memory_bytes_max);
     begin_engine(v, service_now(&v->service));
     v->service.consumers = consumers_new(&v->service);
+    conn_observe_closes(v->service.loop, on_disconnect, v->service.consumers);
     v->service.dispatcher = dispatcher_new(&v->service);
     v->service.alerts = alerts_new(&v->service, &v->config->alerts);
     v->service.history = history_new(&v->service);
@@ -489,6 +495,8 @@ static void init(struct serve *v) {
 
 static void release(struct serve *v) {
     v->service.draining = true; /* for signals that arrive meanwhile */
+    if (v->service.consumers != NULL)
+        conn_observe_closes(v->service.loop, NULL, NULL);
     fronts_stop(&v->fronts);
     alerts_free(v->service.alerts);
     dispatcher_free(v->service.dispatcher);

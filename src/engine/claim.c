@@ -1,3 +1,4 @@
+#include "engine/delivery/attempt_time.h"
 #include "engine/guard.h"
 #include "engine/key_locks.h"
 #include "engine/park.h"
@@ -70,10 +71,12 @@ static void hand_out_again(struct engine *e, const struct slot *s, int64_t now, 
 
 void hand_out(struct engine *e, struct slot *s, int64_t now, int64_t lease_ms,
               const struct claim *claim, bool in_company) {
+    lease_ms = attempt_first_lease_ms(queue_at(&e->st, s->queue), lease_ms);
     if (slot_is_fresh(&e->st, s))
         hand_out_first(e, s, now, lease_ms, claim, in_company);
     else
         hand_out_again(e, s, now, lease_ms, claim, in_company);
+    s->was_extended = false;
     holder_set(&e->st, s, claim->holder);
     story_note(e, s);
     republish_note_claim(e, s);
@@ -253,8 +256,8 @@ static int64_t lease_of(const struct queue *q, int64_t now, const struct claim *
     return claim->lease_ms ? claim->lease_ms : q->effective.base.lease_ms;
 }
 
-void engine_follow_claims(struct engine *e, claim_told *told, void *ctx) {
-    e->st.holders = (struct holders){.told = told, .ctx = ctx};
+void engine_follow_claims(struct engine *e, struct holders holders) {
+    e->st.holders = holders;
 }
 
 /* A delivery adds the message's history to compaction's debt, which must not take the room for the batch's outcomes. */
@@ -296,7 +299,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
         bool is_alone = slot_extra(&e->st, s)->is_alone;
         if (is_alone && n == 0 && claim->ret_alone)
             *claim->ret_alone = true;
-        if (is_alone && claim->is_busy)
+        if (is_alone && (claim->is_busy || (claim->refuses_suspects && s->lost_worker)))
             break;
         if (n > 0 && (is_alone || bytes + s->payload_bytes > claim->bytes_max ||
                       record_bytes + slot_content_bytes(s) > record_bytes_max ||
@@ -330,7 +333,10 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
 
 struct claim_info engine_claim_info(const struct engine *e, uint64_t id) {
     const struct slot *s = slot_at(&e->st, slot_find(&e->st, id));
-    uint32_t token = letter_lease_of(&e->st, s).token;
-    return (struct claim_info){.lease = token ? token : (uint32_t)s->deliveries,
-                               .payload_bytes = s->payload_bytes};
+    const struct extra *x = slot_extra(&e->st, s);
+    const struct letter_lease letter = letter_lease_of(&e->st, s);
+    return (struct claim_info){.lease = letter.token ? letter.token : (uint32_t)s->deliveries,
+                               .payload_bytes = s->payload_bytes,
+                               .lease_until = letter.token ? letter.until : x->next_at,
+                               .is_suspect = x->is_alone && s->lost_worker};
 }

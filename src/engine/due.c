@@ -4,6 +4,7 @@
 #include "engine/dead_letters/deferred_moves.h"
 #include "engine/dead_letters/recall.h"
 #include "engine/dead_letters/vacate.h"
+#include "engine/delivery/attempt_time.h"
 #include "engine/guard.h"
 #include "engine/park.h"
 #include "engine/reports/reports_int.h"
@@ -23,6 +24,7 @@
 #include "engine/storage/damage_int.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <sys/param.h>
 
 /* before looking again whether a full disk has room for what is due */
@@ -71,22 +73,39 @@ static bool must_wait_to_move(const struct engine *e, const struct slot *s) {
            !space_allows_move(e, bytes + LOG_DEATH_ROOM + LIMIT_DETAIL, 0);
 }
 
+static void fail_expired(struct engine *e, struct slot *s, int64_t now) {
+    const struct extra *x = slot_extra(&e->st, s);
+    const unsigned holder = holder_flags(&e->st, s);
+    const bool is_timeout = x->next_at == 0 || x->next_at >= attempt_deadline(e, s);
+    struct failure f = {
+        .event = EVENT_LEASE_EXPIRED,
+        .is_worker_lost = holder & HOLDER_IS_LOST,
+        .delay_ms = -1,
+        .error_class = span_str("lease_expired"),
+        .error = span_str("the lease ran out before the message was settled"),
+    };
+    f.had_neighbors =
+        (f.is_worker_lost || is_timeout) && holder & HOLDER_HAD_OTHERS && !x->is_alone;
+    char text[64];
+    if (is_timeout) {
+        snprintf(text, sizeof text, "the attempt exceeded the time limit of %d s",
+                 (int)(queue_at(&e->st, s->queue)->effective.attempt_max_ms / 1000));
+        f.error_class = span_str("attempt_timeout");
+        f.error = span_str(text);
+    }
+    fail_message(e, s, now, &f);
+}
+
 static void end_lease(struct engine *e, struct slot *s, int64_t now) {
     if (rewind_is_provisional(e, s)) {
         succeed_in_order(e, s, now, NULL);
         return;
     }
     uint32_t successor = rewind_successor(e, s);
-    const struct failure f = {
-        .event = EVENT_LEASE_EXPIRED,
-        .delay_ms = -1,
-        .error_class = span_str("lease_expired"),
-        .error = span_str("the lease ran out before the message was settled"),
-    };
     if (slot_extra(&e->st, s)->is_excused)
         release_message(e, s, now, 0);
     else
-        fail_message(e, s, now, &f);
+        fail_expired(e, s, now);
     rewind_after_failure(e, successor, now);
 }
 

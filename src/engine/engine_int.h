@@ -218,8 +218,10 @@ struct record_state change_of(const struct engine *e, const struct slot *s, int6
 
 /* One failure of a message in processing: back to pending with its backoff, or dead. */
 struct failure {
-    enum event event; /* EVENT_FAILED, EVENT_LEASE_EXPIRED */
-    bool is_generic;  /* as in struct settle; implied by an expired lease */
+    enum event event;    /* EVENT_FAILED, EVENT_LEASE_EXPIRED */
+    bool is_generic;     /* as in struct settle; implied by an expired lease */
+    bool is_worker_lost; /* its worker seems to have died or stalled */
+    bool had_neighbors;  /* another message of that worker may be the cause */
     bool permanent;
     bool is_rejection;
     int64_t delay_ms; /* -1 = the backoff */

@@ -10,6 +10,7 @@ core_sources += files(
   'checkpoint/rows.c',
   'claim.c',
   'delivery/arrival.c',
+  'delivery/attempt_time.c',
   'delivery/outcome.c',
   'delivery/rejection.c',
   'due.c',

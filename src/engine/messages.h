@@ -2,6 +2,7 @@
 #pragma once
 
 #include "engine/routing/publish.h"
+#include "engine/state/holders.h"
 #include "log/log_part.h"
 #include "model/message.h"
 #include "model/pushback.h"
@@ -38,10 +39,11 @@ struct claim {
     size_t
         record_bytes_max; /* the same limit for whole records, with their metadata; 0 = the default */
     struct span worker, worker_version;
-    uint32_t holder;     /* as the caller counts (engine_follow_claims); 0 = nobody is told */
-    bool is_busy;        /* the worker holds other messages: it gets none that has to go alone */
-    bool is_one_per_key; /* takes no batch of a key, even with `order: batch` */
-    bool is_push;        /* must match the queue's policy, else ERR_PUSH_QUEUE */
+    uint32_t holder;       /* as the caller counts (engine_follow_claims); 0 = nobody is told */
+    bool is_busy;          /* the worker holds other messages: it gets none that has to go alone */
+    bool refuses_suspects; /* the same, but only if the message's last worker died */
+    bool is_one_per_key;   /* takes no batch of a key, even with `order: batch` */
+    bool is_push;          /* must match the queue's policy, else ERR_PUSH_QUEUE */
     const struct key_lock *lock; /* or NULL: takes only its key, and replaces lease_ms */
     /* Set when the message given goes alone, or one that waits for a worker that is not busy is next; or
      * NULL. */
@@ -59,6 +61,8 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
 
 struct claim_info {
     uint32_t lease, payload_bytes;
+    int64_t lease_until; /* 0 = none */
+    bool is_suspect;     /* it is isolated because its last worker died */
 };
 /* Describes a message that exists, such as one that engine_claim has just returned, without reading the
  * log. */
@@ -67,10 +71,18 @@ struct claim_info engine_claim_info(const struct engine *e, uint64_t id);
 /* Has `told` called whenever a message that was claimed with a `holder` changes: EVENT_CLAIMED, EVENT_NONE (its
  * lease was extended), or what ended the claim. `until`: the end of its lease, 0 = it has none; `bytes`: of its
  * payload. Verbs are not to be called from there. */
-void engine_follow_claims(struct engine *e,
-                          void (*told)(void *ctx, uint32_t holder, enum event event, int64_t at,
-                                       int64_t until, uint32_t bytes),
-                          void *ctx);
+void engine_follow_claims(struct engine *e, struct holders holders);
+
+struct longest_attempt {
+    uint64_t id; /* 0 = none */
+    int64_t elapsed_ms;
+    bool was_extended;
+    int64_t
+        usual_ms; /* the maximum time of the queue's successful attempts, in which older ones fade */
+    uint64_t successes; /* since the server started */
+};
+/* Examines a bounded number of the queue's oldest messages in processing. */
+struct longest_attempt engine_longest_attempt(struct engine *e, int64_t now, struct span queue);
 
 enum settle_action {
     SETTLE_SUCCEED,
@@ -82,7 +94,7 @@ enum settle_action {
     SETTLE_DEFER,  /* pending without a TTL, until engine_claim_deferred or engine_hurry */
 };
 
-/* How a message came back (SETTLE_RETURN). */
+/* How a message came back (SETTLE_RETURN). With SETTLE_FAIL, MAY_BE_POISON means that its connection broke. */
 enum tried {
     WAS_TRIED = 0, /* its receiver gave it back, or ended with nothing else in hand */
     WAS_BUFFERED, /* its receiver ended in order and held others, or we ended: nobody began with it */

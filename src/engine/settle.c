@@ -1,5 +1,7 @@
 #include "engine/settle.h"
 
+#include "base/clock.h"
+#include "engine/delivery/attempt_time.h"
 #include "engine/delivery/rejection.h"
 #include "engine/guard.h"
 #include "engine/rewind.h"
@@ -8,6 +10,7 @@
 #include "model/stacktrace/trace.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 static void emit_success(struct engine *e, const struct slot *s, int64_t now, struct span detail) {
     struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
@@ -22,7 +25,7 @@ static void emit_success(struct engine *e, const struct slot *s, int64_t now, st
 static void succeed(struct engine *e, struct slot *s, int64_t now, const struct span *detail) {
     struct queue *q = queue_at(&e->st, s->queue);
     if (s->state == STATE_PROCESSING) /* else that attempt was counted when its lease ran out */
-        duration_note(q, now - (int64_t)s->updated_at);
+        attempt_note_success(e, s, now);
     end_note(q, true, s->deliveries);
     const bool has_failed = q->effective.retries_rejected && note_handled_failure(e, s, now);
     if (!detail && slot_has_no_story(&e->st, s))
@@ -72,17 +75,22 @@ static void defer(struct engine *e, const struct slot *s, int64_t now) {
 static void extend(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
     const struct queue *q = queue_at(&e->st, s->queue);
     int64_t lease_ms = item->lease_ms ? item->lease_ms : q->effective.base.lease_ms;
+    const int64_t deadline = attempt_deadline(e, s);
+    const int64_t until = MAX(now, MIN(now + lease_ms, deadline));
+    if (deadline != TIME_NEVER)
+        e->run = 0; /* a run has one lease for all its messages */
+    attempt_note_extension(s, now);
     if (!item->is_stopping && slot_has_no_story(&e->st, s) && log_allows_format(e->log, 3)) {
         emit_run(e, s->id,
                  &(struct record_run){
-                     .queue = q->number, .event = EVENT_NONE, .at = now, .until = now + lease_ms});
+                     .queue = q->number, .event = EVENT_NONE, .at = now, .until = until});
         return;
     }
     struct record_state r = change_of(e, s, now, EVENT_NONE);
     message_transition(e, &r, ON_CLAIM);
     r.image.is_retry = false;
     r.image.is_excused = item->is_stopping;
-    r.image.next_at = now + lease_ms;
+    r.image.next_at = until;
     emit_state(e, &r);
 }
 
@@ -90,6 +98,9 @@ static void fail(struct engine *e, struct slot *s, int64_t now, const struct set
     struct failure f = {
         .event = EVENT_FAILED,
         .permanent = item->permanent,
+        /* A handler that blocks an event loop makes its neighbors time out too. */
+        .is_worker_lost =
+            item->tried == MAY_BE_POISON || span_equal_str(item->error_class, "attempt_timeout"),
         .is_generic =
             item->is_generic ||
             item->error.n + item->error_class.n + item->detail.n + item->fingerprint.n == 0,
@@ -219,7 +230,7 @@ static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
     }
     /* A held one may not go beside the others of its key. */
     if (is_late && item->action == SETTLE_EXTEND &&
-        (s->state == STATE_PROCESSING || (waits && !s->held))) {
+        (s->state == STATE_PROCESSING || (waits && !s->held && now < attempt_deadline(e, s)))) {
         extend(e, s, now, item);
         return OK;
     }

@@ -158,6 +158,7 @@ struct message_view {
     int64_t expires_at;   /* 0 = never */
     int64_t ttl_ms;       /* its time to live, which starts anew when it is sent again; 0 = none */
     int64_t lease_expires_at; /* 0 = neither processing nor a leased dead letter */
+    int64_t attempt_max_ms;   /* the time limit of its queue; 0 = none */
     int64_t died_at;          /* 0 = not dead or discarded */
     int64_t first_failed_at;  /* since ever; 0 = never */
     struct span payload, headers, key;

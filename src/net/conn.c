@@ -525,7 +525,15 @@ void conn_close(struct conn *c, enum close_reason reason) {
     if (c->tls != NULL && !c->tls_ended && !c->failed && c->sending == NULL)
         conn_send_tls_end(c);
     start_closing(c);
+    if (c->loop->close_observer != NULL)
+        c->loop->close_observer(c->loop->close_observer_ctx, conn_peer(c));
     c->protocol->closed(c, reason);
+}
+
+void conn_observe_closes(struct loop *loop, void (*observer)(void *ctx, const char *peer),
+                         void *ctx) {
+    loop->close_observer = observer;
+    loop->close_observer_ctx = ctx;
 }
 
 void conn_close_after_flush(struct conn *c, enum close_reason reason) {

@@ -120,6 +120,10 @@ void conn_close_after_flush(struct conn *c, enum close_reason reason);
 void conn_hand_over(struct conn *c, const struct protocol *protocol, void *ctx);
 bool conn_is_tls(const struct conn *c);
 const char *conn_peer(const struct conn *c); /* "127.0.0.1:5555", for the log */
+
+/* Sets the loop's one observer of closing connections, which runs before their closed(). NULL removes it. */
+void conn_observe_closes(struct loop *loop, void (*observer)(void *ctx, const char *peer),
+                         void *ctx);
 /* True if the peer has the address that the system gives to a loopback client: 127.0.0.1, ::1, or the loopback address that
  * it connected to. A sidecar binds another one, such as 127.0.0.6, for the remote clients that it passes on. */
 bool conn_is_local(const struct conn *c);

@@ -32,6 +32,8 @@ struct loop {
     void *on_input_ctx;
     void (*on_wake)(void *ctx);
     void *on_wake_ctx;
+    void (*close_observer)(void *ctx, const char *peer);
+    void *close_observer_ctx;
 
     /* Connections to be looked at before the loop waits; see conn_schedule. */
     struct conn *ready;

@@ -253,6 +253,8 @@ static void send_message(void *ctx, int64_t now, struct dispatch *dispatch,
     push_request_init(&d->request, template, m, &context);
     d->request.payload = dispatch_take_payload(dispatch);
     d->request.call.done = on_response;
+    if (m->attempt_max_ms > 0)
+        d->request.call.timeout_ms = MIN(d->request.call.timeout_ms, m->attempt_max_ms);
     if (m->payload.n < LIMIT_BODY_AT_ONCE) {
         push_request_finish(&d->request);
         webhook_client_add(p->client, &d->request.call);

@@ -2,6 +2,7 @@ core_sources += files(
   'barrier.c',
   'commits.c',
   'connections.c',
+  'consumers/isolation.c',
   'consumers/lifecycle.c',
   'consumers/long_poll.c',
   'consumers/scheduler.c',

@@ -131,6 +131,21 @@ static bool is_same(const struct worker_who *a, const struct worker_who *b) {
            span_equal(a->name, b->name) && (a->name.n > 0 || span_equal(a->address, b->address));
 }
 
+/* Without a name for the process, all consumers of a queue on one host may be its threads. */
+static struct worker_origin origin_of(const struct worker_who *who) {
+    if (who->address.n == 0)
+        return (struct worker_origin){0};
+    const uint64_t host = hash64(host_of(who->address), who->names_process);
+    if (who->names_process)
+        return (struct worker_origin){.process = hash64(who->name, host)};
+    return (struct worker_origin){.process = hash64(who->queue, host),
+                                  .connection = hash64(who->address, 0)};
+}
+
+struct worker_origin workers_origin(const struct workers *all, uint32_t number) {
+    return number != 0 ? all->places[number]->origin : (struct worker_origin){0};
+}
+
 uint32_t workers_ask(struct workers *all, int64_t now, const struct worker_who *who) {
     struct worker_who known = *who;
     known.address = host_of(who->address);
@@ -147,6 +162,7 @@ uint32_t workers_ask(struct workers *all, int64_t now, const struct worker_who *
                !span_equal(w->who.address, known.address)) {
         take_who(w, &known);
     }
+    w->origin = origin_of(who);
     w->heard_at = now;
     if (is_free(w))
         join_idle(all, w, now);
@@ -176,6 +192,7 @@ uint32_t workers_join(struct workers *all, int64_t now, const struct worker_who 
     if (w == NULL)
         return 0;
     w->stays = true;
+    w->origin = origin_of(who);
     return w->number;
 }
 
@@ -209,8 +226,9 @@ static void end_claim(struct workers *all, struct worker *w, int64_t at) {
         join_idle(all, w, at);
 }
 
-static void told(void *ctx, uint32_t holder, enum event event, int64_t at, int64_t until,
-                 uint32_t bytes) {
+void workers_note_event(void *ctx, uint32_t holder, uint64_t id, enum event event, int64_t at,
+                        int64_t until, uint32_t bytes) {
+    (void)id;
     struct workers *all = ctx;
     struct worker *w = all->places[holder];
     if (event == EVENT_LEASE_EXPIRED)
@@ -238,7 +256,7 @@ static void told(void *ctx, uint32_t holder, enum event event, int64_t at, int64
 
 void workers_init(struct workers *all, struct engine *engine) {
     *all = (struct workers){0};
-    engine_follow_claims(engine, told, all);
+    engine_follow_claims(engine, (struct holders){.told = workers_note_event, .ctx = all});
 }
 
 void workers_release(struct workers *all) {

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/hash_table.h"
 #include "base/limits.h"
+#include "model/message.h"
 #include "service/success_tally.h"
 
 #include <stdbool.h>
@@ -24,6 +25,13 @@ struct worker_who {
     struct span address;       /* where it connects from: "10.0.0.5:5555" */
     /* of one who stays: the program or library that it is, and its tag there */
     struct span client, tag;
+    bool names_process; /* `name` is the same for all connections and queues of its process */
+};
+
+/* Hashes that identify the source of a claim (consumers/isolation.h). */
+struct worker_origin {
+    uint64_t process;    /* 0 = the server itself, or unknown */
+    uint64_t connection; /* of the peer's address; 0 if the process has a name */
 };
 
 struct worker {
@@ -33,6 +41,7 @@ struct worker {
     bool is_idle, stays, has_left;
     struct worker_who who; /* its texts are in `texts` */
     char *texts;
+    struct worker_origin origin; /* of its latest request */
     int64_t since, heard_at, idle_at;
     uint32_t waits;                /* claims of it that wait for a message */
     uint32_t in_hand;              /* messages */
@@ -73,6 +82,12 @@ uint32_t workers_join(struct workers *all, int64_t now, const struct worker_who 
 const struct worker *workers_follow(struct workers *all, uint32_t number, void (*f)(void *ctx),
                                     void *ctx);
 void workers_leave(struct workers *all, uint32_t number); /* 0 is fine */
+
+/* The origin of the worker's latest request. Accepts 0. */
+struct worker_origin workers_origin(const struct workers *all, uint32_t number);
+/* The `told` callback of engine_follow_claims. `ctx` is the struct workers, and `holder` a worker's number. */
+void workers_note_event(void *ctx, uint32_t holder, uint64_t id, enum event event, int64_t at,
+                        int64_t until, uint32_t bytes);
 
 enum worker_state {
     WORKER_WORKING, /* it has messages */

@@ -55,7 +55,6 @@ bool sb_renew_lock(const struct sb_request *r, struct sb_reply *reply) {
     if (!sb_argument_items(r, "lock-tokens", &tokens, &reply->error) ||
         !sb_check(&reply->error, engine_queue_brief(s->engine, entity->name, &q), entity->path))
         return false;
-    int64_t until = service_now(s) + q.effective->base.lease_ms;
     uint32_t count = tokens.left;
     size_t map = sb_reply_begin(reply, "expirations");
     size_t array = amqp1_begin_array(reply->body, AMQP1_CODE_TIMESTAMP);
@@ -72,7 +71,7 @@ bool sb_renew_lock(const struct sb_request *r, struct sb_reply *reply) {
         enum err e = engine_settle(s->engine, service_now(s), entity->name, &item, 1, &result);
         if (!sb_check(&reply->error, e != OK ? e : result, entity->path))
             return false;
-        be_add64(reply->body, (uint64_t)until);
+        be_add64(reply->body, (uint64_t)engine_claim_info(s->engine, lock.id).lease_until);
     }
     amqp1_end_counted(reply->body, array, count);
     amqp1_end(reply->body, map);

@@ -73,10 +73,11 @@ static void on_ack_timer(struct loop_timer *t) {
         return;
     }
     struct sb_error error;
-    sb_fail(&error, SB_DETACH_FORCED,
-            "A delivery was not settled within %" PRId64
-            " ms. The limit is the queue's x-consumer-timeout, or --amqp-ack-timeout.",
-            timeout_ms);
+    sb_fail(
+        &error, SB_DETACH_FORCED,
+        "A delivery was not settled within %" PRId64
+        " ms. The limit is the queue's x-consumer-timeout, or --amqp-ack-timeout, capped by max_attempt_seconds.",
+        timeout_ms);
     sb_connection_log_failure(l->connection, "settle", &error);
     l->is_overdue = true;
     sb_link_close(l, &error);
@@ -294,10 +295,8 @@ static bool on_attach(struct sb_link *l, const struct amqp1_attach *attach,
 }
 
 /* A link that closes in order has only prefetched its messages. If the connection broke, one of them may be the cause. */
-static enum tried tried_at_end(const struct sb_link *l) {
+static enum tried tried_at_end(const struct sb_link *l, bool is_broken) {
     struct sb_connection *c = l->connection;
-    bool is_broken =
-        c->amqp.phase == AMQP1_CLOSED && !c->amqp.is_closed_by_peer && !l->sb->is_draining;
     if (!is_broken && !l->is_overdue)
         return WAS_BUFFERED;
     c->has_lost_several |= is_broken && c->group.in_flight > 1;
@@ -306,9 +305,15 @@ static enum tried tried_at_end(const struct sb_link *l) {
 }
 
 static void on_release(struct sb_link *l) {
+    const struct sb_connection *c = l->connection;
+    const bool is_broken =
+        c->amqp.phase == AMQP1_CLOSED && !c->amqp.is_closed_by_peer && !l->sb->is_draining;
+    if (is_broken) /* the socket may close after the messages have returned */
+        consumers_note_disconnect(l->sb->service->consumers, conn_peer(c->conn));
     sb_session_release(l);
     if (l->unsettled.count > 0)
-        settler_abandon(l->sb->service->settler, &l->unsettled, tried_at_end(l), NULL, NULL);
+        settler_abandon(l->sb->service->settler, &l->unsettled, tried_at_end(l, is_broken), NULL,
+                        NULL);
     unsettled_release(&l->unsettled);
     if (holds_deliveries(l))
         loop_timer_close(&l->ack_timer);

@@ -157,11 +157,14 @@ static struct settle outcome_of(const struct sb_link *l) {
     const struct amqp1_connection *c = &l->connection->amqp;
     if (c->phase != AMQP1_CLOSED || c->is_closed_by_peer || l->sb->is_draining)
         return (struct settle){.action = SETTLE_RETURN, .tried = WAS_BUFFERED};
-    return (struct settle){.action = SETTLE_FAIL,
-                           .delay_ms = -1,
-                           .is_generic = true,
-                           .error_class = span_str("connection_lost"),
-                           .error = span_str("the connection of the session's receiver broke")};
+    return (struct settle){
+        .action = SETTLE_FAIL,
+        .tried = MAY_BE_POISON,
+        .delay_ms = -1,
+        .is_generic = true,
+        .error_class = span_str("connection_lost"),
+        .error =
+            span_str("the connection of the session's receiver broke; the worker may have died")};
 }
 
 void sb_session_release(struct sb_link *l) {

@@ -545,6 +545,7 @@ static void begin(struct crash_io *disk) {
     service.failures = failures_new();
     service.limits.payload_bytes_most = PAYLOAD_MAX;
     service.engine = engine_new(1);
+    workers_init(&service.workers, service.engine);
     service.consumers = consumers_new(&service);
     barrier_init(&service.barrier);
     struct log_reader reader = engine_reader(service.engine);
@@ -555,7 +556,6 @@ static void begin(struct crash_io *disk) {
         ;
     static struct identities nobody;
     const struct amqp_config amqp = {.product = "Nixie", .version = "0"};
-    workers_init(&service.workers, service.engine);
     service.identities = &nobody;
     front = amqp_new(&service, &amqp);
 }

@@ -153,6 +153,7 @@ static void start_service(struct crash_io *disk) {
                                .failures = failures_new()};
     service.limits.payload_bytes_most = PAYLOAD_BYTES_MAX;
     service.engine = engine_new(1);
+    workers_init(&service.workers, service.engine);
     service.consumers = consumers_new(&service);
     barrier_init(&service.barrier);
     struct log_reader reader = engine_reader(service.engine);
@@ -162,7 +163,6 @@ static void start_service(struct crash_io *disk) {
     engine_attach(service.engine, service.log);
     while (engine_begin(service.engine, service.now))
         ;
-    workers_init(&service.workers, service.engine);
 }
 
 static void create_entities(void) {

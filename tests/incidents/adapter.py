@@ -8,7 +8,7 @@ from lib.server import ROOT
 
 PROGRAMS = pathlib.Path(__file__).resolve().parent / "programs"
 
-# The policy member that limits an attempt's total time, however often its lease is extended. The server does not have it yet.
+# The policy member that limits an attempt's total time, however often its lease is extended.
 ATTEMPT_TIME_LIMIT = "max_attempt_seconds"
 
 

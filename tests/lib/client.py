@@ -43,7 +43,8 @@ ALWAYS = {"id", "queue", "payload", "status", "retry_count", "max_retries", "ret
 SOMETIMES = {"kept_until", "refusal", "deferred", "servicebus", "pubsub_message_id", "pubsub_attributes",
              "header_list", "payload_truncated", "sqs_message_id", "key_base64", "payload_null", "source", "source_base64", "decoded",
              "unroutable", "masked", "payload_base64", "payload_gone", "damaged", "headers", "key", "priority", "available_at", "expires_at", "deliveries", "lease",
-             "lease_expires_at", "attempt", "worker", "worker_version", "error_class", "detail", "reason", "died_at", "redrive_count", "generation",
+             "lease_expires_at", "attempt", "max_attempt_seconds",
+             "worker", "worker_version", "error_class", "detail", "reason", "died_at", "redrive_count", "generation",
              "parent_id", "edited_to", "origin_id", "publish_id", "origin_queue", "source_queue", "job", "death", "discarded"}
 STORY = {"attempts", "attempts_total", "attempts_omitted"}  # of letters, when they are asked for
 DEATH = {"dead_seq", "by", "died_at", "first_failed_at", "last_failed_at", "first_enqueued_at", "expires_at", "origin",

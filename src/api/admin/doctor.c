@@ -1,5 +1,6 @@
 /* GET /doctor: the findings of model/doctor/doctor.h over a page of queues, some queues a turn. */
 #include "api/access.h"
+#include "api/admin/attempt_findings.h"
 #include "api/admin/clock.h"
 #include "api/admin/cluster_findings.h"
 #include "api/admin/credential_report.h"
@@ -381,6 +382,17 @@ static void set_throttle(struct doctor_state *s, const struct throttle_view *t) 
     s->is_throttled_by_proxy = span_equal_str(t->cause, "Proxy");
 }
 
+static void check_source(struct round *d, struct span name, const struct queue_view *q) {
+    struct source_status source;
+    if (!sources_status(d->work.api->service->sources, name, &source))
+        return;
+    source_findings(&source, put_finding, d);
+    uint64_t parked = q->count[STATE_PARKED];
+    source_backlog_finding(&source, parked,
+                           parked + q->count[STATE_PENDING] + q->count[STATE_PROCESSING],
+                           put_finding, d);
+}
+
 static void check_patient(struct round *d, const struct patient *p) {
     struct queue_view q;
     struct doctor_state s = {.now = d->now};
@@ -441,15 +453,9 @@ static void check_patient(struct round *d, const struct patient *p) {
     check_ignored(d, &facts);
     if (s.use == USE_WORK && q.protocols.n == 0) /* other protocols have their own setting */
         check_unordered_keys(d, name);
+    attempt_findings(d->engine, s.now, name, put_finding, d);
     mask_findings(d->engine, name, &d->mask_bytes, put_finding, d);
-    struct source_status source;
-    if (!sources_status(d->work.api->service->sources, name, &source))
-        return;
-    source_findings(&source, put_finding, d);
-    uint64_t parked = q.count[STATE_PARKED];
-    source_backlog_finding(&source, parked,
-                           parked + q.count[STATE_PENDING] + q.count[STATE_PROCESSING], put_finding,
-                           d);
+    check_source(d, name, &q);
 }
 
 /* -- the reply ------------------------------------------------------------------------------- */

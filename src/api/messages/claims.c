@@ -92,6 +92,7 @@ static uint32_t worker_of(struct call *c, const struct claim *claim) {
     const struct worker_who who = {.protocol = "http",
                                    .queue = c->queue,
                                    .name = claim->worker,
+                                   .names_process = claim->worker.n > 0,
                                    .version = claim->worker_version,
                                    .address = span_str(connection_peer(c->connection))};
     return workers_ask(&c->service->workers, c->now, &who);

@@ -72,6 +72,13 @@ static void read_retries(struct call *c, const struct settle_body *body,
     }
 }
 
+/* Tells a worker of a time limit that was set after its claim. */
+static void put_time_limit(struct call *c, struct json_writer *w) {
+    struct queue_view q;
+    if (engine_queue_brief(call_engine(c), c->queue, &q) == OK && q.effective->attempt_max_ms > 0)
+        view_number(w, "max_attempt_seconds", (uint64_t)q.effective->attempt_max_ms / 1000);
+}
+
 /* {"results":[...], without its end. retries: as they were before */
 static void put_results(struct call *c, const struct settle_body *body, const enum err *results,
                         const uint8_t *retries) {
@@ -85,6 +92,8 @@ static void put_results(struct call *c, const struct settle_body *body, const en
     for (size_t i = 0; i < body->count; i++) {
         json_begin(&w, '{');
         view_number(&w, "id", body->items[i].id);
+        if (body->items[i].action == SETTLE_EXTEND)
+            put_time_limit(c, &w);
         if (results[i] == OK) {
             enum state state = state_after(c, &body->items[i]);
             view_str(&w, "status", state_name(state));

@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/pidfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -58,7 +59,7 @@ void task_free(struct task *task) {
     task->renew_at_ms = task->limit_at_ms = TIME_NEVER;
     task->kill_at_ms = task->drain_until_ms = task->again_at_ms = TIME_NEVER;
     task->told_until_ms = task->long_at_ms = TIME_NEVER;
-    task->is_timed_out = task->is_abandoned = task->is_lost = false;
+    task->is_timed_out = task->is_past_deadline = task->is_abandoned = task->is_lost = false;
     task->was_sent = false;
     buf_release(&task->payload); /* a free task keeps no memory: the next payload may be small */
     buf_release(&task->environment);
@@ -246,9 +247,10 @@ static int start_child(const struct work *w, struct task *task, int64_t now_ms) 
         task->stdin_fd = in[1];
         task->stderr_fd = err[0];
         task->started_ms = now_ms;
+        task->limit_at_ms = task->deadline_ms;
         if (w->kill_after_s > 0)
-            task->limit_at_ms = now_ms + w->kill_after_s * 1000;
-        else
+            task->limit_at_ms = MIN(task->limit_at_ms, now_ms + w->kill_after_s * 1000);
+        if (task->limit_at_ms == TIME_NEVER)
             task->long_at_ms = now_ms + w->lease_s * 1000 * WORK_LONG_LEASES;
     } else {
         close_fd(&in[1]);
@@ -286,6 +288,8 @@ bool task_start(struct work *w, struct task *task, const struct json *message, i
         return false;
     }
     task->renew_at_ms = now_ms + w->lease_s * 1000 / 3;
+    task->max_attempt_s = MIN(reply_number(message, "max_attempt_seconds", 0), INT32_MAX);
+    task->deadline_ms = task->max_attempt_s > 0 ? now_ms + task->max_attempt_s * 1000 : TIME_NEVER;
     task->state = TASK_DONE;
     task->outcome = OUTCOME_RELEASE;
     if (work_is_stopping(w))
@@ -366,7 +370,8 @@ void task_kill(struct task *task) {
 void task_terminate(struct task *task, int64_t now_ms) {
     if (task->pid > 0 && task->kill_at_ms == TIME_NEVER) {
         (void)kill(-task->pid, SIGTERM);
-        task->kill_at_ms = now_ms + WORK_GRACE_MS;
+        task->kill_at_ms = MIN(now_ms + WORK_GRACE_MS - WORK_DEADLINE_GRACE_MS, task->deadline_ms) +
+                           WORK_DEADLINE_GRACE_MS;
     }
 }
 
@@ -393,6 +398,10 @@ static void decide(struct work *w, struct task *task, const siginfo_t *info) {
         task->outcome = OUTCOME_LOST;
     } else if (task->is_abandoned) {
         task->outcome = OUTCOME_RELEASE;
+    } else if (task->is_past_deadline) {
+        (void)snprintf(task->error_class, sizeof task->error_class, "attempt_timeout");
+        buf_printf(&task->error, "the attempt exceeded the time limit of %lld s",
+                   (long long)task->max_attempt_s);
     } else if (task->is_timed_out) {
         (void)snprintf(task->error_class, sizeof task->error_class, "timeout");
         (void)snprintf(how, sizeof how, "ended because it ran longer than %lld s",
@@ -493,7 +502,7 @@ static void notice_end(struct work *w, struct task *task, int64_t now_ms) {
     task->limit_at_ms = task->kill_at_ms = task->drain_until_ms = TIME_NEVER;
     task->told_until_ms = task->long_at_ms = TIME_NEVER;
     decide(w, task, &info);
-    if (!runs_again(w, task)) {
+    if (!runs_again(w, task) || now_ms + w->retry_now_delay_ms >= task->deadline_ms) {
         finish(task);
         return;
     }
@@ -527,6 +536,7 @@ void task_turn(struct work *w, struct task *task, int64_t now_ms) {
     if (now_ms >= task->limit_at_ms) {
         task->limit_at_ms = TIME_NEVER;
         task->is_timed_out = true;
+        task->is_past_deadline = now_ms >= task->deadline_ms;
         task_terminate(task, now_ms);
     }
     if (now_ms >= task->long_at_ms)

@@ -30,10 +30,12 @@
 enum {
     WORK_TASKS_MAX = 256,
     WORK_LEASE_DEFAULT_S = 60,
-    WORK_GRACE_MS = 5000,   /* between SIGTERM and SIGKILL */
-    WORK_DRAIN_MS = 2000,   /* for our stderr to take a child's last words */
-    WORK_TOLD_MS = 250,     /* for a signal that ended a child to reach us, too */
-    WORK_LONG_LEASES = 3,   /* a run that takes longer is told */
+    WORK_GRACE_MS = 5000, /* between SIGTERM and SIGKILL */
+    WORK_DEADLINE_GRACE_MS =
+        1000,             /* the same at the queue's time limit, where the lease is about to end */
+    WORK_DRAIN_MS = 2000, /* for our stderr to take a child's last words */
+    WORK_TOLD_MS = 250,   /* for a signal that ended a child to reach us, too */
+    WORK_LONG_LEASES = 3, /* a run that takes longer is told */
     WORK_TAIL_BYTES = 8192, /* of standard error kept as detail */
     WORK_ITEMS_MAX = 64,    /* in one request: with full details it stays far below LIMIT_BODY */
     WORK_BACKOFF_FIRST_MS = 200,
@@ -72,16 +74,17 @@ struct task {
     struct error_output output;
 
     /* monotonic, TIME_NEVER when not set */
-    int64_t renew_at_ms;    /* the lease */
-    int64_t limit_at_ms;    /* --kill-after */
-    int64_t kill_at_ms;     /* SIGKILL, after SIGTERM */
-    int64_t drain_until_ms; /* the child has ended; its stderr may still flow */
-    int64_t told_until_ms;  /* it ended by a signal to stop: ours may be on its way */
-    int64_t long_at_ms;     /* it is told that the run takes long */
+    int64_t renew_at_ms;                /* the lease */
+    int64_t limit_at_ms;                /* --kill-after, or the deadline */
+    int64_t deadline_ms, max_attempt_s; /* the queue's time limit, for all runs together */
+    int64_t kill_at_ms;                 /* SIGKILL, after SIGTERM */
+    int64_t drain_until_ms;             /* the child has ended; its stderr may still flow */
+    int64_t told_until_ms;              /* it ended by a signal to stop: ours may be on its way */
+    int64_t long_at_ms;                 /* it is told that the run takes long */
     int64_t started_ms;
     int64_t again_at_ms; /* between two runs: the next one */
     int64_t runs_left;   /* after the present one */
-    bool is_timed_out, is_abandoned, is_lost;
+    bool is_timed_out, is_past_deadline, is_abandoned, is_lost;
 
     /* the result, in TASK_DONE */
     enum task_outcome outcome;

@@ -9,6 +9,7 @@
 
 #include "engine/masking.h"
 #include "model/fingerprint/fingerprint.h"
+#include "model/fingerprint/placeholder.h"
 #include "model/metadata/told.h"
 #include "model/stacktrace/trace.h"
 
@@ -234,7 +235,7 @@ static void die_of_failure(struct engine *e, struct record_state *r, uint32_t sl
 }
 
 /* Decides, and puts the decision into the change `r`. For a dead letter, the caller does the rest. */
-static struct decision decide(const struct engine *e, const struct slot *s, struct attempt attempt,
+static struct decision decide(const struct engine *e, struct slot *s, struct attempt attempt,
                               struct record_state *r) {
     const struct queue *q = queue_at(&e->st, s->queue);
     const struct extra *x = slot_extra(&e->st, s);
@@ -242,7 +243,7 @@ static struct decision decide(const struct engine *e, const struct slot *s, stru
     attempt.retry_count = x->retry_count;
     attempt.max_retries = (uint8_t)s->max_retries;
     attempt.deliveries = tries_of(&e->st, s);
-    attempt.is_batched = x->in_company;
+    attempt.is_batched |= x->in_company;
     attempt.is_isolated = x->is_alone;
     const struct decision d = outcome_decide(&q->effective, &attempt);
     if (d.action != DECISION_DEAD_LETTER)
@@ -251,6 +252,7 @@ static struct decision decide(const struct engine *e, const struct slot *s, stru
     r->image.in_company = false;
     r->image.retry_count = d.retry_count;
     r->image.is_alone = d.is_isolated;
+    s->lost_worker = attempt.is_worker_lost || (x->is_alone && s->lost_worker);
     if (d.is_exempt && r->image.untried < UINT16_MAX)
         r->image.untried++;
     return d;
@@ -316,9 +318,16 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
         r.image.first_failed_at = now;
     const struct attempt attempt = {.outcome = outcome_of(e, s, now, f),
                                     .rule = rule,
+                                    .is_batched = f->had_neighbors,
+                                    .is_worker_lost = f->is_worker_lost,
                                     .matches_breaker = breaker_sees(q, f->error_class)};
     const struct decision d = decide(e, s, attempt, &r);
     if (d.action == DECISION_DEAD_LETTER) {
+        if (f->is_worker_lost &&
+            span_equal_str(f->error_class,
+                           "lease_expired")) /* the rules have seen the usual text */
+            r.event.error = span_str(
+                "the worker died or stopped responding, and the lease ran out before the message was settled");
         if (f->is_generic)
             (void)use_specific_error(e, s, true, &r.event);
         die_of_failure(e, &r, slot_find(&e->st, s->id), now,
@@ -348,7 +357,7 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
         f.fingerprint = attached.fingerprint;
         f.worker = attached.worker;
         f.worker_version = attached.worker_version;
-        f.is_generic = false;
+        f.is_generic = f.is_worker_lost = f.had_neighbors = false;
     }
     count_failure(e, s, now, &f);
 }
@@ -482,6 +491,21 @@ void reject_message(struct engine *e, struct slot *s, int64_t now, const struct 
     breaker_probe_back(e, q);
 }
 
+/* Records the lost connection as the failure of a last attempt, unless a worker has reported an error. */
+static bool blame_lost_worker(struct engine *e, const struct slot *s, struct record_state *r) {
+    const struct record_event known = read_failure(e, s);
+    if (slot_is_letter_copy(s, slot_letter(&e->st, s)) ||
+        !error_is_placeholder(known.error_class, known.error, known.detail))
+        return false;
+    r->event.event = EVENT_FAILED;
+    r->event.error_class = span_str("connection_lost");
+    r->event.error =
+        span_str("the worker died or lost its connection before the message was settled");
+    if (!r->image.first_failed_at)
+        r->image.first_failed_at = r->event.at;
+    return true;
+}
+
 void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
     uint32_t i = slot_find(&e->st, s->id);
     struct queue *q = queue_at(&e->st, s->queue);
@@ -494,10 +518,15 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
     const enum outcome outcome = item->tried == WAS_BUFFERED    ? OUTCOME_NEVER_ATTEMPTED
                                  : item->tried == MAY_BE_POISON ? OUTCOME_CONSUMER_LOST
                                                                 : OUTCOME_RETURNED;
-    const struct decision d = decide(e, s, (struct attempt){.outcome = outcome}, &r);
+    const bool is_lost =
+        !is_failure && item->tried != WAS_BUFFERED && holder_flags(&e->st, s) & HOLDER_IS_LOST;
+    const struct decision d =
+        decide(e, s, (struct attempt){.outcome = outcome, .is_worker_lost = is_lost}, &r);
     bool is_fatal = d.action == DECISION_DEAD_LETTER;
     if (is_failure)
         (void)use_specific_error(e, s, is_fatal, &r.event);
+    else if (is_lost && (is_fatal || slot_extra(&e->st, s)->is_alone))
+        is_failure = blame_lost_worker(e, s, &r);
     if (is_fatal) {
         struct record_event failure = is_failure ? r.event : read_failure(e, s);
         struct failure_facts facts = facts_of(e, s, &failure, d.reason);

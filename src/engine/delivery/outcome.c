@@ -52,7 +52,7 @@ static struct decision apply_limits(const struct effective_policy *p, const stru
         count + 1 >= limit || is_last_delivery(p, a->deliveries + 1, p->failures_are_returns);
     return (struct decision){.action = DECISION_RETRY,
                              .retry_count = count < limit ? (uint8_t)count : a->retry_count,
-                             .is_isolated = is_expiry && is_next_last};
+                             .is_isolated = (is_expiry || a->is_worker_lost) && is_next_last};
 }
 
 static struct decision decide_failure(const struct effective_policy *p, const struct attempt *a) {
@@ -89,6 +89,8 @@ static struct decision decide_return(const struct effective_policy *p, const str
         d.is_isolated = is_last_delivery(p, a->deliveries + 1, true);
     } else if (exceeds_returns(p, a->deliveries)) {
         return dead_letter(REASON_DELIVERY_LIMIT, a->retry_count);
+    } else if (a->is_worker_lost) { /* its process may have had other connections */
+        d.is_isolated |= is_last_delivery(p, a->deliveries + 1, true);
     }
     return d;
 }

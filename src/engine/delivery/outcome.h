@@ -23,7 +23,8 @@ struct attempt {
     /* Of the message: */
     uint8_t retry_count, max_retries;
     uint32_t deliveries; /* that count against the limits, including this one */
-    bool is_batched;     /* it was claimed together with others */
+    bool is_batched;     /* it was claimed together with others, or shared their worker */
+    bool is_worker_lost;
     bool is_isolated;
 };
 

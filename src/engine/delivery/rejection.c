@@ -40,7 +40,8 @@ bool note_handled_failure(struct engine *e, const struct slot *s, int64_t now) {
 
 void settle_rejection(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
     const bool is_failure =
-        queue_at(&e->st, s->queue)->effective.retries_rejected && item->tried == WAS_TRIED;
+        queue_at(&e->st, s->queue)->effective.retries_rejected && item->tried == WAS_TRIED &&
+        !(item->action == SETTLE_RETURN && holder_flags(&e->st, s) & HOLDER_IS_LOST);
     /* Symfony rejects a message after republishing it, so a retry would duplicate it. */
     if (is_failure && !s->has_successor) {
         fail_rejected(e, s, now, item);

@@ -68,6 +68,7 @@ void queue_release_declaration(struct queue *q) {
 void queue_compile_policy(struct engine_state *st, struct queue *q, const struct pattern *pattern) {
     int64_t idle_expiry_ms = q->effective.idle_expiry_ms;
     int64_t keep_sent_ms = q->effective.keep_sent_ms;
+    int64_t attempt_max_ms = q->effective.attempt_max_ms;
     effective_policy_reset(&q->effective);
     if (pattern || q->amqp) {
         struct queue_amqp *a = need_amqp(q);
@@ -94,6 +95,8 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
         queue_note_expires(st, q);
     if (q->effective.keep_sent_ms != keep_sent_ms)
         queue_plan_kept_copies(st, q);
+    if (attempt_max_ms > 0 || q->effective.attempt_max_ms > 0) /* `push` also affects the limit */
+        queue_plan_deliveries(st, q);
     queue_note_length(st, q);
     queue_note_forwarding(st, q);
 }

@@ -4,7 +4,7 @@ static void tell(const struct engine_state *st, const struct slot *s, enum event
                  int64_t at) {
     const struct extra *x = slot_extra(st, s);
     if (st->holders.told)
-        st->holders.told(st->holders.ctx, x->next, event, at, x->next_at, s->payload_bytes);
+        st->holders.told(st->holders.ctx, x->next, s->id, event, at, x->next_at, s->payload_bytes);
 }
 
 void holder_set(struct engine_state *st, struct slot *s, uint32_t holder) {
@@ -22,6 +22,13 @@ void holder_follow(struct engine_state *st, const struct slot *s, enum event eve
     tell(st, s, event, at);
     if (!has_it)
         x->next = 0;
+}
+
+unsigned holder_flags(const struct engine_state *st, const struct slot *s) {
+    const uint32_t holder = slot_extra(st, s)->next;
+    return holder && st->holders.query
+               ? st->holders.query(st->holders.ctx, holder, (int64_t)s->updated_at)
+               : 0;
 }
 
 void holder_forget(struct engine_state *st, const struct slot *s) {

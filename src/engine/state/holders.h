@@ -9,11 +9,19 @@ struct slot;
 
 /* What happened to a message that `holder` had, or has: EVENT_CLAIMED, EVENT_NONE (its lease was extended), else
  * what ended the claim. `until`: the end of its lease; 0 = it has none. `bytes`: of its payload. */
-typedef void claim_told(void *ctx, uint32_t holder, enum event event, int64_t at, int64_t until,
-                        uint32_t bytes);
+typedef void claim_told(void *ctx, uint32_t holder, uint64_t id, enum event event, int64_t at,
+                        int64_t until, uint32_t bytes);
+
+enum holder_flag {
+    HOLDER_IS_LOST = 1,    /* nothing shows that its process is still alive */
+    HOLDER_HAD_OTHERS = 2, /* it has had other messages in flight since `since` */
+};
+/* Returns enum holder_flag bits, for a holder that has left a message unsettled. */
+typedef unsigned holder_query(void *ctx, uint32_t holder, int64_t since);
 
 struct holders {
-    claim_told *told; /* NULL: nobody is told */
+    claim_told *told;    /* NULL: nobody is told */
+    holder_query *query; /* may be NULL */
     void *ctx;
 };
 
@@ -22,5 +30,7 @@ void holder_set(struct engine_state *st, struct slot *s, uint32_t holder);
 /* After the change of a message that was in processing, while it has its extra. `has_it`: still. */
 void holder_follow(struct engine_state *st, const struct slot *s, enum event event, int64_t at,
                    bool has_it);
+/* The enum holder_flag bits for a message in processing; 0 if its holder is unknown. */
+unsigned holder_flags(const struct engine_state *st, const struct slot *s);
 /* A message is gone, or about to be. */
 void holder_forget(struct engine_state *st, const struct slot *s);

@@ -41,6 +41,12 @@ void queue_plan_kept_copies(struct engine_state *st, const struct queue *q) {
         timers_set(&st->timers, i, kept_copy_expiry(st, slot_at(st, i)));
 }
 
+/* A delivery without a lease ends at its queue's time limit; 0 = never. */
+static int64_t held_until(const struct engine_state *st, const struct slot *s) {
+    const int64_t max_ms = effective_lease_total_ms(&queue_at(st, s->queue)->effective);
+    return max_ms > 0 ? (int64_t)s->updated_at + max_ms : 0;
+}
+
 /* When the message wants to be looked at, 0 = never. */
 static int64_t timer_at(const struct engine_state *st, const struct slot *s,
                         const struct extra *x) {
@@ -55,7 +61,7 @@ static int64_t timer_at(const struct engine_state *st, const struct slot *s,
             return 0;
         return x->expires_at && x->expires_at < x->next_at ? x->expires_at : x->next_at;
     case SET_PROCESSING:
-        return x->next_at;
+        return x->next_at || x->is_outbound ? x->next_at : held_until(st, s);
     case SET_KEPT:
         return x->idempotency_until;
     case SET_DISCARDED:
@@ -76,6 +82,14 @@ void slot_plan_timer(struct engine_state *st, uint32_t i) {
     int64_t at = s->extra ? timer_at(st, s, extra_at(st, s->extra)) : 0;
     if (at)
         timers_set(&st->timers, i, at);
+}
+
+void queue_plan_deliveries(struct engine_state *st, const struct queue *q) {
+    for (uint32_t i = set_first(st, q, SET_PROCESSING); i;
+         i = set_after(st, q, SET_PROCESSING, 0, slot_arrival(st, slot_at(st, i)))) {
+        timers_clear(&st->timers, i);
+        slot_plan_timer(st, i);
+    }
 }
 
 static bool slot_is_moved_letter(const struct slot *s, const struct letter *l) {

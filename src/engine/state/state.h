@@ -32,6 +32,7 @@
 #include "engine/state/fan_outs.h"
 #include "engine/state/footprint.h"
 #include "engine/state/group_table.h"
+#include "engine/state/guard_stats.h"
 #include "engine/state/holders.h"
 #include "engine/state/job_sending.h"
 #include "engine/state/job_table.h"
@@ -85,6 +86,9 @@ struct slot {
     uint8_t is_kept_copy : 1;  /* in SET_SENT */
     uint8_t is_resent : 1;     /* in PHASE_RESENT or PHASE_UNSENT */
     uint8_t has_successor : 1; /* lifecycle/successor.h */
+    /* Hints that are not durable: */
+    uint8_t was_extended : 1; /* updated_at may be well after the claim */
+    uint8_t lost_worker : 1;  /* if it is isolated, the reason is that its worker died */
 };
 #define UPDATED_AT_MOST ((UINT64_C(1) << 42) - 1)
 #define POSITION8_MOST ((UINT64_C(1) << 56) - 1)
@@ -256,20 +260,6 @@ struct job {
     struct job_sending sending;
     struct job_window window;
     struct send_times send_times;
-};
-
-/* What a queue's guards have seen lately. Not durable: after a restart they look anew. */
-#define GUARD_BUCKETS 16
-struct guard {
-    /* outcomes of the breaker's window, claims and retries of the budget's, by time */
-    int64_t outcome_at[GUARD_BUCKETS], claim_at[GUARD_BUCKETS];
-    uint32_t succeeded[GUARD_BUCKETS], failed[GUARD_BUCKETS];
-    uint32_t claims[GUARD_BUCKETS], retries[GUARD_BUCKETS];
-    uint32_t probes_out, probes_good; /* half open */
-    uint64_t durations[32];           /* of attempts: 2^n milliseconds, since the start */
-    /* the rate: millionths of a message that could go at that time (0 = none went yet) */
-    int64_t tokens, tokens_at;
-    int64_t token_due; /* when the next one may go that had to wait, 0 = none did */
 };
 
 /* A worker version that asked for work lately. */
@@ -547,6 +537,8 @@ enum set slot_set(const struct slot *s);
 bool slot_is_succeeded(const struct slot *s); /* false for a kept copy */
 int64_t kept_copy_expiry(const struct engine_state *st, const struct slot *s);
 void queue_plan_kept_copies(struct engine_state *st, const struct queue *q); /* by a new policy */
+/* Sets the timers of the messages in processing after a change of the time limit. */
+void queue_plan_deliveries(struct engine_state *st, const struct queue *q);
 /* What operators and jobs may act on: a dead message, or an unclaimed letter that moved here. */
 bool slot_is_letter(const struct slot *s, const struct letter *l);
 /* A dead letter that has yet to move to its target (deferred_moves.h). */

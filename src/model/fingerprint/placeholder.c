@@ -1,9 +1,14 @@
 #include "model/fingerprint/placeholder.h"
 
 /* Stored failures do not say who wrote their texts, so these lists follow the front ends and the connectors. */
-static const char *const classes[] = {
-    "lease_expired",       "returned", "nacked", "connection_lost", "MaxDeliveryCountExceeded",
-    "TTLExpiredException", NULL};
+static const char *const classes[] = {"lease_expired",
+                                      "returned",
+                                      "nacked",
+                                      "connection_lost",
+                                      "MaxDeliveryCountExceeded",
+                                      "TTLExpiredException",
+                                      "attempt_timeout",
+                                      NULL};
 static const char *const errors[] = {"rejected", "abandoned", "unknown error",
                                      "the transaction was rolled back", NULL};
 

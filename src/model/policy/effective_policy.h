@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #define UNLIMITED UINT64_MAX
+#define ATTEMPT_GRACE_MS 2000 /* after the time limit, for the worker's own report */
 #define KEEP_SENT_MS_DEFAULT (INT64_C(7) * 86400 * 1000)
 
 /* The fate of a new message that would exceed a ready_limit. */
@@ -82,6 +83,7 @@ struct effective_policy {
     int64_t returns_max;    /* how often consumers may return a message; -1 = unlimited */
     int64_t idle_expiry_ms; /* the queue is deleted when unused for this long; -1 = never */
     int64_t keep_sent_ms;   /* how long a letter that was sent to a broker stays */
+    int64_t attempt_max_ms; /* the time limit of an attempt; 0 = none */
     enum priority_levels priority_levels;
     uint8_t priority_max;
     bool ignores_priority_hints; /* see effective_priority */
@@ -129,6 +131,11 @@ static inline uint8_t effective_priority(const struct effective_policy *p, uint8
     if (p->priority_levels == PRIORITY_TWO_LEVELS)
         return priority >= PRIORITY_HIGH ? PRIORITY_HIGH : 0;
     return priority < p->priority_max ? priority : p->priority_max;
+}
+
+/* The time after a claim beyond which no lease lasts; 0 = none. A push delivery limits its call instead. */
+static inline int64_t effective_lease_total_ms(const struct effective_policy *p) {
+    return p->attempt_max_ms > 0 && !p->is_push ? p->attempt_max_ms + ATTEMPT_GRACE_MS : 0;
 }
 
 /* The limits of a queue or topic for its senders. Front ends and forwarding enforce all but the TTL. */

@@ -184,6 +184,8 @@ const struct policy_field policy_fields[] = {
     {"keep_sent_seconds", POLICY_INTEGER, EXTENSION, 0, TEN_YEARS_SECONDS,
      .help = "How long a letter that was [sent to a broker](../../sources/overview.md) and did not return stays readable and can "
              "be recalled. A change also applies to existing copies. If it is not set, 7 days"},
+    {"max_attempt_seconds", POLICY_INTEGER, EXTENSION, 1, 7 * 86400,
+     .help = "[Time limit](../../guides/retries.md#time-limit) of an attempt, however often its lease is extended"},
     {0},
 };
 // clang-format on

@@ -30,6 +30,7 @@ void policy_extensions_compile(const struct json *members, struct effective_poli
     }
     p->keep_sent_ms = member_integer(members, "keep_sent_seconds", p->keep_sent_ms / 1000) * 1000;
     p->retries_rejected = member_is_true(members, "retry_rejected");
+    p->attempt_max_ms = member_integer(members, "max_attempt_seconds", 0) * 1000;
     p->rewinds = member_is_true(members, "rewind") && p->base.order == ORDER_BATCH;
     if (policy_extension(members, "error_queue") != NULL) {
         p->is_error_queue = member_is_true(members, "error_queue");

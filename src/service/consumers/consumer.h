@@ -92,6 +92,7 @@ struct consumer {
     struct consumer_list *list;
     TAILQ_ENTRY(consumer) in_list, in_queue, in_group;
     struct consumer_group own_group;
+    struct worker_origin origin;
     uint64_t browse_from;
 };
 
@@ -157,7 +158,8 @@ enum err consumers_fetch_deferred(struct consumers *all, struct span queue,
 unsigned consumers_count(const struct consumers *all, struct span queue);
 /* The group to which the queue is exclusive, or NULL. */
 const struct consumer_group *consumers_owner(const struct consumers *all, struct span queue);
-/* The time to settle a delivery that has no lease: the queue's, or else the server's. 0 means no limit. */
+/* The time to settle a delivery that has no lease: the queue's, or else the server's, capped by the queue's time limit.
+ * 0 means no limit. */
 int64_t consumers_ack_timeout_ms(const struct consumers *all, struct span queue);
 /* Restarts the queue's idle time. */
 void consumers_touch(struct consumers *all, struct span queue);
@@ -171,9 +173,11 @@ enum err consumers_delete_queue(struct consumers *all, struct span queue, struct
 
 /* -- the server ------------------------------------------------------------------------------- */
 
-struct consumers *consumers_new(struct service *s);
-void consumers_free(struct consumers *all); /* after all are detached; accepts NULL */
+struct consumers *consumers_new(struct service *s); /* after workers_init */
+void consumers_free(struct consumers *all);         /* after all are detached; accepts NULL */
 void consumers_set_ack_timeout(struct consumers *all, int64_t timeout_ms);
+/* Call it when any client connection closes, before its front end returns its messages. */
+void consumers_note_disconnect(struct consumers *all, const char *peer);
 
 /* Once in each loop iteration: returns abandoned deliveries and deletes idle queues, in bounded steps. */
 void consumers_work(struct consumers *all);

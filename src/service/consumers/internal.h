@@ -2,6 +2,7 @@
 #pragma once
 
 #include "engine/queues.h"
+#include "service/consumers/isolation.h"
 #include "service/consumers/settler.h"
 #include "service/service.h"
 
@@ -62,6 +63,10 @@ struct consumers {
     /* The engine reports nothing to these consumers, so a change of a counter wakes them all. */
     struct consumer_list letter_waiters, browsers;
     uint64_t letter_arrivals, log_position;
+
+    struct isolation *isolation;
+    struct consumer_list held_back; /* by the isolation of their processes */
+    int64_t held_back_at;
 
     int64_t ack_timeout_ms; /* the default; 0 = none */
     int64_t expiry_at;      /* no queue expires earlier */

@@ -281,7 +281,12 @@ int64_t consumers_ack_timeout_ms(const struct consumers *all, struct span queue)
     struct queue_amqp_view v;
     bool has_own = engine_queue_amqp(all->service->engine, queue, &v) == OK &&
                    v.effective.consumer_timeout_ms >= 0;
-    return has_own ? v.effective.consumer_timeout_ms : all->ack_timeout_ms;
+    const int64_t timeout_ms = has_own ? v.effective.consumer_timeout_ms : all->ack_timeout_ms;
+    struct queue_view q;
+    const int64_t max_ms = engine_queue_brief(all->service->engine, queue, &q) == OK
+                               ? effective_lease_total_ms(q.effective)
+                               : 0;
+    return max_ms > 0 && (timeout_ms == 0 || timeout_ms > max_ms) ? max_ms : timeout_ms;
 }
 
 void consumers_set_ack_timeout(struct consumers *all, int64_t timeout_ms) {
@@ -419,6 +424,7 @@ enum err consumer_attach(struct consumers *all, struct consumer *c, struct span 
     join_group(c);
     if (who != NULL)
         join_workers(c, who);
+    c->origin = workers_origin(&s->workers, c->claim.holder);
     if (c->kind != CONSUMER_STREAM) { /* engine_watch has scheduled the queue if it has messages */
         consumer_move(c, &q->polls);
         return OK;
@@ -495,6 +501,8 @@ struct consumers *consumers_new(struct service *s) {
     TAILQ_INIT(&all->due_consumers.items);
     TAILQ_INIT(&all->letter_waiters.items);
     TAILQ_INIT(&all->browsers.items);
+    TAILQ_INIT(&all->held_back.items);
+    all->isolation = isolation_new(s);
     all->settler = s->settler = settler_new(s);
     return all;
 }
@@ -503,6 +511,7 @@ void consumers_free(struct consumers *all) {
     if (all == NULL)
         return;
     settler_free(all->settler);
+    isolation_free(all->isolation);
     for (struct consumer_queue *q = TAILQ_FIRST(&all->due), *next; q != NULL; q = next) {
         next = TAILQ_NEXT(q, in_due);
         queue_unref(q, 1);
@@ -515,6 +524,10 @@ void consumers_free(struct consumers *all) {
     }
     hash_table_release(&all->queues);
     free(all);
+}
+
+void consumers_note_disconnect(struct consumers *all, const char *peer) {
+    isolation_note_disconnect(all->isolation, span_str(peer));
 }
 
 void consumers_work(struct consumers *all) {

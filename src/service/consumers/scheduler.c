@@ -5,16 +5,20 @@
  * S2 A queue that may have a message for such a consumer is in the `due` list.
  * S3 Streams take turns by priority. Polls and the dispatcher take turns in a second list, and the two lists alternate.
  * S4 A consumer that must settle its messages before it can take an isolated one is `deferred` until the queue's next step.
- * S5 In the other modes, each consumer sees different messages, so it is scheduled on its own. */
+ * S5 In the other modes, each consumer sees different messages, so it is scheduled on its own.
+ * S6 A consumer whose process may not take the next message (isolation.h) is `held_back` until the isolation changes, or for
+ *    HELD_BACK_MS. */
 #include "service/consumers/internal.h"
 
 #include "engine/dead_letters/letter_leases.h"
 #include "engine/lookup.h"
 
+#include <stdlib.h>
 #include <sys/param.h>
 
 /* The work of one step, in bytes of payload. Each message counts for MESSAGE_COST more. */
 enum { STEP_BUDGET = 4 * 1024 * 1024, MESSAGE_COST = 4096 };
+enum { HELD_BACK_MS = 1000 };
 
 /* -- lists ------------------------------------------------------------------------------------ */
 
@@ -79,8 +83,10 @@ void consumer_wake(struct consumer *c) {
 }
 
 static void wake_list(struct consumer_list *l) {
-    while (l->count > 0)
-        consumer_wake(first_of(l));
+    for (struct consumer *c; (c = first_of(l)) != NULL;) {
+        consumer_move(c, NULL);
+        consumer_wake(c);
+    }
 }
 
 /* Schedules the queues and consumers that have new messages. */
@@ -100,6 +106,9 @@ static void collect_wakes(struct consumers *all) {
         all->log_position = service_position(s);
         wake_list(&all->browsers);
     }
+    if (all->held_back.count > 0 && (isolation_take_change(all->isolation) ||
+                                     llabs(service_now(s) - all->held_back_at) >= HELD_BACK_MS))
+        wake_list(&all->held_back);
 }
 
 /* -- credit and isolation --------------------------------------------------------------------- */
@@ -248,6 +257,7 @@ enum offer {
     OFFER_DEFERRED,  /* the next message is isolated, and the group has others in flight */
     OFFER_DISK_FULL, /* to be retried */
     OFFER_REFUSED,   /* a poll has ended; other consumers wait for a change of the policy */
+    OFFER_HELD_BACK,
 };
 
 static enum offer offer_failed(struct consumer *c, enum err e) {
@@ -258,6 +268,14 @@ static enum offer offer_failed(struct consumer *c, enum err e) {
     else
         consumer_move(c, NULL);
     return OFFER_REFUSED;
+}
+
+static enum offer hold_back(struct consumer *c) {
+    struct consumers *all = c->all;
+    if (all->held_back.count == 0)
+        all->held_back_at = service_now(all->service);
+    consumer_move(c, &all->held_back);
+    return OFFER_HELD_BACK;
 }
 
 /* Claims and delivers what fits into the room, and charges the budget. A poll is freed unless the result is OFFER_EMPTY. */
@@ -273,7 +291,7 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
             c->ops->deliver(c, ids, n);
         return n == 0 && is_done ? OFFER_EMPTY : OFFER_TAKEN;
     }
-    bool is_isolated = false;
+    bool is_isolated = false, is_held_back = false;
     struct claim claim = c->claim;
     claim.count = room.messages;
     claim.bytes_max = room.bytes;
@@ -281,7 +299,10 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
     claim.ret_alone = &is_isolated;
     enum err e = c->mode == CONSUME_LETTERS
                      ? engine_claim_letters(s->engine, service_now(s), c->queue, &claim, ids, &n)
-                     : engine_claim(s->engine, service_now(s), c->queue, &claim, ids, &n);
+                     : isolation_claim(c->all->isolation, c->origin, c->queue, &claim, ids, &n,
+                                       &is_held_back);
+    if (is_held_back)
+        return hold_back(c);
     if (is_isolated && n == 0) {
         g->awaiting = c;
         queue_of(c->source)->is_awaited = true;
@@ -331,7 +352,7 @@ static bool fill(struct consumer *c) {
         if (room.messages == 0 || c->all->service->draining)
             return false;
         enum offer result = offer(c, room, &budget);
-        if (result != OFFER_TAKEN && result != OFFER_REFUSED)
+        if (result != OFFER_TAKEN && result != OFFER_REFUSED && result != OFFER_HELD_BACK)
             wait_after(c, result);
         if (result != OFFER_TAKEN)
             return false;
@@ -505,16 +526,20 @@ void consumers_serve(struct consumers *all) {
 
 int64_t consumers_due_at(struct consumers *all, int64_t now) {
     collect_wakes(all);
-    return all->is_busy || settler_is_busy(all->settler) ? now : all->expiry_at;
+    if (all->is_busy || settler_is_busy(all->settler))
+        return now;
+    return all->held_back.count > 0 ? MIN(all->expiry_at, all->held_back_at + HELD_BACK_MS)
+                                    : all->expiry_at;
 }
 
 /* -- single requests -------------------------------------------------------------------------- */
 
 enum err consumers_fetch(struct consumers *all, struct span queue, const struct claim *claim,
                          struct consumer_group *group, uint64_t *ret_ids, size_t *ret_n) {
-    struct service *s = all->service;
+    const struct worker_origin origin = workers_origin(&all->service->workers, claim->holder);
+    bool is_held_back;
     if (group == NULL)
-        return engine_claim(s->engine, service_now(s), queue, claim, ret_ids, ret_n);
+        return isolation_claim(all->isolation, origin, queue, claim, ret_ids, ret_n, &is_held_back);
     *ret_n = 0;
     if (group->holds_isolated)
         return OK;
@@ -522,7 +547,8 @@ enum err consumers_fetch(struct consumers *all, struct span queue, const struct 
     struct claim grouped = *claim;
     grouped.is_busy = group->in_flight > 0;
     grouped.ret_alone = &is_isolated;
-    enum err e = engine_claim(s->engine, service_now(s), queue, &grouped, ret_ids, ret_n);
+    enum err e =
+        isolation_claim(all->isolation, origin, queue, &grouped, ret_ids, ret_n, &is_held_back);
     group->in_flight += (uint32_t)*ret_n;
     group->holds_isolated = is_isolated && *ret_n > 0;
     return e;

@@ -128,6 +128,7 @@ export function PolicyCard({ effective, settings, hasDefaultAlerts }: Props & { 
           ))}
         </Fact>
         <Fact label={bus ? 'Lock duration' : pubsub_subscription ? 'Ack deadline' : 'Lease'}>{duration(settings.lease_seconds!)}</Fact>
+        <Fact label="Attempt time limit">{settings.max_attempt_seconds != null && duration(settings.max_attempt_seconds)}</Fact>
         <Fact label="Time to live">
           {ttl_seconds != null && duration(ttl_seconds) + (bus ? `, then ${bus.dead_letter_expired ? 'dead-lettered' : 'discarded'}` : '')}
         </Fact>

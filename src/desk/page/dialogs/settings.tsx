@@ -27,6 +27,7 @@ const SECTIONS: Record<string, Setting[]> = {
     { path: 'max_retries', label: 'Attempt limit' },
     { path: 'max_deliveries', label: 'Delivery limit', unset: 'Unlimited' },
     { path: 'lease_seconds', label: 'Lease' },
+    { path: 'max_attempt_seconds', label: 'Attempt time limit', unset: 'Unlimited' },
     { path: 'backoff.kind', label: 'Backoff', type: ['exponential', 'fixed', 'list'] },
     { path: 'backoff.base_seconds', label: 'Base delay' },
     { path: 'backoff.cap_seconds', label: 'Max delay' },

@@ -1,0 +1,61 @@
+#include "engine/delivery/attempt_time.h"
+
+#include "base/clock.h"
+#include "engine/guard.h"
+
+#include <sys/param.h>
+
+enum {
+    RECEIPT_MS = 250,  /* Pub/Sub SDKs extend every lease on receipt, which must not cost a read */
+    USUAL_DECAY = 128, /* each success lowers the usual time by this fraction */
+    EXAMINED_MAX = 64,
+};
+
+static int64_t claimed_at(struct engine *e, const struct slot *s) {
+    const int64_t at = read_claim(e, slot_extra(&e->st, s)->history, &e->cause).at;
+    return at != 0 ? at : (int64_t)s->updated_at; /* the history may be damaged */
+}
+
+int64_t attempt_deadline(struct engine *e, const struct slot *s) {
+    const int64_t max_ms = effective_lease_total_ms(&queue_at(&e->st, s->queue)->effective);
+    return max_ms > 0 ? claimed_at(e, s) + max_ms : TIME_NEVER;
+}
+
+static int64_t elapsed_ms(struct engine *e, const struct slot *s, int64_t now) {
+    return now - (s->was_extended ? claimed_at(e, s) : (int64_t)s->updated_at);
+}
+
+void attempt_note_extension(struct slot *s, int64_t now) {
+    if (now - (int64_t)s->updated_at >= RECEIPT_MS)
+        s->was_extended = true;
+}
+
+void attempt_note_success(struct engine *e, const struct slot *s, int64_t now) {
+    struct queue *q = queue_at(&e->st, s->queue);
+    duration_note(q, now - (int64_t)s->updated_at); /* creates the guard */
+    struct guard *g = q->guard;
+    const int64_t ms = elapsed_ms(e, s, now);
+    g->usual_attempt_ms = MAX(ms, g->usual_attempt_ms - g->usual_attempt_ms / USUAL_DECAY);
+    g->timed_successes++;
+}
+
+struct longest_attempt engine_longest_attempt(struct engine *e, int64_t now, struct span queue) {
+    const struct engine_state *st = &e->st;
+    const struct queue *q = queue_in_use(st, queue);
+    if (!q || !q->guard)
+        return (struct longest_attempt){0};
+    struct longest_attempt longest = {.usual_ms = q->guard->usual_attempt_ms,
+                                      .successes = q->guard->timed_successes};
+    uint32_t i = set_first(st, q, SET_PROCESSING);
+    for (unsigned n = 0; i && n < EXAMINED_MAX; n++) {
+        const struct slot *s = slot_at(st, i);
+        const int64_t ms = slot_extra(st, s)->is_outbound ? 0 : elapsed_ms(e, s, now);
+        if (ms > longest.elapsed_ms) {
+            longest.id = s->id;
+            longest.elapsed_ms = ms;
+            longest.was_extended = s->was_extended;
+        }
+        i = set_after(st, q, SET_PROCESSING, slot_line(s), slot_arrival(st, s));
+    }
+    return longest;
+}

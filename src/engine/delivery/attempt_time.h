@@ -1,0 +1,20 @@
+/* The total time of an attempt, from its claim and across all extensions of its lease. Internal to src/engine/.
+ *
+ * The policy's time limit has no record: it caps the lease, or sets the timer of a delivery without one (state/place.c). The time
+ * of the claim is in the message's history, which is read only if there is a limit or the attempt was long. */
+#pragma once
+
+#include "engine/engine_int.h"
+
+/* The first lease of an attempt. CLAIM_HELD stays. */
+static inline int64_t attempt_first_lease_ms(const struct queue *q, int64_t lease_ms) {
+    const int64_t max_ms = effective_lease_total_ms(&q->effective);
+    return max_ms > 0 && lease_ms > max_ms ? max_ms : lease_ms;
+}
+
+/* The latest end of the lease of the message's last delivery, or TIME_NEVER. */
+int64_t attempt_deadline(struct engine *e, const struct slot *s);
+
+/* Statistics for the doctor. Call them before the message changes. */
+void attempt_note_extension(struct slot *s, int64_t now);
+void attempt_note_success(struct engine *e, const struct slot *s, int64_t now);
