@@ -6,8 +6,11 @@ and its `on_timeout`, which is all that the gevent and eventlet pools call.
 
 Retries are not reported: Celery acknowledges the message and publishes a new one with the same task ID.
 """
+import inspect
 import logging
+import traceback
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
 from celery import signals, states  # type: ignore[import]
@@ -24,9 +27,9 @@ def install(app: Any, dead_letters: bool, reporter: Reporter) -> None:
             raise RuntimeError("call nixie.hooks.celery before the app's tasks are used: they have already read their settings")
         app.conf.update(task_acks_late=True, task_acks_on_failure_or_timeout=False)
 
-    def report(task_id: str, request: Mapping[str, Any], error: BaseException) -> None:
+    def report(task_id: str, request: Mapping[str, Any], error: BaseException, **overrides: str) -> None:
         for queue in possible_queues(app, request):
-            reporter.report(queue, task_id, error)
+            reporter._report(error, partial(locate, queue, task_id), **overrides)
 
     def on_postrun(task_id: str, task: Any, state: str | None, retval: Any, **_: Any) -> None:
         if task.app is app and not task.request.is_eager and state in (states.FAILURE, states.REJECTED):
@@ -38,7 +41,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter) -> None:
         if request.acknowledged or not isinstance(error, WorkerLostError | TimeLimitExceeded | SystemExit):
             return
         try:
-            report(request.id, request.request_dict, error)
+            report(request.id, request.request_dict, error, detail=task_trace(request.task, error))
             if dead_letters and isinstance(error, TimeLimitExceeded) and not acks_on_timeout(request.task):
                 request.reject(requeue=False)  # recent versions would requeue it without a limit
         except Exception:
@@ -63,6 +66,18 @@ def install(app: Any, dead_letters: bool, reporter: Reporter) -> None:
     # Celery logs and ignores the exceptions of receivers.
     signals.task_postrun.connect(on_postrun, weak=False, dispatch_uid=f"nixie-{id(app)}")
     signals.task_received.connect(on_received, weak=False, dispatch_uid=f"nixie-{id(app)}")
+
+
+def locate(queue: str, task_id: str) -> tuple[str, dict[str, object]]:
+    return queue, {"message_id": task_id}
+
+
+def task_trace(task: Any, error: BaseException) -> str:
+    """The parent's frames are the same for all tasks. A frame for the task's definition gives each task its own cause."""
+    code = getattr(inspect.unwrap(task.run), "__code__", None)
+    file, line = (code.co_filename, code.co_firstlineno) if code else ("", 0)
+    exception = "".join(traceback.format_exception_only(error))
+    return f'Traceback (most recent call last):\n  File "{file}", line {line}, in {task.name}\n{exception}'
 
 
 def acks_on_timeout(task: Any) -> bool:

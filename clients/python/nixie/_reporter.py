@@ -93,7 +93,7 @@ class Reporter:
         """Attaches the exception to the message with this protocol ID or task ID, before or after it is dead-lettered."""
         self._report(error, lambda: (queue, {"message_id": message_id}))
 
-    def _report(self, error: BaseException, locate: Locator) -> None:
+    def _report(self, error: BaseException, locate: Locator, **overrides: str) -> None:
         try:
             queue, found = locate()
             keys: dict[str, object] = {name: value.decode(errors="replace") if isinstance(value, bytes) else str(value)
@@ -101,7 +101,7 @@ class Reporter:
             receipt = keys.pop("receipt", None)
             if not keys:
                 raise ValueError(f"a message of {queue} has no message ID")
-            fields: dict[str, object] = {"worker": worker_name(self._worker), **describe(error)}
+            fields: dict[str, object] = {"worker": worker_name(self._worker), **describe(error), **overrides}
             if version := worker_version(self._version):
                 fields["version"] = version
             sender = self._sender

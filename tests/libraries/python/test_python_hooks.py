@@ -193,6 +193,15 @@ def test_celery_task_that_its_pool_ends(program, broker, pool, limit, body, erro
     assert queue.letters()[0]["deliveries"] == 1
 
 
+def test_celery_time_limits_of_two_tasks_are_two_causes(program, broker):
+    task = CELERY_ONE_TASK.format(limit=0.1, body="time.sleep(600)")
+    source = PATIENT + samples("celery.md")[0] + task + task.replace("job", "other") + CELERY_MAIN
+    worker = program(source, broker, CELERY_BROKER_URL=broker.amqp_url)
+    queue = broker.client.queue("celery")
+    worker.until(lambda: [cause[0] for cause in causes(queue)] == ["TimeLimitExceeded"] * 2, lambda: causes(queue))
+    assert sorted(group["culprit"].split()[0].rpartition(".")[2] for group in queue.groups()) == ["job", "other"]
+
+
 def test_celery_over_sqs(program, broker, celery_packages):
     sqs_queue(broker, "celery")
     worker = program(samples("celery.md")[0] + CELERY_SQS + CELERY_MAIN, broker, *celery_packages,
