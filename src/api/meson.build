@@ -78,6 +78,7 @@ core_sources += files(
   'messages/settle.c',
   'messages/servicebus_view.c',
   'messages/story.c',
+  'messages/trace_view.c',
   'messages/waiters.c',
   'queues/attention.c',
   'queues/classify.c',

@@ -39,6 +39,7 @@ core_sources += files(
   'doctor/doctor_push.c',
   'doctor/doctor_resources.c',
   'doctor/doctor_subscription.c',
+  'fingerprint/bundle.c',
   'fingerprint/cause.c',
   'fingerprint/fingerprint.c',
   'fingerprint/group_by.c',
@@ -50,6 +51,7 @@ core_sources += files(
   'fingerprint/stack_trace.c',
   'fingerprint/title.c',
   'fingerprint/token.c',
+  'fingerprint/validation.c',
   'fingerprint/vocabulary.c',
   'metadata/death_attributes.c',
   'metadata/envelope.c',
@@ -87,10 +89,15 @@ core_sources += files(
   'rabbitmq/exchange.c',
   'rabbitmq/rabbitmq_policy.c',
   'stacktrace/frame_rules.c',
+  'stacktrace/heading.c',
   'stacktrace/origin.c',
+  'stacktrace/read.c',
   'stacktrace/scan.c',
   'stacktrace/shorten.c',
   'stacktrace/trace.c',
+  'stacktrace/unwrap.c',
+  'stacktrace/unwrap_json.c',
+  'stacktrace/unwrap_prefix.c',
 )
 subdir('content')
 subdir('filter')

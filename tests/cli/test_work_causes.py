@@ -77,3 +77,9 @@ def test_commands_end_with_a_killed_worker(cli):
     assert worker.process.stdout.readline() == b"started\n"
     worker.process.send_signal(signal.SIGKILL)
     worker.process.communicate(timeout=60)  # the command and its child hold the pipe open
+
+
+def test_a_prefixed_trace_has_its_culprit_and_line(cli):
+    _, group = cause(cli, "--", "sh", "-c", 'printf %s "$0" | sed "s/^/web-1 | /" >&2; exit 1', LOGGED)
+    assert group["title"].startswith("KeyError: 'vat'")
+    assert any(line.endswith("load (w.py), line 2") for line in cli.table("group", group["key"]))

@@ -46,6 +46,7 @@ unit_tests = [
   'filter_errors',
   'filter_values',
   'exception_chain',
+  'logged_traces',
   'fingerprint',
   'fingerprint_v3',
   'format',

@@ -99,6 +99,12 @@ static const struct sample samples[] = {
          "'System.AggregateException: 5 unhandled exceptions (slow)\\r\\n ---> Shop.LateException: slow\\r\\n   at X'},'body':'e30='}",
      .failure = "rebus|a||-1|Shop.LateException|slow",
      .sent_value = "{'headers':{'rbs2-msg-id':'1'},'body':'e30='}"},
+    {SQS,
+     .value =
+         "{'headers':{'rbs2-msg-id':'1','rbs2-error-details':"
+         "'5 unhandled exceptions: 1/2/2026 12:00:00 +01:00: Npgsql.PostgresException (0x80004005): down'}}",
+     .failure = "rebus|||-1|Npgsql.PostgresException|down",
+     .sent_value = "{'headers':{'rbs2-msg-id':'1'}}"},
     {SQS, .value = "{'headers':{'rbs2-msg-id':'1','rbs2-time-to-be-received':'00:01:00'}}",
      .failure = "rebus|||-1||", .sent_value = "{'headers':{'rbs2-msg-id':'1'}}"},
     {RABBITMQ,

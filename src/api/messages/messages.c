@@ -5,6 +5,7 @@
 #include "api/parts.h"
 #include "api/view.h"
 #include "base/json_merge.h"
+#include "http/query.h"
 #include "model/arn.h"
 #include "model/metadata/metadata.h"
 #include "model/policy/pubsub_settings.h"
@@ -249,6 +250,14 @@ void handle_payload(struct call *c) {
         buf_add_span(c->reply.body, m.payload);
 }
 
+/* Unlike others, this route ignores unknown parameters. */
+static bool asks_for_traces(const struct call *c) {
+    for (struct span rest = c->request->query, name, value; query_next(&rest, &name, &value);)
+        if (span_equal_str(name, "traces"))
+            return span_equal_str(value, "yes") || span_equal_str(value, "true");
+    return false;
+}
+
 void handle_attempts(struct call *c) {
     struct message_view m;
     enum err e = engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL);
@@ -262,7 +271,8 @@ void handle_attempts(struct call *c) {
     json_writer_init(&w, c->reply.body);
     json_begin(&w, '{');
     json_name(&w, "attempts");
-    e = story_write(call_engine(c), c->queue, c->id, 0, &w, &count, &omitted);
+    e = story_write(call_engine(c), c->queue, c->id, asks_for_traces(c) ? VIEW_TRACES : 0, &w,
+                    &count, &omitted);
     assert(e == OK); /* it was read a moment ago */
     view_number(&w, "count", count);
     view_number(&w, "attempts_total", total);

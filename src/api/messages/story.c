@@ -1,7 +1,9 @@
 #include "api/messages/story.h"
 
 #include "api/kept.h"
+#include "api/messages/trace_view.h"
 #include "api/view.h"
+#include "engine/dead_letters/application_frames.h"
 #include "engine/messages.h"
 
 #include <assert.h>
@@ -19,6 +21,7 @@ struct name {
 struct story {
     struct json_writer *w;
     unsigned flags;
+    const struct json *frame_rules;
     size_t end; /* of the reply: where it grows no more */
     uint64_t count;
     /* the newest claim: */
@@ -97,6 +100,8 @@ static void put_line(void *ctx, const struct history_entry *entry) {
     view_text_if_any(w, "error_class", entry->error_class);
     view_text_if_any(w, "error", entry->error);
     view_text_if_any(w, "detail", entry->detail);
+    if (s->flags & VIEW_TRACES)
+        view_trace(w, entry->detail, s->frame_rules);
     view_text_if_any(w, "fingerprint", entry->fingerprint);
     if (ends_claim(s, entry) && entry->at >= s->claimed_at)
         view_number(w, "duration_ms", (uint64_t)(entry->at - s->claimed_at));
@@ -118,6 +123,9 @@ static void put_line(void *ctx, const struct history_entry *entry) {
 enum err story_write(struct engine *e, struct span queue, uint64_t id, unsigned flags,
                      struct json_writer *w, uint64_t *ret_count, uint32_t *ret_omitted) {
     struct story s = {.w = w, .flags = flags, .end = w->out->n + STORY_BYTES_MAX};
+    struct message_view m;
+    if ((flags & VIEW_TRACES) && engine_message_in_parts(e, queue, id, &m, NULL) == OK)
+        s.frame_rules = engine_frame_rules(e, m.source.n > 0 ? m.source : queue);
     const struct json_writer before = *w;
     size_t n = w->out->n;
     json_begin(w, '[');

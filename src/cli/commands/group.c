@@ -5,6 +5,7 @@
 #include "cli/remote.h"
 #include "cli/text.h"
 #include "cli/when.h"
+#include "model/fingerprint/cause.h"
 #include "model/fingerprint/group_by.h"
 
 #include <stdio.h>
@@ -286,10 +287,24 @@ static void print_ids(const struct page *p) {
     buf_release(&text);
 }
 
+/* Adds the line number if the newest letter has the same culprit. */
+static void print_culprit(const struct page *p) {
+    struct failure_cause newest;
+    cause_read(&(struct failure_facts){.detail = reply_text(p->newest, "detail")}, &newest);
+    struct buf text = {.max = SIZE_MAX};
+    buf_add_span(&text, reply_text(p->group, "culprit"));
+    if (newest.culprit_line > 0 && span_equal(newest.culprit, buf_span(&text))) {
+        buf_add_str(&text, ", line ");
+        buf_add_u64(&text, newest.culprit_line);
+    }
+    print_text("culprit", buf_span(&text));
+    buf_release(&text);
+}
+
 static void print_page(const struct cli *cli, const struct page *p) {
     const struct json *group = p->group;
     out_fact("cause", reply_text(group, "title"));
-    print_text("culprit", reply_text(group, "culprit"));
+    print_culprit(p);
     print_text("distinction", reply_text(group, "distinction"));
     out_fact("key", reply_text(group, "key"));
     out_fact("queue", reply_text(group, "queue"));

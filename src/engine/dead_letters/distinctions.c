@@ -1,9 +1,9 @@
 #include "engine/dead_letters/distinctions.h"
 
 #include "base/mem.h"
+#include "engine/dead_letters/application_frames.h"
 #include "engine/dead_letters/group_search.h"
 #include "engine/masking.h"
-#include "model/policy/policy_extensions.h"
 #include "model/stacktrace/trace.h"
 
 #include <inttypes.h>
@@ -75,9 +75,7 @@ static void read_path(struct engine *e, const struct group *g, struct call_path 
         return;
     struct record_event failure;
     const struct failure_facts facts = mask_cause(e, letter, letter_facts(e, letter, &failure));
-    const struct queue *owner = queue_by_name(&e->st, group_owner(&e->st, g));
-    const struct json *rules =
-        owner != NULL ? policy_extension(owner->extensions, "application_frames") : NULL;
+    const struct json *rules = engine_frame_rules(e, group_owner(&e->st, g));
     struct trace t;
     if (!trace_parse_with(facts.masked_detail.n > 0 ? facts.masked_detail : facts.detail, rules,
                           &t))

@@ -1,15 +1,20 @@
 #include "engine/dead_letters/group_search.h"
 
+#include "engine/dead_letters/application_frames.h"
 #include "engine/dead_letters/regroup.h"
 #include "model/policy/policy_extensions.h"
 
 enum { GROUPS_COMPARED_MAX = 1000, RECENT_MS = 7 * 24 * 3600 * 1000 };
 
+const struct json *engine_frame_rules(const struct engine *e, struct span queue) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    return q != NULL ? policy_extension(q->extensions, "application_frames") : NULL;
+}
+
 void group_read_cause(const struct engine *e, struct failure_facts facts,
                       struct failure_cause *ret) {
-    const struct queue *owner = facts.detail.n > 0 ? queue_by_name(&e->st, facts.queue) : NULL;
-    if (owner != NULL)
-        facts.frame_rules = policy_extension(owner->extensions, "application_frames");
+    if (facts.detail.n > 0)
+        facts.frame_rules = engine_frame_rules(e, facts.queue);
     cause_read(&facts, ret);
 }
 
@@ -48,13 +53,27 @@ static struct group_search_result search_similar(const struct engine_state *st, 
     for (size_t n = 0; place != 0 && n < GROUPS_COMPARED_MAX; n++) {
         const struct group *g = group_at(st, place);
         const struct cause_signature signature = {g->image.site, g->image.lines, g->image.pattern};
-        if (signature.site == cause->signature.site && is_evidence(st, now, g, &cause->signature) &&
+        if (cause_is_same_site(&signature, &cause->signature) &&
+            is_evidence(st, now, g, &cause->signature) &&
             cause_search_offer(&search, g->image.key, &signature))
             break;
         place = g->next_of_queue;
     }
     return (struct group_search_result){.has_variable = cause_search_finish(&search),
                                         .replaces_pattern = search.is_new_variable};
+}
+
+/* True if release 0.4 read the failure differently, and the group that it made is still in use. */
+static bool has_legacy_group(const struct engine_state *st, int64_t now, const struct queue *q,
+                             const struct failure_facts *facts, uint64_t current_key) {
+    struct failure_cause legacy;
+    cause_read_legacy(facts, &legacy);
+    if (legacy.key == current_key)
+        return false;
+    if (cause_primary(st, legacy.key) == NULL)
+        (void)search_similar(st, now, q, &legacy);
+    return is_in_use(st, legacy.key) &&
+           (cause_primary(st, legacy.key)->image.site & CAUSE_SITE_LEGACY) != 0;
 }
 
 struct group_search_result group_search(const struct engine *e, int64_t now, const struct queue *q,
@@ -71,5 +90,13 @@ struct group_search_result group_search(const struct engine *e, int64_t now, con
         return (struct group_search_result){0};
     }
     const struct queue *owner = queue_by_name(&e->st, facts->queue);
-    return search_similar(&e->st, now, owner != NULL ? owner : q, cause);
+    owner = owner != NULL ? owner : q;
+    struct failure_facts with_rules = *facts;
+    with_rules.frame_rules = engine_frame_rules(e, facts->queue);
+    if (has_legacy_group(&e->st, now, owner, &with_rules, cause->key)) {
+        cause_read_legacy(&with_rules, cause);
+        if (cause_primary(&e->st, cause->key) != NULL)
+            return (struct group_search_result){0};
+    }
+    return search_similar(&e->st, now, owner, cause);
 }

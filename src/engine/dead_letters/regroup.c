@@ -270,7 +270,8 @@ enum err engine_regroup(struct engine *e, int64_t now, struct span queue, const 
     for (const struct group *at = NULL, *g; (g = cause_with_letters(&e->st, q, &at));) {
         struct record_group image = g->image;
         image.rules.task = REGROUP_RECOMPUTE;
-        image.rules.is_retired = image.key < GROUP_KEY_V2_END || image.key >= GROUP_KEY_V3_END;
+        image.rules.is_retired = image.key < GROUP_KEY_V2_END || image.key >= GROUP_KEY_V3_END ||
+                                 (image.site & CAUSE_SITE_LEGACY) != 0;
         emit_group(e, &image);
     }
     e->regroup = (struct regroup_cursor){0};

@@ -2,6 +2,7 @@
 
 #include "base/encoding.h"
 #include "model/dialect/text.h"
+#include "model/stacktrace/trace.h"
 
 #define CAUSED_BY "\nCaused by: "
 
@@ -81,20 +82,25 @@ static struct span first_line(struct span text) {
     return text.n > 0 ? encoding_trim(text_before(text_before(text, "\n"), " ---> ")) : text;
 }
 
+static bool is_dotnet_wrapper(struct span class) {
+    return span_equal_str(class, "System.AggregateException") ||
+           span_equal_str(class, "System.Reflection.TargetInvocationException");
+}
+
 void exception_parse_dotnet(struct dialect_failure *f) {
-    static const char ending[] = "Exception: ";
-    f->texts[DIALECT_ERROR] = first_line(f->texts[DIALECT_TRACE]);
-    for (struct span rest = f->texts[DIALECT_TRACE], message;
-         (message = text_after(rest, ending)).p != NULL; rest = message) {
-        const uint8_t *end = message.p - strlen(": "), *start = end;
-        while (start > rest.p && start[-1] > ' ' && start[-1] != '(')
-            start--;
-        const struct span class = span_of(start, (size_t)(end - start));
-        if (span_equal_str(class, "System.AggregateException") ||
-            span_equal_str(class, "System.Reflection.TargetInvocationException"))
-            continue;
-        f->texts[DIALECT_ERROR_CLASS] = class;
-        f->texts[DIALECT_ERROR] = first_line(message);
-        return;
+    struct span text = f->texts[DIALECT_TRACE];
+    f->texts[DIALECT_ERROR] = first_line(text);
+    struct trace t;
+    /* A wrapper without an inner exception may quote one in its message. */
+    for (int depth = 0; depth < TRACE_CHAIN_MAX && trace_parse_dotnet_headings(text, &t); depth++) {
+        const struct trace_exception *x = &t.chain[t.count - 1];
+        while (x > t.chain && is_dotnet_wrapper(x->type))
+            x--;
+        if (!is_dotnet_wrapper(x->type)) {
+            f->texts[DIALECT_ERROR_CLASS] = x->type;
+            f->texts[DIALECT_ERROR] = first_line(x->message);
+            return;
+        }
+        text = x->message;
     }
 }

@@ -3,6 +3,8 @@
 #include "base/hash.h"
 #include "base/le.h"
 #include "model/ascii.h"
+#include "model/fingerprint/bundle.h"
+#include "model/fingerprint/validation.h"
 #include "model/stacktrace/trace.h"
 
 enum {
@@ -63,7 +65,7 @@ static uint64_t hash_file(struct span path, uint64_t seed) {
 
 /* Hashes the innermost distinct frames. Their order does not count, because a recursion can overflow in any
  * of its functions. */
-static uint64_t hash_frames(const struct trace *t, uint32_t *ret_lines) {
+static uint64_t hash_frames(const struct trace *t, bool is_legacy, uint32_t *ret_lines) {
     const bool has_application = trace_culprit(t) != NULL;
     const bool needs_file =
         t->language != TRACE_JVM && t->language != TRACE_DOTNET && t->language != TRACE_GO;
@@ -73,16 +75,17 @@ static uint64_t hash_frames(const struct trace *t, uint32_t *ret_lines) {
     for (const struct trace_exception *x = t->chain; x < t->chain + t->count; x++) {
         const struct trace_frames *frames = has_application ? &x->application : &x->other;
         for (size_t i = 0; i < frames->count && count < FRAMES_HASHED; i++) {
-            const struct trace_frame *f = &frames->items[i];
+            const struct trace_frame f =
+                is_legacy ? frames->items[i] : bundle_stable_frame(t, frames->items[i]);
             hashes[count] =
-                hash_function(f->function, t->language, needs_file ? hash_file(f->file, 0) : 0);
+                hash_function(f.function, t->language, needs_file ? hash_file(f.file, 0) : 0);
             size_t first = 0;
             while (hashes[first] != hashes[count])
                 first++;
             if (first < count)
                 continue;
             if (count == 0 || lines != 0)
-                lines = lines * 65599 + f->line;
+                lines = lines * 65599 + f.line;
             sum += hashes[count++];
         }
     }
@@ -121,6 +124,7 @@ static void set_culprit(struct failure_cause *c, const struct trace_frame *f) {
     add_printable(base_name(f->file), FILE_BYTES_MAX, &out);
     buf_add_str(&out, has_both ? ")" : "");
     c->culprit = buf_span(&out);
+    c->culprit_line = f->line;
 }
 
 /* -- the cause --------------------------------------------------------------------------------- */
@@ -130,17 +134,17 @@ static bool is_named(struct span type, struct span name) {
     return has_suffix(type, name) && (type.n == name.n || !is_word(type.p[type.n - name.n - 1]));
 }
 
-/* The reported class and message take precedence if they are those of the root cause. An asyncio timeout
- * cancels its task, so the cancellation is an effect although it comes first. */
+/* The reported class and message take precedence if they are those of the root cause. */
 static void set_root(struct failure_cause *c, const struct trace *t) {
-    const struct trace_exception *root = &t->chain[0];
-    root += t->count > 1 && span_equal_str(root->type, "asyncio.exceptions.CancelledError");
+    const struct trace_exception *root = trace_root(t);
+    const bool lacks_message = c->message.n == 0 || span_equal_str(c->message, "unknown error");
+    if (lacks_message && t->language == TRACE_RUBY && root->message.n > 0)
+        c->message = root->message; /* its loggers may leave out the class */
     if (root->type.n == 0)
         return;
     const bool is_reported =
         c->type.n > 0 && (is_named(root->type, c->type) || is_named(c->type, root->type));
-    if (!is_reported || t->count > 1 || c->message.n == 0 ||
-        span_equal_str(c->message, "unknown error"))
+    if (!is_reported || t->count > 1 || lacks_message)
         c->message = root->message;
     if (!is_reported)
         c->type = root->type;
@@ -157,22 +161,28 @@ static uint64_t hash_number(uint64_t number, uint64_t seed) {
 }
 
 static void set_key(struct failure_cause *c) {
-    const uint64_t hash = hash64(c->signature.pattern, c->signature.site);
+    const uint64_t hash = hash64(c->signature.pattern, c->signature.site | CAUSE_SITE_LEGACY);
     c->key = GROUP_KEY_V2_END + hash % (GROUP_KEY_V3_END - GROUP_KEY_V2_END);
 }
 
-void cause_read(const struct failure_facts *f, struct failure_cause *ret) {
-    struct failure_cause *c = ret;
+static struct span keep_text(struct span text, uint8_t *bytes, size_t bytes_max) {
+    text = span_cut_utf8(text, bytes_max);
+    return text.n > 0 ? span_of(memcpy(bytes, text.p, text.n), text.n) : (struct span){0};
+}
+
+static void read_cause(const struct failure_facts *f, bool is_legacy, struct failure_cause *c) {
+    bool (*const parse)(struct span, const struct json *, struct trace *) =
+        is_legacy ? trace_parse_legacy : trace_parse_with;
     const bool is_explicit = f->fingerprint.n > 0;
     *c = (struct failure_cause){.type = f->error_class, .message = f->error};
     c->fallback_title = is_explicit ? f->fingerprint : span_str(reason_name(f->reason));
     struct trace t;
-    const bool is_parsed = trace_parse_with(f->detail, f->frame_rules, &t);
+    const bool is_parsed = parse(f->detail, f->frame_rules, &t);
+    const bool is_minified = is_parsed && !is_legacy && bundle_is_minified(&t);
     const uint64_t frames =
-        is_parsed ? hash_frames(&t, &c->signature.lines) + hash_statement(&t) : 0;
+        is_parsed ? hash_frames(&t, is_legacy, &c->signature.lines) + hash_statement(&t) : 0;
     c->has_trace = frames != 0;
-    if (is_parsed &&
-        (f->masked_detail.n == 0 || trace_parse_with(f->masked_detail, f->frame_rules, &t))) {
+    if (is_parsed && (f->masked_detail.n == 0 || parse(f->masked_detail, f->frame_rules, &t))) {
         if (trace_culprit(&t) != NULL)
             set_culprit(c, trace_culprit(&t));
         if (!is_explicit)
@@ -183,13 +193,28 @@ void cause_read(const struct failure_facts *f, struct failure_cause *ret) {
         c->key = fingerprint_v1(f);
         return;
     }
+    c->message = keep_text(c->message, c->message_bytes, sizeof c->message_bytes);
+    uint8_t stable[FINGERPRINT_MESSAGE_MAX];
+    const struct span message =
+        is_minified ? bundle_stable_message(c->message, stable) : c->message;
     struct buf pattern = {
         .p = c->pattern_bytes, .cap = PATTERN_BYTES_MAX, .max = PATTERN_BYTES_MAX};
-    uint64_t site = pattern_write(c->message, cause_quotes_names(c), &pattern);
+    uint64_t site = pattern_write(message, cause_quotes_names(c), &pattern);
+    site += is_legacy ? 0 : validation_hash_field(message);
     site = hash_number(frames, hash_number(f->reason, site));
-    c->signature.site = hash64(f->queue, hash64(f->error_class, hash64(c->type, site))) | 1;
+    site = hash64(f->queue, hash64(f->error_class, hash64(c->type, site))) & ~CAUSE_SITE_LEGACY;
+    c->signature.site = is_legacy || site == 0 ? site | CAUSE_SITE_LEGACY : site;
     c->signature.pattern = buf_span(&pattern);
+    c->type = keep_text(c->type, c->type_bytes, sizeof c->type_bytes);
     set_key(c);
+}
+
+void cause_read(const struct failure_facts *f, struct failure_cause *ret) {
+    read_cause(f, false, ret);
+}
+
+void cause_read_legacy(const struct failure_facts *f, struct failure_cause *ret) {
+    read_cause(f, true, ret);
 }
 
 uint64_t failure_hash(const struct failure_facts *f) {
@@ -222,7 +247,7 @@ static void count_value(struct cause_search *s, const struct pattern_difference 
 
 bool cause_search_offer(struct cause_search *s, uint64_t key, const struct cause_signature *group) {
     const struct cause_signature *own = &s->cause->signature;
-    if (group->site != own->site)
+    if (!cause_is_same_site(group, own))
         return false;
     s->site_groups++;
     if (own->pattern.n > PATTERN_STORED_MAX)

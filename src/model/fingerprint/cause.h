@@ -1,4 +1,4 @@
-/* Version 3 of the grouping (docs/guides/causes.md). Pure functions that allocate nothing; any thread.
+/* Version 3 of the grouping (docs/guides/causes.md). Pure functions; any thread.
  *
  * A failure has a site and a pattern. The site is the queue, the reason, the error class, the type of the root
  * cause, the innermost application frames and the codes in the message. The pattern (pattern.h) is the rest
@@ -9,6 +9,8 @@
 #include "model/fingerprint/pattern.h"
 
 #define CAUSE_CULPRIT_MAX 160
+/* This bit is set in the sites that release 0.4 made. It affects neither keys nor comparisons. */
+#define CAUSE_SITE_LEGACY UINT64_C(1)
 
 /* What a cause group keeps so that later failures can be compared with it. */
 struct cause_signature {
@@ -17,18 +19,27 @@ struct cause_signature {
     struct span pattern;
 };
 
+static inline bool cause_is_same_site(const struct cause_signature *a,
+                                      const struct cause_signature *b) {
+    return (a->site | CAUSE_SITE_LEGACY) == (b->site | CAUSE_SITE_LEGACY);
+}
+
 struct failure_cause {
     uint64_t key;
     struct cause_signature signature;
     bool has_trace;
-    struct span type, message; /* of the root cause; they point into the facts */
+    struct span type, message; /* of the root cause */
     struct span culprit;       /* "function (file)" of the innermost application frame, or empty */
+    uint32_t culprit_line;     /* 0 if unknown */
     struct span fallback_title;
     uint8_t pattern_bytes[PATTERN_BYTES_MAX], culprit_bytes[CAUSE_CULPRIT_MAX];
+    uint8_t type_bytes[FINGERPRINT_TITLE_MAX], message_bytes[FINGERPRINT_MESSAGE_MAX];
 };
 
 /* The result points into itself. A failure with a fingerprint keeps its version 1 key, and has no signature. */
 void cause_read(const struct failure_facts *f, struct failure_cause *ret);
+/* The same by the rules of release 0.4. The key differs only for failures that it misread. */
+void cause_read_legacy(const struct failure_facts *f, struct failure_cause *ret);
 
 /* A hash of the exact facts. Failures with the same hash have the same cause and title. */
 uint64_t failure_hash(const struct failure_facts *f);

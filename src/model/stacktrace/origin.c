@@ -131,3 +131,131 @@ enum frame_origin frame_origin_of(enum trace_language language, const struct tra
     }
     return FRAME_APPLICATION;
 }
+
+/* -- rules since release 0.4 ------------------------------------------------------------------- */
+
+/* clang-format off */
+static const struct span more_jvm_libraries[] = {
+    NAME("android."), NAME("androidx."), NAME("com.android."), NAME("dalvik."), NAME("lambdainternal."),
+    NAME("com.alibaba."), NAME("com.auth0."), NAME("com.baomidou."), NAME("com.clickhouse."), NAME("com.datastax."),
+    NAME("com.github.benmanes."), NAME("com.hazelcast."), NAME("com.ibm.db2."), NAME("com.ibm.mq."),
+    NAME("com.jayway."), NAME("com.jcraft."), NAME("com.mchange."), NAME("com.netflix."), NAME("com.networknt."),
+    NAME("com.nimbusds."), NAME("com.opencsv."), NAME("com.querydsl."), NAME("com.sendgrid."),
+    NAME("com.thoughtworks.xstream."), NAME("com.twilio."), NAME("com.typesafe."), NAME("co.elastic."), NAME("brave."),
+    NAME("datadog."), NAME("freemarker."), NAME("graphql."), NAME("liquibase."), NAME("springfox."),
+    NAME("io.debezium."), NAME("io.dropwizard."), NAME("io.fabric8."), NAME("io.jsonwebtoken."), NAME("io.minio."),
+    NAME("io.nats."), NAME("io.r2dbc."), NAME("io.swagger."), NAME("io.temporal."), NAME("org.attoparser."),
+    NAME("org.axonframework."), NAME("org.bouncycastle."), NAME("org.camunda."), NAME("org.codehaus."),
+    NAME("org.flywaydb."), NAME("org.gradle."), NAME("org.hsqldb."), NAME("org.jdbi."), NAME("org.jetbrains."),
+    NAME("org.joda."), NAME("org.jsoup."), NAME("org.mockito."), NAME("org.modelmapper."), NAME("org.neo4j."),
+    NAME("org.opensearch."), NAME("org.springdoc."), NAME("org.testng."), NAME("org.thymeleaf."), NAME("org.wildfly."),
+    NAME("org.xerial."), NAME("org.xnio."),
+};
+static const struct span more_dotnet_libraries[] = {
+    NAME("EasyNetQ."), NAME("GreenPipes."), NAME("Wolverine."), NAME("DotNetCore.CAP."), NAME("Quartz."),
+    NAME("Serilog."), NAME("NLog."), NAME("Sentry."), NAME("OpenTelemetry."), NAME("Swashbuckle."), NAME("MySql."),
+    NAME("Oracle."), NAME("Pomelo."), NAME("NHibernate."), NAME("Marten."), NAME("LinqToDB."), NAME("Elasticsearch."),
+    NAME("Elastic."), NAME("RestSharp."), NAME("Refit."), NAME("Flurl."), NAME("MailKit."), NAME("MimeKit."),
+    NAME("SendGrid."), NAME("Stripe."), NAME("CsvHelper."), NAME("SixLabors."), NAME("Renci."), NAME("SimpleInjector."),
+    NAME("Ninject."), NAME("Mono."), NAME("Interop."), NAME("Xunit."), NAME("NUnit."), NAME("Yarp."),
+};
+/* Applications use some of these names too, so they count only in an installation folder. */
+static const char *const python_packages[] = {
+    "PIL", "aiohttp", "amqp", "anthropic", "anyio", "asgiref", "asyncpg", "attr", "azure", "bs4", "bson", "celery",
+    "cffi", "chalice", "click", "cryptography", "dateutil", "django", "dns", "dramatiq", "elasticsearch", "fastapi",
+    "flask", "google", "grpc", "h11", "httpx", "jinja2", "jmespath", "jose", "jsonschema", "jwt", "langchain", "lxml",
+    "mangum", "marshmallow", "mysql", "numpy", "openai", "openpyxl", "opentelemetry", "pandas", "paramiko", "pg8000",
+    "pika", "psycopg", "pyarrow", "pydantic", "pymongo", "pymysql", "pynamodb", "pytz", "redis", "requests", "scipy",
+    "simplejson", "sklearn", "snowflake", "sqlalchemy", "stripe", "tenacity", "torch", "twilio", "uvicorn", "wrapt",
+    "yaml", "zappa", NULL,
+};
+static const char *const python_installation_folders[] = {
+    "task", "package", "packages", "python", "lib", "libs", "deps", "dependencies", "wwwroot", NULL,
+};
+/* These count in any folder. */
+static const struct span python_library_paths[] = {
+    NAME("vendor/"), NAME("_vendor/"), NAME("vendored/"), NAME("aiobotocore/"), NAME("aws_lambda_powertools/"),
+    NAME("aws_xray_sdk/"), NAME("awslambdaric/"), NAME("billiard/"), NAME("boto3/"), NAME("botocore/"),
+    NAME("confluent_kafka/"), NAME("datadog_lambda/"), NAME("ddtrace/"), NAME("googleapiclient/"), NAME("httpcore/"),
+    NAME("kombu/"), NAME("langchain_core/"), NAME("opensearchpy/"), NAME("psycopg2/"), NAME("pydantic_core/"),
+    NAME("s3transfer/"), NAME("sentry_sdk/"), NAME("serverless_sdk/"), NAME("slack_sdk/"), NAME("starlette/"),
+    NAME("urllib3/"), NAME("werkzeug/"), NAME("celery/app/"), NAME("django/db/"), NAME("httpx/_"), NAME("pandas/core/"),
+    NAME("pydantic/main.py"), NAME("requests/adapters.py"), NAME("requests/api.py"), NAME("requests/sessions.py"),
+    NAME("sqlalchemy/engine/"), NAME("sqlalchemy/orm/"), NAME("sqlalchemy/pool/"), NAME("sqlalchemy/sql/"),
+    NAME("sqlalchemy/util/"),
+};
+/* Before Node.js 16, built-in modules had no "node:". */
+static const struct span node_builtins[] = {
+    NAME("_stream_"), NAME("_http_"), NAME("_tls_"), NAME("assert.js"), NAME("buffer.js"), NAME("child_process.js"),
+    NAME("dns.js"), NAME("domain.js"), NAME("events.js"), NAME("fs.js"), NAME("module.js"), NAME("net.js"),
+    NAME("path.js"), NAME("timers.js"), NAME("url.js"), NAME("vm.js"), NAME("zlib.js"),
+};
+/* clang-format on */
+
+/* Recognizes a library that `pip install --target` has put beside the application. */
+static bool is_bundled_python(struct span path) {
+    bool is_installation = false;
+    for (size_t depth = 0; contains(path, "/"); path = after_word(path, "/"), depth++) {
+        const struct span folder = before_word(path, "/");
+        if (HAS_PREFIX(path, python_library_paths) ||
+            ((depth == 0 || is_installation) && span_is_one_of(folder, python_packages)))
+            return true;
+        is_installation = span_is_one_of(folder, python_installation_folders) ||
+                          ends_with(folder, ".zip") ||
+                          (depth == 1 && span_equal_str(folder, "app"));
+    }
+    return false;
+}
+
+/* Decorators and data classes compile short functions from strings. `python -c` has the same file name. */
+static bool is_generated_python(const struct trace_frame *f) {
+    if (span_equal_str(f->file, "<string>"))
+        return span_starts_with(f->function, "__") ||
+               (f->line == 2 && !span_equal_str(f->function, "<module>"));
+    return span_starts_with(f->file, "<") &&
+           (contains(f->file, " ") || span_starts_with(f->file, "<decorator-gen"));
+}
+
+static bool is_windows_python(struct span file) {
+    return span_starts_with(after_word(after_last_word(file, "\\Python"), "\\"), "lib\\");
+}
+
+/* Rails abbreviates the path of a gem: "rack (2.0.5) lib/rack/etag.rb". */
+static bool is_abbreviated_gem(struct span file) {
+    const struct span version = after_word(file, " (");
+    return version.n > 0 && is_digit(version.p[0]) && contains(version, ") ");
+}
+
+enum frame_origin frame_origin_refine(enum trace_language language, const struct trace_frame *f) {
+    const struct span file = f->file;
+    if (span_starts_with(file, "/var/runtime/") || span_starts_with(file, "file:///var/runtime/"))
+        return FRAME_LIBRARY; /* Lambda's bootstrap and SDK */
+    bool is_library = false;
+    switch (language) {
+    case TRACE_PYTHON:
+        is_library = is_bundled_python(file) || is_generated_python(f) || is_windows_python(file) ||
+                     ends_with(file, ".pyx") || ends_with(file, ".pxi");
+        break;
+    case TRACE_JVM:
+        is_library = HAS_PREFIX(f->function, more_jvm_libraries);
+        break;
+    case TRACE_NODE:
+        is_library = HAS_PREFIX(file, node_builtins);
+        break;
+    case TRACE_DOTNET:
+        is_library = HAS_PREFIX(f->function, more_dotnet_libraries);
+        break;
+    case TRACE_RUBY:
+        is_library = is_abbreviated_gem(file) || ends_with(file, "bin/bundle") ||
+                     ends_with(file, "bin/rails") || ends_with(file, "bin/sidekiq");
+        break;
+    case TRACE_PHP:
+        is_library = contains(file, "\\vendor\\") || span_starts_with(file, "vendor/");
+        break;
+    case TRACE_GO:
+    case TRACE_RUST:
+    case TRACE_NONE:
+        break;
+    }
+    return is_library ? FRAME_LIBRARY : FRAME_APPLICATION;
+}

@@ -2,6 +2,7 @@
 #include "model/stacktrace/scan.h"
 
 #include "model/ascii.h"
+#include "model/stacktrace/heading.h"
 
 enum { LINE_DIGITS_MAX = 9, RUST_HASH_BYTES = 19 };
 
@@ -42,6 +43,7 @@ static bool read_location(struct span s, struct trace_frame *f) {
             start--;
         if (start == s.n || start == 0 || s.p[start - 1] != (is_parenthesized ? '(' : ':'))
             break;
+        f->column = has_line ? f->line : 0;
         f->line = leading_number(skip_bytes(s, start));
         f->file.n = s.n = start - 1;
         has_line = true;
@@ -53,6 +55,16 @@ static bool read_location(struct span s, struct trace_frame *f) {
 static struct span peek(const struct trace_scanner *s, size_t *ret_indent, struct span *ret_rest) {
     *ret_rest = s->rest;
     return trace_trim_line(take_line(ret_rest), ret_indent);
+}
+
+/* Some log collectors remove the indentation. */
+static bool is_unindented_statement(const struct trace_entry *e, struct span line) {
+    if (e->indent > 0)
+        return false;
+    if (e->frame.statement.n > 0)
+        return leading_bytes(line, "^~") == line.n;
+    const struct span type = heading_type(line);
+    return type.n == 0 || (is_lower(type.p[0]) && !contains(type, "."));
 }
 
 /* File "/app/orders.py", line 17, in process */
@@ -67,8 +79,9 @@ static enum trace_language read_python(struct trace_scanner *s, struct trace_ent
     for (;;) {
         size_t indent;
         struct span rest, line = peek(s, &indent, &rest);
-        if (line.n == 0 || (indent <= e->indent && !span_starts_with(line, "[Previous line")) ||
-            span_starts_with(line, "File \""))
+        const bool is_continued = indent > e->indent || span_starts_with(line, "[Previous line") ||
+                                  (!s->is_legacy && is_unindented_statement(e, line));
+        if (line.n == 0 || !is_continued || span_starts_with(line, "File \""))
             return TRACE_PYTHON;
         if (e->frame.statement.n == 0)
             e->frame.statement = line;
@@ -131,6 +144,27 @@ static enum trace_language read_at(const struct trace_scanner *s, struct trace_e
     return read_node(span_of(body.p, open - 1), rest, &e->frame);
 }
 
+/* Translations of .NET, Mono, and signatures with a return type:
+ * bei Shop.Orders.Process(Int32 id) in C:\src\Orders.cs:Zeile 42.
+ * at async Task Shop.Orders.Process(int id) in /src/Orders.cs:line 42 */
+static enum trace_language read_dotnet_variant(struct trace_entry *e) {
+    static const char *const words[] = {"at", "bei", "à",  "en",   "em",    "in",
+                                        "w",  "в",   "在", "場所", "위치:", NULL};
+    if (e->indent == 0 || !span_is_one_of(before_word(e->text, " "), words))
+        return TRACE_NONE;
+    const struct span function = before_word(after_last_word(before_word(e->text, "("), " "), " ");
+    if (!contains(function, ".") || !is_upper(function.p[0]) || !contains(e->text, ")") ||
+        (ends_with(before_word(e->text, "("), " ") && !contains(e->text, ") [0x")))
+        return TRACE_NONE;
+    const struct span tail = after_word(e->text, contains(e->text, ") [0x") ? "] in" : ") ");
+    const struct span location = after_word(tail, " "), line = after_last_word(location, ":");
+    e->frame = (struct trace_frame){.function = function};
+    e->frame.line = leading_number(contains(line, " ") ? after_word(line, " ") : line);
+    if (e->frame.line > 0)
+        e->frame.file = span_of(location.p, location.n - line.n - 1);
+    return TRACE_DOTNET;
+}
+
 /* #0 /app/Worker.php(10): App\Orders->process('7') */
 static enum trace_language read_php(struct trace_scanner *s, struct trace_entry *e) {
     struct span body = skip_bytes(e->text, 1);
@@ -190,13 +224,17 @@ static enum trace_language read_go(struct trace_scanner *s, struct trace_entry *
 }
 
 /* from app/orders.rb:42:in `process' */
-static enum trace_language read_ruby(struct trace_entry *e) {
+static enum trace_language read_ruby(const struct trace_scanner *s, struct trace_entry *e) {
     struct span location = before_word(e->text, ":in ");
     struct span name = skip_bytes(e->text, location.n + strlen(":in "));
     (void)remove_prefix(&location, "from ");
     if (!(remove_prefix(&name, "`") || remove_prefix(&name, "'")) ||
         !read_location(location, &e->frame))
         return TRACE_NONE;
+    if (!s->is_legacy && contains(location, "\"")) /* within a quoted value */
+        return TRACE_NONE;
+    if (!s->is_legacy)
+        e->frame.file = log_line_message(e->frame.file);
     e->frame.function = before_word(name, "'");
     e->annex = after_word(name, "': ");
     return TRACE_RUBY;
@@ -215,7 +253,7 @@ static enum trace_language read_frame(struct trace_scanner *s, struct trace_entr
         return read_php(s, e);
     if (allows(s, TRACE_RUST) && s->in_rust_backtrace && leading_digits(e->text) > 0)
         return read_rust(s, e);
-    if (allows(s, TRACE_RUBY) && read_ruby(e) != TRACE_NONE)
+    if (allows(s, TRACE_RUBY) && read_ruby(s, e) != TRACE_NONE)
         return TRACE_RUBY;
     return allows(s, TRACE_GO) ? read_go(s, e) : TRACE_NONE;
 }
@@ -247,14 +285,27 @@ bool trace_scan(struct trace_scanner *s, struct trace_entry *ret) {
         return false;
     *ret = (struct trace_entry){.raw = s->rest};
     ret->text = trace_trim_line(take_line(&s->rest), &ret->indent);
-    const enum trace_language language = read_frame(s, ret);
+    enum trace_language language = read_frame(s, ret);
+    if (language == TRACE_NONE && !s->is_legacy && allows(s, TRACE_DOTNET))
+        language = read_dotnet_variant(ret);
     ret->is_frame = language != TRACE_NONE && allows(s, language);
     if (ret->is_frame) {
         s->language = language;
         ret->frame.origin = frame_origin_of(language, &ret->frame);
+        if (ret->frame.origin == FRAME_APPLICATION && !s->is_legacy)
+            ret->frame.origin = frame_origin_refine(language, &ret->frame);
     } else {
         read_text(s, ret);
     }
     ret->raw.n -= s->rest.n;
+    return true;
+}
+
+bool trace_has_frames(struct span text) {
+    struct trace_scanner s = {.rest = text};
+    struct trace_entry e;
+    while (s.language == TRACE_NONE)
+        if (!trace_scan(&s, &e))
+            return false;
     return true;
 }

@@ -14,18 +14,31 @@ struct trace_entry {
     struct span annex;
 };
 
-/* Initialize `rest` only. The first frame sets the language; frames of other languages are then text. A
+/* Initialize `rest` and `is_legacy` only. The first frame sets the language; frames of other languages are then text. A
  * copy continues independently. */
 struct trace_scanner {
     struct span rest;
+    bool is_legacy; /* use only the rules of release 0.4 */
     enum trace_language language;
     bool in_rust_backtrace;
     struct span php_location; /* of the next frame's function, which PHP prints one line earlier */
 };
 
 bool trace_scan(struct trace_scanner *s, struct trace_entry *ret);
+bool trace_has_frames(struct span text);
 
 enum frame_origin frame_origin_of(enum trace_language language, const struct trace_frame *frame);
+/* Examines further a frame that frame_origin_of attributes to the application. Release 0.4 did not. */
+enum frame_origin frame_origin_refine(enum trace_language language,
+                                      const struct trace_frame *frame);
+
+/* Parses the scanner's text as it is. */
+bool trace_read_chain(struct trace_scanner s, const struct json *rules, struct trace *ret);
+/* Parses the text, or an unwrapped copy in `storage`, which must be empty. */
+bool trace_read_unwrapped(struct span text, const struct json *rules, struct buf *storage,
+                          struct trace *ret);
+/* trace_shorten for a text that is known to be an unwrapped trace. */
+void trace_shorten_plain(struct span text, size_t bytes_max, struct buf *out);
 
 /* -- text helpers ------------------------------------------------------------------------------ */
 
@@ -59,6 +72,25 @@ static inline struct span before_word(struct span s, const char *word) {
 /* Empty if the word is missing. */
 static inline struct span after_word(struct span s, const char *word) {
     return skip_bytes(s, offset_of(s, word) + strlen(word));
+}
+
+static inline struct span after_last_word(struct span s, const char *word) {
+    struct span last = {0};
+    while ((s = after_word(s, word)).n > 0)
+        last = s;
+    return last;
+}
+
+static inline bool is_byte_of(uint8_t c, const char *set) {
+    return c != 0 && strchr(set, c) != NULL;
+}
+
+/* Like strspn. */
+static inline size_t leading_bytes(struct span s, const char *set) {
+    size_t n = 0;
+    while (n < s.n && is_byte_of(s.p[n], set))
+        n++;
+    return n;
 }
 
 static inline bool ends_with(struct span s, const char *suffix) {

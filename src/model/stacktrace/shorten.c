@@ -104,26 +104,32 @@ static void add_ends(struct span text, size_t bytes_max, struct buf *out) {
     buf_add_span(out, tail);
 }
 
-bool trace_shorten(struct span text, size_t bytes_max, struct buf *out) {
-    assert(bytes_max >= 1024);
-    struct buf examined = {.max = EXAMINED_BYTES_MAX}, shortened = {.max = SIZE_MAX};
-    if (text.n > EXAMINED_BYTES_MAX) {
-        add_ends(text, EXAMINED_BYTES_MAX, &examined);
-        text = buf_span(&examined);
-    }
-    struct trace trace;
-    const bool is_trace = trace_parse(text, &trace);
+void trace_shorten_plain(struct span text, size_t bytes_max, struct buf *out) {
+    struct buf shortened = {.max = SIZE_MAX};
     struct span result = text;
-    for (size_t i = 0; is_trace && result.n > bytes_max && i < sizeof steps / sizeof *steps; i++) {
+    for (size_t i = 0; result.n > bytes_max && i < sizeof steps / sizeof *steps; i++) {
         buf_clear(&shortened);
         for (struct trace_scanner s = {.rest = text}; s.rest.n > 0;)
             add_run(&s, &steps[i], &shortened);
         result = buf_span(&shortened);
     }
-    if (is_trace)
-        add_ends(result, bytes_max, out);
-    buf_release(&examined);
+    add_ends(result, bytes_max, out);
     buf_release(&shortened);
+}
+
+bool trace_shorten(struct span text, size_t bytes_max, struct buf *out) {
+    assert(bytes_max >= 1024);
+    struct buf examined = {.max = EXAMINED_BYTES_MAX}, unwrapped = {.max = SIZE_MAX};
+    if (text.n > EXAMINED_BYTES_MAX) {
+        add_ends(text, EXAMINED_BYTES_MAX, &examined);
+        text = buf_span(&examined);
+    }
+    struct trace trace;
+    const bool is_trace = trace_read_unwrapped(text, NULL, &unwrapped, &trace);
+    if (is_trace)
+        trace_shorten_plain(text.n > bytes_max ? trace.text : text, bytes_max, out);
+    buf_release(&examined);
+    buf_release(&unwrapped);
     return is_trace;
 }
 

@@ -5,21 +5,26 @@
 #include "base/encoding.h"
 #include "model/ascii.h"
 #include "model/stacktrace/frame_rules.h"
+#include "model/stacktrace/heading.h"
 #include "model/stacktrace/killed.h"
 #include "model/stacktrace/scan.h"
 
 struct parser {
     struct trace *trace;
     const struct json *rules;
+    bool is_legacy;
     size_t current;   /* the exception that receives frames */
     bool is_skipping; /* suppressed exceptions, or other goroutines */
     size_t skipped_indent;
     size_t frame_count; /* of the current exception, in Ruby and PHP */
+    bool is_in_message; /* Ruby: the last frame had a message, which may continue */
     /* Node.js: the members of an AggregateError */
     bool expects_member;
     size_t member_indent; /* 0 outside the list */
     /* Python */
     struct trace_frame outermost, handler, innermost;
+    struct span early_heading; /* Lambda prints the exception before its frames */
+    bool is_retry;             /* Celery's "raise self.retry()" wraps the handled exception */
     bool is_context;    /* "During handling ...": the previous exception need not be the cause */
     bool is_raise;      /* the innermost frame is a raise statement */
     bool is_main;       /* the trace reaches the top level of the program */
@@ -89,25 +94,6 @@ static void add_frame(struct trace_exception *x, const struct trace_frame *f, bo
 
 /* -- headings: "Type: message" ----------------------------------------------------------------- */
 
-static bool is_type_byte(uint8_t c) {
-    return is_word(c) || (c != 0 && strchr("._$\\`+<>", c) != NULL);
-}
-
-/* Returns the type at the start of a heading, or an empty span. Node.js and .NET may add a code to it, as
- * in "Error [ERR_X]: " and "SqlException (0x80131904): ". */
-static struct span heading_type(struct span line) {
-    size_t n = 0;
-    while (n < line.n && is_type_byte(line.p[n]))
-        n++;
-    const struct span rest = skip_bytes(line, n), code = before_word(rest, ":");
-    const bool has_code = (span_starts_with(code, " [") && ends_with(code, "]")) ||
-                          (span_starts_with(code, " (") && ends_with(code, ")"));
-    const bool is_heading = n > 0 && !is_digit(line.p[0]) &&
-                            (rest.n == 0 || span_equal_str(rest, ":") || has_code ||
-                             span_starts_with(rest, ": ") || span_starts_with(rest, " in /"));
-    return span_of(line.p, is_heading ? n : 0);
-}
-
 /* The message continues to the next empty line, or to `end`. */
 static struct span paragraph(const uint8_t *start, const uint8_t *end) {
     const struct span text = span_of(start, start < end ? (size_t)(end - start) : 0);
@@ -144,10 +130,18 @@ static int rate_heading(struct span *line) {
     if (remove_announcement(line))
         return 3;
     const struct span type = heading_type(*line);
-    if (ends_with(type, "Exception") || ends_with(type, "Error"))
+    if (heading_names_exception(type))
         return 2;
     return type.n > 1 && (contains(type, ".") ? type.n < line->n || !ends_with(type, ".")
                                               : is_upper(type.p[0]) && type.n + 1 < line->n);
+}
+
+/* A message ends where the log continues. */
+static struct span without_log_records(struct span message) {
+    struct span rest = after_word(message, "\n");
+    while (rest.n > 0 && !log_line_is_record(before_word(rest, "\n")))
+        (void)take_line(&rest);
+    return encoding_trim(span_of(message.p, message.n - rest.n));
 }
 
 /* -- the JVM, Node.js, .NET and PHP ------------------------------------------------------------ */
@@ -183,6 +177,8 @@ static bool is_sibling(struct span line) {
 
 /* Returns the exception that the line links to the chain, or NULL. */
 static struct trace_exception *read_link(struct parser *p, struct span line, size_t indent) {
+    if (!p->is_legacy && span_equal_str(line, "Original Stack Trace:")) /* Reactor */
+        p->is_skipping = false;
     if (p->is_skipping && (indent >= p->skipped_indent || p->trace->language == TRACE_DOTNET))
         return NULL;
     if (p->expects_member) {
@@ -200,7 +196,8 @@ static struct trace_exception *read_link(struct parser *p, struct span line, siz
         p->is_skipping = true;
         p->skipped_indent = indent;
     } else if (remove_prefix(&line, "Caused by: ") || remove_prefix(&line, "[cause]: ") ||
-               remove_prefix(&line, "cause: ") || remove_prefix(&line, "---> ")) {
+               remove_prefix(&line, "cause: ") || remove_prefix(&line, "---> ") ||
+               (!p->is_legacy && remove_prefix(&line, "caused by: "))) {
         return read_headings(p, add_cause(p), line);
     } else if (remove_prefix(&line, "Wrapped by: ") ||
                (p->trace->language == TRACE_PHP && remove_prefix(&line, "Next "))) {
@@ -211,9 +208,39 @@ static struct trace_exception *read_link(struct parser *p, struct span line, siz
     return NULL;
 }
 
+/* The search for the line that begins a trace, within one block of text. */
+struct heading_search {
+    int rating_min;
+    bool names_exception; /* the best line so far begins with an exception class */
+    bool is_prefixed;     /* its heading follows other text */
+    bool is_nested;       /* indented lines still belong to the previous exception */
+};
+
+/* True if the line is the best beginning so far. Then removes the text before its heading. */
+static bool offer_heading(const struct parser *p, struct heading_search *s, struct span *line,
+                          size_t indent) {
+    const int rating = indent == 0 ? rate_heading(line) : 0;
+    s->is_nested &= indent > 0 || line->n == 0;
+    /* After a heading, other exceptions are part of its message, unless a new log record names them. */
+    const bool is_open =
+        (!s->names_exception && (indent == 0 || !s->is_prefixed)) || log_line_is_record(*line);
+    const bool is_class = rating > 0 && contains(heading_type(*line), ".");
+    const bool may_have_prefix =
+        !p->is_legacy && !s->is_nested && !is_class && without_brackets(*line).n == line->n;
+    const struct span found = may_have_prefix ? heading_find(*line) : (struct span){0};
+    if (rating < s->rating_min && !(found.n > 0 && is_open) && !(s->is_prefixed && is_class))
+        return false;
+    s->is_prefixed = found.n > 0 && rating < 2;
+    s->names_exception = is_class || rating >= 2;
+    s->rating_min = rating == 3 ? 3 : 2;
+    if (found.n > 0)
+        *line = found;
+    return true;
+}
+
 static void read_exceptions(struct parser *p, struct span block, bool has_frames) {
     struct trace_exception *open = NULL; /* its message may continue */
-    int best = 1;
+    struct heading_search search = {.rating_min = 1, .is_nested = p->trace->count > 0};
     while (block.n > 0) {
         size_t indent;
         const uint8_t *start = block.p;
@@ -224,13 +251,14 @@ static void read_exceptions(struct parser *p, struct span block, bool has_frames
             open = NULL;
         }
         struct trace_exception *linked = read_link(p, line, indent);
-        const int rating = linked == NULL && indent == 0 && has_frames ? rate_heading(&line) : 0;
         if (linked != NULL) {
             open = linked;
-            best = 3;
-        } else if (rating >= best) {
+            search = (struct heading_search){.rating_min = 3, .names_exception = true};
+        } else if (has_frames && offer_heading(p, &search, &line, indent)) {
             open = read_headings(p, begin_trace(p), line);
-            best = rating == 3 ? 3 : 2;
+        } else if (open != NULL && !p->is_legacy && p->trace->language == TRACE_DOTNET &&
+                   contains(line, " ---> ")) { /* after a message of several lines */
+            open = read_headings(p, add_cause(p), after_word(line, " ---> "));
         }
     }
     if (has_frames)
@@ -259,9 +287,7 @@ static void read_node_uncaught(struct parser *p, struct span block) {
 /* PHP appends " in FILE:LINE" to each message. */
 static void remove_php_locations(struct trace *t) {
     for (struct trace_exception *x = t->chain; x < t->chain + t->count; x++) {
-        struct span last = {0};
-        for (struct span rest = x->message; (rest = after_word(rest, " in ")).n > 0;)
-            last = rest;
+        const struct span last = after_last_word(x->message, " in ");
         if (contains(last, ".php:"))
             x->message.n -= last.n + strlen(" in ");
         if (ends_with(x->message, " and defined"))
@@ -271,23 +297,55 @@ static void remove_php_locations(struct trace *t) {
 
 /* -- Python ------------------------------------------------------------------------------------ */
 
+/* Skips other output between the frames and their exception. */
+static struct span from_python_heading(struct span block) {
+    for (struct span rest = block; rest.n > 0; (void)take_line(&rest)) {
+        size_t indent;
+        const struct span line = trace_trim_line(before_word(rest, "\n"), &indent);
+        const struct span type = heading_type(line);
+        const bool is_expected = rest.p == block.p && type.n > 0 && !log_line_is_record(line) &&
+                                 (type.n < line.n || !is_lower(type.p[0]) || contains(type, "."));
+        if (is_expected || heading_names_exception(type))
+            return rest;
+    }
+    return skip_bytes(block, block.n);
+}
+
 /* An exception that was being handled is the cause only if the handler itself raised the next one. */
 static void end_python_frames(struct parser *p, struct span block) {
     struct trace *t = p->trace;
-    if (p->is_context && !(p->is_raise && is_same_function(&p->innermost, &p->handler))) {
+    if (p->is_context && !p->is_retry &&
+        !(p->is_raise && is_same_function(&p->innermost, &p->handler))) {
         t->chain[0] = t->chain[p->current];
         t->count = 1;
         p->current = 0;
     }
     block = before_word(block, "\n\"\"\""); /* a process pool quotes its worker's trace */
+    if (!p->is_legacy)
+        block = from_python_heading(block);
     size_t indent;
     struct span rest = block;
     struct trace_exception *x = current(p);
     read_heading(x, trace_trim_line(take_line(&rest), &indent));
     if (x->type.n == 0)
-        x->message.n = 0;
-    if (indent == 0)
+        read_heading(x, p->early_heading);
+    else if (indent == 0)
         extend_message(x, block.p + offset_of(block, "\nTraceback ("));
+}
+
+/* Returns the last heading in the block, or an empty span. */
+static struct span find_early_heading(struct span block) {
+    struct span heading = {0};
+    while (block.n > 0) {
+        const struct span line = log_line_message(encoding_trim(take_line(&block)));
+        const struct span found = heading_find(line), type = heading_type(line);
+        if (found.n > 0)
+            heading = before_word(found, " Traceback (");
+        else if (heading.n == 0 && type.n > 0 && is_upper(type.p[0]) &&
+                 !span_equal_str(type, "Traceback"))
+            heading = line;
+    }
+    return heading;
 }
 
 static void read_python(struct parser *p, struct span block, bool has_frames) {
@@ -303,6 +361,9 @@ static void read_python(struct parser *p, struct span block, bool has_frames) {
         p->is_skipping = p->is_after_main = true;
         return;
     }
+    if (!p->is_legacy)
+        p->early_heading = is_linked ? (struct span){0} : find_early_heading(block);
+    p->is_retry = false;
     p->handler = p->outermost;
     p->outermost = (struct trace_frame){0};
     if (contains(block, "- 1 -")) /* the first member of an exception group */
@@ -321,7 +382,8 @@ static void read_go(struct parser *p, struct span block) {
     bool is_new = false;
     while (block.n > 0) {
         const struct span line = encoding_trim(take_line(&block));
-        const bool is_panic = span_starts_with(line, "panic: ") || contains(line, "http: panic ");
+        const bool is_panic = span_starts_with(line, "panic: ") || contains(line, "http: panic ") ||
+                              (!p->is_legacy && contains(line, " panic: "));
         if (!is_new && (is_panic || span_starts_with(line, "fatal error: "))) {
             struct trace_exception *x = begin_trace(p);
             x->type = span_str(is_panic ? "panic" : "fatal error");
@@ -377,6 +439,22 @@ static void read_ruby(struct parser *p, struct span heading, bool follows_frame)
     }
 }
 
+/* A logger prints the exception on a line before the frames. Its class may be missing. */
+static void read_ruby_log(struct parser *p, struct span block) {
+    struct trace_exception found = {0};
+    bool is_cause = false;
+    while (block.n > 0) {
+        const struct span line = log_line_message(encoding_trim(take_line(&block)));
+        if (line.n == 0 || line.p[0] == '{')
+            continue;
+        is_cause |= span_starts_with(line, "Caused by");
+        if (!heading_read_ruby(line, &found.type, &found.message) && found.type.n == 0)
+            found.message = line;
+    }
+    if (found.type.n > 0 || p->trace->count == 0)
+        *(is_cause ? add_cause(p) : begin_trace(p)) = found;
+}
+
 /* -- the whole text ---------------------------------------------------------------------------- */
 
 static void read_block(struct parser *p, struct span block, bool has_frames) {
@@ -400,6 +478,8 @@ static void read_block(struct parser *p, struct span block, bool has_frames) {
     case TRACE_RUBY: /* other continuations are hints, such as "Did you mean?" */
         if (has_frames && p->frame_count == 1 && ends_with(current(p)->message, ":"))
             extend_message(current(p), block.p + block.n);
+        else if (has_frames && !p->is_legacy && !p->is_in_message)
+            read_ruby_log(p, block);
         break;
     case TRACE_NONE:
         break;
@@ -408,7 +488,8 @@ static void read_block(struct parser *p, struct span block, bool has_frames) {
 
 static void read_frame(struct parser *p, const struct trace_entry *e, bool follows_frame) {
     const enum trace_language language = p->trace->language;
-    if (language == TRACE_RUBY && e->annex.n > 0)
+    p->is_in_message = language == TRACE_RUBY && e->annex.n > 0;
+    if (p->is_in_message)
         read_ruby(p, e->annex, follows_frame);
     if (p->is_skipping)
         return;
@@ -429,6 +510,7 @@ static void read_frame(struct parser *p, const struct trace_entry *e, bool follo
         p->is_main |= span_equal_str(p->outermost.function, "<module>") ||
                       span_equal_str(p->outermost.function, "_run_module_as_main");
         p->is_raise = span_starts_with(e->frame.statement, "raise ");
+        p->is_retry |= !p->is_legacy && p->is_raise && contains(e->frame.statement, ".retry(");
     }
     add_frame(x, &e->frame, language == TRACE_PYTHON);
 }
@@ -440,13 +522,9 @@ static bool is_omission(struct span block) {
     return block.n == 0 && span_starts_with(line, "... ") && ends_with(line, " omitted");
 }
 
-bool trace_parse(struct span text, struct trace *ret) {
-    return trace_parse_with(text, NULL, ret);
-}
-
-bool trace_parse_with(struct span text, const struct json *rules, struct trace *ret) {
-    struct parser p = {.trace = ret, .rules = rules};
-    struct trace_scanner s = {.rest = text};
+bool trace_read_chain(struct trace_scanner s, const struct json *rules, struct trace *ret) {
+    struct parser p = {.trace = ret, .rules = rules, .is_legacy = s.is_legacy};
+    const struct span text = ret->text = s.rest;
     struct span block = span_of(text.p, 0);
     ret->count = 0;
     if (ends_with(text, TRACE_KILLED_NOTE))
@@ -470,7 +548,24 @@ bool trace_parse_with(struct span text, const struct json *rules, struct trace *
         read_node_uncaught(&p, block);
     if (ret->language == TRACE_PHP)
         remove_php_locations(ret);
+    for (size_t i = 0; i < ret->count && ret->language == TRACE_PYTHON && !s.is_legacy; i++)
+        ret->chain[i].message = without_log_records(ret->chain[i].message);
     return ret->count > 0;
+}
+
+bool trace_parse_dotnet_headings(struct span text, struct trace *ret) {
+    struct parser p = {.trace = ret};
+    ret->language = TRACE_DOTNET;
+    ret->count = 0;
+    ret->text = before_word(text, "\n   at ");
+    read_exceptions(&p, ret->text, true);
+    return ret->count > 0;
+}
+
+/* An asyncio timeout cancels its task, so the cancellation is an effect although it comes first. */
+const struct trace_exception *trace_root(const struct trace *t) {
+    return &t->chain[t->count > 1 &&
+                     span_equal_str(t->chain[0].type, "asyncio.exceptions.CancelledError")];
 }
 
 const struct trace_frame *trace_culprit(const struct trace *t) {

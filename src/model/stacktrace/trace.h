@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/limits.h"
 
 #define TRACE_CHAIN_MAX 8  /* a longer chain loses exceptions from its middle */
 #define TRACE_FRAMES_MAX 5 /* per exception and list */
@@ -27,7 +28,7 @@ struct trace_frame {
     struct span function, file; /* either may be empty */
     struct span archive;        /* the JAR file that a JVM logger has added */
     struct span statement;      /* the source line that Python prints */
-    uint32_t line;              /* 0 if unknown */
+    uint32_t line, column;      /* 0 if unknown */
     enum frame_origin origin;
 };
 
@@ -48,17 +49,39 @@ struct trace {
     enum trace_language language;
     struct trace_exception chain[TRACE_CHAIN_MAX]; /* the root cause, then its wrappers */
     size_t count;
+    struct span text; /* the input, without a logger's wrapping */
+    uint8_t storage[LIMIT_DETAIL];
 };
 
 /* Reads the last trace in `text`, which may also contain log lines. Returns false if there is none. The
- * result points into the text. */
+ * result points into the text, or into itself if a logger had wrapped the trace. */
 bool trace_parse(struct span text, struct trace *ret);
 /* The same with a queue's rules for the origin of frames (frame_rules.h). */
 struct json;
 bool trace_parse_with(struct span text, const struct json *rules, struct trace *ret);
+/* The same as release 0.4 read it, to find the cause groups that it made. */
+bool trace_parse_legacy(struct span text, const struct json *rules, struct trace *ret);
+/* Reads only the types and messages of the first .NET exception in `text`, which needs no frames. The
+ * result points into the text. */
+bool trace_parse_dotnet_headings(struct span text, struct trace *ret);
 
+/* Returns the exception that names the failure. `t` is not empty. */
+const struct trace_exception *trace_root(const struct trace *t);
 /* Returns the innermost application frame of the chain, or NULL. */
 const struct trace_frame *trace_culprit(const struct trace *t);
+
+enum trace_block_kind { TRACE_BLOCK_TEXT, TRACE_BLOCK_APPLICATION, TRACE_BLOCK_LIBRARY };
+
+/* Consecutive lines of one kind. Runtime frames count as library frames. */
+struct trace_block {
+    enum trace_block_kind kind;
+    struct span text;
+    size_t frames;
+};
+
+/* Divides a parsed trace for display. The blocks add up to `t->text`. */
+void trace_each_block(const struct trace *t, const struct json *rules,
+                      void (*visit)(void *ctx, const struct trace_block *block), void *ctx);
 
 /* If `text` contains a trace, appends at most `bytes_max` (1 KiB or more) of it and returns true. Until it
  * fits, it loses library frames, then outer application frames, then the middle of long texts. Every

@@ -48,7 +48,7 @@ export async function libraryFramesAreFolded(ui, api) {
     ['python', /^json.decoder.JSONDecodeError: Expecting/, /in fetch_rate return requests/, /models.py|decoder.py|_base.py|raw_decode/],
     ['spring', /^java.lang.NullPointerException: Cannot/, /TaxTable.rateOf/, /at (org.springframework|java.base)|CGLIB/],
     ['node', /^TypeError: Cannot read/, /at formatZip/, /p-limit|node:events/],
-    ['go', /^Timeout: no answer/, /UnmarshalJSON.* \/app\/main.go:4/, /debug.Stack|panic.go|decodeState/],
+    ['go', /^panic: runtime error/, /UnmarshalJSON.* \/app\/main.go:4/, /debug.Stack|panic.go|decodeState/],
   ]) {
     const { cause } = await api.deadLetters(language, 1, {}, { detail: trace(language) });
     await ui.open(`cause/${cause}`);
@@ -59,6 +59,22 @@ export async function libraryFramesAreFolded(ui, api) {
     await ui.sees(library, '.stack');
     await ui.press('Raw');
     assert.equal(await ui.page.locator('.stack').textContent(), trace(language));
+  }
+}
+
+export async function theRootCauseIsThatOfTheTitle(ui, api) {
+  const raised = (name, error) => `Traceback (most recent call last):\n  File "/app/a.py", line 7, in ${name}\n    work()\n${error}\n`;
+  const root = raised('pay', 'ValueError: bad');
+  const group = raised('run', 'ExceptionGroup: all (1 sub-exception)');
+  for (const [queue, detail] of Object.entries({
+    handled: `${raised('get', 'KeyError: 1')}\nDuring handling of the above exception, another exception occurred:\n\n${root}`,
+    group: `${group.replace(/^(?=.)/gm, '  | ')}  +-+---- 1 ----\n${root.replace(/^(?=.)/gm, '    | ')}`,
+    logged: JSON.stringify({ exc_info: root }),
+  })) {
+    const { cause } = await api.deadLetters(queue, 1, {}, { detail });
+    await ui.open(`cause/${cause}`);
+    await ui.sees(/^ValueError: bad$/, '.root-cause');
+    await ui.sees(/Culprit pay \(a.py\), line 7/);
   }
 }
 

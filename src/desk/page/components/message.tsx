@@ -62,7 +62,7 @@ function AttemptEvent({ attempt, previous }: { attempt: Attempt; previous?: Atte
       {detail && (
         <details>
           <summary>Stack trace</summary>
-          <StackTrace text={detail} />
+          <StackTrace attempt={attempt} />
         </details>
       )}
     </Event>

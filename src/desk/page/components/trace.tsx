@@ -1,14 +1,14 @@
 // Shows a stack trace with the application's frames highlighted and all others folded.
-import { useMemo, useState } from 'react';
+import { useState } from 'react';
+import type { Attempt, Schema } from '../api/types';
 import { count } from '../lib/format';
-import { splitTrace, type TraceBlock } from '../lib/trace';
 import { Card } from './basics';
 import { CopyButton } from './code';
 
 /** Python underlines the failing expression, which is misplaced once a line wraps. */
 const CARETS = /^ +[~^]+\n/gm;
 
-function LibraryFrames({ text, frames }: TraceBlock) {
+function LibraryFrames({ text, frames }: Schema['Trace']['blocks'][number]) {
   const [isOpen, setOpen] = useState(false);
   return (
     <>
@@ -20,8 +20,8 @@ function LibraryFrames({ text, frames }: TraceBlock) {
   );
 }
 
-export function StackTrace({ text }: { text: string }) {
-  const blocks = useMemo(() => splitTrace(text), [text]);
+export function StackTrace({ attempt }: { attempt: Attempt }) {
+  const blocks = attempt.trace?.blocks ?? [{ kind: 'text', text: attempt.detail ?? '', frames: 0 }];
   const hasApplication = blocks.some(({ kind }) => kind === 'application');
   return (
     <pre className="stack" tabIndex={0}>
@@ -33,7 +33,8 @@ export function StackTrace({ text }: { text: string }) {
   );
 }
 
-export function TraceCard({ text }: { text: string }) {
+export function TraceCard({ attempt }: { attempt: Attempt }) {
+  const text = attempt.detail ?? '';
   const [isRaw, setRaw] = useState(false);
   const controls = (
     <>
@@ -50,7 +51,7 @@ export function TraceCard({ text }: { text: string }) {
           {text}
         </pre>
       ) : (
-        <StackTrace text={text} />
+        <StackTrace attempt={attempt} />
       )}
     </Card>
   );

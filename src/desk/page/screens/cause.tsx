@@ -20,7 +20,6 @@ import { ResolveDialog } from '../dialogs/resolve';
 import { findFacets, type Facet } from '../lib/facets';
 import { term } from '../lib/filter';
 import { count, duration, number, percent, secondsSince } from '../lib/format';
-import { rootCause } from '../lib/trace';
 import { href, type Route } from '../state/route';
 import { readableBy } from '../state/session';
 
@@ -37,8 +36,9 @@ async function loadLetters(q: string, cursor: string | undefined, task: Task) {
     getText('/dead', { q, limit: FACET_LETTERS, preview: FACET_BYTES }),
   ]);
   const newest = (JSON.parse(sample) as Reply<'/dead'>).letters.at(0);
-  const history = newest && (await optional(get('/queues/{queue}/messages/{id}/attempts', { queue: homeQueue(newest), id: newest.id })));
-  return { ...page, newest, stack: history?.attempts.findLast(({ event }) => event === 'failed')?.detail, facets: findFacets(sample) };
+  const history =
+    newest && (await optional(get('/queues/{queue}/messages/{id}/attempts', { queue: homeQueue(newest), id: newest.id, traces: 'yes' })));
+  return { ...page, newest, failure: history?.attempts.findLast(({ event }) => event === 'failed'), facets: findFacets(sample) };
 }
 
 /** The unfinished redrives that cover the cause: by their filter, or because they hold one of its letters. */
@@ -83,15 +83,21 @@ function Summary({ group }: { group: Group }) {
   );
 }
 
-function RootCause({ group, letter, stack }: { group: Group; letter?: Schema['Message']; stack?: string | null }) {
+function describeFrame({ function: name, file, line }: NonNullable<Schema['Trace']['culprit']>) {
+  const base = file.replace(/.*[\\/]/, '');
+  return (name && base ? `${name} (${base})` : name || base) + (line ? `, line ${line}` : '');
+}
+
+function RootCause({ group, letter, trace }: { group: Group; letter?: Schema['Message']; trace?: Schema['Trace'] }) {
   const reported = letter && ([letter.error_class, letter.last_error].filter(Boolean).join(': ') || REASONS[group.reason]);
-  const root = rootCause(stack ?? '') ?? reported;
-  if (!root && !group.culprit) return null;
+  const root = trace?.root_class ? [trace.root_class, trace.root_message].filter(Boolean).join(': ') : reported;
+  const culprit = trace?.culprit ? describeFrame(trace.culprit) : group.culprit;
+  if (!root && !culprit) return null;
   return (
     <Card title="Root cause" aside={root && <small>Of the newest dead letter</small>}>
       {root && <p className="root-cause">{root}</p>}
       <Facts>
-        <Fact label="Culprit">{group.culprit && <code>{group.culprit}</code>}</Fact>
+        <Fact label="Culprit">{culprit && <code>{culprit}</code>}</Fact>
         <Fact label="Reported">{root !== reported && reported}</Fact>
       </Facts>
     </Card>
@@ -198,12 +204,12 @@ function View({ filter, group, queue, page, comparison, jobs }: Loaded<typeof lo
           <b>Note:</b> {group.note}
         </Notice>
       )}
-      <RootCause group={group} letter={page?.newest} stack={page?.stack} />
+      <RootCause group={group} letter={page?.newest} trace={page?.failure?.trace} />
       {comparison && comparison.letters > 0 && (
         <Differences comparison={comparison} queue={group.source_queue ?? group.queue} filter={filter} />
       )}
       {!hasBaseline && facets}
-      {page?.stack && <TraceCard text={page.stack} />}
+      {page?.failure?.detail && <TraceCard attempt={page.failure} />}
       {hasBaseline && facets}
       <Frequency group={group} />
       <Card title="Dead letters" aside={page && <a href={href('letters', '', { q: filter })}>Filter or export</a>}>
