@@ -1,5 +1,6 @@
-"""Empty jobs per second: the Python library on Nixie beside Celery on RabbitMQ. bench/README.md describes the method."""
+"""Empty jobs per second: the Python library on Nixie beside Celery on RabbitMQ, and beside its last release."""
 import contextlib
+import functools
 import os
 import pathlib
 import re
@@ -10,7 +11,7 @@ import sys
 import tempfile
 import threading
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NamedTuple
 
 from amqp import Rabbit
 from harness import Nixie, Table, Trouble, count, note, pairs, spread
@@ -30,14 +31,18 @@ MARKS = (jobs // 5, jobs - 1)
 
 def job(number):
     if number in MARKS:
-        os.write(1, f"mark {time.monotonic()}\\n".encode())
+        os.write(1, f"mark {time.monotonic()} {time.process_time()}\\n".encode())
 """
 NIXIE = """
 import nixie
 client, queue = nixie.Client(address), f"jobs-{os.getpid()}"
 for start in range(0, jobs, 1000):
     client.enqueue_batch(queue, [str(number) for number in range(start, min(start + 1000, jobs))])
-nixie.Worker(queue, lambda message: job(message.json()), concurrency=concurrency, client=client).run()
+def function(message):
+    job(message.json())
+async def coroutine(message):
+    job(message.json())
+nixie.Worker(queue, HANDLER, concurrency=concurrency, client=client).run()
 """
 CELERY = """
 import celery
@@ -53,7 +58,12 @@ app.worker_main(["--quiet", "worker", f"--concurrency={concurrency}", "--without
 """
 
 
-def measure(settings: Any, source: str, packages: pathlib.Path, address: str, concurrency: int, jobs: int) -> float:
+class Result(NamedTuple):
+    rate: float
+    cpu_us: float  # per job; only valid for a worker with one process
+
+
+def measure(settings: Any, source: str, packages: pathlib.Path, address: str, concurrency: int, jobs: int) -> Result:
     command = [sys.executable, "-c", COMMON + source, address, str(concurrency), str(jobs)]
     env = {"PATH": os.environ["PATH"], "PYTHONPATH": str(packages), "C_FORCE_ROOT": "1"}
     with tempfile.TemporaryFile("w+") as errors, subprocess.Popen(
@@ -69,9 +79,10 @@ def measure(settings: Any, source: str, packages: pathlib.Path, address: str, co
         try:
             for line in process.stdout or ():
                 if line.startswith("mark "):
-                    marks.append(float(line.split()[1]))
+                    marks.append([float(word) for word in line.split()[1:]])
                 if len(marks) == 2:
-                    return (jobs - 1 - jobs // 5) / abs(marks[1] - marks[0])
+                    elapsed, cpu = (abs(last - first) / (jobs - 1 - jobs // 5) for first, last in zip(*marks, strict=True))
+                    return Result(1 / elapsed, cpu * 1e6)
         finally:
             watchdog.cancel()
             kill()
@@ -87,11 +98,11 @@ def point_python(settings: Any, table: Table) -> None:
     version = re.findall(r"^celery==(.*)", (pinned / "requirements.txt").read_text(), re.MULTILINE)[0]
     with Nixie(settings) as nixie, Rabbit(settings) as rabbit:
         def runner(source: str, packages: pathlib.Path, address: str, concurrency: int, jobs: int) -> Callable[[], float]:
-            return lambda: measure(settings, source, packages, address, concurrency, settings.scaled(jobs))
+            return lambda: measure(settings, source, packages, address, concurrency, settings.scaled(jobs)).rate
 
         for concurrency, kind, prefetch in ROWS:
             name = f"concurrency {concurrency}, {kind} queue, prefetch {prefetch}"
-            ours, peers = pairs(settings, runner(NIXIE, ROOT / "clients/python", nixie.address, concurrency, 15000),
+            ours, peers = pairs(settings, runner(NIXIE.replace("HANDLER", "function"), ROOT / "clients/python", nixie.address, concurrency, 15000),
                                 runner(CELERY.replace("QUEUE_TYPE", kind).replace("PREFETCH", str(prefetch)), pinned / "build",
                                        f"amqp://127.0.0.1:{rabbit.server.amqp_port}", concurrency, 5000))
             note(f"{name}: Nixie {spread(ours, '{:,.0f}')}, Celery {spread(peers, '{:,.0f}')}")
@@ -99,3 +110,17 @@ def point_python(settings: Any, table: Table) -> None:
             target = (f">= 2 x Celery {version}", statistics.median(ratios) >= 2) if kind == "quorum" else ("", None)
             table.add("python", f"empty jobs, {name}", f"{count(statistics.median(ours))}/s",
                       f"{count(statistics.median(peers))}/s", spread(ratios), *target)
+
+
+def point_python_release(settings: Any, table: Table) -> None:
+    release = pathlib.Path(subprocess.check_output([ROOT / "scripts/released"], text=True).strip())
+    with Nixie(settings) as nixie:
+        for handler, concurrency in ("function", 8), ("coroutine", 100):
+            ours, released = pairs(settings, *(functools.partial(measure, settings, NIXIE.replace("HANDLER", handler), tree / "clients/python",
+                                                                 nixie.address, concurrency, settings.scaled(15000)) for tree in (ROOT, release)))
+            for field, unit in ("rate", "jobs/s"), ("cpu_us", "µs of CPU per job"):
+                new, old = ([getattr(result, field) for result in results] for results in (ours, released))
+                ratios = [a / b for a, b in zip(new, old, strict=True)]
+                target = (">= 0.95 x the release", statistics.median(ratios) >= 0.95) if field == "rate" else ("", None)
+                table.add("python-release", f"{handler}, concurrency {concurrency}, {unit}", count(statistics.median(new)),
+                          count(statistics.median(old)), spread(ratios), *target)
