@@ -14,9 +14,8 @@ static void visit_consumers(const struct channel *c, const struct connection_inf
             .prefetch = k->base.credit.limit,
             .priority = k->base.priority,
             .ack_timeout_ms =
-                c->session->has_no_ack_timeout
-                    ? 0
-                    : consumers_ack_timeout_ms(c->session->amqp->service->consumers, k->base.queue),
+                consumers_ack_timeout_ms(c->session->amqp->service->consumers, k->base.queue,
+                                         c->session->has_no_ack_timeout),
             .requires_ack = !k->base.is_presettled,
             .is_exclusive = k->base.is_exclusive,
             .is_active = consumer_is_active(&k->base),

@@ -56,7 +56,8 @@ static void count_time(struct amqp *a, int64_t now) {
 /* Of the channel's oldest delivery. */
 static int64_t ack_timeout_ms(const struct amqp *a, const struct channel *c) {
     const struct delivery *d = unsettled_oldest(&c->unacked);
-    return d != NULL ? consumers_ack_timeout_ms(a->service->consumers, d->source->name)
+    return d != NULL ? consumers_ack_timeout_ms(a->service->consumers, d->source->name,
+                                                c->session->has_no_ack_timeout)
                      : a->config.ack_timeout_ms;
 }
 

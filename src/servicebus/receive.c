@@ -65,7 +65,7 @@ static void on_ack_timer(struct loop_timer *t) {
     const struct delivery *oldest = unsettled_oldest(&l->unsettled);
     if (oldest == NULL)
         return;
-    int64_t timeout_ms = consumers_ack_timeout_ms(s->consumers, l->entity.name);
+    int64_t timeout_ms = consumers_ack_timeout_ms(s->consumers, l->entity.name, false);
     int64_t min_age_ms = ((int64_t)seconds_now(l) - oldest->given_s - 1) * 1000;
     bool has_unread_input = l->connection->stall.link != NULL;
     if (timeout_ms == 0 || min_age_ms < timeout_ms || has_unread_input) {

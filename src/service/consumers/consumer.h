@@ -159,8 +159,8 @@ unsigned consumers_count(const struct consumers *all, struct span queue);
 /* The group to which the queue is exclusive, or NULL. */
 const struct consumer_group *consumers_owner(const struct consumers *all, struct span queue);
 /* The time to settle a delivery that has no lease: the queue's, or else the server's, capped by the queue's time limit.
- * 0 means no limit. */
-int64_t consumers_ack_timeout_ms(const struct consumers *all, struct span queue);
+ * 0 means no limit. If the consumer has waived the timeout, only the time limit applies. */
+int64_t consumers_ack_timeout_ms(const struct consumers *all, struct span queue, bool is_waived);
 /* Restarts the queue's idle time. */
 void consumers_touch(struct consumers *all, struct span queue);
 /* Applies a deletion or a change of settings now. Otherwise the next consumers_serve does. */

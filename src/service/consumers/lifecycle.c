@@ -277,7 +277,7 @@ void consumers_reap(struct consumers *all, struct span queue) {
 
 /* -- settings --------------------------------------------------------------------------------- */
 
-int64_t consumers_ack_timeout_ms(const struct consumers *all, struct span queue) {
+int64_t consumers_ack_timeout_ms(const struct consumers *all, struct span queue, bool is_waived) {
     struct queue_amqp_view v;
     bool has_own = engine_queue_amqp(all->service->engine, queue, &v) == OK &&
                    v.effective.consumer_timeout_ms >= 0;
@@ -286,7 +286,8 @@ int64_t consumers_ack_timeout_ms(const struct consumers *all, struct span queue)
     const int64_t max_ms = engine_queue_brief(all->service->engine, queue, &q) == OK
                                ? effective_lease_total_ms(q.effective)
                                : 0;
-    return max_ms > 0 && (timeout_ms == 0 || timeout_ms > max_ms) ? max_ms : timeout_ms;
+    return is_waived || timeout_ms == 0 || (max_ms > 0 && timeout_ms > max_ms) ? max_ms
+                                                                               : timeout_ms;
 }
 
 void consumers_set_ack_timeout(struct consumers *all, int64_t timeout_ms) {
