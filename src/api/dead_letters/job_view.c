@@ -142,6 +142,11 @@ void view_warnings(const struct job_view *j, struct json_writer *w) {
                 (int)v->name.n, (const char *)v->name.p, some, number_grouped(v->count).text, n, p);
     }
     put_broker_warnings(j, w);
+    if (warnings->has_chord_member)
+        put_warning(
+            w, "chord",
+            "if the Celery chord of a task has already failed, its callback runs only with Nixie's hook "
+            "and the Redis result backend: otherwise start the callback yourself");
     if (warnings->may_have_copies)
         put_warning(
             w, "possible_duplicate",

@@ -53,7 +53,7 @@ static bool is_plan_only(const struct json *warning) {
     struct span code = reply_text(warning, "code");
     return span_equal_str(code, "broker") || span_equal_str(code, "broker_note") ||
            span_equal_str(code, "unsendable") || span_equal_str(code, "possible_duplicate") ||
-           span_equal_str(code, "temporary_queue");
+           span_equal_str(code, "temporary_queue") || span_equal_str(code, "chord");
 }
 
 static void copy_escaped(struct span raw, char ret[static WARNING_SIZE]) {

@@ -332,6 +332,7 @@ struct job_warnings {
     uint64_t at_limit;        /* of the letters: skipped unless forced */
     uint64_t resent;          /* as in struct job_sending */
     bool may_have_copies;     /* a plan: see error_queue_may_have_copy */
+    bool has_chord_member;    /* a plan */
 };
 
 struct job_version {

@@ -2,8 +2,10 @@
 #include "engine/jobs/jobs.h"
 
 #include "base/mem.h"
+#include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/error_queue.h"
 #include "engine/jobs/pacing.h"
+#include "model/dialect/workflow.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -30,6 +32,21 @@ static void check_for_copies(struct job_plan *p, const struct slot *s, const str
     p->found.job.warnings.may_have_copies |= error_queue_may_have_copy(p->selection.engine, s);
 }
 
+/* A cause group's letters are read only while they are Celery tasks. */
+static void check_for_chord(struct job_plan *p, const struct slot *s, const struct letter *l) {
+    struct engine *e = p->selection.engine;
+    bool *lacks_celery = &p->lacks_celery[l->group % (2 * LIMIT_GROUPS)];
+    if (*lacks_celery || p->found.job.warnings.has_chord_member)
+        return;
+    struct record_message m;
+    read_message_but(e, s, DEADLINE_PAYLOAD_MAX, &e->message, &m);
+    p->walk.reads++;
+    p->walk.read_bytes += e->message.n;
+    const enum celery_kind kind = celery_kind_of(message_headers(e, &m), m.payload);
+    *lacks_celery = kind == CELERY_NONE;
+    p->found.job.warnings.has_chord_member = kind == CELERY_CHORD_MEMBER;
+}
+
 static void plan_resend(struct job_plan *p, const struct slot *s, const struct letter *l) {
     struct engine *e = p->selection.engine;
     struct resend_request request = resend_request_of_job(e, &p->image);
@@ -42,6 +59,7 @@ static void plan_resend(struct job_plan *p, const struct slot *s, const struct l
         add_destination(p, p->resend.to->number);
         check_for_copies(p, s, l);
     }
+    check_for_chord(p, s, l);
     p->walk.reads += p->resend.was_costly ? READS_PER_ENCODING : p->resend.read_bytes > 0;
     p->walk.read_bytes += p->resend.read_bytes;
 }
@@ -159,6 +177,7 @@ bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
     ret->job = view_of_job(e, now, r);
     view_destinations(e, now, p, ret);
     ret->job.warnings.may_have_copies = p->found.job.warnings.may_have_copies;
+    ret->job.warnings.has_chord_member = p->found.job.warnings.has_chord_member;
     ret->job.warnings.refusal = p->refusal;
     ret->targets = p->targets.first ? &p->targets : NULL;
     return true;

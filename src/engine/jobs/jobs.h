@@ -62,6 +62,7 @@ struct job_plan {
     size_t destination_count;
     struct resend_plan resend;
     bool is_sampled[2 * LIMIT_GROUPS]; /* by group */
+    bool lacks_celery[2 * LIMIT_GROUPS];
     uint8_t versions[GROUP_VERSIONS_STORED][LIMIT_WORKER];
 };
 
