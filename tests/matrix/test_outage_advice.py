@@ -24,6 +24,17 @@ class Republishing(Rejecting):
             self.ack(queue, delivery)
 
 
+class RepublishingSqs(Sqs):
+    def fail(self, queue, delivery):
+        self.send(queue, delivery.body, headers={"retries": delivery.headers.get("retries", 0) + 1})
+        self.ack(queue, delivery)
+
+
+class DeadLettering(ServiceBus):
+    def fail(self, _queue, delivery):
+        delivery.receipt.dead_letter()
+
+
 class SilentSqs(Sqs):
     def fail(self, _queue, _delivery):
         """The visibility timeout ends the attempt."""
@@ -38,6 +49,11 @@ def with_retry_rejected(node, queue, storage):
     node.cli("queues", queue, "--set=retry_rejected=true")
 
 
+def sqs_with_retry_rejected(node, queue, storage):
+    places.redrive_policy(node, queue, storage)
+    node.cli("queues", queue, "--set=retry_rejected=true")
+
+
 def servicebus(node, queue, _storage):
     node.call("PUT", f"/queues/{queue}", {"protocols": {"servicebus": {}}, "backoff": {"kind": "fixed", "base_seconds": 0}})
 
@@ -49,7 +65,8 @@ def advice(node, queue):
 
 @pytest.mark.parametrize("consumer, create", [
     (Http, places.in_place), (Rejecting, classic), (Republishing, classic), (Amqp, places.exchange), (Rejecting, with_retry_rejected),
-    (Sqs, places.redrive_policy), (SilentSqs, places.redrive_policy), (PubSub, places.dead_letter_topic), (ServiceBus, servicebus)])
+    (Sqs, places.redrive_policy), (SilentSqs, places.redrive_policy), (PubSub, places.dead_letter_topic), (ServiceBus, servicebus),
+    (DeadLettering, with_retry_rejected), (RepublishingSqs, sqs_with_retry_rejected)])
 def test_following_the_advice_saves_the_messages(node, consumer, create):
     def new_queue():
         name = f"outage-{next(numbers)}"
@@ -64,10 +81,11 @@ def test_following_the_advice_saves_the_messages(node, consumer, create):
         assert advice(node, queue) == []
         node.call("POST", f"/queues/{queue}/messages", [{"payload": str(n)} for n in range(MESSAGES)])
         for _ in range(14):
-            while deliveries := list(iter(lambda queue=queue: worker.receive(queue), None)):
-                for delivery in deliveries:
+            for _attempt in range(3):
+                for delivery in list(iter(lambda queue=queue: worker.receive(queue), None)):
                     worker.fail(queue, delivery)
             node.advance(60)
+        assert node.call("GET", f"/queues/{queue}")["breaker"] or "breaker" not in str(option)
         done = []
         for _ in range(4):
             node.advance(60)
