@@ -13,19 +13,41 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Any
 
-from celery import signals, states  # type: ignore[import]
-from celery.exceptions import Reject, TimeLimitExceeded, WorkerLostError  # type: ignore[import]
+from celery import bootsteps, signals, states  # type: ignore[import]
+from celery.app.annotations import resolve_all  # type: ignore[import]
+from celery.exceptions import Reject, TaskPredicate, TimeLimitExceeded, WorkerLostError  # type: ignore[import]
 
+from ._celery_chords import prepare_rerun
+from ._celery_redelivery import RedeliveryGuard
 from ._reporter import Reporter
 
 log = logging.getLogger("nixie")
 
+LATE_ACK_OPTIONS = {"acks_late": True, "acks_on_failure_or_timeout": False}
+
 
 def install(app: Any, dead_letters: bool, reporter: Reporter) -> None:
     if dead_letters:
-        if app.finalized:
-            raise RuntimeError("call nixie.hooks.celery before the app's tasks are used: they have already read their settings")
-        app.conf.update(task_acks_late=True, task_acks_on_failure_or_timeout=False)
+        acknowledge_late(app)
+
+    class Hook(bootsteps.Step):  # type: ignore[misc]
+        def __init__(self, consumer: Any, **_: Any) -> None:
+            """Runs before the pool forks, so that all processes report under the name of the worker's connection."""
+            nonlocal reporter
+            properties: dict[str, Any] = reporter._amqp_properties() | {"x-nixie-no-ack-timeout": dead_letters}
+            properties |= app.conf.broker_transport_options.get("client_properties") or {}
+            reporter = reporter._renamed(properties["connection_name"])
+            set_client_properties(consumer, properties)
+            if dead_letters:
+                RedeliveryGuard(consumer).install()
+
+    def is_expected(task: Any, error_type: type) -> bool:
+        throws: Any = task.throws if isinstance(task.throws, type) else tuple(task.throws or ())
+        return dead_letters and issubclass(error_type, throws) and not issubclass(error_type, TaskPredicate)
+
+    def on_prerun(task: Any, **_: Any) -> None:
+        if task.app is app and not task.request.is_eager:
+            prepare_rerun(task)
 
     def report(task_id: str, request: Mapping[str, Any], error: BaseException, **overrides: str) -> None:
         for queue in possible_queues(app, request):
@@ -34,7 +56,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter) -> None:
     def on_postrun(task_id: str, task: Any, state: str | None, retval: Any, **_: Any) -> None:
         if task.app is app and not task.request.is_eager and state in (states.FAILURE, states.REJECTED):
             error = unwrap(retval)
-            if isinstance(error, BaseException):
+            if isinstance(error, BaseException) and not is_expected(task, type(retval)):
                 report(task_id, vars(task.request), error)
 
     def on_pool_failure(request: Any, error: Any) -> None:
@@ -53,6 +75,8 @@ def install(app: Any, dead_letters: bool, reporter: Reporter) -> None:
         def on_failure(info: Any, *args: Any, **kwargs: Any) -> Any:
             if not kwargs.get("return_ok"):  # otherwise the task raised the exception itself
                 on_pool_failure(request, unwrap(info.exception))
+            elif is_expected(request.task, info.type):
+                request.acknowledge()
             return original_on_failure(info, *args, **kwargs)
 
         def on_timeout(soft: bool, timeout: float) -> Any:
@@ -63,7 +87,9 @@ def install(app: Any, dead_letters: bool, reporter: Reporter) -> None:
         if request.app is app:
             request.on_failure, request.on_timeout = on_failure, on_timeout
 
+    app.steps["consumer"].add(Hook)
     # Celery logs and ignores the exceptions of receivers.
+    signals.task_prerun.connect(on_prerun, weak=False, dispatch_uid=f"nixie-{id(app)}")
     signals.task_postrun.connect(on_postrun, weak=False, dispatch_uid=f"nixie-{id(app)}")
     signals.task_received.connect(on_received, weak=False, dispatch_uid=f"nixie-{id(app)}")
 
@@ -76,8 +102,31 @@ def task_trace(task: Any, error: BaseException) -> str:
     """The parent's frames are the same for all tasks. A frame for the task's definition gives each task its own cause."""
     code = getattr(inspect.unwrap(task.run), "__code__", None)
     file, line = (code.co_filename, code.co_firstlineno) if code else ("", 0)
-    exception = "".join(traceback.format_exception_only(error))
+    exception = "".join(traceback.format_exception_only(type(error), error))
     return f'Traceback (most recent call last):\n  File "{file}", line {line}, in {task.name}\n{exception}'
+
+
+def acknowledge_late(app: Any) -> None:
+    """A task that is already bound has copied the settings into its class, after the options of its own."""
+    app.conf.update({f"task_{name}": value for name, value in LATE_ACK_OPTIONS.items()})
+    for task in app.tasks.values() if app.finalized else ():
+        annotated = {name for annotation in resolve_all(app.annotations, task) for name in annotation}
+        for name in *LATE_ACK_OPTIONS, "acks_on_failure", "acks_on_timeout":
+            attributes: list[str] = next((list(vars(base)) for base in type(task).__mro__ if name in vars(base)), [])
+            if "__bound__" in attributes and attributes.index(name) > attributes.index("__bound__") and name not in annotated:
+                value = app.conf.get(f"task_{name}")
+                setattr(type(task), name, task.acks_on_failure_or_timeout if value is None else value)
+
+
+def set_client_properties(consumer: Any, properties: Mapping[str, Any]) -> None:
+    ensure_connected = consumer.ensure_connected
+
+    def connect(connection: Any) -> Any:
+        if connection.transport.driver_name == "py-amqp":
+            connection.transport_options = {**connection.transport_options, "client_properties": properties}
+        return ensure_connected(connection)
+
+    consumer.ensure_connected = connect
 
 
 def acks_on_timeout(task: Any) -> bool:

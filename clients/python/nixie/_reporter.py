@@ -1,12 +1,13 @@
 """Reports the exceptions of workers that receive their messages over another protocol."""
 import contextlib
+import copy
 import logging
 import os
 import threading
 import time
 from collections.abc import Callable, Mapping
 from queue import Full, Queue
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ._client import Client
 from ._errors import ApiError, describe
@@ -17,6 +18,7 @@ log = logging.getLogger("nixie")
 
 BACKLOG_MAX = 256
 LATE_SECONDS = 1
+SOLE_DELIVERY: dict[str, object] = {"sole_delivery": True}
 
 # Returns a message's queue, and the members of a report that identify it. It is a function so that its errors are caught too.
 Locator = Callable[[], tuple[str, Mapping[str, object]]]
@@ -56,6 +58,8 @@ class Sender:
 
     def send(self, report: Report) -> None:
         should_wait = self._is_prompt and self._timeout > 0
+        if report.keys == SOLE_DELIVERY and not should_wait:
+            raise ValueError("the message has no message ID, and the next one may be in flight when the report arrives")
         try:
             self._backlog.put_nowait(report)
         except Full:
@@ -75,7 +79,8 @@ class Sender:
                 if self._backlog.empty() and time.monotonic() - started_at < self._timeout:
                     self._is_prompt = True
             except Exception as error:
-                log.warning("cannot report an error to Nixie: %s", error)
+                hint = " (the message has no message ID; pass its body to the hook)" if report.keys == SOLE_DELIVERY else ""
+                log.warning("cannot report an error to Nixie: %s%s", error, hint)
             report.done.set()
 
 
@@ -93,13 +98,24 @@ class Reporter:
         """Attaches the exception to the message with this protocol ID or task ID, before or after it is dead-lettered."""
         self._report(error, lambda: (queue, {"message_id": message_id}))
 
+    def _amqp_properties(self) -> dict[str, Any]:
+        version = worker_version(self._version)
+        return {"connection_name": worker_name(self._worker)} | ({"x-nixie-version": version} if version else {})
+
+    def _renamed(self, worker: str) -> "Reporter":
+        renamed = copy.copy(self)
+        renamed._worker = worker
+        return renamed
+
     def _report(self, error: BaseException, locate: Locator, **overrides: str) -> None:
         try:
             queue, found = locate()
             keys: dict[str, object] = {name: value.decode(errors="replace") if isinstance(value, bytes) else str(value)
                                        for name, value in found.items() if value}
             receipt = keys.pop("receipt", None)
-            if not keys:
+            if found is SOLE_DELIVERY:
+                keys = SOLE_DELIVERY
+            elif not keys:
                 raise ValueError(f"a message of {queue} has no message ID")
             fields: dict[str, object] = {"worker": worker_name(self._worker), **describe(error), **overrides}
             if version := worker_version(self._version):

@@ -4,14 +4,15 @@
 worker settles the message as before. Without `reporter`, a hook uses a shared Reporter that is configured by the environment.
 """
 import functools
+import hashlib
 import inspect
 import logging
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ._reporter import Locator, Reporter
+from ._reporter import SOLE_DELIVERY, Locator, Reporter
 
-__all__ = ["Reporting", "celery", "lambda_batch", "pika", "pubsub", "servicebus", "sqs"]
+__all__ = ["Reporting", "amqp_properties", "celery", "dramatiq", "lambda_batch", "pika", "pubsub", "servicebus", "sqs"]
 
 _log = logging.getLogger("nixie")
 _shared = Reporter()
@@ -41,13 +42,21 @@ def sqs(queue_url: str, message: Any, *, reporter: Reporter | None = None) -> Re
         _last_segment(queue_url), {"message_id": message["MessageId"] if isinstance(message, Mapping) else message.message_id}))
 
 
-def pika(queue: str, properties: Any, *, reporter: Reporter | None = None) -> Reporting:
-    """For pika. The message needs a `message_id`, or the consumer the argument `x-nixie-ids`."""
+def pika(queue: str, properties: Any, body: bytes | None = None, *, reporter: Reporter | None = None) -> Reporting:
+    """For pika. `body` identifies a message that has no `message_id`; without both, it must be the only one in flight."""
     def locate() -> tuple[str, dict[str, object]]:
         headers = properties.headers or {}
-        return queue, {"receipt": headers.get("x-nixie-lease"), "message_id": properties.message_id or headers.get("x-nixie-id")}
+        message_id = properties.message_id or headers.get("x-nixie-id")
+        if not message_id and body is not None:
+            message_id = "sha256:" + hashlib.sha256(body).hexdigest()
+        return queue, {"receipt": headers.get("x-nixie-lease"), "message_id": message_id} if message_id else SOLE_DELIVERY
 
     return Reporting(reporter, locate)
+
+
+def amqp_properties(*, reporter: Reporter | None = None) -> dict[str, Any]:
+    """Returns AMQP client properties that give a connection's deliveries the same worker name and version as the reports."""
+    return (reporter or _shared)._amqp_properties()
 
 
 def pubsub(subscription: str, message: Any, *, reporter: Reporter | None = None) -> Reporting:
@@ -96,10 +105,17 @@ def lambda_batch(handler: Callable[[Any], object], *,
 
 
 def celery(app: Any, *, dead_letters: bool = True, reporter: Reporter | None = None) -> None:
-    """Reports the failed and rejected tasks of a Celery app. Call it before the tasks are defined.
+    """Reports the failed and rejected tasks of a Celery app. Call it before the worker starts, at the latest in `celeryd_init`.
 
     With `dead_letters`, it also changes the app's settings so that a task is acknowledged only when it succeeds. A task may then run twice.
     """
     from ._celery import install
 
     install(app, dead_letters, reporter or _shared)
+
+
+def dramatiq(broker: Any, *, reporter: Reporter | None = None) -> None:
+    """Reports the exception of each message that a Dramatiq worker gives up."""
+    from ._dramatiq import ReportErrors
+
+    broker.add_middleware(ReportErrors(reporter or _shared))

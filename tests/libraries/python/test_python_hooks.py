@@ -282,4 +282,4 @@ def test_a_hook_that_cannot_report_only_logs(nixie, proxy, monkeypatch, caplog):
         assert logged in caplog.text
     with pytest.raises(KeyboardInterrupt), nixie.hooks.sqs("q", {"MessageId": "2"}, reporter=refused):
         raise KeyboardInterrupt
-    assert len(proxy.requests) == 1
+    assert len(proxy.requests) == 2

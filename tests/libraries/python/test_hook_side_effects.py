@@ -1,0 +1,225 @@
+"""A hook neither repeats nor loses work, needs no message ID, and gives its worker one identity."""
+import contextlib
+
+import pika
+import pytest
+
+from lib import guides, sdk
+from lib.observe import eventually
+from lib.python_library import AWS, SHOP_CAUSE, causes, samples
+from libraries.python import test_python_hooks as hooks
+from libraries.python.test_python_hooks import PATIENT, packages
+
+broker, celery_packages = hooks.broker, hooks.celery_packages
+
+TASKS = """
+import os, time
+
+def note(text):
+    with open("ledger", "a") as ledger:
+        print(text, file=ledger)
+
+def wait_for(name):
+    while not os.path.exists(name):
+        time.sleep(0.05)
+
+@app.task
+def slow(order="good"):
+    note("start")
+    wait_for("finish")
+    charge(order)
+    return 1
+"""
+SAMPLE = samples("celery.md")[0]
+
+
+@pytest.fixture
+def celery_worker(program, broker, celery_packages):
+    def run(code, *paths, app=SAMPLE, pool="prefork", **variables):
+        main = f'\napp.worker_main(["worker", "--pool={pool}", "--concurrency=2", "--without-mingle", "--without-gossip"])\n'
+        worker = program(PATIENT + app + TASKS + code + main, broker, *celery_packages, *paths,
+                         **{"CELERY_BROKER_URL": broker.amqp_url, **variables})
+        ledger = worker.output.with_name("ledger")
+        ledger.touch()
+        worker.notes = lambda: ledger.read_text().split()
+        worker.signal = lambda name: ledger.with_name(name).touch()
+        worker.wait_for = lambda condition: worker.until(condition, worker.notes, 90)
+        return worker
+    return run
+
+
+@pytest.fixture
+def tasks(broker):
+    queue = broker.client.queue("celery")
+    queue.put()
+    return queue
+
+
+def identities(queue):
+    events = [event for message in queue.all() for event in queue.attempts(message)] + [letter["death"] for letter in queue.letters()]
+    return {(event["worker"], event["worker_version"]) for event in events if event.get("worker")}
+
+
+def finish_after_redelivery(worker, tasks, outcome="succeeded"):
+    worker.wait_for(lambda: tasks.all()[0]["deliveries"] > 1)
+    worker.signal("finish")
+    worker.wait_for(lambda: tasks.counts()[outcome] == 1)
+    assert worker.notes() == ["start"]
+
+
+@pytest.mark.parametrize("order, outcome", [("good", "succeeded"), ("bad", "dead")])
+def test_a_task_runs_once_across_a_restart(celery_worker, broker, tasks, order, outcome):
+    worker = celery_worker(f"slow.delay({order!r})")
+    worker.wait_for(worker.notes)
+    broker.http, broker.amqp = f"127.0.0.1:{broker.port}", f"127.0.0.1:{broker.amqp_port}"
+    broker.client.close()
+    broker.restart()
+    finish_after_redelivery(worker, tasks, outcome)
+
+
+def test_a_task_that_ends_while_the_broker_is_down_runs_once(celery_worker, broker, tasks):
+    worker = celery_worker('celery.signals.task_postrun.connect(lambda **_: note("end"), weak=False)\nslow.delay()')
+    worker.wait_for(worker.notes)
+    broker.http, broker.amqp = f"127.0.0.1:{broker.port}", f"127.0.0.1:{broker.amqp_port}"
+    broker.client.close()
+    broker.stop()
+    worker.wait_for(lambda: "Cannot connect" in worker.output.read_text())
+    worker.signal("finish")
+    worker.wait_for(lambda: "end" in worker.notes())
+    broker.start()
+    worker.wait_for(lambda: tasks.counts()["succeeded"] == 1)
+    assert worker.notes() == ["start", "end"]
+
+
+def test_a_task_runs_once_on_a_broker_that_enforces_its_timeout(celery_worker, broker):
+    """As RabbitMQ does."""
+    worker = celery_worker("""
+import kombu
+app.conf.broker_transport_options = {"client_properties": {"x-nixie-no-ack-timeout": False}}
+app.conf.task_queues = [kombu.Queue("celery", queue_arguments={"x-consumer-timeout": 2000})]
+slow.delay()""")
+    worker.wait_for(worker.notes)
+    finish_after_redelivery(worker, broker.client.queue("celery"))
+
+
+def test_a_task_runs_once_beyond_the_visibility_timeout(celery_worker, broker, tasks):
+    worker = celery_worker('app.conf.broker_transport_options = {"is_secure": False}\nslow.delay()',
+                           CELERY_BROKER_URL=f"sqs://key:secret@127.0.0.1:{broker.port}", **AWS)
+    worker.wait_for(worker.notes)
+    tasks.extend(tasks.all()[0]["id"], lease_seconds=1)
+    finish_after_redelivery(worker, tasks)
+
+
+def test_late_installation_expected_exceptions_and_identity(celery_worker, tasks):
+    late = guides.replaced(SAMPLE, "nixie.hooks.celery(app)", "celery.signals.celeryd_init.connect(lambda **_: nixie.hooks.celery(app), weak=False)")
+    worker = celery_worker("""
+for name, options in {"plain": {}, "expected": {"throws": (TimeoutError,)}, "early": {"acks_late": False}}.items():
+    app.task(charge, name=name, **options).delay("bad")
+bill.delay("good")""", app="import celery.signals\n" + late, NIXIE_WORKER_VERSION="7")
+    hooks.expect(worker, tasks, SHOP_CAUSE, succeeded=3)
+    assert tasks.letters()[0]["headers"]["task"] == "plain"
+    [(name, version)] = identities(tasks)
+    assert name.endswith(f":{worker.process.pid}") and version == "7"
+
+
+CHORD = """
+@app.task
+def price(*_):
+    charge("good" if os.path.exists("fixed") else "bad")
+    return 10
+
+@app.task
+def invoice(prices):
+    note(f"invoice:{sum(prices)}")
+
+@app.task
+def on_error(request, error, traceback):
+    note("error")
+
+celery.chord([price.s(), price.s() | price.s(), slow.s()])(invoice.s().on_error(on_error.s()))
+"""
+DJANGO = """
+import django, django.conf, django.core.management, django.db
+database = {"ENGINE": "django.db.backends.sqlite3", "NAME": "db", "OPTIONS": {"transaction_mode": "IMMEDIATE", "timeout": 60}}
+django.conf.settings.configure(INSTALLED_APPS=["django_celery_results"], DATABASES={"default": database},
+                               MIGRATION_MODULES={"django_celery_results": None})
+django.setup()
+django.core.management.call_command("migrate", run_syncdb=True, verbosity=0)
+app.conf.result_backend = "django-db"
+celery.signals.worker_init.connect(lambda **_: django.db.connections.close_all(), weak=False)
+"""
+
+
+@pytest.fixture
+def chord(backend, celery_worker, tasks, tmp_path_factory):
+    """A worker with a chord of which two members are dead, and the third is running."""
+    folder = tmp_path_factory.mktemp("b")
+    with contextlib.ExitStack() as stack:
+        if backend == "redis":
+            stack.enter_context(sdk.running([sdk.need("redis-server"), "--port", "0", "--unixsocket", "s", "--save", ""], folder, {}))
+            eventually((folder / "s").exists)
+        url = {"redis": f"redis+socket://{folder}/s", "file": f"file://{folder}", "cache": "cache+memory://"}.get(backend)
+        worker = celery_worker((f"app.conf.result_backend = {url!r}" if url else DJANGO) + CHORD, packages("libraries/python/tasks"),
+                               pool="threads" if backend == "cache" else "prefork")
+        worker.wait_for(lambda: worker.notes() and len(tasks.letters()) == 2)
+        yield worker
+
+
+def replay_in_turn(worker, tasks):
+    for letter in tasks.letters():
+        tasks.replay(letter)
+        worker.wait_for(lambda letter=letter: tasks.read(letter)["status"] in ("succeeded", "dead"))
+    worker.wait_for(lambda: not any(m["headers"]["task"].endswith("price") and m["status"] in ("pending", "processing") for m in tasks.all()))
+
+
+@pytest.mark.parametrize("is_fixed", [True, False])
+@pytest.mark.parametrize("backend", ["redis", "django", "file", "cache"])
+def test_a_redriven_member_ends_its_open_chord(chord, tasks, is_fixed):
+    if is_fixed:
+        chord.signal("fixed")
+    replay_in_turn(chord, tasks)
+    assert chord.notes() == ["start"]
+    chord.signal("finish")
+    chord.wait_for(lambda: len(chord.notes()) > 1)
+    assert chord.notes() == ["start", "invoice:21" if is_fixed else "error"]
+
+
+@pytest.mark.parametrize("backend", ["redis"])
+def test_redriven_members_complete_a_failed_chord(chord, tasks):
+    chord.signal("finish")
+    chord.wait_for(lambda: tasks.counts()["succeeded"] == 1)
+    chord.signal("fixed")
+    replay_in_turn(chord, tasks)
+    chord.wait_for(lambda: len(chord.notes()) > 2)
+    assert chord.notes() == ["start", "error", "invoice:21"]
+
+
+def test_dramatiq(program, broker):
+    main = 'bill.send("bad")\nbill.send("good")\ndramatiq.Worker(broker).start()\nimport signal\nsignal.pause()\n'
+    worker = program(PATIENT + samples("dramatiq.md")[0] + main, broker, packages("libraries/python/tasks"), AMQP_URL=broker.amqp_url,
+                     NIXIE_WORKER_VERSION="7")
+    queue = broker.client.queue("default")
+    hooks.expect(worker, queue, SHOP_CAUSE, succeeded=3)
+    assert [version for _, version in identities(queue)] == ["7"]
+
+
+@pytest.mark.parametrize("bodies, has_body, classes", [([b"a", b"b", b"b", b""], True, ["Ea", "Eb", "Eb", "E"]), ([b"a"], False, ["Ea"]),
+                                                       ([b"a", b"b"], False, ["Ea", None])])
+def test_pika_without_a_message_id(nixie, broker, bodies, has_body, classes):
+    """The messages are in flight together, and fail in reverse order."""
+    reporter, queue = nixie.Reporter(nixie.Client(broker.url), timeout=120, version="7"), broker.client.queue("orders")
+    parameters = pika.URLParameters(broker.amqp_url)
+    parameters.client_properties = nixie.hooks.amqp_properties(reporter=reporter)
+    with pika.BlockingConnection(parameters) as connection:
+        channel = connection.channel()
+        channel.queue_declare("orders", durable=True)
+        for body in bodies:
+            channel.basic_publish("", "orders", body)
+        for method, properties, body in reversed([channel.basic_get("orders") for _ in bodies]):
+            error = type("E" + body.decode(), (Exception,), {})
+            with pytest.raises(error), nixie.hooks.pika("orders", properties, body if has_body else None, reporter=reporter):
+                raise error
+            channel.basic_reject(method.delivery_tag, requeue=False)
+            channel.basic_qos()
+    assert [letter.get("error_class") for letter in queue.all()] == classes, causes(queue)
+    assert [version for _, version in identities(queue)] == ["7"]
