@@ -273,6 +273,24 @@ static void a_celery_retry_wraps_the_handled_exception(void) {
                    "KeyError: 'k' [get:3] < Retry: in 5s [get:5]"));
 }
 
+static void a_class_need_not_end_in_error(void) {
+    CHECK(
+        reads_as("Job failed: NoSuchKey: gone\n    at pay (/a.js:2:9)", "NoSuchKey: gone [pay:2]"));
+    CHECK(
+        reads_as("Job failed: error: no table\n    at pay (/a.js:2:9)", "error: no table [pay:2]"));
+    CHECK(reads_as("12:00:00 ERROR a.JobRunner: failed a.NotFound: no\n\tat a.B.c(B.java:1)",
+                   "a.NotFound: no [a.B.c:1]"));
+    CHECK(reads_as("ERROR -- : no (CardDeclined)\na.rb:2:in `pay'", "CardDeclined: no [pay:2]"));
+    CHECK(reads_as("ERROR -- : #<Net::Late: no>\na.rb:2:in `pay'", "Net::Late: no [pay:2]"));
+}
+
+static void a_python_trace_may_be_on_one_line(void) {
+    CHECK(reads_as(
+        "[ERROR] OSError: no Traceback (most recent call last):   File \"/srv/a.py\", line 3, in get     check()"
+        "   File \"/srv/requests/models.py\", line 9, in raise_for_status     raise e",
+        "OSError: no [get:3]"));
+}
+
 int main(void) {
     RUN(every_line_may_have_a_prefix);
     RUN(a_trace_may_be_inside_a_json_line);
@@ -284,5 +302,7 @@ int main(void) {
     RUN(quoted_exceptions_stay_in_the_message);
     RUN(libraries_beside_the_application);
     RUN(a_celery_retry_wraps_the_handled_exception);
+    RUN(a_class_need_not_end_in_error);
+    RUN(a_python_trace_may_be_on_one_line);
     return check_done();
 }

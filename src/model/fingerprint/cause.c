@@ -140,7 +140,8 @@ static void set_root(struct failure_cause *c, const struct trace *t) {
     const bool lacks_message = c->message.n == 0 || span_equal_str(c->message, "unknown error");
     if (lacks_message && t->language == TRACE_RUBY && root->message.n > 0)
         c->message = root->message; /* its loggers may leave out the class */
-    if (root->type.n == 0)
+    const bool is_vague = t->language == TRACE_NODE && span_equal_str(root->type, "error");
+    if (root->type.n == 0 || (is_vague && t->count == 1 && has_suffix(c->type, span_str("Error"))))
         return;
     const bool is_reported =
         c->type.n > 0 && (is_named(root->type, c->type) || is_named(c->type, root->type));

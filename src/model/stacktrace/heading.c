@@ -55,6 +55,31 @@ struct span heading_find(struct span line) {
     return line;
 }
 
+static bool is_camel_case(struct span name) {
+    if (contains(name, "."))
+        name = after_last_word(name, ".");
+    for (size_t i = 2; i + 1 < name.n; i++)
+        if (is_lower(name.p[i - 1]) && is_upper(name.p[i]) && is_lower(name.p[i + 1]))
+            return is_upper(name.p[0]);
+    return false;
+}
+
+struct span heading_guess(struct span line) {
+    struct span found = {0};
+    while (line.n > 0) {
+        const struct span name = leading_name(line), after = skip_bytes(line, name.n);
+        if (span_starts_with(after, ": ") &&
+            (is_camel_case(name) || (found.n == 0 && span_equal_str(name, "error"))))
+            found = line;
+        line = skip_bytes(after, 1);
+    }
+    return found;
+}
+
+static bool is_ruby_exception(struct span name) {
+    return contains(name, "::") || heading_names_exception(name);
+}
+
 /* Returns a leading constant such as KeyError or Net::ReadTimeout, or an empty span. */
 static struct span ruby_class(struct span s) {
     struct span rest = s;
@@ -64,22 +89,25 @@ static struct span ruby_class(struct span s) {
         rest = skip_bytes(rest, leading_name(rest).n);
     } while (remove_prefix(&rest, "::"));
     const struct span name = span_of(s.p, s.n - rest.n);
-    return contains(name, "::") || heading_names_exception(name) ? name : (struct span){0};
+    return is_ruby_exception(name) || is_camel_case(name) ? name : (struct span){0};
 }
 
 bool heading_read_ruby(struct span line, struct span *ret_type, struct span *ret_message) {
     const uint8_t *open = ends_with(line, ")") ? memrchr(line.p, '(', line.n) : NULL;
     const size_t message_bytes = open != NULL ? (size_t)(open - line.p) : line.n;
     const struct span last = ruby_class(skip_bytes(line, message_bytes + 1));
-    if (last.n > 0 && message_bytes + last.n + 2 == line.n && ruby_class(line).n == 0) {
+    if (last.n > 0 && message_bytes + last.n + 2 == line.n &&
+        !is_ruby_exception(ruby_class(line))) {
         *ret_type = last;
         *ret_message = encoding_trim(span_of(line.p, message_bytes));
         return true;
     }
     for (; line.n > 0; line = after_word(line, " ")) {
+        if (remove_prefix(&line, "#<")) /* Exception#inspect */
+            line.n -= ends_with(line, ">");
         const struct span type = ruby_class(line);
         struct span message = skip_bytes(line, type.n);
-        if (type.n == 0 || span_equal_str(type, "Error"))
+        if (!is_ruby_exception(type) || span_equal_str(type, "Error"))
             continue;
         if (remove_prefix(&message, " ("))
             message.n -= ends_with(message, "):") ? 2 : 0;

@@ -13,6 +13,10 @@ bool heading_names_exception(struct span type);
 /* Returns the line from the first exception that it names, or an empty span. */
 struct span heading_find(struct span line);
 
+/* Weaker evidence: returns the line from its last name such as NoSuchKey or com.shop.NotFound, or from the
+ * "error" of node-postgres, that a colon follows. Otherwise an empty span. */
+struct span heading_guess(struct span line);
+
 /* Reads "Type: message", "Type (message):" or "message (Type)", as Ruby's loggers write them. */
 bool heading_read_ruby(struct span line, struct span *ret_type, struct span *ret_message);
 

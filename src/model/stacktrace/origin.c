@@ -184,6 +184,8 @@ static const struct span python_library_paths[] = {
     NAME("sqlalchemy/engine/"), NAME("sqlalchemy/orm/"), NAME("sqlalchemy/pool/"), NAME("sqlalchemy/sql/"),
     NAME("sqlalchemy/util/"),
 };
+/* A Django application may have a requests/models.py too. */
+static const char *const requests_methods[] = {"raise_for_status", "json", "prepare", "prepare_url", "generate", NULL};
 /* Before Node.js 16, built-in modules had no "node:". */
 static const struct span node_builtins[] = {
     NAME("_stream_"), NAME("_http_"), NAME("_tls_"), NAME("assert.js"), NAME("buffer.js"), NAME("child_process.js"),
@@ -234,7 +236,9 @@ enum frame_origin frame_origin_refine(enum trace_language language, const struct
     switch (language) {
     case TRACE_PYTHON:
         is_library = is_bundled_python(file) || is_generated_python(f) || is_windows_python(file) ||
-                     ends_with(file, ".pyx") || ends_with(file, ".pxi");
+                     ends_with(file, ".pyx") || ends_with(file, ".pxi") ||
+                     (ends_with(file, "requests/models.py") &&
+                      span_is_one_of(f->function, requests_methods));
         break;
     case TRACE_JVM:
         is_library = HAS_PREFIX(f->function, more_jvm_libraries);

@@ -234,7 +234,8 @@ static enum trace_language read_ruby(const struct trace_scanner *s, struct trace
     if (!s->is_legacy && contains(location, "\"")) /* within a quoted value */
         return TRACE_NONE;
     if (!s->is_legacy)
-        e->frame.file = log_line_message(e->frame.file);
+        e->frame.file = contains(e->frame.file, ": ") ? after_last_word(e->frame.file, ": ")
+                                                      : log_line_message(e->frame.file);
     e->frame.function = before_word(name, "'");
     e->annex = after_word(name, "': ");
     return TRACE_RUBY;

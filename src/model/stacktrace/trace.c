@@ -259,6 +259,9 @@ static void read_exceptions(struct parser *p, struct span block, bool has_frames
         } else if (open != NULL && !p->is_legacy && p->trace->language == TRACE_DOTNET &&
                    contains(line, " ---> ")) { /* after a message of several lines */
             open = read_headings(p, add_cause(p), after_word(line, " ---> "));
+        } else if (has_frames && block.n == 0 && search.rating_min == 1 && !search.is_nested &&
+                   !p->is_legacy && heading_guess(line).n > 0) {
+            open = read_headings(p, begin_trace(p), heading_guess(line));
         }
     }
     if (has_frames)
@@ -382,8 +385,9 @@ static void read_go(struct parser *p, struct span block) {
     bool is_new = false;
     while (block.n > 0) {
         const struct span line = encoding_trim(take_line(&block));
-        const bool is_panic = span_starts_with(line, "panic: ") || contains(line, "http: panic ") ||
-                              (!p->is_legacy && contains(line, " panic: "));
+        const bool is_panic =
+            span_starts_with(line, "panic: ") || contains(line, "http: panic ") ||
+            (!p->is_legacy && (contains(line, " panic: ") || contains(line, "panic recovered: ")));
         if (!is_new && (is_panic || span_starts_with(line, "fatal error: "))) {
             struct trace_exception *x = begin_trace(p);
             x->type = span_str(is_panic ? "panic" : "fatal error");

@@ -55,11 +55,15 @@ static bool unwrap_escapes(struct span text, struct buf *out) {
                                                 {" Caused by: ", "\nCaused by: "},
                                                 {" --- End of ", "\n--- End of "},
                                                 {0}};
+    static const struct replacement joined_python[] = {
+        {"   File \"", "\n  File \""}, {"     ", "\n    "}, {0}};
     if (trace_has_frames(text))
         return false;
     if (contains(text, "\\n") && replace_all(text, quoted, out) && trace_has_frames(buf_span(out)))
         return true;
     buf_clear(out);
+    if (contains(text, "call last):   File "))
+        return replace_all(text, joined_python, out);
     return (contains(text, "at ") || contains(text, "#012")) && replace_all(text, joined, out);
 }
 
