@@ -71,12 +71,13 @@ static void hand_out_again(struct engine *e, const struct slot *s, int64_t now, 
 
 void hand_out(struct engine *e, struct slot *s, int64_t now, int64_t lease_ms,
               const struct claim *claim, bool in_company) {
-    lease_ms = attempt_first_lease_ms(queue_at(&e->st, s->queue), lease_ms);
+    lease_ms = attempt_first_lease_ms(queue_at(&e->st, s->queue), claim, lease_ms);
     if (slot_is_fresh(&e->st, s))
         hand_out_first(e, s, now, lease_ms, claim, in_company);
     else
         hand_out_again(e, s, now, lease_ms, claim, in_company);
     s->was_extended = false;
+    s->has_no_grace = !claim->knows_time_limit;
     holder_set(&e->st, s, claim->holder);
     story_note(e, s);
     republish_note_claim(e, s);

@@ -76,7 +76,7 @@ static bool must_wait_to_move(const struct engine *e, const struct slot *s) {
 static void fail_expired(struct engine *e, struct slot *s, int64_t now) {
     const struct extra *x = slot_extra(&e->st, s);
     const unsigned holder = holder_flags(&e->st, s);
-    const bool is_timeout = x->next_at == 0 || x->next_at >= attempt_deadline(e, s);
+    const bool is_timeout = attempt_has_timed_out(e, s);
     struct failure f = {
         .event = EVENT_LEASE_EXPIRED,
         .is_worker_lost = holder & HOLDER_IS_LOST,

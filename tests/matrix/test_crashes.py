@@ -120,7 +120,7 @@ def test_a_restart_during_such_failures_costs_one_lease(node):
 def test_the_time_limit(node, kind):
     create(node, ["hangs"], max_attempt_seconds=60, lease_seconds=300, max_retries=1)
     assert node.adapter(kind).receive("jobs")
-    node.advance(61)
+    node.advance(59)
     assert counts(node)["processing"] == 1
     node.advance(1)
     assert node.call("GET", "/dead")["letters"][0]["error_class"] == "attempt_timeout"

@@ -102,6 +102,7 @@ void claim_or_wait(struct call *c, struct claim_body *body, enum claim_shape sha
     struct api *api = c->api;
     size_t n = 0;
     c->is_stateful = true; /* the claim must be on disk before the reply leaves */
+    body->claim.knows_time_limit = true;
     body->claim.holder = worker_of(c, &body->claim);
     enum err e = consumers_fetch(c->service->consumers, c->queue, &body->claim, NULL, api->ids, &n);
     if (e == OK && n == 0 && body->wait_ms > 0) {

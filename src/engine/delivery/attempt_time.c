@@ -16,9 +16,19 @@ static int64_t claimed_at(struct engine *e, const struct slot *s) {
     return at != 0 ? at : (int64_t)s->updated_at; /* the history may be damaged */
 }
 
-int64_t attempt_deadline(struct engine *e, const struct slot *s) {
-    const int64_t max_ms = effective_lease_total_ms(&queue_at(&e->st, s->queue)->effective);
+static int64_t deadline_of(struct engine *e, const struct slot *s, bool has_grace) {
+    const int64_t max_ms =
+        effective_lease_total_ms(&queue_at(&e->st, s->queue)->effective, has_grace);
     return max_ms > 0 ? claimed_at(e, s) + max_ms : TIME_NEVER;
+}
+
+int64_t attempt_deadline(struct engine *e, const struct slot *s) {
+    return deadline_of(e, s, !s->has_no_grace);
+}
+
+bool attempt_has_timed_out(struct engine *e, const struct slot *s) {
+    const int64_t lease_until = slot_extra(&e->st, s)->next_at;
+    return lease_until == 0 || lease_until >= deadline_of(e, s, false);
 }
 
 static int64_t elapsed_ms(struct engine *e, const struct slot *s, int64_t now) {

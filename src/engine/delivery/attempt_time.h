@@ -7,13 +7,16 @@
 #include "engine/engine_int.h"
 
 /* The first lease of an attempt. CLAIM_HELD stays. */
-static inline int64_t attempt_first_lease_ms(const struct queue *q, int64_t lease_ms) {
-    const int64_t max_ms = effective_lease_total_ms(&q->effective);
+static inline int64_t attempt_first_lease_ms(const struct queue *q, const struct claim *claim,
+                                             int64_t lease_ms) {
+    const int64_t max_ms = effective_lease_total_ms(&q->effective, claim->knows_time_limit);
     return max_ms > 0 && lease_ms > max_ms ? max_ms : lease_ms;
 }
 
 /* The latest end of the lease of the message's last delivery, or TIME_NEVER. */
 int64_t attempt_deadline(struct engine *e, const struct slot *s);
+/* For a delivery whose timer is due: true if it lasted until the time limit. */
+bool attempt_has_timed_out(struct engine *e, const struct slot *s);
 
 /* Statistics for the doctor. Call them before the message changes. */
 void attempt_note_extension(struct slot *s, int64_t now);

@@ -43,7 +43,7 @@ void queue_plan_kept_copies(struct engine_state *st, const struct queue *q) {
 
 /* A delivery without a lease ends at its queue's time limit; 0 = never. */
 static int64_t held_until(const struct engine_state *st, const struct slot *s) {
-    const int64_t max_ms = effective_lease_total_ms(&queue_at(st, s->queue)->effective);
+    const int64_t max_ms = effective_lease_total_ms(&queue_at(st, s->queue)->effective, false);
     return max_ms > 0 ? (int64_t)s->updated_at + max_ms : 0;
 }
 

@@ -89,6 +89,7 @@ struct slot {
     /* Hints that are not durable: */
     uint8_t was_extended : 1; /* updated_at may be well after the claim */
     uint8_t lost_worker : 1;  /* if it is isolated, the reason is that its worker died */
+    uint8_t has_no_grace : 1; /* its claim lacked `knows_time_limit` */
 };
 #define UPDATED_AT_MOST ((UINT64_C(1) << 42) - 1)
 #define POSITION8_MOST ((UINT64_C(1) << 56) - 1)

@@ -134,8 +134,10 @@ static inline uint8_t effective_priority(const struct effective_policy *p, uint8
 }
 
 /* The time after a claim beyond which no lease lasts; 0 = none. A push delivery limits its call instead. */
-static inline int64_t effective_lease_total_ms(const struct effective_policy *p) {
-    return p->attempt_max_ms > 0 && !p->is_push ? p->attempt_max_ms + ATTEMPT_GRACE_MS : 0;
+static inline int64_t effective_lease_total_ms(const struct effective_policy *p, bool has_grace) {
+    return p->attempt_max_ms > 0 && !p->is_push
+               ? p->attempt_max_ms + (has_grace ? ATTEMPT_GRACE_MS : 0)
+               : 0;
 }
 
 /* The limits of a queue or topic for its senders. Front ends and forwarding enforce all but the TTL. */

@@ -284,7 +284,7 @@ int64_t consumers_ack_timeout_ms(const struct consumers *all, struct span queue,
     const int64_t timeout_ms = has_own ? v.effective.consumer_timeout_ms : all->ack_timeout_ms;
     struct queue_view q;
     const int64_t max_ms = engine_queue_brief(all->service->engine, queue, &q) == OK
-                               ? effective_lease_total_ms(q.effective)
+                               ? effective_lease_total_ms(q.effective, true)
                                : 0;
     return is_waived || timeout_ms == 0 || (max_ms > 0 && timeout_ms > max_ms) ? max_ms
                                                                                : timeout_ms;

@@ -278,7 +278,7 @@ static enum offer hold_back(struct consumer *c) {
     return OFFER_HELD_BACK;
 }
 
-/* Claims and delivers what fits into the room, and charges the budget. A poll is freed unless the result is OFFER_EMPTY. */
+/* Claims and delivers what fits into the room, and charges the budget. A poll is freed after OFFER_TAKEN or OFFER_REFUSED. */
 static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
     struct service *s = c->all->service;
     struct consumer_group *g = c->group;
