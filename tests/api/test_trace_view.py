@@ -18,7 +18,7 @@ def test_an_attempt_has_its_parsed_trace_on_request(client, queue):
     key = die(queue, "failed", detail=detail)
     path = f"/queues/{queue.name}/messages/{queue.letters()[0]['id']}/attempts"
     assert "trace" not in client.get(path).json["attempts"][1]
-    attempt = client.get(path + "?traces=yes").json["attempts"][1]
+    attempt = client.get(path, headers={"Nixie-Traces": "yes"}).json["attempts"][1]
     blocks = attempt["trace"].pop("blocks")
     assert attempt["detail"] == detail
     assert attempt["trace"] == {"root_class": "TypeError", "root_message": "bad", "culprit": {"function": "pay", "file": "/app/a.js", "line": 7}}

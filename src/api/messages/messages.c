@@ -5,7 +5,6 @@
 #include "api/parts.h"
 #include "api/view.h"
 #include "base/json_merge.h"
-#include "http/query.h"
 #include "model/arn.h"
 #include "model/metadata/metadata.h"
 #include "model/policy/pubsub_settings.h"
@@ -250,14 +249,6 @@ void handle_payload(struct call *c) {
         buf_add_span(c->reply.body, m.payload);
 }
 
-/* Unlike others, this route ignores unknown parameters. */
-static bool asks_for_traces(const struct call *c) {
-    for (struct span rest = c->request->query, name, value; query_next(&rest, &name, &value);)
-        if (span_equal_str(name, "traces"))
-            return span_equal_str(value, "yes") || span_equal_str(value, "true");
-    return false;
-}
-
 void handle_attempts(struct call *c) {
     struct message_view m;
     enum err e = engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL);
@@ -265,14 +256,15 @@ void handle_attempts(struct call *c) {
         reply_error(&c->reply, e);
         return;
     }
+    const bool has_traces = span_equal_str(request_header(c->request, "Nixie-Traces"), "yes");
     uint32_t total = m.deliveries, omitted = 0;
     uint64_t count = 0;
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
     json_begin(&w, '{');
     json_name(&w, "attempts");
-    e = story_write(call_engine(c), c->queue, c->id, asks_for_traces(c) ? VIEW_TRACES : 0, &w,
-                    &count, &omitted);
+    e = story_write(call_engine(c), c->queue, c->id, has_traces ? VIEW_TRACES : 0, &w, &count,
+                    &omitted);
     assert(e == OK); /* it was read a moment ago */
     view_number(&w, "count", count);
     view_number(&w, "attempts_total", total);

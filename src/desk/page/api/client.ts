@@ -66,7 +66,7 @@ function errorOf(status: number, text: string) {
 async function send(method: Method, url: string, { body, idempotencyKey, etag, task }: Options) {
   task?.signal.throwIfAborted();
   const actor = localStorage.getItem('actor');
-  const headers = new Headers({ Accept: 'application/json', 'Nixie-Progress': 'yes' });
+  const headers = new Headers({ Accept: 'application/json', 'Nixie-Progress': 'yes', 'Nixie-Traces': 'yes' });
   if (body) headers.set('Content-Type', 'application/json');
   if (actor) headers.set('Nixie-Actor', String.fromCharCode(...new TextEncoder().encode(actor)));
   if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);

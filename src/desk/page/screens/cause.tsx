@@ -36,8 +36,7 @@ async function loadLetters(q: string, cursor: string | undefined, task: Task) {
     getText('/dead', { q, limit: FACET_LETTERS, preview: FACET_BYTES }),
   ]);
   const newest = (JSON.parse(sample) as Reply<'/dead'>).letters.at(0);
-  const history =
-    newest && (await optional(get('/queues/{queue}/messages/{id}/attempts', { queue: homeQueue(newest), id: newest.id, traces: 'yes' })));
+  const history = newest && (await optional(get('/queues/{queue}/messages/{id}/attempts', { queue: homeQueue(newest), id: newest.id })));
   return { ...page, newest, failure: history?.attempts.findLast(({ event }) => event === 'failed'), facets: findFacets(sample) };
 }
 

@@ -46,7 +46,7 @@ async function load({ id, query }: Route) {
   const [queue = message.queue] = await usableQueues([message]);
   const related = (id?: number) => (id ? optional(get('/messages/{id}', { id })) : null);
   const [history, [newer, older], parked, original, copy, other] = await Promise.all([
-    get('/queues/{queue}/messages/{id}/attempts', { queue, id, traces: 'yes' }),
+    get('/queues/{queue}/messages/{id}/attempts', { queue, id }),
     loadNeighbours(message, query.q),
     message.key && queue === homeQueue(message) ? optional(get('/queues/{queue}/parked', { queue })) : null,
     related(message.parent_id),
