@@ -216,8 +216,9 @@ struct broker_message {
     uint32_t tag, bytes;
     bool has_origin;
     struct place origin;
-    bool is_superseded; /* dead: it was edited in a dead-letter queue */
-    bool has_source;    /* another queue owns it: */
+    bool is_resent_in_place; /* and has not moved since */
+    bool is_superseded;      /* dead: it was edited in a dead-letter queue */
+    bool has_source;         /* another queue owns it: */
     struct place source;
     struct broker_saved {
         int64_t ttl_ms;

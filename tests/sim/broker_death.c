@@ -257,6 +257,7 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
         x->failure = x->id << 32 | x->moves;
     broker_take_origin(x, from, to->name);
     x->moves++;
+    x->is_resent_in_place = false;
     x->moved_from = from;
     x->moved_to = to->name;
     x->queue = to->number;
@@ -420,8 +421,8 @@ static void dead_letter(struct broker_run *r, struct broker_message *x, enum rea
         move_on(r, x, reason, &w);
         return;
     }
-    const bool is_replayed_copy =
-        x->sent_again && !x->has_source && x->saved.queue && x->saved.queue != q->number;
+    const bool is_replayed_copy = x->is_resent_in_place && !has_waited && !x->has_source &&
+                                  x->saved.queue && x->saved.queue != q->number;
     if (broker_has_copies(r->b, x) || x->is_released ||
         is_replayed_copy) { /* the failure is this queue's own */
         x->has_source = false;

@@ -168,6 +168,7 @@ static void send(struct broker_run *r, struct broker_message *x, struct broker_q
         restore_publishing(r, x, to);
     }
     to->redriven++;
+    x->is_resent_in_place = to == q;
     go_again(r, x, clear_deaths);
     if (to != q)
         take_settings(r, x, has_moved);
