@@ -22,7 +22,7 @@ VERBS = {"engine/dead_letters/letter_leases.h", "engine/key_locks.h", "engine/lo
          "engine/sources/schemas.h", "engine/sources/sources.h", "engine/storage/memory.h", "engine/routing/vhosts.h",
          "engine/seek/archive.h", "engine/seek/seek.h", "engine/sources/kept.h", "engine/sources/lanes.h", "engine/sources/remap.h",
          "engine/dead_letters/distinctions.h", "engine/dead_letters/application_frames.h", "engine/reports.h",
-         "engine/search/comparison.h", "engine/search/scan.h", "engine/sources/samples.h", "engine/sources/targets.h",
+         "engine/search/comparison.h", "engine/search/scan.h", "engine/sources/cohorts.h", "engine/sources/targets.h",
          "engine/time/clock_guard.h", "engine/alert_state.h", "engine/dead_letters/group_list.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/connections.h", "service/consumers/consumer.h", "service/consumers/long_poll.h", "service/consumers/settler.h",

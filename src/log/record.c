@@ -366,7 +366,7 @@ enum err record_state_get(struct span meta, struct span data, struct record_stat
     r.queue = get64(&in);
     image_get(&in, &r.image);
     if (r.image.has_letter) {
-        const unsigned job = get_up_to(&in, JOB_PART_OPEN + JOB_PARTS * JOB_OUTCOME_RESELECTED);
+        const unsigned job = get_up_to(&in, JOB_PART_OPEN + JOB_PARTS * JOB_OUTCOME_UNVERIFIED);
         r.job_was = job % JOB_PARTS;
         r.job_outcome = job / JOB_PARTS;
     }

@@ -258,8 +258,11 @@ enum job_outcome {
     JOB_OUTCOME_REPLAYED = 8,
     JOB_OUTCOME_EDITED = 9,
     JOB_OUTCOME_WITHDRAWN = 10,
-    /* Replaces an earlier outcome, so the letter has no previous role: */
-    JOB_OUTCOME_RESELECTED = 11, /* it died in a failed sample, and remains again */
+    /* These two replace an earlier outcome, so the letter has no previous role: */
+    JOB_OUTCOME_RESELECTED = 11,    /* it died in a failed sample, and remains again */
+    JOB_OUTCOME_RETURNED_LATE = 12, /* it was counted as succeeded, but died again */
+
+    JOB_OUTCOME_UNVERIFIED = 13, /* succeeded, without proof that a consumer took it */
 };
 
 struct record_state {

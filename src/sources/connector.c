@@ -62,6 +62,15 @@ void source_destination_report(struct source_destination *d, enum source_finding
     buf_add(&d->findings, text, strlen(text) + 1);
 }
 
+void source_cohort_conclude(struct source_cohort *cohort, enum evidence evidence,
+                            const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    vsnprintf(cohort->reason, sizeof cohort->reason, format, args);
+    va_end(args);
+    cohort->evidence = evidence;
+}
+
 void source_delivery_settle(struct source_delivery *d, enum source_outcome outcome,
                             struct span result) {
     d->outcome = outcome;

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "model/evidence.h"
 #include "model/metadata/metadata.h"
 #include "model/source_record.h"
 
@@ -191,7 +192,14 @@ struct source_destination {
     /* Some of the letters, as stored; they differ in dialect, dead-letter topic or routing key. Values may be left out. */
     const struct source_record *examples;
     size_t example_count;
+    int64_t framework_retry_ms, original_partition, original_offset; /* see struct send_target */
 
+    /* Set by inspect(), for the duration of a plan. */
+    struct source_forecast {
+        bool lacks_proof;
+        int64_t delay_ms; /* until the broker shows that a quick consumer has taken a letter */
+        int64_t retry_ms; /* as in struct source_cohort */
+    } forecast;
     /* Written by source_destination_report. */
     struct buf findings;         /* each a kind (1 byte) and a text with its NUL */
     char blind[SOURCE_TEXT_MAX]; /* the first FINDING_BLIND, or empty */
@@ -206,29 +214,22 @@ enum source_finding {
 void source_destination_report(struct source_destination *d, enum source_finding kind,
                                const char *format, ...) __attribute__((format(printf, 3, 4)));
 
-enum source_evidence {
-    EVIDENCE_WAITING, /* the consumer is not known to have taken all of the sample yet */
-    EVIDENCE_TAKEN, /* its offset or cursor has passed the sample, or its queue has drained past it */
-    EVIDENCE_UNAVAILABLE, /* the broker cannot tell, for example without a permission */
-};
-
-/* The part of a redrive's sample that went to one destination. The broker has confirmed all of it. */
-struct source_sample {
+/* Letters that a job sent to one destination at about the same time. The broker has confirmed all of them. */
+struct source_cohort {
     const struct source_destination *destination;
     const struct span *sent_ids; /* the deliveries' results; none after a restart */
     size_t sent_id_count;
-    struct buf state; /* the connector's, between calls; empty at first */
+    bool needs_evidence, follows_sample; /* as in struct cohort_view */
+    struct buf state;                    /* the connector's, between calls; empty at first */
 
-    enum source_evidence evidence;
-    bool
-        is_too_early; /* waiting: the broker's figures do not include the sample yet; counts as progress */
-    char reason
-        [SOURCE_TEXT_MAX]; /* unless taken: a clause such as "the queue orders has no consumer" */
-    int64_t
-        ahead; /* waiting: records that the consumer has yet to take, or -1. The job waits while it falls */
-    int64_t
-        retry_ms; /* how much longer the broker's retries can delay a second death; 0: unknown or none */
+    enum evidence evidence;
+    /* Unless proven: a clause such as "the queue orders has no consumer". */
+    char reason[SOURCE_TEXT_MAX];
+    int64_t retry_ms; /* how much longer retries can delay a second death; 0: unknown or none */
 };
+/* Sets the evidence and the reason. */
+void source_cohort_conclude(struct source_cohort *cohort, enum evidence evidence,
+                            const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 /* -- the connector --------------------------------------------------------------------------- */
 
@@ -279,8 +280,8 @@ struct connector {
     void (*writer_close)(void *writer);
     /* The check before a send: reports the findings about any number of destinations. Changes nothing on the broker. */
     bool (*inspect)(void *writer, struct source_destination *destinations, size_t count);
-    /* Looks for evidence that a consumer took a sample. Called about once a second until the answer is final. */
-    bool (*observe)(void *writer, struct source_sample *sample);
+    /* Reads the progress of a cohort's consumer. Called at most once a second, until the cohort is decided. */
+    bool (*observe)(void *writer, struct source_cohort *cohort);
 
     /* Optional, for `watch`. About once a second, watch() writes one object per stalled partition into
      * an open array, with at least `group`, `topic`, `partition`, `offset` and `lag`. Record contents

@@ -8,9 +8,12 @@
 #include "sources/stored_record.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* Beyond this total, a destination gets only one example, without its value. */
 #define EXAMPLE_BYTES_MAX ((size_t)4 * 1024 * 1024)
+enum { RETURN_MS = 5000 }; /* from a final failure until the source has collected it */
+enum { READING_MS = 1000 };
 
 static void own(struct inspection *in, char *memory) {
     buf_add(&in->memory, (const void *)&memory, sizeof memory);
@@ -56,6 +59,9 @@ void inspection_init(struct inspection *in, struct engine *e, const struct sourc
                                         .is_return = t->is_return,
                                         .letters = t->letters,
                                         .example_count = add_examples(in, e, t, &bytes),
+                                        .framework_retry_ms = t->retry_ms,
+                                        .original_partition = t->original_partition,
+                                        .original_offset = t->original_offset,
                                         .findings.max = SIZE_MAX};
     }
     const struct source_record *next = (const void *)in->examples.p;
@@ -94,6 +100,28 @@ bool inspection_run(struct inspection *in, const struct connector *connector,
         source_dialect_inspect(config, d);
     }
     return connector->inspect(writer, in->destinations, in->count);
+}
+
+/* A configured period stands for retries that Nixie cannot see, so it also follows a proof. */
+int64_t destination_wait_ms(const struct source_definition *source,
+                            const struct source_destination *d, bool is_proven, int64_t retry_ms) {
+    retry_ms = MAX(retry_ms, d->framework_retry_ms);
+    return is_proven && source->config.observe_ms == 0
+               ? RETURN_MS + retry_ms + retry_ms / 5 /* retries take longer than their delays */
+               : source_observation_ms(source, retry_ms);
+}
+
+int64_t inspection_round_ms(const struct inspection *in, const struct source_definition *source) {
+    int64_t longest = 0;
+    for (const struct source_destination *d = in->destinations; d < in->destinations + in->count;
+         d++) {
+        const struct source_forecast *f = &d->forecast;
+        const int64_t wait_ms =
+            destination_wait_ms(source, d, !f->lacks_proof && d->blind[0] == '\0', f->retry_ms);
+        if (!d->is_return)
+            longest = MAX(longest, READING_MS + f->delay_ms + wait_ms);
+    }
+    return longest;
 }
 
 bool finding_next(struct span *findings, enum source_finding *ret_kind, const char **ret_text) {

@@ -20,5 +20,10 @@ void inspection_release(struct inspection *in);
 /* Adds the findings that hold for every broker, and those of the connector. False after source_fail(). */
 bool inspection_run(struct inspection *in, const struct connector *connector,
                     struct source_context *context, void *writer);
+/* The time for which a failure can still return after a proof, or else the observation period. */
+int64_t destination_wait_ms(const struct source_definition *source,
+                            const struct source_destination *d, bool is_proven, int64_t retry_ms);
+/* After a run: the expected time from a send until the outcome, at the slowest destination. */
+int64_t inspection_round_ms(const struct inspection *in, const struct source_definition *source);
 /* Removes the first finding from a destination's list. False at the end. */
 bool finding_next(struct span *findings, enum source_finding *ret_kind, const char **ret_text);

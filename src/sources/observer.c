@@ -1,40 +1,31 @@
-/* Asks the broker whether consumers have taken the samples of a source's jobs (engine/sources/samples.h). The jobs take
- * turns on one thread. */
+/* Reads the broker for the cohorts of a source's jobs (engine/sources/cohorts.h). The cohorts take turns on one thread. */
 #include "sources/runner.h"
 
 #include "base/mem.h"
-#include "engine/sources/samples.h"
+#include "engine/sources/cohorts.h"
 #include "net/loop.h"
 #include "sources/inspection.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
-enum { INTERVAL_MS = 1000 };
+enum { TURN_MS = 50, IDLE_CLOSE_MS = 15000 };
 
-struct sent_id {
-    struct span topic, id;
-    char *texts;
-};
-
-struct observed_job {
-    struct observed_job *next;
-    uint32_t number;
-    struct buf sent_ids; /* struct sent_id */
-
-    /* From the first turn on. While the job has its turn, the thread owns these. */
+/* The thread owns it during its reading. */
+struct observation {
+    struct observation *next;
+    uint64_t id;
     struct inspection inspection;
-    struct source_sample *samples; /* one for each destination */
-    struct span *ids;              /* of the samples */
     bool is_inspected;
+    struct source_cohort cohort;
+    struct buf sent_ids; /* spans into `texts` */
+    char *texts;
 };
 
 struct source_observer {
     struct source_session session; /* first */
     struct runner *runner;
-    struct observed_job *jobs, *current;
-    uint32_t last_number;
-    int64_t next_at; /* on the loop's clock */
+    struct observation *observations, *current;
+    int64_t next_at, active_at; /* on the loop's clock */
 };
 
 /* -- the thread ---------------------------------------------------------------------------------- */
@@ -44,152 +35,113 @@ static bool disconnect(struct source_session *s) {
     return true;
 }
 
-static const char *find_blind(const struct observed_job *j) {
-    for (size_t i = 0; i < j->inspection.count; i++)
-        if (j->inspection.destinations[i].blind[0] != '\0')
-            return j->inspection.destinations[i].blind;
-    return NULL;
-}
-
 static bool observe(struct source_session *s) {
-    struct observed_job *j = ((struct source_observer *)s)->current;
+    struct observation *v = ((struct source_observer *)s)->current;
     const struct connector *connector = s->definition->connector;
+    const char *blind = v->cohort.destination->blind;
     bool ok = source_session_connect(s, connector->writer_open, connector->writer_close);
-    if (ok && !j->is_inspected)
-        ok = j->is_inspected = inspection_run(&j->inspection, connector, &s->context, s->handle);
-    for (size_t i = 0; ok && i < j->inspection.count && find_blind(j) == NULL; i++)
-        if (j->samples[i].evidence == EVIDENCE_WAITING)
-            ok = connector->observe(s->handle, &j->samples[i]);
-    if (!ok)
+    if (ok && !v->is_inspected)
+        ok = v->is_inspected = inspection_run(&v->inspection, connector, &s->context, s->handle);
+    if (ok && blind[0] != '\0')
+        source_cohort_conclude(&v->cohort, EVIDENCE_UNAVAILABLE, "%s", blind);
+    else if (ok)
+        ok = connector->observe(s->handle, &v->cohort);
+    if (!ok) {
+        source_cohort_conclude(&v->cohort, EVIDENCE_BEHIND, "the broker cannot be read: %s",
+                               s->context.error);
         (void)disconnect(s);
+    }
     return ok;
 }
 
 /* -- the loop ------------------------------------------------------------------------------------ */
 
-static struct observed_job *need_job(struct source_observer *o, uint32_t number) {
-    struct observed_job **link = &o->jobs;
-    while (*link != NULL && (*link)->number != number)
-        link = &(*link)->next;
-    if (*link == NULL) {
-        *link = mem_alloc(sizeof **link);
-        (*link)->number = number;
-        buf_init(&(*link)->sent_ids, SIZE_MAX);
+static struct observation *observation_new(const struct runner *r, uint64_t id) {
+    struct cohort_view view = engine_cohort_view(r->service->engine, id);
+    struct observation *v = mem_alloc(sizeof *v);
+    *v = (struct observation){
+        .id = id, .sent_ids.max = SIZE_MAX, .texts = spans_keep(&view.sent_ids, 1)};
+    for (size_t at = 0; at < view.sent_ids.n;) {
+        const struct span sent_id = span_str((const char *)view.sent_ids.p + at);
+        buf_add(&v->sent_ids, &sent_id, sizeof sent_id);
+        at += sent_id.n + 1;
     }
+    inspection_init(&v->inspection, r->service->engine, r->definition, &view.targets);
+    v->cohort = (struct source_cohort){.destination = v->inspection.destinations,
+                                       .sent_ids = (const void *)v->sent_ids.p,
+                                       .sent_id_count = v->sent_ids.n / sizeof(struct span),
+                                       .needs_evidence = view.needs_evidence,
+                                       .follows_sample = view.follows_sample,
+                                       .state.max = SIZE_MAX};
+    send_targets_release(&view.targets);
+    return v;
+}
+
+static void observation_remove(struct observation **link) {
+    struct observation *v = *link;
+    *link = v->next;
+    inspection_release(&v->inspection);
+    buf_release(&v->cohort.state);
+    buf_release(&v->sent_ids);
+    free(v->texts);
+    free(v);
+}
+
+static struct observation *need_observation(struct source_observer *o, uint64_t id) {
+    struct observation **link = &o->observations;
+    while (*link != NULL && (*link)->id != id)
+        link = &(*link)->next;
+    if (*link == NULL)
+        *link = observation_new(o->runner, id);
     return *link;
 }
 
-void source_observer_add_id(struct source_observer *o, uint32_t job, struct span topic,
-                            struct span id) {
-    if (id.n == 0)
-        return;
-    struct span texts[] = {topic, id};
-    struct sent_id sent = {.texts = spans_keep(texts, 2)};
-    sent.topic = texts[0];
-    sent.id = texts[1];
-    buf_add(&need_job(o, job)->sent_ids, &sent, sizeof sent);
-}
-
-static void free_job(struct observed_job *j) {
-    struct sent_id *sent = (void *)j->sent_ids.p;
-    for (size_t i = 0; i < j->sent_ids.n / sizeof *sent; i++)
-        free(sent[i].texts);
-    for (size_t i = 0; i < j->inspection.count; i++)
-        buf_release(&j->samples[i].state);
-    buf_release(&j->sent_ids);
-    inspection_release(&j->inspection);
-    free(j->samples);
-    free(j->ids);
-    free(j);
-}
-
-static int compare_topics(const void *a, const void *b) {
-    return span_compare(((const struct sent_id *)a)->topic, ((const struct sent_id *)b)->topic);
-}
-
-static void begin_job(const struct runner *r, struct observed_job *j) {
-    struct send_targets targets = {0};
-    engine_sample_targets(r->service->engine, j->number, &targets);
-    inspection_init(&j->inspection, r->service->engine, r->definition, &targets);
-    send_targets_release(&targets);
-    struct sent_id *sent = (void *)j->sent_ids.p;
-    size_t count = j->sent_ids.n / sizeof *sent;
-    if (count > 0)
-        qsort(sent, count, sizeof *sent, compare_topics);
-    j->ids = mem_alloc((count + 1) * sizeof *j->ids);
-    j->samples = mem_alloc((j->inspection.count + 1) * sizeof *j->samples);
-    for (size_t i = 0; i < j->inspection.count; i++) {
-        struct source_sample *s = &j->samples[i];
-        *s = (struct source_sample){
-            .destination = &j->inspection.destinations[i], .state.max = SIZE_MAX, .ahead = -1};
-        for (size_t k = count; k-- > 0;) {
-            if (!span_equal(sent[k].topic, s->destination->topic))
-                continue;
-            j->ids[k] = sent[k].id;
-            s->sent_ids = &j->ids[k];
-            s->sent_id_count++;
-        }
+static void remove_decided(struct source_observer *o) {
+    for (struct observation **link = &o->observations; *link != NULL;) {
+        if (*link == o->current ||
+            engine_cohort_is_undecided(o->runner->service->engine, (*link)->id))
+            link = &(*link)->next;
+        else
+            observation_remove(link);
     }
 }
 
-static void report(const struct source_observer *o, const struct observed_job *j) {
-    struct sample_report r = {.finding = SAMPLE_TAKEN, .ahead = -1};
-    const char *reason = j->is_inspected ? find_blind(j) : NULL;
-    if (reason != NULL)
-        r.finding = SAMPLE_UNPROVABLE;
-    int64_t retry_ms = 0;
-    for (const struct source_sample *s = j->samples; s < j->samples + j->inspection.count; s++) {
-        retry_ms = MAX(retry_ms, s->retry_ms);
-        if (s->evidence == EVIDENCE_TAKEN || r.finding == SAMPLE_UNPROVABLE)
-            continue;
-        r.finding = s->evidence == EVIDENCE_WAITING ? SAMPLE_WAITING : SAMPLE_UNPROVABLE;
-        r.ahead = s->ahead < 0 ? r.ahead : MAX(r.ahead, 0) + s->ahead;
-        r.is_too_early |= s->is_too_early;
-        reason = s->reason;
-    }
-    if (!o->session.is_ok) {
-        r.finding = SAMPLE_WAITING;
-        r.is_too_early = false;
-        reason = o->session.context.error;
-    }
-    char text[SOURCE_TEXT_MAX];
-    source_text_copy(reason != NULL ? reason : "", text);
-    r.reason = span_str(text);
-    r.period_ms = source_observation_ms(o->runner->definition, retry_ms);
-    engine_sample_report(o->runner->service->engine, service_now(o->runner->service), j->number,
-                         &r);
+static void report(const struct runner *r, const struct observation *v) {
+    char reason[SOURCE_TEXT_MAX];
+    source_text_copy(v->cohort.reason, reason);
+    const int64_t wait_ms =
+        destination_wait_ms(r->definition, v->cohort.destination,
+                            v->cohort.evidence == EVIDENCE_PROVEN, v->cohort.retry_ms);
+    const struct cohort_report result = {v->cohort.evidence, span_str(reason), wait_ms};
+    engine_cohort_report(r->service->engine, loop_now(r->service->loop), v->id, &result);
 }
 
 void source_observer_turn(struct source_observer *o) {
     const struct runner *r = o->runner;
     struct engine *e = r->service->engine;
-    int64_t now = loop_now(r->service->loop);
-    if (source_session_reap(&o->session) && o->current != NULL && !r->is_closing)
-        report(o, o->current);
-    if (o->session.is_busy || (now < o->next_at && !r->is_closing))
-        return;
-    o->current = NULL;
-    for (struct observed_job **link = &o->jobs, *j; (j = *link) != NULL;) {
-        if (engine_sample_is_undecided(e, j->number)) {
-            link = &j->next;
-        } else {
-            *link = j->next;
-            free_job(j);
-        }
+    const int64_t now = loop_now(r->service->loop);
+    const bool has_reading = source_session_reap(&o->session) && o->current != NULL;
+    const bool is_due = now >= o->next_at && !r->is_closing;
+    if (has_reading && !r->is_closing)
+        report(r, o->current);
+    if (has_reading)
+        o->current = NULL;
+    if (is_due && !engine_cohorts_close(e, service_now(r->service), now, r->name)) {
+        o->next_at = now + TURN_MS;
+        remove_decided(o);
     }
-    bool is_round_over = o->last_number != 0;
-    o->last_number =
-        r->is_paused || r->is_closing ? 0 : engine_sample_next(e, r->name, o->last_number);
-    if (o->last_number != 0) {
-        o->current = need_job(o, o->last_number);
-        if (o->current->samples == NULL)
-            begin_job(r, o->current);
+    if (o->session.is_busy)
+        return;
+    const bool may_read = (has_reading || is_due) && !r->is_paused && !r->is_closing;
+    const uint64_t id = may_read ? engine_cohort_next(e, now, r->name) : 0;
+    if (id != 0) {
+        o->current = need_observation(o, id);
+        o->active_at = now;
         source_session_start(&o->session, observe);
-        return;
-    }
-    o->next_at = now + (is_round_over ? INTERVAL_MS : INTERVAL_MS / 10);
-    if (o->session.handle != NULL && (o->jobs == NULL || r->is_closing))
+    } else if (o->session.handle != NULL &&
+               (r->is_closing || now >= o->active_at + IDLE_CLOSE_MS)) {
         source_session_start(&o->session, disconnect);
+    }
 }
 
 void source_observer_new(struct runner *runner) {
@@ -203,9 +155,7 @@ void source_observer_new(struct runner *runner) {
 void source_observer_free(struct source_observer *o) {
     source_session_join(&o->session);
     (void)disconnect(&o->session);
-    for (struct observed_job *j; (j = o->jobs) != NULL;) {
-        o->jobs = j->next;
-        free_job(j);
-    }
+    while (o->observations != NULL)
+        observation_remove(&o->observations);
     free(o);
 }

@@ -9,7 +9,7 @@
 #include "sources/runner.h"
 
 #include "base/mem.h"
-#include "engine/sources/samples.h"
+#include "engine/sources/cohorts.h"
 #include "engine/storage/memory.h"
 #include "net/loop.h"
 #include "sources/batch.h"
@@ -254,7 +254,7 @@ static uint64_t read_activity(struct source_reader *r) {
             source_text_copy("The source has collected its `max`, and takes no more dead letters.",
                              runner->progress.warning);
         if (r->activity.progress.lost > 0)
-            engine_sample_report_loss(runner->service->engine, runner->name);
+            engine_cohorts_report_loss(runner->service->engine, runner->name);
         runner->totals.lost += r->activity.progress.lost;
         r->activity.progress.lost = 0;
     }

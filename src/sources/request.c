@@ -256,7 +256,8 @@ bool source_request_poll(struct source_request *r, struct source_reply *ret) {
                                  .is_refused = r->is_refused,
                                  .topics = buf_span(&r->report.topics),
                                  .notes = buf_span(&r->report.notes),
-                                 .object = buf_span(&r->object)};
+                                 .object = buf_span(&r->object),
+                                 .round_ms = inspection_round_ms(&r->inspection, r->definition)};
     return true;
 }
 

@@ -27,6 +27,7 @@ struct source_reply {
      * broker (a warning) and broker_note; a finding has `blind: true` if no sample can pass. */
     struct span topics, notes;
     struct span object; /* of a skip */
+    int64_t round_ms;   /* of a plan: the expected time from a send until its outcome */
 };
 
 /* False while the call is running and within its time limit. */

@@ -71,9 +71,6 @@ bool source_write_back_is_settling(const struct source_write_back *write_back);
 void source_write_back_free(struct source_write_back *write_back);
 
 void source_observer_new(struct runner *r);
-/* Notes the broker's id, if any, of a record in the job's sample. */
-void source_observer_add_id(struct source_observer *observer, uint32_t job, struct span topic,
-                            struct span id);
 void source_observer_turn(struct source_observer *observer);
 void source_observer_free(struct source_observer *observer);
 

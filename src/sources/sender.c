@@ -53,6 +53,7 @@ static size_t prepare(struct send_worker *w) {
         if (letter->is_duplicate)
             continue;
         redrive_mark_write(letter->mark, &memory[i].mark);
+        redrive_mark_add_attempt(letter->attempt, &memory[i].mark);
         d->topic = w->round.topic;
         d->mark = buf_span(&memory[i].mark);
         d->may_be_repeat = letter->may_be_repeat;
@@ -145,8 +146,6 @@ static void read_outcomes(struct runner *r, struct send_worker *w) {
         set_outcome(l, d++, error);
         has_failed |= l->outcome == ROUND_FAILED;
         r->totals.sent += l->outcome == ROUND_SENT;
-        if (l->outcome == ROUND_SENT && w->round.is_sample)
-            source_observer_add_id(r->observer, w->round.job, w->round.topic, l->text);
     }
     r->totals.errors += has_failed;
     w->has_outcomes = true;

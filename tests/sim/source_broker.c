@@ -129,6 +129,7 @@ void step_broker_fault(struct world *w) {
     switch (dice(w, 8)) {
     case 0:
         t->count = 0;
+        t->cleared_step = w->report->step;
         t->next_offset = 0;
         t->is_missing = dice(w, 2);
         world_note(w, "topic %d is %s", topic, t->is_missing ? "deleted" : "recreated");

@@ -2,12 +2,13 @@
 #include "sim/source_world.h"
 
 #include "engine/engine_int.h"
-#include "engine/sources/samples.h"
+#include "engine/sources/cohorts.h"
 #include "engine/sources/sources.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define BATCH_MAX 8
 
@@ -210,7 +211,9 @@ static void begin_round(struct world *w, struct sender *sender) {
     const struct ledger_job *job = &w->sources->jobs[round->job];
     struct job_view v = {.state = JOB_RUNNING};
     if ((round->job && engine_job(w->engine, w->now, round->job, &v) != OK) ||
-        (v.state != JOB_RUNNING && v.state != JOB_SAMPLING) || (!is_reading(w) && !job->is_return))
+        (v.state != JOB_RUNNING && v.state != JOB_SAMPLING &&
+         !(v.state == JOB_STOPPED && job->sample > 0 && !v.without_evidence)) ||
+        (!is_reading(w) && !job->is_return))
         world_fail(w, "P7: job %u sends although it or its source does not run", round->job);
     if (job->outcomes_end[sender->topic] > log_durable(w->log))
         world_fail(w, "P5: a round begins before the outcomes of the last one are durable");
@@ -248,6 +251,7 @@ static void arrive(struct world *w, struct sender *sender, size_t i) {
     if (sender->topic != DEAD_TOPIC)
         record.mark = r->mark;
     record = record_append(w, sender->topic, record);
+    l->serial = record.serial;
     r->text = id_text(record.serial, sender->deliveries[i].id);
 }
 
@@ -373,19 +377,57 @@ void runner_abandon(struct world *w) {
 
 /* -- observing --------------------------------------------------------------------------------- */
 
+/* Like a connector, it reads positions if it has the records' ids, and otherwise needs an empty queue. */
+static enum evidence read_broker(struct world *w, const struct ledger_job *job,
+                                 const struct cohort_view *view) {
+    const struct broker_topic *t = &w->sources->topics[topic_index(w, view->targets.first->topic)];
+    if (w->control == CONTROL_EVIDENCE_INVENTED)
+        return EVIDENCE_PROVEN;
+    if (t->is_down)
+        return EVIDENCE_BEHIND;
+    unsigned long last = view->sent_ids.n > 0 ? 0 : UINT32_MAX;
+    for (size_t at = 0; at < view->sent_ids.n;
+         at += strlen((const char *)view->sent_ids.p + at) + 1)
+        last = MAX(last, strtoul((const char *)view->sent_ids.p + at, NULL, 10));
+    for (size_t i = 0; i < t->count; i++)
+        if (t->records[i].serial <= last)
+            return dice(w, 2) ? EVIDENCE_BEHIND : EVIDENCE_IDLE;
+    if (t->cleared_step >= job->start_step)
+        return EVIDENCE_UNAVAILABLE;
+    return dice(w, 4) ? EVIDENCE_PROVEN : EVIDENCE_ACTIVE;
+}
+
+/* The records in the broker whose letters are open in a job that has passed its sample. */
+static size_t count_unread(struct world *w) {
+    const struct source_world *s = w->sources;
+    size_t count = 0;
+    for (const struct broker_topic *t = s->topics; t < s->topics + TOPICS; t++) {
+        for (const struct broker_record *r = t->records; r < t->records + t->count; r++) {
+            const struct ledger_letter *l = &s->letters[r->mark.id];
+            const struct job *j = job_by_number(&w->engine->st, l->job);
+            count += l->serial == r->serial && j && !job_has_ended(j) &&
+                     s->jobs[l->job].has_passed && has_status(w, r->mark, "sent");
+        }
+    }
+    return count;
+}
+
 void step_observe(struct world *w) {
     (void)engine_lanes_error(w->engine, SOURCE_NAME); /* the sender's turn always comes first */
-    for (uint32_t number = 0; (number = engine_sample_next(w->engine, SOURCE_NAME, number));) {
-        const struct ledger_job *job = &w->sources->jobs[number];
-        struct sample_report report = {.reason = span_str("not taken"), .period_ms = OBSERVE_MS};
-        for (size_t i = 0; i < job->count; i++)
-            report.ahead += !is_attended(w->sources, &job->letters[i]);
-        report.finding = report.ahead == 0 || w->control == CONTROL_EVIDENCE_INVENTED ? SAMPLE_TAKEN
-                         : dice(w, 10) == 0 ? SAMPLE_UNPROVABLE
-                                            : SAMPLE_WAITING;
-        world_note(w, "the sample of job %u: finding %d", number, report.finding);
-        engine_sample_report(w->engine, w->now, number, &report);
+    for (uint64_t id; (id = engine_cohort_next(w->engine, w->now, SOURCE_NAME));) {
+        struct cohort_view view = engine_cohort_view(w->engine, id);
+        struct cohort_report report = {read_broker(w, &w->sources->jobs[id >> 32], &view),
+                                       span_str("not taken"), OBSERVE_MS};
+        if (report.evidence != EVIDENCE_PROVEN && !view.follows_sample && dice(w, 10) == 0)
+            report.evidence = EVIDENCE_UNAVAILABLE;
+        send_targets_release(&view.targets);
+        world_note(w, "cohort %" PRIx64 ": evidence %d", id, report.evidence);
+        engine_cohort_report(w->engine, w->now, id, &report);
     }
+    const size_t unread = count_unread(w);
+    (void)engine_cohorts_close(w->engine, w->now, w->now, SOURCE_NAME);
+    if (count_unread(w) < unread)
+        world_fail(w, "P9: a cohort has closed a letter that its consumer has not reached");
 }
 
 void step_pass_time(struct world *w) {
@@ -394,7 +436,10 @@ void step_pass_time(struct world *w) {
         is_reading(w) && (w->sources->topics[DEAD_TOPIC].count == 0 || dice(w, 8) == 0);
     engine_source_set_coverage(w->engine, SOURCE_NAME,
                                is_current ? COVERAGE_CURRENT : COVERAGE_BEHIND);
+    const size_t unread = count_unread(w);
     for (int turns = 0; engine_tick(w->engine, w->now) <= w->now; turns++)
         if (turns == 1000)
             world_fail(w, "P8: the engine is always due");
+    if (is_reading(w) && count_unread(w) < unread)
+        world_fail(w, "P9: a timer has closed a letter that its consumer has not reached");
 }

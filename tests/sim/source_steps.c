@@ -75,8 +75,10 @@ static void step_replace_runner(struct world *w) {
 /* -- jobs -------------------------------------------------------------------------------------- */
 
 static void start_job(struct world *w, struct job_new job) {
-    const struct ledger_job entry = {
-        .sample = job.sample, .is_return = job.is_return, .is_overridden = job.without_evidence};
+    const struct ledger_job entry = {.start_step = w->report->step,
+                                     .sample = job.sample,
+                                     .is_return = job.is_return,
+                                     .is_overridden = job.without_evidence};
     job.kind = JOB_REDRIVE;
     job.queue = SOURCE_NAME;
     job.act = admin;

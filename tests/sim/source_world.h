@@ -11,7 +11,8 @@
  * P5 A crash repeats only the rounds in progress, and a repeat is announced.
  * P6 A letter keeps its message and its first origin.
  * P7 Nothing is sent for a job or a source that is paused.
- * P8 Once the faults end, every message is processed, and no letter or job stays open. */
+ * P8 Once the faults end, every message is processed, and no letter or job stays open.
+ * P9 A letter that follows a sample stays open until the consumer takes it, unless its job or its source has ended. */
 #pragma once
 
 #include "engine/sources/lanes.h"
@@ -54,6 +55,7 @@ struct broker_record {
 struct broker_topic {
     bool is_missing, is_down, is_stalled;
     int64_t next_offset;
+    uint64_t cleared_step; /* when it last lost its records */
     size_t count;
     struct broker_record records[BROKER_RECORDS_MAX];
 };
@@ -72,7 +74,7 @@ struct ledger_letter {
     uint32_t tag;
     int64_t offset;
     /* Its latest arrival at the broker. */
-    uint32_t job;
+    uint32_t job, serial;
     uint16_t arrived_count;
     /* Its latest confirmation. */
     uint16_t confirmed_count;
@@ -80,6 +82,7 @@ struct ledger_letter {
 };
 
 struct ledger_job {
+    uint64_t start_step;
     uint32_t sample;
     bool is_return, is_overridden, has_passed;
     size_t count;

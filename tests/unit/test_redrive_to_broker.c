@@ -1,7 +1,7 @@
 /* Lanes, samples and second deaths in the engine, with the test in the place of the broker. */
 #include "redrive_rig.h"
 
-#include "engine/sources/samples.h"
+#include "engine/sources/cohorts.h"
 #include "model/metadata/value.h"
 
 /* -- lanes --------------------------------------------------------------------------------------- */
@@ -301,53 +301,14 @@ static uint32_t send_sample(struct job_new options) {
     store(letter("orders", "a"), 5);
     options.sample = 2;
     uint32_t number = redrive(options);
-    CHECK(engine_sample_next(rig.engine, NAME, 0) == 0 && send_all() == 2);
+    CHECK_EQ(send_all(), 2);
     return number;
-}
-
-static void report(uint32_t number, enum sample_finding finding, int64_t ahead) {
-    const struct sample_report r = {.finding = finding,
-                                    .reason = span_str("the group is stopped"),
-                                    .ahead = ahead,
-                                    .period_ms = 3 * OBSERVE_MS};
-    engine_sample_report(rig.engine, rig.now, number, &r);
-    pass(OBSERVE_MS);
-}
-
-static void a_sample_passes_one_period_after_its_evidence(void) {
-    uint32_t number = send_sample((struct job_new){0});
-    for (int64_t ahead = 20; ahead > 0; ahead--)
-        report(number, SAMPLE_WAITING, ahead);
-    restart();
-    CHECK(engine_sample_next(rig.engine, NAME, 0) == number && has_status(1, "sent"));
-    report(number, SAMPLE_TAKEN, 0);
-    pass(OBSERVE_MS);
-    CHECK(job(number).state == JOB_SAMPLING && send_all() == 0);
-    pass(OBSERVE_MS);
-    CHECK(job(number).state == JOB_RUNNING && send_all() == 3);
-    end();
-}
-
-static void a_job_without_evidence_stops_until_it_is_resumed(void) {
-    for (int is_stalled = 0; is_stalled < 2; is_stalled++) {
-        uint32_t number = send_sample((struct job_new){.hold = is_stalled});
-        for (int i = 0; i < 5; i++)
-            report(number, is_stalled ? SAMPLE_WAITING : SAMPLE_UNPROVABLE, 7);
-        restart();
-        const struct job_view v = job(number);
-        CHECK(v.state == JOB_STOPPED && contains(v.stop_reason, "the group is stopped") &&
-              !v.is_awaiting_approval && send_all() == 0);
-        change(number, JOB_RUNNING);
-        pass(1);
-        CHECK_EQ(send_all(), 3);
-        end();
-    }
 }
 
 static void an_option_lets_silence_pass(void) {
     uint32_t number = send_sample((struct job_new){.without_evidence = true});
     restart();
-    CHECK(engine_sample_next(rig.engine, NAME, 0) == 0);
+    CHECK(engine_cohort_next(rig.engine, rig.now + OBSERVE_MS, NAME) == 0);
     pass(OBSERVE_MS);
     pass(1);
     CHECK(job(number).state == JOB_RUNNING);
@@ -362,7 +323,7 @@ static void letters_that_go_to_workers_are_no_evidence(void) {
     pass(1);
     store(letter("orders", "a"), 1);
     uint32_t number = redrive((struct job_new){.sample = 1});
-    CHECK_EQ(engine_sample_next(rig.engine, NAME, 0), 0);
+    CHECK_EQ(engine_cohort_next(rig.engine, rig.now + OBSERVE_MS, NAME), 0);
     rig_claim(&rig, &local, 1, &id);
     rig_settle(&rig, &local, SETTLE_SUCCEED, &id, 1);
     pass(1);
@@ -508,8 +469,6 @@ int main(void) {
     RUN(stop_if_holds_the_letters_that_wait_in_a_lane);
     RUN(a_job_that_began_before_its_source_was_added_strands_no_letter);
     RUN(a_lane_recovers_when_its_failed_letter_returns);
-    RUN(a_sample_passes_one_period_after_its_evidence);
-    RUN(a_job_without_evidence_stops_until_it_is_resumed);
     RUN(an_option_lets_silence_pass);
     RUN(letters_that_go_to_workers_are_no_evidence);
     RUN(returns_without_headers_are_recognized_by_their_content);

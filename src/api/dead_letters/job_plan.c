@@ -162,6 +162,8 @@ static bool go_on(struct work *work) {
     }
     if (!count_duplicates(p, s->engine) || !send_check_poll(&p->check, &p->outlook.job.warnings))
         return false;
+    if (p->check.reply.round_ms > 0)
+        p->outlook.job.round_ms = p->check.reply.round_ms;
     const struct job_outlook outlook = p->outlook;
     assert(job_counts_hold(&outlook.job.counts));
     struct json_writer w;

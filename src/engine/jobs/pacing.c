@@ -89,7 +89,9 @@ uint64_t pacing_room(const struct engine *e, const struct job *j) {
     const struct queue *q = destination_of(e, j);
     if (q && q->parked >= r->counts.open && q->parked > 0 && queue_undead(q) == q->parked)
         return j->window.size;
-    return j->window.size - MIN(j->window.size, r->counts.open);
+    /* Nor must a failing destination block the others. */
+    const uint64_t open = r->counts.open - MIN(r->counts.open, lanes_count_failing(e, j->number));
+    return j->window.size - MIN(j->window.size, open);
 }
 
 bool pacing_needs_polling(const struct engine *e, const struct job *j) {

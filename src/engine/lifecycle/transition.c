@@ -113,11 +113,13 @@ static const struct transition TRANSITIONS[MESSAGE_PHASE_COUNT][TRIGGER_COUNT] =
     [PHASE_OBSERVED] = {
         [ON_FAILURE]          = TO(DEAD, DIED_AGAIN),
         [ON_NOT_RETURNED]     = TO(SUCCEEDED, SUCCEEDED),
+        [ON_UNVERIFIED]       = TO(SUCCEEDED, UNVERIFIED),
         [ON_CLEAR]            = REMOVE(CLEARED),
         [ON_QUEUE_VACATED]    = REMOVE(QUEUE_DELETED),
         [ON_QUEUE_DROPPED]    = REMOVE(QUEUE_DELETED),
     },
     [PHASE_KEPT] = {
+        [ON_FAILURE]          = STAY(RETURNED_LATE), /* the failure is a new letter */
         [ON_WITHDRAW]         = TO(DEAD, NONE),
         [ON_QUEUE_VACATED]    = REMOVE(KEPT_LONG_ENOUGH),
         FINISHED(KEPT_LONG_ENOUGH),
@@ -229,6 +231,8 @@ void message_transition(const struct engine *e, struct record_state *r, enum tri
     set_state(&r->image, t);
     if (t->outcome == JOB_OUTCOME_RESELECTED) {
         r->image.letter.job_part = JOB_PART_REMAINING;
+        r->job_outcome = t->outcome;
+    } else if (t->outcome == JOB_OUTCOME_RETURNED_LATE) {
         r->job_outcome = t->outcome;
     } else if (r->job_was != JOB_PART_NONE) {
         record_outcome(e, r, outcome_in_fan_out(e, r->id, &r->image.letter, t->outcome));

@@ -33,6 +33,7 @@ enum trigger {
     /* Other brokers */
     ON_OUTBOUND, /* the resend's destination is a broker */
     ON_NOT_RETURNED,
+    ON_UNVERIFIED, /* the same, without proof that a consumer took it */
     /* Removals, in most phases */
     ON_DROP_EXPIRED,
     ON_DROP_OVERFLOW,

@@ -266,7 +266,7 @@ static bool is_observed(const struct engine *e, const struct slot *s) {
 void identities_append_sent(struct engine *e, int64_t now, const struct slot *s,
                             const struct round_letter *sent) {
     const struct queue *q = queue_at(&e->st, s->queue);
-    int64_t until = now + sent->observe_ms + DAY_MS;
+    int64_t until = now + sent->observe_ms + DAY_MS + q->effective.keep_sent_ms;
     if (sent->text.n > 0)
         append_key(e, &(struct record_topic_key){sent_id_hash(e, q, sent->text), s->id, until});
     if (sent->record.lo)
@@ -406,6 +406,12 @@ static bool may_be_same_record(const struct source_intake *in, const struct comp
     return !c->has_log_position || c->is_at_first_position;
 }
 
+/* A kept copy whose job has counted no return. */
+static bool may_return_late(const struct engine *e, const struct slot *s) {
+    return s && s->is_kept_copy && slot_letter(&e->st, s)->job != 0;
+}
+
+/* Prefers an open letter to a kept copy. */
 static const struct slot *find_by_content(struct engine *e, const struct queue *q,
                                           const struct source_intake *in,
                                           const struct source_item *item,
@@ -413,17 +419,21 @@ static const struct slot *find_by_content(struct engine *e, const struct queue *
     const struct slot *best = NULL;
     unsigned fewest = UINT_MAX; /* a consumer that moves the record may change some headers */
     const int64_t existed_at = item->enqueued_at > 0 ? item->enqueued_at : item->died_at;
-    for (uint64_t i = 0;
-         q->count[STATE_PROCESSING] > q->unsent && fewest > 0 && i < EQUAL_CONTENTS_MAX; i++) {
+    const bool has_open = q->count[STATE_PROCESSING] > q->unsent;
+    for (uint64_t i = 0; (has_open || q->not_returned > 0) && fewest > 0 && i < EQUAL_CONTENTS_MAX;
+         i++) {
         const struct slot *s = recall(e, q, content_hash(q, item->digest, i));
-        if (!is_observed(e, s) ||
+        if (s == NULL && !has_open)
+            break;
+        if (!(is_observed(e, s) || may_return_late(e, s)) ||
             (existed_at > 0 && existed_at + CLOCK_SKEW_MS < (int64_t)s->updated_at))
             continue;
         const struct comparison c = compare(e, s, in, item);
+        const unsigned distance = c.differences + (s->is_kept_copy ? UINT_MAX / 2 : 0);
         if (c.is_same_topic && c.is_same_consumer && c.is_same_content &&
-            may_be_same_record(in, &c, sender) && c.differences < fewest) {
+            may_be_same_record(in, &c, sender) && distance < fewest) {
             best = s;
-            fewest = c.differences;
+            fewest = distance;
         }
     }
     return best;
@@ -444,6 +454,11 @@ static const struct slot *find_sibling(struct engine *e, const struct queue *q,
             return s;
     }
     return NULL;
+}
+
+static struct lineage with_returned(struct lineage lineage, const struct slot *s) {
+    *(s && s->is_kept_copy ? &lineage.kept_copy : &lineage.letter) = s;
+    return lineage;
 }
 
 struct lineage identity_trace(struct engine *e, const struct queue *q,
@@ -467,19 +482,18 @@ struct lineage identity_trace(struct engine *e, const struct queue *q,
             found.redrive_count = l->redrive_count;
         bool is_of_last_send = slot_extra(&e->st, s)->is_outbound &&
                                l->redrive_count == found.redrive_count && c.is_same_consumer;
-        if (is_of_last_send && s->state == STATE_PROCESSING &&
-            (by_id || c.is_same_content || item->is_incomplete)) {
-            found.letter = s;
-            return found;
-        }
+        if (is_of_last_send && (s->state == STATE_PROCESSING || s->is_kept_copy) &&
+            (by_id || c.is_same_content || item->is_incomplete))
+            return with_returned(found, s);
         found.suspect_job = is_of_last_send ? l->job : 0;
     }
     /* A repeat of a record that has returned already must not be taken for another letter with its content. */
+    const struct slot *equal = NULL;
     if (s ? !c.is_same_consumer : item->mark.id == 0)
-        found.letter = find_by_content(e, q, in, item, s ? &c : NULL);
+        equal = find_by_content(e, q, in, item, s ? &c : NULL);
     else if (found.same_record && s->state == STATE_DEAD &&
              slot_letter(&e->st, s)->redrive_count == found.redrive_count)
-        found.letter = find_sibling(e, q, in, item, s);
-    found.is_by_content = found.letter != NULL;
-    return found;
+        equal = find_sibling(e, q, in, item, s);
+    found.is_by_content = equal != NULL;
+    return with_returned(found, equal);
 }

@@ -144,6 +144,8 @@ static size_t plan_item(struct frame *f, const struct source_item *item, struct 
         bytes += LOG_DEATH_ROOM;
     }
     size_t history = plan_link(f, item, p);
+    if (p->lineage.kept_copy)
+        bytes += LATE_RETURN_BYTES;
     if (p->lineage.same_record)
         bytes += 2 * SOURCE_ORIGIN_TEXT_MAX; /* for take_first_position */
     if (bytes + history + LOG_DEATH_ROOM <= log_frame_bytes_max(f->engine->log))
@@ -345,6 +347,8 @@ static bool append_item(const struct frame *f, struct source_item item, const st
         const struct span lost = identity_lost_origin(e, f->queue, &item);
         item.provenance = lost.n > 0 ? lost : item.provenance;
     }
+    if (p->lineage.kept_copy)
+        outbound_append_late_return(e, p->lineage.kept_copy);
     struct job *j = job_by_number(&e->st, p->lineage.suspect_job);
     if (j) {
         j->sending.suspects++;

@@ -2,6 +2,7 @@
 #include "engine/sources/lanes_int.h"
 
 #include "base/mem.h"
+#include "engine/jobs/pacing.h"
 
 #include <stdlib.h>
 
@@ -125,18 +126,29 @@ void lanes_add(struct engine *e, uint64_t id) {
 bool lane_has_room(struct engine *e, const struct job *j, struct span topic) {
     const struct queue *q = queue_by_number(&e->st, j->image.queue);
     const struct send_lane *lane = q ? lane_find(lanes_of(e, q), j->number, topic) : NULL;
+    /* The window does not count a failing lane, so the lane has the same limit. */
+    if (lane && lane->backoff_ms > 0 && job_is_paced(&j->image) && lane->count >= j->window.size)
+        return false;
     /* With a rate, at most one second's letters wait, so that an outage does not end in a burst. */
     return !lane || (lane->count < LANE_LETTERS_MAX &&
                      (!j->image.rate_milli || lane->count * 1000 < j->image.rate_milli));
 }
 
-uint64_t lanes_count(const struct engine *e, uint32_t job) {
+static uint64_t count_letters(const struct engine *e, uint32_t job, bool only_failing) {
     uint64_t count = 0;
     for (const struct source_lanes *all = e->lanes; all; all = all->next)
         for (const struct send_lane *lane = TAILQ_FIRST(&all->lanes); lane;
              lane = TAILQ_NEXT(lane, link))
-            count += lane->job == job ? lane->count : 0;
+            count += lane->job == job && (!only_failing || lane->backoff_ms > 0) ? lane->count : 0;
     return count;
+}
+
+uint64_t lanes_count(const struct engine *e, uint32_t job) {
+    return count_letters(e, job, false);
+}
+
+uint64_t lanes_count_failing(const struct engine *e, uint32_t job) {
+    return count_letters(e, job, true);
 }
 
 /* Removes failed letters that have died again meanwhile: no round does that while their job is stopped. */

@@ -22,6 +22,7 @@ enum round_outcome {
 
 struct round_letter {
     struct redrive_mark mark;
+    uint32_t attempt;   /* for redrive_mark_add_attempt */
     bool may_be_repeat; /* an earlier attempt may have reached the broker */
     bool
         is_duplicate; /* another letter of the same record was sent: report it as sent without sending it */
@@ -38,7 +39,7 @@ struct round_letter {
 struct send_round {
     uint32_t job; /* 0: replays and edits */
     struct span topic;
-    bool is_sample, is_return;
+    bool is_return;
     int64_t began_at; /* on the request's clock */
     struct round_letter *letters;
     size_t count, recorded;

@@ -113,6 +113,11 @@ struct span outbound_topic(struct engine *e, const struct slot *s) {
     return j && j->image.to_name.n > 0 ? j->image.to_name : destination_of(e, s).topic;
 }
 
+uint64_t outbound_destination_hash(struct engine *e, const struct slot *s) {
+    const uint64_t topic = hash64(outbound_topic(e, s), 0);
+    return hash64(destination_of(e, s).consumer, topic);
+}
+
 /* The messages of a batch share a timestamp, so the low bits order them by the time until their first death: in
  * milliseconds for 35 minutes, and then in seconds. */
 static uint64_t rank_of_times(int64_t timestamp, int64_t died_at) {
@@ -268,33 +273,57 @@ enum err outbound_withdraw(struct engine *e, const struct slot *s, int64_t now, 
     return OK;
 }
 
-static struct record_state not_returned(struct engine *e, const struct slot *s, int64_t now) {
+static struct record_state not_returned(struct engine *e, const struct slot *s, int64_t now,
+                                        enum trigger trigger) {
     struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
-    message_transition(e, &r, ON_NOT_RETURNED);
+    message_transition(e, &r, trigger);
     return r;
 }
 
-static void emit_not_returned(struct engine *e, const struct slot *s, int64_t now) {
-    struct record_state r = not_returned(e, s, now);
+static void emit_not_returned(struct engine *e, const struct slot *s, int64_t now,
+                              enum trigger trigger) {
+    struct record_state r = not_returned(e, s, now, trigger);
     emit_state(e, &r);
 }
 
-enum err outbound_end_observation(struct engine *e, const struct slot *s, int64_t now) {
+enum err outbound_end_observation(struct engine *e, const struct slot *s, int64_t now,
+                                  enum trigger trigger) {
     if (!log_has_room(e->log, LOG_USE_SETTLE, LOG_STATE_ROOM))
         return ERR_DISK_FULL;
-    emit_not_returned(e, s, now);
+    emit_not_returned(e, s, now, trigger);
     return OK;
 }
 
-enum err outbound_confirm(struct engine *e, const struct slot *s, int64_t now,
+/* The first record names the job that counts it, and the second takes the copy out of that job. Both keep the time from which
+ * its retention counts. */
+void outbound_append_late_return(struct engine *e, const struct slot *s) {
+    struct job *j = job_by_number(&e->st, slot_letter(&e->st, s)->job);
+    if (j == NULL || j->image.is_return)
+        return;
+    if (!log_allows_format(e->log, LIFECYCLE_FORMAT)) {
+        j->sending.suspects++;
+        job_wake(&e->st, j);
+        return;
+    }
+    struct record_state counted = change_of(e, s, (int64_t)s->updated_at, EVENT_NONE),
+                        detached = counted;
+    message_transition(e, &counted, ON_FAILURE);
+    append_state(e, &counted);
+    detached.image.letter.job = 0;
+    append_state(e, &detached);
+}
+
+enum err outbound_confirm(struct engine *e, const struct slot *s, int64_t now, int64_t clock_ms,
                           const struct round_letter *sent) {
     if (!log_has_room(e->log, LOG_USE_SETTLE, LOG_STATE_ROOM))
         return ERR_DISK_FULL;
     const struct job *j = outbound_job(e, s);
     const bool is_return = j && j->image.is_return; /* no consumer is expected to take it */
-    struct record_state r = is_return ? not_returned(e, s, now) : change_of(e, s, now, EVENT_NONE);
+    struct record_state r =
+        is_return ? not_returned(e, s, now, ON_NOT_RETURNED) : change_of(e, s, now, EVENT_NONE);
     if (!is_return)
         r.image.next_at = now + sent->observe_ms;
+    cohort_add(e, s, clock_ms, sent->text);
     log_frame_begin(e->log, state_bytes(&r) + SENT_IDENTITIES * topic_key_bytes());
     append_state(e, &r);
     if (is_return)
@@ -312,24 +341,25 @@ void engine_source_set_coverage(struct engine *e, struct span name, enum source_
 }
 
 /* A redrive must be able to empty a full server, so there only a sample waits. Returns stay in the broker. */
-static bool stays_open(const struct engine *e, const struct slot *s, int64_t now) {
+bool outbound_may_close(const struct source_entry *source, const struct job *j) {
+    return source == NULL || source->coverage == COVERAGE_CURRENT ||
+           (source->coverage == COVERAGE_FULL &&
+            (!j || j->image.sample_passed || job_has_ended(j)));
+}
+
+static bool stays_open(const struct engine *e, const struct slot *s) {
     const struct source_entry *source = source_of(e, s);
     const struct job *j = outbound_job(e, s);
-    if (source == NULL)
-        return false;
-    if (j && sample_keeps_open(j, now))
-        return true;
-    return source->coverage == COVERAGE_BEHIND ||
-           (source->coverage == COVERAGE_FULL && j && !j->image.sample_passed && !job_has_ended(j));
+    return !outbound_may_close(source, j) || (source && j && cohorts_override_timers(j));
 }
 
 void outbound_due(struct engine *e, uint32_t slot, int64_t now) {
     const struct slot *s = slot_at(&e->st, slot);
-    if (stays_open(e, s, now)) {
+    if (stays_open(e, s)) {
         int64_t wait_ms = RECHECK_MIN_MS + (now - slot_extra(&e->st, s)->next_at) / 4;
         timers_set(&e->st.timers, slot,
                    now + (wait_ms < RECHECK_MAX_MS ? wait_ms : RECHECK_MAX_MS));
         return;
     }
-    emit_not_returned(e, s, now);
+    emit_not_returned(e, s, now, ON_UNVERIFIED);
 }

@@ -2,6 +2,7 @@
 #include "engine/sources/lanes_int.h"
 
 #include "base/mem.h"
+#include "engine/jobs/pacing.h"
 #include "engine/state/pause_bypass.h"
 #include "engine/storage/damage_int.h"
 
@@ -68,9 +69,10 @@ struct selection {
 static bool is_paused(const struct selection *sel, const struct send_lane *lane) {
     const struct job *j = job_by_number(&sel->engine->st, lane->job);
     const struct record_job *job = j ? &j->image : NULL;
-    /* The lane of a finished job has only letters that returned unconfirmed, which its turn removes. */
+    /* The lane of a finished job has only letters that returned unconfirmed, which its turn removes. A paced job that
+     * has stopped sends the rest of its window, which no other job could take. */
     return (job && job->state != JOB_SAMPLING && job->state != JOB_RUNNING &&
-            job->state != JOB_DONE) ||
+            job->state != JOB_DONE && !(job->state == JOB_STOPPED && job_is_paced(job))) ||
            (sel->is_source_paused && !(job && job->is_return)) ||
            (sel->queue->paused_at && !(job && job_bypasses_pause(job)));
 }
@@ -124,6 +126,7 @@ static bool take(struct selection *sel, struct lane_letter *l, const struct slot
         return false;
     struct round_letter letter = {
         .mark = {l->id, l->redrive_count, m.created_at},
+        .attempt = sel->job && sel->job->image.when_deployed ? (uint32_t)s->deliveries + 1 : 0,
         .may_be_repeat = l->may_be_repeat,
         .record = record_identity(e, s, &m, l->lane->topic, sel->request->is_log)};
     l->key = m.key.n > 0 ? hash64(m.key, 0) | 1 : 0;
@@ -197,7 +200,6 @@ static bool begin_lane(struct selection *sel, struct send_lane *lane) {
     }
     mark_duplicates(sel);
     round->job = lane->job;
-    round->is_sample = sel->job && !sel->job->image.sample_passed;
     round->is_return = sel->job && sel->job->image.is_return;
     round->topic = lane->topic;
     round->texts = spans_keep(&round->topic, 1);
@@ -290,7 +292,7 @@ static enum err record_outcome(struct engine *e, int64_t now, int64_t clock_ms,
         return OK;
     }
     enum err err = !s                         ? OK
-                   : r->outcome == ROUND_SENT ? outbound_confirm(e, s, now, r)
+                   : r->outcome == ROUND_SENT ? outbound_confirm(e, s, now, clock_ms, r)
                                               : outbound_withdraw(e, s, now, true, r->text);
     if (err != OK || !l)
         return err;

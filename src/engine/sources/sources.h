@@ -96,7 +96,7 @@ uint64_t engine_source_room(const struct engine *e, struct span name, uint64_t b
 enum err engine_source_store(struct engine *e, int64_t now, struct span name,
                              struct source_intake *intake) MUST_CHECK;
 
-/* -- sending (outbound.c; see also lanes.h and samples.h) ------------------------------------------------------------ */
+/* -- sending (outbound.c; see also lanes.h and cohorts.h) ------------------------------------------------------------ */
 
 struct outbound_selection {
     uint64_t *ids;

@@ -61,9 +61,10 @@ struct lineage {
     uint64_t parent_id;
     const struct slot
         *same_record; /* the parent, if this is a failure of its unchanged record; or NULL */
+    const struct slot *kept_copy; /* it is the late return of this letter; or NULL */
     uint16_t redrive_count;
-    /* The job that should count it as a failure: it has the mark and the topic of one of its letters, but came too late
-     * or has other content. 0: none. */
+    /* The job that should count it as a failure: it has the mark and the topic of one of its letters, but other
+     * content. 0: none. */
     uint32_t suspect_job;
 };
 struct lineage identity_trace(struct engine *e, const struct queue *q,
@@ -75,17 +76,22 @@ struct lineage identity_trace(struct engine *e, const struct queue *q,
 void lanes_add(struct engine *e, uint64_t id);
 bool lane_has_room(struct engine *e, const struct job *j, struct span topic);
 uint64_t lanes_count(const struct engine *e, uint32_t job);
+/* Only those in lanes whose last round failed entirely. */
+uint64_t lanes_count_failing(const struct engine *e, uint32_t job);
 /* Makes the unsent letters of a job (0: all) dead again. Those in flight, and after ERR_DISK_FULL the rest, follow later. */
 enum err lanes_withdraw(struct engine *e, int64_t now, const struct queue *q,
                         uint32_t job) MUST_CHECK;
 void lanes_free(struct engine *e);
 
-/* -- samples (samples.c) ------------------------------------------------------------------------ */
+/* -- cohorts (cohorts.c) ------------------------------------------------------------------------ */
 
 #define NO_EVIDENCE "no evidence that the sample was processed: "
 #define SAMPLE_REASON_MAX 600
 
-bool sample_keeps_open(const struct job *j, int64_t now);
+/* Call just before a letter's confirmation is recorded. */
+void cohort_add(struct engine *e, const struct slot *s, int64_t clock_ms, struct span sent_id);
+/* True if the job's sent letters close with their cohorts, and not when their timers fire. */
+bool cohorts_override_timers(const struct job *j);
 /* For a sample whose letters all have an outcome. The reason begins with NO_EVIDENCE. */
 bool sample_lacks_evidence(const struct job *j, char ret_reason[static SAMPLE_REASON_MAX]);
 
@@ -125,6 +131,8 @@ struct outbound_route outbound_route_of_job(struct engine *e, const struct slot 
 struct job *outbound_job(const struct engine *e, const struct slot *s);
 /* Where an outbound letter goes. Valid until the next routing call. */
 struct span outbound_topic(struct engine *e, const struct slot *s);
+/* A hash of that topic and of the consumer that the letter failed in. */
+uint64_t outbound_destination_hash(struct engine *e, const struct slot *s);
 /* Letters are sent in the order of this number, which is at least 1.
  * *ret_key identifies its partition or key, and is 0 if it has neither. */
 uint64_t outbound_rank(struct engine *e, const struct slot *s, uint64_t *ret_key);
@@ -141,9 +149,15 @@ struct record_state outbound_death(const struct engine *e, const struct slot *s,
 /* Makes an unsent letter the dead letter that it was, with `text` in its history. These two: ERR_DISK_FULL. */
 enum err outbound_withdraw(struct engine *e, const struct slot *s, int64_t now, bool is_refused,
                            struct span text) MUST_CHECK;
-enum err outbound_confirm(struct engine *e, const struct slot *s, int64_t now,
+enum err outbound_confirm(struct engine *e, const struct slot *s, int64_t now, int64_t clock_ms,
                           const struct round_letter *sent) MUST_CHECK;
-/* Makes a sent letter a kept copy. ERR_DISK_FULL. */
-enum err outbound_end_observation(struct engine *e, const struct slot *s, int64_t now) MUST_CHECK;
+/* False while the source could miss the return of a letter of this job. Both may be NULL. */
+bool outbound_may_close(const struct source_entry *source, const struct job *j);
+/* Makes a sent letter a kept copy, with ON_NOT_RETURNED or ON_UNVERIFIED. ERR_DISK_FULL. */
+enum err outbound_end_observation(struct engine *e, const struct slot *s, int64_t now,
+                                  enum trigger trigger) MUST_CHECK;
+/* Appends, in LATE_RETURN_BYTES, that a kept copy's record has failed. Its job counts that once. */
+#define LATE_RETURN_BYTES (2 * log_record_bytes(STATE_RECORD_BYTES, 0))
+void outbound_append_late_return(struct engine *e, const struct slot *s);
 /* The timer of a sent letter has fired. The caller has checked the room. */
 void outbound_due(struct engine *e, uint32_t slot, int64_t now);

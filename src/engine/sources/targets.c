@@ -2,9 +2,12 @@
 
 #include "base/mem.h"
 #include "engine/dead_letters/envelopes.h"
+#include "model/dialect/attempt.h"
 #include "model/metadata/envelope.h"
+#include "model/metadata/metadata.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define EXAMINED_MAX 1000 /* letters of one destination that are read in search of examples */
 
@@ -20,6 +23,7 @@ static struct send_target *find_or_add(struct send_targets *all, struct span top
     struct send_target *t = mem_alloc(sizeof *t);
     struct span texts[] = {topic, consumer};
     t->texts = spans_keep(texts, 2);
+    t->original_offset = -1;
     t->topic = texts[0];
     t->consumer = texts[1];
     hash_table_add(&all->by_name, &t->link, hash);
@@ -35,7 +39,17 @@ static void add_example(struct engine *e, const struct slot *s, struct send_targ
     if (!source_origin_unpack(m.provenance, &origin))
         return;
     t->is_return |= source_origin_returns_to(&origin, t->topic);
+    const int64_t retry_ms =
+        attempt_retry_ms(metadata_unpack(m.envelope).headers,
+                         origin.timestamp > 0 ? m.created_at - origin.timestamp : 0);
+    t->retry_ms = MAX(t->retry_ms, retry_ms);
+    if (origin.partition >= 0 && origin.offset > t->original_offset &&
+        span_equal(origin.topic, t->topic)) {
+        t->original_partition = origin.partition;
+        t->original_offset = origin.offset;
+    }
     uint64_t signature =
+        (origin.attempts > 1) +
         hash64(origin.dialect, hash64(origin.read_from, message_has_deadline(e, &m)));
     if (envelope_unpack(m.envelope, &v) == OK && v.key_count > 0)
         signature = hash64(v.keys[0], signature);

@@ -14,7 +14,10 @@ struct send_target {
     struct span topic, consumer;
     bool is_return; /* the topic is where the letters were collected */
     uint64_t letters;
-    /* Letters that differ in dialect, dead-letter topic or routing key. */
+    int64_t retry_ms; /* the longest delayed retries that the letters' headers reveal */
+    /* The highest offset at which a letter failed in this topic, or -1. */
+    int64_t original_partition, original_offset;
+    /* Letters that differ in dialect, dead-letter topic, routing key, or in whether they were retried. */
     struct target_example {
         uint64_t id, signature;
     } * examples;

@@ -4,6 +4,20 @@
 
 #include <stdlib.h>
 
+void cohort_remove(struct cohort **link) {
+    struct cohort *c = *link;
+    *link = c->older;
+    buf_release(&c->members);
+    buf_release(&c->sent_ids);
+    free(c->reason);
+    free(c);
+}
+
+void job_sending_drop_cohorts(struct job_sending *s) {
+    while (s->cohorts)
+        cohort_remove(&s->cohorts);
+}
+
 void job_sending_drop_deferred(struct job_sending *s) {
     for (size_t i = 0; i < s->deferred_count; i++) {
         free(s->deferred[i].texts);
@@ -16,6 +30,8 @@ void job_sending_drop_deferred(struct job_sending *s) {
 
 void job_sending_release(struct job_sending *s) {
     job_sending_drop_deferred(s);
+    job_sending_drop_cohorts(s);
+    free(s->sample_obstacle);
     free(s->waiting_for);
     free(s->refusal);
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "model/evidence.h"
 
 /* The selected letters of a destination whose lane is full, so that the job can go on with other destinations. */
 struct deferred_letters {
@@ -11,17 +12,30 @@ struct deferred_letters {
     size_t next;
 };
 
-enum sample_verdict { VERDICT_NONE, VERDICT_TAKEN, VERDICT_UNPROVEN };
+/* engine/sources/cohorts.h. The times are on its monotonic clock. */
+struct cohort {
+    struct cohort *older;
+    uint64_t id;          /* the job's number is its upper half */
+    uint64_t destination; /* a hash of the topic and the consumer */
+    struct buf members, sent_ids;
+    size_t closed;  /* the members before this index are no longer open */
+    bool is_sealed; /* readings have begun */
+    int64_t created_at, poll_at;
+    int64_t closes_at;            /* TIME_NEVER while it is undecided */
+    int64_t active_at, active_ms; /* the last reading with an active consumer, and the total time */
+    enum evidence evidence;       /* of the latest reading */
+    char *reason;
+};
 
 struct job_sending {
     struct deferred_letters *deferred;
     size_t deferred_count;
     uint64_t admitted; /* the id of the next letter, if its lane is known to have room */
 
-    /* engine/sources/samples.h */
-    enum sample_verdict verdict;
-    int64_t progress_at, ahead, passes_at;
-    unsigned idle_reports;
+    struct cohort *cohorts; /* the newest */
+    uint32_t cohorts_created;
+    bool are_cohorts_restored, ignores_timers, has_evidence;
+    char *sample_obstacle; /* why the sample cannot pass, or NULL */
     char *waiting_for;
 
     /* New letters that stem from its own (struct lineage). They count for `stop_if`. */
@@ -30,6 +44,9 @@ struct job_sending {
     char *refusal;   /* the broker's latest */
 };
 
+/* Unlinks and frees a cohort. */
+void cohort_remove(struct cohort **link);
+void job_sending_drop_cohorts(struct job_sending *s);
 void job_sending_drop_deferred(struct job_sending *s);
 void job_sending_release(struct job_sending *s);
 /* Frees *text, and sets it to a copy of `value`. */

@@ -107,6 +107,7 @@ void apply_job(struct engine_state *st, const struct record_job *r, uint64_t pos
         st->jobs_active--;
         timers_clear(&st->timers, TIMER_OF_JOB | j->number);
         job_unload(j);
+        job_sending_drop_cohorts(&j->sending);
     }
     job_wake(st, j);
 }
@@ -226,6 +227,12 @@ void job_count_event(struct engine_state *st, const struct record_state *r) {
         c->remaining++;
         j->image.sent--;
         return;
+    case JOB_OUTCOME_RETURNED_LATE:
+        c->succeeded--;
+        c->unverified -= c->unverified > c->succeeded; /* a kept copy does not record its proof */
+        c->died_again++;
+        job_wake(st, j);
+        return;
     case JOB_OUTCOME_SENT:
     case JOB_OUTCOME_COPY_SENT:
         c->open++;
@@ -233,6 +240,10 @@ void job_count_event(struct engine_state *st, const struct record_state *r) {
         break;
     case JOB_OUTCOME_SUCCEEDED:
         c->succeeded++;
+        break;
+    case JOB_OUTCOME_UNVERIFIED:
+        c->succeeded++;
+        c->unverified++;
         break;
     case JOB_OUTCOME_DIED_AGAIN:
         c->died_again++;

@@ -276,9 +276,6 @@ static bool review_job(struct step *t, uint32_t index) {
         return false;
     struct job *j = t->st->jobs[index];
     j->due_ns = MIN(j->due_ns, t->now * 1000000);
-    j->sending.progress_at = MIN(j->sending.progress_at, t->now);
-    if (j->sending.passes_at > t->now) /* the sample is observed again */
-        j->sending.verdict = VERDICT_NONE;
     job_wake(t->st, j);
     return true;
 }

@@ -1,5 +1,6 @@
 #include "model/dialect/attempt.h"
 
+#include "base/clock.h"
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "model/dialect/frameworks.h"
@@ -9,6 +10,7 @@
 #include "model/metadata/metadata.h"
 
 #include <strings.h>
+#include <sys/param.h>
 
 #define DRAMATIQ_MEMBER "\"actor_name\""
 #define COUNTER_MAX 1000000 /* a larger number is a time */
@@ -71,4 +73,48 @@ struct attempt_marks attempt_marks_read(const struct message_new *m) {
         .is_failure = r.names_origin};
     republished_release(&r);
     return marks;
+}
+
+/* -- the duration of retries ------------------------------------------------------------------- */
+
+enum { UNKNOWN_RETRY_MS = 20000, RETRY_MAX_MS = 3600000, NSERVICEBUS_STEP_MS = 10000 };
+
+/* These count retries that a scheduler delays, often by minutes. */
+#define SCHEDULED_COUNTERS "MT-Redelivery-Count|rbs2-defer-count|delayed-retry-count"
+/* These count attempts that precede the acknowledgement. */
+#define IMMEDIATE_COUNTERS "kafka_deliveryAttempt|MT-Fault-RetryCount|NServiceBus.FLRetries"
+
+/* Such as "2026-01-31 12:00:00:000000 Z"; 0 if it is invalid. */
+static int64_t nservicebus_time(struct span text) {
+    int64_t ms;
+    return time_parse(span_of(text.p, MIN(text.n, TIME_TEXT_SIZE - 1)), &ms) == OK ? ms : 0;
+}
+
+/* The delays grow by a fixed step, and the headers have the beginning and the end of the last one. */
+static int64_t nservicebus_retry_ms(int64_t retries, int64_t scheduled_at, int64_t failed_at) {
+    const int64_t last_ms = scheduled_at > 0 && failed_at > scheduled_at
+                                ? failed_at - scheduled_at
+                                : retries * NSERVICEBUS_STEP_MS;
+    return MIN(last_ms, RETRY_MAX_MS) * (retries + 1) / 2;
+}
+
+int64_t attempt_retry_ms(struct span headers, int64_t age_ms) {
+    int64_t ms = 0, retries = 0, scheduled_at = 0, failed_at = 0;
+    for (struct typed_header h; typed_header_next(&headers, &h);) {
+        const int64_t count = has_counter_word(h.name) ? dialect_number(h.value, COUNTER_MAX) : 0;
+        if (span_equal_str(h.name, "NServiceBus.Retries.Timestamp"))
+            scheduled_at = nservicebus_time(h.value.bytes);
+        else if (span_equal_str(h.name, "NServiceBus.TimeOfFailure"))
+            failed_at = nservicebus_time(h.value.bytes);
+        else if (span_equal_str(h.name, "NServiceBus.Retries"))
+            retries = count;
+        else if (count > 0 && age_ms > UNKNOWN_RETRY_MS &&
+                 dialect_names_match(SCHEDULED_COUNTERS, h.name))
+            ms = age_ms;
+        else if (count > 0 && !dialect_names_match(IMMEDIATE_COUNTERS, h.name))
+            ms = MAX(ms, UNKNOWN_RETRY_MS);
+    }
+    if (retries > 0)
+        ms = nservicebus_retry_ms(retries, scheduled_at, failed_at);
+    return MIN(ms, RETRY_MAX_MS);
 }

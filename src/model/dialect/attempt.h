@@ -17,6 +17,10 @@ struct attempt_marks {
 bool attempt_may_be_retry(const struct message_new *m);
 struct attempt_marks attempt_marks_read(const struct message_new *m);
 
+/* How long a framework's delayed retries took before a dead letter's final failure; 0 if its header list shows none.
+ * `age_ms` is the time from its publication to its death, or 0 if that is unknown. */
+int64_t attempt_retry_ms(struct span headers, int64_t age_ms);
+
 /* False for a first attempt, which follows no message. */
 static inline bool attempt_is_marked(const struct attempt_marks *m) {
     return m->retries > 0 || m->has_retry_stamp || m->is_failure;

@@ -1,7 +1,7 @@
-/* 1. A sample's goals are, per partition, the offset after its last record. Without sent ids, they are the end offsets at
+/* 1. A cohort's goals are, per partition, the offset after its last record. Without sent ids, they are the end offsets at
  *    the first call.
- * 2. It is taken when the consumer's group has committed every goal. If the consumer is unknown, or the records went to
- *    another topic, this applies to every group with offsets for the topic.
+ * 2. It is proven when the consumer's group has committed every goal. If the consumer is unknown, or the records went to
+ *    another topic, this applies to every group with offsets for the topic, except those that never read the original.
  * 3. With Spring's retry topics, the same then applies to each retry topic in turn, with its end offsets at that time.
  *    Spring appends the same suffix to the names of the topic and the group. */
 #include "sources/kafka/evidence.h"
@@ -18,7 +18,7 @@
 #include <sys/param.h>
 
 #define CONNECT_PREFIX "connect-"
-#define COMMIT_INTERVAL_MS 60000 /* the default of Kafka Connect; Streams has half of it */
+#define UNSEEN_RETRY_MS 20000 /* a consumer may commit a record that it is still retrying */
 #define FIRST_DELAY_MS_MAX 600000
 #define MARKERS_MAX 1000 /* a group that is further behind is assumed to have records left */
 
@@ -82,20 +82,21 @@ struct goal {
     bool is_record; /* the offset before `end` is known not to be a transaction marker */
 };
 
-/* A sample's state is `topic`, a size_t with the size of the goals, the goals, and the list of the groups that read the topic. */
+/* A cohort's state is `topic`, a size_t with the size of the goals, the goals, and the list of the groups that read the topic. */
 struct observation {
     struct kafka_client *client;
-    struct source_sample *sample;
+    struct source_cohort *cohort;
     char topic[KAFKA_TOPIC_BYTES_MAX + 1]; /* the destination, or one of its retry topics */
     char next_topic[KAFKA_TOPIC_BYTES_MAX + 1];
     struct buf goals;
     struct buf readers; /* as found by the latest scan */
     rd_kafka_resp_err_t error;
-    int64_t ahead;
+    bool is_behind;
+    bool needs_original; /* a group counts only if it has read the original */
 };
 
 static const char *retry_suffix(const struct observation *o) {
-    return o->topic + MIN(o->sample->destination->topic.n, KAFKA_TOPIC_BYTES_MAX);
+    return o->topic + MIN(o->cohort->destination->topic.n, KAFKA_TOPIC_BYTES_MAX);
 }
 
 static void add_goal(struct observation *o, struct goal goal) {
@@ -133,10 +134,10 @@ static bool add_end_offsets(struct observation *o) {
 }
 
 static bool set_goals(struct observation *o) {
-    const struct source_sample *sample = o->sample;
-    for (size_t i = 0; i < sample->sent_id_count; i++) {
+    const struct source_cohort *cohort = o->cohort;
+    for (size_t i = 0; i < cohort->sent_id_count; i++) {
         struct goal goal = {.is_record = true};
-        if (!kafka_sent_id_parse(sample->sent_ids[i], sample->destination->topic, &goal.partition,
+        if (!kafka_sent_id_parse(cohort->sent_ids[i], cohort->destination->topic, &goal.partition,
                                  &goal.start)) {
             buf_clear(&o->goals);
             break;
@@ -148,7 +149,7 @@ static bool set_goals(struct observation *o) {
 }
 
 static void load_state(struct observation *o) {
-    struct span state = buf_span(&o->sample->state);
+    struct span state = buf_span(&o->cohort->state);
     memcpy(o->topic, state.p, sizeof o->topic);
     state = span_of(state.p + sizeof o->topic, state.n - sizeof o->topic);
     size_t goal_bytes;
@@ -159,7 +160,7 @@ static void load_state(struct observation *o) {
 }
 
 static void save_state(const struct observation *o) {
-    struct buf *state = &o->sample->state;
+    struct buf *state = &o->cohort->state;
     buf_clear(state);
     buf_add(state, o->topic, sizeof o->topic);
     buf_add(state, &o->goals.n, sizeof o->goals.n);
@@ -190,47 +191,63 @@ static bool has_only_markers(struct observation *o, struct kafka_position from, 
     return result;
 }
 
+static bool has_read_original(const struct observation *o,
+                              const struct kafka_group_offsets *offsets) {
+    const rd_kafka_topic_partition_t *commit = rd_kafka_topic_partition_list_find(
+        offsets->committed, o->topic, (int32_t)o->cohort->destination->original_partition);
+    return commit != NULL && commit->offset > o->cohort->destination->original_offset;
+}
+
 static void visit_group(void *arg, const struct kafka_group_offsets *offsets) {
     struct observation *o = arg;
-    struct source_sample *sample = o->sample;
+    struct source_cohort *cohort = o->cohort;
     if (offsets->error && offsets->error != RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND)
         o->error = offsets->error;
-    if (!kafka_group_reads(offsets, span_str(o->topic)))
+    if (!kafka_group_reads(offsets, span_str(o->topic)) ||
+        (o->needs_original && !has_read_original(o, offsets)))
         return;
     buf_add(&o->readers, offsets->group, strlen(offsets->group) + 1);
     const struct goal *goals = (const void *)o->goals.p;
-    for (size_t i = 0; i < o->goals.n / sizeof *goals; i++) {
+    for (size_t i = 0; !o->is_behind && i < o->goals.n / sizeof *goals; i++) {
         const rd_kafka_topic_partition_t *commit =
             rd_kafka_topic_partition_list_find(offsets->committed, o->topic, goals[i].partition);
         struct kafka_position at = {o->topic, goals[i].partition,
                                     commit != NULL && commit->offset >= 0 ? commit->offset
                                                                           : goals[i].start};
         if (at.offset >= goals[i].end ||
-            (o->ahead == 0 && !goals[i].is_record && has_only_markers(o, at, goals[i].end)))
+            (!goals[i].is_record && has_only_markers(o, at, goals[i].end)))
             continue;
-        if (o->ahead == 0)
-            snprintf(sample->reason, sizeof sample->reason,
-                     "the group %.150s has not committed offset %" PRId64
-                     " of %s, partition %" PRId32,
-                     offsets->group, goals[i].end, o->topic, at.partition);
-        o->ahead += goals[i].end - at.offset;
+        snprintf(cohort->reason, sizeof cohort->reason,
+                 "the group %.150s has not committed offset %" PRId64 " of %s, partition %" PRId32,
+                 offsets->group, goals[i].end, o->topic, at.partition);
+        o->is_behind = true;
     }
 }
 
-/* Takes ownership of `groups`. */
-static bool scan(struct observation *o, struct buf groups) {
+static bool visit_groups(struct observation *o, struct span groups) {
     o->readers = (struct buf){.max = SIZE_MAX};
     o->error = RD_KAFKA_RESP_ERR_NO_ERROR;
-    o->ahead = 0;
-    bool ok = kafka_group_list_visit(o->client, buf_span(&groups), visit_group, o);
+    o->is_behind = false;
+    return kafka_group_list_visit(o->client, groups, visit_group, o);
+}
+
+/* Takes ownership of `groups`. If none of them has read the original, as in a recreated topic, all count. */
+static bool scan(struct observation *o, struct buf groups) {
+    o->needs_original =
+        o->cohort->destination->consumer.n == 0 && o->cohort->destination->original_offset >= 0;
+    bool ok = visit_groups(o, buf_span(&groups));
+    if (ok && o->needs_original && o->readers.n == 0 && !o->error) {
+        o->needs_original = false;
+        ok = visit_groups(o, buf_span(&groups));
+    }
     buf_release(&groups);
     return ok;
 }
 
 static bool scan_consumer(struct observation *o, const char *prefix) {
     struct buf groups = {.max = SIZE_MAX};
-    buf_printf(&groups, "%s%.*s%s", prefix, (int)o->sample->destination->consumer.n,
-               o->sample->destination->consumer.p, retry_suffix(o));
+    buf_printf(&groups, "%s%.*s%s", prefix, (int)o->cohort->destination->consumer.n,
+               o->cohort->destination->consumer.p, retry_suffix(o));
     buf_add_byte(&groups, '\0');
     buf_release(&o->readers);
     return scan(o, groups);
@@ -240,7 +257,7 @@ static bool scan_consumer(struct observation *o, const char *prefix) {
 static bool scan_topic(struct observation *o) {
     if (!scan(o, o->readers))
         return false;
-    if (o->ahead > 0)
+    if (o->is_behind && (o->needs_original || o->cohort->destination->original_offset < 0))
         return true;
     struct buf groups = {.max = SIZE_MAX};
     bool is_partial = false;
@@ -254,7 +271,7 @@ static bool scan_topic(struct observation *o) {
 }
 
 static bool scan_groups(struct observation *o) {
-    const struct source_destination *d = o->sample->destination;
+    const struct source_destination *d = o->cohort->destination;
     if (d->consumer.n == 0)
         return scan_topic(o);
     bool is_connect =
@@ -265,37 +282,36 @@ static bool scan_groups(struct observation *o) {
 }
 
 static void conclude(const struct observation *o) {
-    struct source_sample *sample = o->sample;
-    const struct source_destination *d = sample->destination;
-    sample->evidence = EVIDENCE_WAITING;
-    sample->ahead = o->ahead > 0 ? o->ahead : -1;
-    if (o->ahead > 0) {
-        size_t n = strlen(sample->reason);
+    struct source_cohort *cohort = o->cohort;
+    const struct source_destination *d = cohort->destination;
+    cohort->evidence = o->is_behind || o->error ? EVIDENCE_BEHIND : EVIDENCE_PENDING;
+    if (o->is_behind) {
+        size_t n = strlen(cohort->reason);
         if (d->consumer.n == 0 && strlen((const char *)o->readers.p) + 1 < o->readers.n)
-            snprintf(sample->reason + n, sizeof sample->reason - n,
-                     " (all groups count; delete abandoned ones)");
+            snprintf(cohort->reason + n, sizeof cohort->reason - n,
+                     " (every group that read the original counts; delete abandoned ones)");
         return;
     }
     if (o->error == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED) {
-        sample->evidence = EVIDENCE_UNAVAILABLE;
-        snprintf(sample->reason, sizeof sample->reason,
+        cohort->evidence = EVIDENCE_UNAVAILABLE;
+        snprintf(cohort->reason, sizeof cohort->reason,
                  "the user lacks the Describe permission for a group that reads %s", o->topic);
     } else if (o->error) {
-        snprintf(sample->reason, sizeof sample->reason,
+        snprintf(cohort->reason, sizeof cohort->reason,
                  "the committed offsets for %s cannot be read: %s", o->topic,
                  rd_kafka_err2str(o->error));
     } else if (o->goals.n == 0 && retry_suffix(o)[0] == '\0') {
-        sample->evidence = EVIDENCE_UNAVAILABLE;
-        snprintf(sample->reason, sizeof sample->reason, "the topic %s no longer has the sample",
+        cohort->evidence = EVIDENCE_UNAVAILABLE;
+        snprintf(cohort->reason, sizeof cohort->reason, "the topic %s no longer has the letters",
                  o->topic);
     } else if (o->readers.n > 0) {
-        sample->evidence = EVIDENCE_TAKEN;
+        cohort->evidence = EVIDENCE_PROVEN;
     } else if (kafka_destination_needs_consumer(d)) {
-        snprintf(sample->reason, sizeof sample->reason,
+        snprintf(cohort->reason, sizeof cohort->reason,
                  "the consumer %.*s has committed no offset for %s",
                  (int)span_cut_utf8(d->consumer, 150).n, d->consumer.p, o->topic);
     } else {
-        snprintf(sample->reason, sizeof sample->reason,
+        snprintf(cohort->reason, sizeof cohort->reason,
                  "no consumer group has committed an offset for %s", o->topic);
     }
 }
@@ -310,9 +326,9 @@ static bool check_retention(struct observation *o) {
     for (int i = 0; ok && i < starts->cnt; i++) {
         if (starts->elems[i].offset <= (goals[i].is_record ? goals[i].start : goals[i].end - 1))
             continue;
-        o->sample->evidence = EVIDENCE_UNAVAILABLE;
-        snprintf(o->sample->reason, sizeof o->sample->reason,
-                 "the topic %s no longer has the sample, which may have been deleted unread",
+        o->cohort->evidence = EVIDENCE_UNAVAILABLE;
+        snprintf(o->cohort->reason, sizeof o->cohort->reason,
+                 "the topic %s no longer has the letters, which may have been deleted unread",
                  o->topic);
     }
     rd_kafka_topic_partition_list_destroy(starts);
@@ -328,7 +344,7 @@ static bool topic_precedes(const char *a, const char *b) {
 
 static void visit_retry_group(void *arg, const struct kafka_group_offsets *offsets) {
     struct observation *o = arg;
-    const struct source_destination *d = o->sample->destination;
+    const struct source_destination *d = o->cohort->destination;
     if (offsets->error && offsets->error != RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND)
         o->error = offsets->error;
     if (offsets->error)
@@ -343,7 +359,7 @@ static void visit_retry_group(void *arg, const struct kafka_group_offsets *offse
 }
 
 static bool find_next_retry_topic(struct observation *o) {
-    struct span consumer = o->sample->destination->consumer;
+    struct span consumer = o->cohort->destination->consumer;
     struct buf all = {.max = SIZE_MAX}, groups = {.max = SIZE_MAX};
     bool is_partial = false;
     bool ok = kafka_group_list_read(o->client, &all, NULL, &is_partial);
@@ -362,8 +378,8 @@ static bool find_next_retry_topic(struct observation *o) {
 
 /* A record that failed again is not seen while the listener of a retry topic is stopped or behind. */
 static bool follow_retry_topics(struct observation *o) {
-    struct source_sample *sample = o->sample;
-    while (sample->evidence == EVIDENCE_TAKEN) {
+    struct source_cohort *cohort = o->cohort;
+    while (cohort->evidence == EVIDENCE_PROVEN) {
         o->next_topic[0] = '\0';
         if (!find_next_retry_topic(o))
             return false;
@@ -373,7 +389,6 @@ static bool follow_retry_topics(struct observation *o) {
         buf_clear(&o->goals);
         if (!add_end_offsets(o) || !scan_consumer(o, ""))
             return false;
-        sample->is_too_early = true;
         conclude(o);
     }
     if (o->error)
@@ -381,35 +396,30 @@ static bool follow_retry_topics(struct observation *o) {
     return true;
 }
 
-bool kafka_observe(struct kafka_client *client, struct source_sample *sample) {
-    const struct source_destination *d = sample->destination;
+bool kafka_observe(struct kafka_client *client, struct source_cohort *cohort) {
+    const struct source_destination *d = cohort->destination;
     struct observation o = {
-        .client = client, .sample = sample, .goals.max = SIZE_MAX, .readers.max = SIZE_MAX};
+        .client = client, .cohort = cohort, .goals.max = SIZE_MAX, .readers.max = SIZE_MAX};
     snprintf(o.topic, sizeof o.topic, "%.*s", (int)d->topic.n, d->topic.p);
-    sample->retry_ms = kafka_destination_retry_ms(d);
+    cohort->retry_ms =
+        kafka_destination_retry_ms(d) + (cohort->follows_sample ? 0 : UNSEEN_RETRY_MS);
     if (kafka_destination_is_share_group(d)) {
-        sample->evidence = EVIDENCE_UNAVAILABLE;
-        snprintf(sample->reason, sizeof sample->reason,
+        cohort->evidence = EVIDENCE_UNAVAILABLE;
+        snprintf(cohort->reason, sizeof cohort->reason,
                  "Nixie cannot read the progress of the share group that reads %s", o.topic);
         return true;
     }
-    if (sample->state.n > 0)
+    if (cohort->state.n > 0)
         load_state(&o);
-    bool ok = (sample->state.n > 0 || set_goals(&o)) && scan_groups(&o);
-    sample->is_too_early = false;
+    bool ok = (cohort->state.n > 0 || set_goals(&o)) && scan_groups(&o);
     if (ok)
         conclude(&o);
-    if (ok && sample->evidence == EVIDENCE_TAKEN && retry_suffix(&o)[0] == '\0')
+    if (ok && cohort->evidence == EVIDENCE_PROVEN && retry_suffix(&o)[0] == '\0')
         ok = check_retention(&o);
     if (ok && d->consumer.n > 0 && returns_to_dialect(d, "spring-retry-topics"))
         ok = follow_retry_topics(&o);
     if (ok)
         save_state(&o);
-    else
-        sample->evidence = EVIDENCE_WAITING;
-    if (sample->evidence == EVIDENCE_WAITING &&
-        (returns_to_dialect(d, "connect") || returns_to_dialect(d, "streams")))
-        sample->retry_ms += COMMIT_INTERVAL_MS;
     buf_release(&o.goals);
     buf_release(&o.readers);
     return ok;

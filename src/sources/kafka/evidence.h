@@ -1,7 +1,9 @@
-/* Finds out from committed offsets whether the consumers of a destination have taken a sample. */
+/* Finds out from committed offsets whether the consumers of a destination have taken a cohort. */
 #pragma once
 
 #include "sources/kafka/client.h"
+
+#define KAFKA_COMMIT_INTERVAL_MS 5000 /* the default of consumers */
 
 /* True if the letters failed in this group. Kafka Connect's group is connect-CONNECTOR. */
 bool kafka_destination_has_group(const struct source_destination *d, const char *group);
@@ -12,4 +14,4 @@ bool kafka_destination_is_share_group(const struct source_destination *d);
 int64_t kafka_destination_retry_ms(const struct source_destination *d);
 
 /* sources/connector.h describes this as observe(). The client must read uncommitted records. */
-bool kafka_observe(struct kafka_client *client, struct source_sample *sample);
+bool kafka_observe(struct kafka_client *client, struct source_cohort *cohort);

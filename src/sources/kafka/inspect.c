@@ -126,6 +126,8 @@ static void report_second_failures(const struct inspection *in, struct source_de
             "writes the same value to its dead-letter topic.",
             topic);
     int64_t retry_ms = kafka_destination_retry_ms(d);
+    d->forecast = (struct source_forecast){kafka_destination_is_share_group(d),
+                                           KAFKA_COMMIT_INTERVAL_MS, retry_ms};
     if (in->config->observe_ms > 0 && in->config->observe_ms < retry_ms)
         source_destination_report(d, FINDING_WARNING,
                                   "The retry topics of %s can take %" PRId64

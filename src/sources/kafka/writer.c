@@ -77,7 +77,7 @@ void *kafka_writer_open(struct source_context *context) {
     w->keeps_timestamp = kafka_option_is(context->config, "timestamp", "original");
     char group[SOURCE_TEXT_MAX]; /* never joined; see kafka_group_list_visit() */
     kafka_options_group(context->config, group);
-    /* A sample may lie behind an open transaction, and end offsets must include it. */
+    /* A cohort may lie behind an open transaction, and end offsets must include it. */
     const struct kafka_property properties[] = {{"isolation.level", "read_uncommitted"},
                                                 {"group.id", group},
                                                 {"enable.auto.commit", "false"},
@@ -119,9 +119,9 @@ bool kafka_writer_inspect(void *handle, struct source_destination *destinations,
     return kafka_inspect(&w->client, destinations, count);
 }
 
-bool kafka_writer_observe(void *handle, struct source_sample *sample) {
+bool kafka_writer_observe(void *handle, struct source_cohort *cohort) {
     struct writer *w = handle;
-    return kafka_observe(&w->client, sample);
+    return kafka_observe(&w->client, cohort);
 }
 
 /* Producing to a missing topic would fail only after a timeout, so each topic is looked up first. */

@@ -19,14 +19,14 @@
 enum {
     MARGIN_MS =
         60000, /* one sampling interval: a point may not include a message yet, and clocks differ */
-    DELAY_MS = 300000, /* the margin, the next point, and the time until that can be read */
+    DELAY_MS = 240000, /* the margin, the next point, and the time until that can be read */
     WINDOW_MS = 600000,
     POLL_MS = 5000,
 };
 
-/* The state of a sample. The names of the subscriptions that have yet to settle it follow. */
+/* The state of a cohort. The names of the subscriptions that have yet to settle it follow. */
 struct observation {
-    int64_t sent_at, retry_ms;
+    int64_t sent_at;
     int64_t poll_at;            /* on clock_awake_ms() */
     struct backlog_point point; /* the newest of the last of those subscriptions */
 };
@@ -90,86 +90,86 @@ bool pubsub_evidence_test(struct pubsub_client *c, const struct resource_name *s
     return ok;
 }
 
-static void give_up(struct source_sample *sample, const char *reason) {
-    sample->evidence = EVIDENCE_UNAVAILABLE;
-    snprintf(sample->reason, sizeof sample->reason, "%s", reason);
-    buf_clear(&sample->state);
+struct source_forecast pubsub_evidence_forecast(const struct pubsub_client *c) {
+    const bool has_monitoring = c->monitoring_endpoint[0] != '\0';
+    return (struct source_forecast){.lacks_proof = !has_monitoring,
+                                    .delay_ms = has_monitoring ? DELAY_MS : 0};
+}
+
+static void give_up(struct source_cohort *cohort, const char *reason) {
+    source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE, "%s", reason);
+    buf_clear(&cohort->state);
 }
 
 /* A filter acknowledges what it drops, so a subscription counts only if it is known to receive the letters. */
-static bool begin(struct pubsub_client *c, struct source_sample *sample) {
-    const struct source_destination *d = sample->destination;
+static bool begin(struct pubsub_client *c, struct source_cohort *cohort) {
+    const struct source_destination *d = cohort->destination;
     struct audience a = {.destination = d->topic, .consumer = d->consumer};
     const bool ok = pubsub_audiences_load(c, &a, 1);
     if (ok) {
-        const struct observation o = {.sent_at = clock_now_ms(),
-                                      .retry_ms = pubsub_audience_retry_ms(&a)};
+        const struct observation o = {.sent_at = clock_now_ms()};
         bool is_hidden = !a.has_addressee && a.rejection == 403;
-        buf_add(&sample->state, &o, sizeof o);
+        buf_add(&cohort->state, &o, sizeof o);
         for (size_t i = 0; i < pubsub_audience_consumers(&a); i++) {
             is_hidden |= a.members[i].is_hidden;
             if (pubsub_examples_accepted(d, &a.members[i]) > 0)
-                buf_add(&sample->state, &a.members[i].name, sizeof a.members[i].name);
+                buf_add(&cohort->state, &a.members[i].name, sizeof a.members[i].name);
         }
-        sample->retry_ms = o.retry_ms;
+        cohort->retry_ms = pubsub_audience_retry_ms(&a);
         if (is_hidden)
             give_up(
-                sample,
+                cohort,
                 "the credentials may not view the topic's subscriptions; grant the role pubsub.viewer");
-        else if (sample->state.n == sizeof o)
-            give_up(sample, "no subscription of the topic receives the letters");
+        else if (cohort->state.n == sizeof o)
+            give_up(cohort, "no subscription of the topic receives the letters");
         else if (c->monitoring_endpoint[0] == '\0')
-            give_up(sample, NO_MONITORING);
+            give_up(cohort, NO_MONITORING);
     }
     pubsub_audience_release(&a);
     return ok;
 }
 
-/* The metric counts no records, so `ahead` is the number of seconds of publications that remain, plus a large constant
- * for each subscription that is not done. */
 static void report_waiting(const struct observation *o, const struct resource_name *subscription,
-                           size_t count, struct source_sample *sample) {
-    const int64_t target = o->sent_at + MARGIN_MS;
-    const bool is_current = o->point.at > target;
-    sample->evidence = EVIDENCE_WAITING;
-    sample->is_too_early = !is_current && clock_now_ms() < o->sent_at + DELAY_MS;
-    sample->ahead =
-        is_current ? ((int64_t)count << 32) + (target - o->point.settled_before) / 1000 : -1;
-    sample->retry_ms = o->retry_ms + DELAY_MS;
-    snprintf(sample->reason, sizeof sample->reason,
-             is_current
-                 ? "the subscription %s has not acknowledged all messages up to the sample"
-                 : "Cloud Monitoring has no data about the subscription %s from after the sample",
-             subscription->text);
+                           struct source_cohort *cohort) {
+    if (o->point.at > o->sent_at + MARGIN_MS)
+        source_cohort_conclude(
+            cohort, EVIDENCE_BEHIND,
+            "the subscription %s has not acknowledged all messages up to the letters",
+            subscription->text);
+    else
+        source_cohort_conclude(
+            cohort, EVIDENCE_PENDING,
+            "Cloud Monitoring has no data about the subscription %s from after the letters",
+            subscription->text);
 }
 
-bool pubsub_evidence_observe(struct pubsub_client *c, struct source_sample *sample) {
-    if (sample->state.n == 0 && !begin(c, sample))
+bool pubsub_evidence_observe(struct pubsub_client *c, struct source_cohort *cohort) {
+    if (cohort->state.n == 0 && !begin(c, cohort))
         return false;
-    if (sample->state.n == 0)
+    if (cohort->state.n == 0)
         return true;
-    struct observation *o = (void *)sample->state.p;
+    struct observation *o = (void *)cohort->state.p;
     const struct resource_name *names = (const void *)(o + 1);
-    size_t count = (sample->state.n - sizeof *o) / sizeof *names;
+    size_t count = (cohort->state.n - sizeof *o) / sizeof *names;
     while (count > 0 && clock_awake_ms() >= o->poll_at) {
         struct rest_request *r = query(c, &names[count - 1]);
         const bool ok = has_succeeded(r), is_rejected = pubsub_request_is_rejected(r);
         o->point = pubsub_evidence_read(r->reply);
         rest_request_free(r);
         if (is_rejected)
-            give_up(sample, c->rest.context->error);
+            give_up(cohort, c->rest.context->error);
         if (!ok)
             return is_rejected;
         if (o->point.settled_before > o->sent_at + MARGIN_MS)
-            sample->state.n = sizeof *o + --count * sizeof *names;
+            cohort->state.n = sizeof *o + --count * sizeof *names;
         else
             o->poll_at = clock_awake_ms() + POLL_MS;
     }
     if (count > 0) {
-        report_waiting(o, &names[count - 1], count, sample);
+        report_waiting(o, &names[count - 1], cohort);
     } else {
-        sample->evidence = EVIDENCE_TAKEN;
-        sample->retry_ms = 0; /* a settled message is not retried */
+        cohort->evidence = EVIDENCE_PROVEN;
+        cohort->retry_ms = 0; /* a settled message is not retried */
     }
     return true;
 }

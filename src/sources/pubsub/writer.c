@@ -191,12 +191,14 @@ bool pubsub_writer_send(void *writer, struct source_delivery *deliveries, size_t
 
 bool pubsub_writer_inspect(void *writer, struct source_destination *destinations, size_t count) {
     struct writer *w = writer;
+    for (size_t i = 0; i < count; i++)
+        destinations[i].forecast = pubsub_evidence_forecast(&w->client);
     return pubsub_destinations_inspect(&w->client, destinations, count);
 }
 
-bool pubsub_writer_observe(void *writer, struct source_sample *sample) {
+bool pubsub_writer_observe(void *writer, struct source_cohort *cohort) {
     struct writer *w = writer;
-    return pubsub_evidence_observe(&w->client, sample);
+    return pubsub_evidence_observe(&w->client, cohort);
 }
 
 void *pubsub_writer_open(struct source_context *context) {

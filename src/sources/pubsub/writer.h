@@ -7,4 +7,4 @@ void *pubsub_writer_open(struct source_context *context);
 bool pubsub_writer_send(void *writer, struct source_delivery *deliveries, size_t count);
 void pubsub_writer_close(void *writer);
 bool pubsub_writer_inspect(void *writer, struct source_destination *destinations, size_t count);
-bool pubsub_writer_observe(void *writer, struct source_sample *sample);
+bool pubsub_writer_observe(void *writer, struct source_cohort *cohort);

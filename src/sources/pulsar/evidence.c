@@ -16,12 +16,11 @@ struct position {
     int64_t ledger, entry;
 };
 
-/* sample->state is an array of these. */
+/* cohort->state is an array of these. */
 struct partition {
     int64_t number; /* -1: the topic has no partitions */
-    struct position start, end, cursor;
-    bool has_start, has_end, has_cursor;
-    int64_t ahead;   /* an estimate while the two positions are in different ledgers */
+    struct position start, end;
+    bool has_start, has_end, was_read, is_passed;
     int64_t expired; /* the subscription's count of expired messages at the first reading */
 };
 
@@ -34,7 +33,7 @@ struct reading {
 
 struct observation {
     struct pulsar_writer *writer;
-    struct source_sample *sample;
+    struct source_cohort *cohort;
     struct pulsar_connection *pool;
     char topic[PULSAR_NAME_SIZE], partition[PULSAR_NAME_SIZE + 32], subscription[PULSAR_NAME_SIZE];
 };
@@ -49,13 +48,13 @@ static struct position position_at(int64_t ledger, int64_t entry) {
 
 /* Returns false. */
 __attribute__((format(printf, 3, 4))) static bool conclude(const struct observation *o,
-                                                           enum source_evidence evidence,
+                                                           enum evidence evidence,
                                                            const char *format, ...) {
     va_list args;
     va_start(args, format);
-    vsnprintf(o->sample->reason, sizeof o->sample->reason, format, args);
+    vsnprintf(o->cohort->reason, sizeof o->cohort->reason, format, args);
     va_end(args);
-    o->sample->evidence = evidence;
+    o->cohort->evidence = evidence;
     return false;
 }
 
@@ -82,7 +81,7 @@ static const char *text_of(const struct json *object, const char *member) {
 }
 
 /* A delayed or unfinished message holds the cursor. Later acknowledgements are listed as "[(3:6..3:8],(3:9..3:12]]". */
-static bool ranges_contain_sample(const char *ranges, const struct partition *p) {
+static bool ranges_contain_cohort(const char *ranges, const struct partition *p) {
     struct position after, last;
     while (ranges != NULL && (ranges = strchr(ranges, '(')) != NULL) {
         ranges = parse_position(ranges + 1, &after);
@@ -101,7 +100,7 @@ static int64_t counter_of(const struct json *object, const char *member) {
 
 static bool conclude_unreadable(const struct observation *o, const struct rest_request *r) {
     const bool is_final = r->status / 100 == 4 && r->status != 408 && r->status != 429;
-    return conclude(o, is_final ? EVIDENCE_UNAVAILABLE : EVIDENCE_WAITING,
+    return conclude(o, is_final ? EVIDENCE_UNAVAILABLE : EVIDENCE_BEHIND,
                     "the cursors of %s cannot be read: %s", o->partition, r->error);
 }
 
@@ -127,7 +126,7 @@ static bool ask_admin_api(const struct observation *o, const struct partition *p
     buf_release(&name);
     bool ok = parse_position(text_of(stats, "lastConfirmedEntry"), &ret->last) != NULL &&
               parse_position(text_of(cursor, "markDeletePosition"), &ret->cursor) != NULL;
-    if (p->has_start && ranges_contain_sample(text_of(cursor, "individuallyDeletedMessages"), p))
+    if (p->has_start && ranges_contain_cohort(text_of(cursor, "individuallyDeletedMessages"), p))
         ret->cursor = p->end;
     ret->backlog =
         counter_of(stats, "entriesAddedCounter") - counter_of(cursor, "messagesConsumedCounter");
@@ -142,7 +141,7 @@ static bool ask_admin_api(const struct observation *o, const struct partition *p
 static bool conclude_refused(const struct observation *o) {
     const struct pulsar_client *c = &o->writer->client;
     if (c->error == PULSAR_CONSUMER_BUSY)
-        return conclude(o, EVIDENCE_UNAVAILABLE,
+        return conclude(o, EVIDENCE_ACTIVE,
                         "the subscription %s admits no further Shared consumer, so reading its "
                         "cursor needs the option admin-url",
                         o->subscription);
@@ -151,7 +150,7 @@ static bool conclude_refused(const struct observation *o) {
                         "reading the cursor of %s needs the permission `consume` on %s, or the "
                         "option admin-url: %s",
                         o->subscription, o->partition, c->context->error);
-    return conclude(o, EVIDENCE_WAITING, "the cursor of %s cannot be read: %s", o->subscription,
+    return conclude(o, EVIDENCE_BEHIND, "the cursor of %s cannot be read: %s", o->subscription,
                     c->context->error);
 }
 
@@ -186,7 +185,7 @@ static bool ask_as_consumer(struct observation *o, struct reading *ret) {
     return true;
 }
 
-/* -- the sample ------------------------------------------------------------------------------ */
+/* -- the cohort ------------------------------------------------------------------------------ */
 
 static struct partition *partition_of(struct buf *state, int64_t number) {
     struct partition *all = (void *)state->p;
@@ -198,19 +197,19 @@ static struct partition *partition_of(struct buf *state, int64_t number) {
     return (struct partition *)(void *)state->p + count;
 }
 
-/* Without ids, the sample ends where each partition ends at the first reading. */
+/* Without ids, the cohort ends where each partition ends at the first reading. */
 static bool list_partitions(struct observation *o) {
-    struct source_sample *sample = o->sample;
+    struct source_cohort *cohort = o->cohort;
     struct span base = span_str(o->topic);
     const int64_t named = pulsar_remove_partition(&base);
-    bool has_ids = sample->sent_id_count > 0;
-    for (size_t i = 0; has_ids && i < sample->sent_id_count; i++) {
+    bool has_ids = cohort->sent_id_count > 0;
+    for (size_t i = 0; has_ids && i < cohort->sent_id_count; i++) {
         struct pulsar_id id;
         int64_t number, index;
-        has_ids = pulsar_message_id_parse(sample->sent_ids[i], &id, &number, &index);
+        has_ids = pulsar_message_id_parse(cohort->sent_ids[i], &id, &number, &index);
         if (!has_ids)
             break;
-        struct partition *p = partition_of(&sample->state, named >= 0 ? -1 : number);
+        struct partition *p = partition_of(&cohort->state, named >= 0 ? -1 : number);
         const struct position end = position_at((int64_t)id.ledger, (int64_t)id.entry);
         if (!p->has_end || is_before(end, p->start))
             p->start = end;
@@ -220,72 +219,69 @@ static bool list_partitions(struct observation *o) {
     }
     if (has_ids)
         return true;
-    buf_clear(&sample->state);
+    buf_clear(&cohort->state);
     uint32_t count;
     if (!pulsar_partition_count(&o->writer->client, o->topic, &count))
         return conclude_refused(o);
     for (int64_t number = count > 0 ? 0 : -1; number < MIN(count, PULSAR_TOPICS_MAX); number++)
-        (void)partition_of(&sample->state, number);
+        (void)partition_of(&cohort->state, number);
     return true;
 }
 
 static void update(struct partition *p, const struct reading *r) {
     if (!p->has_end)
         p->end = r->backlog > 0 ? r->last : r->cursor;
-    const int64_t passed =
-        r->cursor.entry - (r->cursor.ledger == p->cursor.ledger ? p->cursor.entry : -1);
-    if (!is_before(r->cursor, p->end))
-        p->ahead = 0;
-    else if (r->cursor.ledger == p->end.ledger)
-        p->ahead = p->end.entry - r->cursor.entry;
-    else
-        p->ahead = MAX(p->has_cursor ? p->ahead - passed : r->backlog, 1);
-    if (!p->has_cursor)
+    if (!p->was_read)
         p->expired = r->expired;
-    p->cursor = r->cursor;
-    p->has_end = p->has_cursor = true;
+    p->is_passed = !is_before(r->cursor, p->end);
+    p->has_end = p->was_read = true;
 }
 
-static void read_partitions(struct observation *o) {
-    struct source_sample *sample = o->sample;
-    struct partition *all = (void *)sample->state.p;
-    int64_t ahead = 0;
-    for (struct partition *p = all; p < all + sample->state.n / sizeof *all; p++) {
-        if (p->has_cursor && p->ahead == 0)
+/* False if a cursor cannot be read. */
+static bool read_partitions(struct observation *o) {
+    struct source_cohort *cohort = o->cohort;
+    struct partition *all = (void *)cohort->state.p;
+    bool is_passed = true;
+    for (struct partition *p = all; p < all + cohort->state.n / sizeof *all; p++) {
+        if (p->is_passed)
             continue;
         snprintf(o->partition, sizeof o->partition, "%s-partition-%d", o->topic, (int)p->number);
         if (p->number < 0)
             o->partition[strlen(o->topic)] = '\0';
         struct reading reading = {0};
         if (!(o->writer->admin.url ? ask_admin_api(o, p, &reading) : ask_as_consumer(o, &reading)))
-            return;
+            return false;
         update(p, &reading);
         /* A TTL, a cleared backlog and a recreated subscription move the cursor too. */
-        if (p->ahead == 0 && (reading.lacks_consumer || reading.expired > p->expired)) {
+        if (p->is_passed && (reading.lacks_consumer || reading.expired > p->expired)) {
             conclude(o, EVIDENCE_UNAVAILABLE,
-                     "the subscription %s of %s is past the sample, but %s", o->subscription,
+                     "the subscription %s of %s is past the letters, but %s", o->subscription,
                      o->partition,
                      reading.lacks_consumer ? "has no consumer" : "messages have expired");
-            return;
+            return true;
         }
-        ahead += MIN(p->ahead, INT32_MAX);
+        is_passed &= p->is_passed;
     }
-    sample->ahead = ahead;
-    conclude(o, ahead == 0 ? EVIDENCE_TAKEN : EVIDENCE_WAITING,
-             "the subscription %s of %s has not acknowledged the sample and all earlier messages",
+    conclude(o, is_passed ? EVIDENCE_PROVEN : EVIDENCE_BEHIND,
+             "the subscription %s of %s has not acknowledged the letters and all earlier messages",
              o->subscription, o->topic);
+    return true;
 }
 
-bool pulsar_observe(void *writer, struct source_sample *sample) {
-    struct observation o = {.writer = writer, .sample = sample};
+bool pulsar_observe(void *writer, struct source_cohort *cohort) {
+    struct observation o = {.writer = writer, .cohort = cohort};
     struct pulsar_client *client = &o.writer->client;
-    const struct source_destination *d = sample->destination;
-    sample->ahead = -1;
+    const struct source_destination *d = cohort->destination;
     for (size_t i = 0; i < d->example_count; i++)
-        sample->retry_ms = MAX(sample->retry_ms, pulsar_retry_ms(&d->examples[i]));
+        cohort->retry_ms = MAX(cohort->retry_ms, pulsar_retry_ms(&d->examples[i]));
     if (d->consumer.n == 0 || !pulsar_full_name(client->context->config, d->topic, o.topic)) {
         conclude(&o, EVIDENCE_UNAVAILABLE, "the letters for %.*s do not name their subscription",
                  (int)d->topic.n, (const char *)d->topic.p);
+        return true;
+    }
+    if (!cohort->needs_evidence && !o.writer->admin.url) { /* joining can disturb a consumer */
+        conclude(&o, EVIDENCE_UNAVAILABLE,
+                 "without a sample, cursors are read only with the option admin-url");
         return true;
     }
     snprintf(o.subscription, sizeof o.subscription, "%.*s", (int)d->consumer.n,
@@ -293,8 +289,7 @@ bool pulsar_observe(void *writer, struct source_sample *sample) {
     if (!pulsar_writer_refresh(writer))
         return false;
     client->error = 0;
-    if (sample->state.n > 0 || list_partitions(&o))
-        read_partitions(&o);
+    const bool was_read = (cohort->state.n > 0 || list_partitions(&o)) && read_partitions(&o);
     pulsar_disconnect(o.pool);
-    return sample->ahead >= 0 || sample->evidence != EVIDENCE_WAITING || client->error >= 0;
+    return was_read || cohort->evidence != EVIDENCE_BEHIND || client->error >= 0;
 }

@@ -1,7 +1,7 @@
-/* Evidence that a consumer took a sample: its subscription has acknowledged everything up to the sample's last message,
+/* Evidence that a consumer took a cohort: its subscription has acknowledged everything up to the cohort's last message,
  * or at least from its first message on. */
 #pragma once
 
 #include "sources/connector.h"
 
-bool pulsar_observe(void *writer, struct source_sample *sample);
+bool pulsar_observe(void *writer, struct source_cohort *cohort);

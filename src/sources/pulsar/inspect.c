@@ -57,6 +57,7 @@ static void check_observation(const struct source_config *config, const struct c
     int64_t retry_ms = 0;
     for (size_t i = 0; i < d->example_count; i++)
         retry_ms = MAX(retry_ms, pulsar_retry_ms(&d->examples[i]));
+    d->forecast.retry_ms = retry_ms;
     if (config->observe_ms > 0 && config->observe_ms < retry_ms)
         source_destination_report(d, FINDING_WARNING,
                                   "The observation period is shorter than the %d seconds for which "

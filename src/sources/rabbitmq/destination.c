@@ -1,6 +1,7 @@
 #include "sources/rabbitmq/destination.h"
 
 #include "base/clock.h"
+#include "sources/depth.h"
 #include "sources/dialects.h"
 #include "sources/rabbitmq/statistics.h"
 #include "sources/rabbitmq/topology.h"
@@ -12,7 +13,8 @@
 #define TEXT(span) (int)(span).n, (span).p
 
 enum { GROUP_MAX = 64, EXAMPLES_MAX = 32 };
-enum { SAMPLE_AGE_MS = 600000 }; /* assumed at its first observation */
+enum { COHORT_AGE_MS = 600000 }; /* assumed at its first reading */
+enum { POLLING_MS = 5000 };      /* for a worker to fetch a message with basic.get */
 
 /* -- what the letters and the topology tell -------------------------------------------------- */
 
@@ -65,20 +67,18 @@ static bool has_polling_framework(const struct rabbit_topology *t,
     return span_equal_str(name, "symfony") || span_equal_str(name, "laravel");
 }
 
-/* For how long a sample can leave a queue without consumers only by being fetched. */
-static int64_t polling_evidence_ms(const struct rabbit_topology *t,
-                                   const struct source_destination *d) {
+/* How long a letter can wait in the queue. RABBIT_RETRY_MS_MAX if no limit is known. */
+static int64_t shortest_ttl_ms(const struct rabbit_topology *t,
+                               const struct source_destination *d) {
     struct rabbit_settings s = {.ttl_ms = -1, .max_length = -1};
-    if ((!rabbit_topology_settings(t, d->topic, &s) && !has_polling_framework(t, d)) ||
-        s.max_length == 0)
-        return 0;
+    (void)rabbit_topology_settings(t, d->topic, &s);
     int64_t shortest = s.ttl_ms >= 0 ? MIN(s.ttl_ms, RABBIT_RETRY_MS_MAX) : RABBIT_RETRY_MS_MAX;
     for (size_t i = 0; i < d->example_count; i++) {
         const int64_t ttl_ms = rabbit_message_ttl_ms(&d->examples[i]);
         if (ttl_ms >= 0 && ttl_ms < shortest)
             shortest = ttl_ms;
     }
-    return MAX(shortest - SAMPLE_AGE_MS, 0);
+    return s.max_length == 0 ? 0 : shortest;
 }
 
 /* -- the check ------------------------------------------------------------------------------- */
@@ -86,13 +86,12 @@ static int64_t polling_evidence_ms(const struct rabbit_topology *t,
 static void check_consumers(const struct rabbit_topology *t, struct source_destination *d,
                             const struct rabbit_request *queue) {
     if (queue->messages < 0 || queue->consumers > 0 ||
-        (has_polling_framework(t, d) && polling_evidence_ms(t, d) > 0))
+        (has_polling_framework(t, d) && shortest_ttl_ms(t, d) > COHORT_AGE_MS))
         return;
     const struct span next = queue_after_wait(t, d);
     if (next.n == 0)
         source_destination_report(
-            d, FINDING_WARNING,
-            "The queue %.*s has no consumer, so a sample cannot show whether the fix works.",
+            d, FINDING_WARNING, "The queue %.*s has no consumer, so the letters will wait for one.",
             TEXT(d->topic));
     else
         source_destination_report(
@@ -252,6 +251,10 @@ static bool check(struct rabbit_router *router, const struct rabbit_topology *t,
     check_consumers(t, d, queue);
     check_way_back(t, d, routes, count);
     const int64_t ms = retry_ms(t, d);
+    d->forecast =
+        (struct source_forecast){.lacks_proof = t->bindings == NULL || queue->messages > 0,
+                                 .delay_ms = t->bindings != NULL ? RABBIT_STATISTICS_DELAY_MS : 0,
+                                 .retry_ms = ms};
     if (t->config->observe_ms != 0 && t->config->observe_ms < ms)
         source_destination_report(d, FINDING_WARNING,
                                   "Retries of the queue %.*s can take %" PRId64
@@ -284,12 +287,11 @@ bool rabbit_destinations_inspect(struct rabbit_router *router,
 /* -- evidence -------------------------------------------------------------------------------- */
 
 struct observation {
-    struct drain drain;
-    struct rabbit_statistics statistics;
+    int64_t started_at, retry_ms, ttl_ms;
     char next[RABBIT_NAME_MAX + 1]; /* the queue after a wait queue, or empty */
-    bool has_left_wait_queue;
-    int64_t retry_ms;
-    int64_t polling_until; /* until then, messages that leave count even without a consumer */
+    bool has_left_wait_queue, has_had_consumer, has_depth_changed;
+    struct depth_history depth;
+    struct rabbit_statistics statistics;
 };
 
 static bool start_observation(struct rabbit_client *c, const struct source_destination *d,
@@ -297,7 +299,8 @@ static bool start_observation(struct rabbit_client *c, const struct source_desti
     struct rabbit_topology topology = {0};
     (void)rabbit_topology_load(&topology, c);
     o->retry_ms = retry_ms(&topology, d);
-    o->polling_until = clock_awake_ms() + polling_evidence_ms(&topology, d);
+    o->ttl_ms = shortest_ttl_ms(&topology, d);
+    o->started_at = clock_awake_ms();
     const struct span next = queue_after_wait(&topology, d);
     struct rabbit_request queues[] = {rabbit_count_request(d->topic), rabbit_count_request(next)};
     const bool ok = rabbit_requests_run(c, queues, 2);
@@ -307,45 +310,79 @@ static bool start_observation(struct rabbit_client *c, const struct source_desti
     return ok;
 }
 
-/* A sample in a wait queue must first leave that queue, and then the next. */
-bool rabbit_sample_observe(struct rabbit_client *c, struct source_sample *sample) {
-    struct observation o = {0};
-    if (sample->state.n == sizeof o)
-        memcpy(&o, sample->state.p, sizeof o);
-    else if (!start_observation(c, sample->destination, &o))
-        return false;
-    const bool is_waiting = o.next[0] != '\0' && !o.has_left_wait_queue;
-    struct rabbit_request queue =
-        rabbit_count_request(o.has_left_wait_queue ? span_str(o.next) : sample->destination->topic);
+/* Without the unacknowledged messages, there is no proof. */
+static void conclude_from_depth(struct observation *o, const struct rabbit_request *queue,
+                                struct source_cohort *cohort) {
+    o->has_depth_changed |= o->depth.last > 0 && queue->messages != o->depth.last;
+    /* A greater depth can also be a steady backlog. */
+    const bool is_stalled =
+        !o->has_depth_changed && (uint64_t)queue->messages <= cohort->destination->letters;
+    if (queue->messages > 0)
+        depth_conclude(&o->depth, queue->queue, queue->messages,
+                       queue->consumers > 0 && !is_stalled, cohort);
+    else
+        source_cohort_conclude(
+            cohort, EVIDENCE_ACTIVE,
+            "the queue %.*s has delivered the letters, but the management API has not shown that they are settled",
+            TEXT(queue->queue));
+}
+
+static void conclude(struct observation *o, const struct rabbit_client *c,
+                     const struct rabbit_request *queue, struct source_cohort *cohort) {
+    const int64_t elapsed_ms = clock_awake_ms() - o->started_at;
+    o->has_had_consumer |= queue->consumers > 0;
+    conclude_from_depth(o, queue, cohort);
+    const bool have_messages_left = cohort->evidence != EVIDENCE_IDLE;
+    if (queue->consumers == 0 && !have_messages_left)
+        source_cohort_conclude(cohort, elapsed_ms < POLLING_MS ? EVIDENCE_PENDING : EVIDENCE_IDLE,
+                               "the queue %.*s has no consumer", TEXT(queue->queue));
+    else if (!o->has_had_consumer && elapsed_ms + COHORT_AGE_MS >= o->ttl_ms)
+        source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
+                               "the queue %.*s has no consumer, and the letters may have expired",
+                               TEXT(queue->queue));
+    else
+        rabbit_statistics_conclude(&o->statistics, c, queue->queue, queue->messages, cohort);
+}
+
+/* A busy wait queue is never empty. If its time to live is unknown, a departure ends the wait. */
+static void follow_wait_queue(struct observation *o, const struct rabbit_request *queue,
+                              struct source_cohort *cohort) {
+    o->has_left_wait_queue =
+        queue->messages == 0 ||
+        (o->ttl_ms < RABBIT_RETRY_MS_MAX ? clock_awake_ms() > o->started_at + o->ttl_ms
+                                         : queue->messages < o->depth.last);
+    o->depth.last = o->has_left_wait_queue ? 0 : queue->messages;
+    source_cohort_conclude(cohort, EVIDENCE_BEHIND, "the letters are in the wait queue %.*s",
+                           TEXT(queue->queue));
+}
+
+bool rabbit_cohort_observe(struct rabbit_client *c, struct source_cohort *cohort) {
+    if (cohort->state.n == 0) {
+        struct observation first = {0};
+        if (!start_observation(c, cohort->destination, &first))
+            return false;
+        buf_add(&cohort->state, &first, sizeof first);
+    }
+    struct observation *o = (void *)cohort->state.p;
+    struct rabbit_request queue = rabbit_count_request(
+        o->has_left_wait_queue ? span_str(o->next) : cohort->destination->topic);
     if (!rabbit_requests_run(c, &queue, 1))
         return false;
-    const bool has_no_consumer = queue.consumers == 0 && !is_waiting;
-    const bool is_first = !o.drain.has_started;
-    const struct drain_reading reading = {queue.queue, queue.messages,
-                                          has_no_consumer && clock_awake_ms() >= o.polling_until};
-    drain_update(&o.drain, reading, sample);
-    if (has_no_consumer && !reading.has_no_consumer && sample->evidence == EVIDENCE_WAITING)
-        snprintf(sample->reason, sizeof sample->reason,
-                 "the queue %.*s has no consumer, and no polling worker has fetched the sample",
-                 TEXT(queue.queue));
-    if (!is_waiting)
-        rabbit_statistics_update(&o.statistics, c, is_first, reading, sample);
-    if (rabbit_queue_is_missing(&queue))
-        snprintf(sample->reason, sizeof sample->reason, "the queue %.*s does not exist",
-                 TEXT(queue.queue));
-    else if (queue.code != 0)
-        snprintf(sample->reason, sizeof sample->reason,
-                 "the broker does not report the depth of the queue: %.400s", queue.error);
-    if (is_waiting && sample->evidence == EVIDENCE_TAKEN) {
-        o.has_left_wait_queue = true;
-        o.drain = (struct drain){0};
-        sample->evidence = EVIDENCE_WAITING;
-        sample->ahead = -1;
-        snprintf(sample->reason, sizeof sample->reason,
-                 "the queue %s has not drained past the sample", o.next);
-    }
-    sample->retry_ms = o.retry_ms;
-    buf_clear(&sample->state);
-    buf_add(&sample->state, &o, sizeof o);
+    cohort->retry_ms = o->retry_ms;
+    if (rabbit_queue_is_missing(&queue) &&
+        strstr(queue.error, "no queue") == NULL) /* its node is down */
+        source_cohort_conclude(cohort, EVIDENCE_BEHIND, "the queue is unavailable: %s",
+                               queue.error);
+    else if (rabbit_queue_is_missing(&queue))
+        source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE, "the queue %.*s does not exist",
+                               TEXT(queue.queue));
+    else if (queue.messages < 0)
+        source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
+                               "the broker does not report the depth of the queue: %s",
+                               queue.error);
+    else if (o->next[0] != '\0' && !o->has_left_wait_queue)
+        follow_wait_queue(o, &queue, cohort);
+    else
+        conclude(o, c, &queue, cohort);
     return true;
 }

@@ -1,20 +1,20 @@
-/* Evidence from the management API's statistics of a queue. AMQP reports only the ready messages, so it shows neither the
- * progress of a queue with a steady backlog, nor whether a consumer has finished what it received. */
+/* Evidence from the management API's statistics of a queue. AMQP reports only the ready messages, so it cannot show
+ * whether a consumer has finished the messages that it received. */
 #pragma once
 
-#include "sources/drain.h"
 #include "sources/rabbitmq/client.h"
 
-/* All zeros if the broker has no statistics. */
+#define RABBIT_STATISTICS_DELAY_MS 10000 /* twice the default interval of their collection */
+
+/* All zeros before the first reading. */
 struct rabbit_statistics {
-    bool is_available;
-    bool is_delivered;  /* the sample has left the ready messages, and awaits acknowledgement */
-    int64_t current_at; /* from then on, the statistics include the beginning of this phase */
-    int64_t ahead;      /* deliveries or acknowledgements that the phase needs */
-    int64_t baseline;   /* their counter at current_at, or -1 */
+    int64_t current_at; /* from then on, the statistics include the cohort */
+    int64_t deliveries; /* at the latest reading; the counter falls when the broker restarts */
+    int64_t goal;       /* the count of settled messages that can include the cohort; 0: unknown */
+    bool is_behind;
 };
 
-/* Refines the verdict that drain_update has reached for the same reading. The first call has `is_first`. */
-void rabbit_statistics_update(struct rabbit_statistics *s, const struct rabbit_client *c,
-                              bool is_first, struct drain_reading reading,
-                              struct source_sample *sample);
+/* Concludes a reading if the statistics prove that the queue is empty, show that its consumers are behind, or are not
+ * current yet. Otherwise it leaves the cohort unchanged. `ready` is the count that AMQP reports. */
+void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit_client *c,
+                                struct span queue, int64_t ready, struct source_cohort *cohort);

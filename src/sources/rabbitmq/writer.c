@@ -268,9 +268,9 @@ bool rabbit_writer_inspect(void *writer, struct source_destination *destinations
            rabbit_destinations_inspect(&w->router, destinations, count);
 }
 
-bool rabbit_writer_observe(void *writer, struct source_sample *sample) {
+bool rabbit_writer_observe(void *writer, struct source_cohort *cohort) {
     const struct writer *w = writer;
-    return rabbit_require_token(w->client) && rabbit_sample_observe(w->client, sample);
+    return rabbit_require_token(w->client) && rabbit_cohort_observe(w->client, cohort);
 }
 
 void *rabbit_writer_open(struct source_context *context) {

@@ -6,5 +6,5 @@
 void *rabbit_writer_open(struct source_context *context);
 bool rabbit_writer_send(void *writer, struct source_delivery *deliveries, size_t count);
 bool rabbit_writer_inspect(void *writer, struct source_destination *destinations, size_t count);
-bool rabbit_writer_observe(void *writer, struct source_sample *sample);
+bool rabbit_writer_observe(void *writer, struct source_cohort *cohort);
 void rabbit_writer_close(void *writer);

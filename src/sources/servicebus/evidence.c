@@ -1,54 +1,51 @@
-/* 1. A search reads the entity once from its start, and records the sequence numbers of the sample's messages. Those that
+/* 1. A search reads the entity once from its start, and records the sequence numbers of the cohort's messages. Those that
  *    it does not find have already left. Later calls peek only at the head and at the recorded numbers.
  * 2. A message leaves only when it is completed or dead-lettered, so the broker's retries are then over. It can also expire,
  *    or be dropped as a duplicate; where that is possible, its absence is no evidence.
- * 3. A peek of a partitioned entity can omit messages, so there the evidence is its message count. */
+ * 3. A peek of a partitioned entity can omit messages, so there the only proof is a message count of zero. */
 #include "sources/servicebus/evidence.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "sources/drain.h"
+#include "sources/depth.h"
 #include "sources/servicebus/inspect.h"
 #include "sources/servicebus/peek.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 #define PARTITION_SHIFT 48 /* a sequence number begins with that of its partition */
 
 enum {
-    PAGES_PER_CALL = 4,        /* each message counts against the namespace's quota of operations */
-    SEND_AGE_MS = 5000,        /* allowed for the time between the send and the first call */
-    DEFAULT_RETRY_MS = 600000, /* with the service's default settings */
+    PAGES_PER_CALL = 4, /* each message counts against the namespace's quota of operations */
+    SEND_AGE_MS = 5000, /* allowed for the time between the send and the first call */
 };
 
-/* In sample->state, followed by the sequence numbers of the messages that are still in the entity, in ascending order. */
+/* In cohort->state, followed by the sequence numbers of the messages that are still in the entity, in ascending order. */
 struct watch {
     char path[BUS_PATH_SIZE];
     int64_t retry_ms;
     int64_t expires_at; /* from then on, a message may have been discarded; by clock_now_ms */
     bool may_drop_duplicates, is_counted, is_searched, has_failed_delivery;
-    int64_t search_from, search_end; /* the sample is below the end; 0: not known yet */
+    int64_t search_from, search_end; /* the cohort is below the end; 0: not known yet */
     size_t found;
-    bool awaits_all; /* a message of the sample cannot be recognized */
-    struct drain drain;
+    bool awaits_all; /* a message of the cohort cannot be recognized */
+    struct depth_history depth;
     int64_t pending[];
 };
 
-static struct watch *watch_of(const struct source_sample *sample) {
-    return (struct watch *)(void *)sample->state.p;
+static struct watch *watch_of(const struct source_cohort *cohort) {
+    return (struct watch *)(void *)cohort->state.p;
 }
 
-static size_t pending_count(const struct source_sample *sample) {
-    return (sample->state.n - sizeof(struct watch)) / sizeof(int64_t);
+static size_t pending_count(const struct source_cohort *cohort) {
+    return (cohort->state.n - sizeof(struct watch)) / sizeof(int64_t);
 }
 
-static void conclude(struct source_sample *sample, enum source_evidence evidence,
-                     const char *problem, const char *detail) {
-    sample->evidence = evidence;
-    snprintf(sample->reason, sizeof sample->reason, "%.160s %.120s%.220s", watch_of(sample)->path,
-             problem, detail);
+static void conclude(struct source_cohort *cohort, enum evidence evidence, const char *problem,
+                     const char *detail) {
+    source_cohort_conclude(cohort, evidence, "%.160s %.120s%.220s", watch_of(cohort)->path, problem,
+                           detail);
 }
 
 /* -- the first call -------------------------------------------------------------------------- */
@@ -78,9 +75,9 @@ static bool is_partitioned(const struct bus_route *r) {
     return result;
 }
 
-static bool start_watch(struct bus_writer *w, struct source_sample *sample) {
+static bool start_watch(struct bus_writer *w, struct source_cohort *cohort) {
     struct bus_route *r = mem_alloc(sizeof *r);
-    r->destination = sample->destination;
+    r->destination = cohort->destination;
     bool ok = bus_routes_resolve(w, r, 1);
     if (ok) {
         const int64_t now = clock_now_ms();
@@ -93,12 +90,12 @@ static bool start_watch(struct bus_writer *w, struct source_sample *sample) {
                                   (!r->target.is_known || r->target.detects_duplicates ||
                                    r->consumed.detects_duplicates),
                               .is_counted = is_partitioned(r)};
-        for (size_t i = 0; i < sample->sent_id_count; i++)
-            watch.awaits_all |= span_equal_str(sample->sent_ids[i], BUS_UNMARKED);
+        for (size_t i = 0; i < cohort->sent_id_count; i++)
+            watch.awaits_all |= span_equal_str(cohort->sent_ids[i], BUS_UNMARKED);
         memcpy(watch.path, r->final, sizeof watch.path);
-        buf_add(&sample->state, &watch, sizeof watch);
+        buf_add(&cohort->state, &watch, sizeof watch);
         if (bus_route_is_lost(r))
-            conclude(sample, EVIDENCE_UNAVAILABLE, "forwards its messages to an unknown entity",
+            conclude(cohort, EVIDENCE_UNAVAILABLE, "forwards its messages to an unknown entity",
                      "");
     }
     free(r);
@@ -108,70 +105,70 @@ static bool start_watch(struct bus_writer *w, struct source_sample *sample) {
 /* -- peeking --------------------------------------------------------------------------------- */
 
 /* After a restart the ids are unknown, so any redriven message counts. */
-static bool is_in_sample(const struct source_sample *sample, const struct amqp1_message *m) {
+static bool is_in_cohort(const struct source_cohort *cohort, const struct amqp1_message *m) {
     const struct amqp1_value property =
                                  amqp1_map_get(&m->application_properties, SOURCE_REDRIVE_HEADER),
                              id = amqp1_list_field(&m->properties, AMQP1_MESSAGE_ID);
     const struct span mark = amqp1_text(amqp1_is_text(&property) ? &property : &id);
-    if (watch_of(sample)->awaits_all || redrive_mark_parse(mark).id == 0)
-        return watch_of(sample)->awaits_all;
-    for (size_t i = 0; i < sample->sent_id_count; i++) {
-        const struct span sent = sample->sent_ids[i];
+    if (watch_of(cohort)->awaits_all || redrive_mark_parse(mark).id == 0)
+        return watch_of(cohort)->awaits_all;
+    for (size_t i = 0; i < cohort->sent_id_count; i++) {
+        const struct span sent = cohort->sent_ids[i];
         if (sent.n > mark.n && sent.p[mark.n] == ' ' && span_equal(span_of(sent.p, mark.n), mark))
             return true;
     }
-    return sample->sent_id_count == 0;
+    return cohort->sent_id_count == 0;
 }
 
-static bool has_found_all(const struct source_sample *sample) {
-    const struct watch *watch = watch_of(sample);
-    return !watch->awaits_all && sample->sent_id_count > 0 && watch->found >= sample->sent_id_count;
+static bool has_found_all(const struct source_cohort *cohort) {
+    const struct watch *watch = watch_of(cohort);
+    return !watch->awaits_all && cohort->sent_id_count > 0 && watch->found >= cohort->sent_id_count;
 }
 
-/* A refusal sets the sample's reason, and leaves the page empty. */
-static bool peek(struct bus_writer *w, struct source_sample *sample, int64_t from, uint64_t count,
+/* A refusal sets the cohort's reason, and leaves the page empty. */
+static bool peek(struct bus_writer *w, struct source_cohort *cohort, int64_t from, uint64_t count,
                  struct bus_page *ret) {
-    if (!bus_peek(w->client, &w->node, watch_of(sample)->path, from, count, ret))
+    if (!bus_peek(w->client, &w->node, watch_of(cohort)->path, from, count, ret))
         return false;
     if (!ret->reply.is_success)
-        conclude(sample, ret->reply.error.is_permanent ? EVIDENCE_UNAVAILABLE : EVIDENCE_WAITING,
+        conclude(cohort, ret->reply.error.is_permanent ? EVIDENCE_UNAVAILABLE : EVIDENCE_BEHIND,
                  "cannot be peeked, which needs the right Listen: ", ret->reply.error.text);
     return true;
 }
 
-static bool search(struct bus_writer *w, struct source_sample *sample) {
-    for (int i = 0; i < PAGES_PER_CALL && !watch_of(sample)->is_searched; i++) {
-        const int64_t from = watch_of(sample)->search_from;
+static bool search(struct bus_writer *w, struct source_cohort *cohort) {
+    for (int i = 0; i < PAGES_PER_CALL && !watch_of(cohort)->is_searched; i++) {
+        const int64_t from = watch_of(cohort)->search_from;
         struct bus_page page;
-        if (!peek(w, sample, from, BUS_PAGE_MAX, &page))
+        if (!peek(w, cohort, from, BUS_PAGE_MAX, &page))
             return false;
         if (!page.reply.is_success)
             return true;
         for (struct bus_peeked m; bus_page_next(&page, &m);) {
-            const bool is_found = m.sequence >= from && is_in_sample(sample, &m.message);
+            const bool is_found = m.sequence >= from && is_in_cohort(cohort, &m.message);
             if (is_found)
-                buf_add(&sample->state, &m.sequence, sizeof m.sequence);
-            struct watch *watch = watch_of(sample);
+                buf_add(&cohort->state, &m.sequence, sizeof m.sequence);
+            struct watch *watch = watch_of(cohort);
             watch->found += is_found;
             watch->search_from = MAX(watch->search_from, m.sequence + 1);
             watch->is_counted |= m.sequence >> PARTITION_SHIFT > 0;
         }
-        struct watch *watch = watch_of(sample);
+        struct watch *watch = watch_of(cohort);
         watch->is_searched = watch->search_from == from ||
                              (watch->search_end > 0 && watch->search_from >= watch->search_end) ||
-                             has_found_all(sample);
+                             has_found_all(cohort);
     }
     return true;
 }
 
-/* A busy entity is never read to its end, so the search stops at a number that no message had after the sample was sent. */
-static bool find_search_end(struct bus_writer *w, struct source_sample *sample) {
-    struct watch *watch = watch_of(sample);
+/* A busy entity is never read to its end, so the search stops at a number that no message had after the cohort was sent. */
+static bool find_search_end(struct bus_writer *w, struct source_cohort *cohort) {
+    struct watch *watch = watch_of(cohort);
     for (int64_t step = BUS_PAGE_MAX; !watch->is_searched && !watch->is_counted &&
-                                      watch->search_end == 0 && sample->reason[0] == '\0';
+                                      watch->search_end == 0 && cohort->reason[0] == '\0';
          step *= 2) {
         struct bus_page page;
-        if (!peek(w, sample, watch->search_from + step, 1, &page))
+        if (!peek(w, cohort, watch->search_from + step, 1, &page))
             return false;
         if (page.reply.is_success && page.items.left == 0)
             watch->search_end = watch->search_from + step;
@@ -181,21 +178,21 @@ static bool find_search_end(struct bus_writer *w, struct source_sample *sample) 
 }
 
 /* Forgets the messages that have left, up to the first that has not. */
-static bool check_pending(struct bus_writer *w, struct source_sample *sample) {
-    struct watch *watch = watch_of(sample);
-    for (int i = 0; i < PAGES_PER_CALL && pending_count(sample) > 0; i++) {
+static bool check_pending(struct bus_writer *w, struct source_cohort *cohort) {
+    struct watch *watch = watch_of(cohort);
+    for (int i = 0; i < PAGES_PER_CALL && pending_count(cohort) > 0; i++) {
         struct bus_page page;
         struct bus_peeked m;
-        if (!peek(w, sample, watch->pending[0], 1, &page))
+        if (!peek(w, cohort, watch->pending[0], 1, &page))
             return false;
         if (!page.reply.is_success)
             return true;
         const int64_t next = bus_page_next(&page, &m) ? m.sequence : INT64_MAX;
-        size_t gone = 0, count = pending_count(sample);
+        size_t gone = 0, count = pending_count(cohort);
         while (gone < count && watch->pending[gone] < next)
             gone++;
         memmove(watch->pending, watch->pending + gone, (count - gone) * sizeof *watch->pending);
-        sample->state.n -= gone * sizeof *watch->pending;
+        cohort->state.n -= gone * sizeof *watch->pending;
         if (gone < count && watch->pending[0] == next) {
             watch->has_failed_delivery |=
                 amqp1_list_field(&m.message.header, AMQP1_DELIVERY_COUNT).number > 0;
@@ -205,79 +202,57 @@ static bool check_pending(struct bus_writer *w, struct source_sample *sample) {
     return true;
 }
 
-/* The distance from the first active message to the end of the sample. Deferred and scheduled ones do not block it. */
-static bool measure_ahead(struct bus_writer *w, struct source_sample *sample) {
-    struct bus_page page;
-    if (!peek(w, sample, 0, BUS_PAGE_MAX / 4, &page))
+static bool observe_by_peeking(struct bus_writer *w, struct source_cohort *cohort) {
+    if (!search(w, cohort) || !find_search_end(w, cohort) || !check_pending(w, cohort))
         return false;
-    const struct watch *watch = watch_of(sample);
-    const size_t count = pending_count(sample);
-    const int64_t end =
-        !watch->is_searched ? watch->search_end : watch->pending[0] + (int64_t)count;
-    int64_t head = count > 0 ? watch->pending[0] : watch->search_from;
-    for (struct bus_peeked m; bus_page_next(&page, &m);)
-        if (amqp1_map_get(&m.message.annotations, "x-opt-message-state").number == 0)
-            head = MIN(head, m.sequence);
-    sample->ahead = end - head;
-    return true;
-}
-
-static bool observe_by_peeking(struct bus_writer *w, struct source_sample *sample) {
-    if (!search(w, sample) || !find_search_end(w, sample) || !check_pending(w, sample))
-        return false;
-    const struct watch *watch = watch_of(sample);
-    if (sample->reason[0] != '\0' || watch->is_counted)
+    const struct watch *watch = watch_of(cohort);
+    if (cohort->reason[0] != '\0' || watch->is_counted)
         return true;
-    if (pending_count(sample) > 0 || !watch->is_searched) {
-        conclude(sample, EVIDENCE_WAITING, "still holds messages of the sample",
+    if (pending_count(cohort) > 0 || !watch->is_searched) {
+        conclude(cohort, EVIDENCE_BEHIND, "still holds messages of the job",
                  watch->has_failed_delivery ? ", whose delivery has failed"
                                             : ", and may have no consumer");
-        return measure_ahead(w, sample);
+        return true;
     }
-    if (watch->may_drop_duplicates && !has_found_all(sample))
-        conclude(sample, EVIDENCE_UNAVAILABLE,
-                 "may have dropped the sample as duplicates, because message-id is keep", "");
+    if (watch->may_drop_duplicates && !has_found_all(cohort))
+        conclude(cohort, EVIDENCE_UNAVAILABLE,
+                 "may have dropped the letters as duplicates, because message-id is keep", "");
     else
-        sample->evidence = EVIDENCE_TAKEN;
+        cohort->evidence = EVIDENCE_PROVEN;
     return true;
 }
 
-static void observe_by_counting(struct bus_writer *w, struct source_sample *sample) {
-    struct watch *watch = watch_of(sample);
+static void observe_by_counting(struct bus_writer *w, struct source_cohort *cohort) {
+    struct watch *watch = watch_of(cohort);
     const struct bus_settings now = bus_settings_get(&w->admin, span_str(watch->path));
-    if (!now.is_known)
-        conclude(sample, EVIDENCE_UNAVAILABLE,
+    if (!now.is_known || now.active < 0)
+        conclude(cohort, EVIDENCE_UNAVAILABLE,
                  "is partitioned, and its messages cannot be counted: ", w->admin.error);
     else if (watch->may_drop_duplicates)
-        conclude(sample, EVIDENCE_UNAVAILABLE,
-                 "may have dropped the sample as duplicates, because message-id is keep", "");
+        conclude(cohort, EVIDENCE_UNAVAILABLE,
+                 "may have dropped the letters as duplicates, because message-id is keep", "");
+    else if (now.active == 0)
+        cohort->evidence = EVIDENCE_PROVEN;
     else
-        drain_update(&watch->drain,
-                     (struct drain_reading){.queue = span_str(watch->path), .depth = now.active},
-                     sample);
+        depth_conclude(&watch->depth, span_str(watch->path), now.active, false, cohort);
 }
 
-bool bus_observe(void *writer, struct source_sample *sample) {
+bool bus_observe(void *writer, struct source_cohort *cohort) {
     struct bus_writer *w = writer;
-    sample->evidence = EVIDENCE_WAITING;
-    sample->reason[0] = '\0';
-    sample->ahead = -1;
-    if (sample->state.n == 0 && !start_watch(w, sample))
+    cohort->evidence = EVIDENCE_BEHIND;
+    cohort->reason[0] = '\0';
+    if (cohort->state.n == 0 && !start_watch(w, cohort))
         return false;
-    if (sample->evidence != EVIDENCE_WAITING)
+    if (cohort->evidence != EVIDENCE_BEHIND)
         return true;
-    if (!watch_of(sample)->is_counted && !observe_by_peeking(w, sample))
+    if (!watch_of(cohort)->is_counted && !observe_by_peeking(w, cohort))
         return false;
-    const struct watch *watch = watch_of(sample);
+    const struct watch *watch = watch_of(cohort);
     if (watch->is_counted)
-        observe_by_counting(w, sample);
-    if (sample->evidence == EVIDENCE_TAKEN && clock_now_ms() >= watch->expires_at)
-        conclude(sample, EVIDENCE_UNAVAILABLE,
-                 "may have discarded the sample, because its time to live has passed", "");
-    if (sample->evidence == EVIDENCE_TAKEN && !watch->is_counted)
-        sample->retry_ms = 0;
-    else
-        sample->retry_ms =
-            watch->retry_ms == 0 && watch->has_failed_delivery ? DEFAULT_RETRY_MS : watch->retry_ms;
+        observe_by_counting(w, cohort);
+    if (cohort->evidence == EVIDENCE_PROVEN && clock_now_ms() >= watch->expires_at)
+        conclude(cohort, EVIDENCE_UNAVAILABLE,
+                 "may have discarded the letters, because their time to live has passed", "");
+    cohort->retry_ms = cohort->evidence == EVIDENCE_PROVEN ? 0 : watch->retry_ms;
     return true;
 }

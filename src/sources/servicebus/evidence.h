@@ -1,6 +1,6 @@
-/* Evidence that a consumer took a sample: its messages have left the queue or subscription. */
+/* Evidence that a consumer took a cohort: its messages have left the queue or subscription. */
 #pragma once
 
 #include "sources/connector.h"
 
-bool bus_observe(void *writer, struct source_sample *sample);
+bool bus_observe(void *writer, struct source_cohort *cohort);

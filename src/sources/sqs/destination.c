@@ -2,16 +2,25 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "sources/depth.h"
 #include "sources/dialects.h"
-#include "sources/drain.h"
 #include "sources/sqs/endpoint.h"
 #include "sources/sqs/message.h"
 #include "sources/sqs/writer.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
+
+enum { AWS_SAMPLE_LAG_MS = 60000, AWS_LAG_MS = 15000, LAG_MS = 5000 };
+
+/* The time until a queue's counts are taken to include a sent letter. */
+static int64_t count_lag_ms(struct source_context *context, bool follows_sample) {
+    struct sqs_endpoint endpoint;
+    if (!sqs_endpoint_read(context, &endpoint) || !endpoint.is_aws)
+        return LAG_MS;
+    return follows_sample ? AWS_LAG_MS : AWS_SAMPLE_LAG_MS;
+}
 
 /* -- the check before a send ----------------------------------------------------------------- */
 
@@ -124,8 +133,12 @@ static void report_missing(const struct sqs_queue *q, struct source_destination 
             : sqs_name_hint(d->topic));
 }
 
-static void inspect_queue(const struct source_config *config, const struct sqs_queue *q,
+static void inspect_queue(struct source_context *context, const struct sqs_queue *q,
                           struct source_destination *d) {
+    const struct source_config *config = context->config;
+    const bool is_busy = q->attributes.messages != 0;
+    d->forecast = (struct source_forecast){is_busy, count_lag_ms(context, true),
+                                           is_busy ? q->attributes.retry_ms : 0};
     if (q->error[0] != '\0' && q->failure == SQS_NO_QUEUE) {
         report_missing(q, d);
     } else if (q->url[0] == '\0') {
@@ -163,7 +176,7 @@ bool sqs_inspect(void *writer, struct source_destination *destinations, size_t c
             if (queues[i].error[0] != '\0' && queues[i].failure == SQS_TRANSIENT)
                 ok = source_fail(w->context, "%s", queues[i].error);
             else
-                inspect_queue(w->context->config, &queues[i], &destinations[start + i]);
+                inspect_queue(w->context, &queues[i], &destinations[start + i]);
         }
     }
     free(queues);
@@ -172,96 +185,59 @@ bool sqs_inspect(void *writer, struct source_destination *destinations, size_t c
 
 /* -- evidence (docs/decisions/0100-sqs-evidence.md) ------------------------------------------ */
 
-enum { AWS_COUNT_LAG_MS = 60000, COUNT_LAG_MS = 5000, READINGS = 3 };
+enum { EMPTY_READINGS = 3 }; /* in a row, because the counts are approximate */
 
 struct observation {
     struct sqs_queue queue;
     int64_t started_at, lag_ms;
-    int64_t messages[READINGS], visible[READINGS], in_flight[READINGS]; /* the latest */
-    size_t readings;
-    struct drain drain;
+    unsigned empty_readings;
+    struct depth_history depth;
 };
 
-static struct observation *observation_of(struct sqs_writer *w, struct source_sample *sample) {
-    if (sample->state.n == 0) {
-        struct sqs_endpoint endpoint;
-        const bool is_aws = sqs_endpoint_read(w->context, &endpoint) && endpoint.is_aws;
+static struct observation *observation_of(struct sqs_writer *w, struct source_cohort *cohort) {
+    if (cohort->state.n == 0) {
         struct observation o = {.started_at = clock_awake_ms(),
-                                .lag_ms = is_aws ? AWS_COUNT_LAG_MS : COUNT_LAG_MS};
-        sqs_queue_init(&o.queue, sample->destination->topic);
-        buf_add(&sample->state, &o, sizeof o);
+                                .lag_ms = count_lag_ms(w->context, cohort->follows_sample)};
+        sqs_queue_init(&o.queue, cohort->destination->topic);
+        buf_add(&cohort->state, &o, sizeof o);
     }
-    return (void *)sample->state.p;
+    return (void *)cohort->state.p;
 }
 
-static void add_reading(struct observation *o) {
-    o->messages[o->readings % READINGS] = o->queue.attributes.messages;
-    o->visible[o->readings % READINGS] = o->queue.attributes.visible;
-    o->in_flight[o->readings++ % READINGS] = o->queue.attributes.in_flight;
-}
-
-/* The counts are approximate, so the highest of the latest readings is used. */
-static void judge_readings(struct observation *o, struct source_sample *sample) {
-    int64_t messages = 0, visible = 0, in_flight = 0;
-    for (size_t i = 0; i < READINGS; i++) {
-        messages = MAX(messages, o->messages[i]);
-        visible = MAX(visible, o->visible[i]);
-        in_flight = MAX(in_flight, o->in_flight[i]);
-    }
-    const struct drain_reading reading = {.queue = span_str(o->queue.name),
-                                          .depth = messages,
-                                          .has_no_consumer = visible > 0 && in_flight == 0};
-    drain_update(&o->drain, reading, sample);
-    drain_check_in_flight(&o->drain, reading.queue, in_flight, sample);
-
-    /* SQS reports neither consumers nor deliveries, so the reason must not claim more than the counts show. */
-    const size_t n = strlen(sample->reason);
-    if (reading.has_no_consumer)
-        snprintf(sample->reason, sizeof sample->reason,
-                 "the queue %s has no message in flight, so it probably has no consumer",
-                 o->queue.name);
-    else if (sample->ahead > 0)
-        snprintf(sample->reason + n, sizeof sample->reason - n,
-                 ", or new messages hide its progress");
-}
-
-static void set_evidence(struct source_sample *sample, enum source_evidence evidence,
-                         const char *reason) {
-    const struct span name = span_cut_utf8(sample->destination->topic, 80);
-    sample->evidence = evidence;
-    snprintf(sample->reason, sizeof sample->reason,
-             "the depth of the queue %.*s is unknown (%.380s)", (int)name.n, name.p, reason);
-}
-
-bool sqs_observe(void *writer, struct source_sample *sample) {
-    struct sqs_writer *w = writer;
-    struct observation *o = observation_of(w, sample);
-    struct sqs_queue *q = &o->queue;
+static void conclude(struct observation *o, struct source_cohort *cohort) {
+    const struct sqs_queue *q = &o->queue;
+    const struct sqs_attributes *a = &q->attributes;
     const int64_t elapsed_ms = clock_awake_ms() - o->started_at;
+    o->empty_readings = a->messages == 0 ? o->empty_readings + 1 : 0;
+    if (q->error[0] != '\0' || a->messages < 0)
+        source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
+                               "the depth of the queue %s is unknown (%s)", q->name,
+                               q->error[0] != '\0' ? q->error : "the server does not report it");
+    else if (elapsed_ms < o->lag_ms)
+        source_cohort_conclude(cohort, EVIDENCE_PENDING,
+                               "the counts of the queue %s may not include the letters yet",
+                               q->name);
+    else if (a->retention_ms >= 0 && elapsed_ms >= a->retention_ms)
+        source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
+                               "the letters may have expired in the queue %s", q->name);
+    else if (a->messages > 0)
+        depth_conclude(&o->depth, span_str(q->name), a->messages, a->in_flight > 0, cohort);
+    else
+        source_cohort_conclude(
+            cohort, o->empty_readings >= EMPTY_READINGS ? EVIDENCE_PROVEN : EVIDENCE_ACTIVE,
+            "the queue %s has not stayed empty yet", q->name);
+    cohort->retry_ms = cohort->evidence == EVIDENCE_PROVEN ? 0 : a->retry_ms;
+}
+
+bool sqs_observe(void *writer, struct source_cohort *cohort) {
+    struct sqs_writer *w = writer;
+    struct observation *o = observation_of(w, cohort);
+    struct sqs_queue *q = &o->queue;
     if (q->url[0] == '\0')
         sqs_queues_find(w->client, q, 1);
     sqs_queues_describe(w->client, q, 1);
     if (q->error[0] != '\0' && q->failure == SQS_TRANSIENT)
         return source_fail(w->context, "%s", q->error);
-    sample->retry_ms = q->attributes.retry_ms;
-    sample->ahead = -1;
-    sample->is_too_early = false;
-    if (q->error[0] != '\0' || q->attributes.messages < 0) {
-        set_evidence(sample, EVIDENCE_UNAVAILABLE,
-                     q->error[0] != '\0' ? q->error : "the server does not report it");
-        return true;
-    }
-    add_reading(o);
-    sample->is_too_early = elapsed_ms < o->lag_ms || o->readings < READINGS;
-    if (sample->is_too_early) {
-        set_evidence(sample, EVIDENCE_WAITING, "its counts may not include the sample yet");
-        return true;
-    }
-    judge_readings(o, sample);
-    if (q->attributes.retention_ms >= 0 && elapsed_ms >= q->attributes.retention_ms) {
-        sample->evidence = EVIDENCE_UNAVAILABLE;
-        snprintf(sample->reason, sizeof sample->reason,
-                 "the sample may have expired in the queue %s", q->name);
-    }
+    conclude(o, cohort);
     return true;
 }

@@ -4,4 +4,4 @@
 #include "sources/connector.h"
 
 bool sqs_inspect(void *writer, struct source_destination *destinations, size_t count);
-bool sqs_observe(void *writer, struct source_sample *sample);
+bool sqs_observe(void *writer, struct source_cohort *cohort);

@@ -19,8 +19,7 @@ struct discovery {
     bool is_live, has_match;
 };
 
-static const struct sqs_attributes unknown = {
-    .messages = -1, .in_flight = -1, .visible = -1, .retention_ms = -1};
+static const struct sqs_attributes unknown = {.messages = -1, .in_flight = -1, .retention_ms = -1};
 
 const char *sqs_name_hint(struct span name) {
     return glob_match(span_str("*:*"), name) ? " Use the queue's name, not its URL or ARN." : "";
@@ -107,9 +106,9 @@ static struct sqs_attributes read_attributes(const struct json *all) {
     int64_t delayed = sqs_number(all, "ApproximateNumberOfMessagesDelayed"),
             retention = sqs_number(all, "MessageRetentionPeriod");
     a.in_flight = sqs_number(all, "ApproximateNumberOfMessagesNotVisible");
-    a.visible = sqs_number(all, "ApproximateNumberOfMessages");
-    if (a.visible >= 0 && a.in_flight >= 0 && delayed >= 0)
-        a.messages = a.visible + a.in_flight + delayed;
+    const int64_t visible = sqs_number(all, "ApproximateNumberOfMessages");
+    if (visible >= 0 && a.in_flight >= 0 && delayed >= 0)
+        a.messages = visible + a.in_flight + delayed;
     if (retention > 0)
         a.retention_ms = retention * 1000;
     read_redrive_policy(all, &a);

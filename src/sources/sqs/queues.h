@@ -13,7 +13,6 @@
 /* A number is -1 if it is unknown. */
 struct sqs_attributes {
     int64_t messages, in_flight; /* `messages` includes those in flight and the delayed ones */
-    int64_t visible;
     int64_t retention_ms;
     int64_t retry_ms; /* from sending until the redrive policy moves a failing message; else 0 */
     char dead_letter_queue[SQS_NAME_SIZE]; /* of the redrive policy, or empty */

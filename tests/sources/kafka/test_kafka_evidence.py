@@ -35,8 +35,9 @@ def test_another_groups_commit_is_no_evidence(kafka, collect):
     kafka.commit(group, topic, 0)
     kafka.commit(other, topic, 1)
     source = collect(topic, letters(lambda n: spring(topic, 100 + n, group=group)))
-    job = source.wait_job(source.redrive(sample=1), state="stopped")
-    assert f"the group {group} has not committed offset 1" in job["stop_reason"] and kafka.end_offset(topic) == 1
+    job = source.redrive(sample=1)
+    job = eventually(lambda: source.wait_job(job), lambda found: found["waiting_for"])
+    assert f"the group {group} has not committed offset 1" in job["waiting_for"] and kafka.end_offset(topic) == 1
 
 
 @pytest.mark.parametrize("headers, prefix", [
@@ -44,20 +45,33 @@ def test_another_groups_commit_is_no_evidence(kafka, collect):
     (lambda topic, name, n: [("__connect.errors.topic", topic), ("__connect.errors.connector.name", name)], "connect-")], ids=["spring", "connect"])
 def test_commit_of_the_failed_consumer_is_evidence(kafka, collect, headers, prefix):
     topic, name = kafka.create_topic(), unique("g")
-    kafka.commit(prefix + name, topic, 1)
+    kafka.commit(prefix + name, topic, 3)
     kafka.commit(unique("g"), topic, 0)
     source = collect(topic, letters(lambda n: headers(topic, name, n)))
     source.wait_job(source.redrive(sample=1), state="done", not_returned=3)
 
 
-@pytest.mark.parametrize("offsets, state", [([], "stopped"), ([1, 0], "stopped"), ([1, 1], "done")])
+@pytest.mark.parametrize("offsets, state", [([], "sampling"), ([1, 0], "sampling"), ([3, 3], "done")])
 def test_every_group_must_commit_if_the_consumer_is_unknown(kafka, collect, offsets, state):
     topic = kafka.create_topic()
     for offset in offsets:
         kafka.commit(unique("g"), topic, offset)
     source = collect(topic, letters(lambda n: []))
-    source.wait_job(source.redrive(sample=1, topic=topic), state=state)
+    job = source.redrive(sample=1, topic=topic)
+    eventually(lambda: "committed" in str(source.wait_job(job, state=state)["waiting_for"]) or state == "done")
     assert kafka.end_offset(topic) == (3 if state == "done" else 1)
+
+
+def test_group_that_never_read_the_original_is_ignored(kafka, collect):
+    topic, group = kafka.create_topic(), unique("g")
+    kafka.produce(topic, ["earlier", "0", "1", "2"])
+    kafka.commit(unique("abandoned"), topic, 1)
+    kafka.commit(group, topic, 4)
+    source = collect(topic, letters(lambda n: spring(topic, 1 + n, group=None)))
+    job = source.redrive(sample=1)
+    eventually(lambda: group in str(source.wait_job(job)["waiting_for"]))
+    kafka.commit(group, topic, 7)
+    source.wait_job(job, state="done", not_returned=3, unverified=0)
 
 
 def test_share_group_gives_no_evidence(kafka, collect):
@@ -108,13 +122,13 @@ def test_sample_waits_while_an_open_transaction_hides_second_deaths(kafka, colle
 @pytest.mark.parametrize("behind", ["-retry-10000", None])
 def test_listeners_of_retry_topics_must_commit_too(kafka, collect, behind):
     topic, group = kafka.create_topic(), unique("g")
-    kafka.commit(group, topic, 1)
+    kafka.commit(group, topic, 3)
     for suffix in ("-retry-500", "-retry-10000", "-dlt"):
         kafka.produce(kafka.create_topic(topic + suffix), ["failed"])
         kafka.commit(group + suffix, topic + suffix, 0 if suffix in (behind, "-dlt") else 1)
     source = collect(topic, letters(lambda n: [("kafka_original-topic", topic), ("kafka_dlt-original-consumer-group", group)]))
-    job = source.wait_job(source.redrive(sample=1), state="stopped" if behind else "done")
-    assert not behind or f"the group {group}{behind} has not committed offset 1" in job["stop_reason"]
+    job = source.wait_job(source.redrive(sample=1), state="sampling" if behind else "done")
+    eventually(lambda: not behind or f"the group {group}{behind} has not committed offset 1" in str(source.wait_job(job)["waiting_for"]))
 
 
 def test_plan_notes_a_consumer_without_members(kafka, collect):

@@ -137,8 +137,9 @@ def test_a_sample_does_not_pass_without_evidence(nixie, broker, proxy, monitorin
         replace_work(broker, filter="NOT attributes:nixie-redrive")
     else:
         proxy.hooks["timeSeries" if fault == "metric" else broker.work] = lambda *_: error(403, "PERMISSION_DENIED")
-    job = outcome(nixie, nixie.redrive(sample=1))
-    assert (job["state"], job["remaining"]) == ("stopped", 2) and reason in str(job)
+    path = f"/redrives/{nixie.redrive(sample=1)['id']}"
+    state = "sampling" if fault == "backlog" else "stopped"
+    eventually(lambda: reason in str(job := nixie.call("GET", path)) and (job["state"], job["remaining"]) == (state, 2), 120)
 
 
 # -- order ----------------------------------------------------------------------------------------------------------------------

@@ -80,7 +80,8 @@ def test_the_job_stops_without_evidence_and_no_subscription_is_created(pulsar, n
         with Connection(pulsar.port) as consumer:
             if mode:
                 consumer.subscribe(namespace.full("orders"), "ship", mode)
-            assert reason in stop_reason(source)
+            source.add(observe_seconds=3600)
+            source.wait_for_job(source.redrive(sample=1), lambda job, reason=reason: reason in str(job["waiting_for"]))
         wait_for(lambda: not namespace.admin("GET", "orders/stats")["subscriptions"]["ship"]["consumers"])
 
 

@@ -155,8 +155,9 @@ def test_a_sample_that_nobody_takes_does_not_pass(nixie, broker, has_consumer, r
     broker.put(broker.work, ["ahead"])
     if has_consumer:
         add_idle_consumer(broker, broker.work)
-    job = job_after_sample(nixie)
-    assert (job["state"], job["remaining"]) == ("stopped", 1) and reason in job["stop_reason"]
+    path = f"/redrives/{nixie.redrive(sample=1)['id']}"
+    eventually(lambda: reason in str(nixie.call("GET", path)["waiting_for"]))
+    assert "unverified" not in (job := nixie.call("GET", path))["waiting_for"] and (job["state"], job["remaining"]) == ("sampling", 1)
 
 
 @pytest.mark.parametrize("message_ttl, state", [(None, "done"), (600000, "stopped")])

@@ -10,7 +10,7 @@ def rabbitmq(rabbitmq_with_statistics):
 
 
 def is_decided(job):
-    return job["state"] != "sampling" or "has taken the sample" in str(job["waiting_for"])
+    return job["state"] != "sampling" or "-hung have not acknowledged" in str(job["waiting_for"])
 
 
 def test_a_steady_backlog_passes_and_a_hung_consumer_does_not(nixie, broker):
@@ -37,6 +37,25 @@ def test_a_steady_backlog_passes_and_a_hung_consumer_does_not(nixie, broker):
         worker.basic_ack(method.delivery_tag)
         return all(is_decided(nixie.call("GET", path)) for path in paths)
     eventually(work, 180)
-    passed, stopped = (nixie.call("GET", path) for path in paths)
+    passed, waiting = (nixie.call("GET", path) for path in paths)
     assert passed["state"] != "stopped", passed
-    assert stopped["state"] == "stopped" and "have not acknowledged 1 message" in stopped["stop_reason"], stopped
+    assert (passed["unverified"], waiting["state"]) == (1, "sampling"), waiting
+
+
+def test_statistics_count_although_the_api_failed_at_the_first_reading(nixie, broker):
+    broker.put(broker.work, ["a", "b"])
+    broker.fail(2)
+    nixie.collect(2)
+    broker.server.manage("users/nixie", password="a-dummy-password", tags="")
+    path = f"/redrives/{nixie.redrive(sample=1)['id']}"
+
+    def await_reason(text):
+        eventually(lambda: text in str(nixie.call("GET", path)["waiting_for"]), 120)
+
+    (method, _, _), = broker.receive(broker.work, 1)
+    await_reason("unverified")
+    broker.server.manage("users/nixie", password="a-dummy-password", tags="management")
+    await_reason("have not acknowledged")
+    broker.channel.basic_ack(method.delivery_tag)
+    broker.channel.tx_commit()
+    await_reason("has taken the sample")

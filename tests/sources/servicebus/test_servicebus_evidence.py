@@ -32,15 +32,15 @@ def test_a_partitioned_entity_is_counted(nixie, broker):
     broker.put(broker.dlq, ["a", "b"])
     nixie.collect(2, options=broker.with_settings)
     job = nixie.redrive(sample=1)
-    assert "still holds messages of the sample" not in nixie.wait_for_job(job, lambda job: broker.work in str(job["waiting_for"]))["waiting_for"]
+    assert "still holds" not in nixie.wait_for_job(job, lambda job: broker.work in str(job["waiting_for"]))["waiting_for"]
     broker.take(broker.work, 1)
     nixie.wait_for_job(job, lambda job: "has taken" in str(job["waiting_for"]))
 
 
-def test_a_sample_without_a_consumer_stops_the_job(nixie, broker):
+def test_a_sample_without_a_consumer_waits(nixie, broker):
     broker.put(broker.dlq, ["a", "b"])
     nixie.collect(2, observe_seconds=1)
-    assert "may have no consumer" in stop_reason(nixie)
+    nixie.wait_for_job(nixie.redrive(sample=1), lambda job: "may have no consumer" in str(job["waiting_for"]))
     assert broker.depth(broker.work) == 1
 
 

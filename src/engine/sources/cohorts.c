@@ -1,0 +1,320 @@
+#include "engine/sources/cohorts.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "engine/sources/sources_int.h"
+
+#include <stdio.h>
+#include <sys/param.h>
+
+enum {
+    GATHER_PAUSE_MS = 250, /* a cohort is complete after this time without a new letter */
+    GATHER_MAX_MS = 5000,  /* or at this age */
+    OBSERVED_MAX = 8,      /* cohorts of one job and destination; the next one keeps gathering */
+    POLL_MIN_MS = 1000,
+    POLL_MAX_MS = 10000,
+    POLLS_PER_AGE = 60, /* between those limits, the interval grows with the cohort's age */
+    EXAMINED_MAX = 100, /* letters of a cohort that are read for its description */
+};
+
+static bool is_observed(const struct job *j) {
+    const struct record_job *r = &j->image;
+    return r->is_outbound && !r->without_evidence && !r->is_return && !job_has_ended(j);
+}
+
+/* A sample of all letters protects none. */
+static bool needs_evidence(const struct job *j) {
+    const struct record_job *r = &j->image;
+    return is_observed(j) && r->sample > 0 &&
+           (r->counts.remaining > 0 || r->sent > r->sample || r->when_deployed);
+}
+
+static bool is_decided(const struct cohort *c) {
+    return c->closes_at != TIME_NEVER;
+}
+
+/* The source's next observed job at or after *index, which it advances; or NULL. */
+static struct job *next_job(const struct engine *e, struct span name, uint32_t *index) {
+    while (e->st.jobs_active > 0 && *index < e->st.job_count) {
+        struct job *j = e->st.jobs[(*index)++];
+        if (is_observed(j) && span_equal(j->image.queue_name, name))
+            return j;
+    }
+    return NULL;
+}
+
+static struct job *job_of_cohort(const struct engine *e, uint64_t id) {
+    return job_by_number(&e->st, (uint32_t)(id >> 32));
+}
+
+static struct cohort *find_cohort(const struct job *j, uint64_t id) {
+    struct cohort *c = j ? j->sending.cohorts : NULL;
+    while (c && c->id != id)
+        c = c->older;
+    return c;
+}
+
+/* -- members ----------------------------------------------------------------------------------- */
+
+struct member {
+    uint64_t id;
+    uint64_t deliveries; /* changes if the letter returns, so a later send is no member */
+};
+
+static size_t member_count(const struct cohort *c) {
+    return c->members.n / sizeof(struct member);
+}
+
+/* NULL if the letter is no longer open. */
+static const struct slot *member_slot(const struct engine *e, const struct cohort *c,
+                                      size_t index) {
+    const struct member *m = (const struct member *)(const void *)c->members.p + index;
+    const uint32_t i = slot_find(&e->st, m->id);
+    const struct slot *s = i ? slot_at(&e->st, i) : NULL;
+    return s && slot_is_observed(&e->st, s) && s->deliveries == m->deliveries &&
+                   outbound_job(e, s) == job_of_cohort(e, c->id)
+               ? s
+               : NULL;
+}
+
+static const struct slot *first_open(const struct engine *e, struct cohort *c) {
+    const struct slot *s = NULL;
+    while (c->closed < member_count(c) && !(s = member_slot(e, c, c->closed)))
+        c->closed++;
+    return s;
+}
+
+static struct cohort *join(struct engine *e, struct job *j, const struct slot *s,
+                           int64_t clock_ms) {
+    const uint64_t destination = outbound_destination_hash(e, s);
+    struct cohort *c = j->sending.cohorts;
+    while (c && c->destination != destination)
+        c = c->older;
+    if (c == NULL || c->is_sealed) {
+        c = mem_alloc(sizeof *c);
+        *c = (struct cohort){.older = j->sending.cohorts,
+                             .id = (uint64_t)j->number << 32 | ++j->sending.cohorts_created,
+                             .destination = destination,
+                             .members.max = SIZE_MAX,
+                             .sent_ids.max = SIZE_MAX,
+                             .created_at = clock_ms,
+                             .closes_at = TIME_NEVER};
+        j->sending.cohorts = c;
+    }
+    const struct member m = {s->id, s->deliveries};
+    buf_add(&c->members, &m, sizeof m);
+    c->poll_at = MIN(clock_ms + GATHER_PAUSE_MS, c->created_at + GATHER_MAX_MS);
+    return c;
+}
+
+/* C5. The timers may be overdue, and must not fire before the first reading. */
+static void restore(struct engine *e, struct job *j, int64_t clock_ms) {
+    const struct engine_state *st = &e->st;
+    if (j->sending.are_cohorts_restored)
+        return;
+    j->sending.are_cohorts_restored = true;
+    /* Their obstacle, if any, is forgotten. An unverified probe had none, or the job would have stopped. */
+    if (j->image.counts.unverified > 0 && !j->image.when_deployed)
+        text_replace(&j->sending.sample_obstacle,
+                     span_str("a part of it was unverified when the server restarted"));
+    const struct queue *q = queue_by_number(st, j->image.queue);
+    if (q == NULL || j->image.counts.open == 0)
+        return;
+    for (uint32_t i = set_first(st, q, SET_PROCESSING); i;
+         i = set_after(st, q, SET_PROCESSING, 0, slot_arrival(st, slot_at(st, i))))
+        if (slot_is_outbound(st, slot_at(st, i)) && outbound_job(e, slot_at(st, i)) == j)
+            (void)join(e, j, slot_at(st, i), clock_ms);
+    for (struct cohort *c = j->sending.cohorts; c; c = c->older)
+        j->sending.ignores_timers = c->is_sealed = true;
+}
+
+void cohort_add(struct engine *e, const struct slot *s, int64_t clock_ms, struct span sent_id) {
+    struct job *j = outbound_job(e, s);
+    if (j == NULL || !is_observed(j))
+        return;
+    restore(e, j, clock_ms);
+    struct cohort *c = join(e, j, s, clock_ms);
+    if (sent_id.n > 0) {
+        buf_add_span(&c->sent_ids, sent_id);
+        buf_add_byte(&c->sent_ids, '\0');
+    }
+}
+
+/* -- readings ---------------------------------------------------------------------------------- */
+
+static bool may_seal(const struct cohort *c) {
+    unsigned observed = 0;
+    for (const struct cohort *other = c->older; other; other = other->older)
+        observed += other->destination == c->destination && !is_decided(other);
+    return observed < OBSERVED_MAX;
+}
+
+uint64_t engine_cohort_next(struct engine *e, int64_t clock_ms, struct span name) {
+    struct cohort *next = NULL;
+    uint32_t index = 0;
+    for (struct job *j; (j = next_job(e, name, &index));) {
+        restore(e, j, clock_ms);
+        for (struct cohort *c = j->sending.cohorts; c; c = c->older)
+            if (!is_decided(c) && c->poll_at <= (next ? next->poll_at : clock_ms) &&
+                (c->is_sealed || may_seal(c)) && first_open(e, c))
+                next = c;
+    }
+    if (next == NULL)
+        return 0;
+    const int64_t interval_ms = (clock_ms - next->created_at) / POLLS_PER_AGE;
+    next->poll_at = clock_ms + MIN(MAX(interval_ms, POLL_MIN_MS), POLL_MAX_MS);
+    next->is_sealed = true;
+    return next->id;
+}
+
+bool engine_cohort_is_undecided(const struct engine *e, uint64_t id) {
+    const struct cohort *c = find_cohort(job_of_cohort(e, id), id);
+    return c && !is_decided(c);
+}
+
+struct cohort_view engine_cohort_view(struct engine *e, uint64_t id) {
+    const struct job *j = job_of_cohort(e, id);
+    const struct cohort *c = find_cohort(j, id);
+    struct cohort_view view = {.sent_ids = buf_span(&c->sent_ids),
+                               .needs_evidence = needs_evidence(j),
+                               .follows_sample = needs_evidence(j) && j->image.sample_passed};
+    const size_t count = member_count(c), stride = howmany(count - c->closed, EXAMINED_MAX);
+    for (size_t i = c->closed; i < count; i += stride) {
+        const struct slot *s = member_slot(e, c, i);
+        if (s == NULL)
+            continue;
+        const struct outbound_route route = outbound_route_of_job(e, s, &j->image);
+        (void)send_targets_add(e, &view.targets, s, &route);
+    }
+    view.targets.first->letters = count;
+    return view;
+}
+
+/* C2. Readings can miss a quick consumer, so the time between two active ones counts, up to half a period. */
+static void count_activity(struct cohort *c, int64_t clock_ms, int64_t period_ms) {
+    if (c->active_at != 0)
+        c->active_ms += MIN(clock_ms - c->active_at, MAX(period_ms / 2, POLL_MIN_MS));
+    c->active_at = clock_ms;
+    if (c->active_ms >= period_ms)
+        c->closes_at = clock_ms;
+}
+
+void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
+                          const struct cohort_report *report) {
+    struct job *j = job_of_cohort(e, id);
+    struct cohort *c = find_cohort(j, id);
+    if (c == NULL || is_decided(c))
+        return;
+    c->evidence = report->evidence;
+    text_replace(&c->reason, report->reason);
+    switch (report->evidence) {
+    case EVIDENCE_PENDING:
+        if (!needs_evidence(j))
+            count_activity(c, clock_ms, report->wait_ms);
+        return;
+    case EVIDENCE_UNAVAILABLE:
+        c->closes_at = clock_ms + report->wait_ms;
+        text_replace(&j->sending.sample_obstacle, report->reason);
+        return;
+    case EVIDENCE_BEHIND:
+        c->active_at = c->active_ms = 0;
+        break;
+    case EVIDENCE_IDLE:
+        break;
+    case EVIDENCE_ACTIVE:
+        count_activity(c, clock_ms, report->wait_ms);
+        break;
+    case EVIDENCE_PROVEN:
+        c->closes_at = clock_ms + report->wait_ms;
+        break;
+    }
+    j->sending.ignores_timers = true; /* C4 */
+    j->sending.has_evidence |= is_decided(c);
+}
+
+void engine_cohorts_report_loss(struct engine *e, struct span name) {
+    uint32_t index = 0;
+    for (struct job *j; (j = next_job(e, name, &index));)
+        if (j->image.counts.open > 0)
+            text_replace(
+                &j->sending.sample_obstacle,
+                span_str("the broker deleted unread records, which may have been second failures"));
+}
+
+/* -- closing ----------------------------------------------------------------------------------- */
+
+static bool is_sampling(const struct job *j) {
+    return needs_evidence(j) && !j->image.sample_passed;
+}
+
+static void close_due(struct engine *e, struct job *j, int64_t now, int64_t clock_ms,
+                      uint32_t *budget) {
+    const bool may_close = outbound_may_close(source_definition(e, j->image.queue_name), j);
+    for (struct cohort **link = &j->sending.cohorts, *c; (c = *link);) {
+        const bool is_due = may_close && clock_ms >= c->closes_at;
+        const enum trigger trigger =
+            c->evidence == EVIDENCE_PROVEN ? ON_NOT_RETURNED : ON_UNVERIFIED;
+        const struct slot *s;
+        while ((s = first_open(e, c)) && is_due && *budget > 0 &&
+               outbound_end_observation(e, s, now, trigger) == OK)
+            --*budget;
+        if (s)
+            link = &c->older;
+        else
+            cohort_remove(link);
+    }
+}
+
+/* The oldest cohort explains the wait, and an undecided one takes precedence. */
+static void explain_wait(const struct engine *e, struct job *j, int64_t clock_ms) {
+    const struct cohort *c = j->sending.cohorts;
+    for (const struct cohort *other = c; other; other = other->older)
+        if (other->reason && (!c->reason || is_decided(c) || !is_decided(other)))
+            c = other;
+    char text[SAMPLE_REASON_MAX] = "";
+    if (c && is_sampling(j) && j->sending.sample_obstacle)
+        snprintf(text, sizeof text, "%s", j->sending.sample_obstacle);
+    else if (c && clock_ms >= c->closes_at &&
+             !outbound_may_close(source_definition(e, j->image.queue_name), j))
+        snprintf(text, sizeof text,
+                 "the source is paused, disconnected, full or behind, so it cannot see failures");
+    else if (c && c->evidence == EVIDENCE_PROVEN)
+        snprintf(text, sizeof text,
+                 "the consumer has taken the %s; waiting for letters that fail again",
+                 is_sampling(j) ? "sample" : "letters");
+    else if (c && c->reason)
+        snprintf(text, sizeof text, "%s%s", c->reason,
+                 c->evidence == EVIDENCE_ACTIVE
+                     ? "; the letters count as unverified after one observation period"
+                     : "");
+    text_replace(&j->sending.waiting_for, span_str(text));
+}
+
+bool engine_cohorts_close(struct engine *e, int64_t now, int64_t clock_ms, struct span name) {
+    uint32_t index = 0, budget = LIMIT_JOB_LETTERS;
+    for (struct job *j; (j = next_job(e, name, &index));) {
+        restore(e, j, clock_ms);
+        if (j->sending.cohorts == NULL)
+            continue;
+        close_due(e, j, now, clock_ms, &budget);
+        explain_wait(e, j, clock_ms);
+    }
+    return budget == 0;
+}
+
+bool cohorts_override_timers(const struct job *j) {
+    return needs_evidence(j) || (is_observed(j) && j->sending.ignores_timers);
+}
+
+bool sample_lacks_evidence(const struct job *j, char ret_reason[static SAMPLE_REASON_MAX]) {
+    const char *obstacle = j->sending.sample_obstacle;
+    /* A letter that returned is evidence itself. */
+    if (!is_sampling(j) || (j->sending.has_evidence && !obstacle) || j->image.counts.succeeded == 0)
+        return false;
+    snprintf(
+        ret_reason, SAMPLE_REASON_MAX, NO_EVIDENCE "%s",
+        obstacle
+            ? obstacle
+            : "it was not observed, because the server restarted, the source was removed or its letters went to workers");
+    return true;
+}

@@ -1,0 +1,44 @@
+"""An empty queue proves that letters were processed, and a standing backlog only slows a job down."""
+from lib.collector import numbered
+from lib.observe import eventually
+
+
+def start(nixie, broker, count, sample, observe_seconds):
+    """Returns a function that reads the job."""
+    broker.put(broker.dlq, numbered(count))
+    nixie.collect(count, observe_seconds=observe_seconds)
+    path = f"/redrives/{nixie.redrive(topic=broker.work, sample=sample)['id']}"
+    return lambda: nixie.call("GET", path)
+
+
+def test_an_empty_queue_ends_the_wait_before_the_visibility_timeout(nixie, broker):
+    job = start(nixie, broker, 3, sample=1, observe_seconds=None)
+    eventually(lambda: "no consumer activity" in str(job()["waiting_for"]), 120)
+    broker.consume(broker.work, 3)
+    eventually(lambda: job()["state"] == "done", 120)
+    assert job()["not_returned"] == 3 and job()["unverified"] == 0
+
+
+def test_a_standing_backlog_gives_an_unverified_result(nixie, broker):
+    broker.put(broker.work, ["other"] * 20)
+    broker.receive(broker.work, 5)
+    job = start(nixie, broker, 3, sample=1, observe_seconds=1)
+    eventually(lambda: job()["state"] in ("done", "stopped"), 120)
+    assert (job()["state"], job()["unverified"]) == ("done", 3)
+
+
+def test_a_late_failure_corrects_a_finished_job(nixie, broker):
+    job = start(nixie, broker, 2, sample=0, observe_seconds=1)
+    eventually(lambda: job()["state"] == "done")
+    broker.fail(2)
+    eventually(lambda: job()["died_again"] == 2)
+    nixie.server.restart()
+    assert (job()["not_returned"], job()["died_again"]) == (0, 2) and job()["unverified"] == 0
+
+
+def test_the_plan_includes_the_wait_for_outcomes(nixie, broker):
+    broker.put(broker.dlq, numbered(7))
+    nixie.collect(7, observe_seconds=None)
+    assert 30 <= nixie.redrive(topic=broker.work, sample=1, dry_run=True)["estimated_seconds"] < 60
+    broker.put(broker.work, ["backlog"])
+    assert nixie.redrive(topic=broker.work, sample=1, dry_run=True)["estimated_seconds"] > 3 * 630

@@ -1,0 +1,165 @@
+/* The closing of letters that were sent to a broker, with the test in the place of the observer. */
+#include "redrive_rig.h"
+
+#include "engine/sources/cohorts.h"
+#include "model/dialect/attempt.h"
+#include "model/metadata/value.h"
+
+enum { PERIOD_S = 10 };
+
+static uint32_t send_first(unsigned letters, struct job_new options) {
+    begin();
+    store(letter("orders", "a"), letters);
+    const uint32_t number = redrive(options);
+    CHECK(send_all() > 0);
+    return number;
+}
+
+/* Gives this result to each reading, and sends the letters that the job releases. */
+static void observe(enum evidence evidence, int seconds) {
+    const struct cohort_report report = {evidence, span_str("the reason"),
+                                         PERIOD_S * INT64_C(1000)};
+    for (int i = 0; i < 2 * seconds; i++) {
+        pass(500);
+        for (uint64_t id; (id = engine_cohort_next(rig.engine, rig.now, NAME));)
+            engine_cohort_report(rig.engine, rig.now, id, &report);
+        (void)engine_cohorts_close(rig.engine, rig.now, rig.now, NAME);
+        pass(0);
+        (void)send_all();
+    }
+}
+
+static void a_job_waits_for_its_consumer_and_continues_after_the_proof(void) {
+    const uint32_t number = send_first(5, (struct job_new){.sample = 2});
+    observe(EVIDENCE_BEHIND, 30 * PERIOD_S);
+    CHECK(job(number).state == JOB_SAMPLING && contains(job(number).waiting_for, "the reason"));
+    restart();
+    observe(EVIDENCE_PROVEN, PERIOD_S - 1);
+    CHECK_EQ(job(number).sent, 2);
+    observe(EVIDENCE_BEHIND, 3 * PERIOD_S);
+    CHECK(job(number).counts.succeeded == 2 && job(number).counts.open == 3);
+    observe(EVIDENCE_PROVEN, 2 * PERIOD_S);
+    CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 0);
+    end();
+}
+
+static void without_proof_the_window_at_most_doubles_per_period(void) {
+    const uint32_t number = send_first(30, (struct job_new){.sample = 2});
+    for (uint64_t sent_max = 2; sent_max <= 30; sent_max = 2 * sent_max + 2) {
+        observe(EVIDENCE_ACTIVE, PERIOD_S);
+        CHECK_EQ(job(number).sent, sent_max);
+    }
+    observe(EVIDENCE_ACTIVE, PERIOD_S);
+    restart();
+    CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 30);
+    end();
+}
+
+static void an_absence_does_not_complete_a_period(void) {
+    const uint32_t number = send_first(5, (struct job_new){.sample = 2});
+    observe(EVIDENCE_ACTIVE, 1);
+    observe(EVIDENCE_IDLE, 3 * PERIOD_S);
+    observe(EVIDENCE_ACTIVE, 2);
+    observe(EVIDENCE_BEHIND, 1);
+    observe(EVIDENCE_ACTIVE, PERIOD_S - 1);
+    CHECK_EQ(job(number).counts.succeeded, 0);
+    end();
+}
+
+static void no_letter_closes_while_the_source_cannot_see_failures(void) {
+    const uint32_t number = send_first(5, (struct job_new){.sample = 2});
+    engine_source_set_coverage(rig.engine, NAME, COVERAGE_BEHIND);
+    observe(EVIDENCE_PROVEN, 3 * PERIOD_S);
+    CHECK(job(number).counts.succeeded == 0 && contains(job(number).waiting_for, "disconnected"));
+    end();
+}
+
+static void a_job_without_evidence_stops_until_it_is_resumed(void) {
+    for (int hold = 0; hold < 2; hold++) {
+        const uint32_t number = send_first(5, (struct job_new){.sample = 2, .hold = hold});
+        observe(EVIDENCE_UNAVAILABLE, 2 * PERIOD_S);
+        restart();
+        const struct job_view v = job(number);
+        CHECK(v.state == JOB_STOPPED && contains(v.stop_reason, "the reason") &&
+              !v.is_awaiting_approval && v.sent == 2);
+        change(number, JOB_RUNNING);
+        pass(1);
+        CHECK_EQ(send_all(), 3);
+        end();
+    }
+}
+
+static void a_job_without_a_sample_waits_only_if_its_consumer_is_known_to_be_behind(void) {
+    static const enum evidence readings[] = {EVIDENCE_PENDING, EVIDENCE_UNAVAILABLE,
+                                             EVIDENCE_BEHIND};
+    for (size_t i = 0; i < sizeof readings / sizeof *readings; i++) {
+        const uint32_t number = send_first(3, (struct job_new){0});
+        observe(readings[i], 3 * PERIOD_S);
+        CHECK_EQ(job(number).counts.unverified, readings[i] == EVIDENCE_BEHIND ? 0 : 3);
+        end();
+    }
+}
+
+static void a_late_return_counts_once_for_its_job(void) {
+    begin();
+    store(letter("orders", "a"), 1);
+    store(letter("orders", "b"), 1);
+    store(letter("orders", "c"), 1);
+    const uint32_t number = redrive((struct job_new){0});
+    observe(EVIDENCE_PROVEN, 2 * PERIOD_S);
+    CHECK(job(number).state == JOB_DONE);
+    pass(INT64_C(5) * 86400000);
+    const int64_t kept_until = view(1).kept_until;
+    for (int i = 0; i < 2; i++) {
+        store_marked(letter("orders", "a"), 1);
+        store(letter("orders", "b"), 1);
+        restart();
+        CHECK(job(number).counts.died_again == 2 && job(number).counts.succeeded == 1);
+    }
+    CHECK(view(4).parent_id == 1 && view(4).redrive_count == 1 && view(1).kept_until == kept_until);
+    end();
+}
+
+/* `headers` has names and values, and ends with NULL. */
+static int64_t retry_ms(const char *const *headers, int64_t age_ms) {
+    struct buf list = {.max = SIZE_MAX};
+    for (; *headers; headers += 2)
+        typed_header_encode(
+            &(struct typed_header){span_str(headers[0]),
+                                   {.type = VALUE_STRING, .bytes = span_str(headers[1])}},
+            &list);
+    const int64_t ms = attempt_retry_ms(buf_span(&list), age_ms);
+    buf_release(&list);
+    return ms;
+}
+
+static void headers_reveal_delayed_retries(void) {
+    static const struct {
+        const char *headers[7];
+        int64_t ms;
+    } cases[] = {
+        {{"NServiceBus.Retries", "3"}, 60000},
+        {{"NServiceBus.Retries", "2", "NServiceBus.Retries.Timestamp",
+          "2026-01-31 12:00:00:000000 Z", "NServiceBus.TimeOfFailure",
+          "2026-01-31 12:02:00:000000 Z"},
+         180000},
+        {{"NServiceBus.Retries", "999999"}, 3600000},
+        {{"MT-Redelivery-Count", "2"}, 900000},
+        {{"x-retry-count", "2"}, 20000},
+        {{"x-retry-count", "0", "MT-Fault-RetryCount", "5"}, 0},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        CHECK_EQ(retry_ms(cases[i].headers, 900000), cases[i].ms);
+}
+
+int main(void) {
+    RUN(a_job_waits_for_its_consumer_and_continues_after_the_proof);
+    RUN(without_proof_the_window_at_most_doubles_per_period);
+    RUN(an_absence_does_not_complete_a_period);
+    RUN(no_letter_closes_while_the_source_cannot_see_failures);
+    RUN(a_job_without_evidence_stops_until_it_is_resumed);
+    RUN(a_job_without_a_sample_waits_only_if_its_consumer_is_known_to_be_behind);
+    RUN(a_late_return_counts_once_for_its_job);
+    RUN(headers_reveal_delayed_retries);
+    return check_done();
+}
