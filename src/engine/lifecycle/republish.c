@@ -80,11 +80,16 @@ void republish_note_claim(struct engine *e, struct slot *s) {
 }
 
 bool republish_is_possible(const struct engine *e, const struct message_new *m) {
-    return e->republish.count > 0 &&
-           (e->st.resent_in_flight > 0 ||
-            (e->republish.has_had_retry_rejected &&
-             (attempt_may_be_retry(m) || told_is_failure(m->headers))) ||
-            ((m->key.n > 0 || e->st.topology.has_had_masks) && attempt_may_be_retry(m)));
+    const struct republish_index *x = &e->republish;
+    const bool has_resent = e->st.resent_in_flight > 0;
+    if (x->count == 0)
+        return false;
+    if ((has_resent && m->headers.n > 0) ||
+        (x->has_had_retry_rejected && told_is_failure(m->headers)))
+        return true; /* it may report a final failure */
+    return (has_resent || x->has_had_retry_rejected || m->key.n > 0 ||
+            e->st.topology.has_had_masks) &&
+           attempt_may_be_retry(m);
 }
 
 static void read_noted(struct engine *e, struct republish_index *x) {

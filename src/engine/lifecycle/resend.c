@@ -42,8 +42,7 @@ static struct queue *storing_queue(const struct engine *e, const struct resend_p
 }
 
 static uint16_t next_redrive_count(const struct engine *e, const struct slot *s) {
-    const uint16_t count = slot_letter(&e->st, s)->redrive_count;
-    return (uint16_t)(count + (count < REDRIVE_COUNT_MOST));
+    return redrive_count_after(slot_letter(&e->st, s)->redrive_count);
 }
 
 /* Reads the letter on first use, but not a large payload. */

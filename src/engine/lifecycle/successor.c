@@ -8,23 +8,24 @@
 
 static const struct inheritance {
     /* A copy of a dead letter has the letter's origin in any case. */
-    enum { ORIGIN_NONE, ORIGIN_SAME, ORIGIN_PREVIOUS_QUEUE } origin;
+    enum { ORIGIN_NONE, ORIGIN_SAME, ORIGIN_PREVIOUS_QUEUE, ORIGIN_WHILE_DELAYED } origin;
     /* All masks are inherited. MASKS_IN_ROUTE: the trail names their queues already. */
     enum { MASKS_ADDED, MASKS_IN_ROUTE } masks;
     enum { COUNT_ZERO, COUNT_SAME, COUNT_NEXT } redrive_count;
     enum { EXPIRY_RESTARTS, EXPIRY_SAME } expiry;
-    bool job;      /* it is open in the predecessor's job */
-    bool death;    /* it is a copy of the predecessor's dead letter */
-    bool position; /* among the messages of its key */
+    bool job;   /* it is open in the predecessor's job */
+    bool death; /* it is a copy of the predecessor's dead letter */
+    /* Among the messages of its key. With `order: block`, programs rely on a republished message going to the tail. */
+    enum { AT_TAIL, KEPT, KEPT_BY_PARK } position;
 } INHERITANCE[] = {
     /* clang-format off */
     /*                          origin                 masks           redrives    expiry           job    death  position */
-    [SUCCESSOR_EDIT]         = {ORIGIN_NONE,           MASKS_ADDED,    COUNT_NEXT, EXPIRY_RESTARTS, false, false, true},
-    [SUCCESSOR_FAN_OUT]      = {ORIGIN_PREVIOUS_QUEUE, MASKS_IN_ROUTE, COUNT_SAME, EXPIRY_RESTARTS, true,  true,  false},
-    [SUCCESSOR_FORWARD]      = {ORIGIN_NONE,           MASKS_IN_ROUTE, COUNT_SAME, EXPIRY_SAME,     true,  true,  false},
-    [SUCCESSOR_SEEK]         = {ORIGIN_SAME,           MASKS_ADDED,    COUNT_ZERO, EXPIRY_RESTARTS, false, true,  false},
-    [SUCCESSOR_RETRY]        = {ORIGIN_NONE,           MASKS_ADDED,    COUNT_SAME, EXPIRY_RESTARTS, true,  false, true},
-    [SUCCESSOR_FAILURE_COPY] = {ORIGIN_NONE,           MASKS_ADDED,    COUNT_SAME, EXPIRY_RESTARTS, true,  false, false},
+    [SUCCESSOR_EDIT]         = {ORIGIN_NONE,           MASKS_ADDED,    COUNT_NEXT, EXPIRY_RESTARTS, false, false, KEPT},
+    [SUCCESSOR_FAN_OUT]      = {ORIGIN_PREVIOUS_QUEUE, MASKS_IN_ROUTE, COUNT_SAME, EXPIRY_RESTARTS, true,  true,  AT_TAIL},
+    [SUCCESSOR_FORWARD]      = {ORIGIN_NONE,           MASKS_IN_ROUTE, COUNT_SAME, EXPIRY_SAME,     true,  true,  AT_TAIL},
+    [SUCCESSOR_SEEK]         = {ORIGIN_SAME,           MASKS_ADDED,    COUNT_ZERO, EXPIRY_RESTARTS, false, true,  AT_TAIL},
+    [SUCCESSOR_RETRY]        = {ORIGIN_WHILE_DELAYED,  MASKS_ADDED,    COUNT_SAME, EXPIRY_RESTARTS, true,  false, KEPT_BY_PARK},
+    [SUCCESSOR_FAILURE_COPY] = {ORIGIN_NONE,           MASKS_ADDED,    COUNT_SAME, EXPIRY_RESTARTS, true,  false, AT_TAIL},
     /* clang-format on */
 };
 
@@ -82,6 +83,7 @@ static void derive_origin(const struct engine *e, const struct predecessor *p,
                           struct record_message *m) {
     switch (INHERITANCE[p->kind].origin) {
     case ORIGIN_NONE:
+    case ORIGIN_WHILE_DELAYED: /* see derive_source */
         m->origin = (struct span){0};
         return;
     case ORIGIN_SAME:
@@ -110,17 +112,16 @@ static void derive_redrive(const struct predecessor *p, struct message_image *m)
     const struct inheritance *row = &INHERITANCE[p->kind];
     const struct letter_image *l = &p->image.letter;
     if (row->redrive_count == COUNT_NEXT)
-        need_letter(m)->redrive_count =
-            (uint16_t)(l->redrive_count + (l->redrive_count < REDRIVE_COUNT_MOST));
+        need_letter(m)->redrive_count = redrive_count_after(l->redrive_count);
     else if (row->redrive_count == COUNT_SAME && l->redrive_count > 0 && !l->dead_seq)
         need_letter(m)->redrive_count = l->redrive_count;
 }
 
-/* With `order: block`, programs rely on a republished message going to the tail. */
 static bool keeps_position(const struct engine *e, const struct predecessor *p) {
-    return INHERITANCE[p->kind].position && p->image.is_ordered &&
-           (p->kind == SUCCESSOR_EDIT ||
-            queue_at(&e->st, p->slot->queue)->effective.base.order == ORDER_PARK);
+    const struct inheritance *row = &INHERITANCE[p->kind];
+    const bool parks = queue_at(&e->st, p->slot->queue)->effective.base.order == ORDER_PARK;
+    return p->image.is_ordered &&
+           (row->position == KEPT || (row->position == KEPT_BY_PARK && parks));
 }
 
 /* A retry in a delay queue still belongs to its predecessor's queue, and holds its key there (state/key_holds.h). */
@@ -170,7 +171,7 @@ void message_derive(struct engine *e, const struct predecessor *p, struct record
         m->image.is_ordered = true;
         m->image.order_key = p->image.order_key;
         m->image.order_rank = p->image.order_rank;
-    } else if (to->place != p->slot->queue && p->kind == SUCCESSOR_RETRY) {
+    } else if (to->place != p->slot->queue && row->origin == ORIGIN_WHILE_DELAYED) {
         derive_source(e, p, to, m);
     }
 }
