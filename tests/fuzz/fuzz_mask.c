@@ -17,7 +17,8 @@ static bool is_hidden(void *ctx, enum path_visit visit, const struct json *value
 /* Appends the payload as it is shown. True if the mask hid anything. */
 static bool show(const struct mask *mask, struct span payload, struct buf *out) {
     struct message_reader r = {0};
-    struct message_view m = {.payload = payload, .error = payload, .key = payload};
+    struct message_view m = {
+        .payload = payload, .error = payload, .detail = payload, .key = payload};
     reader_open(&r, &m, mask);
     assert(span_is_utf8(m.error) || !span_is_utf8(payload));
     const struct layers *c = reader_content(&r);
@@ -30,7 +31,8 @@ static bool show(const struct mask *mask, struct span payload, struct buf *out) 
     }
     reader_unwrap(&r, &m);
     buf_add_span(out, m.payload);
-    const bool is_masked = m.is_masked;
+    const bool hid_only_error = mask->hides_errors && span_equal(m.payload, payload);
+    const bool is_masked = m.is_masked && !hid_only_error;
     m = (struct message_view){.headers = payload};
     reader_open(&r, &m, mask);
     reader_release(&r);
