@@ -122,11 +122,11 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
 }
 
 void alerts_post_retire(struct alerts_post *p, const struct alert *alert) {
-    const uint64_t receiver = alert_receiver_id(alert);
+    if (find_retired(p, alert_receiver_id(alert)) != NULL)
+        return;
     if (p->retired == NULL)
         p->retired = mem_alloc(RETIRED_MAX * sizeof *p->retired);
-    if (find_retired(p, receiver) == NULL)
-        p->retired[p->retired_count++ % RETIRED_MAX] = *alert;
+    p->retired[p->retired_count++ % RETIRED_MAX] = *alert;
 }
 
 /* -- out ------------------------------------------------------------------------------------- */
