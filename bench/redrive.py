@@ -42,6 +42,6 @@ def point_redrive(settings: Any, table: Table) -> None:
     for workers, batch in [(1, 1000), (4, 100)]:
         run = functools.partial(redrive_seconds, settings, letters, workers, batch)
         sampled, unsampled = pairs(settings, run, functools.partial(run, sample=0))
-        ratios = [a / b for a, b in zip(sampled, unsampled)]
+        ratios = [a / b for a, b in zip(sampled, unsampled, strict=True)]
         table.add("", f"{count(letters)} letters, {workers} x {batch} per claim; peer: no sample", f"{statistics.median(sampled):.2f} s",
                   f"{statistics.median(unsampled):.2f} s", spread(ratios), f"<= {RATIO_MAX} x", statistics.median(ratios) <= RATIO_MAX)

@@ -66,11 +66,10 @@ def test_letters_in_a_shared_dead_letter_queue_count_once(cli):
     assert selected(cli.ok(*redrive("--dry-run"))) == [("b", 1), ("dlq", 2)]
 
 
-def test_an_unknown_version_in_one_queue_starts_no_job(cli):
+def test_an_unknown_version_makes_only_its_queue_probe(cli):
     bury(on(cli, "a"), 1)
     bury(on(cli, "b"), 1, version=None)
-    done = cli.run(*redrive("--when-deployed", "--yes", "--no-wait"))
-    assert done.returncode != 0 and "b: " in done.stderr and "version" in done.stderr
+    assert [plan["probes"] for plan in cli.ok(*redrive("--when-deployed", "--dry-run"))] == [False, True]
     assert get(cli, "/redrives")["redrives"] == []
     [job] = cli.ok(*redrive("--when-deployed", "--yes", "--no-wait", "--", "-queue:b"))
     assert (job["queue"], job["state"]) == ("a", "waiting")

@@ -81,7 +81,7 @@ def test_a_sample_without_evidence_stops_and_says_what_to_do(nixie):
     job, = nixie.cli.ok("jobs")
     assert done.returncode == 3 and job["stop_reason"] in done.stdout and "3 not reached" in done.stdout
     assert "the job will stop after the sample" in done.stderr and "check the consumer first" in done.stderr
-    assert f"cancel job {job['id']}" in nixie.cli.fails(5, "redrive", "orders", "redrives:0", "--yes")
+    assert nixie.cli.ok("redrive", "orders", "redrives:0", "--dry-run")[0]["remaining"] == 3
     nixie.cli.ok("jobs", str(job["id"]), "--cancel")
     assert nixie.cli.run(*redrive, "--without-evidence").returncode == 0
     assert nixie.broker.depth(blind) == 4

@@ -33,7 +33,8 @@
 #define SCARCE_OPEN_MAX                                                                            \
     100 /* unfinished messages at which a redrive waits if disk or memory is full */
 #define BUSY_PAUSE_MS 5
-#define FULL_PAUSE_MS 50 /* before looking again whether a full queue has room */
+#define REVIEW_PAUSE_MS 1000 /* of a stopped job on a full disk */
+#define FULL_PAUSE_MS 50     /* before looking again whether a full queue has room */
 
 static int64_t interval_ns(const struct record_job *r) {
     return (int64_t)(INT64_C(1000000000000) / (int64_t)r->rate_milli);
@@ -429,8 +430,8 @@ bool job_due(struct engine *e, struct job *j, int64_t now, uint32_t *ret_done) {
     /* Waiting here blocks all timers, so a redrive waits for its own class in send_some. */
     enum log_use use = j->image.kind == JOB_PURGE ? LOG_USE_REMOVE : LOG_USE_SETTLE;
     if (!log_has_room(e->log, use, 2 * RECORD_JOB_LETTERS_META_MAX + LIMIT_PATCH)) {
-        plan_next(e, j, now);
-        return false;
+        plan_next(e, j, is_settled ? now + REVIEW_PAUSE_MS : now);
+        return is_settled;
     }
     if (is_settled) {
         review_stopped(e, j, now);

@@ -78,7 +78,11 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
         <Choice
           name="deployed"
           label="Wait until the fix is deployed"
-          help={hasKnownVersions(plan) ? `Starts when workers are active and none runs version ${failedVersions(plan)}.` : 'Worker versions are unknown, so one message probes for the fix at growing intervals, up to 40 times.'}
+          help={
+            hasKnownVersions(plan)
+              ? `Starts when workers are active and none runs version ${failedVersions(plan)}.`
+              : 'Worker versions are unknown, so one message probes for the fix at growing intervals, up to 40 times.'
+          }
         />
       )}
       {canBypassPause(plan) && (
@@ -150,7 +154,7 @@ export const AfterSample = ({ isSample }: { isSample?: boolean }) => (
   </fieldset>
 );
 
-export const hasKnownVersions = (plan: Plan) =>
+const hasKnownVersions = (plan: Plan) =>
   !plan.outbound && !plan.home && plan.remaining > 0 && plan.versions.reduce((sum, { count }) => sum + count, 0) === plan.max_count;
 
 /** A paused source sends nothing, not even a sample. */

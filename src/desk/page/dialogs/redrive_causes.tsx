@@ -12,7 +12,7 @@ import { term } from '../lib/filter';
 import { count, number, sum } from '../lib/format';
 import { useResource } from '../state/resource';
 import { href } from '../state/route';
-import { AfterSample, RATE, RateInput, SAMPLE, STOP_IF, SampleInput, hasKnownVersions } from './redrive';
+import { AfterSample, RATE, RateInput, SAMPLE, STOP_IF, SampleInput } from './redrive';
 
 interface Props {
   causes: Group[];
@@ -77,7 +77,7 @@ export function RedriveCausesDialog(props: Props) {
 
   async function submit({ reason, rate, sample, then, deployed }: Values, key: string) {
     const paceOf = ({ remaining }: Plan) => ({
-      sample: remaining > Number(sample) ? Number(sample) : 0,
+      sample: remaining > Number(sample) || deployed ? Number(sample) : 0,
       hold: remaining > Number(sample) && then === 'wait',
       rate: Number(rate) || null,
       stop_if: STOP_IF,
@@ -112,11 +112,11 @@ export function RedriveCausesDialog(props: Props) {
       {parts.map((part) => (
         <PartFacts key={part.body.queue} {...part} />
       ))}
-      {total > 0 && sending.every(({ plan }) => hasKnownVersions(plan)) && (
+      {total > 0 && (
         <Choice
           name="deployed"
           label="Wait until the fix is deployed"
-          help="Each job starts when its queue has active workers and none runs a version that failed."
+          help="Each job starts when its queue has active workers and none runs a version that failed. Without versions, it probes for the fix."
         />
       )}
       <div className="fields">

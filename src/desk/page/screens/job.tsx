@@ -212,10 +212,13 @@ const Details = ({ job, causes }: Data) => (
       <Fact label="Destination">{job.to ? <QueueLink name={job.to} /> : job.return ? 'Where the messages were collected' : job.topic}</Fact>
       {job.kind === 'redrive' && (
         <>
-          <Fact label="Sends">{job.when_deployed && (job.probes ? 'After a successful probe' : `While workers are active and none runs version ${failedVersions(job)}`)}</Fact>
-<Fact label="Failed samples">{Boolean(job.failed_samples) && `${job.failed_samples} of at most ${job.max_failed_samples}`}</Fact>
-<Fact label="Window">{job.window && count(job.window, 'message')}</Fact>
-<Fact label="Time left">{job.estimated_seconds && `About ${duration(job.estimated_seconds)}`}</Fact>
+          <Fact label="Sends">
+            {job.when_deployed &&
+              (job.probes ? 'After a successful probe' : `While workers are active and none runs version ${failedVersions(job)}`)}
+          </Fact>
+          <Fact label="Failed samples">{Boolean(job.failed_samples) && `${job.failed_samples} of at most ${job.max_failed_samples}`}</Fact>
+          <Fact label="Window">{job.window && count(job.window, 'message')}</Fact>
+          <Fact label="Time left">{job.estimated_seconds && `About ${duration(job.estimated_seconds)}`}</Fact>
           <Fact label="Rate">{job.rate ? `${job.rate} per second` : 'Unlimited'}</Fact>
           <Fact label="Sample">{job.sample > 0 && count(job.sample, 'message')}</Fact>
           <Fact label="Evidence">{job.without_evidence && 'Not required'}</Fact>
@@ -252,7 +255,8 @@ function View(data: Data) {
       {!hasEnded(job) && <Warnings of={job} />}
       {job.waiting_for && (
         <Notice>
-          {job.state === 'waiting' ? 'Waiting for the deployment' : job.state === 'sampling' ? 'The sample is waiting' : 'Waiting'}: {withPeriod(job.waiting_for)}
+          {job.state === 'waiting' ? 'Waiting for the deployment' : job.state === 'sampling' ? 'The sample is waiting' : 'Waiting'}:{' '}
+          {withPeriod(job.waiting_for)}
         </Notice>
       )}
       {isUnproven(job) && (
