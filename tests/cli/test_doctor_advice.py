@@ -33,6 +33,13 @@ def settings(operator, fix):
     operator.type(shlex.join(["nixie", "queues", "q", *alternatives(fix)[0]]).replace("...", f'"{URL}"'))
 
 
+def settings_then_extension(operator, fix):
+    """A new time limit reaches a running attempt when its worker next extends the lease."""
+    settings(operator, fix)
+    operator.queue.extend(operator.queue.list(status="processing")[0], expect=(200, 409))
+    operator.client.now = at(210)
+
+
 def command(operator, fix):
     operator.type(fix)
 
@@ -56,6 +63,12 @@ def acknowledge(operator, fix):
 
 def work(operator, fix):
     operator.type(fix.replace("-- COMMAND", "--until-empty -- true"))
+
+
+def subscribe(operator, fix):
+    assert "subscribe to the topic" in fix
+    operator.client.put("/topics/dead", {"type": "fanout"})
+    operator.client.put("/topics/dead/subscriptions/t", {})
 
 
 def target(**policy):
@@ -84,6 +97,19 @@ def slow_attempts(queue):
     taken = queue.claim_many(100, lease_seconds=600)
     queue.client.now = at(20)
     queue.settle([{"id": m["id"], "lease": m["lease"], "action": "succeed"} for m in taken])
+
+
+def keyed_success(queue):
+    queue.enqueue(key="a")
+    queue.succeed(queue.claim())
+
+
+def hung_attempt(queue):
+    for _ in range(5):
+        keyed_success(queue)
+    queue.enqueue()
+    queue.claim()
+    queue.client.now = at(200)
 
 
 def dead_twice(queue):
@@ -130,9 +156,13 @@ CASES = [
     ("D43", {"ttl_seconds": 1}, later(60, "enqueue"), words("set retention.dead_seconds", SET + "retention.dead_seconds=14d")),
     ("D70", {**PUSH, "max_retries": 2}, None, words("remove max_retries and backoff", SET + "max_retries=null --set backoff=null")),
     ("D71", PUSH, None, words("of kind breaker_opened", SET + f"""'alerts=[{{"kind": "breaker_opened", "url": "{URL}"}}]'""")),
+    ("D74", {"dead_letter_topic": "dead"}, target(), subscribe),
     ("D90", {"protocols": {"servicebus": {"requires_session": True}}}, None, settings),
     ("D91", {"protocols": {"servicebus": {"max_size_mib": 2048}}}, None, words("set max_bytes", SET + "max_bytes=1000000")),
+    ("D92", {"protocols": {"amqp": {"arguments": {"x-delayed-retry-min": 5}}}}, None, settings),
     ("D96", {"protocols": {"sqs": {"kms_key": "a"}}}, None, words("remove the attribute", SET + "protocols.sqs.kms_key=null")),
+    ("D130", {}, hung_attempt, settings_then_extension),
+    ("D135", {}, keyed_success, settings),
 ]
 
 

@@ -66,7 +66,7 @@ void doctor_check_ignored(const struct doctor_queue *q, struct span arguments,
     buf_init(&fact, SIZE_MAX);
     add_names(arguments, is_delayed_retry, &fact);
     add_names(definition, is_delayed_retry, &fact);
-    if (fact.n > 0)
+    if (fact.n > 0 && !q->sources->effective->retries_rejected)
         add_finding(
             &r, "D92", SEVERITY_WARN, buf_span(&fact),
             "set retry_rejected: true to delay retries with the queue's backoff, or use a delay queue");

@@ -33,6 +33,7 @@ const SECTIONS: Record<string, Setting[]> = {
     { path: 'backoff.cap_seconds', label: 'Max delay' },
     { path: 'backoff.jitter', label: 'Jitter', type: ['none', 'full', 'equal'] },
     { path: 'breaker', label: 'Circuit breaker', type: 'switch' },
+    { path: 'retry_rejected', label: 'Retry rejected messages', type: 'boolean' },
   ],
   'Dead letters': [
     { path: 'retention.dead_seconds', label: 'Retention', unset: 'Indefinite' },
