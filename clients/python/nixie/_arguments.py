@@ -14,16 +14,17 @@ Duration = float | timedelta
 def seconds(name: str, value: Duration) -> float:
     if isinstance(value, timedelta):
         return value.total_seconds()
-    if not isinstance(value, int | float) or math.isnan(value):
-        raise TypeError(f"{name} must be a number of seconds or a timedelta, not {value!r}")
-    return value
+    try:
+        return float(value)
+    except (TypeError, ValueError):
+        raise TypeError(f"{name} must be a number of seconds or a timedelta, not {value!r}") from None
 
 
 def round_up(name: str, value: object) -> object:
     """Converts a duration to whole seconds. The server validates other types, and the range."""
     if not isinstance(value, float | timedelta):
         return value
-    if math.isinf(number := seconds(name, value)):
+    if not math.isfinite(number := seconds(name, value)):
         raise ValueError(f"{name} must be finite")
     return math.ceil(number)
 

@@ -1,4 +1,5 @@
 """The producer."""
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
@@ -33,7 +34,7 @@ class Client:
 
     def __init__(self, server: str | Sequence[str] | None = None, *, token: str | None = None, cacert: str | None = None,
                  timeout: Duration = 15, retry_seconds: Duration = 30) -> None:
-        self._transport = Transport(server, token, cacert, seconds("timeout", timeout), seconds("retry_seconds", retry_seconds))
+        self._transport = Transport(server, token, cacert, seconds("timeout", timeout), seconds("retry_seconds", retry_seconds or 0))
 
     def enqueue(self, queue: str, payload: Payload, **fields: Any) -> int:
         """Stores a message durably and returns its ID, or a `Duplicate`. `fields` are those of the HTTP API, such as `delay_seconds`."""
@@ -43,8 +44,10 @@ class Client:
 
     def enqueue_batch(self, queue: str, payloads: Iterable[Payload | tuple[Payload, Mapping[str, Any]]], **fields: Any) -> list[int]:
         """Stores up to 1000 messages atomically and returns their IDs. A pair (payload, fields) overrides the common `fields`."""
-        if isinstance(payloads, str | bytes | Mapping):
+        if isinstance(payloads, str | bytes):
             raise TypeError("enqueue_batch takes a list of payloads; use enqueue for one")
+        if isinstance(payloads, Mapping):  # release 0.4 accepted it, and `dict.fromkeys` is a valid use
+            warnings.warn("enqueue_batch enqueues only the keys of a dict; pass a list of payloads, or use enqueue", stacklevel=2)
         if "idempotency_key" in fields:
             raise ValueError("each message needs its own idempotency_key; pass pairs of payload and fields")
         items: list[dict[str, Any]] = []

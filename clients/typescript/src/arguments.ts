@@ -1,6 +1,4 @@
-// Checks for mistakes that the compiler cannot catch in a JavaScript program.
-import type { ProcessOptions } from './options.js';
-import { loggerOf } from './process.js';
+// Warnings about mistakes that the compiler cannot catch in JavaScript. They are not errors, because release 0.4 accepted these arguments.
 import type { ReporterOptions } from './reporter.js';
 import type { WorkerOptions } from './worker.js';
 
@@ -23,28 +21,25 @@ const OPTION_NAMES = Object.keys({
   waitSeconds: true,
 } satisfies Record<keyof (WorkerOptions & ReporterOptions), true>);
 
-/** Two names share a variant if they differ in case, in separators, or by one missing, wrong or moved letter. */
-function variantsOf(name: string): string[] {
-  const plain = name.toLowerCase().replace(/[-_]/g, '');
-  return [plain, ...Array.from(plain, (_, index) => plain.slice(0, index) + plain.slice(index + 1))];
+const warnings = new Set<string>();
+
+function warnOnce(message: string): void {
+  if (!warnings.has(message)) process.emitWarning(message, 'NixieWarning');
+  warnings.add(message);
 }
 
-export function checkObject(name: string, value: unknown): void {
-  if (typeof value !== 'object' || value === null) throw new TypeError(`${name} must be an object`);
+export function checkOptionsType(options: unknown): void {
+  if (options && typeof options !== 'object') warnOnce(`ignoring options of type ${typeof options}; pass an object`);
 }
 
-/** Throws for a misspelled option. Other unknown names cause a warning, because a program may pass its whole configuration. */
-export function checkOptions(options: ProcessOptions): void {
-  checkObject('the options', options);
-  for (const name of Object.keys(options).filter((name) => !OPTION_NAMES.includes(name))) {
-    const variants = variantsOf(name);
-    const intended = OPTION_NAMES.find((known) => !(known in options) && variantsOf(known).some((variant) => variants.includes(variant)));
-    if (intended) throw new TypeError(`unknown option "${name}"; did you mean "${intended}"?`);
-    loggerOf(options)(`ignoring the unknown option "${name}"`);
+export function checkOptions(options: object): void {
+  checkOptionsType(options);
+  for (const name of typeof options === 'object' ? Object.keys(options) : []) {
+    if (!OPTION_NAMES.includes(name)) warnOnce(`ignoring the unknown option "${name}"`);
   }
 }
 
-/** An unset variable would otherwise name the queue "undefined". */
+/** An unset variable names the queue "undefined". */
 export function checkQueue(queue: unknown): void {
-  if (typeof queue !== 'string' && typeof queue !== 'number') throw new TypeError(`the queue name must be a string, not ${typeof queue}`);
+  if (typeof queue !== 'string') warnOnce(`the queue name should be a string, not ${typeof queue}`);
 }

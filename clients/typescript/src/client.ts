@@ -1,4 +1,4 @@
-import { checkObject, checkOptions, checkQueue } from './arguments.js';
+import { checkOptions, checkOptionsType, checkQueue } from './arguments.js';
 import { Connection, type Limits, retry } from './connection.js';
 import { NixieError } from './errors.js';
 import type { ConnectionOptions } from './options.js';
@@ -54,12 +54,12 @@ const roundUp = (seconds: unknown): unknown => (typeof seconds === 'number' ? Ma
 const keyText = (key: unknown): unknown => (Number.isSafeInteger(key) ? String(key) : key);
 
 function itemOf(payload: Payload, options: EnqueueOptions): BatchItem {
-  if (typeof options === 'number') throw new TypeError('the options must be an object, such as { delaySeconds }');
+  checkOptionsType(options);
   return { ...options, payload };
 }
 
 function encode(item: BatchItem, connection: Connection): object {
-  checkObject('a batch item', item);
+  if (Object(item) !== item) throw new TypeError('a batch item must be an object with a payload');
   const { payload, key, headers, priority, delaySeconds, ttlSeconds, maxRetries, idempotencyKey, ...unknown } = item;
   // Without this check, a misspelled delay in JavaScript would deliver the message at once.
   for (const name of Object.keys(unknown)) throw new TypeError(`unknown option "${name}"`);
@@ -113,8 +113,8 @@ export class Client {
 
   /** Like `enqueueBatch`, but also reports duplicates. */
   async enqueueBatchWithResults(queue: string, items: readonly BatchItem[]): Promise<EnqueueResult[]> {
-    if (!Array.isArray(items)) throw new TypeError('a batch must be an array of objects with a payload');
-    const body = items.map((item: BatchItem) => encode(item, this.#connection));
+    if (typeof items.map !== 'function') throw new TypeError('a batch must be an array of objects with a payload');
+    const body = items.map((item) => encode(item, this.#connection));
     return body.length === 0 ? [] : resultsOf(items, (await this.#post(queue, body)) as { ids: number[]; duplicates: number });
   }
 

@@ -93,7 +93,7 @@ class Worker {
     const { concurrency = 1, leaseSeconds, graceSeconds = Infinity, permanent = [] } = options;
     checkQueue(queue);
     checkHandler(handler);
-    if (!Array.isArray(options.permanent ?? []) || !permanent.every((type) => typeof type === 'function'))
+    if (typeof permanent.every !== 'function' || !permanent.every((type) => typeof type === 'function'))
       throw new TypeError('permanent must be a list of classes');
     if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError('concurrency must be a positive integer');
     const { name, version } = identityOf(options);

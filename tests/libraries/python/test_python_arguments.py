@@ -41,19 +41,23 @@ def test_conversions(producer, queue):
 
 
 def test_wrong_arguments(nixie, producer, proxy):
-    for call, message in [(lambda: producer.enqueue_batch("q", {"a": 1}), "list of payloads"),
-                          (lambda: producer.enqueue_batch("q", [("a", "b")]), "pair"),
+    for call, message in [(lambda: producer.enqueue_batch("q", [("a", "b")]), "pair"),
                           (lambda: producer.enqueue({"a": 1}, "q"), "queue name"),
                           (lambda: producer.enqueue("q", "x", delay_seconds=float("inf")), "delay_seconds"),
                           (lambda: producer.cancel("q", None), "message_id"),
-                          (lambda: nixie.Client(timeout="5"), "timeout"),
+                          (lambda: nixie.Client(timeout="5s"), "timeout"),
                           (lambda: nixie.Worker("q", lambda: None), "one argument"),
-                          (lambda: nixie.Worker("q", print, grace_seconds="5"), "grace_seconds"),
+                          (lambda: nixie.Worker("q", print, grace_seconds="5s"), "grace_seconds"),
                           (lambda: nixie.Worker("q", print, version=2), "version"),
                           (lambda: nixie.Worker("q", print, client=proxy.address), "nixie.Client")]:
         with pytest.raises((TypeError, ValueError), match=message):
             call()
     assert not proxy.requests
+
+
+def test_a_dict_as_a_batch_causes_a_warning(producer, queue):
+    with pytest.warns(UserWarning, match="only the keys"):
+        assert len(producer.enqueue_batch(queue.name, dict.fromkeys("aba"))) == 2
 
 
 def test_messages_without_a_server(nixie):

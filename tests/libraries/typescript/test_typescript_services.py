@@ -99,22 +99,26 @@ def test_duplicates_and_cancellation(orders, node):
 
 
 def test_wrong_arguments(node, refusing):
-    assert node(NIXIE_SERVER=refusing, code="""
+    node(NIXIE_SERVER=refusing, code="""
         const work = (options) => nixie.work('orders', () => {}, options);
-        for (const name of ['concurency', 'grace_seconds', 'leaseSecnods']) await assert.rejects(work({ [name]: 8 }), /did you mean/);
-        await assert.rejects(work(8), /options must be an object/);
         await assert.rejects(work({ permanent: SyntaxError }), /list of classes/);
         await assert.rejects(work({ signal: new AbortController() }), /AbortSignal/);
-        await assert.rejects(nixie.work(undefined, () => {}), /queue name/);
-        assert.throws(() => new nixie.Client({ servers: [] }), /did you mean "server"/);
-        const client = new nixie.Client({ concurrency: 8, database: 'shop' });
-        await assert.rejects(client.enqueue({ order: 1 }, 'orders'), /queue name/);
+        const client = new nixie.Client();
         await assert.rejects(client.enqueue('orders'), /payload of type undefined/);
-        await assert.rejects(client.enqueue('orders', 'x', 60), /options must be an object/);
         await assert.rejects(client.enqueueBatch('orders', { payload: 'x' }), /array/);
         await assert.rejects(client.enqueueBatch('orders', ['x']), /batch item/);
         await assert.rejects(client.cancel('orders', { id: 1 }), /integer/);
-    """).finish() == ['nixie: ignoring the unknown option "database"']
+    """).finish()
+
+
+def test_doubtful_arguments_cause_one_warning_each(orders, node):
+    lines = node(NIXIE_SERVER=orders().url, code="""
+        await nixie.work('orders', () => {}, { concurency: 8, signal: AbortSignal.abort() });
+        for (const payload of 'ab') await new nixie.Client({ concurrency: 8, database: 'shop' }).enqueue(undefined, payload, 60);
+    """).finish()
+    assert [line.partition("NixieWarning: ")[2] for line in lines if "NixieWarning: " in line] == [
+        'ignoring the unknown option "concurency"', 'ignoring the unknown option "database"',
+        "ignoring options of type number; pass an object", "the queue name should be a string, not undefined"]
 
 
 def test_a_handler_without_a_server(node):
