@@ -7,6 +7,8 @@
 
 enum { PERIOD_S = 10 };
 
+static const char *failing_topic = "";
+
 static uint32_t send_first(unsigned letters, struct job_new options) {
     begin();
     store(letter("orders", "a"), letters);
@@ -25,7 +27,8 @@ static void observe(enum evidence evidence, int seconds) {
             engine_cohort_report(rig.engine, rig.now, id, &report);
         (void)engine_cohorts_close(rig.engine, rig.now, rig.now, NAME);
         pass(0);
-        (void)send_all();
+        for (struct send_round round; rig_begin_round(&rig, NAME, &round);)
+            finish(&round, span_equal_str(round.topic, failing_topic) ? ROUND_FAILED : ROUND_SENT);
     }
 }
 
@@ -100,6 +103,19 @@ static void a_job_without_a_sample_waits_only_if_its_consumer_is_known_to_be_beh
     }
 }
 
+static void a_failing_destination_does_not_fill_the_window(void) {
+    begin();
+    store(letter("legacy", "old"), 40);
+    store(letter("orders", "new"), 20);
+    const uint32_t number = redrive((struct job_new){.sample = 2});
+    CHECK_EQ(send_all(), 2);
+    failing_topic = "legacy";
+    observe(EVIDENCE_PROVEN, 10 * PERIOD_S);
+    CHECK(job(number).counts.succeeded == 21 && job(number).counts.remaining > 0);
+    failing_topic = "";
+    end();
+}
+
 static void a_late_return_counts_once_for_its_job(void) {
     begin();
     store(letter("orders", "a"), 1);
@@ -159,6 +175,7 @@ int main(void) {
     RUN(no_letter_closes_while_the_source_cannot_see_failures);
     RUN(a_job_without_evidence_stops_until_it_is_resumed);
     RUN(a_job_without_a_sample_waits_only_if_its_consumer_is_known_to_be_behind);
+    RUN(a_failing_destination_does_not_fill_the_window);
     RUN(a_late_return_counts_once_for_its_job);
     RUN(headers_reveal_delayed_retries);
     return check_done();
