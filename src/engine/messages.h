@@ -95,7 +95,7 @@ enum settle_action {
     SETTLE_DEFER,  /* pending without a TTL, until engine_claim_deferred or engine_hurry */
 };
 
-/* How a message came back (SETTLE_RETURN). With SETTLE_FAIL, MAY_BE_POISON means that its connection broke. */
+/* How a message came back (SETTLE_RETURN). */
 enum tried {
     WAS_TRIED = 0, /* its receiver gave it back, or ended with nothing else in hand */
     WAS_BUFFERED, /* its receiver ended in order and held others, or we ended: nobody began with it */

@@ -159,7 +159,6 @@ static struct settle outcome_of(const struct sb_link *l) {
         return (struct settle){.action = SETTLE_RETURN, .tried = WAS_BUFFERED};
     return (struct settle){
         .action = SETTLE_FAIL,
-        .tried = MAY_BE_POISON,
         .delay_ms = -1,
         .is_generic = true,
         .error_class = span_str("connection_lost"),
