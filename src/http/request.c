@@ -4,8 +4,10 @@
 #include "base/mem.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <llhttp.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -62,6 +64,7 @@ struct request_parser {
 
     enum method method;
     bool is_http_1_0, keep_alive, has_length, is_accepted;
+    char size_error[128]; /* the detail of a 413 */
 };
 
 size_t request_bytes_max(size_t body_bytes_max) {
@@ -73,6 +76,14 @@ size_t request_bytes_max(size_t body_bytes_max) {
 static int fail(struct request_parser *p, unsigned status, const char *detail) {
     p->failure = (struct request_failure){.status = status, .detail = detail};
     return HPE_USER;
+}
+
+/* Of a chunked body, only the size so far is known. */
+static int fail_too_large(struct request_parser *p, uint64_t bytes) {
+    (void)snprintf(p->size_error, sizeof p->size_error,
+                   "the body is over the limit of %zu bytes (body-max): it has %s%" PRIu64,
+                   p->body_bytes_max, p->is_chunked ? "at least " : "", bytes);
+    return fail(p, 413, p->size_error);
 }
 
 /* Appends what llhttp found to a piece; false when it does not follow directly (a folded header
@@ -257,7 +268,7 @@ static int on_headers_complete(llhttp_t *llhttp) {
         return fail(p, 400, "only the chunked transfer coding is supported");
     bool has_content_length = (llhttp->flags & F_CONTENT_LENGTH) != 0;
     if (has_content_length && llhttp->content_length > p->body_bytes_max)
-        return fail(p, 413, "the body is over the limit");
+        return fail_too_large(p, llhttp->content_length);
 
     p->is_chunked = (llhttp->flags & F_CHUNKED) != 0;
     p->has_length = has_content_length || p->is_chunked;
@@ -276,7 +287,7 @@ static int on_body(llhttp_t *llhttp, const char *at, size_t n) {
         return 0;
     }
     if (n > p->body_bytes_max - p->chunks.n)
-        return fail(p, 413, "the body is over the limit");
+        return fail_too_large(p, p->chunks.n + n);
     buf_add(&p->chunks, at, n);
     return 0;
 }
@@ -368,7 +379,7 @@ static void feed(struct request_parser *p, struct span in) {
         }
     }
     if (p->failure.status == 0 && !p->is_whole && p->fed >= request_bytes_max(p->body_bytes_max))
-        fail(p, 413, "the body with the framing of its chunks is over the limit");
+        fail(p, 413, "the body with the framing of its chunks is over the limit (body-max)");
 }
 
 static void fill(const struct request_parser *p, struct request *ret) {

@@ -66,7 +66,7 @@ enum parsed {
 
 struct request_failure {
     unsigned status;    /* 400 413 414 431 */
-    const char *detail; /* static */
+    const char *detail; /* static, or valid until the parser is reset */
 };
 
 /* The header lines, for request_next_named. */

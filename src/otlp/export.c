@@ -374,8 +374,8 @@ enum err otlp_export_decode(const struct otlp_request *r, struct otlp_export *re
         r->is_gzip && r->body.n > 0 ? gzip_inflate(r->body, r->bytes_max, &inflated) : OK;
     const struct span body = r->is_gzip ? buf_span(&inflated) : r->body;
     if (result == ERR_TOO_LARGE)
-        result =
-            fail(ret, result, "the inflated body exceeds the limit of %zu bytes", r->bytes_max);
+        result = fail(ret, result, "the inflated body exceeds the limit of %zu bytes (body-max)",
+                      r->bytes_max);
     else if (result != OK)
         result = fail(ret, ERR_INVALID, "the body is not valid gzip");
     else if (r->is_json)

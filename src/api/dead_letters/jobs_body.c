@@ -501,8 +501,9 @@ enum body_verdict edit_body_read(struct edit_body *b, const struct json *v,
     fields_known(&f, names);
     if (!b->is_decoded && b->edit.payload.n > payload_bytes_max) {
         errors->count = 0;
-        field_error_add(errors, "", "payload", "too_long", "must be at most %zu bytes",
-                        payload_bytes_max);
+        field_error_add(errors, "", "payload", "too_long",
+                        "must be at most %zu bytes (payload-max), but has %zu", payload_bytes_max,
+                        b->edit.payload.n);
         return BODY_TOO_LARGE;
     }
     return errors->count == 0 ? BODY_GOOD : BODY_INVALID;

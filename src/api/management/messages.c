@@ -28,8 +28,9 @@ static bool may_publish(struct management_call *m, const struct published_messag
 static void publish(struct management_call *m, const struct message_new *message) {
     struct call *c = m->call;
     if (message->payload.n > c->service->limits.payload_bytes_max) {
-        reply_problem(&c->reply, 413, "payload too large", "the payload must be at most %zu bytes",
-                      c->service->limits.payload_bytes_max);
+        reply_problem(&c->reply, 413, "payload too large",
+                      "the payload must be at most %zu bytes (payload-max), but has %zu",
+                      c->service->limits.payload_bytes_max, message->payload.n);
         return;
     }
     enum err e =

@@ -117,8 +117,9 @@ bool content_is_too_large(const struct content *c, const char *prefix, size_t pa
     if (c->payload.n <= payload_bytes_max)
         return false;
     errors->count = 0;
-    field_error_add(errors, prefix, "payload", "too_long", "must be at most %zu bytes",
-                    payload_bytes_max);
+    field_error_add(errors, prefix, "payload", "too_long",
+                    "must be at most %zu bytes (payload-max), but has %zu", payload_bytes_max,
+                    c->payload.n);
     return true;
 }
 
