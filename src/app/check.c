@@ -13,13 +13,14 @@
 
 #include "app/recover.h"
 #include "base/clock.h"
+#include "base/help_text.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 static void print_help(void) {
-    printf(
+    help_printf(
         "usage: nixie log check DIR\n"
         "       nixie log repair DIR BACKUP\n"
         "       nixie log salvage DIR NEW\n\n"

@@ -5,6 +5,7 @@
 #include "app/serve.h"
 #include "backup/bounded_io.h"
 #include "base/clock.h"
+#include "base/help_text.h"
 #include "engine/queues.h"
 #include "engine/upkeep.h"
 #include "log/format.h"
@@ -24,7 +25,7 @@
 #define PATIENCE_MS 60000               /* for anything to come back */
 
 static void print_help(void) {
-    printf(
+    help_printf(
         "usage: nixie cluster init kafka://HOST:PORT,HOST:PORT/TOPIC [--data DIR]\n"
         "                          [--segment-bytes BYTES] [--kafka-properties FILE]\n\n"
         "Creates a cluster's topic and uploads its initial log: that of a stopped server (--data), or an\n"
@@ -33,7 +34,7 @@ static void print_help(void) {
         "interrupted, no node serves: delete the topic and run the command again.\n\n"
         "exit status: 0 success; 1 failure; 2 usage error\n\n"
         "example:\n"
-        "  nixie cluster init kafka://b1:9092,b2:9092,b3:9092/nixie --data /var/lib/nixie\n");
+        "  nixie cluster init kafka://b1:9092,b2:9092/nixie --data /var/lib/nixie\n");
 }
 
 struct founding {

@@ -2,6 +2,7 @@
 #include "app/recover.h"
 #include "app/serve.h"
 #include "backup/bounded_io.h"
+#include "base/help_text.h"
 #include "engine/queues.h"
 #include "engine/upkeep.h"
 #include "log/log_tail.h"
@@ -106,7 +107,7 @@ int cluster_leave_main(int argc, char **argv) {
     bool is_dry_run = false;
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
-            fputs(help, stdout);
+            help_printf("%s", help);
             return 0;
         }
         if (strcmp(argv[i], "--dry-run") == 0)

@@ -5,6 +5,7 @@
 #include "backup/files.h"
 #include "backup/verifier.h"
 #include "base/clock.h"
+#include "base/help_text.h"
 #include "cli/when.h"
 #include "engine/storage/lineage.h"
 
@@ -102,7 +103,7 @@ static bool run(const char *from, const char *to) {
 }
 
 static void print_help(void) {
-    printf(
+    help_printf(
         "usage: nixie restore BACKUP [DIR]\n\n"
         "Verifies a folder written by nixie backup, prints its contents and its time, and creates the\n"
         "data directory DIR from it. DIR must be missing or empty. Without DIR it only verifies.\n"

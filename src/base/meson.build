@@ -10,6 +10,7 @@ core_sources += files(
   'hash.c',
   'hash_index.c',
   'hash_table.c',
+  'help_text.c',
   'hmac.c',
   'json.c',
   'json_edit.c',

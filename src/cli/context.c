@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 static void __attribute__((format(printf, 2, 0)))
 say(const struct cli *cli, const char *format, va_list ap) {
@@ -41,12 +42,34 @@ void cli_note(const struct cli *cli, const char *format, ...) {
     va_end(ap);
 }
 
+/* Commands that are easily mistaken for another one. */
+static const struct {
+    const char *command, *hint;
+} alternatives[] = {
+    {"replay", "nixie redrive resends dead letters by id, by filter or with --all"},
+    {"purge", "nixie discard removes dead letters, and nixie cancel pending messages"},
+    {"push", "nixie enqueue sends a message"},
+    {"group", "nixie groups lists the causes and their keys"},
+    {"topic", "nixie topics lists topics"},
+    {"vhost", "nixie vhosts lists virtual hosts"},
+    {"policy", "nixie queues QUEUE shows or changes the policy of one queue"},
+    {"jobs", "nixie ls QUEUE lists messages"},
+};
+
+static void print_alternative(const char *command) {
+    for (size_t i = 0; i < sizeof alternatives / sizeof alternatives[0]; i++) {
+        if (strcmp(command, alternatives[i].command) == 0)
+            (void)fprintf(stderr, "Hint: %s\n", alternatives[i].hint);
+    }
+}
+
 int cli_usage_error(const struct cli *cli, const char *format, ...) {
     va_list ap;
     va_start(ap, format);
     say(cli, format, ap);
     va_end(ap);
     if (cli->command != NULL) {
+        print_alternative(cli->command->name);
         (void)fprintf(stderr, "Usage: nixie %s %s\nMore: nixie help %s\n", cli->command->name,
                       cli->command->usage, cli->command->name);
     } else {

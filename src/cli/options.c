@@ -1,5 +1,6 @@
 #include "cli/options.h"
 
+#include "base/help_text.h"
 #include "base/limits.h"
 #include "cli/guess.h"
 #include "cli/input.h"
@@ -91,7 +92,7 @@ static void print_specs(const struct option_spec *specs) {
                        specs->letter != 0 ? specs->letter : ' ', specs->letter != 0 ? ", " : "  ",
                        specs->name, specs->value != NULL ? " " : "",
                        specs->value != NULL ? specs->value : "");
-        (void)printf("  %-28s %s\n", left, specs->help);
+        help_printf("  %-27s  %s\n", left, specs->help);
     }
 }
 
@@ -102,17 +103,17 @@ void options_print_common(void) {
     common_specs(&cli, &is_help, specs);
     (void)puts("\nCommon options:");
     print_specs(specs);
-    (void)puts(
+    help_printf(
         "\nDurations may be written as 90, 90s, 5m, 1h30m, 2d or 1w.\n\n"
         "Exit status: 0 done; 1 failed; 2 usage error; 3 partly done; 4 not found, or nothing to claim;\n"
         "5 conflict (state, lease, queue not empty); 6 denied; 7 server unreachable; 10, 11 doctor findings;\n"
-        "130 interrupted.");
+        "130 interrupted.\n");
 }
 
 void options_print_help(const struct command *c) {
-    (void)printf("Usage: nixie %s %s\n\n%s.\n", c->name, c->usage, c->summary);
+    help_printf("Usage: nixie %s %s\n\n%s.\n", c->name, c->usage, c->summary);
     if (c->help != NULL)
-        (void)printf("\n%s", c->help);
+        help_printf("\n%s", c->help);
     if (c->options != NULL) {
         (void)puts("\nOptions:");
         print_specs(c->options);
@@ -271,7 +272,10 @@ static struct span argument_name(const char *usage, int n) {
 static int check_arguments(const struct cli *cli, char **args, int n) {
     const struct command *c = cli->command;
     if (n < c->args_min) {
-        struct span name = argument_name(c->usage, n);
+        uint64_t id;
+        const bool lacks_queue = n == 1 && span_starts_with(span_str(c->usage), "QUEUE ID") &&
+                                 input_parse_id(span_str(args[0]), &id);
+        struct span name = argument_name(c->usage, lacks_queue ? 0 : n);
         return cli_usage_error(cli, "too few arguments%s%.*s%s", name.n > 0 ? ": " : "",
                                (int)name.n, (const char *)name.p, name.n > 0 ? " is missing" : "");
     }

@@ -98,7 +98,7 @@ def test_the_plan_and_the_question(cli):
     bury(cli, 3)
     terminal = Terminal(cli, "redrive", cli.queue, "error:Timeout", "--rate", "50", "--reason", "fixed")
     terminal.until(r"Redrive 3 letters of \S+\? \[y/N\] ")
-    assert "3 letters of" in terminal.text and "fence" in terminal.text and "50 per second" in terminal.text
+    assert "3 letters of" in terminal.text and "cutoff" in terminal.text and "50 per second" in terminal.text
     terminal.type("\n")
     code, text = terminal.end()
     assert code == 1 and "not confirmed; nothing was changed" in text

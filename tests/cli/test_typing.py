@@ -40,7 +40,7 @@ def test_the_option_that_was_meant(args, said):
 
 @pytest.mark.parametrize("args, said", [
     (["ls"], "too few arguments: QUEUE is missing"),
-    (["succeed", "7"], "too few arguments: ID is missing"),
+    (["succeed", "7"], "too few arguments: QUEUE is missing"),
     (["edit", "q"], "too few arguments: ID is missing"),
     (["group"], "too few arguments: KEY is missing"),
     (["work", "q"], "too few arguments: COMMAND is missing"),

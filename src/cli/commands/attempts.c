@@ -94,7 +94,7 @@ static int run_attempts(struct cli *cli, char **args) {
 
 const struct command attempts_command = {
     .name = "attempts",
-    .summary = "Show a message's attempt history, including operator and job actions",
+    .summary = "Show a message's attempts, and operator and job actions",
     .usage = "[QUEUE] ID [options]",
     .examples = "  nixie attempts 42\n"
                 "  nixie attempts emails 42 --detail\n",

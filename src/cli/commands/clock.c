@@ -56,7 +56,7 @@ static const struct option_spec options[] = {
 
 const struct command clock_command = {
     .name = "clock",
-    .summary = "Show server time, release a hold on retention, or follow a corrected clock",
+    .summary = "Show or reset server time, or release a hold on retention",
     .usage = "[release | reset] [options]",
     .help = "release lets retention run after a clock jump, a long downtime or a restore.\n"
             "reset moves server time back to the system clock after that was corrected.\n",

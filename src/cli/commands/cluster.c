@@ -162,7 +162,7 @@ static int run_cluster(struct cli *cli, char **args) {
 
 const struct command cluster_command = {
     .name = "cluster",
-    .summary = "Show replication status, trigger a failover, or create or leave a cluster",
+    .summary = "Show, create or leave a cluster, or trigger a failover",
     .usage = "[lead NODE | init URL] [options]",
     .help =
         "lead makes NODE the leader and waits up to 30 s. Requests may be briefly delayed or refused.\n"

@@ -133,6 +133,9 @@ static int end_some(struct cli *cli, char **args) {
     bool has_args = args[1] != NULL, is_many = filter != NULL || bulk.is_all;
     if (has_args && is_many)
         return cli_usage_error(cli, "ids, --filter or --all: only one of them");
+    uint64_t id;
+    if (!has_args && !is_many && input_parse_id(span_str(args[0]), &id))
+        return cli_usage_error(cli, "too few arguments: QUEUE is missing");
     if (!has_args && !is_many)
         return cli_usage_error(cli, "which %s? Give ids, --filter or --all",
                                bulk.is_waiting ? "messages" : "letters");

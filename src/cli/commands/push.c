@@ -6,6 +6,7 @@
 #include "model/policy/push_policy.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <sys/random.h>
 
 enum { KEY_BYTES = 32, TEST_WAIT_SECONDS = 600 };
@@ -193,6 +194,8 @@ static int run_push(struct cli *cli, char **args) {
     c.current = is_new ? NULL : reply;
     buf_init(&c.secret, SIZE_MAX);
     code = actions > 0 ? apply_change(r, &c) : show(cli, reply, span_str(""));
+    if (code == CLI_FAILED && c.url != NULL && strstr(c.url, "://") == NULL)
+        cli_note(cli, "this command sets a webhook's URL; nixie enqueue sends a message");
     buf_release(&c.secret);
     json_free(reply);
     return code;

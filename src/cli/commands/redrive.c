@@ -1,5 +1,6 @@
 /* nixie redrive. */
 #include "cli/commands/commands.h"
+#include "cli/commands/replay.h"
 #include "cli/input.h"
 #include "cli/remote.h"
 #include "cli/shared/bulk.h"
@@ -9,6 +10,8 @@
 #include "cli/shared/patch_args.h"
 #include "cli/shared/send_check.h"
 #include "cli/text.h"
+
+#include <string.h>
 
 /* What the options say. */
 static struct {
@@ -130,7 +133,39 @@ static int read_subject(const struct cli *cli, char **args) {
     return code;
 }
 
+static bool is_id_argument(const char *arg) {
+    uint64_t id;
+    return arg != NULL && (strcmp(arg, "-") == 0 || input_parse_id(span_str(arg), &id));
+}
+
+static bool has_job_options(void) {
+    return given.to != NULL || given.rate != NULL || given.stop_if != NULL ||
+           given.sample != OPTION_NOT_GIVEN || given.quiet_seconds != OPTION_NOT_GIVEN ||
+           given.home || given.hold || given.bypass_pause || given.without_evidence ||
+           given.when_deployed || patch_args_given(&given.patch_args) || bulk.name != NULL ||
+           bulk.progress != NULL || bulk.fence != OPTION_NOT_GIVEN ||
+           bulk.ages_from_ms != OPTION_NOT_GIVEN;
+}
+
+static int redrive_ids(struct cli *cli, char **args) {
+    if (bulk.is_all)
+        return cli_usage_error(cli, "ids or --all, not both");
+    if (has_job_options())
+        return cli_usage_error(cli, "job options such as --to, --rate and --set require a filter; "
+                                    "write ids as id:42 or 'id:42 OR id:43'");
+    const struct replay_options replay = {.topic = given.topic,
+                                          .reason = bulk.reason,
+                                          .is_forced = given.force,
+                                          .clears_deaths = given.clear_deaths,
+                                          .is_dry_run = bulk.is_dry_run};
+    return replay_ids(cli, args, &replay);
+}
+
 static int run_redrive(struct cli *cli, char **args) {
+    if (!given.all_queues && is_id_argument(args[1]))
+        return redrive_ids(cli, args);
+    if (!given.all_queues && !bulk.is_all && args[1] == NULL && is_id_argument(args[0]))
+        return cli_usage_error(cli, "too few arguments: QUEUE is missing");
     buf_init(&given.patch, TEXT_BYTES_MAX);
     int code = read_subject(cli, args);
     if (code < 0)
@@ -144,15 +179,19 @@ static int run_redrive(struct cli *cli, char **args) {
 
 const struct command redrive_command = {
     .name = "redrive",
-    .summary = "Resend dead letters in bulk, with a canary sample and a rate limit",
-    .usage = "QUEUE FILTER | --all [options]",
+    .summary = "Resend dead letters by id, or by filter with a canary sample",
+    .usage = "QUEUE ID... | FILTER | --all [options]",
     .help =
-        "Shows the number of matches, asks for confirmation, and starts a server-side job. The job sends a\n"
-        "sample first, then the rest unless too many are dead-lettered again. Later dead letters are\n"
-        "excluded. --set and --remove send modified copies; removals are applied first. Ctrl-C stops\n"
+        "With ids, resends those letters at once and does not wait for their outcomes. Use - as the id to\n"
+        "read ids from standard input, one per line.\n\n"
+        "With a filter or --all, the command shows the number of matches, asks for confirmation, and starts\n"
+        "a server-side job. The job sends a sample first, then the rest unless too many are dead-lettered\n"
+        "again. Later dead letters are excluded.\n"
+        "--set and --remove send modified copies; removals are applied first. Ctrl-C stops\n"
         "watching but does not stop the job. The exit status is 0 if all messages succeeded, 3 if some did\n"
         "not, and 4 if none matched. See nixie-redrive(1).\n",
     .examples =
+        "  nixie redrive emails 42 43\n"
         "  nixie redrive emails error:Timeout --sample 10 --rate 50 --stop-if 5% --reason 'fixed in 1.4.3'\n"
         "  nixie redrive emails error:KeyError --when-deployed --rate 50 --no-wait\n"
         "  nixie redrive --all-queues error:ConnectionRefused --rate 50\n"

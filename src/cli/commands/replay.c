@@ -1,4 +1,6 @@
 /* nixie replay. */
+#include "cli/commands/replay.h"
+
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "cli/commands/commands.h"
@@ -9,10 +11,7 @@
 
 #include <string.h>
 
-static struct {
-    const char *topic, *reason;
-    bool is_forced, clears_deaths, is_dry_run;
-} given;
+static struct replay_options given;
 
 static struct buf checked = {.max = SIZE_MAX}; /* the hashes of the destinations that were shown */
 static bool is_fully_checked, is_outbound;
@@ -91,6 +90,11 @@ static int run_replay(struct cli *cli, char **args) {
             "sending continues in the background, and the broker may still refuse a letter; nixie show gives the outcome");
     buf_release(&checked);
     return code;
+}
+
+int replay_ids(struct cli *cli, char **args, const struct replay_options *replay) {
+    given = *replay;
+    return run_replay(cli, args);
 }
 
 static const struct option_spec options[] = {

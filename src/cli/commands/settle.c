@@ -108,7 +108,7 @@ static const struct option_spec fail_options[] = {
 
 const struct command fail_command = {
     .name = "fail",
-    .summary = "Report claimed messages as failed, to retry or dead-letter them (nack)",
+    .summary = "Fail claimed messages, to retry or dead-letter them (nack)",
     .usage = "QUEUE ID... [options]",
     .help = "Use - as the id to read ids from standard input, one per line.\n",
     .examples = "  nixie fail emails 42 --class Timeout --error 'no answer from smtp.example.org'\n"

@@ -428,7 +428,7 @@ static int run(struct cli *cli, char **args) {
 
 const struct command source_command = {
     .name = "source",
-    .summary = "Collect dead letters from Kafka, RabbitMQ, SQS and other brokers",
+    .summary = "Collect dead letters from Kafka, RabbitMQ, SQS and others",
     .usage = "ACTION [NAME] [URL | FILTER | ID...] [options]",
     .help =
         "A source fills the queue of its name from another broker, and nixie redrive sends the collected\n"

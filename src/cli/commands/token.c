@@ -144,7 +144,7 @@ static int run(struct cli *cli, char **args) {
 
 const struct command token_command = {
     .name = "token",
-    .summary = "Create, list or revoke access tokens, such as a read-only token",
+    .summary = "Create, list or revoke access tokens, such as read-only ones",
     .usage = "create|list|revoke [NAME] [options]",
     .help =
         "create prints the token once. revoke also ends its streams, polls, consumers and sessions.\n"

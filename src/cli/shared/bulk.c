@@ -210,9 +210,8 @@ void bulk_show_plan(const struct bulk *b, const struct cli *cli, const struct js
                        : b->is_waiting ? ", all currently pending\n"
                                        : ", all current dead letters\n");
     add_text_row(plan, "filter", &text);
-    begin_row("fence", &text);
-    buf_printf(&text, "%llu: any message that %s later is excluded\n",
-               (unsigned long long)job_number(plan, "fence"),
+    begin_row("cutoff", &text);
+    buf_printf(&text, "any message that %s later is excluded\n",
                b->is_waiting ? "arrives" : "is dead-lettered");
     add_text_row(plan, "to", &text);
     send_check_add_topics(plan, &text);

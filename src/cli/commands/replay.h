@@ -1,0 +1,12 @@
+/* Resends dead letters by id, for nixie replay and nixie redrive. One thread. */
+#pragma once
+
+#include "cli/context.h"
+
+struct replay_options {
+    const char *topic, *reason;
+    bool is_forced, clears_deaths, is_dry_run;
+};
+
+/* `args` is the queue, followed by ids. Returns the exit code. */
+int replay_ids(struct cli *cli, char **args, const struct replay_options *replay);
