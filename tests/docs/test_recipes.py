@@ -1,0 +1,86 @@
+"""Runs the manual's recipes for an outbox, periodic jobs, unique jobs, results and Docker Compose."""
+import importlib
+import json
+import sqlite3
+import subprocess
+
+import pytest
+import yaml
+
+from lib import runbook
+from lib.server import NIXIE, ROOT, environment, run
+from lib.walkthrough import code_blocks
+
+PATTERNS = "docs/guides/job-patterns.md"
+
+
+@pytest.fixture
+def env(start):
+    return {"NIXIE_SERVER": f"http://127.0.0.1:{start(test_clock=False).port}"}
+
+
+def payloads(env, *command):
+    done = run(*command, env=env)
+    done.check_returncode()
+    return [json.loads(line)["payload"] for line in done.stdout.splitlines()]
+
+
+def test_outbox_sends_each_committed_message_once(env, monkeypatch):
+    monkeypatch.syspath_prepend(ROOT / "clients/python")
+    nixie = importlib.import_module("nixie")
+    blocks, recipe = dict(code_blocks("docs/guides/outbox.md")), {}
+    exec(blocks["python"], recipe)
+    db, client = sqlite3.connect(":memory:"), nixie.Client(env["NIXIE_SERVER"])
+    db.executescript(blocks["sql"])
+    recipe["place_order"](db, 1)
+    with pytest.raises(sqlite3.IntegrityError):
+        recipe["place_order"](db, 1)
+    recipe["place_order"](db, 2)
+
+    db.execute("CREATE TRIGGER crash BEFORE DELETE ON outbox BEGIN SELECT RAISE(ABORT, 'crash'); END")
+    with pytest.raises(sqlite3.IntegrityError, match="crash"):
+        recipe["relay"](db, client)
+    db.execute("DROP TRIGGER crash")
+
+    assert [recipe["relay"](db, client) for _ in range(2)] == [2, 0]
+    assert payloads(env, "ls", "orders") == ['{"order": 1}', '{"order": 2}']
+
+
+def test_periodic_job_is_enqueued_once_per_period(env):
+    for time, count in (("09:05", 1), ("09:06", 1), ("10:05", 2)):
+        runbook.run("Periodic jobs", env, page=PATTERNS, replace={"date -u": f"date -u -d '2026-06-01 {time}'"})
+        assert len(payloads(env, "ls", "reports")) == count
+
+
+def test_unique_job_is_stored_once(env):
+    runbook.run("Unique jobs", env, page=PATTERNS)
+    assert len(payloads(env, "ls", "invoices")) == 1
+
+
+def test_jobs_of_one_key_do_not_overlap(env):
+    runbook.run("Unique jobs", env, page=PATTERNS, block=1)
+    assert len(payloads(env, "ls", "syncs")) == 2
+    assert len(payloads(env, "claim", "syncs", "--count", 2)) == 1
+
+
+def test_caller_reads_and_removes_a_result(env):
+    work, read, remove = runbook.blocks("Results", PATTERNS)
+    assert run(*read.split()[1:], env=env).returncode == 4
+    runbook.run_commands(work + work, env)
+    assert payloads(env, "ls", "results") == [runbook.run_commands(read, env)] == ["3\n"]
+    runbook.run_commands(remove, env)
+    assert payloads(env, "ls", "results", "--status", "pending") == []
+
+
+def test_compose_worker_receives_a_message(start):
+    text = dict(code_blocks("docs/operations/docker-compose.md"))["yaml"]
+    services = yaml.safe_load(text.replace("${NIXIE_TOKEN:?}", "compose-secret"))["services"]
+    server = start(test_clock=False, env=services["nixie"]["environment"])
+    env = {name: value.replace("nixie:8072", f"127.0.0.1:{server.port}") for name, value in services["worker"]["environment"].items()}
+
+    command = ["timeout", "60", NIXIE, *services["worker"]["command"][1:]]
+    with subprocess.Popen(command, env=environment(env), stdout=subprocess.PIPE, text=True) as worker:
+        run("enqueue", "emails", "hello\n", env=env).check_returncode()
+        line = worker.stdout.readline()
+        worker.terminate()
+    assert line == "hello\n"
