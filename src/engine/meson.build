@@ -34,6 +34,7 @@ core_sources += files(
   'read.c',
   'rewind.c',
   'search/comparison.c',
+  'search/neighbors.c',
   'search/match.c',
   'search/scan.c',
   'seek/archive.c',

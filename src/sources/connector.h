@@ -172,6 +172,7 @@ void source_delivery_settle(struct source_delivery *d, enum source_outcome outco
 void source_deliveries_settle(struct source_delivery *deliveries, size_t count,
                               enum source_outcome outcome, const char *result);
 
+struct record_address;
 struct skip_request;
 
 /* Findings for the operator, from probe(). */
@@ -292,6 +293,10 @@ struct connector {
     /* Optional: POST /sources/{name}/skip. Writes members into the open reply object. */
     bool (*skip)(struct source_context *context, const struct skip_request *request,
                  struct source_batch *batch, struct json_writer *reply);
+    /* Optional: adds the records at these addresses to the batch, in order, as live records. It leaves out those that are gone, may stop
+     * early, and changes nothing on the broker. The batch is not stored. */
+    bool (*peek)(struct source_context *context, const struct record_address *addresses,
+                 size_t count, struct source_batch *batch);
 };
 
 /* The connector for a URL's scheme, or NULL. The table is in connectors.c. */

@@ -24,6 +24,7 @@ sources_files = files(
   'kafka/original.c',
   'kafka/outgoing.c',
   'kafka/partition.c',
+  'kafka/peek.c',
   'kafka/probe.c',
   'kafka/properties.c',
   'kafka/reader.c',

@@ -1,6 +1,7 @@
 #include "sources/request.h"
 
 #include "base/mem.h"
+#include "model/record_address.h"
 #include "net/loop.h"
 #include "sources/batch.h"
 #include "sources/inspection.h"
@@ -13,11 +14,14 @@
 #include <stdlib.h>
 #include <time.h>
 
-enum { RUNNING_MAX = 32, REPORT_BYTES_MAX = 256 * 1024, REPEAT_BYTES = 16 * 1024 };
+enum { REPORT_BYTES_MAX = 256 * 1024, REPEAT_BYTES = 16 * 1024 };
+/* Any reader can cause a peek, so peeks leave room for the requests of operators. */
+enum { RUNNING_MAX = 32, PEEK_RUNNING_MAX = 8 };
 enum {
     PROBE_MS = 25000,
     PLAN_MS = 20000,
     PLAN_TARGET_MS = 250,
+    PEEK_MS = 5000,
     SKIP_MS = 120000,
     COMMIT_POLL_NS = 2000000
 };
@@ -38,8 +42,11 @@ struct source_request {
 
     struct inspection inspection; /* plan */
 
+    struct record_address *addresses; /* peek */
+    size_t address_count;
+
     struct json *body; /* skip */
-    char *texts;       /* of the act */
+    char *texts;       /* of the act or the addresses */
     struct skip_request skip;
     struct act act;
     struct buf object;
@@ -186,6 +193,14 @@ static bool run_skip(struct source_session *s) {
     return true;
 }
 
+static bool run_peek(struct source_session *s) {
+    struct source_request *r = (struct source_request *)s;
+    const bool ok =
+        s->definition->connector->peek(&s->context, r->addresses, r->address_count, &r->batch);
+    (void)source_batch_seal(&r->batch);
+    return ok;
+}
+
 /* -- the loop ---------------------------------------------------------------------------------- */
 
 static struct source_request *request_new(struct service *s, struct source_definition *d,
@@ -207,7 +222,8 @@ static struct source_request *start(struct source_request *r,
     struct source_requests *list = sources_requests(s->sources);
     r->next = list->first;
     list->first = r;
-    r->is_refused = s->is_outbound_off || list->running >= RUNNING_MAX;
+    r->is_refused =
+        s->is_outbound_off || list->running >= (run == run_peek ? PEEK_RUNNING_MAX : RUNNING_MAX);
     if (r->is_refused) {
         (void)source_fail(&r->session.context, "%s",
                           s->is_outbound_off ? "the server's setting `outbound` is off"
@@ -245,6 +261,23 @@ struct source_request *source_request_skip(struct service *s, struct source_defi
     return start(r, run_skip);
 }
 
+struct source_request *source_request_peek(struct service *s, struct source_definition *d,
+                                           const struct record_address *addresses, size_t count) {
+    struct source_request *r = request_new(s, d, PEEK_MS);
+    sources_share_credentials(s->sources, d);
+    struct span *topics = mem_alloc(count * sizeof *topics);
+    for (size_t i = 0; i < count; i++)
+        topics[i] = addresses[i].topic;
+    r->texts = spans_keep(topics, count);
+    r->addresses = mem_alloc(count * sizeof *addresses);
+    r->address_count = count;
+    for (size_t i = 0; i < count; i++)
+        r->addresses[i] =
+            (struct record_address){topics[i], addresses[i].partition, addresses[i].offset};
+    free(topics);
+    return start(r, run_peek);
+}
+
 bool source_request_poll(struct source_request *r, struct source_reply *ret) {
     struct source_session *s = &r->session;
     if (s->is_busy) {
@@ -257,6 +290,7 @@ bool source_request_poll(struct source_request *r, struct source_reply *ret) {
                                  .topics = buf_span(&r->report.topics),
                                  .notes = buf_span(&r->report.notes),
                                  .object = buf_span(&r->object),
+                                 .records = &r->batch.intake,
                                  .round_ms = inspection_round_ms(&r->inspection, r->definition)};
     return true;
 }
@@ -277,6 +311,7 @@ static void request_free(struct source_request *r) {
     inspection_release(&r->inspection);
     buf_release(&r->object);
     json_free(r->body);
+    free(r->addresses);
     free(r->texts);
     free(r);
 }

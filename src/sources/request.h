@@ -6,6 +6,7 @@
 #include "sources/definition.h"
 
 struct send_targets;
+struct source_intake;
 struct source_request;
 
 /* Each takes ownership of the definition, and copies its other arguments. */
@@ -17,6 +18,9 @@ struct source_request *source_request_plan(struct service *s, struct source_defi
 struct source_request *source_request_skip(struct service *s, struct source_definition *d,
                                            struct json *body, const struct skip_request *skip,
                                            const struct act *act);
+/* Reads records without storing them. The connector must have peek(). */
+struct source_request *source_request_peek(struct service *s, struct source_definition *d,
+                                           const struct record_address *addresses, size_t count);
 
 /* Valid until the request is released. */
 struct source_reply {
@@ -28,6 +32,7 @@ struct source_reply {
     struct span topics, notes;
     struct span object; /* of a skip */
     int64_t round_ms;   /* of a plan: the expected time from a send until its outcome */
+    const struct source_intake *records; /* of a peek */
 };
 
 /* False while the call is running and within its time limit. */

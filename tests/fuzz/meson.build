@@ -14,6 +14,7 @@ fuzz_targets = [
   'credentials',
   'damaged_log',
   'dialect',
+  'differences',
   'envelope',
   'export_cursor',
   'filter',

@@ -202,7 +202,31 @@ static void add_share(const struct json *share, struct buf *text) {
         buf_printf(text, "%.0f%%", matching < compared && percent > 99 ? 99 : percent);
 }
 
-static void print_difference(const struct json *difference, struct buf *text) {
+/* The messages that a cause's letters are compared with. */
+struct baseline {
+    const char *name;
+    const char
+        *member; /* of the comparison and of each difference; NULL if there are no such messages */
+    const char *singular, *plural;
+};
+
+static const struct baseline *baseline_of(const struct json *comparison) {
+    static const struct baseline all[] = {
+        {"neighbors", "succeeded", "neighboring record without a failure",
+         "neighboring records without a failure"},
+        {"other_causes", "others", "letter of another cause", "letters of other causes"},
+        {"none", NULL, NULL, NULL},
+        {NULL, "succeeded", "succeeded message", "succeeded messages"},
+    };
+    const struct baseline *b = all;
+    while (b->name != NULL && !span_equal_str(reply_text(comparison, "baseline"), b->name))
+        b++;
+    return b;
+}
+
+static void print_difference(const struct json *difference, const struct baseline *b,
+                             struct buf *text) {
+    const struct span among = reply_text(difference, "among");
     buf_clear(text);
     buf_add_str(text, "  ");
     buf_add_span(text, reply_text(difference, "field"));
@@ -210,34 +234,64 @@ static void print_difference(const struct json *difference, struct buf *text) {
     buf_add_span(text, reply_text(difference, "description"));
     buf_add_str(text, " in ");
     add_share(json_get(difference, "letters"), text);
-    buf_add_str(text, " of these letters and ");
-    add_share(json_get(difference, "succeeded"), text);
-    buf_add_str(text, " of succeeded messages");
+    buf_add_str(text, " of these letters");
+    if (b->member != NULL) {
+        buf_add_str(text, " and ");
+        add_share(json_get(difference, b->member), text);
+        buf_printf(text, " of %s%s", b->plural, among.n > 0 ? " where " : "");
+        buf_add_span(text, among);
+    }
     out_line(buf_span(text));
 }
 
+static void add_comparison_title(const struct json *comparison, const struct baseline *b,
+                                 bool has_differences, struct buf *text) {
+    if (b->member == NULL) {
+        buf_add_str(text, "There are no succeeded messages to compare with. ");
+        buf_add_str(text, has_differences ? "The error points to these fields:"
+                                          : "The error points to no field.");
+    } else if (!has_differences && count_of(comparison, b->member) == 0) {
+        buf_add_str(text, "The queue holds no succeeded messages to compare with.");
+    } else {
+        buf_add_str(text, has_differences ? "Differences between "
+                                          : "No significant difference between ");
+        text_add_counted(count_of(comparison, "letters"), "dead letter and ", "dead letters and ",
+                         text);
+        text_add_counted(count_of(comparison, b->member), b->singular, b->plural, text);
+        buf_add_byte(text, has_differences ? ':' : '.');
+    }
+}
+
 static void print_comparison(const struct json *comparison) {
+    if (count_of(comparison, "letters") == 0)
+        return;
     const struct json *differences = json_get(comparison, "differences");
     const size_t n = json_is(differences, JSON_ARRAY) ? json_count(differences) : 0;
-    const uint64_t letters = count_of(comparison, "letters"),
-                   succeeded = count_of(comparison, "succeeded");
-    if (letters == 0)
-        return;
-    struct buf text;
-    buf_init(&text, TEXT_BYTES_MAX);
-    if (n == 0 && succeeded == 0) {
-        buf_add_str(&text, "The queue holds no succeeded messages to compare with.");
-    } else {
-        buf_add_str(&text, n > 0 ? "Differences between " : "No significant difference between ");
-        text_add_counted(letters, "dead letter and ", "dead letters and ", &text);
-        text_add_counted(succeeded, "succeeded message", "succeeded messages", &text);
-        buf_add_byte(&text, n > 0 ? ':' : '.');
-    }
+    const struct baseline *b = baseline_of(comparison);
+    const struct span error = reply_text(comparison, "neighbors_error");
+    struct buf text = {.max = TEXT_BYTES_MAX}, correlated = {.max = TEXT_BYTES_MAX};
+    add_comparison_title(comparison, b, n > 0, &text);
     out_line(span_str(""));
     out_line(buf_span(&text));
-    for (size_t i = 0; i < n; i++)
-        print_difference(json_at(differences, i), &text);
+    for (size_t i = 0; i < n; i++) {
+        const struct json *difference = json_at(differences, i);
+        if (json_get(difference, "correlated") == NULL) {
+            print_difference(difference, b, &text);
+        } else {
+            buf_add_str(&correlated, correlated.n == 0 ? "  Correlated fields: " : ", ");
+            buf_add_span(&correlated, reply_text(difference, "field"));
+        }
+    }
+    if (correlated.n > 0)
+        out_line(buf_span(&correlated));
+    if (error.n > 0) {
+        buf_clear(&text);
+        buf_add_str(&text, "The neighboring records could not be read: ");
+        buf_add_span(&text, error);
+        out_line(buf_span(&text));
+    }
     buf_release(&text);
+    buf_release(&correlated);
 }
 
 /* One full error. */

@@ -5,7 +5,9 @@
 #include "engine/engine_int.h"
 #include "engine/mask_scope.h"
 #include "engine/masking.h"
+#include "engine/search/neighbors.h"
 #include "engine/sources/schemas.h"
+#include "engine/sources/sources.h"
 #include "log/log_fetch.h"
 
 #include <stdlib.h>
@@ -16,6 +18,11 @@ enum {
     RECORD_BYTES_MAX = 2 * MASK_PAYLOAD_BYTES,
     LOOKS_MAX = 5000,    /* succeeded messages that are considered in each direction */
     EVENTS_READ_MAX = 4, /* of one history, to find the worker */
+    /* The letters of any cause whose offsets are read, after and up to the cause's newest one. */
+    LATER_FAILURES_MAX = 500,
+    EARLIER_FAILURES_MAX = 2000,
+    FAILURE_BYTES_MAX = 32 * 1024 * 1024, /* in each direction */
+    NEIGHBORS_MIN = 5,
 };
 
 enum part { PART_MESSAGE, PART_SHARED_PAYLOAD, PART_COUNT };
@@ -29,12 +36,12 @@ struct item {
     uint32_t payload_bytes;
     struct positions positions;
     size_t bytes[PART_COUNT];
-    bool wants_content, wants_worker;
-    /* -- read from the log; the spans point into `content` and `names` */
+    bool wants_content, wants_worker, has_history;
+    /* -- read from the log; the spans point into `content`, `failure_texts` and `claim_texts` */
     bool has_content;
     struct record_message stored;
-    struct span worker, version;
-    char *content, *names;
+    struct record_event failure, claim;
+    char *content, *failure_texts, *claim_texts;
     /* -- from the engine */
     struct mask mask;
     struct payload_codec codec;
@@ -46,8 +53,18 @@ struct sample {
     size_t count, bytes;
 };
 
+struct failure_record {
+    uint64_t id, position;
+    size_t bytes;
+};
+
 struct comparison {
     struct sample sides[SAMPLE_SIDES];
+    enum baseline baseline;
+    struct buf failures; /* struct failure_record, if the queue is a source */
+    bool has_oldest_failure;
+    struct neighbors *neighbors;
+    struct span schema; /* the last one that was copied; most messages of a queue share it */
     int64_t first_death, last_death; /* of the items that want their worker */
     struct log_fetch *fetch;
 };
@@ -73,6 +90,7 @@ static struct item *add_item(const struct engine *e, struct sample *sample, cons
     item->wants_content = bytes <= RECORD_BYTES_MAX && sample->bytes < SIDE_BYTES_MAX &&
                           MAX(item->positions.parts[PART_MESSAGE],
                               item->positions.parts[PART_SHARED_PAYLOAD]) < log_durable(e->log);
+    item->has_history = item->positions.last_event < log_durable(e->log);
     sample->bytes += item->wants_content ? bytes : 0;
     return item;
 }
@@ -82,25 +100,31 @@ static int compare_descending(const void *a, const void *b) {
     return (x < y) - (x > y);
 }
 
-static void choose_letters(struct comparison *c, struct engine *e, int64_t now, uint64_t cause,
-                           struct span permitted, int64_t workers_since) {
-    char text[sizeof "group:" + GROUP_KEY_SIZE] = "group:";
+/* Finds the newest letters of the cause, or else of all others, and sorts their ids in descending order. Returns their count. */
+static size_t find_letters(struct engine *e, int64_t now, uint64_t cause, bool is_negated,
+                           struct letter_query query, uint64_t *ret_ids) {
+    char text[sizeof "-group:" + GROUP_KEY_SIZE] = "-group:";
     group_key_write(cause, text + strlen(text));
     struct filter *filter =
-        filter_parse(span_str(text), FILTER_LETTERS, now, &(struct filter_error){0});
-    const struct letter_query query = {
-        .permitted = permitted, .filter = filter, .limit = DIFFERENCES_LETTERS_MAX};
-    uint64_t ids[DIFFERENCES_LETTERS_MAX];
+        filter_parse(span_str(text + !is_negated), FILTER_LETTERS, now, &(struct filter_error){0});
+    query.filter = filter;
     struct letter_page page;
-    engine_letters(e, now, &query, ids, &page);
+    engine_letters(e, now, &query, ret_ids, &page);
     filter_free(filter);
-    qsort(ids, page.n, sizeof *ids, compare_descending);
-    for (size_t i = 0; i < page.n; i++) {
+    qsort(ret_ids, page.n, sizeof *ret_ids, compare_descending);
+    return page.n;
+}
+
+static void choose_letters(struct comparison *c, struct engine *e, int64_t now, uint64_t cause,
+                           struct span permitted, int64_t workers_since) {
+    uint64_t ids[DIFFERENCES_LETTERS_MAX];
+    const struct letter_query query = {.permitted = permitted, .limit = DIFFERENCES_LETTERS_MAX};
+    const size_t count = find_letters(e, now, cause, false, query, ids);
+    for (size_t i = 0; i < count; i++) {
         const struct slot *s = slot_at(&e->st, slot_find(&e->st, ids[i]));
         struct item *item = add_item(e, &c->sides[SAMPLE_LETTERS], s);
         const int64_t died_at = slot_letter(&e->st, s)->died_at;
-        item->wants_worker =
-            died_at >= workers_since && item->positions.last_event < log_durable(e->log);
+        item->wants_worker = died_at >= workers_since && item->has_history;
         if (item->wants_worker) {
             c->first_death = MIN(c->first_death, died_at);
             c->last_death = MAX(c->last_death, died_at);
@@ -108,7 +132,18 @@ static void choose_letters(struct comparison *c, struct engine *e, int64_t now, 
     }
 }
 
-/* Walks through a queue's succeeded messages in order of arrival. */
+static void choose_other_causes(struct comparison *c, struct engine *e, int64_t now, uint64_t cause,
+                                struct span permitted, struct span queue) {
+    uint64_t ids[DIFFERENCES_SUCCESSES_MAX];
+    const struct letter_query query = {
+        .permitted = permitted, .queue = queue, .limit = DIFFERENCES_SUCCESSES_MAX};
+    const size_t count = find_letters(e, now, cause, true, query, ids);
+    for (size_t i = 0; i < count; i++)
+        (void)add_item(e, &c->sides[SAMPLE_SUCCESSES], slot_at(&e->st, slot_find(&e->st, ids[i])));
+    c->baseline = BASELINE_OTHER_CAUSES;
+}
+
+/* Walks through a queue's messages in order of arrival. */
 struct cursor {
     const struct engine_state *st;
     const struct queue *queue;
@@ -117,26 +152,48 @@ struct cursor {
     unsigned looks;
 };
 
-static const struct slot *neighbor_in(const struct cursor *k, enum set set) {
-    const uint32_t i =
-        (k->is_forward ? set_after : set_before)(k->st, k->queue, set, 0, k->arrival);
-    return i != 0 ? slot_at(k->st, i) : NULL;
+/* The next message in any of the sets, which end with SET_COUNT. NULL at the end. */
+static const struct slot *next_in(struct cursor *k, const enum set *sets) {
+    const struct slot *next = NULL;
+    for (; *sets != SET_COUNT; sets++) {
+        const uint32_t i =
+            (k->is_forward ? set_after : set_before)(k->st, k->queue, *sets, 0, k->arrival);
+        const struct slot *s = i != 0 ? slot_at(k->st, i) : NULL;
+        if (s != NULL &&
+            (next == NULL || (slot_arrival(k->st, s) < slot_arrival(k->st, next)) == k->is_forward))
+            next = s;
+    }
+    if (next != NULL)
+        k->arrival = slot_arrival(k->st, next);
+    return next;
 }
 
 /* Skips messages that were redriven: they resemble the letters. NULL at the end. */
 static const struct slot *next_success(struct cursor *k) {
+    static const enum set sets[] = {SET_SUCCEEDED, SET_KEPT, SET_COUNT};
     while (k->looks++ < LOOKS_MAX) {
-        const struct slot *s = neighbor_in(k, SET_SUCCEEDED), *kept = neighbor_in(k, SET_KEPT);
-        if (s == NULL ||
-            (kept != NULL && (slot_arrival(k->st, kept) < slot_arrival(k->st, s)) == k->is_forward))
-            s = kept;
-        if (s == NULL)
-            return NULL;
-        k->arrival = slot_arrival(k->st, s);
-        if (slot_letter(k->st, s) == NULL)
+        const struct slot *s = next_in(k, sets);
+        if (s == NULL || slot_letter(k->st, s) == NULL)
             return s;
     }
     return NULL;
+}
+
+/* Includes letters that were redriven or discarded. Returns true if it reached the end of the queue. */
+static bool choose_failures(struct comparison *c, struct cursor k, size_t count_max) {
+    static const enum set sets[] = {SET_DEAD, SET_DEAD_ASIDE, SET_UNSENT, SET_PROCESSING,
+                                    SET_SENT, SET_DISCARDED,  SET_COUNT};
+    for (size_t count = 0, bytes = 0; count < count_max && bytes < FAILURE_BYTES_MAX; count++) {
+        const struct slot *s = next_in(&k, sets);
+        if (s == NULL)
+            return true;
+        if (slot_letter(k.st, s) == NULL && !s->is_kept_copy)
+            continue;
+        const struct failure_record record = {s->id, slot_position(s), slot_record_bytes(s)};
+        buf_add(&c->failures, &record, sizeof record);
+        bytes += record.bytes;
+    }
+    return false;
 }
 
 /* Takes the successes that arrived just before each letter, so that a field which changes over time is alike on both
@@ -169,27 +226,47 @@ struct comparison *comparison_new(struct engine *e, int64_t now, uint64_t cause,
     c->sides[SAMPLE_SUCCESSES].items = mem_alloc(DIFFERENCES_SUCCESSES_MAX * sizeof(struct item));
     c->first_death = INT64_MAX;
     c->last_death = INT64_MIN;
+    c->failures.max = SIZE_MAX;
+    c->neighbors = neighbors_new();
     c->fetch = log_fetch_new(e->log);
     choose_letters(c, e, now, cause, permitted, workers_since);
     if (c->sides[SAMPLE_LETTERS].count == 0)
         return c;
-    const struct queue *q =
-        queue_by_name(&e->st, group_owner(&e->st, cause_primary(&e->st, cause)));
-    if (q != NULL)
-        choose_successes(c, e, q);
+    const struct span owner = group_owner(&e->st, cause_primary(&e->st, cause));
+    const struct queue *q = queue_by_name(&e->st, owner);
+    if (q == NULL)
+        return c;
+    choose_successes(c, e, q);
+    if (!engine_source(e, owner, &(struct source_view){0}))
+        return c;
+    if (c->sides[SAMPLE_SUCCESSES].count == 0)
+        choose_other_causes(c, e, now, cause, permitted, owner);
+    const uint64_t newest = c->sides[SAMPLE_LETTERS].items[0].id;
+    const struct cursor later = {.st = &e->st, .queue = q, .is_forward = true, .arrival = newest};
+    const struct cursor earlier = {.st = &e->st, .queue = q, .arrival = newest + 1};
+    (void)choose_failures(c, later, LATER_FAILURES_MAX);
+    c->has_oldest_failure = choose_failures(c, earlier, EARLIER_FAILURES_MAX);
     return c;
+}
+
+static void sample_clear(struct sample *sample) {
+    while (sample->count > 0) {
+        struct item *item = &sample->items[--sample->count];
+        free(item->content);
+        free(item->failure_texts);
+        free(item->claim_texts);
+        free(item->schema);
+        mask_release(&item->mask);
+    }
 }
 
 void comparison_free(struct comparison *c) {
     for (struct sample *side = c->sides; side < c->sides + SAMPLE_SIDES; side++) {
-        for (struct item *item = side->items; item < side->items + side->count; item++) {
-            free(item->content);
-            free(item->names);
-            free(item->schema);
-            mask_release(&item->mask);
-        }
+        sample_clear(side);
         free(side->items);
     }
+    buf_release(&c->failures);
+    neighbors_free(c->neighbors);
     log_fetch_free(c->fetch);
     free(c);
 }
@@ -221,8 +298,21 @@ static void read_content(struct log_fetch *fetch, struct item *item) {
         item->stored.payload = copies[2];
 }
 
-/* A failure names its worker, or else the claim of the same attempt does. */
-static void read_worker(struct log_fetch *fetch, struct item *item) {
+/* Copies the texts that are compared, and returns their memory. */
+static char *keep_event(const struct record_event *event, struct record_event *ret) {
+    struct span texts[] = {event->worker, event->worker_version, event->error_class, event->error,
+                           event->detail};
+    char *memory = spans_keep(texts, sizeof texts / sizeof *texts);
+    *ret = (struct record_event){.worker = texts[0],
+                                 .worker_version = texts[1],
+                                 .error_class = texts[2],
+                                 .error = texts[3],
+                                 .detail = texts[4]};
+    return memory;
+}
+
+/* Reads the last failure, and the claim of the same attempt. */
+static void read_history(struct log_fetch *fetch, struct item *item) {
     struct record_event event = {.previous = item->positions.last_event};
     for (unsigned i = 0; i < EVENTS_READ_MAX && event.previous != 0; i++) {
         const uint32_t attempt = event.attempt;
@@ -232,56 +322,144 @@ static void read_worker(struct log_fetch *fetch, struct item *item) {
         if (request.record.type == 0 || event_of_record(&request.record, &event, &bytes) != OK ||
             (i > 0 && event.attempt != attempt))
             return;
-        if (event.worker.n + event.worker_version.n > 0) {
-            struct span names[] = {event.worker, event.worker_version};
-            item->names = spans_keep(names, 2);
-            item->worker = names[0];
-            item->version = names[1];
+        if (i == 0)
+            item->failure_texts = keep_event(&event, &item->failure);
+        if (!item->wants_worker)
+            return;
+        if (event.event == EVENT_CLAIMED) {
+            item->claim_texts = keep_event(&event, &item->claim);
             return;
         }
     }
 }
 
-void comparison_read(struct comparison *c) {
-    for (struct sample *side = c->sides; side < c->sides + SAMPLE_SIDES; side++) {
-        for (struct item *item = side->items; item < side->items + side->count; item++) {
-            if (item->wants_content)
-                read_content(c->fetch, item);
-            if (item->wants_worker)
-                read_worker(c->fetch, item);
-        }
+static void read_sample(struct log_fetch *fetch, struct sample *sample, bool has_failed) {
+    for (struct item *item = sample->items; item < sample->items + sample->count; item++) {
+        if (item->wants_content)
+            read_content(fetch, item);
+        if (has_failed && item->has_history && (item->wants_content || item->wants_worker))
+            read_history(fetch, item);
     }
+}
+
+/* True if the letters failed in a consumer of another broker. */
+static bool is_collected(const struct sample *letters) {
+    struct source_origin origin;
+    for (size_t i = 0; i < letters->count; i++)
+        if (letters->items[i].has_content)
+            return source_origin_unpack(letters->items[i].stored.provenance, &origin) &&
+                   !origin.is_live;
+    return false;
+}
+
+static bool sample_has(const struct sample *sample, uint64_t id) {
+    for (size_t i = 0; i < sample->count; i++)
+        if (sample->items[i].id == id)
+            return sample->items[i].has_content;
+    return false;
+}
+
+static void choose_neighbors(struct comparison *c) {
+    const struct failure_record *all = (const void *)c->failures.p;
+    for (size_t i = 0; i < c->failures.n / sizeof *all; i++) {
+        struct log_request request = {.position = all[i].position, .bytes = all[i].bytes};
+        struct record_message m;
+        log_fetch_read(c->fetch, &request, 1);
+        if (request.record.type == RECORD_MESSAGE &&
+            record_message_get(request.record.meta, request.record.data, &m) == OK &&
+            m.id == all[i].id)
+            neighbors_add_failure(c->neighbors, m.id, m.provenance, m.payload,
+                                  sample_has(&c->sides[SAMPLE_LETTERS], m.id));
+    }
+    neighbors_choose(c->neighbors, DIFFERENCES_SUCCESSES_MAX, c->has_oldest_failure);
+}
+
+void comparison_read(struct comparison *c) {
+    read_sample(c->fetch, &c->sides[SAMPLE_LETTERS], true);
+    if (is_collected(&c->sides[SAMPLE_LETTERS])) {
+        choose_neighbors(c);
+    } else if (c->baseline == BASELINE_OTHER_CAUSES) {
+        c->baseline = BASELINE_SUCCEEDED;
+        sample_clear(&c->sides[SAMPLE_SUCCESSES]);
+    }
+    read_sample(c->fetch, &c->sides[SAMPLE_SUCCESSES], c->baseline == BASELINE_OTHER_CAUSES);
     log_fetch_pause(c->fetch);
+}
+
+size_t comparison_neighbors(const struct comparison *c, const struct record_address **ret) {
+    return neighbors_addresses(c->neighbors, ret);
 }
 
 /* -- masks and schemas ----------------------------------------------------------------------- */
 
-/* `previous` is the last schema that was copied. Most messages of a queue share one. */
-static void prepare_item(struct engine *e, struct item *item, struct span *previous) {
-    const uint32_t i = slot_find(&e->st, item->id);
-    const struct slot *s = i != 0 ? slot_at(&e->st, i) : NULL;
-    const struct positions current = s != NULL ? positions_of(e, s) : (struct positions){0};
-    if (s == NULL || memcmp(&current, &item->positions, sizeof current) != 0) {
-        item->has_content = false;
-        item->worker = item->version = (struct span){0};
+static void set_mask_and_codec(struct comparison *c, struct engine *e, struct item *item,
+                               const struct message_view *m) {
+    item->mask = mask_compile(e, m);
+    item->codec = engine_codec(e, m);
+    if (!span_equal(item->codec.schema, c->schema)) {
+        c->schema = item->codec.schema;
+        item->schema = spans_keep(&c->schema, 1);
     }
-    if (!item->has_content)
+    item->codec.schema = c->schema;
+}
+
+void comparison_add_neighbors(struct comparison *c, struct engine *e, struct span queue,
+                              const struct source_intake *records) {
+    if (records->count == 0)
         return;
-    const struct message_view m = mask_view_of(e, s, &item->stored);
-    item->mask = mask_compile(e, &m);
-    item->codec = engine_codec(e, &m);
-    if (!span_equal(item->codec.schema, *previous)) {
-        *previous = item->codec.schema;
-        item->schema = spans_keep(previous, 1);
+    uint64_t *ids = mem_alloc(records->count * sizeof *ids);
+    size_t count = 0;
+    for (size_t i = records->count; i-- > 0;) {
+        ids[i] =
+            neighbors_accept(c->neighbors, records->items[i].provenance, records->items[i].payload);
+        count += ids[i] != 0;
     }
-    item->codec.schema = *previous;
+    struct sample *sample = &c->sides[SAMPLE_SUCCESSES];
+    if (count >= NEIGHBORS_MIN) {
+        c->baseline = BASELINE_NEIGHBORS;
+        sample_clear(sample);
+    }
+    for (size_t i = records->count; count >= NEIGHBORS_MIN && i-- > 0;) {
+        if (ids[i] == 0)
+            continue;
+        const struct source_item *r = &records->items[i];
+        struct span parts[] = {r->key, r->payload, r->envelope, r->provenance};
+        struct item *item = &sample->items[sample->count++];
+        *item = (struct item){.id = ids[i],
+                              .payload_bytes = (uint32_t)r->payload.n,
+                              .has_content = r->payload.n <= RECORD_BYTES_MAX,
+                              .content = spans_keep(parts, sizeof parts / sizeof *parts)};
+        item->stored = (struct record_message){.id = ids[i],
+                                               .key = parts[0],
+                                               .payload = parts[1],
+                                               .envelope = parts[2],
+                                               .provenance = parts[3]};
+        struct message_view m = {.queue = queue};
+        view_set_record(&m, &item->stored);
+        set_mask_and_codec(c, e, item, &m);
+    }
+    free(ids);
+}
+
+static void prepare_sample(struct comparison *c, struct engine *e, struct sample *sample) {
+    for (struct item *item = sample->items; item < sample->items + sample->count; item++) {
+        const uint32_t i = slot_find(&e->st, item->id);
+        const struct slot *s = i != 0 ? slot_at(&e->st, i) : NULL;
+        const struct positions current = s != NULL ? positions_of(e, s) : (struct positions){0};
+        if (s == NULL || memcmp(&current, &item->positions, sizeof current) != 0) {
+            item->has_content = false;
+            item->failure = item->claim = (struct record_event){0};
+        } else if (item->has_content) {
+            const struct message_view m = mask_view_of(e, s, &item->stored);
+            set_mask_and_codec(c, e, item, &m);
+        }
+    }
 }
 
 void comparison_prepare(struct comparison *c, struct engine *e) {
-    struct span schema = {0};
-    for (struct sample *side = c->sides; side < c->sides + SAMPLE_SIDES; side++)
-        for (size_t i = 0; i < side->count; i++)
-            prepare_item(e, &side->items[i], &schema);
+    prepare_sample(c, e, &c->sides[SAMPLE_LETTERS]);
+    if (c->baseline != BASELINE_NEIGHBORS)
+        prepare_sample(c, e, &c->sides[SAMPLE_SUCCESSES]);
 }
 
 /* -- parsing --------------------------------------------------------------------------------- */
@@ -294,11 +472,17 @@ struct parser {
 
 static void parse_item(struct parser *p, const struct item *item, enum sample_side side,
                        struct differences *d) {
-    struct message_view m = {
-        .id = item->id, .worker = item->worker, .worker_version = item->version};
+    struct message_view m = {.id = item->id,
+                             .error_class = item->failure.error_class,
+                             .error = item->failure.error,
+                             .detail = item->failure.detail,
+                             .worker = item->failure.worker,
+                             .worker_version = item->failure.worker_version,
+                             .holder = item->claim.worker,
+                             .holder_version = item->claim.worker_version};
     if (item->has_content && item->stored.is_emptied)
         return; /* its size is lost too */
-    if (!item->has_content || !differences_wants_content(d)) {
+    if (!item->has_content || !differences_wants_content(d, side)) {
         differences_add(d, side, &m, item->payload_bytes, NULL);
         return;
     }
@@ -313,10 +497,10 @@ static void parse_item(struct parser *p, const struct item *item, enum sample_si
 
 void comparison_parse(struct comparison *c, struct differences *d) {
     struct parser p = {.headers.max = SIZE_MAX};
-    for (size_t i = 0; i < MAX(DIFFERENCES_LETTERS_MAX, DIFFERENCES_SUCCESSES_MAX); i++)
-        for (enum sample_side side = 0; side < SAMPLE_SIDES; side++)
-            if (i < c->sides[side].count)
-                parse_item(&p, &c->sides[side].items[i], side, d);
+    differences_set_baseline(d, c->baseline);
+    for (enum sample_side side = 0; side < SAMPLE_SIDES; side++)
+        for (size_t i = 0; i < c->sides[side].count; i++)
+            parse_item(&p, &c->sides[side].items[i], side, d);
     reader_release(&p.reader);
     payload_decoder_release(&p.decoder);
     buf_release(&p.headers);

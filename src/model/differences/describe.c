@@ -16,12 +16,29 @@ static const struct {
     [FIELD_NOT_JSON] = {"not_json", "is not JSON"},
 };
 
+static const struct {
+    const char *name, *verb;
+} KINDS[] = {
+    [DIFFERENCE_TYPE] = {"type", NULL},
+    [DIFFERENCE_VALUE] = {"value", "is "},
+    [DIFFERENCE_MISSING] = {"missing", "is missing"},
+    [DIFFERENCE_PRESENT] = {"present", "is present"},
+    [DIFFERENCE_AT_LEAST] = {"at_least", "is at least "},
+    [DIFFERENCE_AT_MOST] = {"at_most", "is at most "},
+    [DIFFERENCE_TRAIT] = {"trait", NULL},
+    [DIFFERENCE_NO_TRAIT] = {"no_trait", NULL},
+    [DIFFERENCE_FORMAT] = {"format", "is formatted like "},
+    [DIFFERENCE_PREFIX] = {"prefix", "begins with "},
+    [DIFFERENCE_SUFFIX] = {"suffix", "ends with "},
+    [DIFFERENCE_LENGTH_AT_LEAST] = {"length_at_least", "has at least "},
+    [DIFFERENCE_LENGTH_AT_MOST] = {"length_at_most", "has at most "},
+    [DIFFERENCE_UNSEEN_VALUE] = {"unseen_value", "has an unusual value such as "},
+    [DIFFERENCE_UNSEEN_FORMAT] = {"unseen_format", "has an unusual format such as "},
+    [DIFFERENCE_QUOTED] = {"quoted", "is quoted by the error"},
+};
+
 const char *difference_kind_name(enum difference_kind kind) {
-    static const char *const names[] = {
-        [DIFFERENCE_TYPE] = "type",         [DIFFERENCE_VALUE] = "value",
-        [DIFFERENCE_MISSING] = "missing",   [DIFFERENCE_PRESENT] = "present",
-        [DIFFERENCE_AT_LEAST] = "at_least", [DIFFERENCE_AT_MOST] = "at_most"};
-    return names[kind];
+    return KINDS[kind].name;
 }
 
 static void add_quoted(struct span text, struct buf *out) {
@@ -45,7 +62,7 @@ static bool is_plain_name(struct span name) {
 }
 
 static void add_path(const struct sampled_field *f, struct buf *out) {
-    const struct span name = span_of(f->name, f->name_bytes);
+    const struct span name = sampled_field_name(f);
     if (f->parent != NULL) {
         add_path(f->parent, out);
         buf_add_byte(out, '.');
@@ -56,14 +73,26 @@ static void add_path(const struct sampled_field *f, struct buf *out) {
         add_quoted(name, out);
 }
 
+static void put_affix(const struct finding *f, struct json_writer *w) {
+    struct json *example = json_parse(f->value, &(struct json_error){0});
+    const struct shape shape = shape_of(json_string(example));
+    json_put_string(w, f->kind == DIFFERENCE_PREFIX ? shape.prefix : shape.suffix);
+    json_free(example);
+}
+
 static void add_value(const struct finding *f, struct buf *out) {
     struct json_writer w;
     json_writer_init(&w, out);
     if (f->kind == DIFFERENCE_TYPE)
         json_put_str(&w, TYPES[f->type].name);
-    else if (f->kind == DIFFERENCE_VALUE)
+    else if (f->kind == DIFFERENCE_TRAIT || f->kind == DIFFERENCE_NO_TRAIT)
+        json_put_string(&w, trait_name(f->trait));
+    else if (f->kind == DIFFERENCE_PREFIX || f->kind == DIFFERENCE_SUFFIX)
+        put_affix(f, &w);
+    else if (f->value.n > 0)
         buf_add_span(out, f->value);
-    else if (f->kind == DIFFERENCE_MISSING || f->kind == DIFFERENCE_PRESENT)
+    else if (f->kind == DIFFERENCE_MISSING || f->kind == DIFFERENCE_PRESENT ||
+             f->kind == DIFFERENCE_QUOTED)
         return;
     else if (ceil(f->bound) > f->bound)
         json_put_double(&w, f->bound);
@@ -72,17 +101,18 @@ static void add_value(const struct finding *f, struct buf *out) {
 }
 
 static void add_description(const struct finding *f, struct buf *out) {
-    static const char *const verbs[] = {[DIFFERENCE_VALUE] = "is ",
-                                        [DIFFERENCE_MISSING] = "is missing",
-                                        [DIFFERENCE_PRESENT] = "is present",
-                                        [DIFFERENCE_AT_LEAST] = "is at least ",
-                                        [DIFFERENCE_AT_MOST] = "is at most "};
+    static const char *const units[FIELD_TYPE_COUNT] = {
+        [FIELD_STRING] = "character", [FIELD_ARRAY] = "item", [FIELD_OBJECT] = "member"};
     if (f->kind == DIFFERENCE_TYPE) {
         buf_add_str(out, TYPES[f->type].description);
-        return;
+    } else if (f->kind == DIFFERENCE_TRAIT || f->kind == DIFFERENCE_NO_TRAIT) {
+        trait_describe(f->trait, f->kind == DIFFERENCE_TRAIT, out);
+    } else {
+        buf_add_str(out, KINDS[f->kind].verb);
+        add_value(f, out);
     }
-    buf_add_str(out, verbs[f->kind]);
-    add_value(f, out);
+    if (f->kind == DIFFERENCE_LENGTH_AT_LEAST || f->kind == DIFFERENCE_LENGTH_AT_MOST)
+        buf_printf(out, " %s%s", units[f->type], (int64_t)f->bound == 1 ? "" : "s");
     if (f->field->root == ROOT_SIZE)
         buf_add_str(out, " bytes");
 }
@@ -91,7 +121,7 @@ static void add_description(const struct finding *f, struct buf *out) {
 static bool has_filter(const struct finding *f) {
     const struct sampled_field *field = f->field;
     const unsigned containers = 1U << FIELD_ARRAY | 1U << FIELD_OBJECT;
-    if (field->root == ROOT_PAYLOAD && field->parent == NULL)
+    if (f->kind >= DIFFERENCE_TRAIT || (field->root == ROOT_PAYLOAD && field->parent == NULL))
         return false;
     if (f->kind == DIFFERENCE_MISSING || f->kind == DIFFERENCE_PRESENT)
         return field->parent != NULL && !field->is_repeated && !field->is_masked &&
@@ -119,7 +149,7 @@ static void add_filter(const struct finding *f, struct buf *out) {
 }
 
 char *finding_describe(const struct finding *f, struct difference *ret) {
-    enum { FIELD, VALUE, DESCRIPTION, FILTER, TEXT_COUNT };
+    enum { FIELD, VALUE, DESCRIPTION, FILTER, AMONG, TEXT_COUNT };
     struct buf texts[TEXT_COUNT];
     struct span spans[TEXT_COUNT];
     for (size_t i = 0; i < TEXT_COUNT; i++)
@@ -129,14 +159,25 @@ char *finding_describe(const struct finding *f, struct difference *ret) {
     add_description(f, &texts[DESCRIPTION]);
     if (has_filter(f))
         add_filter(f, &texts[FILTER]);
+    if (f->among != NULL) {
+        add_path(f->among->field, &texts[AMONG]);
+        buf_add_byte(&texts[AMONG], ' ');
+        add_description(f->among, &texts[AMONG]);
+    }
     for (size_t i = 0; i < TEXT_COUNT; i++)
         spans[i] = buf_span(&texts[i]);
     char *memory = spans_keep(spans, TEXT_COUNT);
     for (size_t i = 0; i < TEXT_COUNT; i++)
         buf_release(&texts[i]);
-    ret->field = spans[FIELD];
-    ret->value = spans[VALUE];
-    ret->description = spans[DESCRIPTION];
-    ret->filter = spans[FILTER];
+    *ret = (struct difference){.kind = f->kind,
+                               .field = spans[FIELD],
+                               .value = spans[VALUE],
+                               .description = spans[DESCRIPTION],
+                               .filter = spans[FILTER],
+                               .among = spans[AMONG],
+                               .is_named = f->is_named,
+                               .is_correlated = f->is_correlated};
+    memcpy(ret->matching, f->matching, sizeof ret->matching);
+    memcpy(ret->compared, f->compared, sizeof ret->compared);
     return memory;
 }

@@ -1,280 +1,148 @@
-/* Tests statements about each field, and ranks those that chance cannot explain (docs/decisions/0132-differences.md).
- *
- * Each statement gets Fisher's exact test. The statements of one kind about one field form a family. The error rate is
- * divided equally among the families, and then among the statements of each (a weighted Bonferroni correction). */
+/* Selects the findings that may be a failure's trigger, and orders them (docs/decisions/0132-differences.md). */
 #include "model/differences/internal.h"
+
+#include "model/differences/mentions.h"
 
 #include <math.h>
 #include <stdlib.h>
 
-#define ERROR_RATE 0.001    /* the chance of any finding in samples that do not differ */
-#define GAP_MIN 0.2         /* between the shares of letters and of successes */
-#define COVERED_SHARE 0.9   /* of a finding's letters that a better one must have to replace it */
-#define SIZE_FACTOR_MIN 1.5 /* between the median sizes */
-#define EXACT_NUMBER_MAX 0x1p53
-enum { MATCHING_MIN = 2 };
+#define NEARLY_ALL 0.9
+#define FEW 0.1
+#define LEAD_GAP_MIN 0.5
+#define SUBSET_SHARE_MIN 0.4 /* of the letters, for one of several triggers of a cause */
+#define MENTION_BONUS 0.1    /* for each way in which the error points to a field */
+#define TIE_BREAK 0.005      /* for each point of preference */
+enum { BURST_LETTERS_MIN = 8, NAMED_FAMILIES = 10 };
 
 struct ranking {
     const struct differences *d;
+    bool is_outage; /* by the text of the errors */
+    bool is_burst;  /* hardly any message succeeded between the letters */
     struct buf findings;
-    size_t family_count;
-    size_t family_start, family_tests; /* of the current family */
+    struct finding condition; /* of the second comparison */
 };
 
-static struct finding *findings_of(const struct ranking *r, size_t *ret_count) {
-    *ret_count = r->findings.n / sizeof(struct finding);
-    return (struct finding *)(void *)r->findings.p;
+static double share(const struct finding *f, enum sample_side side) {
+    return (double)f->matching[side] / fmax((double)f->compared[side], 1);
 }
 
-static struct observation *observations_of(const struct sampled_field *f, size_t *ret_count) {
-    *ret_count = f->observations.n / sizeof(struct observation);
-    return (struct observation *)(void *)f->observations.p;
+static double count_shared(const struct message_set *a, const struct message_set *b,
+                           enum sample_side side) {
+    size_t count = 0;
+    for (size_t m = side == SAMPLE_LETTERS ? 0 : DIFFERENCES_LETTERS_MAX;
+         m < SAMPLE_MAX && sample_side_of(m) == side; m++)
+        count += message_set_has(a, m) && message_set_has(b, m);
+    return (double)count;
 }
 
-/* -- significance ---------------------------------------------------------------------------- */
-
-static double log_choose(uint64_t n, uint64_t k) {
-    int sign;
-    return lgamma_r((double)n + 1, &sign) - lgamma_r((double)k + 1, &sign) -
-           lgamma_r((double)(n - k) + 1, &sign);
+/* True if the set has nearly all of the finding's letters. */
+static bool covers(const struct message_set *set, const struct finding *f) {
+    return count_shared(set, &f->messages, SAMPLE_LETTERS) >=
+           NEARLY_ALL * (double)f->matching[SAMPLE_LETTERS];
 }
 
-/* The probability that at least so many of the matching messages are letters, if the sides do not differ. */
-static double fisher_test(const uint64_t *matching, const uint64_t *compared) {
-    const uint64_t letters = compared[SAMPLE_LETTERS], successes = compared[SAMPLE_SUCCESSES];
-    const uint64_t all = matching[SAMPLE_LETTERS] + matching[SAMPLE_SUCCESSES];
-    const double total = log_choose(letters + successes, all);
-    double p = 0;
-    for (uint64_t k = matching[SAMPLE_LETTERS]; k <= letters && k <= all; k++)
-        p += exp(log_choose(letters, k) + log_choose(successes, all - k) - total);
-    return p;
+/* -- scores ---------------------------------------------------------------------------------- */
+
+static bool is_mentioned(const struct buf *words, const struct sampled_field *field) {
+    while (field->is_item)
+        field = field->parent;
+    return field->parent != NULL && words_contain(buf_span(words), sampled_field_name(field));
 }
 
-static double gap_of(const uint64_t *matching, const uint64_t *compared) {
-    return (double)matching[SAMPLE_LETTERS] / (double)compared[SAMPLE_LETTERS] -
-           (double)matching[SAMPLE_SUCCESSES] / (double)compared[SAMPLE_SUCCESSES];
+static bool name_has_word(const struct sampled_field *field, const char *const *wanted) {
+    struct buf words = {.max = SIZE_MAX};
+    words_add(sampled_field_name(field), &words);
+    const bool is_found = words_contain_any(buf_span(&words), wanted);
+    buf_release(&words);
+    return is_found;
 }
 
-static void count_match(struct finding *f, size_t message, uint64_t weight) {
-    f->matching[sample_side_of(message)] += weight;
-    if (sample_side_of(message) == SAMPLE_LETTERS)
-        f->letters[message] = true;
+static bool is_message_kind(const struct finding *f) {
+    static const char *const names[] = {"task",  "type",    "event", "kind", "job",
+                                        "class", "command", "topic", NULL};
+    return (f->kind == DIFFERENCE_VALUE || f->kind == DIFFERENCE_UNSEEN_VALUE) &&
+           f->field->depth <= 1 && name_has_word(f->field, names);
 }
 
-/* Tests the statement within `population`, which is all compared messages or a part of them. */
-static void test_within(struct ranking *r, struct finding *f, const uint64_t *population) {
-    const uint64_t all = f->matching[SAMPLE_LETTERS] + f->matching[SAMPLE_SUCCESSES];
-    if (all < MATCHING_MIN || all == population[SAMPLE_LETTERS] + population[SAMPLE_SUCCESSES])
-        return; /* no division into sides could make it a finding, so it needs no share of the error rate */
-    r->family_tests++;
-    f->gap = gap_of(f->matching, r->d->compared[f->field->root]);
-    if (f->matching[SAMPLE_LETTERS] < MATCHING_MIN || f->gap < GAP_MIN)
-        return;
-    f->p_value = fisher_test(f->matching, population);
-    f->order = r->findings.n;
-    if (f->p_value <= ERROR_RATE)
-        buf_add(&r->findings, f, sizeof *f);
+static bool is_absence(const struct finding *f) {
+    return f->kind == DIFFERENCE_MISSING || (f->kind == DIFFERENCE_TYPE && f->type == FIELD_NULL);
 }
 
-static void test(struct ranking *r, struct finding *f) {
-    test_within(r, f, r->d->compared[f->field->root]);
+/* JavaScript names only the member that it could not read from an absent object. */
+static bool error_names(const struct differences *d, const struct finding *f) {
+    const struct buf *words = &d->error_words[SAMPLE_LETTERS];
+    if (is_absence(f))
+        for (const struct sampled_field *c = f->field->first_child; c != NULL; c = c->next_sibling)
+            if (is_mentioned(words, c))
+                return true;
+    return is_mentioned(words, f->field);
 }
 
-static void end_family(struct ranking *r) {
-    size_t count;
-    struct finding *findings = findings_of(r, &count);
-    for (size_t i = r->family_start; i < count; i++)
-        findings[i].p_value *= (double)r->family_tests;
-    r->family_count += r->family_tests > 0;
-    r->family_start = count;
-    r->family_tests = 0;
+/* Many errors quote an id only to say which message failed. */
+static bool error_quotes(const struct finding *f) {
+    static const char *const ids[] = {"id", "uuid", "key", "number", NULL};
+    return covers(&f->field->quoted, f) &&
+           (f->kind != DIFFERENCE_QUOTED || !name_has_word(f->field, ids));
 }
 
-/* -- presence, types and values -------------------------------------------------------------- */
-
-/* A member of an array's items is missing if any item lacks it. */
-static bool is_missing(const struct sampled_field *f, size_t message) {
-    return f->occurrences[message] == 0 ||
-           (f->is_repeated && f->parent != NULL &&
-            f->occurrences[message] < f->parent->occurrences[message]);
+/* True if the error fits the kind of statement, or states a limit where the range ends. */
+static bool error_suggests(const struct differences *d, const struct finding *f) {
+    static const char *const nulls[] = {"none", "null", "nil", "undefined", NULL};
+    static const char *const lengths[] = {"long",     "length",     "large", "truncated",
+                                          "too many", "not enough", "index", NULL};
+    static const char *const encodings[] = {"codec",     "encode", "encoding",
+                                            "character", "utf",    NULL};
+    const struct span words = buf_span(&d->error_words[SAMPLE_LETTERS]);
+    if (f->nearest_outside < f->bound && !error_quotes(f) &&
+        words_contain_number(words, f->nearest_outside, f->bound))
+        return true;
+    if (f->kind == DIFFERENCE_LENGTH_AT_LEAST || f->kind == DIFFERENCE_LENGTH_AT_MOST)
+        return f->bound > 0 && f->type != FIELD_OBJECT && words_contain_any(words, lengths);
+    if (f->kind == DIFFERENCE_TRAIT && f->trait >= TRAIT_NON_ASCII && f->trait <= TRAIT_CONTROL)
+        return words_contain_any(words, encodings);
+    return is_absence(f) && words_contain_any(words, nulls);
 }
 
-static void test_presence(struct ranking *r, const struct sampled_field *field) {
-    struct finding missing = {.field = field, .kind = DIFFERENCE_MISSING};
-    struct finding present = {.field = field, .kind = DIFFERENCE_PRESENT};
-    for (size_t m = 0; m < SAMPLE_MAX; m++) {
-        if (r->d->is_compared[field->root][m] && is_missing(field, m))
-            count_match(&missing, m, 1);
-        if (field->occurrences[m] > 0)
-            count_match(&present, m, 1);
-    }
-    test(r, &missing);
-    test(r, &present);
-    end_family(r);
+/* Breaks ties in favor of the plainer statement. */
+static int complexity(const struct finding *f) {
+    if (f->kind <= DIFFERENCE_AT_MOST)
+        return f->field->root == ROOT_SIZE ? 5 : 0;
+    if (f->kind <= DIFFERENCE_NO_TRAIT)
+        return f->trait < TRAIT_DIGIT ? 1 : 3;
+    return f->kind <= DIFFERENCE_LENGTH_AT_MOST && f->type != FIELD_OBJECT ? 2 : 4;
 }
 
-static void test_types(struct ranking *r, const struct sampled_field *field) {
-    const unsigned types = sampled_field_types(field);
-    if (__builtin_popcount(types) < 2)
-        return;
-    for (enum field_type type = 0; type < FIELD_TYPE_COUNT; type++) {
-        struct finding f = {.field = field, .kind = DIFFERENCE_TYPE, .type = type};
-        for (size_t m = 0; m < SAMPLE_MAX; m++)
-            if (field->types[m] & 1U << type)
-                count_match(&f, m, 1);
-        test(r, &f);
-    }
-    end_family(r);
+/* Of two named fields, prefers the one whose path is named too. A line that reads a field rarely fails because it is present. */
+static int preference(const struct differences *d, const struct finding *f) {
+    int points = (error_suggests(d, f) ? 3 : 0) - complexity(f) - (f->among != NULL ? 6 : 0);
+    if (!f->is_named)
+        return points;
+    for (const struct sampled_field *outer = f->field->parent; outer != NULL; outer = outer->parent)
+        if (outer->parent != NULL && !is_mentioned(&d->line_words, outer) &&
+            !is_mentioned(&d->error_words[SAMPLE_LETTERS], outer))
+            points -= 5;
+    return points - (f->kind == DIFFERENCE_PRESENT);
 }
 
-static int compare_observations(const void *pa, const void *pb) {
-    const struct observation *a = pa, *b = pb;
-    return a->hash != b->hash ? (a->hash > b->hash) - (a->hash < b->hash) : a->message - b->message;
-}
-
-static void test_values(struct ranking *r, const struct sampled_field *field) {
-    size_t count;
-    struct observation *all = observations_of(field, &count);
-    if (count == 0)
-        return;
-    qsort(all, count, sizeof *all, compare_observations);
-    for (size_t first = 0, i = 0; first < count; first = i) {
-        struct finding f = {.field = field, .kind = DIFFERENCE_VALUE};
-        if (sample_side_of(all[first].message) == SAMPLE_LETTERS)
-            f.value = span_of(r->d->texts.p + all[first].text, all[first].text_bytes);
-        for (; i < count && all[i].hash == all[first].hash; i++)
-            if (i == first || all[i].message != all[i - 1].message ||
-                all[i].message == SAMPLE_TALLY)
-                count_match(&f, all[i].message, all[i].weight);
-        test(r, &f);
-    }
-    end_family(r);
-}
-
-/* -- ranges ---------------------------------------------------------------------------------- */
-
-struct point {
-    double number;
-    size_t message;
-};
-
-static int compare_descending(const void *pa, const void *pb) {
-    const struct point *a = pa, *b = pb;
-    return (a->number < b->number) - (a->number > b->number);
-}
-
-/* The greatest of each message's numbers times `sign`, in descending order. Returns their count. */
-static size_t list_points(const struct sampled_field *field, double sign,
-                          struct point ret[static SAMPLE_MAX]) {
-    size_t observation_count, count = 0;
-    const struct observation *all = observations_of(field, &observation_count);
-    for (size_t m = 0; m < SAMPLE_MAX; m++)
-        ret[m] = (struct point){(double)NAN, m};
-    for (size_t i = 0; i < observation_count; i++)
-        if (fabs(all[i].number) <= EXACT_NUMBER_MAX)
-            ret[all[i].message].number = fmax(ret[all[i].message].number, sign * all[i].number);
-    for (size_t m = 0; m < SAMPLE_MAX; m++)
-        if (!isnan(ret[m].number))
-            ret[count++] = ret[m];
-    qsort(ret, count, sizeof *ret, compare_descending);
-    return count;
-}
-
-/* True for a counter or a timestamp, whose range would only say when the failures happened. It follows the order of
- * arrival (by Kendall's tau) both within the sides and between them. */
-static bool follows_arrival(const struct differences *d, const struct point *points, size_t count) {
-    double agreement[2] = {0}, pairs[2] = {0};
-    for (size_t i = 0; i < count; i++) {
-        for (size_t k = i + 1; k < count; k++) {
-            if (points[i].number <= points[k].number)
-                continue;
-            const size_t a = points[i].message, b = points[k].message;
-            const bool is_between = sample_side_of(a) != sample_side_of(b);
-            agreement[is_between] += d->ids[a] > d->ids[b] ? 1 : -1;
-            pairs[is_between]++;
-        }
-    }
-    return fabs(agreement[0]) > 0.5 * pairs[0] && fabs(agreement[1]) > 0.5 * pairs[1];
-}
-
-/* The number at this rank among one side's points. */
-static double number_at(const struct point *points, size_t count, enum sample_side side,
-                        uint64_t rank) {
-    for (size_t i = 0; i < count; i++)
-        if (sample_side_of(points[i].message) == side && rank-- == 0)
-            return fabs(points[i].number);
-    return 0;
-}
-
-/* Any other difference also changes the size by a few bytes. */
-static bool is_size_notable(const struct finding *f, const struct point *points, size_t count,
-                            uint64_t successes) {
-    const double a = number_at(points, count, SAMPLE_LETTERS, f->matching[SAMPLE_LETTERS] / 2);
-    const double b = number_at(points, count, SAMPLE_SUCCESSES, successes / 2);
-    return fmax(a, b) >= SIZE_FACTOR_MIN * fmin(a, b);
-}
-
-/* Tries every bound, and keeps the one that separates the sides best. Messages without a number are left out of the
- * test, because presence and type are tested separately. */
-static void test_range(struct ranking *r, const struct sampled_field *field,
-                       enum difference_kind kind) {
-    const double sign = kind == DIFFERENCE_AT_LEAST ? 1 : -1;
-    struct point points[SAMPLE_MAX];
-    const size_t count = list_points(field, sign, points);
-    uint64_t population[SAMPLE_SIDES] = {0};
-    for (size_t i = 0; i < count; i++)
-        population[sample_side_of(points[i].message)]++;
-    if (population[SAMPLE_LETTERS] == 0 || population[SAMPLE_SUCCESSES] == 0)
-        return;
-    struct finding f = {.field = field, .kind = kind}, best = f;
-    for (size_t i = 0; i + 1 < count; i++) {
-        count_match(&f, points[i].message, 1);
-        if (points[i].number <= points[i + 1].number)
-            continue;
-        r->family_tests++;
-        f.bound = sign * points[i].number;
-        f.gap = gap_of(f.matching, population);
-        if (f.gap > best.gap)
-            best = f;
-    }
-    if (best.gap >= GAP_MIN &&
-        (field->root == ROOT_SIZE
-             ? is_size_notable(&best, points, count, population[SAMPLE_SUCCESSES])
-             : !follows_arrival(r->d, points, count)))
-        test_within(r, &best, population);
-}
-
-/* -- ranking --------------------------------------------------------------------------------- */
-
-static bool is_within_masked(const struct sampled_field *f) {
-    for (f = f->parent; f != NULL; f = f->parent)
-        if (f->is_masked)
-            return true;
-    return false;
-}
-
-static void test_field(struct ranking *r, const struct sampled_field *f) {
-    const uint64_t *compared = r->d->compared[f->root];
-    if (compared[SAMPLE_LETTERS] == 0 || compared[SAMPLE_SUCCESSES] == 0 || is_within_masked(f))
-        return;
-    if ((f->parent != NULL && !f->is_item) || f->root == ROOT_KEY || f->root == ROOT_CONTENT_TYPE)
-        test_presence(r, f);
-    if (f->is_masked)
-        return;
-    test_types(r, f);
-    if (f->root != ROOT_SIZE)
-        test_values(r, f);
-    if (f->root != ROOT_PARTITION) {
-        test_range(r, f, DIFFERENCE_AT_LEAST);
-        test_range(r, f, DIFFERENCE_AT_MOST);
-        end_family(r);
-    }
+static void score(const struct differences *d, struct finding *f) {
+    const int mentions =
+        error_names(d, f) + error_quotes(f) + is_mentioned(&d->line_words, f->field);
+    f->is_named = mentions > 0;
+    /* A success with the supposed trigger contradicts it, however small its share. */
+    const double successes = (double)f->matching[SAMPLE_SUCCESSES];
+    const double contradiction = successes / (successes + (double)f->matching[SAMPLE_LETTERS]);
+    f->score =
+        f->gap * (1 + MENTION_BONUS * (mentions - contradiction)) + TIE_BREAK * preference(d, f);
+    /* A second condition only narrows a value that the error points to. */
+    if (f->among != NULL && f->among->is_named && f->among->kind == DIFFERENCE_VALUE &&
+        !is_message_kind(f->among))
+        f->score = fmin(f->score, f->among->score - TIE_BREAK);
 }
 
 static int compare_findings(const void *pa, const void *pb) {
     const struct finding *a = pa, *b = pb;
-    if (a->gap > b->gap || a->gap < b->gap)
-        return a->gap > b->gap ? -1 : 1;
+    if (a->score > b->score || a->score < b->score)
+        return a->score > b->score ? -1 : 1;
     if (a->field->root != b->field->root)
         return (int)a->field->root - (int)b->field->root;
     if (a->field->depth != b->field->depth) /* an object's presence stands for all its members */
@@ -283,6 +151,142 @@ static int compare_findings(const void *pa, const void *pb) {
         return (int)a->kind - (int)b->kind;
     return (a->order > b->order) - (a->order < b->order);
 }
+
+/* -- false leads ----------------------------------------------------------------------------- */
+
+static bool is_burst(const struct differences *d) {
+    const size_t letters = d->sample_sizes[SAMPLE_LETTERS];
+    size_t changes = 0;
+    for (size_t i = 1; i < letters + d->sample_sizes[SAMPLE_SUCCESSES]; i++)
+        changes += sample_side_of(d->by_arrival[i]) != sample_side_of(d->by_arrival[i - 1]);
+    return changes <= 2 || changes * BURST_LETTERS_MIN <= letters;
+}
+
+static bool is_about_consumer(const struct finding *f) {
+    return f->field->root == ROOT_WORKER || f->field->root == ROOT_VERSION;
+}
+
+static bool is_clear(const struct finding *f) {
+    return share(f, SAMPLE_LETTERS) >= NEARLY_ALL && share(f, SAMPLE_SUCCESSES) <= FEW;
+}
+
+/* If the letters of another cause lack an address, then "address is present" sets these apart, but is no trigger. */
+static bool may_mirror_other_cause(const struct differences *d, const struct finding *f) {
+    const bool is_unusual = is_absence(f) || f->kind == DIFFERENCE_VALUE ||
+                            (f->kind == DIFFERENCE_TRAIT && f->trait <= TRAIT_PADDED);
+    return !is_unusual || !is_clear(f) || is_mentioned(&d->error_words[SAMPLE_SUCCESSES], f->field);
+}
+
+static bool suits_baseline(const struct ranking *r, const struct finding *f) {
+    switch (r->d->baseline) {
+    case BASELINE_SUCCEEDED:
+        break;
+    case BASELINE_NEIGHBORS: /* the consumer may have added any header to its dead letters */
+        return f->is_named || f->field->root != ROOT_HEADER ||
+               f->field->is_on_side[SAMPLE_SUCCESSES];
+    case BASELINE_OTHER_CAUSES:
+        return !r->is_outage && (f->is_named || !may_mirror_other_cause(r->d, f));
+    case BASELINE_NONE:
+        return !r->is_outage && f->is_named && is_clear(f) &&
+               (is_absence(f) || f->kind == DIFFERENCE_VALUE || f->kind == DIFFERENCE_QUOTED);
+    }
+    return true;
+}
+
+static bool is_plausible(const struct ranking *r, const struct finding *f) {
+    if (!suits_baseline(r, f))
+        return false;
+    if (is_about_consumer(f))
+        return f->field->root == ROOT_VERSION || share(f, SAMPLE_SUCCESSES) <= FEW;
+    /* There are many shapes, and every missing member changes the size of an object. */
+    if (f->kind >= DIFFERENCE_TRAIT && !f->is_named &&
+        (share(f, SAMPLE_SUCCESSES) > FEW || f->type == FIELD_OBJECT))
+        return false;
+    if (r->is_outage ? error_names(r->d, f) && is_absence(f) : f->is_named)
+        return true;
+    if (r->is_outage && r->is_burst)
+        return false;
+    return (f->matching[SAMPLE_SUCCESSES] == 0 && !r->is_burst) ||
+           !message_set_is_clustered(r->d, &f->messages);
+}
+
+/* A weaker finding is shown only below one of these. On its own, it is usually the side effect of a trigger that was not found. */
+static bool can_lead(const struct ranking *r, const struct finding *f) {
+    if (is_about_consumer(f) || is_clear(f))
+        return true;
+    if (r->is_outage)
+        return false;
+    return f->is_named || (share(f, SAMPLE_LETTERS) >= 1 && f->gap >= LEAD_GAP_MIN) ||
+           (f->matching[SAMPLE_SUCCESSES] == 0 && f->gap >= SUBSET_SHARE_MIN && !r->is_burst);
+}
+
+/* Adds the plausible findings, and sorts the list. The few fields that the error names share an error rate of their own. */
+static void compare_within(struct ranking *r, const struct finding *among) {
+    size_t kept, count;
+    (void)findings_of(&r->findings, &kept);
+    const double families = (double)statements_test(r->d, among, &r->findings);
+    struct finding *all = findings_of(&r->findings, &count);
+    for (size_t i = kept; i < count; i++) {
+        score(r->d, &all[i]);
+        if (all[i].p_value * (all[i].is_named ? fmin(families, NAMED_FAMILIES) : families) <=
+                ERROR_RATE &&
+            is_plausible(r, &all[i]))
+            all[kept++] = all[i];
+    }
+    r->findings.n = kept * sizeof *all;
+    if (kept > 0)
+        qsort(all, kept, sizeof *all, compare_findings);
+}
+
+/* -- like with like -------------------------------------------------------------------------- */
+
+/* The letters' kind of message, or else the best value or field that they all have. NULL if there is none. */
+static const struct finding *find_condition(const struct ranking *r) {
+    size_t count;
+    const struct finding *all = findings_of(&r->findings, &count), *best = NULL;
+    for (size_t i = 0; i < count; i++) {
+        const struct finding *f = &all[i];
+        if (share(f, SAMPLE_LETTERS) < 1 || is_about_consumer(f))
+            continue;
+        if (is_message_kind(f))
+            return f;
+        if ((best == NULL || (f->is_named && !best->is_named)) &&
+            f->matching[SAMPLE_SUCCESSES] > 0 &&
+            (f->kind == DIFFERENCE_VALUE || f->kind == DIFFERENCE_PRESENT))
+            best = f;
+    }
+    return best;
+}
+
+/* Drops the findings that hold for most successes of the letters' kind too: they describe the kind, not the failure. An outage often
+ * affects only one kind, so then the kind itself is dropped. */
+static void drop_descriptions_of_kind(struct ranking *r) {
+    const struct finding *kind = &r->condition;
+    const double successes = (double)kind->matching[SAMPLE_SUCCESSES];
+    size_t count, kept = 0;
+    struct finding *all = findings_of(&r->findings, &count);
+    for (size_t i = 0; i < count; i++) {
+        const bool is_typical = successes > 0 && count_shared(&all[i].messages, &kind->messages,
+                                                              SAMPLE_SUCCESSES) > successes / 2;
+        if (is_about_consumer(&all[i]) ||
+            (!r->is_outage && (!is_typical || all[i].is_named || all[i].field == kind->field)))
+            all[kept++] = all[i];
+    }
+    r->findings.n = kept * sizeof *all;
+}
+
+static void compare_like_with_like(struct ranking *r) {
+    const struct finding *condition = find_condition(r);
+    if (condition == NULL)
+        return;
+    r->condition = *condition;
+    if (is_message_kind(condition))
+        drop_descriptions_of_kind(r);
+    if (r->condition.matching[SAMPLE_SUCCESSES] > 0)
+        compare_within(r, &r->condition);
+}
+
+/* -- the list -------------------------------------------------------------------------------- */
 
 static bool includes(const struct sampled_field *outer, const struct sampled_field *f) {
     if (outer->root == ROOT_VERSION && f->root == ROOT_WORKER)
@@ -294,35 +298,52 @@ static bool includes(const struct sampled_field *outer, const struct sampled_fie
 
 /* True if `f` only repeats a better finding, as "address.zip is missing" repeats "address is missing". */
 static bool repeats(const struct finding *f, const struct finding *better) {
-    size_t shared = 0;
-    for (size_t m = 0; m < DIFFERENCES_LETTERS_MAX; m++)
-        shared += f->letters[m] && better->letters[m];
     return (includes(better->field, f->field) || includes(f->field, better->field)) &&
-           (double)shared >= COVERED_SHARE * (double)f->matching[SAMPLE_LETTERS];
+           covers(&better->messages, f);
+}
+
+/* True if `f` explains no further letters, and rules out few of the successes that match the better finding. */
+static bool accompanies(const struct finding *f, const struct finding *better) {
+    return f->score < better->score && covers(&better->messages, f) &&
+           (share(f, SAMPLE_LETTERS) < NEARLY_ALL ||
+            2 * count_shared(&f->messages, &better->messages, SAMPLE_SUCCESSES) >=
+                (double)better->matching[SAMPLE_SUCCESSES]);
+}
+
+/* Moves the findings that are shown to the front, and returns their count. */
+static size_t select_findings(struct ranking *r) {
+    size_t count, kept = 0;
+    struct finding *all = findings_of(&r->findings, &count);
+    for (size_t i = 0; i < count && kept < DIFFERENCES_MAX; i++) {
+        bool is_shown = kept > 0 || can_lead(r, &all[i]);
+        for (size_t k = 0; k < kept && is_shown; k++) {
+            is_shown = !repeats(&all[i], &all[k]);
+            all[i].is_correlated |=
+                r->d->baseline != BASELINE_NONE && accompanies(&all[i], &all[k]);
+        }
+        if (is_shown)
+            all[kept++] = all[i];
+    }
+    return kept;
 }
 
 size_t differences_rank(struct differences *d, const struct difference **ret) {
-    struct ranking r = {.d = d, .findings.max = SIZE_MAX};
-    for (const struct sampled_field *f = d->first; f != NULL; f = f->next)
-        test_field(&r, f);
-    size_t count, kept = 0;
-    struct finding *findings = findings_of(&r, &count);
-    if (count > 0)
-        qsort(findings, count, sizeof *findings, compare_findings);
-    for (size_t i = 0; i < count && kept < DIFFERENCES_MAX; i++) {
-        bool is_shown = findings[i].p_value * (double)r.family_count <= ERROR_RATE;
-        for (size_t k = 0; k < kept && is_shown; k++)
-            is_shown = !repeats(&findings[i], &findings[k]);
-        if (is_shown)
-            findings[kept++] = findings[i];
+    struct ranking r = {.d = d,
+                        .is_outage = d->outage_balance > 0,
+                        .is_burst = is_burst(d),
+                        .findings.max = SIZE_MAX};
+    compare_within(&r, NULL);
+    compare_like_with_like(&r);
+    size_t count, kept = select_findings(&r);
+    if (kept == 0 && d->baseline == BASELINE_OTHER_CAUSES) {
+        d->baseline = BASELINE_NONE;
+        buf_clear(&r.findings);
+        compare_within(&r, NULL);
+        kept = select_findings(&r);
     }
-    for (size_t i = 0; i < kept; i++) {
-        struct difference *result = &d->results[i];
-        result->kind = findings[i].kind;
-        memcpy(result->matching, findings[i].matching, sizeof result->matching);
-        memcpy(result->compared, d->compared[findings[i].field->root], sizeof result->compared);
-        d->result_texts[i] = finding_describe(&findings[i], result);
-    }
+    const struct finding *all = findings_of(&r.findings, &count);
+    for (size_t i = 0; i < kept; i++)
+        d->result_texts[i] = finding_describe(&all[i], &d->results[i]);
     buf_release(&r.findings);
     *ret = d->results;
     return kept;

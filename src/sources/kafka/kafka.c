@@ -2,6 +2,7 @@
 
 #include "sources/kafka/client.h"
 #include "sources/kafka/options.h"
+#include "sources/kafka/peek.h"
 #include "sources/kafka/probe.h"
 #include "sources/kafka/reader.h"
 #include "sources/kafka/skip.h"
@@ -47,4 +48,5 @@ const struct connector kafka_connector = {
     .watch = kafka_watch,
     .watcher_close = kafka_watcher_close,
     .skip = kafka_skip,
+    .peek = kafka_peek,
 };

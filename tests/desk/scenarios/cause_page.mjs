@@ -33,7 +33,7 @@ export async function rootCauseThenDifferencesThenTrace(ui, api) {
 
 export async function furtherDifferencesAreFolded(ui, api) {
   const message = (value) => ({ payload: JSON.stringify({ a: value, b: value, c: value, d: value }) });
-  const { cause } = await api.deadLetters('orders', 20, message('x'));
+  const { cause } = await api.deadLetters('orders', 20, message('x'), { error_class: 'ValueError' });
   await api.enqueue('orders', 50, message('y'));
   await api.work('orders', 50);
   await ui.open(`cause/${cause}`);

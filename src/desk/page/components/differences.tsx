@@ -1,12 +1,30 @@
-// How the dead letters of a cause differ from succeeded messages.
+// How the dead letters of a cause differ from other messages.
+import { get, optional } from '../api/client';
 import type { Schema } from '../api/types';
 import { count } from '../lib/format';
+import { REFRESH_MS, useResource } from '../state/resource';
 import { href } from '../state/route';
 import { Card, type Tone } from './basics';
 import { Meter } from './charts';
 
 /** Further differences are folded, so that the stack trace stays in view. */
 const SHOWN = 3;
+const SOURCE_REFRESH_MS = 60_000;
+
+/** The compared messages, in the singular and plural. */
+const BASELINES = {
+  succeeded: ['succeeded message', 'succeeded messages'],
+  neighbors: ['neighboring record', 'neighboring records'],
+  other_causes: ['letter of another cause', 'letters of other causes'],
+};
+
+/** Loads apart from the page, and for a source less often, because the server may have to ask the broker. */
+export const useComparison = (key: string) =>
+  useResource<Schema['Comparison'] | null | undefined>(
+    key,
+    () => optional(get('/groups/{key}/differences', { key })),
+    (comparison) => (comparison?.baseline ? SOURCE_REFRESH_MS : REFRESH_MS),
+  ).data;
 
 /** Only all is 100%, and only none is 0%. */
 function shareText({ matching, compared }: Schema['DifferenceShare']) {
@@ -21,8 +39,8 @@ const Share = ({ share, of, tone }: { share: Schema['DifferenceShare']; of: stri
   </div>
 );
 
-function Difference({ difference, causeFilter }: { difference: Schema['Difference']; causeFilter: string }) {
-  const { field, description, filter, letters, succeeded } = difference;
+function Difference({ difference, causeFilter, baseline }: { difference: Schema['Difference']; causeFilter: string; baseline?: string }) {
+  const { field, description, filter, letters, succeeded, others, among, named } = difference;
   const statement = (
     <>
       <code>{field}</code> {description}
@@ -30,40 +48,59 @@ function Difference({ difference, causeFilter }: { difference: Schema['Differenc
   );
   return (
     <li>
-      <div>{filter ? <a href={href('letters', '', { q: `${causeFilter} ${filter}` })}>{statement}</a> : statement}</div>
+      <div>
+        {filter ? <a href={href('letters', '', { q: `${causeFilter} ${filter}` })}>{statement}</a> : statement}
+        {named && baseline && (
+          <div>
+            <small>Mentioned by the error or the failing line</small>
+          </div>
+        )}
+        {among && (
+          <div>
+            <small>Among messages where {among}</small>
+          </div>
+        )}
+      </div>
       <Share share={letters} of="these letters" tone="bad" />
-      <Share share={succeeded} of="succeeded messages" tone="good" />
+      {baseline && <Share share={others ?? succeeded} of={baseline} tone={others ? 'warn' : 'good'} />}
     </li>
   );
 }
 
 export function Differences({ comparison, queue, filter }: { comparison: Schema['Comparison']; queue: string; filter: string }) {
-  const { letters, succeeded, differences } = comparison;
-  const samples = `${count(letters, 'dead letter')} and ${count(succeeded, 'succeeded message')}`;
-  if (differences.length === 0)
-    return (
-      <Card title="Differences">
-        <p>
-          {succeeded ? `No significant difference between ${samples}.` : `The queue ${queue} holds no succeeded messages to compare with.`}
-        </p>
-      </Card>
-    );
+  const { letters, succeeded, others, differences, baseline = 'succeeded', neighbors_error: error } = comparison;
+  const nouns = baseline === 'none' ? undefined : BASELINES[baseline];
+  const samples =
+    nouns &&
+    `${count(letters, 'dead letter')} and ${count(others ?? succeeded, nouns[0], nouns[1])}${baseline === 'neighbors' ? ' without a failure' : ''}`;
+  const isEmpty = differences.length === 0;
+  const shown = differences.filter(({ correlated }) => !correlated).slice(0, SHOWN);
+  const folded = differences.filter((difference) => !shown.includes(difference));
   const list = (items: Schema['Difference'][]) => (
     <ul className="items differences">
       {items.map((difference) => (
-        <Difference key={difference.field + difference.description} difference={difference} causeFilter={filter} />
+        <Difference key={difference.field + difference.description} difference={difference} causeFilter={filter} baseline={nouns?.[1]} />
       ))}
     </ul>
   );
   return (
-    <Card title="Differences" aside={<small>Between {samples}</small>}>
-      {list(differences.slice(0, SHOWN))}
-      {differences.length > SHOWN && (
+    <Card title="Differences" aside={samples && !isEmpty && <small>Between {samples}</small>}>
+      {!samples && <p>There are no succeeded messages to compare with. The error points to {isEmpty ? 'no field.' : 'these fields:'}</p>}
+      {samples && isEmpty && (
+        <p>
+          {succeeded ? `No significant difference between ${samples}.` : `The queue ${queue} holds no succeeded messages to compare with.`}
+        </p>
+      )}
+      {!isEmpty && list(shown)}
+      {folded.length > 0 && (
         <details>
-          <summary>{count(differences.length - SHOWN, 'more difference')}</summary>
-          {list(differences.slice(SHOWN))}
+          <summary>
+            {count(folded.length, folded.every(({ correlated }) => correlated) ? 'correlated difference' : 'more difference')}
+          </summary>
+          {list(folded)}
         </details>
       )}
+      {error && <small>The neighboring records could not be read: {error}</small>}
     </Card>
   );
 }

@@ -15,6 +15,9 @@ const VALUE_LENGTH_MAX = 256;
 const SHARE_MIN = 0.25;
 /** Binary values can be valid UTF-8, such as the big-endian numbers in Spring Kafka's headers. */
 const BINARY = /(?!\s)\p{Cc}/u;
+/** Brokers and frameworks add these headers to every message that fails. */
+const FAILURE_HEADER =
+  /^header\..*(death|dead-?letter|dlt-|exception|error|-fault-|fail(ed|ure)|poisoned|original-|retr(y|ies)|delivery-?(count|attempt)|nixie-redrive)/i;
 
 type Leaves = Generator<[field: string, value: string]>;
 
@@ -75,7 +78,8 @@ export function findFacets(reply: string): Facet[] {
   const fields = new Map<string, Map<string, Set<JsonNode>>>();
   for (const letter of letters) {
     for (const [field, value] of fieldsOf(letter)) {
-      if (value.includes('[masked]') || value.length > VALUE_LENGTH_MAX || BINARY.test(value)) continue;
+      if (value.includes('[masked]') || value.length > VALUE_LENGTH_MAX || BINARY.test(value) || FAILURE_HEADER.test(field)) continue;
+      if (value === 'null' && field.startsWith('header.')) continue; // Celery sends every unused option.
       const values = fields.get(field) ?? new Map<string, Set<JsonNode>>();
       fields.set(field, values.set(value, (values.get(value) ?? new Set<JsonNode>()).add(letter)));
     }
@@ -84,6 +88,6 @@ export function findFacets(reply: string): Facet[] {
     field,
     values: Array.from(values, ([value, found]) => ({ value, share: found.size / letters.length })).sort((a, b) => b.share - a.share),
   }))
-    .filter(({ field, values }) => field === 'key' || values[0].share >= SHARE_MIN)
+    .filter(({ field, values }) => values[0].share >= SHARE_MIN || (field === 'key' && values[0].share > 1 / letters.length))
     .sort((a, b) => b.values[0].share - a.values[0].share);
 }

@@ -6,7 +6,7 @@ import { Card, Empty, Fact, Facts, Notice, PageHeader, QueueLink, Time } from '.
 import { CauseBadge, CauseTitle, REASONS } from '../components/causes';
 import { Bars } from '../components/charts';
 import { Actions } from '../components/dialog';
-import { Differences } from '../components/differences';
+import { Differences, useComparison } from '../components/differences';
 import { JobNotice, loadRunningJobs, loadWaitingJobs } from '../components/jobs';
 import { LetterTable, homeQueue, useBulkActions, useSelection } from '../components/letters';
 import { defineScreen, type Loaded } from '../components/screen';
@@ -56,13 +56,12 @@ async function load({ id: key, query }: Route, task: Task) {
   const filter = term('group', key);
   const [group, session] = await Promise.all([get('/groups/{key}', { key }), get('/session')]);
   const isReadable = [group.queue, group.stored_in ?? group.queue].some(readableBy(session));
-  const [queue, page, comparison, jobs] = await Promise.all([
+  const [queue, page, jobs] = await Promise.all([
     optional(get('/queues/{queue}', { queue: group.queue })),
     isReadable ? optional(loadLetters(filter, query.after, task)) : null,
-    optional(get('/groups/{key}/differences', { key })),
     loadJobs(group, filter),
   ]);
-  return { filter, group, queue, page, comparison, jobs };
+  return { filter, group, queue, page, jobs };
 }
 
 function Summary({ group }: { group: Group }) {
@@ -144,7 +143,8 @@ function Frequency({ group }: { group: Group }) {
   );
 }
 
-function View({ filter, group, queue, page, comparison, jobs }: Loaded<typeof load>) {
+function View({ filter, group, queue, page, jobs }: Loaded<typeof load>) {
+  const comparison = useComparison(group.key);
   const selection = useSelection();
   const bulkActions = useBulkActions(selection, { queue: group.queue, filter, total: group.count });
   const isCollected = page?.newest?.source != null && !page.newest.source.live;
