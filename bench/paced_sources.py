@@ -25,7 +25,7 @@ LETTERS, TARGET_SECONDS, TIMEOUT_SECONDS = 10_000, 300, 900
 
 def measure(server: Nixie, work: str, letters: int, consume: Callable[[], Any], **source: Any) -> tuple[float, float, float]:
     """Returns the seconds until all letters are sent, until the job is done, and in the plan. `consume` works for a moment."""
-    def await_reply(path: str, condition: Callable[[Any], bool]) -> float:
+    def await_reply(path: str, condition: Callable[[Any], object]) -> float:
         while not condition(reply := json.loads(server.request("GET", path))):
             if time.monotonic() - begin > TIMEOUT_SECONDS:
                 raise Trouble(f"timed out: {reply}")
@@ -67,7 +67,10 @@ def measure_sqs(server: Nixie, letters: int, peer: Nixie) -> tuple[float, float,
     broker.put(broker.dlq, numbered(letters))
 
     def consume() -> None:
-        broker.consume(broker.work, broker.depth(broker.work))
+        """Uses the peer's HTTP API, because one boto3 client is not a fast consumer."""
+        messages = json.loads(peer.request("POST", f"/queues/{broker.work}/claim", {"count": 1000}))["messages"]
+        if messages:
+            peer.request("POST", f"/queues/{broker.work}/settle", {"items": [{"id": m["id"], "action": "succeed"} for m in messages]})
         time.sleep(0.2)
 
     return measure(server, broker.work, letters, consume, url=broker.url, dead=[broker.dlq], options={"credentials": "aws"})

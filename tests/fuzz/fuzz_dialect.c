@@ -14,6 +14,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void try_letter(const struct dialect_letter *letter) {
+    assert(attempt_retry_ms(letter->headers, (int64_t)letter->value.n * 1000) >= 0);
     struct dialect_view view;
     struct buf copy = {.max = SIZE_MAX}; /* so that the sanitizer sees each result */
     dialect_view_init(&view, letter);
@@ -54,7 +55,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (json_is(headers, JSON_OBJECT)) {
         table_wire_from_json(headers, &table);
         (void)told_read(headers);
-        assert(attempt_retry_ms(text_skip(buf_span(&table), 4), (int64_t)size * 1000) >= 0);
         (void)task_is_timer(text_before(input, "\n"), text_after(input, "\n"));
         (void)celery_kind_of(text_before(input, "\n"), text_after(input, "\n"));
         (void)deadline_is_set(text_before(input, "\n"), text_after(input, "\n"));
