@@ -39,7 +39,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter) -> None:
             reporter = reporter._renamed(properties["connection_name"])
             set_client_properties(consumer, properties)
             if dead_letters:
-                RedeliveryGuard(consumer).install()
+                RedeliveryGuard(consumer, properties["x-nixie-no-ack-timeout"]).install()
 
     def is_expected(task: Any, error_type: type) -> bool:
         throws: Any = task.throws if isinstance(task.throws, type) else tuple(task.throws or ())

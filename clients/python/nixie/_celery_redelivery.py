@@ -14,6 +14,8 @@ from typing import Any, NamedTuple
 from amqp.exceptions import PreconditionFailed, RecoverableConnectionError  # type: ignore[import]
 from celery.worker import state  # type: ignore[import]
 
+from ._celery_pool import kill_overdue_tasks, restore_busy_processes
+
 UNCONFIRMED_MAX = 1024
 
 
@@ -44,7 +46,8 @@ class Run:
 
 
 class RedeliveryGuard:
-    def __init__(self, consumer: Any) -> None:
+    def __init__(self, consumer: Any, waives_ack_timeout: bool) -> None:
+        self._waives_ack_timeout = waives_ack_timeout
         self._consumer, self._loop, self._update_strategies = consumer, consumer.loop, consumer.update_strategies
         self._lock = threading.RLock()  # the thread pool settles from its own threads
         self._runs: weakref.WeakValueDictionary[Hashable, Run] = weakref.WeakValueDictionary()  # a request keeps its run alive
@@ -54,11 +57,14 @@ class RedeliveryGuard:
         self._consumer.loop, self._consumer.update_strategies = self._run_loop, self._wrap_strategies
 
     def _run_loop(self, *args: Any, **kwargs: Any) -> Any:
+        restore_busy_processes(self._consumer.pool)
         try:
             return self._loop(*args, **kwargs)
         except PreconditionFailed as error:
             if "delivery acknowledgement" not in str(error):
                 raise
+            if self._waives_ack_timeout:
+                kill_overdue_tasks(self._consumer.pool, str(error))
             raise RecoverableConnectionError(str(error)) from error  # otherwise Celery exits, and forgets its runs
 
     def _wrap_strategies(self) -> None:

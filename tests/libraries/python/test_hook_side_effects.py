@@ -60,6 +60,12 @@ def identities(queue):
     return {(event["worker"], event["worker_version"]) for event in events if event.get("worker")}
 
 
+def restart(broker):
+    broker.http, broker.amqp = f"127.0.0.1:{broker.port}", f"127.0.0.1:{broker.amqp_port}"
+    broker.client.close()
+    broker.restart()
+
+
 def finish_after_redelivery(worker, tasks, outcome="succeeded"):
     worker.wait_for(lambda: tasks.all()[0]["deliveries"] > 1)
     worker.signal("finish")
@@ -71,9 +77,7 @@ def finish_after_redelivery(worker, tasks, outcome="succeeded"):
 def test_a_task_runs_once_across_a_restart(celery_worker, broker, tasks, order, outcome):
     worker = celery_worker(f"slow.delay({order!r})")
     worker.wait_for(worker.notes)
-    broker.http, broker.amqp = f"127.0.0.1:{broker.port}", f"127.0.0.1:{broker.amqp_port}"
-    broker.client.close()
-    broker.restart()
+    restart(broker)
     finish_after_redelivery(worker, tasks, outcome)
 
 
@@ -108,6 +112,31 @@ def test_a_task_runs_once_beyond_the_visibility_timeout(celery_worker, broker, t
     worker.wait_for(worker.notes)
     tasks.extend(tasks.all()[0]["id"], lease_seconds=1)
     finish_after_redelivery(worker, tasks)
+
+
+def test_the_time_limit_frees_the_processes_of_hung_tasks(celery_worker, tasks):
+    tasks.put(max_attempt_seconds=3, max_retries=2)
+    worker = celery_worker('app.conf.worker_prefetch_multiplier = 1\nslow.delay(), slow.delay(), bill.delay("good")')
+    worker.wait_for(lambda: tasks.counts()["dead"] + tasks.counts()["succeeded"] == 3)
+    assert [message["status"] for message in tasks.all()] == ["dead", "dead", "succeeded"]
+
+
+def test_no_task_waits_behind_a_long_one_after_a_restart(celery_worker, broker, tasks):
+    worker = celery_worker("""
+@app.task
+def long():
+    note("start")
+    wait_for("reconnected")
+    for _ in range(10):
+        bill.delay("good")
+    wait_for("finish")
+
+long.delay()""")
+    worker.wait_for(worker.notes)
+    restart(broker)
+    worker.wait_for(lambda: tasks.all()[0]["deliveries"] > 1)
+    worker.signal("reconnected")
+    worker.wait_for(lambda: tasks.counts()["succeeded"] == 10)
 
 
 def test_late_installation_expected_exceptions_and_identity(celery_worker, tasks):
