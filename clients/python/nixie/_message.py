@@ -24,6 +24,7 @@ class Lease:
         # A message of a unit test has no lease.
         self.seconds = seconds_between(raw["updated_at"], raw["lease_expires_at"]) if "lease_expires_at" in raw else math.inf
         self._claimed_at = now
+        self.overtime = 0.0
         self.set_limit(raw)
         self.has_ended = False
         self.renew(now)
@@ -31,7 +32,11 @@ class Lease:
     def set_limit(self, reply: dict[str, Any]) -> None:
         """The replies to a claim and to each extension have the queue's current time limit."""
         self.limit_seconds: float = reply.get("max_attempt_seconds", math.inf)
-        self.deadline = self._claimed_at + self.limit_seconds
+        self.deadline = self._claimed_at + self.limit_seconds + self.overtime
+
+    def add_overtime(self, seconds: float) -> None:
+        self.overtime += seconds
+        self.deadline += seconds
 
     def renew(self, now: float) -> None:
         self.extend_at = now + self.seconds / 3

@@ -4,6 +4,7 @@
 2. All coroutines run on one event loop, including those that an ordinary function returns.
 3. A handler that reaches the time limit is interrupted: its task is cancelled, or its thread is abandoned and replaced. A thread that
    finds its message missing from `_threads` has been abandoned.
+4. The loop times out its own tasks, unless it is blocked. If a handler blocks it, only that attempt fails, and the others are released.
 """
 import asyncio
 import contextlib
@@ -24,6 +25,7 @@ log = logging.getLogger("nixie")
 
 ABANDONED_THREADS_MAX = 32  # or the concurrency, if that is higher
 CLEANUP_SECONDS = 5  # the time that a cancelled task has to end
+BLOCKED_LOOP_SECONDS = 0.5  # well within the server's grace after the time limit
 
 
 def cancel(task: asyncio.Task[Any]) -> None:
@@ -91,26 +93,38 @@ class Runner:
             log.warning("%r failed", message, exc_info=error)
         return {"action": "fail", "permanent": isinstance(error, (PermanentError, self._permanent)), **describe(error)}
 
-    def _time_out(self, message: Message) -> None:
-        def report(stack: _stacks.Stack) -> None:
-            fields = _stacks.describe_timeout(message._lease.limit_seconds, stack)
-            log.warning("%r timed out\n%s", message, fields["detail"])
-            self._session.abandon(message, {"action": "fail", **fields})
+    # The time limit
 
+    def _time_out(self, message: Message) -> None:
         if (thread := self._threads.pop(message, None)) is not None:
-            report(_stacks.of_thread(thread, below=Runner._work.__code__))
+            self._report_hang(message, _stacks.of_thread(thread, below=Runner._work.__code__))
             self._replace(thread)
-            return
-        task = self._tasks.get(message)
-        if task is not None and task.done():  # a blocked loop has not collected the result
-            self._session.abandon(message, outcome_of(task))
-        elif task is None or (stack := _stacks.of_coroutine(task.get_coro())) is None:
-            self._session.abandon(message, RELEASE)  # not started
+        elif self._loop is None:  # not started
+            self._session.abandon(message, RELEASE)
+        elif not message._lease.overtime:
+            message._lease.add_overtime(BLOCKED_LOOP_SECONDS)
+            self._loop.call_soon_threadsafe(self._session.if_running, message, self._time_out_task)
         else:
-            report(stack)
-            task.get_loop().call_soon_threadsafe(cancel, task)
-        if self._loop is not None:  # a blocked loop could not start another message, so the slot stays taken until the loop responds
-            self._loop.call_soon_threadsafe(self._session.hold_slot())
+            self._time_out_task(message)
+            self._loop.call_soon_threadsafe(self._session.hold_slot())  # a blocked loop could not start another message
+
+    def _time_out_task(self, message: Message) -> None:
+        task = self._tasks.get(message)
+        if task is None or task.done():  # not started, or its result has not been collected
+            self._session.abandon(message, RELEASE if task is None else outcome_of(task))
+            return
+        running = asyncio.current_task(task.get_loop())
+        is_bystander = running is not task and running in list(self._tasks.values())
+        if is_bystander or (stack := _stacks.of_coroutine(task.get_coro())) is None:
+            self._session.abandon(message, RELEASE)
+        else:
+            self._report_hang(message, stack)
+        task.get_loop().call_soon_threadsafe(cancel, task)
+
+    def _report_hang(self, message: Message, stack: _stacks.Stack) -> None:
+        fields = _stacks.describe_timeout(message._lease.limit_seconds, stack)
+        log.warning("%r timed out\n%s", message, fields["detail"])
+        self._session.abandon(message, {"action": "fail", **fields})
 
     # Threads
 

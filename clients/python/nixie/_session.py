@@ -65,7 +65,10 @@ class Session:
         self.error: BaseException | None = None
 
     def run(self, dispatch: Callable[[list[Message]], None], time_out: Callable[[Message], None]) -> None:
-        """Returns after the shutdown. `dispatch` must lead to a `finish` per message, and `time_out` to `abandon`. Neither may block."""
+        """Returns after the shutdown.
+
+        `dispatch` must lead to a `finish` per message, and `time_out` must `abandon` it or add overtime. Neither may block.
+        """
         self._dispatch, self._time_out = dispatch, time_out
         threading.Thread(target=self._run_poller, name="nixie-poller", daemon=True).start()
         try:
@@ -117,6 +120,11 @@ class Session:
         self.has_abandoned = True
         self.finish(message, outcome)
         message._lease.has_ended = True
+
+    def if_running(self, message: Message, action: Callable[[Message], None]) -> None:
+        with self._lock:
+            if message in self._running:
+                action(message)
 
     def _add_free(self, count: int) -> None:
         self._free += count

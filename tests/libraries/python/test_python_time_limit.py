@@ -28,6 +28,8 @@ def wrapper(message):
     return coroutine(message)
 
 async def blocking(message):
+    if message.text == "waiting":
+        await asyncio.sleep(0.01)
     while message.text == "hang" and not os.path.exists("finish"):
         time.sleep(0.5)
 
@@ -67,12 +69,12 @@ def test_a_limit_applies_to_a_handler_that_already_hangs(work, queue):
 
 
 def test_a_blocked_loop_costs_no_other_message(work, queue):
-    worker = work("blocking", "finished", "hang", "not started", "not claimed", slots=3, max_attempt_seconds=2)
+    worker = work("blocking", "finished", "waiting", "hang", "not started", "not claimed", slots=4, max_attempt_seconds=2)
     worker.until(lambda: queue.counts()["dead"], queue.counts)
-    assert [message["status"] for message in queue.all()] == ["succeeded", "dead", "pending", "pending"]
+    assert [message["status"] for message in queue.all()] == ["succeeded", "pending", "dead", "pending", "pending"]
     assert python_library.causes(queue) == [cause("blocking")]
     (worker.output.parent / "finish").touch()
-    worker.until(lambda: queue.counts()["succeeded"] == 3, queue.counts)
+    worker.until(lambda: queue.counts()["succeeded"] == 4, queue.counts)
 
 
 def test_too_many_abandoned_threads_end_the_worker(work, queue):
