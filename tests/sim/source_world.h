@@ -12,7 +12,8 @@
  * P6 A letter keeps its message and its first origin.
  * P7 Nothing is sent for a job or a source that is paused.
  * P8 Once the faults end, every message is processed, and no letter or job stays open.
- * P9 A letter that follows a sample stays open until the consumer takes it, unless its job or its source has ended. */
+ * P9 A letter that follows a sample stays open until the consumer takes it, unless the operator overrides that, cancels
+ *    the job or removes the source. */
 #pragma once
 
 #include "engine/sources/lanes.h"

@@ -254,9 +254,8 @@ static bool read_partitions(struct observation *o) {
         update(p, &reading);
         /* A TTL, a cleared backlog and a recreated subscription move the cursor too. */
         if (p->is_passed && (reading.lacks_consumer || reading.expired > p->expired)) {
-            conclude(o, EVIDENCE_UNAVAILABLE,
-                     "the subscription %s of %s is past the letters, but %s", o->subscription,
-                     o->partition,
+            conclude(o, EVIDENCE_UNAVAILABLE, "the subscription %s of %s is past the %s, but %s",
+                     o->subscription, o->partition, cohort->follows_sample ? "letters" : "sample",
                      reading.lacks_consumer ? "has no consumer" : "messages have expired");
             return true;
         }

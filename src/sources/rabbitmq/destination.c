@@ -323,7 +323,7 @@ static void conclude_from_depth(struct observation *o, const struct rabbit_reque
     else
         source_cohort_conclude(
             cohort, EVIDENCE_ACTIVE,
-            "the queue %.*s has delivered the letters, but the management API has not shown that they are settled",
+            "a consumer has taken the letters from the queue %.*s, but the management API has not shown that they are settled",
             TEXT(queue->queue));
 }
 
