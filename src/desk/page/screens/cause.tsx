@@ -96,7 +96,7 @@ function RootCause({ group, letter, trace }: { group: Group; letter?: Schema['Me
       {root && <p className="root-cause">{root}</p>}
       <Facts>
         <Fact label="Culprit">{culprit && <code>{culprit}</code>}</Fact>
-        <Fact label="Reported">{root !== reported && reported}</Fact>
+        <Fact label="Reported">{reported && !root?.endsWith(reported) && reported}</Fact>
       </Facts>
     </Card>
   );
