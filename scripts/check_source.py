@@ -23,7 +23,7 @@ VERBS = {"engine/dead_letters/letter_leases.h", "engine/key_locks.h", "engine/lo
          "engine/seek/archive.h", "engine/seek/seek.h", "engine/sources/kept.h", "engine/sources/lanes.h", "engine/sources/remap.h",
          "engine/dead_letters/distinctions.h", "engine/dead_letters/application_frames.h", "engine/reports.h",
          "engine/search/comparison.h", "engine/search/scan.h", "engine/sources/cohorts.h", "engine/sources/targets.h",
-         "engine/time/clock_guard.h", "engine/alert_state.h", "engine/dead_letters/group_list.h"}
+         "engine/time/clock_guard.h", "engine/alert_state.h", "engine/dead_letters/group_list.h", "engine/storage/prefetch.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/connections.h", "service/consumers/consumer.h", "service/consumers/long_poll.h", "service/consumers/settler.h",
                     "service/http_call.h", "service/service.h", "service/setting.h", "service/settings.h", "service/principal.h",
@@ -34,7 +34,7 @@ MAY_INCLUDE = {
     "wire": {"base", "model"},
     "log": {"base", "model"},
     "engine": {"base", "model", "log/log.h", "log/log_damage.h", "log/log_fetch.h", "log/log_part.h", "log/log_pressure.h",
-               "log/record.h", "log/record_fields.h",
+               "log/log_prefetch.h", "log/record.h", "log/record_fields.h",
                "wire/amqp1/native.h"},
     "engine/checkpoint": {"base", "engine", "log/checkpoint_file.h", "log/log.h"},
     "engine/state": {"base", "model", "log/log.h", "log/log_cache.h", "log/record.h"},

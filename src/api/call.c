@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "engine/routing/topology.h"
+#include "engine/storage/prefetch.h"
 
 #include <string.h>
 
@@ -223,7 +224,7 @@ static bool read_path_name(struct call *c) {
 }
 
 /* Finds the route and reads its path; NULL when the reply is set, or for the management API. */
-static const struct route *find_route(struct call *c) {
+static const struct route *find_route(struct call *c, bool *ret_has_message) {
     const struct request *r = c->request;
     struct match m = route_find(r->method, r->path);
     c->is_management = m.allowed == 0 && management_owns(r);
@@ -244,6 +245,7 @@ static const struct route *find_route(struct call *c) {
         return NULL;
     if (m.has_id && !read_id(c, m.id, m.is_job))
         return NULL;
+    *ret_has_message = m.has_id && !m.is_job;
     if (m.key.n > 0 && !read_key(c, m.key))
         return NULL;
     return r->query.n == 0 || read_path_name(c) ? m.route : NULL;
@@ -278,6 +280,12 @@ static bool must_come_again(struct call *c, const struct route *route) {
            !engine_queue_is_free(c->service->engine, c->queue);
 }
 
+/* Only an operator's action may need a large payload on the loop. */
+static bool prefetch_message(struct call *c, const struct route *route) {
+    return engine_prefetch(c->service->engine, &c->id, 1,
+                           route->action == ACTION_OPERATE ? PREFETCH_ALL : PREFETCH_VIEW);
+}
+
 static void dispatch_management(struct call *c) {
     if (management_authenticate(c->api, c->connection, c->request, c->credentials, &c->reply,
                                 &c->principal) &&
@@ -287,7 +295,8 @@ static void dispatch_management(struct call *c) {
 
 void call_dispatch(struct call *c) {
     c->api->errors.count = 0;
-    const struct route *route = find_route(c);
+    bool has_message = false;
+    const struct route *route = find_route(c, &has_message);
     if (route == NULL && c->is_management)
         dispatch_management(c);
     if (route == NULL || !call_require_route(c, route))
@@ -298,7 +307,7 @@ void call_dispatch(struct call *c) {
         return;
     if (!set_clock(c))
         return;
-    c->comes_again = must_come_again(c, route);
+    c->comes_again = must_come_again(c, route) || (has_message && !prefetch_message(c, route));
     if (!c->comes_again)
         route->handle(c);
 }

@@ -9,6 +9,7 @@
 #include "api/route.h"
 
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 #include "service/http_call.h"
 
 #include <stdlib.h>
@@ -23,18 +24,28 @@ struct caller {
     struct buf credentials;
     struct redrive_check redrive_check;
     struct asked asked; /* what is answered later */
+    bool awaits_prefetch;
+    struct loop_timer retry;
 };
+
+static void on_retry(struct loop_timer *t) {
+    struct caller *caller = (struct caller *)(void *)((char *)t - offsetof(struct caller, retry));
+    caller->awaits_prefetch = false;
+    connection_go_on(caller->http.connection);
+}
 
 static void *opened(void *self, struct connection *k) {
     struct caller *caller = mem_alloc(sizeof *caller);
     caller->api = self;
     http_call_init(&caller->http, caller->api->service, k);
     buf_init(&caller->credentials, LIMIT_HEAD);
+    loop_timer_init(caller->api->service->loop, &caller->retry, on_retry);
     return caller;
 }
 
 static void closed(void *user) {
     struct caller *caller = user;
+    loop_timer_close(&caller->retry);
     http_call_release(&caller->http);
     buf_release(&caller->credentials);
     free(caller);
@@ -44,6 +55,10 @@ static void closed(void *user) {
 static bool is_ready(void *user) {
     struct caller *caller = user;
     struct service *s = caller->api->service;
+    if (caller->awaits_prefetch) {
+        loop_timer_start(&caller->retry, PREFETCH_RETRY_MS);
+        return false;
+    }
     if (!service_is_behind(s))
         return true;
     service_wait(s, &caller->http.commit);
@@ -165,7 +180,10 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
         reading_begin(caller->api, caller->http.connection, r, on_read))
         return OUTCOME_LATER;
     struct call call = {.request = r, .reply = *reply};
+    const struct engine *e = caller->api->service->engine;
+    const uint64_t misses = engine_prefetch_misses(e);
     enum outcome outcome = dispatch(caller, &call);
+    caller->awaits_prefetch = outcome == OUTCOME_AGAIN && engine_prefetch_misses(e) != misses;
     *reply = call.reply;
     api_trim(caller->api);
     return outcome;

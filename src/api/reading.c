@@ -106,6 +106,13 @@ void reading_come_again(struct reading *r) {
     loop_aside(r->api->service->loop, &r->aside);
 }
 
+void call_release_body(struct call *c, struct json *json) {
+    if (c->comes_again && c->reading != NULL)
+        c->reading->json = json;
+    else
+        json_free(json);
+}
+
 void reading_free(struct reading *r) {
     json_free(r->json);
     enqueue_body_release(&r->enqueue);

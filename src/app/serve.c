@@ -25,6 +25,7 @@
 #include "engine/storage/memory.h"
 #include "engine/upkeep.h"
 #include "history/history.h"
+#include "log/log_prefetch.h"
 #include "net/conn.h"
 #include "net/loop.h"
 #include "net/tls.h"
@@ -41,6 +42,7 @@
 #include <string.h>
 #include <sys/param.h>
 #include <sys/random.h>
+#include <time.h>
 #include <unistd.h>
 
 #define BEGIN_ROOM (64 * 1024)
@@ -129,6 +131,7 @@ static void on_serving_turn(struct serve *v) {
     if (engine_clean(v->service.engine))
         loop_again(v->service.loop);
     commits_turn(&v->commits, v->service.draining, v->service.is_streamed);
+    log_prefetch_turn(v->service.log, loop_now(v->service.loop));
     v->service.is_streamed = false;
     v->service.has_now = v->service.is_time_reset = false;
 }
@@ -349,9 +352,31 @@ static void on_disconnect(void *consumers, const char *peer) {
     consumers_note_disconnect(consumers, peer);
 }
 
+static void wake_loop(void *loop) {
+    loop_wake(loop);
+}
+
+static int64_t thread_cpu_time_us(void *ctx) {
+    (void)ctx;
+    struct timespec t;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
+}
+
+/* With the test clock, everything that is due must finish within the request that sets the time. */
+static void start_prefetch(struct service *s) {
+    const struct prefetch_config config = {.is_cached = log_io_posix_is_cached,
+                                           .cpu_time_us = thread_cpu_time_us,
+                                           .wake = wake_loop,
+                                           .ctx = s->loop};
+    if (!s->test_clock)
+        log_prefetch_start(s->log, &config);
+}
+
 /* All that is there was read: this server goes on with it. */
 static bool begin_serving(struct serve *v) {
     engine_attach(v->service.engine, v->service.log);
+    start_prefetch(&v->service);
     workers_init(&v->service.workers, v->service.engine);
     if (!has_large_segments(v))
         return false;

@@ -3,6 +3,7 @@
 #include "engine/engine_int.h"
 #include "engine/leader_audit.h"
 #include "engine/masking.h"
+#include "engine/storage/prefetch_int.h"
 #include "log/record_fields.h"
 #include "model/mask.h"
 
@@ -121,6 +122,17 @@ bool read_audit_entry(struct engine *e, uint64_t number, struct audit_entry *ret
     return is_intact;
 }
 
+static bool prefetch_entry(struct engine *e, uint64_t number, bool newest_first) {
+    const struct audit_place *p = audit_at(&e->st, number);
+    if (log_prefetch(e->log, p->position, p->bytes))
+        return true;
+    for (size_t n = 1;
+         prefetch_reaches(e, n) && (p = audit_at(&e->st, newest_first ? number - n : number + n));
+         n++)
+        (void)log_prefetch(e->log, p->position, p->bytes);
+    return false;
+}
+
 void engine_audit(struct engine *e, const struct audit_query *query,
                   void (*f)(void *ctx, const struct audit_entry *entry), void *ctx,
                   uint64_t *ret_next) {
@@ -132,7 +144,8 @@ void engine_audit(struct engine *e, const struct audit_query *query,
         at = query->before && query->before < end ? query->before - 1 : end - 1;
     size_t found = 0, looked = 0;
     uint64_t last = 0;
-    while (at >= a->first && at < end && found < query->limit && looked < LIMIT_AUDIT_WALK) {
+    while (at >= a->first && at < end && found < query->limit && looked < LIMIT_AUDIT_WALK &&
+           prefetch_entry(e, at, query->newest_first)) {
         struct audit_entry entry;
         (void)read_audit_entry(e, at, &entry);
         if (is_wanted(query, &entry)) {

@@ -1,6 +1,7 @@
 #include "engine/backlog.h"
 
 #include "engine/dead_letters/copies.h"
+#include "engine/storage/prefetch_int.h"
 
 #define RESUME_DELAY_MS 1000 /* after the last step of a request, or a refused write */
 
@@ -69,8 +70,11 @@ static enum err update_some(struct engine *e, const struct queue *q, const struc
         size_t n = 0;
         struct list list = {.state = -1, .limit = 1, .passed = u->passed};
         u->is_done = engine_list_some(e, span_of(q->name, q->name_bytes), &list, &id, &n) && n == 0;
-        enum err err =
-            n > 0 ? update_message(e, slot_at(&e->st, slot_find(&e->st, id)), policy) : OK;
+        const struct slot *s = n > 0 ? slot_at(&e->st, slot_find(&e->st, id)) : NULL;
+        if (s && s->state == STATE_PENDING && policy->ttl_ms != u->ttl_ms &&
+            !message_prefetch_in_order(e, s, PREFETCH_RECORD))
+            break;
+        enum err err = s ? update_message(e, s, policy) : OK;
         if (err != OK)
             return err;
         u->passed = list.passed;

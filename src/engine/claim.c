@@ -7,10 +7,12 @@
 #include "base/mem.h"
 #include "engine/state/pause_bypass.h"
 #include "engine/storage/damage_int.h"
+#include "engine/storage/prefetch_int.h"
 #include "log/log_damage.h"
 
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* Of what one claim gives, with headers and all: they may be many times the payloads. */
 #define RECORDS_MOST ((size_t)2 * LIMIT_REPLY)
@@ -330,6 +332,57 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     rate_plan(e, q, now);
     (void)relieve(e, now); /* what died on the way may have filled another queue */
     return OK;
+}
+
+/* Predicts the order of claims without changing the state. It ignores the shares of lower lanes and priorities. */
+struct forecast {
+    const struct queue *queue;
+    const struct claim *claim;
+    uint32_t heads[LANE_COUNT];
+};
+
+static uint32_t forecast_next(const struct engine_state *st, struct forecast *f, uint32_t last) {
+    const struct slot *s = slot_at(st, last);
+    uint32_t next = f->claim->is_one_per_key ? 0 : line_next(st, last);
+    if (next || f->claim->lock || f->queue->paused_at)
+        return next;
+    if (f->queue->effective.base.order == ORDER_BATCH) {
+        const struct line *l = line_of(st, s);
+        return l && l->has_turn && l->turn_behind
+                   ? line_place_at(st, st->lines[l->turn_behind].first)->slot
+                   : 0;
+    }
+    const uint32_t i = set_after(st, f->queue, SET_READY, slot_line(s), slot_arrival(st, s));
+    f->heads[slot_lane(s)] = i && slot_lane(slot_at(st, i)) == slot_lane(s) ? i : 0;
+    for (enum lane lane = 0; lane < LANE_COUNT && (lane <= LANE_RETRY || !next); lane++)
+        next = nearer(st, next, f->heads[lane]);
+    return next;
+}
+
+size_t engine_prefetch_claim(struct engine *e, int64_t now, struct span queue,
+                             const struct claim *claim) {
+    const struct engine_state *st = &e->st;
+    struct queue *q = queue_in_use(st, queue);
+    if (!q || (claim->lock ? !engine_key_is_held(e, now, claim->lock) : q->ready == 0))
+        return claim->count;
+    uint32_t i = first_ready(e, q, now, claim->lock, 0);
+    if (!i || slot_position(slot_at(st, i)) >= log_prefetch_horizon(e->log))
+        return claim->count; /* the consumers keep up */
+    struct forecast f = {.queue = q, .claim = claim};
+    for (enum lane lane = 0; lane < LANE_COUNT; lane++)
+        f.heads[lane] = first_of(st, q, lane, false);
+    const size_t count = limits_allow(q, now, breaker_allows(q, claim->count));
+    const size_t bytes_max =
+        MIN(claim->bytes_max, claim->record_bytes_max ? claim->record_bytes_max : RECORDS_MOST);
+    size_t cached = 0;
+    for (size_t bytes = 0; message_prefetch(e, slot_at(st, i), PREFETCH_ALL);) {
+        bytes += slot_at(st, i)->payload_bytes;
+        if (++cached >= count || bytes >= bytes_max || !(i = forecast_next(st, &f, i)))
+            return claim->count;
+    }
+    for (size_t n = 1; prefetch_reaches(e, n) && (i = forecast_next(st, &f, i)); n++)
+        (void)message_prefetch(e, slot_at(st, i), PREFETCH_ALL);
+    return cached;
 }
 
 struct claim_info engine_claim_info(const struct engine *e, uint64_t id) {

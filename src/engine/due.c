@@ -22,6 +22,7 @@
 #include "engine/records/types.h"
 #include "engine/state/retention_hold.h"
 #include "engine/storage/damage_int.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -62,14 +63,16 @@ static int64_t lease_ends_at(const struct engine *e, const struct slot *s) {
     return ends_at + e->away_ms > soonest ? ends_at + e->away_ms : soonest;
 }
 
+static bool moves_expired(const struct queue *q) {
+    return q->effective.texts.target.n > 0 || dead_topic_takes(&q->effective, REASON_EXPIRED);
+}
+
 /* An expired message that should move to another queue waits for room instead of becoming a dead letter
  * here: its queue may only be a delay. */
 static bool must_wait_to_move(const struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
-    bool has_target =
-        q->effective.texts.target.n > 0 || dead_topic_takes(&q->effective, REASON_EXPIRED);
     size_t bytes = slot_record_bytes(s) + slot_extra(&e->st, s)->history_bytes;
-    return has_target && !e->is_lossless &&
+    return moves_expired(q) && !e->is_lossless &&
            !space_allows_move(e, bytes + LOG_DEATH_ROOM + LIMIT_DETAIL, 0);
 }
 
@@ -123,7 +126,16 @@ static bool postpone_if_held(struct engine *e, uint32_t i, int64_t now) {
     return true;
 }
 
-/* False when it has to wait for room. */
+/* The parts that the end of a lease or of a time to live reads. */
+static enum prefetch_parts parts_due(const struct engine *e, const struct slot *s) {
+    if ((s->state != STATE_PENDING && s->state != STATE_PROCESSING) || slot_is_outbound(&e->st, s))
+        return PREFETCH_NONE;
+    if (moves_expired(queue_at(&e->st, s->queue)))
+        return PREFETCH_ALL;
+    return slot_extra(&e->st, s)->history ? PREFETCH_VIEW : PREFETCH_NONE;
+}
+
+/* False when it has to wait for room. The timer of an uncached message stays first, so that messages expire in order. */
 static bool message_due(struct engine *e, uint32_t i, int64_t now) {
     struct slot *s = slot_at(&e->st, i);
     const struct extra *x = slot_extra(&e->st, s);
@@ -162,6 +174,8 @@ static bool message_due(struct engine *e, uint32_t i, int64_t now) {
     }
     if (!has_room(e, LOG_DEATH_ROOM))
         return false;
+    if (!message_prefetch_in_order(e, s, parts_due(e, s)))
+        return true;
     if (s->state == STATE_PENDING && must_wait_to_move(e, s)) {
         timers_set(&e->st.timers, i, now + FULL_DISK_PAUSE_MS);
     } else if (s->state == STATE_PENDING) {
@@ -313,7 +327,9 @@ static int64_t run_timers(struct engine *e, int64_t now) {
         e->first_tick_at = now;
     retention_record_starts(e, now);
     bool has_suspects = !is_disk_behind(e) && damage_step(e, now);
-    while ((first = timers_first(&st->timers)) && first->at <= now) {
+    const uint64_t misses = log_prefetch_misses(e->log);
+    while ((first = timers_first(&st->timers)) && first->at <= now &&
+           log_prefetch_misses(e->log) == misses) {
         if (budget == 0)
             return now;
         if (is_disk_behind(e))
@@ -332,6 +348,8 @@ static int64_t run_timers(struct engine *e, int64_t now) {
         done += (uint32_t)((log_end(e->log) - end) / BYTES_A_MESSAGE);
         done +=
             (uint32_t)((e->routed.rule_steps - rule_steps) * LIMIT_TICK_MESSAGES / RULE_STEPS_MAX);
+        if (owner & TIMER_OF_JOB && log_budget_is_spent(e->log))
+            done = budget;
         budget -= done < budget ? done : budget;
     }
     int64_t keys_at = topic_keys_expire(e, now), forward_at = forward_step(e, now);
@@ -345,6 +363,8 @@ static int64_t run_timers(struct engine *e, int64_t now) {
     if (!is_rerouted)
         return now + BEHIND_PAUSE_MS;
     first = timers_first(&st->timers);
+    if (first && first->at <= now && log_prefetch_misses(e->log) != misses)
+        return MIN(at, now + PREFETCH_RETRY_MS);
     return first && first->at < at ? first->at : at;
 }
 

@@ -480,10 +480,9 @@ struct walk {
     uint64_t scanned, scanned_max; /* results of the query's scan; a max of 0 is no limit */
     uint64_t unjudged;             /* looked at, and the filter cannot tell: no match */
     size_t read_bytes;
+    /* Prefetches the parts of a letter that the callback of letters_walk reads, with the same ctx. NULL if it reads none. */
+    bool (*prefetch)(void *ctx, const struct slot *s);
 };
-/* Whether a message that waits is one that the filter of FILTER_WAITING means; what that costs is counted
- * in the walk. */
-bool waiting_matches(struct engine *e, struct walk *w, const struct slot *s);
 /* Calls f for each letter that matches, in order, until it says false or the work is used up.
  * *ret_next is where to go on. True when nothing is left. f must not change the state, nor walk. */
 bool letters_walk(struct engine *e, struct walk *w,

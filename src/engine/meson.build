@@ -160,6 +160,7 @@ core_sources += files(
   'storage/evacuation.c',
   'storage/lineage.c',
   'storage/memory.c',
+  'storage/prefetch.c',
   'storage/salvage_replay.c',
   'storage/salvage_write.c',
   'storage/shared_payloads.c',

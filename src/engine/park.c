@@ -5,6 +5,7 @@
 #include "engine/park.h"
 
 #include "engine/records/types.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <assert.h>
 
@@ -61,6 +62,8 @@ static void hold_some(struct engine *e, struct queue *q, struct park_work *work)
         n = list_waiting(e, q, q->hand->reached, ids, SOME_IDS);
         for (size_t k = 0; k < n && work->moves > 0 && work->reads > 0; k++) {
             uint32_t i = slot_find(&e->st, ids[k]);
+            if (!message_prefetch_in_order(e, slot_at(&e->st, i), PREFETCH_RECORD))
+                return;
             q->hand->reached = slot_arrival(&e->st, slot_at(&e->st, i));
             work->reads -= !slot_at(&e->st, i)->by_hand;
             work->moves--;

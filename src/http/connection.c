@@ -416,8 +416,8 @@ static bool is_get_or_head(struct span in) {
 }
 
 /* True when reading must wait for the handler. */
-static bool is_stalled(struct connection *k, struct span in) {
-    if (is_get_or_head(in) || k->server->handler->is_ready(k->user))
+static bool is_stalled(struct connection *k) {
+    if (k->server->handler->is_ready(k->user))
         return false;
     k->phase = PHASE_STALLED;
     conn_pause(k->conn);
@@ -436,7 +436,7 @@ static void connection_run(struct connection *k) {
                 close_after_flush(k, CLOSE_PEER);
             return;
         }
-        if (is_stalled(k, in))
+        if (!is_get_or_head(in) && is_stalled(k))
             return;
 
         struct request request;
@@ -444,7 +444,8 @@ static void connection_run(struct connection *k) {
         switch (request_parse(k->parser, in, &request, &failure)) {
         case PARSED_WHOLE:
             if (!answer(k, &request)) {
-                conn_resume(k->conn);
+                if (!is_stalled(k))
+                    conn_resume(k->conn);
                 return;
             }
             break;

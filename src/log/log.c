@@ -27,6 +27,7 @@
 #include "base/clock.h"
 #include "base/le.h"
 #include "base/mem.h"
+#include "log/log_prefetch.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -599,6 +600,7 @@ struct log_stats log_stats(const struct log *log) {
 void log_free(struct log *log) {
     if (!log)
         return;
+    log_prefetch_stop(log);
     for (size_t i = 0; i < log->segments.count; i++)
         if (log->segments.items[i].handle >= 0) /* else opening failed before it */
             log->io->close(log->io_ctx, log->segments.items[i].handle);

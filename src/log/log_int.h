@@ -126,6 +126,7 @@ struct log {
     struct verified *verified; /* log_read.c, or NULL */
     struct log_stats stats;
     struct log_health health;
+    struct prefetcher *prefetcher; /* log_prefetch.c, or NULL */
 
     /* handed over with a batch: written by the loop thread before, by the log thread while it is
      * out */
@@ -185,6 +186,8 @@ static inline bool log_is_bulk(const struct log *log) {
 void log_segment_name(char out[static LOG_NAME_BYTES], uint64_t number);
 /* Returns a handle, or -errno. */
 int log_segment_open(const struct log_io *io, void *io_ctx, uint64_t number);
+/* The loop thread's handle for a durable position. */
+int log_segment_handle(const struct log *log, uint64_t position);
 void log_spare_name(char out[static LOG_NAME_BYTES], uint64_t serial);
 void segments_add(struct segments *s, uint64_t number, int handle);
 

@@ -1,6 +1,7 @@
 #include "log/log_io.h"
 
 #include "base/mem.h"
+#include "log/log_prefetch.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -10,8 +11,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 /* A write's size determines the size of the page cache folios that it creates. The kernel marks, scans and
@@ -123,6 +126,19 @@ static int posix_read(void *ctx, int handle, int64_t offset, void *p, size_t n) 
         done += (size_t)got;
     }
     return 0;
+}
+
+bool log_io_posix_is_cached(void *io_ctx, int handle, int64_t offset, size_t n) {
+    (void)io_ctx;
+    uint8_t scratch[32 * 1024];
+    for (size_t done = 0; done < n;) {
+        const struct iovec piece = {scratch, MIN(n - done, sizeof scratch)};
+        ssize_t got = preadv2(handle, &piece, 1, offset + (int64_t)done, RWF_NOWAIT);
+        if (got <= 0)
+            return got < 0 && errno != EAGAIN;
+        done += (size_t)got;
+    }
+    return true;
 }
 
 static int posix_read_direct(void *ctx, int handle, int64_t offset, void *p, size_t n) {

@@ -39,11 +39,12 @@ static const uint8_t *in_memory(const struct chunk_list *list, uint64_t position
     return NULL;
 }
 
-static const struct segment *segment_find(const struct log *log, uint64_t number) {
+int log_segment_handle(const struct log *log, uint64_t position) {
+    const uint64_t number = segment_of(log, position);
     assert(log->segments.count > 0 && number >= log->segments.items[0].number);
     size_t i = (size_t)(number - log->segments.items[0].number);
     assert(i < log->segments.count && log->segments.items[i].number == number);
-    return &log->segments.items[i];
+    return log->segments.items[i].handle;
 }
 
 /* Copies from memory what is not yet on disk, or since a moment ago; false when it has to be read there.
@@ -65,8 +66,8 @@ static bool read_memory(const struct log *log, uint64_t position, uint8_t *p, si
 
 /* These two return 0 or -errno. */
 static int read_bytes(const struct log *log, uint64_t position, uint8_t *p, size_t bytes) {
-    const struct segment *s = segment_find(log, segment_of(log, position));
-    int e = log->io->read(log->io_ctx, s->handle, (int64_t)offset_of(log, position), p, bytes);
+    const int handle = log_segment_handle(log, position);
+    int e = log->io->read(log->io_ctx, handle, (int64_t)offset_of(log, position), p, bytes);
     return MIN(e, 0);
 }
 

@@ -15,6 +15,7 @@ core_sources += files(
   'log_io.c',
   'log_open.c',
   'log_part.c',
+  'log_prefetch.c',
   'log_pressure.c',
   'log_read.c',
   'log_removed.c',

@@ -1,6 +1,7 @@
 #include "pubsub/data.h"
 
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 #include "pubsub/deliveries.h"
 #include "service/consumers/long_poll.h"
 
@@ -98,11 +99,13 @@ void pubsub_pull(struct rpc *c) {
     uint64_t ids[LIMIT_BATCH];
     size_t n = 0;
     enum err e = deliveries_refusal(&s);
-    if (e == OK)
+    const bool may_wait = !r->return_immediately && !service->draining;
+    if (e == OK &&
+        (!may_wait || engine_prefetch_claim(service->engine, c->now, queue, &claim) == claim.count))
         e = consumers_fetch(service->consumers, queue, &claim, NULL, ids, &n);
     if (e != OK)
         deliveries_fail(c, queue, e);
-    else if (n > 0 || r->return_immediately || service->draining)
+    else if (n > 0 || !may_wait)
         reply(c, &s, ids, n);
     else
         wait_for_messages(c, queue, &claim);

@@ -10,6 +10,7 @@
 #include "wire/sqs/sign.h"
 
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 #include "net/loop.h"
 #include "service/consumers/long_poll.h"
 
@@ -399,6 +400,8 @@ void receive_message(struct call *c) {
         consumers_serve_queue(c->service->consumers, c->queue_name);
         view_again(c);
     }
-    if (!repeat(c, &r) && !take(c, &r) && r.wait_s > 0 && !c->service->draining)
+    c->comes_again =
+        engine_prefetch_claim(c->service->engine, c->now, c->queue_name, &r.claim) < r.claim.count;
+    if (!c->comes_again && !repeat(c, &r) && !take(c, &r) && r.wait_s > 0 && !c->service->draining)
         wait(c, &r);
 }

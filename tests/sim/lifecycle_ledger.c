@@ -1,6 +1,7 @@
 /* Checks the promises of lifecycle_world.h by comparing the messages before and after a step with the clients' actions. */
 #include "sim/lifecycle_world.h"
 
+#include "cold_cache.h"
 #include "engine/engine_int.h"
 #include "engine/masking.h"
 
@@ -330,9 +331,12 @@ static void run_timers(struct world *w) {
     const struct engine_state *st = &w->engine->st;
     for (uint32_t i = 0; w->control == CONTROL_JOB_TOO_FAST && i < st->job_count; i++)
         st->jobs[i]->due_ns = 0;
-    for (int turns = 0; engine_tick(w->engine, w->now) <= w->now; turns++)
+    if (w->is_cold)
+        cold_start(w->log);
+    for (int turns = 0; cold_tick(w->engine, w->log, w->now); turns++)
         if (turns == TURNS_MAX)
             world_fail(w, "L8: the engine is always due");
+    log_prefetch_stop(w->log);
 }
 
 void lifecycle_audit(struct world *w) {

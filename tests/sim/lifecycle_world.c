@@ -2,6 +2,7 @@
 #include "sim/lifecycle_world.h"
 
 #include "base/mem.h"
+#include "cold_cache.h"
 #include "engine/lifecycle/resend.h"
 #include "sim/purge.h"
 
@@ -174,9 +175,12 @@ static void step_replay_or_edit(struct world *w) {
 static uint64_t count_in_dry_run(struct world *w, const struct job_new *job) {
     struct job_plan *plan = NULL;
     struct job_outlook outlook = {0};
+    if (w->is_cold)
+        cold_start(w->log);
     if (engine_job_plan_begin(w->engine, w->now, job, &plan) == OK)
         while (!engine_job_plan_step(w->engine, w->now, plan, &outlook))
-            ;
+            cold_turn(w->log);
+    log_prefetch_stop(w->log);
     engine_job_plan_end(plan);
     return outlook.job.counts.selected;
 }

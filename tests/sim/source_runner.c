@@ -1,6 +1,7 @@
 /* The reader, the senders and the observer of the world of sources, and the checks of what they are given to send. */
 #include "sim/source_world.h"
 
+#include "cold_cache.h"
 #include "engine/engine_int.h"
 #include "engine/sources/cohorts.h"
 #include "engine/sources/sources.h"
@@ -437,9 +438,12 @@ void step_pass_time(struct world *w) {
     engine_source_set_coverage(w->engine, SOURCE_NAME,
                                is_current ? COVERAGE_CURRENT : COVERAGE_BEHIND);
     const size_t unread = count_unread(w);
-    for (int turns = 0; engine_tick(w->engine, w->now) <= w->now; turns++)
+    if (w->is_cold)
+        cold_start(w->log);
+    for (int turns = 0; cold_tick(w->engine, w->log, w->now); turns++)
         if (turns == 1000)
             world_fail(w, "P8: the engine is always due");
+    log_prefetch_stop(w->log);
     if (is_reading(w) && count_unread(w) < unread)
         world_fail(w, "P9: a timer has closed a letter that its consumer has not reached");
 }

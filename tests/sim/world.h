@@ -166,6 +166,7 @@ struct world {
     enum control control;
     bool trace, aborts; /* aborts: what goes wrong ends in abort(), for fuzzers */
     struct report *report;
+    bool is_cold;   /* the worlds lifecycle and sources then use cold_cache.h */
     struct rng rng; /* seeded anew each step, so that leaving one out changes no other */
     int64_t now;
 

@@ -8,6 +8,7 @@
 #include "engine/storage/damage.h"
 #include "log/format.h"
 #include "log/log_damage.h"
+#include "sim/cold_cache.h"
 #include "topology_rig.h"
 
 #include <errno.h>
@@ -108,8 +109,10 @@ static inline bool is_set_aside(const struct rig *r, uint64_t id) {
 }
 
 static inline void settle_down(struct rig *r) {
-    while (engine_tick(r->engine, r->now) <= r->now)
+    cold_start(r->log);
+    while (cold_tick(r->engine, r->log, r->now))
         rig_commit(r);
+    log_prefetch_stop(r->log);
     rig_commit(r);
 }
 

@@ -80,6 +80,7 @@ unit_tests = [
   'log_damage',
   'log_grow',
   'log_line',
+  'prefetch',
   'log_part',
   'log_pressure',
   'log_removed',

@@ -4,6 +4,7 @@
 #include "api/parameters.h"
 #include "api/view.h"
 
+#include "engine/storage/prefetch.h"
 #include "model/fingerprint/fingerprint.h"
 
 #include <inttypes.h>
@@ -97,6 +98,16 @@ static void put_line(void *ctx, const struct audit_entry *entry) {
     buf_add_byte(out, '\n');
 }
 
+/* The engine stops at an uncached entry. The partial reply is then discarded. */
+static void list_entries(struct call *c, const struct audit_query *query,
+                         void (*f)(void *ctx, const struct audit_entry *entry), void *ctx,
+                         uint64_t *ret_next) {
+    struct engine *e = call_engine(c);
+    const uint64_t misses = engine_prefetch_misses(e);
+    engine_audit(e, query, f, ctx, ret_next);
+    c->comes_again = engine_prefetch_misses(e) != misses;
+}
+
 static void reply_object(struct call *c, const struct audit_query *query) {
     struct page page = {0};
     struct json_writer *w = &page.w;
@@ -105,7 +116,7 @@ static void reply_object(struct call *c, const struct audit_query *query) {
     json_begin(w, '{');
     json_name(w, "entries");
     json_begin(w, '[');
-    engine_audit(call_engine(c), query, put_item, &page, &next);
+    list_entries(c, query, put_item, &page, &next);
     json_end(w, ']');
     view_number(w, "count", page.count);
     view_number_or_null(w, "next", next);
@@ -122,7 +133,7 @@ void handle_audit(struct call *c) {
     }
     c->reply.content_type = "application/x-ndjson";
     uint64_t next; /* a line has no room for it */
-    engine_audit(call_engine(c), &query, put_line, c->reply.body, &next);
+    list_entries(c, &query, put_line, c->reply.body, &next);
     if (next != 0)
         reply_header(&c->reply, "Nixie-Next", "%" PRIu64, next);
 }

@@ -21,6 +21,7 @@
 #include "engine/sources/sources.h"
 #include "engine/storage/damage.h"
 #include "engine/storage/memory.h"
+#include "engine/storage/prefetch.h"
 #include "log/log_damage.h"
 #include "model/doctor/doctor.h"
 #include "model/doctor/doctor_damage.h"
@@ -229,6 +230,8 @@ static bool look_at_keys(struct round *d, struct span name) {
     engine_letters(d->engine, d->now, &query, ids, &page);
     for (size_t i = 0; i < page.n && d->key_bytes < KEYS_READ_MAX; i++) {
         struct message_view m;
+        if (!engine_prefetch_next(d->engine, ids + i, page.n - i, PREFETCH_VIEW))
+            return false;
         if (engine_message_in_parts(d->engine, name, ids[i], &m, NULL) != OK)
             continue;
         d->key_bytes += m.payload.n + m.headers.n;
@@ -246,7 +249,8 @@ static bool read_oldest(struct round *d, struct span name, enum state state, siz
     uint64_t id;
     size_t n = 0;
     if (*bytes_read >= KEYS_READ_MAX || !engine_list_some(d->engine, name, &first, &id, &n) ||
-        n == 0 || engine_message_in_parts(d->engine, name, id, ret, NULL) != OK)
+        n == 0 || !engine_prefetch(d->engine, &id, 1, PREFETCH_VIEW) ||
+        engine_message_in_parts(d->engine, name, id, ret, NULL) != OK)
         return false;
     *bytes_read += ret->payload.n + ret->headers.n;
     return true;
@@ -539,6 +543,27 @@ static void end_findings(struct round *d) {
     json_end(w, '}');
 }
 
+/* False if a sample is being prefetched. The queue's findings are then withdrawn. */
+static bool check_next_queue(struct round *d) {
+    const uint64_t misses = engine_prefetch_misses(d->engine);
+    const struct json_writer w = d->w;
+    const size_t length = w.out->n, findings = d->findings;
+    const size_t key_bytes = d->key_bytes, sample_bytes = d->sample_bytes,
+                 mask_bytes = d->mask_bytes;
+    check_patient(d, &d->patients[d->checked]);
+    if (engine_prefetch_misses(d->engine) == misses) {
+        d->checked++;
+        return true;
+    }
+    d->w = w;
+    w.out->n = length;
+    d->findings = findings;
+    d->key_bytes = key_bytes;
+    d->sample_bytes = sample_bytes;
+    d->mask_bytes = mask_bytes;
+    return false;
+}
+
 static bool go_on(struct work *w) {
     struct round *d = (struct round *)w;
     const int64_t end = clock_monotonic_us() + STEP_US;
@@ -549,8 +574,8 @@ static bool go_on(struct work *w) {
             return false;
         if (d->seeks_sharers)
             find_sharers(d);
-        else
-            check_patient(d, &d->patients[d->checked++]);
+        else if (!check_next_queue(d))
+            return false;
     }
     end_findings(d);
     return true;

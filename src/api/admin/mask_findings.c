@@ -3,6 +3,7 @@
 #include "engine/masking.h"
 #include "engine/messages.h"
 #include "engine/queues.h"
+#include "engine/storage/prefetch.h"
 
 enum {
     QUEUE_BYTES_MAX = 1024 * 1024,
@@ -67,7 +68,9 @@ void mask_findings(struct engine *e, struct span queue, size_t *work_bytes, doct
         engine_list(e, queue,
                     &(struct list){.state = STATE_DEAD, .with_moved = true, .limit = MESSAGES_MAX},
                     ids, &count);
-    for (size_t i = 0; i < count && s.unmatched > 0 && s.bytes < QUEUE_BYTES_MAX; i++)
+    for (size_t i = 0; i < count && s.unmatched > 0 && s.bytes < QUEUE_BYTES_MAX &&
+                       engine_prefetch_next(e, ids + i, count - i, PREFETCH_VIEW);
+         i++)
         examine(e, queue, ids[i], &s);
     if (s.messages > 0 && s.unmatched > 0)
         report(&s, queue, found, ctx);

@@ -8,12 +8,13 @@
 
 #include "base/mem.h"
 #include "engine/sources/kept.h"
+#include "engine/storage/prefetch.h"
 #include "model/export_cursor.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-enum { STEP_BYTES = 256 * 1024, PAGE_BYTES = 4 * 1024 * 1024 };
+enum { PAGE_BYTES = 4 * 1024 * 1024 };
 
 /* The input for a page's last line. Holds no pointers, so a copy can go to another thread. */
 struct trailer {
@@ -95,12 +96,13 @@ static void write_letter(struct export_page *p, uint64_t id) {
 /* This and the next function return true when the page is complete. */
 static bool write_dead(struct export_page *p) {
     const struct letter_page *page = &p->search.page;
-    const struct buf *body = p->work.reply.body;
-    p->is_found = p->is_found || engine_letters_some(p->work.api->service->engine, &p->search);
+    struct engine *e = p->work.api->service->engine;
+    p->is_found = p->is_found || engine_letters_some(e, &p->search);
     if (!p->is_found)
         return false;
-    for (size_t end = body->n + STEP_BYTES; p->next < page->n;) {
-        if (body->n >= end)
+    for (const size_t first = p->next; p->next < page->n;) {
+        if ((p->next > first && engine_budget_is_spent(e)) ||
+            !engine_prefetch_next(e, p->ids + p->next, page->n - p->next, PREFETCH_VIEW))
             return false;
         write_letter(p, p->ids[p->next++]);
     }
@@ -113,11 +115,13 @@ static bool write_dead(struct export_page *p) {
 static bool write_sent(struct export_page *p) {
     struct engine *e = p->work.api->service->engine;
     struct trailer *t = &p->trailer;
-    for (size_t end = p->work.reply.body->n + STEP_BYTES; p->work.reply.body->n < end;) {
+    do {
         struct sent_walk walk = {.cursor = t->cursor.after_seq};
         struct message_view m;
         uint64_t id;
         size_t count = engine_sent_some(e, p->search.query.queue, &walk, &id, 1);
+        if (!engine_prefetch(e, &id, count, PREFETCH_VIEW))
+            return false;
         t->cursor.after_seq = walk.cursor;
         t->is_last = walk.is_done;
         if (count == 0)
@@ -127,7 +131,7 @@ static bool write_sent(struct export_page *p) {
         m.dead_seq = t->cursor.count + 1; /* it has none, and an import orders by it */
         if (write_line(p, &m) || walk.is_done)
             return true;
-    }
+    } while (!engine_budget_is_spent(e));
     return false;
 }
 

@@ -120,10 +120,7 @@ static void plan_or_start(struct call *c, struct job_body *b, struct json **json
 static void finish_new(struct call *c, struct job_body *b, struct json *json) {
     plan_or_start(c, b, &json);
     job_body_release(b);
-    if (c->comes_again && c->reading != NULL)
-        c->reading->json = json;
-    else
-        json_free(json);
+    call_release_body(c, json);
 }
 
 static void handle_new(struct call *c, enum job_kind kind) {

@@ -10,13 +10,11 @@
 
 #include "api/messages/preview.h"
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-
-enum { STEP_BYTES = 256 * 1024 }; /* written in a turn, or one letter */
-enum { STEP_PREVIEWS = 16 };
 
 /* -- finding --------------------------------------------------------------------------------- */
 
@@ -99,8 +97,7 @@ struct page {
     struct filter *filter;
     struct kept queue;
     struct letter_page found;
-    size_t at, count;       /* of the ids: looked at; written */
-    unsigned step_previews; /* truncated in this step: they cost more to read than to write */
+    size_t at, count; /* of the ids: looked at; written */
     uint64_t ids[LIMIT_BATCH];
 };
 
@@ -111,8 +108,6 @@ static void put_next(struct page *p) {
     unsigned flags = p->flags;
     enum err e =
         preview_message(api, (struct span){0}, p->ids[p->at++], p->preview_bytes, &flags, &m);
-    if (e == OK && (flags & VIEW_TRUNCATED) != 0)
-        p->step_previews++;
     struct span permitted = work_queues(&p->work);
     if (e != OK || !m.is_letter ||
         !(queue_patterns_match(permitted, m.queue) ||
@@ -153,9 +148,10 @@ static bool write_page(struct work *work) {
         json_begin(w, '[');
         p->has_begun = true;
     }
-    p->step_previews = 0;
-    for (size_t end = w->out->n + STEP_BYTES; p->at < p->found.n; put_next(p)) {
-        if (w->out->n >= end || p->step_previews >= STEP_PREVIEWS)
+    struct engine *e = work->api->service->engine;
+    for (const size_t first = p->at; p->at < p->found.n; put_next(p)) {
+        if ((p->at > first && engine_budget_is_spent(e)) ||
+            !engine_prefetch_next(e, p->ids + p->at, p->found.n - p->at, PREFETCH_VIEW))
             return false;
     }
     json_end(w, ']');

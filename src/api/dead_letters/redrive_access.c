@@ -2,6 +2,7 @@
 
 #include "api/access.h"
 #include "engine/masking.h"
+#include "engine/storage/prefetch.h"
 
 enum { STEP_MESSAGES = 100 };
 
@@ -64,8 +65,13 @@ bool call_require_job(struct call *c, struct job_new *job) {
     uint64_t ids[STEP_MESSAGES];
     size_t count = 0;
     check->letters.limit = STEP_MESSAGES;
-    bool is_last = engine_list_some(call_engine(c), job->queue, &check->letters, ids, &count) &&
-                   count < STEP_MESSAGES;
+    struct list rest = check->letters;
+    bool is_last =
+        engine_list_some(call_engine(c), job->queue, &rest, ids, &count) && count < STEP_MESSAGES;
+    c->comes_again = !engine_prefetch(call_engine(c), ids, count, PREFETCH_VIEW);
+    if (c->comes_again)
+        return false;
+    check->letters = rest;
     for (size_t i = 0; i < count; i++)
         if (!require_destination(c, job->queue, ids[i], job->to, job->home))
             return false;

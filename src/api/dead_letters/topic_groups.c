@@ -5,6 +5,7 @@
 #include "api/work.h"
 #include "base/hash_table.h"
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 
 #include <stdlib.h>
 
@@ -101,7 +102,8 @@ static bool step(struct work *work) {
     struct counting *k = (struct counting *)work;
     struct engine *e = work->api->service->engine;
     k->search.query.permitted = work_queues(work);
-    if (!engine_letters_some(e, &k->search))
+    if ((!k->search.has_page && !engine_letters_some(e, &k->search)) ||
+        !engine_prefetch(e, k->ids, k->search.page.n, PREFETCH_VIEW))
         return false;
     const struct letter_page page = k->search.page;
     for (size_t i = 0; i < page.n; i++)

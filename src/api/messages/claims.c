@@ -1,7 +1,9 @@
 #include "api/messages/claims.h"
 
 #include "api/parts.h"
+#include "api/reading.h"
 #include "api/view.h"
+#include "engine/storage/prefetch.h"
 #include "service/consumers/consumer.h"
 
 #include <assert.h>
@@ -84,8 +86,11 @@ void claim_reply_error(struct reply *r, enum claim_shape shape, enum err e) {
     buf_add_byte(r->body, '}');
 }
 
-void claim_let_others_first(struct call *c) {
+bool claim_prepare(struct call *c, const struct claim *claim) {
     consumers_serve_queue(c->service->consumers, c->queue);
+    c->comes_again =
+        engine_prefetch_claim(c->service->engine, c->now, c->queue, claim) < claim->count;
+    return !c->comes_again;
 }
 
 static uint32_t worker_of(struct call *c, const struct claim *claim) {
@@ -122,9 +127,7 @@ void handle_claim(struct call *c) {
         return;
     struct claim_body body;
     claim_body_read(&body, json, "", &c->api->errors);
-    if (call_is_valid(c)) {
-        claim_let_others_first(c);
+    if (call_is_valid(c) && claim_prepare(c, &body.claim))
         claim_or_wait(c, &body, body.has_count ? CLAIM_MANY : CLAIM_ONE);
-    }
-    json_free(json);
+    call_release_body(c, json);
 }

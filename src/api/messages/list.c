@@ -6,6 +6,7 @@
 #include "api/work.h"
 
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 #include "model/filter/filter.h"
 #include "model/schema/payload.h"
 
@@ -13,12 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    FOUND_AT_ONCE = 10,
-    STEP_MESSAGES = 200, /* written in a turn, or read for the filter, or so many bytes */
-    STEP_BYTES = 256 * 1024,
-    STEP_LOOKS = 5000, /* by the filter */
-};
+enum { FOUND_AT_ONCE = 10 };
 
 struct listing {
     struct work work;
@@ -97,9 +93,33 @@ static bool write_message(struct listing *l, struct span queue, uint64_t id) {
     return true;
 }
 
+/* Evaluates the filter on ids[0]. False if that, or writing the message, has to wait for a prefetch. */
+static bool try_match(struct listing *l, const uint64_t *ids, size_t count, bool *ret_is_match) {
+    struct engine *e = l->work.api->service->engine;
+    const uint64_t misses = engine_prefetch_misses(e);
+    struct message_search search = l->search;
+    const bool is_match = engine_message_matches(e, ids[0], &search);
+    if (engine_prefetch_misses(e) != misses ||
+        (is_match && l->skip == 0 && !engine_prefetch_next(e, ids, count, PREFETCH_VIEW)))
+        return false;
+    l->search = search;
+    *ret_is_match = is_match;
+    return true;
+}
+
+/* Returns to the state `before`, and passes `count` messages from there. */
+static void rewind_list(struct listing *l, struct span queue, struct list before, size_t count) {
+    uint64_t ids[FOUND_AT_ONCE];
+    size_t n = 0;
+    before.limit = count;
+    (void)!engine_list_some(l->work.api->service->engine, queue, &before, ids, &n);
+    before.limit = l->list.limit;
+    l->list = before;
+}
+
 /* Writes it if the filter means it. False when the page is at its end. */
-static bool judge(struct listing *l, struct span queue, uint64_t id) {
-    if (engine_message_matches(l->work.api->service->engine, id, &l->search)) {
+static bool judge(struct listing *l, struct span queue, uint64_t id, bool is_match) {
+    if (is_match) {
         if (l->skip > 0)
             l->skip--;
         else if (!write_message(l, queue, id))
@@ -111,7 +131,8 @@ static bool judge(struct listing *l, struct span queue, uint64_t id) {
     }
     l->last = id;
     /* A cursor cannot carry the rest of an offset, so the page does not end before that is skipped. */
-    return l->list.limit > 0 && (l->skip > 0 || !message_search_is_used_up(&l->search));
+    return l->list.limit > 0 &&
+           (!l->is_search || l->skip > 0 || !message_search_is_used_up(&l->search));
 }
 
 /* Finds the next ones and writes them. False when the page is at its end. */
@@ -121,12 +142,19 @@ static bool write_some(struct listing *l, bool *ret_is_step_over) {
     uint64_t ids[FOUND_AT_ONCE];
     size_t n = 0, limit = list->limit,
            wanted = limit < FOUND_AT_ONCE && !l->is_search ? limit : FOUND_AT_ONCE;
+    const struct list before = *list;
     list->limit = wanted;
     *ret_is_step_over = !engine_list_some(l->work.api->service->engine, queue, list, ids, &n);
     bool is_last = !*ret_is_step_over && n < wanted;
-    list->limit = !l->is_search ? limit - n : limit;
+    list->limit = limit;
     for (size_t i = 0; i < n; i++) {
-        if (l->is_search ? !judge(l, queue, ids[i]) : !write_message(l, queue, ids[i])) {
+        bool is_match;
+        if (!try_match(l, ids + i, n - i, &is_match)) {
+            rewind_list(l, queue, before, i);
+            *ret_is_step_over = true;
+            return true;
+        }
+        if (!judge(l, queue, ids[i], is_match)) {
             if (l->search.needs_batch) {
                 engine_list_ahead(l->work.api->service->engine, queue, list, ids[i], &l->search);
                 *ret_is_step_over = true;
@@ -160,17 +188,9 @@ static bool go_on(struct work *work) {
         json_begin(w, '[');
         l->has_begun = true;
     }
-    /* A preview is short, but its whole payload is read. */
-    const size_t count = l->count + (l->preview_bytes > 0 ? FOUND_AT_ONCE : STEP_MESSAGES),
-                 bytes = l->bytes + STEP_BYTES;
-    const uint64_t looks = l->search.looked_at + STEP_LOOKS,
-                   reads = l->search.reads - l->search.scanned + STEP_MESSAGES,
-                   read_bytes = l->search.read_bytes + LIMIT_WALK_BYTES;
     bool is_step_over = false;
     while (write_some(l, &is_step_over)) {
-        if (is_step_over || l->count >= count || l->bytes >= bytes ||
-            l->search.looked_at >= looks || l->search.reads - l->search.scanned >= reads ||
-            l->search.read_bytes >= read_bytes)
+        if (is_step_over || engine_budget_is_spent(work->api->service->engine))
             return false;
     }
     json_end(w, ']');

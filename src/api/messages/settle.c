@@ -1,5 +1,7 @@
 #include "api/messages/claims.h"
+#include "api/reading.h"
 #include "api/view.h"
+#include "engine/storage/prefetch.h"
 
 static void settle_one(struct call *c, enum settle_action action) {
     struct json *json;
@@ -111,10 +113,20 @@ static void put_results(struct call *c, const struct settle_body *body, const en
     json_end(&w, ']');
 }
 
+/* A success reads nothing. */
+static bool prefetch_failures(struct call *c, const struct settle_body *body) {
+    size_t count = 0;
+    for (size_t i = 0; i < body->count; i++)
+        if (body->items[i].action == SETTLE_FAIL)
+            c->api->ids[count++] = body->items[i].id;
+    c->comes_again = !engine_prefetch(c->service->engine, c->api->ids, count, PREFETCH_VIEW);
+    return !c->comes_again;
+}
+
 static void settle_many(struct call *c, struct settle_body *body) {
     struct api *api = c->api;
-    if (body->has_claim)
-        claim_let_others_first(c);
+    if (!prefetch_failures(c, body) || (body->has_claim && !claim_prepare(c, &body->claim.claim)))
+        return;
     uint8_t retries[LIMIT_BATCH];
     read_retries(c, body, retries);
     if (body->count > 0) {
@@ -139,5 +151,5 @@ void handle_settle(struct call *c) {
     settle_body_read(&c->api->settle, json, &c->api->errors);
     if (call_is_valid(c))
         settle_many(c, &c->api->settle);
-    json_free(json);
+    call_release_body(c, json);
 }

@@ -3,6 +3,7 @@
 #include "engine/dead_letters/error_report.h"
 #include "engine/masking.h"
 #include "engine/routing/unrouted.h"
+#include "engine/storage/prefetch_int.h"
 #include "engine/storage/space.h"
 
 #define STEP_LETTERS 1000
@@ -79,6 +80,8 @@ void deferred_moves_resume(struct engine *e, struct queue *q, int64_t now) {
             break;
         }
         bool is_deferred = is_due(e, q, slot_at(st, i));
+        if (is_deferred && !message_prefetch_in_order(e, slot_at(st, i), PREFETCH_ALL))
+            break;
         if (is_deferred && !try_move(e, q, i, now)) {
             q->deferred_resume_at = now + RETRY_MS;
             break;

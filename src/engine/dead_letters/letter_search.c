@@ -4,6 +4,7 @@
 
 #include "engine/search/match.h"
 #include "engine/search/scan_int.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <assert.h>
 
@@ -206,6 +207,7 @@ bool letters_walk(struct engine *e, struct walk *w,
         if (is_used_up(w))
             return false;
         const struct letter *l = letter_at(&e->st, h->letter);
+        const uint64_t reads = w->reads;
         const enum match match = is_fenced(w, l) ? MATCH_NO
                                  : h->is_sure    ? MATCH_YES
                                                  : letter_match(e, w, l);
@@ -213,11 +215,14 @@ bool letters_walk(struct engine *e, struct walk *w,
             list_batch(e, w, heads, n);
             return false;
         }
+        if (match == MATCH_UNCACHED ||
+            (match == MATCH_YES && w->prefetch && !w->prefetch(ctx, slot_at(&e->st, l->slot))))
+            return false;
         w->looked_at++;
         const bool goes_on = match == MATCH_NO || f(ctx, slot_at(&e->st, l->slot), l);
         *ret_next = h->place;
         n = advance(&e->st, heads, n, oldest_first);
-        if (!goes_on)
+        if (!goes_on || (w->reads > reads && log_budget_is_spent(e->log)))
             return n == 0;
     }
     return true;

@@ -7,6 +7,7 @@
 #include "engine/sources/sources_int.h"
 #include "engine/storage/damage.h"
 #include "engine/storage/damage_int.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <stdio.h>
 
@@ -220,6 +221,8 @@ bool engine_regroup_step(struct engine *e, int64_t now) {
         const struct letter *l = next_letter(&e->st, &e->regroup);
         if (l != NULL) {
             const struct slot *s = slot_at(&e->st, l->slot);
+            if (!message_prefetch_in_order(e, s, PREFETCH_VIEW))
+                return false;
             e->regroup.after = (struct letter_place){l->died_at, l->dead_seq};
             payload_bytes += s->payload_bytes;
             letter_regroup(e, now, s, g->image.rules.task);

@@ -7,6 +7,7 @@
 #include "engine/storage/space.h"
 
 #include "engine/masking.h"
+#include "engine/search/match.h"
 #include "model/fingerprint/fingerprint.h"
 
 #include <assert.h>
@@ -155,10 +156,10 @@ static bool is_plain(const struct engine *e, const struct slot *s) {
            !is_unrouted(s, slot_extra(&e->st, s));
 }
 
-static bool is_meant(struct engine *e, struct waiting_walk *w, const struct slot *s) {
+static enum match match_of(struct engine *e, struct waiting_walk *w, const struct slot *s) {
     if (w->is_for_plain)
-        return is_plain(e, s);
-    return !was_absent_from_plan(e, w, s) && waiting_matches(e, &w->walk, s);
+        return is_plain(e, s) ? MATCH_YES : MATCH_NO;
+    return was_absent_from_plan(e, w, s) ? MATCH_NO : waiting_match(e, &w->walk, s);
 }
 
 /* The next that match, at most `most` of them, into ret_ids. */
@@ -179,9 +180,12 @@ static uint32_t next_waiting(struct engine *e, struct waiting_walk *w, uint64_t 
             w->is_over = arrival > w->fence;
             if (w->is_over)
                 break;
+            const enum match match = match_of(e, w, s);
+            if (match == MATCH_UNCACHED)
+                return n;
             k->looked_at++;
             w->after = arrival;
-            if (is_meant(e, w, s))
+            if (match == MATCH_YES)
                 ret_ids[n++] = ids[i];
         }
         if (w->is_over)
@@ -287,6 +291,8 @@ uint32_t change_waiting(struct engine *e, struct job *j, int64_t now) {
     uint64_t ids[FRAME_MESSAGES] = {0};
     uint32_t max = space_step_size(e, FRAME_MESSAGES, job_bytes(&r));
     uint32_t n = w.is_over ? 0 : next_waiting(e, &w, ids, max);
+    if (!w.is_over && w.walk.looked_at == 0) /* the first message is being prefetched */
+        return 1;
     if (w.is_confirmed && r.counts.selected + n >= j->count_max) {
         n = (uint32_t)(j->count_max - r.counts.selected);
         w.is_over = true;

@@ -5,6 +5,7 @@
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/error_queue.h"
 #include "engine/jobs/pacing.h"
+#include "engine/storage/prefetch_int.h"
 #include "model/dialect/workflow.h"
 
 #include <assert.h>
@@ -72,6 +73,15 @@ static void add_other_job(struct job_outlook *found, uint32_t job) {
         found->other_jobs[found->other_job_count++] = job;
 }
 
+static bool prefetch_letter(void *ctx, const struct slot *s) {
+    const struct job_plan *p = ctx;
+    const enum prefetch_parts parts = p->image.patch.n > 0           ? PREFETCH_ALL
+                                      : p->found.n < JOB_EXAMPLES    ? PREFETCH_VIEW
+                                      : p->image.kind == JOB_REDRIVE ? PREFETCH_RECORD
+                                                                     : PREFETCH_NONE;
+    return message_prefetch_in_order(p->selection.engine, s, parts);
+}
+
 static bool plan_letter(void *ctx, const struct slot *s, const struct letter *l) {
     struct job_plan *p = ctx;
     uint64_t taken = p->image.counts.skipped[SKIP_OTHER_JOB];
@@ -128,6 +138,7 @@ static bool plan_letters(struct engine *e, struct job_plan *p) {
     w->only = r->queue ? queue_by_number(&e->st, r->queue) : NULL;
     bool is_nothing = r->fence == 0 || (r->queue && (!w->only || w->only->dropping));
     p->selection.engine = e;
+    w->prefetch = prefetch_letter;
     walk_begin_step(w);
     bool is_complete = is_nothing || letters_walk(e, w, plan_letter, p, &next);
     keep_versions(p);

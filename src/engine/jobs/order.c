@@ -5,6 +5,7 @@
 #include "engine/jobs/jobs.h"
 #include "engine/jobs/pacing.h"
 #include "engine/jobs/sampler.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <sys/param.h>
 
@@ -63,6 +64,14 @@ static void add_letter(struct loading *loading, const struct slot *s, bool was_r
     if (j->order.sampler)
         sampler_offer(j->order.sampler, ranked(loading, p));
     job_relate_queues(loading->engine, j, s);
+}
+
+static bool prefetch_letter(void *ctx, const struct slot *s) {
+    const struct loading *loading = ctx;
+    const struct job *j = loading->job;
+    const bool is_read = j->image.is_outbound && j->order.pass == PASS_ADD &&
+                         slot_letter(&loading->engine->st, s)->job == j->number;
+    return !is_read || message_prefetch_in_order(loading->engine, s, PREFETCH_RECORD);
 }
 
 static bool visit_letter(void *ctx, const struct slot *s, const struct letter *l) {
@@ -130,6 +139,7 @@ uint32_t job_load_some(struct engine *e, struct job *j) {
                                    .has_after = j->loaded_to.dead_seq > 0,
                                    .after = j->loaded_to},
                          .only = job_search_scope(e, &j->image),
+                         .prefetch = prefetch_letter,
                          .looked_most = LIMIT_JOB_LOOKS,
                          .reads_most = 1}; /* without a filter, it reads none */
         const bool is_pass_over = j->order.pass == PASS_NONE ||

@@ -14,6 +14,7 @@
 #include "engine/jobs/pacing.h"
 #include "engine/records/types.h"
 #include "engine/storage/memory.h"
+#include "engine/storage/prefetch_int.h"
 #include "engine/storage/space.h"
 #include "log/log_pressure.h"
 
@@ -143,6 +144,7 @@ struct redrive_step {
     struct span actor;
     struct resend_request request;
     struct resend_plan plan;
+    uint64_t remaining_before;
     uint32_t extra_work; /* in letters that change in place */
 };
 
@@ -153,6 +155,21 @@ static enum resend_verdict plan_letter(struct engine *e, struct redrive_step *st
         step->extra_work += (uint32_t)(step->plan.read_bytes / READ_BYTES_PER_MOVE);
     step->extra_work += step->plan.was_costly ? MOVES_PER_ENCODING : 0;
     return verdict;
+}
+
+/* False if `s`, which is the next letter, has to wait for the disk or for the next iteration's budget. */
+static bool may_read(struct engine *e, const struct redrive_step *step, const struct slot *s) {
+    const struct job *j = step->job;
+    const struct send_order *o = &j->order;
+    if (j->image.counts.remaining < step->remaining_before && log_budget_is_spent(e->log))
+        return false;
+    const enum prefetch_parts parts =
+        sends_one_by_one(j) || letter_is_moved(e, s) ? PREFETCH_ALL : PREFETCH_RECORD;
+    if (engine_prefetch_next(e, o->ids + o->next, o->count - o->next, parts))
+        return true;
+    for (size_t i = 0; i < o->heap_count && prefetch_reaches(e, i); i++)
+        (void)engine_prefetch(e, &o->heap[i].id, 1, parts);
+    return false;
 }
 
 /* Sends the planned letter and the batchable ones that follow it, in one frame. */
@@ -166,6 +183,7 @@ static uint32_t redrive_batch(struct engine *e, struct redrive_step *step, uint3
         ids[n++] = resend_id(&step->plan);
         j->order.next++;
     } while (n < max && step->extra_work < LIMIT_JOB_LETTERS && (next = next_letter(e, j)) &&
+             may_read(e, step, slot_at(&e->st, next)) &&
              plan_letter(e, step, slot_at(&e->st, next)) == RESEND_OK && step->plan.is_batchable);
     log_frame_end(e->log);
     /* Not only for an outbound job: the queue may have got its source after the selection. */
@@ -180,7 +198,7 @@ static uint32_t redrive_some(struct engine *e, struct redrive_step *step, const 
     struct job *j = step->job;
     /* Checked before the plan too, so that a job that waits for space reads nothing. */
     const bool expects_rewrite = sends_one_by_one(j) || letter_is_moved(e, s);
-    if (!has_space_for(e, j, s, expects_rewrite))
+    if (!has_space_for(e, j, s, expects_rewrite) || !may_read(e, step, s))
         return 0;
     const enum resend_verdict verdict = plan_letter(e, step, s);
     enum job_skip why;
@@ -201,6 +219,7 @@ static uint32_t send_some(struct engine *e, struct job *j, int64_t now, uint32_t
     char actor[24];
     struct redrive_step step = {.job = j,
                                 .now = now,
+                                .remaining_before = j->image.counts.remaining,
                                 .actor = job_actor(j->number, actor),
                                 .request = resend_request_of_job(e, &j->image)};
     resend_plan_init(&step.plan);
@@ -406,6 +425,7 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
             plan_next(e, j, now + FULL_PAUSE_MS);
         return 1;
     }
+    const uint64_t misses = log_prefetch_misses(e->log);
     uint32_t extra_work = 0; /* in letters that change in place */
     uint32_t most = quota(j, now, room), sent = most ? send_some(e, j, now, most, &extra_work) : 0;
     if (sent > 0)
@@ -414,7 +434,7 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
         j->due_ns += (int64_t)sent * interval_ns(r);
     bool is_held_up = most > 0 && remained > 0 && r->counts.remaining == remained;
     int64_t by_rate = j->due_ns / NS_PER_MS + (j->due_ns % NS_PER_MS != 0);
-    if (is_held_up)
+    if (is_held_up && log_prefetch_misses(e->log) == misses)
         plan_next(e, j, now + (j->full ? FULL_PAUSE_MS : BUSY_PAUSE_MS));
     else
         plan_next(e, j, r->rate_milli && by_rate > now ? by_rate : now);

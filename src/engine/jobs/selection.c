@@ -6,6 +6,7 @@
 #include "engine/jobs/job_audit.h"
 #include "engine/jobs/pacing.h"
 #include "engine/records/types.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <stdio.h>
 #include <sys/param.h>
@@ -116,6 +117,14 @@ static bool selects_by_cause(const struct filter *f) {
     return false;
 }
 
+static bool prefetch_letter(void *ctx, const struct slot *s) {
+    const struct selection *sel = &((const struct taking *)ctx)->selection;
+    const bool is_read =
+        sel->job->is_return || slot_extra(&sel->engine->st, s)->destination == DESTINATION_UNCACHED;
+    return sel->job->kind != JOB_REDRIVE || !is_read ||
+           message_prefetch_in_order(sel->engine, s, PREFETCH_RECORD);
+}
+
 static bool take_letter(void *ctx, const struct slot *s, const struct letter *l) {
     struct taking *t = ctx;
     const struct filter *filter = job_filter(t->job);
@@ -160,12 +169,15 @@ uint32_t job_select_some(struct engine *e, struct job *j, int64_t now) {
                      .only = queue_by_number(&e->st, r.queue),
                      .is_stored_only = r.only_in_use, /* a move task empties one queue */
                      .looked_most = LIMIT_JOB_LOOKS,
-                     .reads_most = LIMIT_JOB_READS};
+                     .reads_most = LIMIT_JOB_READS,
+                     .prefetch = prefetch_letter};
     struct taking t = {.selection = {.engine = e, .job = &r}, .job = j, .ids = e->ids};
     struct letter_place next = w.query.after;
     /* Nothing had died, or all of it goes with its queue. */
     bool is_nothing = r.fence == 0 || (r.queue && (!w.only || w.only->dropping));
     bool is_last = is_nothing || letters_walk(e, &w, take_letter, &t, &next);
+    if (!is_last && w.looked_at == 0) /* the first letter is being prefetched */
+        return 1;
     r.cursor_died_at = next.died_at;
     r.cursor_seq = next.dead_seq;
     r.selecting = !is_last;

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "engine/dead_letters/envelopes.h"
 #include "engine/engine_int.h"
+#include "engine/storage/prefetch_int.h"
 #include "model/metadata/report_keys.h"
 
 #include <stdlib.h>
@@ -208,7 +209,8 @@ bool index_update(struct engine *e, int64_t now, bool with_claims, uint32_t read
     for (; budget > 0; budget--) {
         const struct slot *s;
         struct buf *list = x->failed.n > 0 || !with_claims ? &x->failed : &x->claimed;
-        if (list->n > 0) {
+        const size_t listed = list->n;
+        if (listed > 0) {
             list->n -= sizeof(uint64_t);
             s = slot_of(e, id_at(list, list->n));
             if (list == &x->claimed && !is_unread_claim(e, s))
@@ -218,8 +220,14 @@ bool index_update(struct engine *e, int64_t now, bool with_claims, uint32_t read
         } else {
             return true;
         }
-        if (index_covers(e, s, now))
-            budget -= (int64_t)add_message(e, now, s) * SLOTS_PER_READ;
+        if (!index_covers(e, s, now))
+            continue;
+        if (!message_prefetch_in_order(e, s, PREFETCH_VIEW)) {
+            list->n = listed;
+            x->scanned -= listed == 0;
+            return false;
+        }
+        budget -= (int64_t)add_message(e, now, s) * SLOTS_PER_READ;
     }
     return false;
 }

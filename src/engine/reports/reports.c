@@ -8,6 +8,7 @@
 #include "engine/reports/match.h"
 #include "engine/storage/damage.h"
 #include "engine/storage/damage_int.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <string.h>
 #include <sys/param.h>
@@ -219,8 +220,9 @@ int64_t reports_step(struct engine *e, int64_t now) {
     struct report_index *x = e->reports.index;
     const uint32_t reads = STEP_READS + x->credit;
     x->credit = 0;
+    const uint64_t misses = log_prefetch_misses(e->log);
     if (!index_update(e, now, false, reads) || (x->due.n > 0 && !index_update(e, now, true, reads)))
-        return now;
+        return log_prefetch_misses(e->log) == misses ? now : now + PREFETCH_RETRY_MS;
     const int64_t match_at =
         is_disk_behind(e) && x->due.n > 0 ? now + BEHIND_PAUSE_MS : match_due(e, now);
     return MIN(MIN(trim_at, match_at), e->reports.reported_at + INDEX_IDLE_MS);

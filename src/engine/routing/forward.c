@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "engine/lifecycle/successor.h"
 #include "engine/mask_scope.h"
+#include "engine/storage/prefetch_int.h"
 #include "engine/transaction.h"
 #include "model/metadata/metadata.h"
 
@@ -132,7 +133,7 @@ static void refuse(struct engine *e, const struct queue *q, uint64_t id, int64_t
     log_frame_end(e->log);
 }
 
-/* ERR_NO_MESSAGE if none can be claimed. */
+/* ERR_NO_MESSAGE if none can be claimed. Does nothing while the next message is being prefetched. */
 static enum err forward_one(struct engine *e, const struct queue *q, int64_t now) {
     const struct span name = span_of(q->name, q->name_bytes);
     const struct claim claim = {.count = 1,
@@ -143,6 +144,8 @@ static enum err forward_one(struct engine *e, const struct queue *q, int64_t now
         return ERR_NO_MESSAGE;
     if (!log_has_room(e->log, LOG_USE_OPTIONAL, 4 * LOG_DEATH_ROOM))
         return ERR_DISK_FULL;
+    if (engine_prefetch_claim(e, now, name, &claim) == 0)
+        return OK;
     uint64_t id;
     size_t n;
     e->is_forwarding = true;
@@ -164,11 +167,12 @@ static enum err forward_one(struct engine *e, const struct queue *q, int64_t now
 }
 
 struct step_end {
-    uint64_t position, rule_steps;
+    uint64_t position, rule_steps, misses;
 };
 
 static bool is_before(const struct engine *e, struct step_end end) {
-    return log_end(e->log) < end.position && e->published.rule_steps < end.rule_steps;
+    return log_end(e->log) < end.position && e->published.rule_steps < end.rule_steps &&
+           log_prefetch_misses(e->log) == end.misses;
 }
 
 int64_t forward_step(struct engine *e, int64_t now) {
@@ -178,7 +182,8 @@ int64_t forward_step(struct engine *e, int64_t now) {
     if (now < e->forward_paused_until)
         return e->forward_paused_until;
     const struct step_end end = {log_end(e->log) + STEP_BYTES,
-                                 e->published.rule_steps + RULE_STEPS_MAX};
+                                 e->published.rule_steps + RULE_STEPS_MAX,
+                                 log_prefetch_misses(e->log)};
     unsigned attempts = 0;
     size_t visited = 0;
     while (visited < waiting->count && attempts < STEP_MESSAGES && is_before(e, end) &&
@@ -197,5 +202,7 @@ int64_t forward_step(struct engine *e, int64_t now) {
     }
     waiting->count -= visited;
     memmove(waiting->items, waiting->items + visited, waiting->count * sizeof *waiting->items);
+    if (log_prefetch_misses(e->log) != end.misses)
+        return now + PREFETCH_RETRY_MS;
     return waiting->count == 0 ? TIME_NEVER : is_disk_behind(e) ? now + BEHIND_PAUSE_MS : now;
 }

@@ -5,6 +5,7 @@
 #include "engine/masking.h"
 #include "engine/search/scan_int.h"
 #include "engine/sources/schemas.h"
+#include "engine/storage/prefetch_int.h"
 #include "model/filter/class_name.h"
 #include "model/filter/filter_message.h"
 
@@ -232,6 +233,9 @@ static enum match match_of(struct engine *e, struct look *k, struct walk *w) {
     if (answer == SCAN_HAS_RESULT)
         verdict = filter_eval(filter, ask_scanned, &s);
     if (answer == SCAN_READ_NOW || (verdict == VERDICT_MAYBE && s.is_partial)) {
+        const bool is_whole = k->slot->payload_bytes <= LIMIT_PAYLOAD_ESCAPED;
+        if (!message_prefetch_in_order(e, k->slot, is_whole ? PREFETCH_ALL : PREFETCH_VIEW))
+            return MATCH_UNCACHED;
         verdict = eval_on_disk(e, k, w);
     } else {
         w->scanned++;
@@ -275,14 +279,9 @@ static struct look look_at_waiting(const struct engine *e, const struct slot *s)
         .st = &e->st, .slot = s, .letter = slot_letter(&e->st, s), .ask = ask_waiting};
 }
 
-static enum match waiting_match(struct engine *e, struct walk *w, const struct slot *s) {
+enum match waiting_match(struct engine *e, struct walk *w, const struct slot *s) {
     struct look k = look_at_waiting(e, s);
     return w->query.filter ? match_of(e, &k, w) : MATCH_YES;
-}
-
-bool waiting_matches(struct engine *e, struct walk *w, const struct slot *s) {
-    assert(w->query.scan == NULL);
-    return waiting_match(e, w, s) == MATCH_YES;
 }
 
 bool engine_message_matches(struct engine *e, uint64_t id, struct message_search *s) {
@@ -290,7 +289,7 @@ bool engine_message_matches(struct engine *e, uint64_t id, struct message_search
     struct walk w = {.query = {.filter = s->filter, .scan = s->scan}};
     const enum match match = i ? waiting_match(e, &w, slot_at(&e->st, i)) : MATCH_NO;
     s->needs_batch = match == MATCH_NEEDS_BATCH;
-    s->looked_at += !s->needs_batch;
+    s->looked_at += match == MATCH_YES || match == MATCH_NO;
     s->reads += w.reads + w.scanned;
     s->scanned += w.scanned;
     s->read_bytes += w.read_bytes;

@@ -180,7 +180,7 @@ enum scan_answer scan_take(struct scan *s, const struct engine *e, const struct 
     const struct item current = item_of(s, e, slot);
     if (s->filter == NULL || !can_read(e, slot, &current))
         return SCAN_READ_NOW;
-    size_t i = s->next;
+    size_t i = s->next > 0 ? s->next - 1 : 0; /* the last one is taken again after a prefetch */
     while (i < s->count && s->items[i].id != slot->id)
         i++;
     if (i == s->count)

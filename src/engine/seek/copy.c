@@ -2,6 +2,7 @@
 
 #include "engine/dead_letters/copies.h"
 #include "engine/lifecycle/successor.h"
+#include "engine/storage/prefetch_int.h"
 
 #define GONE_ONE_BYTES 64 /* the record that removes one message */
 
@@ -19,7 +20,7 @@ const struct slot *scan_next(struct engine *e, const struct queue *q, struct sca
                 &(struct list){.state = -1, .limit = 1, .passed = s->passed}, &id, &n);
     const struct slot *slot = n > 0 ? slot_at(&e->st, slot_find(&e->st, id)) : NULL;
     s->is_done = !slot || slot_arrival(&e->st, slot) > s->fence;
-    if (s->is_done)
+    if (s->is_done || !message_prefetch_in_order(e, slot, PREFETCH_RECORD))
         return NULL;
     s->passed = slot_arrival(&e->st, slot);
     s->work++;

@@ -12,6 +12,7 @@
 
 #include "engine/dead_letters/letter_leases.h"
 #include "engine/lookup.h"
+#include "engine/storage/prefetch.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -254,9 +255,9 @@ static void settle_delivered(struct consumer *c, const uint64_t *ids, size_t n) 
 enum offer {
     OFFER_TAKEN,
     OFFER_EMPTY,
-    OFFER_DEFERRED,  /* the next message is isolated, and the group has others in flight */
-    OFFER_DISK_FULL, /* to be retried */
-    OFFER_REFUSED,   /* a poll has ended; other consumers wait for a change of the policy */
+    OFFER_DEFERRED, /* the next message is isolated, and the group has others in flight */
+    OFFER_RETRY,    /* the disk is full, or the next message is being prefetched */
+    OFFER_REFUSED,  /* a poll has ended; other consumers wait for a change of the policy */
     OFFER_HELD_BACK,
 };
 
@@ -264,7 +265,7 @@ static enum offer offer_failed(struct consumer *c, enum err e) {
     if (c->kind == CONSUMER_POLL)
         consumer_end(c, e);
     else if (e == ERR_DISK_FULL)
-        return OFFER_DISK_FULL;
+        return OFFER_RETRY;
     else
         consumer_move(c, NULL);
     return OFFER_REFUSED;
@@ -329,6 +330,19 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
     return OFFER_TAKEN;
 }
 
+/* The same, but only for messages that can be read without waiting for the disk. */
+static enum offer offer_cached(struct consumer *c, struct room room, int64_t *budget) {
+    struct service *s = c->all->service;
+    if (c->mode == CONSUME_READY || c->mode == CONSUME_KEY) {
+        struct claim claim = c->claim;
+        claim.count = room.messages;
+        claim.bytes_max = room.bytes;
+        room.messages =
+            (uint32_t)engine_prefetch_claim(s->engine, service_now(s), c->queue, &claim);
+    }
+    return room.messages > 0 ? offer(c, room, budget) : OFFER_RETRY;
+}
+
 /* -- one consumer ----------------------------------------------------------------------------- */
 
 /* Puts a consumer that has room where the end of its wait finds it. */
@@ -337,21 +351,21 @@ static void wait_after(struct consumer *c, enum offer result) {
     if (c->mode == CONSUME_READY) {
         if (c->list == NULL)
             consumer_move(c, turns_of(c));
-        if (result == OFFER_DISK_FULL)
+        if (result == OFFER_RETRY)
             schedule(queue_of(c->source), false);
-    } else if (result == OFFER_DISK_FULL) {
+    } else if (result == OFFER_RETRY) {
         consumer_move(c, &all->due_consumers);
     } else if (c->mode != CONSUME_KEY) { /* which its lock wakes */
         consumer_move(c, c->mode == BROWSE_MESSAGES ? &all->browsers : &all->letter_waiters);
     }
 }
 
-static bool fill(struct consumer *c) {
+static bool fill(struct consumer *c, bool is_urgent) {
     for (int64_t budget = STEP_BUDGET; budget > 0;) {
         const struct room room = room_of(c, false);
         if (room.messages == 0 || c->all->service->draining)
             return false;
-        enum offer result = offer(c, room, &budget);
+        enum offer result = is_urgent ? offer(c, room, &budget) : offer_cached(c, room, &budget);
         if (result != OFFER_TAKEN && result != OFFER_REFUSED && result != OFFER_HELD_BACK)
             wait_after(c, result);
         if (result != OFFER_TAKEN)
@@ -364,7 +378,8 @@ static bool fill(struct consumer *c) {
 }
 
 bool consumer_fill(struct consumer *c) {
-    return c->source != NULL && !awaits_key(c) && fill(c);
+    /* A stream that drains would take a postponed delivery for an empty queue. */
+    return c->source != NULL && !awaits_key(c) && fill(c, c->kind == CONSUMER_STREAM);
 }
 
 static void on_key_wake(struct key_lock *lock) {
@@ -441,12 +456,13 @@ static void take_turns(struct consumer_queue *q, struct watch_view view) {
     struct room room;
     for (struct consumer *c; (c = next_turn(q, &step, &room)) != NULL;) {
         bool is_poll = c->kind != CONSUMER_STREAM;
-        enum offer result = offer(c, room, &budget);
-        if (result == OFFER_DISK_FULL)
+        enum offer result =
+            step.is_urgent ? offer(c, room, &budget) : offer_cached(c, room, &budget);
+        if (result == OFFER_RETRY)
             schedule(q, false);
         if (result == OFFER_EMPTY)
             release_awaiting(q);
-        if (result == OFFER_EMPTY || result == OFFER_DISK_FULL || q->handle == NULL)
+        if (result == OFFER_EMPTY || result == OFFER_RETRY || q->handle == NULL)
             return;
         if (result == OFFER_DEFERRED)
             consumer_move(c, &q->deferred);
@@ -518,7 +534,7 @@ void consumers_serve(struct consumers *all) {
         consumer_move(c, NULL);
         q->source.refs++;
         if (queue_check(q))
-            (void)fill(c);
+            (void)fill(c, false);
         queue_unref(q, 1);
     }
     settler_flush(all->settler);

@@ -1,0 +1,102 @@
+/* Prefetching with a page cache that never keeps anything. tests/crash/test_cold_reads.py uses the real one. */
+#include "damage_rig.h"
+
+#include "engine/storage/prefetch_int.h"
+
+enum { COUNT = 20, LEASE_MS = 1000 };
+
+static struct rig rig;
+static uint64_t ids[COUNT];
+static int64_t cpu_us;
+
+static bool is_never_cached(void *io_ctx, int handle, int64_t offset, size_t n) {
+    (void)io_ctx, (void)handle, (void)offset, (void)n;
+    return false;
+}
+
+static int64_t cpu_time_us(void *ctx) {
+    (void)ctx;
+    return cpu_us;
+}
+
+static void begin(void) {
+    static const uint8_t payload[9000];
+    const struct message_new m = {.payload = span_of(payload, sizeof payload), .ttl_ms = -1};
+    damage_begin(&rig, 1);
+    for (size_t i = 0; i < COUNT; i++) {
+        struct enqueued result;
+        CHECK(engine_enqueue(rig.engine, rig.now, s("q"), &m, 1, &result) == OK);
+        ids[i] = result.id;
+    }
+    rig_commit(&rig);
+    log_prefetch_start(rig.log, &(struct prefetch_config){.is_cached = is_never_cached,
+                                                          .cpu_time_us = cpu_time_us});
+}
+
+static size_t run_fetches(void) {
+    size_t count = 0;
+    while (log_prefetch_run(rig.log))
+        count++;
+    return count;
+}
+
+static const struct claim claim_all = {.count = COUNT, .lease_ms = LEASE_MS, .bytes_max = SIZE_MAX};
+
+static size_t claimable(void) {
+    return engine_prefetch_claim(rig.engine, rig.now, s("q"), &claim_all);
+}
+
+static void a_claim_reads_ahead_and_requests_each_record_once(void) {
+    begin();
+    CHECK_EQ(claimable(), 0);
+    CHECK(log_prefetch_run(rig.log));
+    CHECK_EQ(claimable(), 1);
+    CHECK_EQ(run_fetches(), COUNT - 1);
+    CHECK_EQ(claimable(), COUNT);
+    rig_end(&rig);
+}
+
+static void slow_and_failing_fetches_end_the_wait(void) {
+    begin();
+    bad_sectors[bad_sector_count++] = slot_position(slot_of(&rig, ids[3]));
+    for (size_t i = 0; i < COUNT; i++) {
+        CHECK_EQ(claimable(), i);
+        CHECK(log_prefetch_run(rig.log));
+        log_prefetch_turn(rig.log, (int64_t)i * 1000);
+    }
+    CHECK_EQ(claimable(), COUNT);
+    log_prefetch_turn(rig.log, COUNT * 1000);
+    CHECK_EQ(claimable(), 0);
+    rig_end(&rig);
+}
+
+static void leases_expire_in_order_once_their_messages_are_cached(void) {
+    begin();
+    CHECK(engine_claim(rig.engine, rig.now, s("q"), &claim_all, ids, &(size_t){0}) == OK);
+    rig.now += LEASE_MS;
+    for (size_t i = 0; i < COUNT; i++) {
+        CHECK_EQ(engine_tick(rig.engine, rig.now), rig.now + PREFETCH_RETRY_MS);
+        for (size_t k = 0; k < COUNT; k++)
+            CHECK((slot_of(&rig, ids[k])->state == STATE_PROCESSING) == (k >= i));
+        CHECK(log_prefetch_run(rig.log));
+    }
+    rig_end(&rig);
+}
+
+static void each_iteration_has_one_budget(void) {
+    begin();
+    CHECK(!engine_budget_is_spent(rig.engine));
+    cpu_us += 10000;
+    CHECK(engine_budget_is_spent(rig.engine));
+    log_prefetch_turn(rig.log, 0);
+    CHECK(!engine_budget_is_spent(rig.engine));
+    rig_end(&rig);
+}
+
+int main(void) {
+    RUN(a_claim_reads_ahead_and_requests_each_record_once);
+    RUN(slow_and_failing_fetches_end_the_wait);
+    RUN(leases_expire_in_order_once_their_messages_are_cached);
+    RUN(each_iteration_has_one_budget);
+    return check_done();
+}
