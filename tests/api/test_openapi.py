@@ -435,7 +435,9 @@ def provoke_jobs(queue, one):
         yield one("get", path, query="?limit=0")
         yield one("get", path + "/{id}", mid=4294967295)
         yield one("patch", path + "/{id}", {"state": "paused"}, mid=4294967295)
-    yield one("post", "/redrives", {"queue": queue.name, "all": True, "when_deployed": True})
+    queue.client.raw("PUT", "/v1/projects/openapi/topics/orders", b"{}")
+    queue.client.raw("PUT", "/v1/projects/openapi/subscriptions/idle", b'{"topic": "projects/openapi/topics/orders", "detached": true}')
+    yield one("post", "/redrives", {"queue": queue.name, "all": True, "to": "//openapi/idle"})
     discarded = queue.client.post("/discards", {"queue": queue.name, "filter": "id:1", "why": "test"}).json["id"]
     yield one("post", "/discards/{id}/undo", {"colour": 1}, mid=discarded)
     yield one("post", "/discards/{id}/undo", {}, mid=discarded)

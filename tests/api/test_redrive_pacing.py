@@ -136,17 +136,21 @@ def test_a_held_job_keeps_its_letters(scene):
     assert scene.redrive(dry_run=True)["skipped_by"] == {"other_job": 20}
 
 
-def test_failed_samples_cost_no_letter_and_no_redrive(scene):
-    scene.letters(5, worker_version="0")
+def test_after_a_failed_sample_it_continues_with_the_next_version(scene):
+    scene.letters(50, worker_version="0")
+    scene.redrive(stop_if=None)
+    scene.work("Boom", worker_version="0")
     scene.redrive(when_deployed=True)
-    for version in "1234":
+    for n, version in enumerate("123", start=1):
         scene.advance(100)
-        assert len(scene.work("Boom", worker_version=version) + scene.drain(error="Boom", worker_version=version)) == 5
-        assert scene.job("state", "remaining", "failed_samples") == ("waiting", 5, int(version))
+        failed = scene.work("Boom", worker_version=version) + scene.drain(error="Boom", worker_version=version)
         scene.restart()
+        assert len(failed) == 10 and scene.job("state", "died_again", number=2) == ("stopped", 10 * n)
+        assert scene.redrive(dry_run=True, all=False, filter="redrives:1")["remaining"] == 50
     scene.advance(100)
-    assert [m["redrive_count"] for _ in range(2) for m in scene.work(worker_version="5")] == [1] * 5
-    assert scene.job("state", "succeeded", "died_again") == ("done", 5, 0)
+    for _ in range(3):
+        scene.work(worker_version="4")
+    assert scene.job("state", "succeeded", "stop_reason", number=2) == ("done", 20, None)
 
 
 @pytest.mark.parametrize("options", [{}, {"sample": 0}, {"queue": "dlq"}, {"to": "other"},

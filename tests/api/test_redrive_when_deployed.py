@@ -87,8 +87,8 @@ def test_a_version_without_the_fix_costs_only_the_sample(scene):
     scene.settle(scene.claim(NEW, 1))
     scene.sent(2)
     scene.settle(scene.claim(NEW), "fail", permanent=True, error="boom")
-    eventually(lambda: scene.job()["remaining"] == 5)
-    scene.waits(f"still runs version {NEW}")
+    eventually(lambda: scene.job()["state"] == "stopped")
+    assert scene.job()["remaining"] == 3
 
 
 def test_a_rollback_suspends_the_job_and_the_wait_earns_no_burst(scene):

@@ -39,6 +39,13 @@ bool engine_deployment_next(struct engine *e, int64_t now, uint32_t after, struc
 static void emit_change(struct engine *e, struct job *j, struct record_job *r, int64_t now,
                         struct span detail) {
     r->changed_at = now;
+    if (!r->awaits_deployment)
+        r->stop_reason = (struct span){0};
+    if (!r->awaits_deployment &&
+        r->sent == r->sent_before) { /* the sample's failures will follow this place */
+        r->cursor_died_at = now;
+        r->cursor_seq = engine_fence(e);
+    }
     buf_clear(&e->result);
     buf_add_str(&e->result, r->awaits_deployment ? "waiting again: "
                             : r->lacks_versions  ? "probing: "
@@ -55,14 +62,75 @@ static void emit_change(struct engine *e, struct job *j, struct record_job *r, i
     text_replace(&j->sending.waiting_for, r->awaits_deployment ? detail : (struct span){0});
 }
 
-void deployment_retry(struct engine *e, struct job *j, int64_t now, const char *failure) {
+struct failure_search {
+    const struct record_job *job;
+    const struct slot *found;
+};
+
+static bool find_failure(void *ctx, const struct slot *s, const struct letter *l) {
+    struct failure_search *search = ctx;
+    if (l->job == search->job->job && job_has_tried(search->job, l) && l->redrive_count > 0)
+        search->found = s;
+    return search->found == NULL;
+}
+
+/* Adds the version on which the letter failed, as a selection would. */
+static void add_failed_version(struct engine *e, struct record_job *r, const struct slot *s) {
+    struct record_job counted = *r;
+    counted.force = true;
+    const bool is_counted =
+        selection_add(&(struct selection){.engine = e, .job = &counted}, s, slot_letter(&e->st, s));
+    r->lacks_versions = counted.lacks_versions || !is_counted;
+    r->version_count = counted.version_count;
+    memcpy(r->versions, counted.versions, sizeof r->versions);
+}
+
+/* Gives the next failed letter its redrive back, which wakes the job. False if none is left. */
+static bool refund_next(struct engine *e, const struct job *j) {
     struct record_job r = job_image(j);
-    r.awaits_deployment = r.is_reselecting = true;
+    struct letter_place next = {r.cursor_died_at, r.cursor_seq};
+    struct walk w = {.query = {.oldest_first = true, .has_after = true, .after = next},
+                     .only = job_search_scope(e, &r),
+                     .looked_most = LIMIT_JOB_LOOKS,
+                     .reads_most = 1};
+    struct failure_search search = {.job = &r};
+    if (letters_walk(e, &w, find_failure, &search, &next) && !search.found)
+        return false;
+    log_frame_begin(e->log, job_bytes(&r) + LIMIT_WORKER + LOG_STATE_ROOM);
+    if (search.found) {
+        struct record_state refund =
+            change_of(e, search.found, (int64_t)search.found->updated_at, EVENT_NONE);
+        refund.image.letter.redrive_count--;
+        append_state(e, &refund);
+        add_failed_version(e, &r, search.found);
+        next = (struct letter_place){refund.image.letter.died_at, refund.image.letter.dead_seq};
+    }
+    r.cursor_died_at = next.died_at;
+    r.cursor_seq = next.dead_seq;
+    append_job(e, &r);
+    log_frame_end(e->log);
+    return true;
+}
+
+void deployment_retry(struct engine *e, struct job *j, int64_t now, const char *failure) {
+    if (!j->image.lacks_versions && refund_next(e, j))
+        return;
+    struct record_job r = job_image(j);
+    if (r.lacks_versions) {
+        r.is_reselecting = true;
+    } else { /* it is shown as stopped, and its failed letters stay dead */
+        /* If they are gone, so is their version, and only probes limit further attempts. */
+        r.lacks_versions = r.version_count <= r.failed_samples + 1;
+        if (r.counts.remaining > 0 && !r.lacks_versions)
+            r.stop_reason = span_str(failure);
+        r.sent_before = r.sent;
+        job_reset_share(&r);
+    }
+    r.awaits_deployment = true;
     r.is_probing = false;
     r.failed_samples++;
-    r.cursor_died_at = INT64_MIN;
-    r.cursor_seq = 0;
     emit_change(e, j, &r, now, span_str(failure));
+    job_unload(j);
     j->sending.suspects = 0;
     j->window = (struct job_window){0};
 }

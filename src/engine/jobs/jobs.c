@@ -124,7 +124,7 @@ static bool is_awaiting_approval(const struct record_job *r) {
 }
 
 bool job_locks_letters(const struct record_job *r) {
-    return r->state != JOB_STOPPED || is_awaiting_approval(r);
+    return r->stop_reason.n == 0 || is_awaiting_approval(r);
 }
 
 struct job_view view_of_job(const struct engine *e, int64_t now, const struct record_job *r) {
@@ -207,6 +207,30 @@ static void view_newcomers(struct engine *e, struct job *j, struct job_view *v) 
     v->new_since_is_complete = is_last || n.is_over;
 }
 
+/* True if a version on which no letter failed has asked for work since the job's last change. */
+static bool has_new_version(const struct queue *q, const struct record_job *r) {
+    for (int i = 0; q && q->claimers && i < CLAIMERS; i++) {
+        const struct claimer *c = &q->claimers[i];
+        bool is_new = c->at >= r->changed_at;
+        for (unsigned k = 0; is_new && k < r->version_count; k++)
+            is_new = !span_equal(span_of(c->version, c->bytes), r->versions[k].name);
+        if (is_new)
+            return true;
+    }
+    return false;
+}
+
+/* Scripts rely on the state `stopped` after a failed sample, although the job continues with the next version. */
+static void view_failed_sample(const struct engine *e, const struct record_job *r,
+                               struct job_view *v) {
+    if (has_new_version(receiver(e, r), r)) {
+        v->stop_reason = (struct span){0};
+        return;
+    }
+    v->state = JOB_STOPPED;
+    v->waiting_for = span_str("another worker version, with which the job continues by itself");
+}
+
 /* Of a job that is at work: with what holds it up. */
 static struct job_view view_job(struct engine *e, int64_t now, const struct job *j) {
     struct record_job image = job_image(j);
@@ -223,6 +247,8 @@ static struct job_view view_job(struct engine *e, int64_t now, const struct job 
     if (image.awaits_deployment && job_needs_deployment(&image))
         v.state = JOB_WAITING;
     pacing_view(e, now, j, &v);
+    if (v.state == JOB_WAITING && image.stop_reason.n > 0)
+        view_failed_sample(e, &image, &v);
     return v;
 }
 
@@ -429,6 +455,8 @@ static void say_change(struct engine *e, const struct job_change *c) {
 }
 
 static void change_state(struct record_job *r, int64_t now, enum job_state state) {
+    if (r->state == JOB_SAMPLING && state != JOB_CANCELLED) /* see view_failed_sample */
+        r->stop_reason = (struct span){0};
     if (state == JOB_PAUSED && r->state != JOB_STOPPED) {
         r->state = JOB_PAUSED;
     } else if (state == JOB_CANCELLED) {
