@@ -291,6 +291,39 @@ static void a_python_trace_may_be_on_one_line(void) {
         "OSError: no [get:3]"));
 }
 
+static void a_trace_may_be_printed_as_literals(void) {
+    CHECK(reads_as(
+        "can't run: id='1' tb='Traceback:\\n  File \"/a.py\", line 3, in get\\nKeyError: \\'k\\''",
+        "KeyError: 'k' [get:3]"));
+    CHECK(reads_as("['Traceback:\\n', '  File \"/a.py\", line 3, in get\\n', \"KeyError: 'k'\\n\"]",
+                   "KeyError: 'k' [get:3]"));
+    CHECK(reads_as("failed {\n"
+                   "  stack: \"TypeError: no 'x'\\n\" +\n"
+                   "    '    at pay (/a.js:2:9)\\n' +\n"
+                   "    '    at run (/a.js:5:1)',\n"
+                   "  level: 'error'\n}",
+                   "TypeError: no 'x' [pay:2 run:5]"));
+}
+
+static void the_stack_of_a_logging_call_is_ignored(void) {
+    CHECK(reads_as("Traceback:\n  File \"/a.py\", line 3, in get\nOSError: no\n"
+                   "Stack (most recent call last):\n  File \"/a.py\", line 9, in log\n",
+                   "OSError: no [get:3]"));
+    CHECK(reads_as(
+        "{\"exc_info\": \"Traceback:\\n  File \\\"/a.py\\\", line 3, in get\\nOSError: no\", "
+        "\"stack_info\": \"Stack (most recent call last):\\n  File \\\"/a.py\\\", line 9, in log\"}",
+        "OSError: no [get:3]"));
+}
+
+static void a_recovered_panic_keeps_its_message(void) {
+#define STACK                                                                                      \
+    "goroutine 1 [running]:\\npanic({0x1})\\n\\t/go/src/runtime/panic.go:8 +0x1\\nmain.pay()\\n\\t/a.go:3 +0x1"
+    CHECK(reads_as("{\"msg\": \"recovered\", \"err\": \"no\", \"stack\": \"" STACK "\"}",
+                   "panic: no [main.pay:3]"));
+    CHECK(reads_as("msg=recovered err=\"runtime error: no\" stack=\"" STACK "\"",
+                   "panic: runtime error: no [main.pay:3]"));
+}
+
 int main(void) {
     RUN(every_line_may_have_a_prefix);
     RUN(a_trace_may_be_inside_a_json_line);
@@ -304,5 +337,8 @@ int main(void) {
     RUN(a_celery_retry_wraps_the_handled_exception);
     RUN(a_class_need_not_end_in_error);
     RUN(a_python_trace_may_be_on_one_line);
+    RUN(a_trace_may_be_printed_as_literals);
+    RUN(the_stack_of_a_logging_call_is_ignored);
+    RUN(a_recovered_panic_keeps_its_message);
     return check_done();
 }

@@ -3,6 +3,9 @@
 
 #include "model/stacktrace/trace.h"
 
+/* Python's logging prints this before the frames of the logging call itself. */
+#define PYTHON_STACK_INFO "Stack (most recent call last):"
+
 /* A frame with its continuation lines, or one line of other text. */
 struct trace_entry {
     struct span raw;  /* including the final line break */

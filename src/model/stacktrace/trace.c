@@ -352,12 +352,17 @@ static struct span find_early_heading(struct span block) {
 }
 
 static void read_python(struct parser *p, struct span block, bool has_frames) {
+    const struct span logged = p->is_legacy ? block : before_word(block, "\n" PYTHON_STACK_INFO);
     const struct span own =
-        before_word(before_word(block, "\nException ignored "), "\nException in thread ");
+        before_word(before_word(logged, "\nException ignored "), "\nException in thread ");
     if (p->trace->count > 0 && !p->is_skipping)
         end_python_frames(p, own);
     if (!has_frames)
         return;
+    if (logged.n < block.n && p->trace->count > 0) {
+        p->is_skipping = true;
+        return;
+    }
     p->is_context = contains(block, "During handling of the above exception");
     const bool is_linked = p->is_context || contains(block, "was the direct cause of");
     if ((p->is_main && own.n < block.n) || (p->is_after_main && is_linked)) {
@@ -383,6 +388,7 @@ static void read_python(struct parser *p, struct span block, bool has_frames) {
 
 static void read_go(struct parser *p, struct span block) {
     bool is_new = false;
+    struct span recovered = {0}; /* a panic that the program logged in its own words */
     while (block.n > 0) {
         const struct span line = encoding_trim(take_line(&block));
         const bool is_panic =
@@ -397,10 +403,15 @@ static void read_go(struct parser *p, struct span block) {
             extend_message(x, block.p);
             x->message = before_word(x->message, " [recovered");
             is_new = true;
+        } else if (!is_new && !p->is_legacy && contains(line, "runtime error: ")) {
+            const struct span error = skip_bytes(line, offset_of(line, "runtime error: "));
+            recovered = before_word(before_word(error, " goroutine "), ", stack");
         } else if (!is_new && span_starts_with(line, "goroutine ") && p->trace->count > 0) {
             p->is_skipping |= current(p)->application.count > 0;
         }
     }
+    if (!is_new && recovered.n > 0)
+        *begin_trace(p) = (struct trace_exception){.type = span_str("panic"), .message = recovered};
 }
 
 /* Reads a line of an error report in the format of the anyhow crate. */

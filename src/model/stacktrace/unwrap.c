@@ -43,6 +43,34 @@ static bool unwrap_white_space(struct span text, struct buf *out) {
     return (contains(text, "\r") || contains(text, "\xc2\xa0")) && replace_all(text, list, out);
 }
 
+/* Takes the next string literal, and returns it without its quotes. It ends with its line at the latest. */
+static struct span take_literal(struct span *rest) {
+    size_t start = 0, n = 0;
+    while (start < rest->n && !(is_byte_of(rest->p[start], "'\"`") &&
+                                (start == 0 || is_byte_of(rest->p[start - 1], " =[(\n"))))
+        start++;
+    const struct span body = skip_bytes(*rest, start + 1);
+    while (n < body.n && body.p[n] != rest->p[start] && body.p[n] != '\n')
+        n += body.p[n] == '\\' && n + 1 < body.n ? 2 : 1;
+    *rest = skip_bytes(body, n + 1);
+    return span_of(body.p, n);
+}
+
+/* Python's repr and Node.js's inspect print a trace as one or several literals, with varying quotes. */
+static bool unwrap_literals(struct span text, struct buf *out) {
+    static const struct replacement escapes[] = {{"\\\\", "\\"}, {"\\'", "'"},  {"\\r", ""},
+                                                 {"\\n", "\n"},  {"\\t", "\t"}, {0}};
+    for (bool is_continued = false; text.n > 0;) {
+        const struct span literal = take_literal(&text);
+        if (!is_continued && !contains(literal, "\\n"))
+            continue;
+        (void)replace_all(literal, escapes, out);
+        is_continued = ends_with(literal, "\\n");
+        buf_add_str(out, is_continued ? "" : "\n\n");
+    }
+    return trace_has_frames(buf_span(out));
+}
+
 /* A trace on one line: in logfmt, truncated JSON or syslog, or with spaces for its line breaks. */
 static bool unwrap_escapes(struct span text, struct buf *out) {
     static const struct replacement quoted[] = {
@@ -60,6 +88,9 @@ static bool unwrap_escapes(struct span text, struct buf *out) {
     if (trace_has_frames(text))
         return false;
     if (contains(text, "\\n") && replace_all(text, quoted, out) && trace_has_frames(buf_span(out)))
+        return true;
+    buf_clear(out);
+    if (contains(text, "\\n") && unwrap_literals(text, out))
         return true;
     buf_clear(out);
     if (contains(text, "call last):   File "))

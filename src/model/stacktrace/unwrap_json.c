@@ -9,9 +9,18 @@ static const char *const type_names[] = {
     "errorType", "error.type", "exception.type", "error_class", "exception_class",
     "ClassName", "class",      "type",           "Type",        "kind",
     "name",      NULL};
-static const char *const message_names[] = {
-    "errorMessage", "error.message", "exception.message", "error_message", "exception_message",
-    "error",        "message",       "Message",           "msg",           NULL};
+static const char *const message_names[] = {"errorMessage",
+                                            "error.message",
+                                            "exception.message",
+                                            "error_message",
+                                            "exception_message",
+                                            "panic",
+                                            "error",
+                                            "err",
+                                            "message",
+                                            "Message",
+                                            "msg",
+                                            NULL};
 static const char *const cause_names[] = {"cause", "previous", "InnerException", NULL};
 
 static const struct json *first_member(const struct json *object, const char *const names[],
@@ -47,7 +56,8 @@ static void find_stack(const struct json *object, struct buf *stack) {
             buf_clear(&lines);
             add_lines(json_member_at(object, i), "\tat ", &lines);
         }
-        if (lines.n > stack->n && trace_has_frames(buf_span(&lines))) {
+        if (lines.n > stack->n && trace_has_frames(buf_span(&lines)) &&
+            !span_starts_with(buf_span(&lines), PYTHON_STACK_INFO)) {
             buf_clear(stack);
             buf_add_span(stack, buf_span(&lines));
         }
@@ -76,6 +86,9 @@ static bool add_exception(const struct json *object, const char *link, struct bu
         buf_add_str(out, link);
         if (first.is_frame || first.text.n == 0)
             add_heading(object, out);
+        else if (span_starts_with(first.text, "goroutine ") &&
+                 contains(buf_span(&stack), "\npanic("))
+            add_lines(first_member(object, message_names, JSON_STRING), "panic: ", out);
         buf_add_span(out, buf_span(&stack));
     }
     buf_release(&stack);
