@@ -40,6 +40,9 @@ SHAPES = {
     "is not an ISO 8601 date": (lambda rng: f"2026-05-{rng.randrange(10, 30)}", lambda rng: f"{rng.randrange(10, 30)}-05-2026"),
     "is not a numeric string": (lambda rng: str(rng.random()), lambda rng: str(rng.random()).replace(".", ",")),
     "has a fractional part": (lambda rng: rng.randrange(100), lambda rng: rng.randrange(100) + 0.5),
+    "has more than two decimal places": (lambda rng: f"{rng.uniform(1, 900):.2f}", lambda rng: f"{rng.uniform(1, 90):.3f}"),
+    "is not a valid JSON document": (lambda rng: json.dumps({"name": word(rng)}), lambda rng: str({"name": word(rng)})),
+    'contains "+"': (lambda rng: f"{word(rng)}@a.example", lambda rng: f"{word(rng)}+x@a.example"),
     'begins with "http:"': (lambda rng: f"https://{word(rng)}", lambda rng: f"http://{word(rng)}"),
     'ends with ".heic"': (lambda rng: word(rng) + ".jpeg", lambda rng: word(rng) + ".heic"),
     "is formatted like": (lambda rng: f"{word(rng)}-{rng.randrange(99)}", lambda rng: f"{rng.randrange(99)}-{word(rng)}"),
@@ -79,6 +82,16 @@ def test_letters_are_compared_with_their_own_kind(queue):
     assert first == differences(queue)[0]
     assert (first["filter"], first["among"], first["succeeded"]) == (
         "-payload.card:*", 'header.task is "charge"', {"matching": 0, "compared": 20})
+
+
+def test_an_unfamiliar_outage_does_not_blame_the_messages_that_need_the_service(queue):
+    work(queue, [({"gift": i % 3 == 0}, {}, i % 3 == 0 and 100 < i < 200 and bug("token expired")) for i in range(300)])
+    assert differences(queue) == []
+
+
+def test_an_unfamiliar_outage_does_not_blame_a_simultaneous_import(queue):
+    work(queue, [({"tenant": "big" if i > 200 else f"t{i % 5}"}, {}, i > 197 and bug("read-only transaction")) for i in range(300)])
+    assert differences(queue) == []
 
 
 def test_earlier_attempts_are_no_successes(queue):

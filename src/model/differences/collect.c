@@ -158,11 +158,16 @@ static struct span string_json(const struct visit *v, struct span text) {
     return buf_span(&v->d->scratch);
 }
 
-static void add_string(const struct visit *v, struct sampled_field *f, struct span text) {
+static void add_string(const struct visit *v, struct sampled_field *f, struct span text,
+                       bool is_json) {
     f->is_masked |= v->is_masked && mask_has_placeholder(text);
     f->is_failure |= v->error.n >= ERROR_COPY_BYTES_MIN && text_quotes(text, v->error);
     note_quote(v, f, text);
-    const struct shape shape = shape_of(text);
+    struct shape shape = shape_of(text);
+    if (is_json)
+        shape.traits |= TRAIT_BIT(TRAIT_JSON);
+    else
+        message_set_add(&f->plain, v->message);
     struct observation o = {
         .type = FIELD_STRING, .traits = shape.traits, .number = (double)shape.characters};
     struct span json = {0};
@@ -194,11 +199,10 @@ static struct span short_json(const struct visit *v, const struct json *value) {
 static void add_number(const struct visit *v, struct sampled_field *f, const struct json *value) {
     const struct span text = short_json(v, value);
     const double number = json_number(value);
+    const uint64_t traits = (ceil(number) > number ? TRAIT_BIT(TRAIT_FRACTION) : 0) |
+                            (shape_of(text).traits & TRAIT_BIT(TRAIT_LONG_FRACTION));
     note_quote(v, f, text);
-    observe(v, f,
-            (struct observation){.type = FIELD_NUMBER,
-                                 .number = number,
-                                 .traits = ceil(number) > number ? TRAIT_BIT(TRAIT_FRACTION) : 0},
+    observe(v, f, (struct observation){.type = FIELD_NUMBER, .number = number, .traits = traits},
             text);
 }
 
@@ -229,7 +233,7 @@ static void add_json(const struct visit *v, struct sampled_field *f, const struc
     case JSON_STRING: {
         /* It remains a string, so that encoding a member twice shows as another type. */
         struct json *embedded = json_parse_container(json_string(value));
-        add_string(v, f, json_string(value));
+        add_string(v, f, json_string(value), embedded != NULL);
         add_children(v, f, embedded);
         json_free(embedded);
         break;
@@ -403,7 +407,7 @@ static void add_error(struct visit *v, const struct message_view *m, struct trac
 static void add_optional(const struct visit *v, enum field_root root, struct span text) {
     struct sampled_field *f = begin_root(v, root);
     if (text.n > 0)
-        add_string(v, f, text);
+        add_string(v, f, text, false);
 }
 
 /* Successes are counted under the name in their claims. An error report may give the same worker another name, which is the one shown. */
@@ -430,7 +434,7 @@ static void add_content(const struct visit *v, const struct message_view *m,
     if (v->d->baseline == BASELINE_NEIGHBORS || !source_origin_unpack(m->provenance, &origin))
         return;
     if (origin.topic.n > 0)
-        add_string(v, begin_root(v, ROOT_TOPIC), origin.topic);
+        add_string(v, begin_root(v, ROOT_TOPIC), origin.topic, false);
     if (origin.partition >= 0)
         add_integer(v, begin_root(v, ROOT_PARTITION), origin.partition);
 }

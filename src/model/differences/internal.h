@@ -77,6 +77,7 @@ struct sampled_field {
     bool is_failure;  /* it was added because a message failed */
     bool is_on_side[SAMPLE_SIDES];
     struct message_set quoted; /* the messages whose error contains the field's value */
+    struct message_set plain;  /* the messages in which it is a string without embedded JSON */
     uint8_t occurrences[SAMPLE_MAX];
     uint8_t types[SAMPLE_MAX]; /* one bit for each enum field_type */
     struct buf observations;

@@ -12,7 +12,7 @@
 #define SUBSET_SHARE_MIN 0.4 /* of the letters, for one of several triggers of a cause */
 #define MENTION_BONUS 0.1    /* for each way in which the error points to a field */
 #define TIE_BREAK 0.005      /* for each point of preference */
-enum { BURST_LETTERS_MIN = 8, NAMED_FAMILIES = 10 };
+enum { BURST_LETTERS_MIN = 8, ONSET_LETTERS_MIN = 3, NAMED_FAMILIES = 10 };
 
 struct ranking {
     const struct differences *d;
@@ -108,7 +108,7 @@ static int complexity(const struct finding *f) {
     if (f->kind <= DIFFERENCE_AT_MOST)
         return f->field->root == ROOT_SIZE ? 5 : 0;
     if (f->kind <= DIFFERENCE_NO_TRAIT)
-        return f->trait < TRAIT_DIGIT ? 1 : 3;
+        return f->trait < TRAIT_DIGIT ? 1 : f->trait >= TRAIT_PUNCTUATION ? 2 : 3;
     return f->kind <= DIFFERENCE_LENGTH_AT_MOST && f->type != FIELD_OBJECT ? 2 : 4;
 }
 
@@ -154,12 +154,33 @@ static int compare_findings(const void *pa, const void *pb) {
 
 /* -- false leads ----------------------------------------------------------------------------- */
 
-static bool is_burst(const struct differences *d) {
+/* True if the letters arrived in a few runs among the successes of the set. NULL stands for all messages. */
+static bool is_burst(const struct differences *d, const struct message_set *set) {
     const size_t letters = d->sample_sizes[SAMPLE_LETTERS];
-    size_t changes = 0;
-    for (size_t i = 1; i < letters + d->sample_sizes[SAMPLE_SUCCESSES]; i++)
-        changes += sample_side_of(d->by_arrival[i]) != sample_side_of(d->by_arrival[i - 1]);
+    size_t changes = 0, previous = SAMPLE_MAX;
+    for (size_t i = 0; i < letters + d->sample_sizes[SAMPLE_SUCCESSES]; i++) {
+        const size_t m = d->by_arrival[i];
+        if (set != NULL && !message_set_has(set, m))
+            continue;
+        changes += previous != SAMPLE_MAX && sample_side_of(m) != sample_side_of(previous);
+        previous = m;
+    }
     return changes <= 2 || changes * BURST_LETTERS_MIN <= letters;
+}
+
+/* True if the failures began before the first letter that matches the finding. */
+static bool follows_onset(const struct differences *d, const struct finding *f) {
+    size_t earlier = 0;
+    for (size_t i = 0; i < d->sample_sizes[SAMPLE_LETTERS] + d->sample_sizes[SAMPLE_SUCCESSES];
+         i++) {
+        const size_t m = d->by_arrival[i];
+        if (sample_side_of(m) != SAMPLE_LETTERS || !d->is_compared[f->field->root][m])
+            continue;
+        if (message_set_has(&f->messages, m))
+            break;
+        earlier++;
+    }
+    return earlier >= ONSET_LETTERS_MIN;
 }
 
 static bool is_about_consumer(const struct finding *f) {
@@ -204,7 +225,7 @@ static bool is_plausible(const struct ranking *r, const struct finding *f) {
         return false;
     if (r->is_outage ? error_names(r->d, f) && is_absence(f) : f->is_named)
         return true;
-    if (r->is_outage && r->is_burst)
+    if (r->is_burst && (r->is_outage || follows_onset(r->d, f)))
         return false;
     return (f->matching[SAMPLE_SUCCESSES] == 0 && !r->is_burst) ||
            !message_set_is_clustered(r->d, &f->messages);
@@ -216,7 +237,10 @@ static bool can_lead(const struct ranking *r, const struct finding *f) {
         return true;
     if (r->is_outage)
         return false;
-    return f->is_named || (share(f, SAMPLE_LETTERS) >= 1 && f->gap >= LEAD_GAP_MIN) ||
+    /* A common value that fails only for a time selects the messages that need a failing dependency. */
+    const bool is_temporary = !error_suggests(r->d, f) && is_burst(r->d, &f->messages);
+    return f->is_named ||
+           (share(f, SAMPLE_LETTERS) >= 1 && f->gap >= LEAD_GAP_MIN && !is_temporary) ||
            (f->matching[SAMPLE_SUCCESSES] == 0 && f->gap >= SUBSET_SHARE_MIN && !r->is_burst);
 }
 
@@ -330,7 +354,7 @@ static size_t select_findings(struct ranking *r) {
 size_t differences_rank(struct differences *d, const struct difference **ret) {
     struct ranking r = {.d = d,
                         .is_outage = d->outage_balance > 0,
-                        .is_burst = is_burst(d),
+                        .is_burst = is_burst(d, NULL),
                         .findings.max = SIZE_MAX};
     compare_within(&r, NULL);
     compare_like_with_like(&r);

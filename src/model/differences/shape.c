@@ -17,8 +17,11 @@ static const struct {
     [TRAIT_LINE_BREAK] = {"line_break", "contains a line break", "contains no line break"},
     [TRAIT_CONTROL] = {"control", "contains control characters", "contains no control characters"},
     [TRAIT_PADDED] = {"padded", "begins or ends with whitespace", "has no surrounding whitespace"},
+    [TRAIT_JSON] = {"json", "is a JSON document", "is not a valid JSON document"},
     [TRAIT_ISO_DATE] = {"iso_date", "is an ISO 8601 date", "is not an ISO 8601 date"},
     [TRAIT_NUMERIC] = {"numeric", "is a numeric string", "is not a numeric string"},
+    [TRAIT_LONG_FRACTION] = {"long_fraction", "has more than two decimal places",
+                             "has at most two decimal places"},
     [TRAIT_LEADING_ZERO] = {"leading_zero", "has a leading zero", "has no leading zero"},
     [TRAIT_DIGIT] = {"digit", "contains digits", "contains no digits"},
     [TRAIT_UPPERCASE] = {"uppercase", "contains uppercase letters",
@@ -112,6 +115,9 @@ struct shape shape_of(struct span text) {
         s.traits |= TRAIT_BIT(TRAIT_ISO_DATE);
     if (span_is_one_of(span_str(s.format), numeric_formats))
         s.traits |= TRAIT_BIT(TRAIT_NUMERIC);
+    if ((s.traits & TRAIT_BIT(TRAIT_NUMERIC)) != 0 && text.n > 3 &&
+        memchr(text.p, '.', text.n - 3) != NULL)
+        s.traits |= TRAIT_BIT(TRAIT_LONG_FRACTION);
     if (starts_with_symbols(text, "99") && text.p[0] == '0')
         s.traits |= TRAIT_BIT(TRAIT_LEADING_ZERO);
     return s;

@@ -5,15 +5,17 @@
 
 /* Of two traits that explain a failure equally well, the earlier one is reported. */
 enum trait {
-    TRAIT_FRACTION, /* the only trait of numbers */
+    TRAIT_FRACTION, /* numbers have only this one and TRAIT_LONG_FRACTION */
     TRAIT_NON_ASCII,
     TRAIT_NON_LATIN1,
     TRAIT_SUPPLEMENTARY,
     TRAIT_LINE_BREAK,
     TRAIT_CONTROL,
     TRAIT_PADDED,
+    TRAIT_JSON, /* an object or array; set by the caller of shape_of */
     TRAIT_ISO_DATE,
     TRAIT_NUMERIC,
+    TRAIT_LONG_FRACTION,
     TRAIT_LEADING_ZERO,
     TRAIT_DIGIT, /* this one and the later ones occur in ordinary text */
     TRAIT_UPPERCASE,

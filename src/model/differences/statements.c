@@ -129,8 +129,10 @@ static void end_family(struct tester *t) {
 
 /* -- presence, types and values -------------------------------------------------------------- */
 
-/* A member of an array's items is missing if any item lacks it. */
+/* A member of an array's items is missing if any item lacks it. Malformed JSON in a string may well contain the member. */
 static bool is_missing(const struct sampled_field *f, size_t message) {
+    if (f->parent != NULL && message_set_has(&f->parent->plain, message))
+        return false;
     return f->occurrences[message] == 0 ||
            (f->is_repeated && f->parent != NULL &&
             f->occurrences[message] < f->parent->occurrences[message]);
