@@ -17,6 +17,7 @@ bool digest_applies(const struct alert *a) {
 struct entry {
     const struct json *cause; /* the first with its title */
     struct span first_queue, last_queue;
+    bool has_other_culprits;
     uint64_t letters, queues;
 };
 
@@ -37,6 +38,8 @@ static void add_cause(struct digest *d, struct span queue, const struct json *ca
         d->entries[d->count++] = (struct entry){.cause = cause, .first_queue = queue};
     else
         d->merged++;
+    entry->has_other_culprits |=
+        !span_equal(member_text(entry->cause, "culprit"), member_text(cause, "culprit"));
     entry->letters += (uint32_t)member_integer(cause, "count", 0);
     entry->queues += !span_equal(entry->last_queue, queue);
     entry->last_queue = queue;
@@ -50,7 +53,8 @@ static void put_entry(struct json_writer *w, const struct entry *entry) {
     json_begin(w, '{');
     member_put_text(w, "distinction", buf_span(&queues));
     member_put_text(w, "title", member_text(entry->cause, "title"));
-    member_put_text(w, "culprit", member_text(entry->cause, "culprit"));
+    if (!entry->has_other_culprits)
+        member_put_text(w, "culprit", member_text(entry->cause, "culprit"));
     member_put_text(w, "link", member_text(entry->cause, "link"));
     member_put_number(w, "count", entry->letters);
     json_end(w, '}');

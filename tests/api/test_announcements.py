@@ -80,6 +80,18 @@ def test_an_outage_is_one_chat_message(serve, endpoint, form, element):
     assert texts(take(endpoint), element)[0] == "2 new failure causes in late5, late20"
 
 
+def test_a_combined_entry_names_only_a_shared_culprit(serve, endpoint):
+    client = serve(*default(alert(endpoint, "slack", "new_group")))
+    for name in ("orders", "emails"):
+        queue = client.queue(name)
+        for trace in (f"TypeError: no\n    at own_{name} (/a.js:1:1)", "RangeError: no\n    at shared (/a.js:1:1)"):
+            queue.enqueue("x")
+            queue.fail(queue.claim(), permanent=True, detail=trace)
+    advance(client, 1)
+    message = json.dumps(take(endpoint))
+    assert "TypeError" in message and "shared (a.js)" in message and "own_" not in message
+
+
 def test_a_combined_message_is_retried_as_one(serve, endpoint):
     client = serve(*default(alert(endpoint, "slack", "new_group")))
     endpoint.status = 500
