@@ -30,6 +30,19 @@ def test_the_class_and_the_frames_stay(queue, culprit):
     assert f"at {culprit.split()[0]} (" in json.dumps(letter) and "Secret" not in json.dumps(letter)
 
 
+@pytest.mark.parametrize("name, trace", [
+    ("DoesNotExist", 'Traceback (most recent call last):\n  File "/a.py", line 3, in load\nshop.User.DoesNotExist: a\nSecret: b\n'),
+    ("ReadTimeout", "/a.rb:3:in `load': Secret (Net::ReadTimeout)\n"),
+    ("PayError", 'Secret: a\nTraceback (most recent call last):\n  File "/a.py", line 3, in load\n'),
+    ("PayError", "/a.rb:3:in `load': no (Secret)\n"),
+])
+def test_other_class_names_stay_only_where_they_are_certain(queue, name, trace):
+    queue.put(mask=["error"])
+    fail(queue, detail=trace)
+    assert queue.groups()[0]["title"].endswith(f"{name}: [masked]")
+    assert "Secret" not in json.dumps(queue.letters(attempts="yes"))
+
+
 @pytest.mark.parametrize("term", ["message:*Secret*", "text:Secret"])
 def test_a_filter_confirms_no_guess_until_the_entry_is_removed(queue, term):
     fail(queue, detail=TRACES["charge (pay.py)"])

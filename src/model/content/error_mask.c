@@ -1,6 +1,7 @@
 #include "model/content/error_mask.h"
 
 #include "base/glob.h"
+#include "model/ascii.h"
 #include "model/content/path.h"
 #include "model/content/quotes.h"
 #include "model/dialect/dialect.h"
@@ -10,10 +11,16 @@
 
 /* -- traces ------------------------------------------------------------------------------------ */
 
-/* A line of a message can be parsed as a type, so any other name is replaced. */
-static bool is_exception_name(struct span type) {
-    return quotes_is_class_name(type) &&
-           (glob_match(span_str("*Error"), type) || glob_match(span_str("*Exception"), type));
+/* A line of a message can be parsed as a type, so the name or its position must show that it is a class. Python prints the class
+ * between the frames and the message. */
+static bool has_certain_class(enum trace_language language, const struct trace_exception *x) {
+    if (x->type.n == 0 || !quotes_is_class_name(x->type))
+        return false;
+    const struct trace_frames *frames = x->application.count > 0 ? &x->application : &x->other;
+    return glob_match(span_str("*Error"), x->type) || glob_match(span_str("*Exception"), x->type) ||
+           (language == TRACE_PYTHON && frames->count > 0 && x->type.p > frames->items[0].file.p) ||
+           (language == TRACE_RUBY && is_upper(x->type.p[0]) &&
+            glob_match(span_str("*::*"), x->type));
 }
 
 /* The syntax of Node.js, which reserves parentheses for the location. */
@@ -38,7 +45,7 @@ bool error_mask_write_trace(struct span trace, struct span error_class, struct b
         const struct trace_exception *x = &t.chain[i];
         const struct trace_frames *frames = has_application ? &x->application : &x->other;
         buf_add_str(out, i + 1 < t.count ? "Caused by: " : "");
-        buf_add_span(out, is_exception_name(x->type) ? x->type : fallback);
+        buf_add_span(out, has_certain_class(t.language, x) ? x->type : fallback);
         buf_add_str(out, ": " MASK_PLACEHOLDER "\n");
         for (size_t k = 0; k < frames->count; k++)
             write_frame(&frames->items[k], out);
