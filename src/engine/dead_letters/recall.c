@@ -116,13 +116,14 @@ struct last_death last_death_of(struct engine *e, const struct slot *s) {
 
 /* -- one recall -------------------------------------------------------------------------------- */
 
-/* A retry in a delay queue belongs to the queue where it failed. */
+/* A retry in a delay queue belongs to the queue where it failed. One that has reached a work queue, or its first queue, belongs there. */
 static const struct queue *owner_of(struct engine *e, const struct slot *s) {
     struct record_message m = {0};
     if (slot_phase(&e->st, s) == PHASE_RESENT && !slot_letter(&e->st, s)->group)
         read_message_but(e, s, 0, &e->facts, &m);
     const struct queue *source = m.source.queue ? queue_by_number(&e->st, m.source.queue) : NULL;
-    return source && !source->dropping ? source : queue_at(&e->st, s->queue);
+    const struct queue *q = queue_at(&e->st, s->queue);
+    return source && !source->dropping && m.origin.n > 0 && !queue_is_worked_on(q) ? source : q;
 }
 
 static void choose_cause(struct engine *e, const struct slot *s, const struct queue *owner,
