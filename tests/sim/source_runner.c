@@ -407,7 +407,8 @@ static size_t count_unread(struct world *w) {
             const struct ledger_letter *l = &s->letters[r->mark.id];
             const struct job *j = job_by_number(&w->engine->st, l->job);
             count += l->serial == r->serial && j && !job_has_ended(j) &&
-                     s->jobs[l->job].has_passed && has_status(w, r->mark, "sent");
+                     s->jobs[l->job].has_passed && !s->jobs[l->job].is_overridden &&
+                     has_status(w, r->mark, "sent");
         }
     }
     return count;
