@@ -35,8 +35,9 @@ class Lease:
         self.deadline = self._claimed_at + self.limit_seconds + self.overtime
 
     def add_overtime(self, seconds: float) -> None:
-        self.overtime += seconds
-        self.deadline += seconds
+        """Counts from now, because a new limit can put the deadline far in the past."""
+        self.overtime = time.monotonic() + seconds - self.deadline
+        self.deadline += self.overtime
 
     def renew(self, now: float) -> None:
         self.extend_at = now + self.seconds / 3
