@@ -8,7 +8,9 @@ import pytest
 
 from lib.advice import alternatives
 from lib.client import T0, Client, at
+from lib.observe import eventually
 from lib.server import NIXIE, environment
+from lib.webhooks import Endpoint
 
 URL = "http://127.0.0.1:9/"  # never called
 PUSH = {"push": {"url": URL}}
@@ -65,6 +67,37 @@ def work(operator, fix):
     operator.type(fix.replace("-- COMMAND", "--until-empty -- true"))
 
 
+def report_with(member):
+    """The improved worker fails the same messages again."""
+    def follow(operator, fix):
+        assert member in fix
+        for letter in operator.queue.letters():
+            operator.queue.replay(letter)
+            operator.queue.fail(operator.queue.claim(), error=letter["last_error"], permanent=True, **{member: "Declined"})
+    return follow
+
+
+def replace_version(operator, fix):
+    action, redrive_command = fix.split(", then ")
+    assert action == "replace version 1.0"
+    operator.type(redrive_command + " --yes --no-wait")
+    operator.client.now = at(30)
+    eventually(lambda: operator.queue.counts()["pending"] > 0)
+    operator.queue.succeed(operator.queue.claim(worker_version="1.1"))
+
+
+def correct_spelling(operator, fix):
+    assert "check their spelling" in fix
+    operator.queue.delete()
+    operator.queue.put(protocols={"amqp": {"arguments": {"x-max-length": 5}}})
+
+
+def replace_endpoint(operator, fix):
+    with Endpoint() as endpoint:
+        words("nixie push, then run nixie resume", f"nixie push q {endpoint.url}; nixie resume q")(operator, fix)
+        endpoint.take().respond(200)
+
+
 def subscribe(operator, fix):
     assert "subscribe to the topic" in fix
     operator.client.put("/topics/dead", {"type": "fanout"})
@@ -112,6 +145,36 @@ def hung_attempt(queue):
     queue.client.now = at(200)
 
 
+def letters(count, key=None, classes=False, **claim):
+    def stage(queue):
+        for number in range(count):
+            queue.enqueue(key=key)
+            error_class = f"E{'r' * number}or" if classes else None
+            queue.fail(queue.claim(**claim), error="declined", error_class=error_class, permanent=True)
+    return stage
+
+
+def expired_elsewhere(queue):
+    source = queue.client.queue("source")
+    source.put(protocols={"amqp": {"arguments": {"x-message-ttl": 1000, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "q"}}})
+    source.enqueue()
+    for seconds in 2, 700:
+        queue.client.now = at(seconds)
+        source.counts()
+
+
+def endpoint_gone(queue):
+    with Endpoint() as endpoint:
+        queue.put(push={"url": endpoint.url})
+        queue.enqueue()
+        endpoint.take().respond(410)
+        eventually(lambda: queue.info()["paused"])
+
+
+def pubsub(**members):
+    return {**PUSH, "protocols": {"pubsub": members}}
+
+
 def dead_twice(queue):
     queue.replay(queue.dead())
     queue.fail(queue.claim())
@@ -129,6 +192,7 @@ def redrive(then):
 
 TARGET = {"dead_target": {"queue": "t"}}
 SET = "nixie queues q --set "
+SET_HEADER = SET + "push.headers.Authorization=example"
 CASES = [
     ("D01", {"retention": {"dead_seconds": 30}}, None, settings),
     ("D02", {"retention": {"dead_seconds": 3600}}, None, settings),
@@ -145,22 +209,35 @@ CASES = [
     ("D09", {"retention": {"dead_seconds": 86400}}, later(60, "dead"), words("raise retention.dead_seconds", SET + "retention.dead_seconds=14d")),
     ("D10", {}, later(5 * 3600, "dead"), acknowledge),
     ("D11", {}, None, settings),
+    ("D13", {}, letters(10, key="a"),
+     words("empty the queue and set order: park", "nixie purge q --confirm q --reason test; " + SET + "order=park")),
+    ("D14", {}, letters(10, worker_version="1.0"), replace_version),
     ("D15", TARGET, paused_target, command),
     ("D15", {}, redrive(lambda to: to.pause()), command),
     ("D15", {}, redrive(lambda to: to.delete(discard=True)), command),
+    ("D16", {}, letters(10), report_with("error_class")),
+    ("D17", {}, letters(30, classes=True), report_with("fingerprint")),
     ("D21", {"alerts": [{"kind": "new_group", "url": URL}]}, None, settings),
     ("D22", {"owner": "ann", **TARGET}, shared_target, words("a separate dead_target", SET + "dead_target.queue=own")),
     ("D23", {"rules": [{"action": "release"}]}, None, settings),
+    ("D24", {}, expired_elsewhere, words("start its workers", "nixie work q --until-empty -- true")),
     ("D29", {"ttl_seconds": 60, "protocols": {"amqp": {"arguments": {"x-message-ttl": 5000}}}}, None,
      words("remove one of the two", SET + "ttl_seconds=null")),
+    ("D30", {"mask": ["payload.Card"]}, lambda queue: queue.enqueue('{"card": 1}'), words("case-sensitive", SET + """'mask=["payload.card"]'""")),
     ("D43", {"ttl_seconds": 1}, later(60, "enqueue"), words("set retention.dead_seconds", SET + "retention.dead_seconds=14d")),
     ("D70", {**PUSH, "max_retries": 2}, None, words("remove max_retries and backoff", SET + "max_retries=null --set backoff=null")),
     ("D71", PUSH, None, words("of kind breaker_opened", SET + f"""'alerts=[{{"kind": "breaker_opened", "url": "{URL}"}}]'""")),
+    ("D72", {}, endpoint_gone, replace_endpoint),
+    ("D73", pubsub(oidc_token={"service_account_email": "a@example.com"}), None, words("push.headers", SET_HEADER)),
     ("D74", {"dead_letter_topic": "dead"}, target(), subscribe),
     ("D90", {"protocols": {"servicebus": {"requires_session": True}}}, None, settings),
     ("D91", {"protocols": {"servicebus": {"max_size_mib": 2048}}}, None, words("set max_bytes", SET + "max_bytes=1000000")),
     ("D92", {"protocols": {"amqp": {"arguments": {"x-delayed-retry-min": 5}}}}, None, settings),
+    ("D93", {"protocols": {"amqp": {"arguments": {"x-max-lenght": 5}}}}, None, correct_spelling),
     ("D96", {"protocols": {"sqs": {"kms_key": "a"}}}, None, words("remove the attribute", SET + "protocols.sqs.kms_key=null")),
+    ("D97", pubsub(push_credentials_withheld=True), None, words("push.headers", SET_HEADER)),
+    ("D97", pubsub(push_credentials_withheld=True), None, words("or remove", SET + "protocols.pubsub.push_credentials_withheld=null")),
+    ("D98", pubsub(push_attributes={"x-goog-version": "v1beta1"}), None, words("remove the attribute", SET + "protocols.pubsub.push_attributes=null")),
     ("D130", {}, hung_attempt, settings_then_extension),
     ("D135", {}, keyed_success, settings),
 ]

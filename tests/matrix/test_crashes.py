@@ -145,3 +145,14 @@ def test_a_changed_limit_applies_to_a_delivery_without_a_lease(node, before, aft
     node.call("PATCH", "/queues/jobs", {"max_attempt_seconds": after})
     node.advance(100)
     assert counts(node)["processing"] == processing
+
+
+def test_the_doctor_suggests_no_time_limit_for_a_delivery_that_may_only_wait(node):
+    create(node, "abcdef")
+    worker = node.adapter(Amqp)
+    for _ in range(5):
+        worker.ack("jobs", worker.receive("jobs"))
+    assert worker.receive("jobs")
+    node.advance(100)
+    [fix] = [finding["fix"] for finding in node.call("GET", "/doctor")["findings"] if finding["code"] == "D130"]
+    assert "max_attempt_seconds" not in fix

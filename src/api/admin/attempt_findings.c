@@ -22,6 +22,11 @@ void attempt_findings(struct engine *e, int64_t now, struct span queue, doctor_f
              a.id, a.elapsed_ms / 1000, usual_s);
     snprintf(fix, sizeof fix, "set max_attempt_seconds: %" PRId64 ", or restart the worker",
              limit_s);
+    /* A delivery without a lease may only be waiting in its client, and a time limit would dead-letter it. */
+    if (engine_claim_info(e, a.id).lease_until == 0)
+        snprintf(
+            fix, sizeof fix,
+            "restart the worker, unless it holds the message on purpose, as for a Celery countdown");
     /* Without extensions, the lease or the acknowledgement timeout will end the attempt. */
     found(ctx, &(struct finding){.code = "D130",
                                  .severity = a.was_extended ? SEVERITY_WARN : SEVERITY_INFO,

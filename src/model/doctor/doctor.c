@@ -475,7 +475,7 @@ static void check_keys(struct check *c, const struct doctor_keys *k) {
         buf_add_span(&c->fact, name);
         buf_add_str(
             &c->fix,
-            "inspect the messages with this key; if their order matters, set order: park to block only this key");
+            "inspect the messages with this key; if their order matters, empty the queue and set order: park to block only this key");
         tell(c, "D13", SEVERITY_INFO);
     }
 }
