@@ -211,17 +211,35 @@ static uint32_t first_ready(const struct engine *e, const struct queue *q, int64
     return is_older ? lower : first;
 }
 
+/* The first ready message that is not isolated, or `fallback` if a bounded search finds none. */
+static uint32_t first_not_isolated(const struct engine_state *st, const struct queue *q,
+                                   uint32_t fallback) {
+    enum { EXAMINED_MAX = 256 };
+    uint32_t i = set_first(st, q, SET_READY);
+    for (unsigned n = 0; i && n < EXAMINED_MAX; n++) {
+        const struct slot *s = slot_at(st, i);
+        if (!slot_extra(st, s)->is_alone)
+            return i;
+        i = set_after(st, q, SET_READY, slot_line(s), slot_arrival(st, s));
+    }
+    return fallback;
+}
+
 /* The next one that may go: those that may not any more die on the way, and those whose key is parked are held where
  * nobody had looked yet, which is read: *reads more of them. 0 = none, or no room to let them die. */
 static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now,
-                           const struct key_lock *lock, uint32_t last, uint32_t *reads) {
+                           const struct claim *claim, uint32_t last, uint32_t *reads) {
+    const bool skips_isolated =
+        claim->skips_isolated && !q->paused_at && q->effective.base.order != ORDER_BATCH;
     uint32_t i;
-    while ((i = first_ready(e, q, now, lock, last)) &&
+    while ((i = first_ready(e, q, now, claim->lock, last)) &&
            log_has_room(e->log, LOG_USE_CLAIM, LOG_DEATH_ROOM)) {
         bool may_reorder = q->breaker == BREAKER_HALF_OPEN || q->effective.is_push;
         /* A held message continues its key's batch. */
         if (may_reorder && !q->paused_at && !slot_at(&e->st, i)->held)
             i = q->effective.is_push ? push_select_message(e, q, i) : breaker_select_probe(e, q, i);
+        if (skips_isolated && slot_extra(&e->st, slot_at(&e->st, i))->is_alone)
+            i = first_not_isolated(&e->st, q, i);
         struct slot *s = slot_at(&e->st, i);
         if (!is_looked_at(q, slot_arrival(&e->st, s))) {
             if (*reads == 0)
@@ -292,7 +310,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     log_verified_clear(e->log);
     uint32_t last = 0, reads = (uint32_t)claim->count + LIMIT_JOB_READS;
     while (n < claim->count && breaker_allows(q, 1) > 0 && limits_allow(q, now, 1) > 0) {
-        uint32_t i = next_ready(e, q, now, claim->lock, last, &reads);
+        uint32_t i = next_ready(e, q, now, claim, last, &reads);
         if (!i) {
             if (n == 0 && q->ready > 0 && reads > 0 && !q->paused_at && !claim->lock)
                 return ERR_DISK_FULL;

@@ -43,6 +43,7 @@ struct claim {
     bool is_busy;          /* the worker holds other messages: it gets none that has to go alone */
     bool refuses_suspects; /* the same, but only if the message's last worker died */
     bool knows_time_limit; /* so the worker gets ATTEMPT_GRACE_MS to report a timeout itself */
+    bool skips_isolated;   /* takes the messages behind isolated ones instead of waiting */
     bool is_one_per_key;   /* takes no batch of a key, even with `order: batch` */
     bool is_push;          /* must match the queue's policy, else ERR_PUSH_QUEUE */
     const struct key_lock *lock; /* or NULL: takes only its key, and replaces lease_ms */

@@ -98,10 +98,7 @@ static void fail(struct engine *e, struct slot *s, int64_t now, const struct set
     struct failure f = {
         .event = EVENT_FAILED,
         .permanent = item->permanent,
-        /* A handler that blocks an event loop makes its neighbors time out too. */
-        .is_worker_lost =
-            (item->is_generic && span_equal_str(item->error_class, "connection_lost")) ||
-            span_equal_str(item->error_class, "attempt_timeout"),
+        .is_worker_lost = item->is_generic && span_equal_str(item->error_class, "connection_lost"),
         .is_generic =
             item->is_generic ||
             item->error.n + item->error_class.n + item->detail.n + item->fingerprint.n == 0,

@@ -4,7 +4,7 @@ import re
 import pytest
 
 from lib.client import T0, Client
-from lib.guards import fill
+from lib.guards import fill, ids
 from lib.webhooks import Endpoint, eventually
 
 
@@ -43,6 +43,21 @@ def test_reported_timeouts_lead_to_isolation(world):
         queue.fail(message, error_class="attempt_timeout")
     world.wait(60)
     assert len(queue.claim_many(2)) == 1
+
+
+def test_the_queue_does_not_wait_behind_hung_messages(world):
+    queue = world.queue(max_attempt_seconds=600, lease_seconds=600, max_retries=2)
+    fill(queue, 3)
+    for message in queue.claim_many(3):
+        queue.fail(message, error_class="attempt_timeout")
+    world.wait(60)
+    healthy = fill(queue, 4)
+    assert len(queue.claim_many(8, worker=queue.name)) == 1
+    world.wait(30)
+    assert ids(queue.claim_many(8, worker=queue.name)) == healthy
+    other = world.queue()
+    fill(other, 1)
+    assert not queue.claim(worker=queue.name) and other.claim(worker=queue.name)
 
 
 def test_an_earlier_expiry_is_no_timeout(world):

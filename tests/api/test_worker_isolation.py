@@ -76,3 +76,13 @@ def test_a_long_poll_continues_after_the_suspect_also_after_a_restart(world):
         queue.succeed(first)
         assert poll.result()
     client.close()
+
+
+def test_a_long_suspect_does_not_meet_the_next_poison_of_its_queue(world):
+    queue = suspects(world, 1)
+    queue.enqueue("poison")
+    queue.claim(worker=queue.name, lease_seconds=3600)
+    world.wait(10 * PATIENCE)
+    assert not queue.claim(worker=queue.name)
+    world.wait(20 * PATIENCE)
+    assert queue.claim(worker=queue.name), "a hung suspect must not stop the queue forever"

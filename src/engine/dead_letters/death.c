@@ -320,6 +320,7 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
                                     .rule = rule,
                                     .is_batched = f->had_neighbors,
                                     .is_worker_lost = f->is_worker_lost,
+                                    .is_timeout = span_equal_str(f->error_class, "attempt_timeout"),
                                     .matches_breaker = breaker_sees(q, f->error_class)};
     const struct decision d = decide(e, s, attempt, &r);
     if (d.action == DECISION_DEAD_LETTER) {

@@ -52,7 +52,8 @@ static struct decision apply_limits(const struct effective_policy *p, const stru
         count + 1 >= limit || is_last_delivery(p, a->deliveries + 1, p->failures_are_returns);
     return (struct decision){.action = DECISION_RETRY,
                              .retry_count = count < limit ? (uint8_t)count : a->retry_count,
-                             .is_isolated = (is_expiry || a->is_worker_lost) && is_next_last};
+                             .is_isolated =
+                                 (is_expiry || a->is_worker_lost || a->is_timeout) && is_next_last};
 }
 
 static struct decision decide_failure(const struct effective_policy *p, const struct attempt *a) {

@@ -10,8 +10,9 @@
 #include <sys/queue.h>
 
 enum {
-    PATIENCE_MS = 30 * 1000,   /* I3 */
-    STALE_MS = 15 * 60 * 1000, /* ends a wait, and the isolation of an unnamed process's suspect */
+    PATIENCE_MS = 30 * 1000, /* I3 */
+    STALE_MS =
+        15 * 60 * 1000, /* the maximum of each wait, except between a named process's suspects */
     EXEMPTION_FACTOR = 10,
     IDLE_HOLDERS_MAX = 4096,
     /* Lower numbers are those of workers, whose claims have no origin or bypass this module. */
@@ -31,6 +32,7 @@ struct process {
     struct {
         const struct holder *holder; /* NULL = none */
         uint64_t id;
+        uint64_t scope; /* its queue or locked key if its last worker died, otherwise 0 */
         int64_t since;
     } suspect;
     struct {
@@ -229,10 +231,12 @@ static uint64_t scope_of(struct span queue, const struct claim *claim) {
     return hash64(queue, claim->lock != NULL ? claim->lock->hash : 0) | 1;
 }
 
-static bool may_take_any(const struct process *p, int64_t now, bool is_awaited) {
-    if (p->suspect.holder != NULL && is_within(now, p->suspect.since, PATIENCE_MS))
+static bool may_take_any(const struct process *p, int64_t now, uint64_t scope) {
+    if (p->suspect.holder != NULL &&
+        is_within(now, p->suspect.since, p->suspect.scope == scope ? STALE_MS : PATIENCE_MS))
         return false;
-    return p->wait.scope == 0 || is_awaited || !is_within(now, p->wait.since, PATIENCE_MS);
+    return p->wait.scope == 0 || p->wait.scope == scope ||
+           !is_within(now, p->wait.since, PATIENCE_MS);
 }
 
 static bool may_take_suspect(const struct process *p, int64_t now) {
@@ -259,8 +263,8 @@ enum err isolation_claim(struct isolation *all, struct worker_origin origin, str
 
     if (!is_within(now, p->wait.since, STALE_MS))
         p->wait.scope = 0;
-    const bool is_awaited = p->wait.scope != 0 && p->wait.scope == scope_of(queue, claim);
-    if (!may_take_any(p, now, is_awaited)) {
+    const bool is_isolating = p->wait.scope != 0 || p->suspect.holder != NULL;
+    if (is_isolating && !may_take_any(p, now, scope_of(queue, claim))) {
         *ret_n = 0;
         *ret_is_held_back = true;
         return OK;
@@ -269,25 +273,29 @@ enum err isolation_claim(struct isolation *all, struct worker_origin origin, str
     own.ret_alone = &is_isolated;
     own.refuses_suspects = !may_take_suspect(p, now);
     own.is_busy |= own.refuses_suspects && p->is_named; /* holds across a restart of the server */
+    own.skips_isolated = p->is_named && p->suspect.holder != NULL;
     const enum err e = engine_claim(engine, now, queue, &own, ret_ids, ret_n);
     if (claim->ret_alone != NULL)
         *claim->ret_alone = is_isolated;
 
+    const bool is_suspect =
+        is_isolated && *ret_n > 0 && engine_claim_info(engine, ret_ids[0]).is_suspect;
     if (is_isolated && *ret_n == 0) {
         *ret_is_held_back = !claim->is_busy; /* otherwise it waits for its own group first */
-        if (*ret_is_held_back && p->wait.scope == 0) {
+        if (*ret_is_held_back && p->wait.scope == 0 && !own.skips_isolated) {
             p->wait.scope = scope_of(queue, claim);
             p->wait.since = now;
         }
-    } else if (is_isolated && (p->is_named || engine_claim_info(engine, ret_ids[0]).is_suspect)) {
+    } else if (is_suspect || (is_isolated && p->is_named)) {
         p->suspect.holder = h;
         p->suspect.id = ret_ids[0];
+        p->suspect.scope = is_suspect ? scope_of(queue, claim) : 0;
         p->suspect.since = now;
-        if (p->load.in_flight ==
-            1) /* otherwise the wait was in vain, and the next suspect skips it */
+        /* After a wait that was in vain, the next suspect does not wait again. */
+        if (p->load.in_flight == 1)
             p->wait.scope = 0;
         all->has_changed = true;
-    } else if (is_awaited) {
+    } else if (is_isolating && p->wait.scope == scope_of(queue, claim)) {
         p->wait.scope = 0;
         all->has_changed = true;
     }

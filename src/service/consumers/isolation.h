@@ -3,7 +3,8 @@
  *
  * I1 A process gets a suspect only when it has nothing in flight, and then gets nothing else.
  * I2 While it waits for a suspect, it gets nothing from its other queues and keys.
- * I3 I1 and I2 delay other messages only briefly, because jobs may be long. Beyond that, suspects only exclude each other.
+ * I3 I1 and I2 delay other messages only briefly, because jobs may be long. Beyond that, a suspect excludes only other
+ *    suspects and, after a crash, further messages of its own queue or key.
  * I4 A named process is presumed dead when a lease expires. Other clients also let leases expire to report failures, so their
  *    connection must have closed. The messages of a closed connection are not in flight in any process.
  *
