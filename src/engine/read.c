@@ -90,8 +90,9 @@ static bool was_only_held(struct engine *e, const struct slot *s) {
 static void view_version(struct engine *e, const struct slot *s, const struct letter *l,
                          struct message_view *v) {
     const struct record_group *g = &group_at(&e->st, l->group)->image;
-    if (l->version < g->version_count)
-        v->worker_version = g->versions[l->version].name;
+    const struct span listed = record_group_version_name(g, l->version);
+    if (listed.n > 0)
+        v->worker_version = listed;
     else if (g->version_count < GROUP_VERSIONS_STORED && v->worker_version.n > 0 &&
              was_only_held(e, s))
         v->worker_version = (struct span){0};

@@ -136,10 +136,10 @@ struct letter_image {
     uint32_t fan_out; /* format 5: shared by the copies that a job counts as one letter; 0 = none */
     uint32_t deliveries_before; /* it had when it was last sent again */
     uint16_t redrive_count;
-    uint8_t version;  /* of the worker that failed it last: its place in the group's table */
+    uint8_t version;  /* of the worker that failed it last: its id in the group */
     bool is_outbound; /* format 3: redriven to a broker, and not dead since */
 };
-#define VERSION_NONE 255 /* none was given, or the table is full */
+#define VERSION_NONE 255 /* none was given, or no id was free */
 #define REDRIVE_COUNT_MOST UINT16_MAX
 
 /* How many unfinished messages of its key there were in a fair queue when a message came, it among them. Stored
@@ -366,6 +366,7 @@ struct record_pattern {
 #define GROUP_VERSIONS_STORED 16
 #define GROUP_SIGNATURE_FORMAT 4
 #define GROUP_RULES_FORMAT 4
+#define GROUP_VERSION_IDS_FORMAT 5
 
 struct group_version {
     struct span name;
@@ -399,7 +400,16 @@ struct record_group {
     struct group_rules rules;
     uint64_t moved_in_seq; /* a dead_seq that was allocated when a letter was last moved here */
     int64_t announce_at;   /* as in struct group_view */
+    /* From GROUP_VERSION_IDS_FORMAT. Without them, the id of a version is its index. */
+    bool has_version_ids;
+    uint8_t version_ids[GROUP_VERSIONS_STORED];
 };
+
+uint8_t record_group_version_id(const struct record_group *r, uint8_t index);
+/* VERSION_NONE if the group does not list the version. */
+uint8_t record_group_version_index(const struct record_group *r, uint8_t id);
+/* Empty if the group does not list the version. */
+struct span record_group_version_name(const struct record_group *r, uint8_t id);
 
 /* -- jobs ------------------------------------------------------------------------------------ */
 

@@ -17,7 +17,8 @@ static bool has_rules(const struct record_group *g) {
     const struct group_rules *r = &g->rules;
     return r->is_muted || r->is_merge_target || r->is_retired || r->task != REGROUP_NONE ||
            r->merged_into != 0 || r->split_from != 0 || r->split_by.n > 0 ||
-           r->successor_count > 0 || g->moved_in_seq != 0 || g->announce_at != 0;
+           r->successor_count > 0 || g->moved_in_seq != 0 || g->announce_at != 0 ||
+           g->has_version_ids;
 }
 
 static void code_rules(struct codec *c, struct record_group *g) {
@@ -31,9 +32,12 @@ static void code_rules(struct codec *c, struct record_group *g) {
     for (unsigned i = 0; i < r->successor_count; i++)
         CODE(c, r->successors[i], 8);
     CODE(c, g->moved_in_seq, 8);
-    if (code_has_more(c, g->announce_at != 0)) {
+    if (code_has_more(c, g->announce_at != 0 || g->has_version_ids)) {
         CODE(c, g->announce_at, 8);
-        code_require(c, g->announce_at > 0);
+        g->has_version_ids = code_has_more(c, g->has_version_ids);
+        for (unsigned i = 0; g->has_version_ids && i < GROUP_VERSIONS_STORED; i++)
+            CODE_BYTE(c, g->version_ids[i], VERSION_NONE - 1);
+        code_require(c, g->announce_at > 0 || (g->announce_at == 0 && g->has_version_ids));
     }
     code_require(c, has_rules(g));
 }
@@ -80,6 +84,22 @@ void group_fields(struct codec *c, struct any_record *r) {
         }
     }
     code_require(c, g->group > 0);
+}
+
+uint8_t record_group_version_id(const struct record_group *r, uint8_t index) {
+    return r->has_version_ids ? r->version_ids[index] : index;
+}
+
+uint8_t record_group_version_index(const struct record_group *r, uint8_t id) {
+    for (uint8_t i = 0; i < r->version_count; i++)
+        if (record_group_version_id(r, i) == id)
+            return i;
+    return VERSION_NONE;
+}
+
+struct span record_group_version_name(const struct record_group *r, uint8_t id) {
+    const uint8_t i = record_group_version_index(r, id);
+    return i != VERSION_NONE ? r->versions[i].name : (struct span){0};
 }
 
 size_t record_group_spans(const struct record_group *r, struct span ret[static GROUP_SPANS]) {

@@ -44,6 +44,33 @@ def test_new_versions_replace_the_oldest_without_letters(client):
     assert [m["id"] for m in queue.letters("version:1.3")] == [discarded["id"]]
 
 
+@pytest.mark.parametrize("target", [None, {"queue": "dlq"}])
+def test_the_newest_versions_are_listed_although_all_have_letters(client, target):
+    queue = client.queue("orders")
+    client.queue("dlq").put()
+    queue.put(dead_target=target)
+    for release in range(40):
+        fail(queue, f"1.{release}")
+    plan = client.post("/redrives", {"queue": "orders", "all": True, "dry_run": True}).json
+    assert any(w["code"] == "old_version" and "1.39" in str(w) for w in plan["warnings"])
+    for kill in (True, False):
+        client.close()
+        client.server.restart(kill=kill)
+        assert versions(queue) == {f"1.{n}": (1, 1) for n in range(24, 40)}
+        for version in ("1.0", "1.16", "1.39"):
+            assert [m["death"]["worker_version"] for m in queue.letters(f"version:{version}")] == [version]
+
+
+def test_version_ids_are_reused_only_when_their_letters_are_gone(client):
+    queue = client.queue("orders")
+    letters = [fail(queue, f"1.{release}") for release in range(256)]
+    assert list(versions(queue))[-1] == "1.254"
+    fix(queue, letters[5])
+    letter = fail(queue, "2.0")
+    assert versions(queue)["2.0"] == (1, 1)
+    assert [m["id"] for m in queue.letters("version:2.0")] == [letter["id"]]
+
+
 def test_versions_of_letters_in_a_dead_letter_queue(client):
     queue, dlq = client.queue("orders"), client.queue("dlq")
     dlq.put()

@@ -5,7 +5,7 @@ enum { RUNNING_MS = 600000 }; /* since a version's last claim, because a busy wo
 uint8_t group_version_find(const struct record_group *image, struct span version) {
     for (uint8_t i = 0; i < image->version_count; i++)
         if (span_equal(image->versions[i].name, version))
-            return i;
+            return record_group_version_id(image, i);
     return VERSION_NONE;
 }
 
@@ -13,32 +13,47 @@ uint8_t group_version_find(const struct record_group *image, struct span version
 static bool is_in_use(const struct engine_state *st, const struct group *g, uint8_t index) {
     for (const struct group *part = NULL;
          g->image.source.n == 0 && (part = cause_next_in(st, g->image.key, NULL, part));) {
-        const uint8_t i = group_version_find(&part->image, g->image.versions[index].name);
-        if (i != VERSION_NONE && part->version_users[i] > 0)
+        const uint8_t id = group_version_find(&part->image, g->image.versions[index].name);
+        if (group_version_use(part, id).messages > 0)
             return true;
     }
-    return g->version_users[index] > 0;
+    return group_version_use(g, record_group_version_id(&g->image, index)).messages > 0;
+}
+
+static uint8_t index_to_drop(const struct engine_state *st, const struct group *g) {
+    for (uint8_t i = 0; i < GROUP_VERSIONS_STORED; i++)
+        if (!is_in_use(st, g, i))
+            return i;
+    return 0;
+}
+
+static uint8_t free_id(const struct group *g) {
+    uint8_t id = 0;
+    while (id < VERSION_NONE && (group_version_use(g, id).messages > 0 ||
+                                 record_group_version_index(&g->image, id) != VERSION_NONE))
+        id++;
+    return id;
 }
 
 uint8_t group_version_add(const struct engine_state *st, struct record_group *image,
                           struct span version) {
-    uint8_t vacant = VERSION_NONE;
     if (image->version_count < GROUP_VERSIONS_STORED) {
-        vacant = image->version_count++;
-    } else {
-        /* Entries in use keep their indexes. The others move up, which drops the oldest. */
-        const struct group *g = group_by_number(st, image->group);
-        for (uint8_t i = 0; i < GROUP_VERSIONS_STORED; i++) {
-            if (is_in_use(st, g, i))
-                continue;
-            if (vacant != VERSION_NONE)
-                image->versions[vacant] = image->versions[i];
-            vacant = i;
-        }
+        image->versions[image->version_count] = (struct group_version){.name = version};
+        return image->version_count++;
     }
-    if (vacant != VERSION_NONE)
-        image->versions[vacant] = (struct group_version){.name = version};
-    return vacant;
+    const struct group *g = group_by_number(st, image->group);
+    const uint8_t id = free_id(g), dropped = index_to_drop(st, g), last = GROUP_VERSIONS_STORED - 1;
+    if (id == VERSION_NONE)
+        return id;
+    for (uint8_t i = 0; i < last; i++) {
+        const uint8_t from = (uint8_t)(i + (i >= dropped));
+        image->versions[i] = image->versions[from];
+        image->version_ids[i] = record_group_version_id(image, from);
+    }
+    image->versions[last] = (struct group_version){.name = version};
+    image->version_ids[last] = id;
+    image->has_version_ids = true;
+    return id;
 }
 
 bool group_version_is_superseded(const struct queue *q, int64_t now,

@@ -74,7 +74,9 @@ static struct group *find_group(const struct engine *e, const struct queue *q, s
 static void finish_choice(const struct engine *e, struct group_choice *ret,
                           struct span worker_version) {
     ret->version = group_version_find(&ret->image, worker_version);
-    if (ret->version == VERSION_NONE && worker_version.n > 0) {
+    if (ret->version == VERSION_NONE && worker_version.n > 0 &&
+        (ret->image.version_count < GROUP_VERSIONS_STORED ||
+         log_allows_format(e->log, GROUP_VERSION_IDS_FORMAT))) {
         ret->version = group_version_add(&e->st, &ret->image, worker_version);
         ret->is_written |= ret->version != VERSION_NONE;
     }
@@ -235,8 +237,7 @@ static void group_inherit(struct engine *e, int64_t now, const struct queue *to,
     const struct failure_facts facts = {.queue = group_owner(&e->st, from),
                                         .reason = cause->reason,
                                         .error_class = cause->error_class};
-    struct span version =
-        l->version < cause->version_count ? cause->versions[l->version].name : (struct span){0};
+    struct span version = record_group_version_name(cause, l->version);
     if (!group_choose_like(e, now, to, from, version, ret))
         group_choose(e, now, to, &facts, version, false, ret);
 }
@@ -303,9 +304,12 @@ static void add_version(const struct group_version *version, uint64_t count, str
 static void add_counts(const struct group *g, struct group_view *v) {
     v->count += g->count;
     v->open += g->open;
-    for (unsigned i = 0; i < g->image.version_count; i++)
-        if (g->version_count[i] > 0)
-            add_version(&g->image.versions[i], g->version_count[i], v);
+    for (uint8_t i = 0; i < g->image.version_count; i++) {
+        const uint32_t letters =
+            group_version_use(g, record_group_version_id(&g->image, i)).letters;
+        if (letters > 0)
+            add_version(&g->image.versions[i], letters, v);
+    }
 }
 
 /* The fields that filters use. `g` is the cause's primary group; only letters in `scope` count. */

@@ -1,6 +1,7 @@
 #include "engine/dead_letters/recall.h"
 
 #include "engine/dead_letters/error_report.h"
+#include "engine/dead_letters/group_versions.h"
 #include "engine/masking.h"
 
 #include <assert.h>
@@ -133,10 +134,7 @@ static void choose_cause(struct engine *e, const struct slot *s, const struct qu
                                                                 : error_version(e, s, &e->story);
     if (place && !has_failed_since(e, s)) { /* it is still open in its cause */
         const struct record_group *g = &group_at(&e->st, place)->image;
-        *ret = (struct group_choice){.group = g->group, .version = VERSION_NONE};
-        for (uint8_t i = 0; i < g->version_count; i++)
-            if (span_equal(g->versions[i].name, version))
-                ret->version = i;
+        *ret = (struct group_choice){.group = g->group, .version = group_version_find(g, version)};
         return;
     }
     const struct queue *q = queue_at(&e->st, s->queue);

@@ -16,8 +16,7 @@ enum { STEP_LETTERS = 50, STEP_PAYLOAD_BYTES = 1024 * 1024 };
 /* -- one letter -------------------------------------------------------------------------------- */
 
 static struct span version_of(const struct engine_state *st, const struct letter *l) {
-    const struct record_group *r = &group_at(st, l->group)->image;
-    return l->version < r->version_count ? r->versions[l->version].name : (struct span){0};
+    return record_group_version_name(&group_at(st, l->group)->image, l->version);
 }
 
 /* False if the failure that made the letter's cause is no longer stored. */

@@ -28,9 +28,9 @@ static const struct job *other_job(const struct engine *e, const struct slot *s,
 /* False if the version on which the letter failed is unknown, or does not fit. */
 static bool count_version(struct record_job *r, const struct record_group *g,
                           const struct letter *l) {
-    if (l->version >= g->version_count)
+    const struct span name = record_group_version_name(g, l->version);
+    if (name.n == 0)
         return false;
-    const struct span name = g->versions[l->version].name;
     for (unsigned i = 0; i < r->version_count; i++)
         if (span_equal(r->versions[i].name, name)) {
             r->versions[i].total++;

@@ -239,10 +239,10 @@ static void move_begin(const struct engine *e, int64_t now, const struct slot *s
                        .home = queue_by_name(&e->st, group_owner(&e->st, g))};
     if (m->home == NULL)
         m->home = queue_at(&e->st, s->queue);
-    if (l->version < g->image.version_count) {
-        const struct span name = span_cut_utf8(g->image.versions[l->version].name, LIMIT_WORKER);
+    const struct span name =
+        span_cut_utf8(record_group_version_name(&g->image, l->version), LIMIT_WORKER);
+    if (name.n > 0)
         m->old_version = span_of(memcpy(m->storage, name.p, name.n), name.n);
-    }
     m->version = error->worker_version.n > 0 ? error->worker_version : m->old_version;
 }
 

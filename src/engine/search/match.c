@@ -40,10 +40,9 @@ static bool may_lack_version(const struct look *k) {
 static enum verdict ask_version(const struct look *k, const struct filter_term *t) {
     const struct record_group *r = &k->group->image;
     if (k->slot) {
-        if (k->letter->version < r->version_count)
-            return known(term_matches_text(t, r->versions[k->letter->version].name));
-        if (!may_lack_version(k))
-            return known(term_matches_text(t, (struct span){0}));
+        const struct span listed = record_group_version_name(r, k->letter->version);
+        if (listed.n > 0 || !may_lack_version(k))
+            return known(term_matches_text(t, listed));
         return k->view ? known(term_matches_text(t, k->view->worker_version)) : VERDICT_MAYBE;
     }
     if (may_lack_version(k) || term_matches_text(t, (struct span){0}))

@@ -157,6 +157,7 @@ void group_remove(struct engine_state *st, struct group *g) {
     }
     st->free_groups[st->free_group_count++] = g->place;
     free(g->texts);
+    free(g->version_uses);
     free(g);
 }
 
@@ -189,13 +190,30 @@ void group_count_death(struct record_group *r, int64_t at, uint8_t version) {
         r->last_seen = at;
     if (r->first_seen == 0 || at < r->first_seen)
         r->first_seen = at;
-    if (version < GROUP_VERSIONS_STORED)
-        r->versions[version].total++;
+    const uint8_t index = record_group_version_index(r, version);
+    if (index != VERSION_NONE)
+        r->versions[index].total++;
     int64_t minute = at / MINUTE_MS, hour = at / HOUR_MS;
     if (ring_move(r->minutes, GROUP_MINUTES, &r->minute_at, minute))
         r->minutes[minute % GROUP_MINUTES]++;
     if (ring_move(r->hours, GROUP_HOURS, &r->hour_at, hour))
         r->hours[hour % GROUP_HOURS]++;
+}
+
+void group_count_version(struct group *g, uint8_t id, bool is_letter, int delta) {
+    if (id == VERSION_NONE)
+        return;
+    if (id >= g->version_use_count)
+        g->version_uses = mem_grow(g->version_uses, (id + 1U) * sizeof *g->version_uses);
+    while (id >= g->version_use_count)
+        g->version_uses[g->version_use_count++] = (struct version_use){0};
+    g->version_uses[id].messages += (uint32_t)delta;
+    if (is_letter)
+        g->version_uses[id].letters += (uint32_t)delta;
+}
+
+struct version_use group_version_use(const struct group *g, uint8_t id) {
+    return id < g->version_use_count ? g->version_uses[id] : (struct version_use){0};
 }
 
 /* Subtracts the latest death up to `number`: a letter's time of death may have been renewed since it was counted. */
@@ -213,8 +231,9 @@ void group_uncount_death(struct record_group *r, int64_t at, uint8_t version) {
     if (r->total == 0 || at < r->first_seen)
         return;
     r->total--;
-    if (version < r->version_count && r->versions[version].total > 0)
-        r->versions[version].total--;
+    const uint8_t index = record_group_version_index(r, version);
+    if (index != VERSION_NONE && r->versions[index].total > 0)
+        r->versions[index].total--;
     ring_subtract(r->minutes, GROUP_MINUTES, r->minute_at, at / MINUTE_MS);
     ring_subtract(r->hours, GROUP_HOURS, r->hour_at, at / HOUR_MS);
 }
@@ -238,6 +257,7 @@ void groups_release(struct engine_state *st) {
     for (uint32_t i = 1; i <= st->group_count; i++)
         if (st->groups[i]) {
             free(st->groups[i]->texts);
+            free(st->groups[i]->version_uses);
             free(st->groups[i]);
         }
     free(st->groups);

@@ -31,6 +31,9 @@ struct group *group_by_key(const struct engine_state *st, uint64_t key, uint32_t
 struct group *group_of_record(struct engine_state *st, uint32_t number, struct queue *q);
 /* One more death at that time, and one less. */
 void group_count_death(struct record_group *r, int64_t at, uint8_t version);
+/* Adds `delta` messages to the counts of a version id, which may be VERSION_NONE. */
+void group_count_version(struct group *g, uint8_t id, bool is_letter, int delta);
+struct version_use group_version_use(const struct group *g, uint8_t id);
 void group_uncount_death(struct record_group *r, int64_t at, uint8_t version);
 void group_window(const struct group *g, int64_t now, uint64_t *ret_hour, uint64_t *ret_day);
 int64_t group_oldest_death(const struct engine_state *st,

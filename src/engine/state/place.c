@@ -117,14 +117,12 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
     struct group *g = l->group ? group_at(st, l->group) : NULL;
     q->unsent += slot_set(s) == SET_UNSENT;
     q->not_returned += s->is_kept_copy;
-    if (g && l->version < GROUP_VERSIONS_STORED)
-        g->version_users[l->version]++;
+    if (g)
+        group_count_version(g, l->version, slot_is_letter(s, l), 1);
     if (slot_is_letter(s, l)) {
         assert(g);
         g->count++;
         g->count_by[extra_at(st, s->extra)->reason]++;
-        if (l->version < GROUP_VERSIONS_STORED)
-            g->version_count[l->version]++;
         letters_add(st, set_of_letter(g, s), extra_at(st, s->extra)->letter);
     }
     if (s->state == STATE_DEAD) {
@@ -156,14 +154,12 @@ static void leave_group(struct engine_state *st, struct queue *q, const struct s
     struct group *g = l->group ? group_at(st, l->group) : NULL;
     q->unsent -= slot_set(s) == SET_UNSENT;
     q->not_returned -= s->is_kept_copy;
-    if (g && l->version < GROUP_VERSIONS_STORED)
-        g->version_users[l->version]--;
+    if (g)
+        group_count_version(g, l->version, slot_is_letter(s, l), -1);
     if (slot_is_letter(s, l)) {
         assert(g);
         g->count--;
         g->count_by[extra_at(st, s->extra)->reason]--;
-        if (l->version < GROUP_VERSIONS_STORED)
-            g->version_count[l->version]--;
         letters_remove(st, set_of_letter(g, s), extra_at(st, s->extra)->letter);
     }
     if (s->state == STATE_DEAD) {

@@ -218,6 +218,11 @@ struct letter_set {
     int64_t earliest, latest; /* none died before or after; what has left may count, too */
 };
 
+struct version_use {
+    uint32_t letters;
+    uint32_t messages; /* in any state */
+};
+
 /* A cause group. Without an image (while the log is read) its position is 0. */
 struct group {
     uint32_t place, number;
@@ -229,9 +234,9 @@ struct group {
     uint64_t in_flight;   /* part of open: held by a consumer of the dead-letter queue */
     uint64_t emptied_seq; /* next_dead_seq when it last became empty; not in a checkpoint */
     uint32_t count_by[REASON_COUNT];
-    uint64_t version_count[GROUP_VERSIONS_STORED]; /* letters now */
-    uint32_t version_users[GROUP_VERSIONS_STORED]; /* messages in any state */
-    struct letter_set dead, moved;                 /* together `count` */
+    struct version_use *version_uses; /* by version id */
+    size_t version_use_count;
+    struct letter_set dead, moved; /* together `count` */
     uint64_t position;
     size_t image_bytes;
     uint32_t next_by_number, next_by_key, next_by_source;

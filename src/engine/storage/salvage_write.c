@@ -208,7 +208,8 @@ static void reset_job_counts(struct job *j) {
 }
 
 static void repair_letter(struct salvage *v, const struct slot *s, struct letter_image *l) {
-    if (l->group && l->version >= group_by_number(&v->st, l->group)->image.version_count)
+    if (l->group && record_group_version_index(&group_by_number(&v->st, l->group)->image,
+                                               l->version) == VERSION_NONE)
         l->version = VERSION_NONE;
     struct job *j = job_by_number(&v->st, l->job);
     bool is_tracked = j && j->position != 0 && j->image.state != JOB_DONE;
