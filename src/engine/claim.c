@@ -371,6 +371,8 @@ static uint32_t forecast_next(const struct engine_state *st, struct forecast *f,
                    : 0;
     }
     const uint32_t i = set_after(st, f->queue, SET_READY, slot_line(s), slot_arrival(st, s));
+    if (f->queue->ready_in[LANE_NEW] == f->queue->ready)
+        return i;
     f->heads[slot_lane(s)] = i && slot_lane(slot_at(st, i)) == slot_lane(s) ? i : 0;
     for (enum lane lane = 0; lane < LANE_COUNT && (lane <= LANE_RETRY || !next); lane++)
         next = nearer(st, next, f->heads[lane]);

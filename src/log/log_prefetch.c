@@ -32,6 +32,7 @@ struct range {
 struct prefetcher {
     struct prefetch_config config;
     struct range known[BUCKETS]; /* open addressing */
+    uint16_t used[BUCKETS / 2];  /* indexes into `known` */
     size_t known_count;
     size_t pending_count, pending_bytes; /* queued, running or finished */
     uint64_t misses;
@@ -133,15 +134,16 @@ static struct range *find_bucket(struct prefetcher *p, struct range r) {
 }
 
 static void forget_ranges(struct prefetcher *p) {
-    memset(p->known, 0, sizeof p->known);
-    p->known_count = 0;
+    while (p->known_count > 0)
+        p->known[p->used[--p->known_count]].bytes = 0;
 }
 
 static void remember_range(struct prefetcher *p, struct range r) {
     if (p->known_count == BUCKETS / 2)
         forget_ranges(p);
     struct range *bucket = find_bucket(p, r);
-    p->known_count += bucket->bytes == 0;
+    if (bucket->bytes == 0)
+        p->used[p->known_count++] = (uint16_t)(bucket - p->known);
     *bucket = r;
 }
 
@@ -168,7 +170,7 @@ void log_prefetch_turn(struct log *log, int64_t now_ms) {
     collect_finished(p);
     if (now_ms < p->period_end_ms)
         return;
-    if (!p->has_fetched && p->known_count > 0)
+    if (!p->has_fetched)
         forget_ranges(p);
     p->has_fetched = false;
     p->period_end_ms = now_ms + PERIOD_MS;

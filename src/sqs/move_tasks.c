@@ -2,6 +2,7 @@
  * job knows how far it is, and goes on after a restart. */
 #include "engine/dead_letters/letters.h"
 #include "engine/masking.h"
+#include "engine/storage/prefetch.h"
 #include "sqs/access.h"
 #include "sqs/handle.h"
 #include "sqs/operations.h"
@@ -198,10 +199,15 @@ static bool authorize_origins(struct call *c, struct job_new *job) {
         uint64_t id;
         size_t n = 0;
         p->origins.limit = 1;
+        const struct list before = p->origins;
         if (!engine_list_some(e, job->queue, &p->origins, &id, &n))
             break;
         if (n == 0)
             return true;
+        if (!engine_prefetch(e, &id, 1, PREFETCH_VIEW)) {
+            p->origins = before;
+            break;
+        }
         if (!call_check(c, engine_message_in_parts(e, job->queue, id, &m, NULL)))
             return false;
         uint8_t name[LIMIT_QUEUE_NAME];

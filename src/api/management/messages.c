@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "engine/masking.h"
+#include "engine/storage/prefetch.h"
 
 #include <stdlib.h>
 
@@ -146,6 +147,12 @@ void management_get(struct management_call *m) {
         !management_require(m, is_peek ? ACTION_READ : ACTION_CONSUME, m->queue) ||
         !management_queue_is_usable(m) ||
         engine_queue_brief(call_engine(m->call), m->queue, &q) != OK)
+        return;
+    const struct claim next = {.count = g.count, .bytes_max = LIMIT_REPLY};
+    m->call->comes_again =
+        m->call->reading == NULL && /* a large body is parsed only once */
+        engine_prefetch_claim(call_engine(m->call), m->call->now, m->queue, &next) < g.count;
+    if (m->call->comes_again)
         return;
     g.remaining = q.ready;
     enum err e = OK;

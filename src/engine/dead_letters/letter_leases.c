@@ -2,6 +2,7 @@
 
 #include "engine/settle.h"
 #include "engine/storage/damage_int.h"
+#include "engine/storage/prefetch_int.h"
 #include "log/log_damage.h"
 
 #include <assert.h>
@@ -30,6 +31,19 @@ static int64_t lease_ms_of(const struct queue *q, const struct claim *claim) {
     if (claim->lease_ms == CLAIM_HELD)
         return (int64_t)LIMIT_DELAY_SECONDS * 1000;
     return claim->lease_ms > 0 ? claim->lease_ms : q->effective.base.lease_ms;
+}
+
+size_t engine_prefetch_letters(struct engine *e, struct span queue, const struct claim *claim) {
+    const struct queue *q = queue_in_use(&e->st, queue);
+    uint32_t i = q ? set_first(&e->st, q, SET_DEAD) : 0;
+    for (size_t n = 0, bytes = 0; i && n < claim->count && bytes <= claim->bytes_max; n++) {
+        const struct slot *s = slot_at(&e->st, i);
+        if (!message_prefetch_in_order(e, s, PREFETCH_ALL))
+            return n;
+        bytes += slot_content_bytes(s);
+        i = set_after(&e->st, q, SET_DEAD, 0, slot_arrival(&e->st, s));
+    }
+    return claim->count;
 }
 
 enum err engine_claim_letters(struct engine *e, int64_t now, struct span queue,

@@ -1,4 +1,5 @@
 #include "engine/dead_letters/letter_source.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <string.h>
 
@@ -116,6 +117,8 @@ bool engine_upgrade_letters(struct engine *e) {
         uint32_t i = letters_above(&e->st, &g->moved, u->after);
         if (i) {
             const struct letter *l = letter_at(&e->st, i);
+            if (!message_prefetch_in_order(e, slot_at(&e->st, l->slot), PREFETCH_VIEW))
+                return false;
             u->after = (struct letter_place){l->died_at, l->dead_seq};
             if (u->is_splitting)
                 assign_letter(e, l);

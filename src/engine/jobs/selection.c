@@ -2,6 +2,7 @@
 #include "engine/jobs/jobs.h"
 
 #include "base/number.h"
+#include "engine/dead_letters/error_queue.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/jobs/job_audit.h"
 #include "engine/jobs/pacing.h"
@@ -120,7 +121,9 @@ static bool selects_by_cause(const struct filter *f) {
 static bool prefetch_letter(void *ctx, const struct slot *s) {
     const struct selection *sel = &((const struct taking *)ctx)->selection;
     const bool is_read =
-        sel->job->is_return || slot_extra(&sel->engine->st, s)->destination == DESTINATION_UNCACHED;
+        sel->job->is_return ||
+        error_queue_may_restore(sel->engine, s, queue_at(&sel->engine->st, s->queue)) ||
+        slot_extra(&sel->engine->st, s)->destination == DESTINATION_UNCACHED;
     return sel->job->kind != JOB_REDRIVE || !is_read ||
            message_prefetch_in_order(sel->engine, s, PREFETCH_RECORD);
 }

@@ -1,6 +1,7 @@
 #include "engine/sources/kept.h"
 
 #include "engine/dead_letters/recall.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -34,9 +35,9 @@ static bool is_selected(const struct engine *e, const struct recall *r, const st
     return r->job ? number == r->job : r->ids || !j || !j->image.is_return;
 }
 
-/* Moves the cursor up to the next selected copy. NULL if there is none, or when the looks are used up. */
-static const struct slot *next_selected(const struct engine *e, const struct queue *q,
-                                        struct recall *r, uint32_t *looks) {
+/* Moves the cursor up to the next selected copy. NULL if there is none, if it is being prefetched, or when the looks are used up. */
+static const struct slot *next_selected(struct engine *e, const struct queue *q, struct recall *r,
+                                        uint32_t *looks) {
     for (; *looks > 0; --*looks) {
         uint32_t i = r->ids == NULL            ? set_after(&e->st, q, SET_SENT, 0, r->cursor)
                      : r->cursor < r->id_count ? slot_find(&e->st, r->ids[r->cursor])
@@ -46,7 +47,7 @@ static const struct slot *next_selected(const struct engine *e, const struct que
             break;
         const struct slot *s = i ? slot_at(&e->st, i) : NULL;
         if (s && s->is_kept_copy && s->queue == q->place && is_selected(e, r, s))
-            return s;
+            return r->is_dry_run || message_prefetch_in_order(e, s, PREFETCH_VIEW) ? s : NULL;
         advance(e, r, s);
     }
     return NULL;

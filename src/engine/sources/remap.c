@@ -3,6 +3,7 @@
 #include "engine/dead_letters/error_report.h"
 #include "engine/engine_int.h"
 #include "engine/masking.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -140,7 +141,7 @@ enum err engine_remap_some(struct engine *e, int64_t now, struct span queue, con
     for (size_t n = 0; n < STEP_LETTERS && bytes < STEP_BYTES; n++) {
         uint32_t i = set_after(&e->st, q, SET_DEAD, 0, r->cursor);
         r->is_done = i == 0;
-        if (r->is_done)
+        if (r->is_done || !message_prefetch_in_order(e, slot_at(&e->st, i), PREFETCH_ALL))
             break;
         const struct slot *s = slot_at(&e->st, i);
         uint64_t arrival = slot_arrival(&e->st, s);

@@ -24,6 +24,8 @@ bool engine_prefetch(struct engine *e, const uint64_t *ids, size_t count,
 /* Returns the claim's count, reduced so that the claim is expected to end before the first uncached message. */
 size_t engine_prefetch_claim(struct engine *e, int64_t now, struct span queue,
                              const struct claim *claim);
+/* The same for engine_claim_letters. */
+size_t engine_prefetch_letters(struct engine *e, struct span queue, const struct claim *claim);
 
 /* log_prefetch_misses and log_budget_is_spent. */
 uint64_t engine_prefetch_misses(const struct engine *e);

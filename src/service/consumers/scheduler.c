@@ -333,13 +333,14 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
 /* The same, but only for messages that can be read without waiting for the disk. */
 static enum offer offer_cached(struct consumer *c, struct room room, int64_t *budget) {
     struct service *s = c->all->service;
-    if (c->mode == CONSUME_READY || c->mode == CONSUME_KEY) {
-        struct claim claim = c->claim;
-        claim.count = room.messages;
-        claim.bytes_max = room.bytes;
+    struct claim claim = c->claim;
+    claim.count = room.messages;
+    claim.bytes_max = room.bytes;
+    if (c->mode == CONSUME_LETTERS)
+        room.messages = (uint32_t)engine_prefetch_letters(s->engine, c->queue, &claim);
+    else if (!is_browser(c))
         room.messages =
             (uint32_t)engine_prefetch_claim(s->engine, service_now(s), c->queue, &claim);
-    }
     return room.messages > 0 ? offer(c, room, budget) : OFFER_RETRY;
 }
 
