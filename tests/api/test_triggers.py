@@ -74,6 +74,12 @@ def test_the_field_that_the_error_names_is_first_and_the_rest_is_folded(queue, f
         ("payload.tax_code", True, None), ("payload.country", None, True)]
 
 
+@pytest.mark.parametrize("error, is_named", [("'NoneType' object is not iterable", None), ("unknown event type", True)])
+def test_a_data_type_in_the_error_is_not_the_field_type(queue, error, is_named):
+    work(queue, [({"type": "sale"}, {}, None) if i % 4 else ({"type": "refund"}, {}, bug(error)) for i in range(120)])
+    assert differences(queue)[0].get("named") is is_named
+
+
 def test_letters_are_compared_with_their_own_kind(queue):
     kinds = [({"order": 1}, {"task": "charge"}, bug()), ({"order": 1, "card": 1}, {"task": "charge"}, None),
              *[({"email": 1}, {"task": "notify"}, None)] * 8]

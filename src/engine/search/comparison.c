@@ -32,7 +32,7 @@ struct positions {
 };
 
 struct item {
-    uint64_t id;
+    uint64_t id, group_key;
     uint32_t payload_bytes;
     struct positions positions;
     size_t bytes[PART_COUNT];
@@ -80,7 +80,9 @@ static struct positions positions_of(const struct engine *e, const struct slot *
 
 static struct item *add_item(const struct engine *e, struct sample *sample, const struct slot *s) {
     struct item *item = &sample->items[sample->count++];
+    const struct letter *l = slot_letter(&e->st, s);
     item->id = s->id;
+    item->group_key = l != NULL && l->group != 0 ? group_at(&e->st, l->group)->image.key : 0;
     item->payload_bytes = s->payload_bytes;
     item->positions = positions_of(e, s);
     item->bytes[PART_MESSAGE] = slot_record_bytes(s);
@@ -473,6 +475,7 @@ struct parser {
 static void parse_item(struct parser *p, const struct item *item, enum sample_side side,
                        struct differences *d) {
     struct message_view m = {.id = item->id,
+                             .group_key = item->group_key,
                              .error_class = item->failure.error_class,
                              .error = item->failure.error,
                              .detail = item->failure.detail,

@@ -462,6 +462,7 @@ void differences_add(struct differences *d, enum sample_side side, const struct 
     assert(index < SAMPLE_MAX && sample_side_of(index) == side);
     struct visit v = {.d = d, .message = (uint16_t)index, .is_masked = m->is_masked};
     note_arrival(d, v.message, m->id);
+    d->cause_keys[index] = m->group_key;
     add_integer(&v, begin_root(&v, ROOT_SIZE), (int64_t)payload_bytes);
     if (side == SAMPLE_LETTERS) {
         add_consumer(&v, ROOT_WORKER, m->holder, m->worker);

@@ -90,7 +90,7 @@ struct differences {
     enum baseline baseline;
     size_t field_count, observation_count[SAMPLE_SIDES], parsed_bytes[SAMPLE_SIDES];
     size_t sample_sizes[SAMPLE_SIDES];
-    uint64_t ids[SAMPLE_MAX];
+    uint64_t ids[SAMPLE_MAX], cause_keys[SAMPLE_MAX];
     uint16_t by_arrival[SAMPLE_MAX];
     uint64_t
         retried[DIFFERENCES_LETTERS_MAX]; /* the content hashes of letters that were republished */

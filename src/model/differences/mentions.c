@@ -8,7 +8,19 @@ static bool is_word_byte(uint8_t c) {
     return isalnum(c) || c >= 0x80;
 }
 
+/* In these phrases of runtimes and databases, "type" is no field. */
+static void drop_generic_type(struct buf *out) {
+    static const char *const phrases[] = {" none type", " unhashable type", " operand type",
+                                          " of type",   " for type",        " to type"};
+    for (size_t i = 0; i < sizeof phrases / sizeof *phrases; i++) {
+        const size_t n = strlen(phrases[i]);
+        if (out->n >= n && memcmp(out->p + out->n - n, phrases[i], n) == 0)
+            out->n -= strlen("type");
+    }
+}
+
 static void end_word(struct buf *out) {
+    drop_generic_type(out);
     if (out->n == 0 || out->p[out->n - 1] != ' ')
         buf_add_byte(out, ' ');
 }

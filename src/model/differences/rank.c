@@ -18,6 +18,7 @@ struct ranking {
     const struct differences *d;
     bool is_outage; /* by the text of the errors */
     bool is_burst;  /* hardly any message succeeded between the letters */
+    bool is_varied; /* no cause has half of the baseline */
     struct buf findings;
     struct finding condition; /* of the second comparison */
 };
@@ -191,11 +192,28 @@ static bool is_clear(const struct finding *f) {
     return share(f, SAMPLE_LETTERS) >= NEARLY_ALL && share(f, SAMPLE_SUCCESSES) <= FEW;
 }
 
-/* If the letters of another cause lack an address, then "address is present" sets these apart, but is no trigger. */
-static bool may_mirror_other_cause(const struct differences *d, const struct finding *f) {
-    const bool is_unusual = is_absence(f) || f->kind == DIFFERENCE_VALUE ||
-                            (f->kind == DIFFERENCE_TRAIT && f->trait <= TRAIT_PADDED);
-    return !is_unusual || !is_clear(f) || is_mentioned(&d->error_words[SAMPLE_SUCCESSES], f->field);
+static bool is_varied(const struct differences *d) {
+    const uint64_t *keys = d->cause_keys + DIFFERENCES_LETTERS_MAX;
+    const size_t count = d->sample_sizes[SAMPLE_SUCCESSES];
+    for (size_t i = 0; i < count; i++) {
+        size_t same = 0;
+        for (size_t k = i; k < count; k++)
+            same += keys[k] == keys[i];
+        if (2 * same >= count)
+            return false;
+    }
+    return true;
+}
+
+/* If the letters of another cause lack an address, then "address is present" sets these apart, but is no trigger. Several
+ * causes rarely have the same trigger. */
+static bool may_mirror_other_cause(const struct ranking *r, const struct finding *f) {
+    const bool is_unusual =
+        is_absence(f) || f->kind == DIFFERENCE_VALUE ||
+        (f->kind == DIFFERENCE_TRAIT && f->trait <= TRAIT_PADDED) ||
+        (r->is_varied && f->kind != DIFFERENCE_PRESENT && f->kind != DIFFERENCE_TYPE);
+    return !is_unusual || !is_clear(f) ||
+           is_mentioned(&r->d->error_words[SAMPLE_SUCCESSES], f->field);
 }
 
 static bool suits_baseline(const struct ranking *r, const struct finding *f) {
@@ -206,7 +224,7 @@ static bool suits_baseline(const struct ranking *r, const struct finding *f) {
         return f->is_named || f->field->root != ROOT_HEADER ||
                f->field->is_on_side[SAMPLE_SUCCESSES];
     case BASELINE_OTHER_CAUSES:
-        return !r->is_outage && (f->is_named || !may_mirror_other_cause(r->d, f));
+        return !r->is_outage && (f->is_named || !may_mirror_other_cause(r, f));
     case BASELINE_NONE:
         return !r->is_outage && f->is_named && is_clear(f) &&
                (is_absence(f) || f->kind == DIFFERENCE_VALUE || f->kind == DIFFERENCE_QUOTED);
@@ -355,6 +373,7 @@ size_t differences_rank(struct differences *d, const struct difference **ret) {
     struct ranking r = {.d = d,
                         .is_outage = d->outage_balance > 0,
                         .is_burst = is_burst(d, NULL),
+                        .is_varied = is_varied(d),
                         .findings.max = SIZE_MAX};
     compare_within(&r, NULL);
     compare_like_with_like(&r);

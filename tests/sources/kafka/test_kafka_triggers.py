@@ -83,6 +83,11 @@ def test_without_neighbors_the_other_causes_are_compared(collect, settings, reas
     assert reason in page(source)
 
 
+def test_a_range_sets_a_cause_apart_from_several_others(collect):
+    bugs = {n: ({"items": [1]}, "boom") for n in range(3)} | {4: ({"items": [1] * 9}, "boom")}
+    assert "payload.items has at least 9 items" in page(collect(bugs, allows_topic=False))
+
+
 @pytest.mark.parametrize("error, filters", [("unknown currency", ['payload.currency:"XTS"']), ("boom", []),
                                             ("the currency service is unavailable", [])])
 def test_a_single_cause_shows_the_fields_that_its_error_names(collect, error, filters):
