@@ -30,7 +30,7 @@ def store_cold_letters(server: ColdNixie, batches: int) -> None:
     """Each letter of 1 KB is followed by 24 KB that stay in the log, so that it needs a read of its own."""
     pair = [{"payload": "x" * 1000}, {"payload": "y" * 24000, "delay_seconds": 3600}]
     for _ in range(batches):
-        server.call("POST", "/queues/old/messages", {"messages": pair * BATCH})
+        server.call("POST", "/queues/old/messages", pair * BATCH)
         messages = server.call("POST", "/queues/old/claim", {"count": BATCH})["messages"]
         server.call("POST", "/queues/old/settle", {"items": [{"id": m["id"], "action": "fail", "permanent": True} for m in messages]})
     settle_down(server)

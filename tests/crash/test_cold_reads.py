@@ -1,4 +1,6 @@
 """The event loop does not wait for data that has left the page cache."""
+import base64
+import json
 import os
 import pathlib
 import re
@@ -135,12 +137,27 @@ def test_a_cold_listing_equals_a_warm_one(cold, path):
 
 
 @pytest.mark.parametrize("job", [{"all": True}, {"all": True, "to": "other"}, {"filter": "-payload.n:99"}])
-def test_redrive(cold, job):
-    cold.fill("q", fails=True)
+@pytest.mark.parametrize("policy", [{}, {"dead_target": {"queue": "dlq"}}])
+def test_redrive(cold, job, policy):
+    cold.client.queue("dlq").put()
+    cold.fill("q", fails=True, **policy)
     cold.client.queue("other").put()
     restart_cold(cold)
     number = cold.client.post("/redrives", {"queue": "q", "sample": 0, **job}).json["id"]
     eventually(lambda: cold.client.get(f"/redrives/{number}").json["sent"] == COUNT)
+    cold.assert_read_in_background()
+
+
+def test_sqs_and_the_management_api(cold):
+    cold.fill("q")
+    restart_cold(cold)
+    headers = {"X-Amz-Target": "AmazonSQS.ReceiveMessage", "Content-Type": "application/x-amz-json-1.0"}
+    request = {"QueueUrl": f"http://127.0.0.1:{cold.server.port}/000000000000/q", "MaxNumberOfMessages": 10}
+    assert len(json.loads(cold.client.raw("POST", "/", json.dumps(request).encode(), headers).body)["Messages"]) == 10
+    cold.assert_read_in_background()
+    cold.evict()
+    guest = {"Authorization": "Basic " + base64.b64encode(b"guest:guest").decode()}
+    assert len(cold.client.post("/api/queues/%2F/q/get", {"count": 10}, headers=guest).json) == 10
     cold.assert_read_in_background()
 
 
