@@ -213,7 +213,14 @@ static void add_line(const struct json *job, const char *name, const char *befor
 
 void job_advise(const struct cli *cli, const struct json *job) {
     unsigned long long id = job_number(job, "id");
-    if (job_state(job) == JOB_STOPPED)
+    const bool awaits_version = member_is_true(job, "when_deployed") &&
+                                !member_is_true(job, "outbound") &&
+                                json_is(json_get(job, "waiting_for"), JSON_STRING);
+    if (job_state(job) == JOB_STOPPED && awaits_version)
+        cli_note(
+            cli,
+            "the job stopped automatically, and continues with the next version; to send its letters now, redrive without --when-deployed");
+    else if (job_state(job) == JOB_STOPPED)
         cli_note(cli, "the job %s; use nixie jobs %llu --resume to continue, or --cancel",
                  member_is_true(job, "awaiting_approval") ? "is held after its sample"
                                                           : "stopped automatically",
