@@ -58,6 +58,16 @@ static void without_proof_the_window_at_most_doubles_per_period(void) {
     end();
 }
 
+static void one_idle_reading_does_not_report_an_absent_consumer(void) {
+    const uint32_t number = send_first(5, (struct job_new){.sample = 2});
+    observe(EVIDENCE_ACTIVE, 2);
+    observe(EVIDENCE_IDLE, 2);
+    CHECK(contains(job(number).waiting_for, "observation period of 10 s"));
+    observe(EVIDENCE_IDLE, PERIOD_S);
+    CHECK(span_equal_str(job(number).waiting_for, "the reason"));
+    end();
+}
+
 static void an_absence_does_not_complete_a_period(void) {
     const uint32_t number = send_first(5, (struct job_new){.sample = 2});
     observe(EVIDENCE_ACTIVE, 1);
@@ -171,6 +181,7 @@ static void headers_reveal_delayed_retries(void) {
 int main(void) {
     RUN(a_job_waits_for_its_consumer_and_continues_after_the_proof);
     RUN(without_proof_the_window_at_most_doubles_per_period);
+    RUN(one_idle_reading_does_not_report_an_absent_consumer);
     RUN(an_absence_does_not_complete_a_period);
     RUN(no_letter_closes_while_the_source_cannot_see_failures);
     RUN(a_job_without_evidence_stops_until_it_is_resumed);

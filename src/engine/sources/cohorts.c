@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "engine/sources/sources_int.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
 
@@ -13,8 +14,9 @@ enum {
     OBSERVED_MAX = 8,      /* cohorts of one job and destination; the next one keeps gathering */
     POLL_MIN_MS = 1000,
     POLL_MAX_MS = 10000,
-    POLLS_PER_AGE = 60, /* between those limits, the interval grows with the cohort's age */
-    EXAMINED_MAX = 100, /* letters of a cohort that are read for its description */
+    POLLS_PER_AGE = 60,    /* between those limits, the interval grows with the cohort's age */
+    IDLE_AFTER_MS = 30000, /* single readings can miss an active consumer */
+    EXAMINED_MAX = 100,    /* letters of a cohort that are read for its description */
 };
 
 static bool is_observed(const struct job *j) {
@@ -195,6 +197,7 @@ static void count_activity(struct cohort *c, int64_t clock_ms, int64_t period_ms
     if (c->active_at != 0)
         c->active_ms += MIN(clock_ms - c->active_at, MAX(period_ms / 2, POLL_MIN_MS));
     c->active_at = clock_ms;
+    c->period_ms = period_ms;
     if (c->active_ms >= period_ms)
         c->closes_at = clock_ms;
 }
@@ -204,6 +207,9 @@ void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
     struct job *j = job_of_cohort(e, id);
     struct cohort *c = find_cohort(j, id);
     if (c == NULL || is_decided(c))
+        return;
+    if (report->evidence == EVIDENCE_IDLE && c->evidence == EVIDENCE_ACTIVE &&
+        clock_ms - c->active_at < MIN(c->period_ms / 2, IDLE_AFTER_MS))
         return;
     c->evidence = report->evidence;
     text_replace(&c->reason, report->reason);
@@ -282,11 +288,13 @@ static void explain_wait(const struct engine *e, struct job *j, int64_t clock_ms
         snprintf(text, sizeof text,
                  "the consumer has taken the %s; waiting for letters that fail again",
                  is_sampling(j) ? "sample" : "letters");
+    else if (c && c->reason && c->evidence == EVIDENCE_ACTIVE)
+        snprintf(text, sizeof text,
+                 "%s; the letters count as unverified after one observation period of %" PRId64
+                 " s",
+                 c->reason, c->period_ms / 1000);
     else if (c && c->reason)
-        snprintf(text, sizeof text, "%s%s", c->reason,
-                 c->evidence == EVIDENCE_ACTIVE
-                     ? "; the letters count as unverified after one observation period"
-                     : "");
+        snprintf(text, sizeof text, "%s", c->reason);
     text_replace(&j->sending.waiting_for, span_str(text));
 }
 

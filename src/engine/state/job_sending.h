@@ -23,6 +23,7 @@ struct cohort {
     int64_t created_at, poll_at;
     int64_t closes_at;            /* TIME_NEVER while it is undecided */
     int64_t active_at, active_ms; /* the last reading with an active consumer, and the total time */
+    int64_t period_ms;            /* the total that it needs */
     enum evidence evidence;       /* of the latest reading */
     char *reason;
 };
