@@ -64,7 +64,7 @@ def test_the_window_doubles_and_a_relapse_stops_the_job(scene):
     scene.redrive()
     assert [len(scene.work()) for _ in range(2)] == [10, 20]
     scene.advance(100)
-    assert scene.job("window", "open", "waiting_for") == (40, 40, "the destination has no active consumer")
+    assert scene.job("window", "open", "waiting_for") == (40, 40, "a destination has no active consumer")
     scene.work("Boom")
     assert scene.job("state", "window", "remaining") == ("stopped", 10, 430)
 
@@ -83,6 +83,72 @@ def test_the_estimate_follows_the_consumer(scene):
         scene.advance(1)
         scene.work(count=5)
     assert 60 <= scene.job("estimated_seconds")[0] <= 100
+
+
+def test_the_estimate_ignores_growth_that_gains_no_speed(scene):
+    scene.queue.put(order="block")
+    scene.letters(200, key="a")
+    scene.letters(1, key="b")
+    scene.redrive()
+    for _ in range(35):
+        scene.advance(1)
+        scene.work()
+    assert 140 <= scene.job("estimated_seconds")[0] <= 190
+
+
+def test_a_job_that_waits_for_retries_says_so_and_has_no_estimate(scene):
+    scene.queue.put(backoff={"kind": "fixed", "base_seconds": 600})
+    scene.letters(200)
+    scene.redrive()
+    scene.advance(1)
+    scene.work()
+    scene.queue.settle([{"id": m["id"], "action": "fail", "error": "x"} for m in scene.queue.claim_many(100)])
+    scene.advance(30)
+    assert scene.job("waiting_for", "estimated_seconds") == ("letters that were sent are waiting for a retry or a delay", None)
+
+
+def test_an_absent_consumer_is_reported_for_any_destination(scene):
+    scene.client.queue("dlq").put()
+    for name in ("abandoned", "orders"):
+        scene.queue = scene.client.queue(name)
+        scene.queue.put(dead_target={"queue": "dlq"})
+        scene.letters(100)
+    scene.redrive(queue="dlq")
+    scene.advance(100)
+    scene.work()
+    assert scene.job("open", "waiting_for") == (5, "a destination has no active consumer")
+
+
+def test_the_window_stops_growing_when_every_key_is_busy(scene):
+    scene.queue.put(order="block")
+    scene.queue.batch([{"payload": "x", "key": key} for key in "abc" * 100])
+    scene.drain(error="Boom")
+    scene.redrive()
+    assert [len(scene.work()) for _ in range(60)][10:] == [3] * 50
+    assert scene.job("open")[0] < 50
+
+
+def test_the_window_grows_to_reach_an_idle_key(scene):
+    scene.queue.put(order="block")
+    scene.queue.batch([{"payload": "x", "key": key} for key in "a" * 80 + "b" * 80])
+    scene.drain(error="Boom")
+    scene.redrive()
+    assert [len(scene.work()) for _ in range(45)][-1] == 2
+
+
+@pytest.mark.parametrize("target", [None, {"queue": "dlq"}])
+@pytest.mark.parametrize("cause", ["Boom", "Malformed"])
+def test_a_few_hopeless_old_letters_do_not_stop_the_rest(scene, cause, target):
+    scene.client.queue("dlq").put()
+    scene.queue.put(dead_target=target)
+    hopeless = scene.letters(30, cause)
+    scene.letters(470)
+    scene.redrive()
+    failure = {"action": "fail", "permanent": True, "error": "x"}
+    while messages := scene.queue.claim_many(50):
+        scene.queue.settle([{"id": m["id"], **(failure if m["id"] in hopeless else {"action": "succeed"})} for m in messages])
+        scene.advance(0)
+    assert scene.job("state", "succeeded", "died_again") == ("done", 470, 30)
 
 
 def test_the_sample_covers_causes_and_ages(scene):

@@ -45,6 +45,8 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
 /* Bounded steps (selection.c, order.c). All return the work done, in letters. */
 uint32_t job_select_some(struct engine *e, struct job *j, int64_t now);
 uint32_t job_load_some(struct engine *e, struct job *j);
+/* Unloads the job once if its sample has passed with failures, which change the order of the rest. */
+void job_review_order(struct engine *e, struct job *j);
 uint32_t job_reselect_some(struct engine *e, struct job *j);
 /* The queue that has all of the job's letters, or NULL. */
 const struct queue *job_search_scope(const struct engine *e, const struct record_job *r);

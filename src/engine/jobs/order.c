@@ -1,6 +1,7 @@
 /* Builds the order in which a job sends its remaining letters, in bounded steps: the sample, and then the rest from the oldest to
- * the newest. A paced job sends letters that were redriven before last, because they are the most likely to stop it. Neither
- * exception changes the order within a key. The sample's letters occur twice, and are passed over the second time. */
+ * the newest. A paced job postpones the letters that are the most likely to stop it: those that were redriven before, and the
+ * neighbors of its sample's failures. Neither exception changes the order within a key.
+ * The sample's letters occur twice, and are passed over the second time. */
 #include "engine/jobs/job_audit.h"
 #include "engine/jobs/jobs.h"
 #include "engine/jobs/pacing.h"
@@ -54,13 +55,75 @@ static uint64_t stratum_of(struct loading *loading, const struct slot *s, const 
     return hash64(outbound_route(e, s, loading->job->image.to_name, false).topic, l->group);
 }
 
-static void add_letter(struct loading *loading, const struct slot *s, bool was_redriven) {
+/* A letter of the sample, and the range of its stratum between the adjacent picks, by dead_seq. */
+struct pick {
+    uint64_t id, stratum, dead_seq, after, before;
+};
+
+static struct pick *picks_of(const struct buf *picks, size_t *ret_count) {
+    *ret_count = picks->n / sizeof(struct pick);
+    return (struct pick *)(void *)picks->p;
+}
+
+static void pick_if_wanted(struct loading *loading, const struct slot *s, const struct letter *l,
+                           bool was_redriven) {
+    struct send_order *o = &loading->job->order;
+    struct pick pick = {s->id, stratum_of(loading, s, l), l->dead_seq, 0, UINT64_MAX};
+    if (!sampler_wants(o->sampler, pick.stratum, was_redriven))
+        return;
+    const struct sample_letter position = position_of(loading, s);
+    sampler_pick(o->sampler, ranked(loading, position));
+    if (position.key != 0)
+        return;
+    size_t count;
+    struct pick *earlier = picks_of(&o->picks, &count);
+    while (count > 0 && earlier[count - 1].stratum != pick.stratum)
+        count--;
+    if (count > 0) {
+        earlier[count - 1].before = pick.dead_seq;
+        pick.after = earlier[count - 1].dead_seq;
+    }
+    buf_add(&o->picks, &pick, sizeof pick);
+}
+
+static bool is_near_failure(struct loading *loading, const struct slot *s, const struct letter *l) {
+    size_t count;
+    const struct pick *failures = picks_of(&loading->job->order.failures, &count);
+    const uint64_t stratum = count > 0 ? stratum_of(loading, s, l) : 0;
+    for (size_t i = 0; i < count; i++)
+        if (failures[i].stratum == stratum && l->dead_seq > failures[i].after &&
+            l->dead_seq < failures[i].before)
+            return true;
+    return false;
+}
+
+void job_review_order(struct engine *e, struct job *j) {
+    if (!j->image.sample_passed || !job_is_paced(&j->image))
+        return;
+    struct buf failures = {.max = SIZE_MAX};
+    size_t count;
+    const struct pick *picks = picks_of(&j->order.picks, &count);
+    for (size_t i = 0; i < count; i++) {
+        const uint32_t slot = slot_find(&e->st, picks[i].id);
+        const struct letter *l = slot ? slot_letter(&e->st, slot_at(&e->st, slot)) : NULL;
+        if (l && l->dead_seq > picks[i].dead_seq)
+            buf_add(&failures, &picks[i], sizeof *picks);
+    }
+    buf_release(&j->order.picks);
+    if (failures.n > 0) {
+        job_unload(j);
+        j->order.failures = failures;
+    }
+}
+
+static void add_letter(struct loading *loading, const struct slot *s, bool is_likely_to_fail) {
     struct job *j = loading->job;
     const struct sample_letter p = position_of(loading, s);
-    if (was_redriven && p.key == 0 && job_is_paced(&j->image))
+    if (is_likely_to_fail && p.key == 0 && job_is_paced(&j->image))
         send_order_postpone(&j->order, p.id);
     else
         send_order_add(&j->order, p.id, p.rank);
+    send_order_note_key(&j->order, p.key, p.rank);
     if (j->order.sampler)
         sampler_offer(j->order.sampler, ranked(loading, p));
     job_relate_queues(loading->engine, j, s);
@@ -84,9 +147,9 @@ static bool visit_letter(void *ctx, const struct slot *s, const struct letter *l
     if (j->order.pass == PASS_COUNT)
         sampler_count(j->order.sampler, stratum_of(loading, s, l), was_redriven);
     else if (j->order.pass == PASS_ADD)
-        add_letter(loading, s, was_redriven);
-    else if (sampler_wants(j->order.sampler, stratum_of(loading, s, l), was_redriven))
-        sampler_pick(j->order.sampler, ranked(loading, position_of(loading, s)));
+        add_letter(loading, s, was_redriven || is_near_failure(loading, s, l));
+    else
+        pick_if_wanted(loading, s, l, was_redriven);
     return loading->reads < LIMIT_JOB_READS;
 }
 
@@ -103,6 +166,7 @@ static void next_pass(struct job *j) {
     o->visited = 0;
     switch (o->pass) {
     case PASS_NONE:
+        o->picks.max = SIZE_MAX;
         o->sampler = picks > 0 ? sampler_new(picks) : NULL;
         o->pass = picks > 0 ? PASS_COUNT : PASS_ADD;
         break;

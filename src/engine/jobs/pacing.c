@@ -6,6 +6,8 @@
 #include <sys/param.h>
 
 enum {
+    KEY_RESERVE = 10,
+    WAITING_EXAMINED_MAX = 100,
     PREFETCH_TOLERATED_MS = 100,
     BROKER_TOLERATED_MS = 60000, /* commit intervals and statistics delay a broker's proofs */
 };
@@ -32,7 +34,21 @@ static bool has_live_backlog(const struct queue *q) {
     return q->ready > q->ready_in[LANE_BEHIND];
 }
 
-static struct window_success success_of(const struct engine *e, const struct job_window *w,
+/* More letters would only wait behind those of their keys. */
+static bool has_key_reserve(const struct engine *e, const struct job *j, const struct slot *s) {
+    const struct line *line = line_of(&e->st, s);
+    const struct send_order *o = &j->order;
+    if (!line || o->has_other_keys || line->redriven <= KEY_RESERVE + 2 * line->processing)
+        return false;
+    for (size_t i = 0; i < o->key_count; i++) {
+        const struct line *other = line_of_key(&e->st, queue_at(&e->st, s->queue), o->keys[i].key);
+        if (send_order_key_remains(o, i) && (!other || other->redriven == 0))
+            return false;
+    }
+    return true;
+}
+
+static struct window_success success_of(const struct engine *e, const struct job *j,
                                         const struct slot *s, int64_t elapsed_ms) {
     if (slot_is_outbound(&e->st, s))
         return (struct window_success){.buffered_ms = elapsed_ms,
@@ -41,7 +57,8 @@ static struct window_success success_of(const struct engine *e, const struct job
     const uint64_t ready = q->ready_in[LANE_BEHIND];
     /* Without leases, a consumer can prefetch far more than it works on, unless live messages fill its buffer. */
     const bool may_pile_up = slot_extra(&e->st, s)->next_at == 0 && !has_live_backlog(q);
-    return (struct window_success){.has_reserve = !w->is_behind_live && 2 * ready > w->size,
+    const bool has_reserve = !j->window.is_behind_live && 2 * ready > j->window.size;
+    return (struct window_success){.has_reserve = has_reserve || has_key_reserve(e, j, s),
                                    .buffered_ms = may_pile_up ? elapsed_ms : 0,
                                    .tolerated_ms = PREFETCH_TOLERATED_MS};
 }
@@ -66,7 +83,7 @@ void pacing_note_change(struct engine *e, const struct record_state *r) {
     if (has_failed) {
         job_window_fail(w, now);
     } else if (r->event.event == EVENT_SUCCEEDED && r->job_was == JOB_PART_OPEN) {
-        const struct window_success success = success_of(e, w, s, now - since);
+        const struct window_success success = success_of(e, j, s, now - since);
         job_window_succeed(w, now, &success);
     } else if (r->event.event == EVENT_CLAIMED) {
         w->is_behind_live = has_live_backlog(queue_at(&e->st, s->queue)) &&
@@ -158,14 +175,40 @@ int64_t pacing_round_ms(const struct queue *q) {
     return median_attempt_ms(q->guard) + (has_live_backlog(q) ? WAIT_BEHIND_MS : 0);
 }
 
-static const char *local_wait_reason(const struct queue *q, int64_t now) {
+static bool has_delayed_letter(const struct engine_state *st, const struct job *j,
+                               const struct queue *q) {
+    uint32_t i = set_first(st, q, SET_WAITING);
+    for (unsigned n = 0; i && n < WAITING_EXAMINED_MAX; n++) {
+        const struct letter *l = slot_letter(st, slot_at(st, i));
+        if (l && l->job == j->number && l->job_part == JOB_PART_OPEN)
+            return true;
+        i = set_after(st, q, SET_WAITING, 0, slot_arrival(st, slot_at(st, i)));
+    }
+    return false;
+}
+
+/* NULL if nothing unusual holds up the job's letters in this queue. */
+static const char *obstacle_in(const struct engine *e, int64_t now, const struct job *j,
+                               const struct queue *q) {
+    if (!q || q->resent == 0)
+        return NULL;
     if (q->paused_at)
-        return "the destination is paused";
+        return "a destination is paused";
     if (q->breaker != BREAKER_CLOSED)
-        return "the destination's circuit breaker is open";
+        return "a destination's circuit breaker is open";
     if (!queue_has_worker(q, now))
-        return "the destination has no active consumer";
-    return "the consumers have not finished the letters that were sent";
+        return "a destination has no active consumer";
+    if (q->ready_resent == 0 && has_delayed_letter(&e->st, j, q))
+        return "letters that were sent are waiting for a retry or a delay";
+    return NULL;
+}
+
+static const char *local_wait_reason(const struct engine *e, int64_t now, const struct job *j) {
+    const char *reason = obstacle_in(e, now, j, destination_of(e, j));
+    struct span rest = buf_span(&j->related), name;
+    while (!reason && j->image.home && audit_related_next(&rest, &name))
+        reason = obstacle_in(e, now, j, queue_by_name(&e->st, name));
+    return reason ? reason : "the consumers have not finished the letters that were sent";
 }
 
 void pacing_view(struct engine *e, int64_t now, const struct job *j, struct job_view *v) {
@@ -175,18 +218,18 @@ void pacing_view(struct engine *e, int64_t now, const struct job *j, struct job_
     const bool is_running = v->state == JOB_RUNNING;
     if (job_is_paced(r) && r->sample_passed)
         v->window = MAX(j->window.size, r->sample);
-    const int64_t ms = job_window_estimate_ms(&j->window, r->counts.remaining + r->counts.open);
+    const int64_t ms =
+        job_window_estimate_ms(&j->window, now, r->counts.remaining + r->counts.open);
     if (is_running && ms >= 0)
         v->estimated_ms = MAX(ms, time_at_rate_ms(r->counts.remaining, r->rate_milli));
 
-    const struct queue *q = destination_of(e, j);
     const bool is_blocked =
         r->counts.remaining == 0 ||
         (is_running ? v->window > 0 && r->counts.open >= v->window : job_sample_unsent(r) == 0);
     if (v->state == JOB_WAITING || (r->is_outbound && r->counts.open > 0)) {
         const char *error = v->unsent > 0 ? engine_lanes_error(e, r->queue_name) : NULL;
         v->waiting_for = span_str(error ? error : j->sending.waiting_for);
-    } else if (q && r->counts.open > 0 && is_blocked && (is_running || v->state == JOB_SAMPLING)) {
-        v->waiting_for = span_str(local_wait_reason(q, now));
+    } else if (r->counts.open > 0 && is_blocked && (is_running || v->state == JOB_SAMPLING)) {
+        v->waiting_for = span_str(local_wait_reason(e, now, j));
     }
 }

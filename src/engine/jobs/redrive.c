@@ -417,6 +417,11 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
         stop(e, j, now, "the queue's source was removed");
         return 1;
     }
+    job_review_order(e, j);
+    if (!j->is_loaded) {
+        plan_next(e, j, now);
+        return 1;
+    }
     uint64_t remained = r->counts.remaining;
     j->full = 0;
     const uint64_t room = pacing_room(e, j);

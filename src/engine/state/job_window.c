@@ -3,17 +3,21 @@
 #include <stddef.h>
 #include <sys/param.h>
 
+enum { OVERDUE_ROUNDS = 3, OVERDUE_MIN_MS = 10000 };
+
 void job_window_start(struct job_window *w, uint64_t size, int64_t now) {
     *w = (struct job_window){
         .size = size, .size_min = size, .round = {.size = size, .started_at = now}};
 }
 
 static void count_outcome(struct job_window *w, int64_t now) {
+    w->outcome_at = now;
     if (++w->round.outcomes < w->round.size)
         return;
     /* At the minimum, the job does not cause the delay, so a lasting change is accepted. */
     if (w->round.size == w->size_min || w->round.slowest_ms < w->base_ms)
         w->base_ms = w->round.slowest_ms;
+    w->earlier = w->previous;
     w->previous = w->round;
     w->round = (struct window_round){.size = w->size, .started_at = now};
 }
@@ -41,13 +45,27 @@ unsigned doubling_rounds(uint64_t size, uint64_t count) {
     return rounds;
 }
 
-int64_t job_window_estimate_ms(const struct job_window *w, uint64_t count) {
-    if (w->previous.size == 0)
+static bool has_grown(uint64_t from, uint64_t to) {
+    return 2 * to > 3 * from;
+}
+
+static uint64_t duration_ms(const struct window_round *round, const struct window_round *next) {
+    return round->size > 0 ? (uint64_t)MAX(next->started_at - round->started_at, 0) : 0;
+}
+
+int64_t job_window_estimate_ms(const struct job_window *w, int64_t now, uint64_t count) {
+    const uint64_t round_ms = duration_ms(&w->previous, &w->round);
+    const uint64_t earlier_ms = duration_ms(&w->earlier, &w->previous);
+    if (w->previous.size == 0 ||
+        now - w->outcome_at > MAX(OVERDUE_ROUNDS * (int64_t)round_ms, OVERDUE_MIN_MS))
         return -1;
-    const int64_t round_ms = MAX(w->round.started_at - w->previous.started_at, 0);
-    const bool is_doubling = 2 * w->round.size > 3 * w->previous.size;
-    return is_doubling ? round_ms * doubling_rounds(w->size, count)
-                       : (int64_t)((uint64_t)round_ms * count / w->previous.size);
+    /* If a larger round takes longer, the consumers are the limit, and more growth gains nothing. */
+    const bool has_sped_up =
+        w->earlier.size == 0 ||
+        (has_grown(w->earlier.size, w->previous.size) && !has_grown(earlier_ms, round_ms));
+    if (has_sped_up && has_grown(w->previous.size, w->round.size))
+        return (int64_t)(round_ms * doubling_rounds(w->size, count));
+    return (int64_t)((earlier_ms + round_ms) * count / (w->earlier.size + w->previous.size));
 }
 
 static uint64_t bucket_of(const struct send_times *t, int64_t at) {

@@ -19,7 +19,8 @@ struct job_window {
     struct window_round {
         uint64_t size, outcomes;
         int64_t started_at, slowest_ms;
-    } round, previous;
+    } round, previous, earlier;
+    int64_t outcome_at;   /* of the latest outcome */
     int64_t base_ms;      /* the lowest `slowest_ms` since the window was at its minimum */
     uint64_t destination; /* number of the queue of the latest send */
     bool is_behind_live;  /* the latest delivery had waited only for its turn among live messages */
@@ -37,8 +38,8 @@ void job_window_fail(struct job_window *w, int64_t now);
 
 /* The rounds that a window needs for `count` letters if it doubles in each. */
 unsigned doubling_rounds(uint64_t size, uint64_t count);
-/* The time for `count` more outcomes, judging by the latest round; -1 before the end of the first. */
-int64_t job_window_estimate_ms(const struct job_window *w, uint64_t count);
+/* The time for `count` more outcomes, judging by the latest rounds; -1 before the end of the first, and while outcomes are overdue. */
+int64_t job_window_estimate_ms(const struct job_window *w, int64_t now, uint64_t count);
 
 /* A histogram of the times at which a broker confirmed a job's letters. Zeros are the initial state. */
 struct send_times {

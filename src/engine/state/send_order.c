@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 static bool is_lower(struct ranked_id a, struct ranked_id b) {
     return a.rank != b.rank ? a.rank < b.rank : a.id < b.id;
@@ -46,6 +47,22 @@ void send_order_add(struct send_order *o, uint64_t id, uint64_t rank) {
         heap_push(o, (struct ranked_id){rank, id});
 }
 
+void send_order_note_key(struct send_order *o, uint64_t key, uint64_t rank) {
+    size_t i = 0;
+    while (i < o->key_count && o->keys[i].key != key)
+        i++;
+    o->has_other_keys |= rank == 0 || i == SEND_ORDER_KEYS_MAX;
+    if (o->has_other_keys)
+        return;
+    o->key_count += i == o->key_count;
+    o->keys[i].key = key;
+    o->keys[i].last_rank = MAX(o->keys[i].last_rank, rank);
+}
+
+bool send_order_key_remains(const struct send_order *o, size_t index) {
+    return o->heap_count > 0 && o->heap[0].rank <= o->keys[index].last_rank;
+}
+
 void send_order_postpone(struct send_order *o, uint64_t id) {
     o->postponed.max = SIZE_MAX;
     buf_add(&o->postponed, &id, sizeof id);
@@ -73,5 +90,7 @@ void send_order_release(struct send_order *o) {
     free(o->heap);
     free(o->sampler);
     buf_release(&o->postponed);
+    buf_release(&o->picks);
+    buf_release(&o->failures);
     *o = (struct send_order){0};
 }

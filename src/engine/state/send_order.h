@@ -7,6 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define SEND_ORDER_KEYS_MAX 32
+
 struct ranked_id {
     uint64_t rank, id;
 };
@@ -16,15 +18,26 @@ struct send_order {
     size_t count, cap, next;
     struct ranked_id *heap;
     size_t heap_count, heap_cap;
+    struct {
+        uint64_t key, last_rank;
+    } keys[SEND_ORDER_KEYS_MAX];
+    size_t key_count;
+    bool has_other_keys; /* further or unknown keys, or letters without one */
+    struct buf picks;    /* the sample, until job_review_order has used its outcomes */
     /* While engine/jobs/order.c builds it: */
     enum { PASS_NONE, PASS_COUNT, PASS_PICK, PASS_ADD } pass;
     uint64_t visited;        /* letters in this pass */
     struct sampler *sampler; /* owned, or NULL */
     struct buf postponed;    /* ids */
+    struct buf failures;     /* the picks that died again */
 };
 
 /* rank: 0 = not ordered. All letters are added before the first is taken. */
 void send_order_add(struct send_order *o, uint64_t id, uint64_t rank);
+/* Adds a letter to `keys`. */
+void send_order_note_key(struct send_order *o, uint64_t key, uint64_t rank);
+/* True if a letter of keys[index] has not been taken yet. */
+bool send_order_key_remains(const struct send_order *o, size_t index);
 /* send_order_finish adds this letter after all others. */
 void send_order_postpone(struct send_order *o, uint64_t id);
 void send_order_finish(struct send_order *o);
