@@ -17,8 +17,8 @@ static int spare_file(struct log *log, const char *name) {
     if (e == 0)
         return handle;
     log->io->close(log->io_ctx, handle);
-    (void)log->io->remove(log->io_ctx, name);
-    return e;
+    int removed = log->io->remove(log->io_ctx, name); /* the next attempt needs the name */
+    return removed < 0 ? removed : e;
 }
 
 static enum err spare_make(struct log *log) {
