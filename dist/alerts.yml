@@ -237,6 +237,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }}: the TLS certificate expires within 14 days'
           runbook_url: 'docs/runbook.md#nixiecertificateexpires'
+      - alert: NixieFailover
+        expr: 'min by (job, reason) (min_over_time(nixie_cluster_failover_age_seconds{reason=~"timeout|restart|unreachable|disk_full|disk_hung"}[10m])) < 300'
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the cluster had an unplanned failover, reason: {{ $labels.reason }}'
+          runbook_url: 'docs/runbook.md#nixiefailover'
       - alert: NixieNodeAway
         expr: 'max by (job, node) (present_over_time(nixie_cluster_node_up[1d])) unless on (job, node) nixie_cluster_node_up == 1 and on (job) nixie_cluster_epoch'
         for: 1m

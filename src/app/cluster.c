@@ -50,6 +50,7 @@ struct cluster {
     int64_t won_ms;         /* since when it leads */
     uint64_t full_position; /* the end of its log when the disk became full; 0 while it has room */
     int64_t resigned_ms;    /* when it asked another node to lead; 0 = it did not */
+    enum failover_reason resign_reason;
 };
 
 /* -- starting -------------------------------------------------------------------------------- */
@@ -144,6 +145,7 @@ struct cluster *cluster_new(const struct config *config, struct tls_context *tls
         return NULL;
     }
     node_introduce(n, settings->node, seed);
+    n->election_timeout_ms = settings->election_timeout_ms;
     advertise(c, settings->host);
     c->status = status_new(service, sqs_reply_unavailable);
     if (!open_status_port(c, settings)) {
@@ -231,6 +233,8 @@ static enum cluster_role won(struct cluster *c) {
     barrier->may_answer = may_answer;
     barrier->ctx = c;
     log_info("cluster: node %s leads, epoch %" PRIu64, n->report.name, n->judge.epoch);
+    log_info("cluster: the leader changed, reason: %s; see docs/runbook.md#nixiefailover",
+             failover_reason_name(n->claim_reason));
     return CLUSTER_WON;
 }
 
@@ -383,6 +387,8 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret) {
     uint64_t end = n->role == NODE_LEADS ? n->report.position : n->judge.whole;
     *ret = (struct cluster_view){
         .epoch = n->judge.epoch,
+        .failover_reason = failover_reason_name(n->claim_reason),
+        .failover_ms_ago = now - c->won_ms,
         .confirmed_ms_ago = unconfirmed_ms(c),
         .name = n->report.name,
         .leads = n->role == NODE_LEADS,
@@ -497,6 +503,10 @@ const char *cluster_lead_requester(const struct cluster *c) {
     return find_challenger(c, reports_request);
 }
 
+void cluster_set_resign_reason(struct cluster *c, enum failover_reason reason) {
+    c->resign_reason = reason;
+}
+
 bool cluster_resign(struct cluster *c, const char *successor) {
     struct node *n = &c->replica.node;
     int64_t now = clock_awake_ms();
@@ -504,13 +514,15 @@ bool cluster_resign(struct cluster *c, const char *successor) {
         return true;
     if (c->resigned_ms > 0)
         return now - c->resigned_ms > RESIGN_MS;
+    if (c->resign_reason == FAILOVER_NONE)
+        c->resign_reason = successor[0] != '\0' ? FAILOVER_OPERATOR : FAILOVER_SHUTDOWN;
     if (successor[0] == '\0')
         successor = closest(n);
     if (successor == NULL)
         return true; /* there is nobody else */
     log_info("cluster: node %s hands over to %s, with %u connections open", n->report.name,
              successor, fronts_connections(c->fronts));
-    node_resign(n, successor);
+    node_resign(n, successor, c->resign_reason);
     c->resigned_ms = now;
     return false;
 }

@@ -54,6 +54,8 @@ void cluster_request_lead(struct cluster *c, bool is_requested);
 /* On the leader: the name of a node whose request should be granted now, or NULL. */
 const char *cluster_lead_requester(const struct cluster *c);
 
+/* Sets the reason of a hand-over that no operator has asked for. */
+void cluster_set_resign_reason(struct cluster *c, enum failover_reason reason);
 /* Has another node lead: the one of that name, or, when it is empty, the one that is closest. To be called again until it is
  * true: it leads no more, or nobody took over in time. What was appended is on disk. */
 bool cluster_resign(struct cluster *c, const char *successor);

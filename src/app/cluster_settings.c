@@ -4,6 +4,7 @@
 #include "base/encoding.h"
 #include "base/mem.h"
 #include "replica/kafka.h"
+#include "replica/node.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -15,11 +16,13 @@ enum {
     SET_NODE,
     SET_NODE_HOST,
     SET_PREFERRED_LEADER,
+    SET_ELECTION_TIMEOUT,
     SET_STATUS_HTTP,
     SET_KAFKA_PROPERTIES
 };
 
 #define PROPERTIES_BYTES_MAX (64 * 1024)
+#define ELECTION_SECONDS_MAX 300
 
 const struct setting cluster_rows[] = {
     {.name = "cluster",
@@ -36,6 +39,11 @@ const struct setting cluster_rows[] = {
     {.name = "preferred-leader",
      .id = SET_PREFERRED_LEADER,
      .help = "take over the leader role of the cluster when this node is healthy"},
+    {.name = "election-timeout",
+     .value = "SECONDS",
+     .id = SET_ELECTION_TIMEOUT,
+     .otherwise = "2",
+     .help = "time without a heartbeat of the leader after which this node takes over"},
     {.name = "status-http",
      .value = "ADDR:PORT",
      .id = SET_STATUS_HTTP,
@@ -118,6 +126,11 @@ bool cluster_set(struct cluster_settings *c, int id, const char *text, struct tr
         return *text != '\0' || trouble_say(t, "must be a name or an address");
     case SET_PREFERRED_LEADER:
         return value_switch(text, &c->is_preferred_leader, t);
+    case SET_ELECTION_TIMEOUT:
+        return (value_seconds(text, ELECTION_SECONDS_MAX, &c->election_timeout_ms, t) &&
+                c->election_timeout_ms >= NODE_PATIENCE_MS) ||
+               trouble_say(t, "must be from %d to %d seconds", NODE_PATIENCE_MS / 1000,
+                           ELECTION_SECONDS_MAX);
     case SET_STATUS_HTTP:
         return value_address_or_off(text, &c->status_host, &c->status_port, t);
     default:

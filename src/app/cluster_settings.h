@@ -11,6 +11,7 @@ struct cluster_settings {
     const char *host;                /* where others reach it; NULL: the machine's name */
     char *status_host, *status_port; /* NULL: no status port */
     bool is_preferred_leader;
+    int64_t election_timeout_ms; /* 0: the default */
 };
 
 extern const struct setting cluster_rows[]; /* the last has no name */

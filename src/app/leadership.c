@@ -16,19 +16,24 @@ void leadership_stand_by(const struct leadership *l, struct cluster *c, int64_t 
     cluster_request_lead(c, l->is_preferred && now >= l->requests_at);
 }
 
-const char *leadership_successor(struct leadership *l, const struct cluster *c, int64_t now,
+const char *leadership_successor(struct leadership *l, struct cluster *c, int64_t now,
                                  bool is_full) {
     const char *cut_off = cluster_cut_off(c);
     if (cut_off != NULL) {
         log_warn("cluster: clients of node %s can't reach this one", cut_off);
         l->yields_until = now + YIELD_MS;
+        cluster_set_resign_reason(c, FAILOVER_UNREACHABLE);
         return cut_off;
     }
-    if (is_full && cluster_has_room_elsewhere(c))
+    if (is_full && cluster_has_room_elsewhere(c)) {
+        cluster_set_resign_reason(c, FAILOVER_DISK_FULL);
         return "";
+    }
     const char *requester = l->is_preferred ? NULL : cluster_lead_requester(c);
-    if (requester != NULL)
+    if (requester != NULL) {
         log_info("cluster: node %s is the preferred leader", requester);
+        cluster_set_resign_reason(c, FAILOVER_PREFERRED);
+    }
     return requester;
 }
 

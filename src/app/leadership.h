@@ -19,7 +19,7 @@ void leadership_stand_by(const struct leadership *l, struct cluster *c, int64_t 
                          bool is_cut_off);
 
 /* On the leader, once a second. Returns NULL to keep the role; otherwise the successor's name, or "" for any node. */
-const char *leadership_successor(struct leadership *l, const struct cluster *c, int64_t now,
+const char *leadership_successor(struct leadership *l, struct cluster *c, int64_t now,
                                  bool is_full);
 
 /* This node has lost the role. After an operator's hand-over, it does not request the role again. */

@@ -30,10 +30,31 @@ bool node_is_eligible(const struct node *n) {
            n->judge.whole >= n->init_end && known_end(n) >= n->gap_end;
 }
 
+static enum failover_reason claim_reason(const struct node *n) {
+    const struct node_peer *leader = node_leader(n);
+    if (n->judge.epoch <= 1) /* that of `nixie cluster init` */
+        return FAILOVER_INITIAL;
+    if (n->resignation != FAILOVER_NONE)
+        return n->resignation;
+    if (n->judge.leader == 0)
+        return FAILOVER_RESIGNED;
+    return leader != NULL && strcmp(leader->report.name, n->report.name) == 0 ? FAILOVER_RESTART
+                                                                              : FAILOVER_TIMEOUT;
+}
+
+/* A longer timeout is pointless if no other node was leading. */
+static int64_t election_timeout_ms(const struct node *n) {
+    if (n->election_timeout_ms <= NODE_PATIENCE_MS)
+        return NODE_PATIENCE_MS;
+    const enum failover_reason reason = claim_reason(n);
+    return reason == FAILOVER_INITIAL || reason == FAILOVER_RESTART ? NODE_PATIENCE_MS
+                                                                    : n->election_timeout_ms;
+}
+
 /* N2: of those that wait, one is first. One without room lets the others go before it. */
 static void wait_anew(struct node *n) {
     n->heard_ms = now_ms(n);
-    n->patience_ms = NODE_PATIENCE_MS + (int64_t)rng_below(&n->rng, NODE_PATIENCE_MS / 2);
+    n->patience_ms = election_timeout_ms(n) + (int64_t)rng_below(&n->rng, NODE_PATIENCE_MS / 2);
     if (n->report.is_full)
         n->patience_ms += NODE_PATIENCE_MS;
     if (n->heard_ms < n->grace_until_ms)
@@ -122,9 +143,10 @@ void node_send(struct node *n, uint64_t position, struct span bytes, uint8_t fla
     n->out_end = piece_end(position, bytes.n, flags, n->judge.segment_bytes);
 }
 
-void node_resign(struct node *n, const char *successor) {
+void node_resign(struct node *n, const char *successor, enum failover_reason reason) {
     assert(n->role == NODE_LEADS);
     n->has_resigned = true;
+    n->report.resignation = reason;
     send_report(n, POSTMARK_REPORT,
                 n->judge.epoch); /* a successor that has just started lacks its clock */
     send_control(n, POSTMARK_RESIGN, n->judge.epoch, span_str(successor));
@@ -159,6 +181,7 @@ int64_t node_turn(struct node *n) {
     bool may_claim = !has_won(n) && n->is_at_end && node_is_eligible(n);
     if (may_claim && now - n->heard_ms >= n->patience_ms) {
         n->role = NODE_CLAIMS;
+        n->claim_reason = claim_reason(n);
         send_report(n, POSTMARK_CLAIM, n->judge.epoch + 1);
         wait_anew(n); /* a claim that never comes back is repeated */
     }
@@ -195,7 +218,7 @@ bool node_step_down(struct node *n, int64_t wait_ms) {
     if (best == NULL)
         return false;
     log_warn("cluster: node %s has a hung disk and hands over to %s", n->report.name, best->name);
-    node_resign(n, best->name);
+    node_resign(n, best->name, FAILOVER_DISK_HUNG);
     n->role = NODE_FOLLOWS;
     return true;
 }
@@ -218,6 +241,8 @@ static void hear_report(struct node *n, const struct postmark *e, const struct r
     struct node_peer *p = peer_for(n, r->name);
     if (p->sender != 0 && p->sender == n->judge.leader && p->sender != e->sender)
         return; /* a second process with the leader's name does not displace it */
+    if (e->sender == n->judge.leader)
+        n->resignation = r->resignation;
     p->sender = e->sender;
     p->heard_ms = now_ms(n);
     p->report = *r;

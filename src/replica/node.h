@@ -3,7 +3,7 @@
  * or file of its own.
  *
  * N1 It leads only after its own claim was read back and counts, with all before it handed out.
- * N2 It claims only when it has read to the end, and nothing that counts came for a random 2 to 3 s.
+ * N2 It claims only when it has read to the end, and nothing that counts came for its election timeout, plus a random delay.
  * N3 A leader may answer for NODE_LEASE_MS after it *sent* what it read back last. A claim that counts was
  *    sent by somebody who had received that, and then waited longer: so no two answer at a time.
  * N4 What a leader sent and did not read back may count or not: whoever is deposed forgets all it has in
@@ -28,7 +28,8 @@
 
 #define NODE_BEAT_MS 500
 #define NODE_LEASE_MS 1500
-#define NODE_PATIENCE_MS 2000 /* and up to half as much again */
+/* The shortest election timeout, and the default. The lease does not depend on the timeout, so nodes may differ in it (N3). */
+#define NODE_PATIENCE_MS 2000
 #define NODE_REPORT_MS 1000
 #define NODE_AWAY_MS 5000 /* who reported nothing for so long is away */
 #define NODE_RESCAN_GRACE_MS                                                                       \
@@ -60,6 +61,7 @@ struct node {
     struct report report; /* the owner keeps it up to date */
     uint64_t local_end;   /* set by the owner: where the log on disk ended at the start */
     bool is_incomplete;   /* set by the owner: the local log lacks data that it needs to lead */
+    int64_t election_timeout_ms; /* set by the owner; 0 = NODE_PATIENCE_MS */
 
     enum node_role role;
     struct judge judge;
@@ -87,6 +89,8 @@ struct node {
     unsigned beats_ahead;  /* its last ones that came, and not what was sent before them */
     struct buf part;       /* of a frame that is not whole yet; from: */
     uint64_t part_position;
+    enum failover_reason resignation;  /* of the current epoch's leader */
+    enum failover_reason claim_reason; /* of this node's last claim */
     struct node_peer peers[NODES_MAX];
     struct node_mark *marks; /* oldest first */
     size_t mark_count, mark_cap;
@@ -135,7 +139,7 @@ bool node_may_answer(const struct node *n);
 void node_send(struct node *n, uint64_t position, struct span bytes, uint8_t flags);
 /* It leads no more as soon as that counts, and the node of that name goes first. All it sent is confirmed. It
  * answers nobody from now on. */
-void node_resign(struct node *n, const char *successor);
+void node_resign(struct node *n, const char *successor, enum failover_reason reason);
 /* N8, for a leader whose disk has not responded for `wait_ms`. True if it stepped down, which is like NODE_DEPOSED. */
 bool node_step_down(struct node *n, int64_t wait_ms);
 

@@ -2,6 +2,23 @@
 
 #include "base/json.h"
 
+const char *failover_reason_name(enum failover_reason reason) {
+    static const char *const names[FAILOVER_REASONS] = {
+        [FAILOVER_NONE] = "none",
+        [FAILOVER_INITIAL] = "initial",
+        [FAILOVER_TIMEOUT] = "timeout",
+        [FAILOVER_RESTART] = "restart",
+        [FAILOVER_RESIGNED] = "resigned",
+        [FAILOVER_OPERATOR] = "operator",
+        [FAILOVER_SHUTDOWN] = "shutdown",
+        [FAILOVER_PREFERRED] = "preferred",
+        [FAILOVER_UNREACHABLE] = "unreachable",
+        [FAILOVER_DISK_FULL] = "disk_full",
+        [FAILOVER_DISK_HUNG] = "disk_hung",
+    };
+    return names[reason];
+}
+
 static void put_text(struct json_writer *w, const char *name, const char *value) {
     json_name(w, name);
     json_put_string(w, span_str(value));
@@ -40,6 +57,8 @@ static void put_optional(struct json_writer *w, const struct report *r) {
         json_name(w, "aside");
         json_put_bool(w, true);
     }
+    if (r->resignation != FAILOVER_NONE)
+        put_text(w, "resignation", failover_reason_name(r->resignation));
     if (r->error[0] != '\0')
         put_text(w, "error", r->error);
     if (r->relay_key[0] != '\0')
@@ -105,6 +124,10 @@ static void take_optional(const struct json *v, struct report *r) {
     if (json_is(clock, JSON_INTEGER) && json_integer(clock) > 0 &&
         json_integer(clock) < INT64_MAX / 4)
         r->clock_ms = json_integer(clock);
+    const struct json *resignation = json_get(v, "resignation");
+    for (enum failover_reason i = 0; json_is(resignation, JSON_STRING) && i < FAILOVER_REASONS; i++)
+        if (span_equal_str(json_string(resignation), failover_reason_name(i)))
+            r->resignation = i;
     (void)take_text(v, "error", r->error, sizeof r->error);
     (void)take_text(v, "relay_key", r->relay_key, sizeof r->relay_key);
     (void)take_text(v, "public_key", r->public_key, sizeof r->public_key);

@@ -6,6 +6,26 @@
 #define NODE_NAME_MAX 63
 #define REPORT_TAGS_BYTES 257
 
+/* Why the leader of a cluster changed. */
+enum failover_reason {
+    FAILOVER_NONE,
+    /* The successor concludes these: */
+    FAILOVER_INITIAL,
+    FAILOVER_TIMEOUT,
+    FAILOVER_RESTART,
+    FAILOVER_RESIGNED,
+    /* A leader reports these when it resigns: */
+    FAILOVER_OPERATOR,
+    FAILOVER_SHUTDOWN,
+    FAILOVER_PREFERRED,
+    FAILOVER_UNREACHABLE,
+    FAILOVER_DISK_FULL,
+    FAILOVER_DISK_HUNG,
+    FAILOVER_REASONS,
+};
+
+const char *failover_reason_name(enum failover_reason reason);
+
 struct report {
     char name[NODE_NAME_MAX + 1];
     char version[24];
@@ -28,6 +48,7 @@ struct report {
     char public_key[65];          /* app/shared_settings.h */
     char tags[REPORT_TAGS_BYTES]; /* of a standby's shared settings, keyed for the leader of: */
     uint64_t tags_epoch;
+    enum failover_reason resignation;
 };
 
 void report_put(struct buf *out, const struct report *r);

@@ -36,7 +36,9 @@ struct cluster_error {
 };
 
 struct cluster_view {
-    uint64_t epoch; /* how often the lead has changed */
+    uint64_t epoch;              /* how often the lead has changed */
+    const char *failover_reason; /* on the leader: why it took over, and when */
+    int64_t failover_ms_ago;
     /* How long ago the newest of what came back from the others was sent: when it is long, nobody can be
      * answered. */
     int64_t confirmed_ms_ago;

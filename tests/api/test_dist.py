@@ -238,6 +238,9 @@ VALUES = {
     "NixieMemoryFull": ({"nixie_memory_full{}": "1 0+0x20"}, 15, {"nixie_memory_full{}": "0+0x12 1 0 0"}, 15),
     "NixieCertificateExpires": ({"nixie_tls_certificate_expiry_timestamp_seconds{}": f"{15 * 86400}+0x9"}, 5,
                                 {"nixie_tls_certificate_expiry_timestamp_seconds{}": f"{13 * 86400}+0x9"}, 5),
+    "NixieFailover": ({'nixie_cluster_failover_age_seconds{job="j",reason="timeout"}': "0+60x17 stale",
+                       'nixie_cluster_failover_age_seconds{job="j",reason="operator"}': "_x18 0+60x5"}, 20,
+                      {'nixie_cluster_failover_age_seconds{job="j",reason="timeout"}': "9000+60x16 20 stale"}, 20),
     # A leader that came after it has never heard of it.
     "NixieNodeAway": (UP, 30, {**UP, 'nixie_cluster_node_up{job="j",node="b"}': "1+0x9 0+0x5 stale"}, 30),
     "NixieNodeBehind": ({**UP, 'nixie_cluster_behind_bytes{job="j",node="b"}': "9000000000+0x4 0+0x50"}, 20,

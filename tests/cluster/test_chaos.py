@@ -257,7 +257,7 @@ def check_logs(cluster):
 
 
 def test_nothing_acknowledged_is_lost_or_doubled(new_cluster, kafka, capsys):
-    cluster = new_cluster("--payload-max", "100000")
+    cluster = new_cluster("--payload-max", "100000", "--election-timeout", "2")
     cluster.init("--segment-bytes", "1M")
     cluster.start()
     chaos = Chaos(cluster, kafka)
@@ -270,7 +270,7 @@ def test_nothing_acknowledged_is_lost_or_doubled(new_cluster, kafka, capsys):
         w.start()
     chaos.up.set()
     try:
-        with capsys.disabled(), cluster.pin.disabled():
+        with capsys.disabled():
             print(f"\n  seed {SEED}")
             chaos.go_on(SECONDS)
             print("\n".join(["| fault                        times  median  longest", *chaos.table()]))

@@ -53,8 +53,6 @@ class Apart(Node):
 
     def link(self, kind, state):
         ip("link", "set", f"{kind}-{self.name}", state)
-        if (kind, state) == ("k", "down"):
-            self.pin.release(self.name)
 
 
 class ApartCluster(Cluster):

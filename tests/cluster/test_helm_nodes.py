@@ -2,9 +2,8 @@
 import contextlib
 
 from lib.client import Client
-from lib.cluster import LOST, ClusterClient
+from lib.cluster import LONG_ELECTION_TIMEOUT, LOST, ClusterClient
 from lib.helm import TOKEN, Pod, guide_values, render
-from lib.leader_pin import LeaderPin
 from lib.observe import eventually
 from lib.server import run
 
@@ -40,7 +39,7 @@ def test_three_pods_form_a_cluster_and_survive_a_restart_of_the_leader(kafka, tm
     with contextlib.ExitStack() as stack:
         for pod in pods:
             stack.callback(pod.kill)
-            pod.env = LeaderPin(tmp_path).add_to(pod.env)
+            pod.env.update(LONG_ELECTION_TIMEOUT)
             pod.spawn()
         assert not pods[0].passes("readiness")
         done = run(*Pod(objects, ("Job", "nixie-init"), tmp_path, "init", existing).command()[1:], timeout=120)

@@ -16,8 +16,7 @@ import pytest
 import requests
 
 from lib import kafka
-from lib.cluster import wait_until
-from lib.leader_pin import LeaderPin
+from lib.cluster import LONG_ELECTION_TIMEOUT, wait_until
 from lib.server import NIXIE, ROOT, Server, environment
 
 PAGE = (ROOT / "docs/operations/high-availability.md").read_text()
@@ -55,7 +54,7 @@ class Machine(Server):
         self.site, self.name, self.root = site, name, site.home / f"{name}{next(site.serials)}"
         self.root.mkdir()
         super().__init__(self.root / "data")
-        self.env = LeaderPin(site.home).add_to(self.env)
+        self.env.update(LONG_ELECTION_TIMEOUT)
         self.url = f"https://127.0.0.1:{site.ports[name][0]}"
         (self.root / "nixie").symlink_to(program)
         (self.root / "nixie.conf").write_text(
@@ -253,7 +252,7 @@ def test_trial(bootstrap, tmp_path):
     (tmp_path / "build" / "nixie").symlink_to(os.path.abspath(NIXIE))
     ports = kafka.free_ports(3)
     script = re.sub(r":808(\d)", lambda m: f":{ports[int(m[1]) - 1]}", BLOCKS["Try it on one machine"][1]).replace("BROKER", bootstrap)
-    output = bash(script, cwd=tmp_path, env=environment(LeaderPin(tmp_path).add_to({"TMPDIR": str(tmp_path)})))
+    output = bash(script, cwd=tmp_path, env=environment({"TMPDIR": str(tmp_path)}))
     result, = (json.loads(line) for line in output.splitlines() if "reconnections" in line)
     assert result["failures"] == 0 and result["reconnections"] >= 8
 

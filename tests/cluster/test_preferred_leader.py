@@ -14,6 +14,7 @@ def test_preferred_node_takes_over_with_all_messages(new_cluster):
     assert cluster.wait_for_leader(other_than=first) is preferred
     assert "node b is the preferred leader" in first.stderr()
     cluster.wait_for_answer(through=first)
+    assert "reason: preferred" in preferred.stderr()
     assert Client(first).get("/queues/probe").json["counts"]["pending"] >= 3
 
 

@@ -217,7 +217,7 @@ def assert_delivers(node):
 def test_a_standby_does_not_lead_until_the_log_fits_on_its_disk(join, tmp_path):
     settings = tmp_path / "b.conf"
     settings.write_text("data-max-bytes = 16M")
-    leader, standby = join("--data-max-bytes", "32M"), join("--config", settings)
+    leader, standby = join("--data-max-bytes", "32M"), join("--config", settings, "--election-timeout", 2)
     fill(leader)
     wait_until(lambda: "pending writes are retried" in standby.stderr(), "the standby is out of space")
     leader.kill()

@@ -7,11 +7,12 @@ import time
 
 from .client import Client
 from .kafka import free_ports
-from .leader_pin import LeaderPin
 from .server import Server, run
 
 LOST = (OSError, http.client.HTTPException)
 BACK_SECONDS_MAX = 60  # generous: how long it takes is measured, not tested
+# A stall of a loaded machine must not cause a failover, but a standby holds connections for only 10 s.
+LONG_ELECTION_TIMEOUT = {"NIXIE_ELECTION_TIMEOUT": "7"}
 
 
 class ClusterClient(Client):
@@ -42,15 +43,11 @@ class Node(Server):
         self.url = f"http://127.0.0.1:{http_port}"
         self.host, self.port, self.amqp_port = "127.0.0.1", http_port, amqp_port
         self.is_paused = False
-        self.pin = LeaderPin(directory)
         self.env["NIXIE_DISK_TIMEOUT"] = "60"  # a slow sync must not cause a hand-over
-
-    def spawn(self, env=None):
-        return super().spawn(self.pin.add_to({**self.env, **(env or {})}))
+        self.env.update(LONG_ELECTION_TIMEOUT)
 
     def pause(self):
         self.process.send_signal(signal.SIGSTOP)
-        self.pin.release(self.name)
         self.is_paused = True
 
     def resume(self):
@@ -73,7 +70,6 @@ class Cluster:
     def __init__(self, directory, kafka, topic, *flags, nodes=3):
         self.directory, self.kafka, self.topic, self.flags = directory, kafka, topic, flags
         self.url = f"kafka://{kafka.bootstrap}/{topic}"
-        self.pin = LeaderPin(directory)
         self.nodes = [self.new_node("abcdefgh"[i]) for i in range(nodes)]
 
     def new_node(self, name, *flags):

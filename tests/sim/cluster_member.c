@@ -111,6 +111,7 @@ static bool try_open(struct member *m, struct log_trouble *trouble) {
     l->ctx = m;
     n->clock_ms = boot_clock;
     n->clock_ctx = m;
+    n->election_timeout_ms = NODE_PATIENCE_MS + (m->number == 1 ? 500 : 0); /* nodes may differ */
     n->me = rng_u64(&c->rng) | 1;
     snprintf(n->report.name, sizeof n->report.name, "n%d", m->number);
     snprintf(n->report.version, sizeof n->report.version, "1");
@@ -201,7 +202,7 @@ static void leave(struct member *m) {
         char name[8];
         snprintf(name, sizeof name, "n%d", (int)rng_below(&c->rng, MEMBERS));
         cluster_note(c, "n%d hands over to %s", m->number, name);
-        node_resign(&m->replica.node, name);
+        node_resign(&m->replica.node, name, FAILOVER_SHUTDOWN);
         m->leaves = LEAVES_NOW;
         if (!c->is_calm && cluster_chance(c, 4)) /* it does not hear who follows it */
             ((struct line *)m->replica.node.carrier.self)->no_reads_until = c->now + 1000;

@@ -70,6 +70,10 @@ void cluster_metrics_put(const struct cluster_view *v, struct buf *out) {
               "Replication lag: log bytes not yet on the node's disk.", node_behind_bytes);
     put_one(out, "nixie_cluster_epoch", "gauge", "Leader epoch; increases with each leader change.",
             v->epoch);
+    put_head(out, "nixie_cluster_failover_age_seconds", "gauge",
+             "Time since the leader took over, with the reason.");
+    buf_printf(out, "nixie_cluster_failover_age_seconds{reason=\"%s\"} %" PRId64 "\n",
+               v->failover_reason, v->failover_ms_ago / 1000);
     put_nodes(out, v, "nixie_cluster_settings_differ",
               "1 if shared settings of the node differ from the leader's.", node_settings_differ);
     put_nodes(out, v, "nixie_cluster_node_kafka_failing",
