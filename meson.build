@@ -85,7 +85,7 @@ endif
 # -- the program ------------------------------------------------------------------------------------------
 
 # Link-time optimization nearly doubles a file's compile time. The package applies it to all files (b_lto), and `make` only to these
-# folders, which gain the most from it: docs/decisions/0152-build-time.md.
+# folders, which gain the most from it: docs/design/development.md#build-time.
 hot_folders = get_option('hot_lto') ? ['base', 'log', 'engine', 'net', 'service', 'http', 'amqp'] : []
 hot_args = get_option('hot_lto') ? ['-flto=auto'] : []
 
@@ -127,7 +127,7 @@ program = executable('nixie', 'src/app/main.c', hot_sources,
 
 subdir('man')
 subdir('dist')
-install_subdir('docs', install_dir: get_option('datadir') / 'doc/nixie', strip_directory: true, exclude_directories: ['decisions'])
+install_subdir('docs', install_dir: get_option('datadir') / 'doc/nixie', strip_directory: true, exclude_directories: ['design'])
 alias_target('installed', program, man_pages)
 
 # -- tests and benchmarks -----------------------------------------------------------------------------------

@@ -73,7 +73,7 @@ def check_links(site: pathlib.Path) -> None:
 
 
 def limit_search(site: pathlib.Path, config: Any) -> None:
-    """Keeps only the pages of the index searchable, so that design decisions do not crowd out the guides."""
+    """Keeps only the pages of the index searchable, so that design pages do not crowd out the guides."""
     listed = {path.removesuffix(".md") + ".html" for pages in read_index(config).values() for _, path in pages}
     file = site / "search/search_index.json"
     index = json.loads(file.read_text())

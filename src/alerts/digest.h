@@ -1,4 +1,4 @@
-/* Combines the alerts about the causes of several queues into one chat message (docs/decisions/0130-alert-formats.md).
+/* Combines the alerts about the causes of several queues into one chat message (docs/design/outbound.md#alerts).
  * Internal to src/alerts/. Loop thread. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* Opens and resolves the PagerDuty incidents of a queue (docs/decisions/0130-alert-formats.md). Internal to src/alerts/.
+/* Opens and resolves the PagerDuty incidents of a queue (docs/design/outbound.md#alerts). Internal to src/alerts/.
  * Loop thread. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* Which masks apply to a message, and how they follow its copies and outlive their queues (docs/decisions/0046-masking.md).
+/* Which masks apply to a message, and how they follow its copies and outlive their queues (docs/design/security.md#masks).
  * Internal to src/engine/. */
 #pragma once
 

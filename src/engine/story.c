@@ -1,5 +1,5 @@
 /* The story of a message: a chain of lines on disk, newest first. Of a long one the first and the last attempts
- * are kept (docs/decisions/0007-what-attempts-keep.md): when its message is written anew, and before it gets so
+ * are kept (docs/design/storage.md#attempt-history): when its message is written anew, and before it gets so
  * long that a message which is handed out for ever fills the disk. */
 #include "engine/engine_int.h"
 #include "engine/storage/damage_int.h"

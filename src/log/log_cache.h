@@ -1,5 +1,5 @@
 /* Removes data that no consumer needs from the page cache, so that a growing log writes into the pages that it has
- * just freed (docs/decisions/0149-page-cache.md). This is only a hint to the kernel: all data stays readable. */
+ * just freed (docs/design/storage.md#page-cache). This is only a hint to the kernel: all data stays readable. */
 #pragma once
 
 #include <stddef.h>

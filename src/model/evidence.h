@@ -1,4 +1,4 @@
-/* The result of one reading of a broker about letters that were sent to it (docs/decisions/0094-evidence.md). */
+/* The result of one reading of a broker about letters that were sent to it (docs/design/sources.md#evidence). */
 #pragma once
 
 enum evidence {

@@ -1,5 +1,5 @@
 /* RabbitMQ's node /management. Its Java and Go clients attach to it on every connection, so the links are accepted. Every
- * request is refused (docs/decisions/0117-rabbitmq-clients-over-amqp1.md). */
+ * request is refused (docs/design/protocols.md#rabbitmq-clients). */
 #include "servicebus/node.h"
 
 static bool handle(const struct sb_request *r, struct sb_reply *reply) {

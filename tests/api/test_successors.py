@@ -1,4 +1,4 @@
-"""A message that is republished, delayed or forwarded keeps its place in its job and in its key (docs/decisions/0210-life-cycle.md)."""
+"""A message that is republished, delayed or forwarded keeps its place in its job and in its key (docs/design/redrive.md#successors)."""
 import itertools
 import json
 

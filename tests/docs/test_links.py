@@ -65,5 +65,5 @@ def test_addresses_that_releases_print_resolve():
 
 
 def test_index_lists_every_page():
-    pages = {str(page.relative_to(ROOT / "docs")) for page in ROOT.glob("docs/**/*.md") if page.parent.name != "decisions"}
+    pages = {str(page.relative_to(ROOT / "docs")) for page in ROOT.glob("docs/**/*.md") if page.parent.name != "design"}
     assert pages - {"README.md", *PRINTED_PAGES} - set(relative_links(ROOT / "docs/README.md")) == set()

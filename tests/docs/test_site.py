@@ -21,7 +21,7 @@ def test_manual_builds_and_is_searchable(tmp_path):
     assert result.returncode == 0, result.stdout
     entries = json.loads((tmp_path / "search/search_index.json").read_text())["docs"]
     assert any(entry["location"].endswith("concepts.html#attempt-limits") for entry in entries)
-    assert not any(entry["location"].startswith("decisions/") for entry in entries)
+    assert not any(entry["location"].startswith("design/") for entry in entries)
 
 
 def test_broken_links_and_remote_resources_fail_the_build(tmp_path):

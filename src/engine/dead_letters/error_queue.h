@@ -1,6 +1,6 @@
 /* Error queues (docs/guides/error-queues.md): a framework publishes a failed message again, with its error in the headers, and acknowledges
  * the original. The new message is recorded as a failure in its origin, which moves to the error queue like any dead letter
- * (docs/decisions/0140-error-queues.md). Internal to src/engine/. */
+ * (docs/design/dead-letters.md#error-queues). Internal to src/engine/. */
 #pragma once
 
 #include "engine/engine_int.h"

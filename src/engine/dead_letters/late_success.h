@@ -1,4 +1,4 @@
-/* A success that is reported after the message was dead-lettered (docs/decisions/0044-late-deletes.md). */
+/* A success that is reported after the message was dead-lettered (docs/design/dead-letters.md#late-deletes). */
 #pragma once
 
 #include "model/triage.h"

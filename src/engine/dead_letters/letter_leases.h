@@ -1,5 +1,5 @@
 /* Consuming the dead letters that a queue stores, as if they were a queue of their own
- * (docs/decisions/0080-dead-letter-leases.md). A claimed letter stays dead, with its error and its counters. Its lease is
+ * (docs/design/dead-letters.md#leases). A claimed letter stays dead, with its error and its counters. Its lease is
  * only in memory; jobs skip the letter meanwhile. The rules of engine/engine.h apply.
  *
  * engine_settle takes the lease from engine_claim_info. SETTLE_SUCCEED completes the letter, SETTLE_EXTEND and

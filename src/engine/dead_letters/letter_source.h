@@ -1,5 +1,5 @@
 /* The source of a dead letter: the queue where it failed, which owns it wherever it is stored
- * (docs/decisions/0050-dead-letter-ownership.md). Internal to src/engine/. */
+ * (docs/design/dead-letters.md#ownership). Internal to src/engine/. */
 #pragma once
 
 #include "engine/engine_int.h"

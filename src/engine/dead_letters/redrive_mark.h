@@ -1,5 +1,5 @@
 /* Moves before a message's last redrive do not count towards a dead-letter cycle. Its trail separates them from the later ones by an
- * entry with the reason `manual` (docs/decisions/0210-life-cycle.md). */
+ * entry with the reason `manual` (docs/design/redrive.md#life-cycle). */
 #pragma once
 
 #include "engine/mask_scope.h"

@@ -1,5 +1,5 @@
 /* Tells a delay queue from a dead-letter queue that has a time to live. Both pass expired messages on, but only a delay's route leads to
- * work (docs/decisions/0020-delays-are-no-deaths.md). Internal to src/engine/. */
+ * work (docs/design/dead-letters.md#delay-queues). Internal to src/engine/. */
 #pragma once
 
 #include "engine/engine_int.h"

@@ -1,5 +1,5 @@
 /* A successor is a new message that takes the place of a stored one, its predecessor. One table states the inheritance for each kind
- * (docs/decisions/0210-life-cycle.md). Internal to src/engine/. */
+ * (docs/design/redrive.md#successors). Internal to src/engine/. */
 #pragma once
 
 #include "engine/engine_int.h"

@@ -1,5 +1,5 @@
 /* The transition table: the only code that decides a message's state, its removal, or its outcome in a job
- * (docs/decisions/0210-life-cycle.md). An operation names a trigger, and the message's phase selects the row. A trigger that is
+ * (docs/design/redrive.md#life-cycle). An operation names a trigger, and the message's phase selects the row. A trigger that is
  * impossible in a phase is an assertion failure. Internal to src/engine/. */
 #pragma once
 

@@ -1,5 +1,5 @@
 /* Gives an attempt that has ended the error that its worker reported, and moves a dead letter to that error's cause
- * (docs/decisions/0137-late-errors.md). Internal to src/engine/. */
+ * (docs/design/causes.md#late-errors). Internal to src/engine/. */
 #pragma once
 
 #include "engine/engine_int.h"

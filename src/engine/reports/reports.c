@@ -1,4 +1,4 @@
-/* The life of an error report: it is attached, waits in the log, or is dropped (docs/decisions/0136-errors-by-id.md). */
+/* The life of an error report: it is attached, waits in the log, or is dropped (docs/design/causes.md#error-reports). */
 #include "engine/reports/reports_int.h"
 
 #include "base/clock.h"

@@ -1,5 +1,5 @@
 /* Auto-forwarding: the engine consumes a queue that has `forward_to`, and publishes its messages to that queue or topic
- * (docs/decisions/0084-forwarding.md). Internal to src/engine/. */
+ * (docs/design/routing.md#forwarding). Internal to src/engine/. */
 #pragma once
 
 #include "engine/engine_int.h"

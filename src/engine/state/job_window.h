@@ -1,4 +1,4 @@
-/* The window of a redrive: how many of its letters may await an outcome (docs/decisions/0012-jobs-mark-letters.md).
+/* The window of a redrive: how many of its letters may await an outcome (docs/design/redrive.md#pacing).
  * Only arithmetic; engine/jobs/pacing.h supplies the events. Not durable: after a restart it starts small again.
  *
  * W1 The size is never below the initial size.

@@ -1,5 +1,5 @@
 /* The engine's memory limit. At the limit, new messages are refused with ERR_MEMORY_FULL and every other
- * operation continues. Usage is computed from the state, not measured: docs/decisions/0039-memory.md.
+ * operation continues. Usage is computed from the state, not measured: docs/design/storage.md#memory.
  * Loop thread. */
 #pragma once
 

@@ -1,5 +1,5 @@
 /* Deadlines after which a framework refuses to run a task: Celery's `expires`, Laravel's `retryUntil` and Rebus's time to be received
- * (docs/decisions/0155-task-deadlines.md). Messages are untrusted. Pure functions; any thread. */
+ * (docs/design/redrive.md#task-deadlines). Messages are untrusted. Pure functions; any thread. */
 #pragma once
 
 #include "base/bytes.h"

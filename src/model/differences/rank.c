@@ -1,4 +1,4 @@
-/* Selects the findings that may be a failure's trigger, and orders them (docs/decisions/0132-differences.md). */
+/* Selects the findings that may be a failure's trigger, and orders them (docs/design/causes.md#differences). */
 #include "model/differences/internal.h"
 
 #include "model/differences/mentions.h"

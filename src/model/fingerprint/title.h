@@ -1,4 +1,4 @@
-/* The title of a cause for callers that may not read its messages (docs/decisions/0163-titles-for-monitors.md).
+/* The title of a cause for callers that may not read its messages (docs/design/security.md#titles).
  * Pure functions; any thread. */
 #pragma once
 

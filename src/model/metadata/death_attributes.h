@@ -1,5 +1,5 @@
 /* The attributes that describe a dead letter to its consumers. Filters, rules and deliveries all take them from here
- * (docs/decisions/0114-dead-letter-attributes.md). Pure functions; any thread. */
+ * (docs/design/dead-letters.md#attributes). Pure functions; any thread. */
 #pragma once
 
 #include "model/message.h"

@@ -2,7 +2,7 @@
  * single-active and exclusive consumers, browsing, and the deletion of unused queues. A front end embeds a struct consumer
  * and supplies its transport's room, a delivery function and a notice of the end. Loop thread.
  *
- * See docs/decisions/0111-one-consumer-service.md. */
+ * See docs/design/delivery.md#consumers. */
 #pragma once
 
 #include "engine/key_locks.h"

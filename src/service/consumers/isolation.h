@@ -8,7 +8,7 @@
  * I4 A named process is presumed dead when a lease expires. Other clients also let leases expire to report failures, so their
  *    connection must have closed. The messages of a closed connection are not in flight in any process.
  *
- * See docs/decisions/0026-tries-and-deleted-queues.md. */
+ * See docs/design/delivery.md#isolation-per-worker. */
 #pragma once
 
 #include "engine/messages.h"

@@ -1,5 +1,5 @@
 /* The admin API reports any subscription's cursor. The binary protocol reports it only to a consumer, so without admin-url
- * Nixie briefly joins the subscription, without permits (docs/decisions/0098-evidence-from-pulsar-and-service-bus.md). */
+ * Nixie briefly joins the subscription, without permits (docs/design/sources.md#limited-access). */
 #include "sources/pulsar/evidence.h"
 
 #include "base/percent.h"

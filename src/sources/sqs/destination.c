@@ -183,7 +183,7 @@ bool sqs_inspect(void *writer, struct source_destination *destinations, size_t c
     return ok;
 }
 
-/* -- evidence (docs/decisions/0100-sqs-evidence.md) ------------------------------------------ */
+/* -- evidence (docs/design/sources.md#sqs) ------------------------------------------ */
 
 enum { EMPTY_READINGS = 3 }; /* in a row, because the counts are approximate */
 

@@ -1,4 +1,4 @@
-"""Requests about consumer groups while Kafka fails (docs/decisions/0199-librdkafka-admin-requests.md)."""
+"""Requests about consumer groups while Kafka fails (docs/design/sources.md#group-offsets)."""
 import pytest
 
 from lib.kafka_source import eventually
