@@ -59,6 +59,18 @@ def test_references_in_sources_and_alerts_resolve():
     assert [link for link in links if not resolves(ROOT / "README.md", link)] == []
 
 
+def test_references_to_design_pages_name_a_section():
+    sources = [ROOT / "meson.build", *ROOT.glob("src/**/*.[ch]"), *ROOT.glob("tests/**/*.[ch]"), *ROOT.glob("tests/**/test_*.py")]
+    links = {link for source in sources for link in re.findall(r"docs/design/[a-z-]+\.md(?:#[\w-]+)?", source.read_text())}
+    assert links
+    assert [link for link in links if "#" not in link or not resolves(ROOT / "README.md", link)] == []
+
+
+def test_design_index_lists_every_page():
+    index = ROOT / "docs/design/README.md"
+    assert {page.name for page in index.parent.glob("*.md")} - set(relative_links(index)) == {index.name}
+
+
 def test_addresses_that_releases_print_resolve():
     links = [*PRINTED_PAGES, *(f"runbook.md#nixie{alert.lower()}" for alert in PRINTED_ALERTS)]
     assert [link for link in links if not resolves(ROOT / "docs/README.md", link)] == []
