@@ -87,6 +87,8 @@ static void emit_letter(struct engine *e, struct record_state *r, uint32_t slot,
     struct group_choice choice;
     group_choose_for(e, now, q, facts, (struct group_subject){.slot = s}, t->worker_version,
                      target_keeps_letter(e, q, now, t), &choice);
+    if (choice.image.total == 0 && choice.image.announce_at == now)
+        choice.image.announce_at = 0; /* this death dates the alert, which needs no newer format */
     r->image.letter.group = choice.group;
     r->image.letter.version = choice.version;
     log_frame_begin(e->log, choice.bytes + state_bytes(r) + t->bytes);
