@@ -62,7 +62,10 @@ static void check_texts(const struct policy_texts *t) {
     rules_free(rules_new(t->rules));
     size_t n = alerts_read(t->alerts, alerts, ALERTS_MAX);
     for (size_t i = 0; i < n; i++) {
-        assert(strncmp(alerts[i].url, "http", 4) == 0 && alerts[i].repeat_ms >= 60000);
+        assert(strncmp(alerts[i].url, "http", 4) == 0);
+        assert(alerts[i].repeat_ms >= 60000 ||
+               (alert_is_about_causes(alerts[i].kind) &&
+                alerts[i].repeat_ms == ALERT_CAUSES_SECONDS * 1000));
         assert(alert_kind_parse(span_str(alert_kind_name(alerts[i].kind))) == (int)alerts[i].kind);
     }
 }
