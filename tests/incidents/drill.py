@@ -165,6 +165,12 @@ class Drill:
         """Waits for a step of the set-up. Its failure is an error in the drill, never a known failure."""
         assert self.wait(condition, SET_UP_PATIENCE_SECONDS), f"timed out: {step}\n{self.status()}\n{self._output()}"
 
+    def advance(self, seconds):
+        if self.clock:
+            self.clock.shift(f"+{seconds}")
+        else:
+            time.sleep(seconds)
+
     def expect(self, expectation, is_met, detail):
         self._check_harness()
         if not is_met:

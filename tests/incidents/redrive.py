@@ -44,7 +44,7 @@ class Redrive:
 
     def expect(self, expectation, is_met):
         job = self.job()
-        shown = ("state", "sent", "succeeded", "not_returned", "died_again", "open", "skipped", "stop_reason", "waiting_for")
+        shown = ("state", "selected", "sent", "succeeded", "not_returned", "died_again", "open", "skipped", "stop_reason", "waiting_for")
         summary = ", ".join(f"{name} {job[name]}" for name in shown if job.get(name))
         self.drill.expect(expectation, is_met, f"ledger: {len(self.processed())} processed, {len(self.failed())} failed; "
                                                f"job: {summary}; exit status {self.exit_status()}")

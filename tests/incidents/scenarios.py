@@ -166,7 +166,7 @@ def two_bugs(drill):
     drill.expect("two-causes", drill.wait(lambda: len(drill.causes()) == 2), [cause["title"] for cause in drill.causes()])
     expect_cause("CurrencyError", "convert", "currency")
     expect_cause("ShippingError", "ship", "shipping")
-    drill.clock.shift("+60")  # the alert is due within a minute, and the server checks every two seconds
+    drill.advance(60)  # the alert is due within a minute, and the server checks every two seconds
     drill.expect("second-alert", drill.wait(lambda: is_announced("ShippingError"), 10), summaries())
     drill.expect("two-alerts", len(drill.alerts()) == 2, summaries())
     drill.audit(letters)

@@ -16,5 +16,6 @@ def test_drill(cell, tmp_path):
     adapter = adapter_class(consumer)
     adapter.install()
     with contextlib.ExitStack() as stack:
-        drill = Drill(adapter, tmp_path, stack, has_false_clock=INCIDENTS[row] is two_bugs)
+        # libfaketime would lengthen the timed waits of librdkafka, and with them the shutdown.
+        drill = Drill(adapter, tmp_path, stack, has_false_clock=INCIDENTS[row] is two_bugs and consumer != "kafka")
         judge(lambda: INCIDENTS[row](drill), FAILING.get(cell))
