@@ -179,6 +179,16 @@ def test_the_sample_keeps_the_order_of_each_key(scene, target):
     assert received == expected
 
 
+def test_the_sample_is_not_parked_behind_a_letter_of_its_own_job(scene):
+    scene.client.queue("dlq").put()
+    for name, order, count in (("ledger", "park", 1), ("orders", "none", 30)):
+        scene.queue = scene.client.queue(name)
+        scene.queue.put(order=order, dead_target={"queue": "dlq"})
+        scene.letters(count, key="a")
+    scene.redrive(queue="dlq", to="ledger", sample=2)
+    assert len(scene.drain(queue=scene.client.queue("ledger"))) == 31
+
+
 def test_a_later_job_takes_the_letters_of_a_stopped_one(scene):
     scene.letters(300, "First")
     scene.letters(300, "Second")

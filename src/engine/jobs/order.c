@@ -31,13 +31,14 @@ static struct sample_letter position_of(struct loading *loading, const struct sl
         return p;
     }
     p.rank = r->kind == JOB_REDRIVE ? letter_rank(&e->st, s, &p.key) : 0;
-    if (p.rank != 0 || r->sample == 0)
+    /* Letters of several queues can share a key there, and the sample must not wait behind an unsent one. */
+    if (r->sample > 0 && r->to && is_ordered(queue_by_number(&e->st, r->to)))
+        return (struct sample_letter){.id = p.id, .key = 1, .rank = p.rank ? p.rank : p.id};
+    if (p.rank != 0 || r->sample == 0 || r->to)
         return p;
     /* Its key is not in memory, so all such letters keep their order. */
     const struct span source = slot_source(&e->st, s);
-    p.key = r->to ? is_ordered(queue_by_number(&e->st, r->to))
-                  : is_ordered(source.n > 0 ? queue_by_name(&e->st, source)
-                                            : queue_at(&e->st, s->queue));
+    p.key = is_ordered(source.n > 0 ? queue_by_name(&e->st, source) : queue_at(&e->st, s->queue));
     return p;
 }
 

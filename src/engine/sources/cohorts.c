@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "engine/sources/sources_int.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
@@ -188,6 +189,7 @@ struct cohort_view engine_cohort_view(struct engine *e, uint64_t id) {
         const struct outbound_route route = outbound_route_of_job(e, s, &j->image);
         (void)send_targets_add(e, &view.targets, s, &route);
     }
+    assert(view.targets.first); /* engine_cohort_next has found an open member */
     view.targets.first->letters = count;
     return view;
 }
