@@ -205,6 +205,16 @@ def test_a_later_job_takes_the_letters_of_a_stopped_one(scene):
     assert scene.job("state", "remaining") == ("done", 0)
 
 
+def test_a_discard_leaves_the_unsent_letters_of_a_stopped_job(scene):
+    scene.letters(300)
+    scene.redrive()
+    scene.work("Again")
+    assert scene.client.post("/discards", {"queue": "orders", "all": True, "reason": "obsolete"}).status == 202
+    scene.advance(0)
+    scene.resume()
+    assert len(scene.drain()) == 290
+
+
 def test_a_held_job_keeps_its_letters(scene):
     scene.letters(30)
     scene.redrive(hold=True)

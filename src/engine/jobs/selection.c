@@ -57,7 +57,7 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
     const struct queue *q = r->queue ? queue_by_number(st, r->queue) : queue_at(st, s->queue);
     bool at_limit = !r->is_return && l->redrive_count >= q->effective.base.redrive_limit;
     const struct job *other = other_job(sel->engine, s, r->job);
-    if (other && job_locks_letters(&other->image)) {
+    if (other && (r->kind != JOB_REDRIVE || job_locks_letters(&other->image))) {
         r->counts.skipped[SKIP_OTHER_JOB]++;
         return false;
     }
