@@ -130,7 +130,7 @@ static int posix_read(void *ctx, int handle, int64_t offset, void *p, size_t n) 
 
 bool log_io_posix_is_cached(void *io_ctx, int handle, int64_t offset, size_t n) {
     (void)io_ctx;
-    uint8_t scratch[32 * 1024];
+    static uint8_t scratch[32 * 1024]; /* never read */
     for (size_t done = 0; done < n;) {
         const struct iovec piece = {scratch, MIN(n - done, sizeof scratch)};
         ssize_t got = preadv2(handle, &piece, 1, offset + (int64_t)done, RWF_NOWAIT);

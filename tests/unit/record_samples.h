@@ -73,7 +73,7 @@ static const struct any_record SAMPLES[] = {
     {RECORD_JOB, .job = {
         .job = 5, .kind = JOB_CANCEL, .state = JOB_DONE, .selecting = true, .force = true, .why = 1, .queue = 1,
         .to = 2, .fence = 3, .rate_milli = 4, .sample = 6, .stop_if_ppm = 7, .created_at = 8, .changed_at = 9,
-        .ended_at = 10, .counts = {11, 12, 13, 14, 15, 16, {17, 18, 19, 20, 21, 22, 23, 24}}, .sent = 25,
+        .ended_at = 10, .counts = {11, 12, 13, 14, 15, 16, {17, 18, 19, 20, 21, 22, 23, 24}, 0}, .sent = 25,
         .redriven_before = 26, .at_limit = 27, .succeeded_before = 28, .died_before = 29, .cursor_died_at = 30,
         .cursor_seq = 31, .version_count = 1, .versions = {{TEXT("v1"), 32}}, .queue_name = TEXT("orders"),
         .to_name = TEXT("retry"), .filter = TEXT("age>1h"), .name = TEXT("name"), .actor = TEXT("ann"),

@@ -41,9 +41,11 @@ static void lag_must_last_without_interruption(void) {
 }
 
 static void a_loss_is_reported_once(void) {
-    const struct alert a = {.kind = ALERT_SOURCE_LOST};
+    struct alert a = {.kind = ALERT_SOURCE_LOST};
+    struct alert_list list = {.items = &a, .count = 1, .references = 2};
     struct source_status s = healthy();
     struct watch *w = watch_new(&(struct queue_view){.name = span_str("orders")});
+    w->alerts = &list;
     w->source = &s;
     for (int i = 0; i < 2; i++) {
         CHECK(!source_alert_is_due(&a, &w->told[0], &s, 1000));

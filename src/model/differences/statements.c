@@ -350,7 +350,7 @@ static void test_range(struct tester *t, const struct sampled_field *field, enum
                        enum difference_kind kind) {
     struct finding f = {.field = field, .kind = kind, .type = type}, best = f;
     const double sign = kind == DIFFERENCE_AT_LEAST || kind == DIFFERENCE_LENGTH_AT_LEAST ? 1 : -1;
-    struct point points[SAMPLE_MAX];
+    struct point points[SAMPLE_MAX] = {0};
     const size_t count = list_points(t, &f, sign, points);
     uint64_t population[SAMPLE_SIDES] = {0};
     for (size_t i = 0; i < count; i++)

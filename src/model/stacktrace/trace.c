@@ -369,8 +369,9 @@ static void read_python(struct parser *p, struct span block, bool has_frames) {
         p->is_skipping = p->is_after_main = true;
         return;
     }
+    const struct span none = {0};
     if (!p->is_legacy)
-        p->early_heading = is_linked ? (struct span){0} : find_early_heading(block);
+        p->early_heading = is_linked ? none : find_early_heading(block);
     p->is_retry = false;
     p->handler = p->outermost;
     p->outermost = (struct trace_frame){0};
