@@ -209,7 +209,7 @@ def test_a_discard_leaves_the_unsent_letters_of_a_stopped_job(scene):
     scene.letters(300)
     scene.redrive()
     scene.work("Again")
-    assert scene.client.post("/discards", {"queue": "orders", "all": True, "reason": "obsolete"}).status == 202
+    assert scene.client.post("/discards", {"queue": "orders", "all": True, "why": "obsolete"}).status == 202
     scene.advance(0)
     scene.resume()
     assert len(scene.drain()) == 290
