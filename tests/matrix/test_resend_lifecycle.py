@@ -269,7 +269,7 @@ def test_a_parked_message_does_not_stall_its_job(shared, request):
     assert cell.acknowledged() == {"ack"}
 
 
-def test_the_copy_of_a_delayed_retry_returns_to_the_queue_where_it_failed(shared, request):
+def test_the_copy_of_a_delayed_retry_is_no_dead_letter(shared, request):
     cell = Cell(shared, "replay", {}, [])
     request.addfinalizer(cell.close)
     shared.channel.exchange_declare(cell.prefix, "fanout")
@@ -280,5 +280,5 @@ def test_the_copy_of_a_delayed_retry_returns_to_the_queue_where_it_failed(shared
     work.enqueue()
     work.fail(work.claim(), permanent=True)
     shared.advance(DELAY_SECONDS)
-    [copy] = audit.letters()
-    assert audit.replay(copy)["queue"] == work.name
+    assert audit.letters() == work.letters() == []
+    assert len(audit.claim_many(2)) == len(work.claim_many(2)) == 1
