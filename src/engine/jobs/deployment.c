@@ -89,10 +89,7 @@ static void add_failed_version(struct engine *e, struct record_job *r, const str
 static bool refund_next(struct engine *e, const struct job *j) {
     struct record_job r = job_image(j);
     struct letter_place next = {r.cursor_died_at, r.cursor_seq};
-    struct walk w = {.query = {.oldest_first = true, .has_after = true, .after = next},
-                     .only = job_search_scope(e, &r),
-                     .looked_most = LIMIT_JOB_LOOKS,
-                     .reads_most = 1};
+    struct walk w = job_walk_after(e, &r, next);
     struct failure_search search = {.job = &r};
     if (letters_walk(e, &w, find_failure, &search, &next) && !search.found)
         return false;

@@ -48,8 +48,9 @@ uint32_t job_load_some(struct engine *e, struct job *j);
 /* Unloads the job once if its sample has passed with failures, which change the order of the rest. */
 void job_review_order(struct engine *e, struct job *j);
 uint32_t job_reselect_some(struct engine *e, struct job *j);
-/* The queue that has all of the job's letters, or NULL. */
-const struct queue *job_search_scope(const struct engine *e, const struct record_job *r);
+/* One bounded step over the queues that can have the job's letters, from the oldest letter after `place`. */
+struct walk job_walk_after(const struct engine *e, const struct record_job *r,
+                           struct letter_place place);
 /* A plan between its steps. */
 struct job_plan {
     struct record_job image;

@@ -189,10 +189,14 @@ static void next_pass(struct job *j) {
     }
 }
 
-const struct queue *job_search_scope(const struct engine *e, const struct record_job *r) {
+struct walk job_walk_after(const struct engine *e, const struct record_job *r,
+                           struct letter_place place) {
     const struct queue *q = queue_by_number(&e->st, r->queue);
     const bool has_moved_letters = r->when_deployed && (r->to || r->home);
-    return q && !q->dropping && !has_moved_letters ? q : NULL;
+    return (struct walk){.query = {.oldest_first = true, .has_after = true, .after = place},
+                         .only = q && !q->dropping && !has_moved_letters ? q : NULL,
+                         .looked_most = LIMIT_JOB_LOOKS,
+                         .reads_most = 1}; /* without a filter, it reads none */
 }
 
 uint32_t job_load_some(struct engine *e, struct job *j) {
@@ -200,13 +204,9 @@ uint32_t job_load_some(struct engine *e, struct job *j) {
     uint64_t looked_at = 0;
     j->is_loaded = j->image.kind == JOB_CANCEL;
     while (!j->is_loaded && looked_at < LIMIT_JOB_LOOKS) {
-        struct walk w = {.query = {.oldest_first = true,
-                                   .has_after = j->loaded_to.dead_seq > 0,
-                                   .after = j->loaded_to},
-                         .only = job_search_scope(e, &j->image),
-                         .prefetch = prefetch_letter,
-                         .looked_most = LIMIT_JOB_LOOKS,
-                         .reads_most = 1}; /* without a filter, it reads none */
+        struct walk w = job_walk_after(e, &j->image, j->loaded_to);
+        w.query.has_after = j->loaded_to.dead_seq > 0;
+        w.prefetch = prefetch_letter;
         const bool is_pass_over = j->order.pass == PASS_NONE ||
                                   letters_walk(e, &w, visit_letter, &loading, &j->loaded_to);
         looked_at += w.looked_at;

@@ -252,10 +252,7 @@ static bool reselect_letter(void *ctx, const struct slot *s, const struct letter
 uint32_t job_reselect_some(struct engine *e, struct job *j) {
     struct record_job r = job_image(j);
     struct letter_place next = {r.cursor_died_at, r.cursor_seq};
-    struct walk w = {.query = {.oldest_first = true, .has_after = true, .after = next},
-                     .only = job_search_scope(e, &r),
-                     .looked_most = LIMIT_JOB_LOOKS,
-                     .reads_most = 1};
+    struct walk w = job_walk_after(e, &r, next);
     const uint64_t failures = r.counts.died_again - r.died_before;
     struct reselection sel = {
         .state = &e->st, .job = &r, .count_max = (uint32_t)MIN(failures, RESELECTIONS_MAX)};
