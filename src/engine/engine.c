@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "engine/records/types.h"
 #include "engine/storage/damage_int.h"
+#include "engine/storage/evacuation.h"
 #include "log/log_damage.h"
 
 #include <assert.h>

@@ -613,7 +613,6 @@ void log_free(struct log *log) {
     for (size_t i = 0; i < log->drop_count; i++)
         log->io->close(log->io_ctx, log->drops[i].segment.handle);
     log_zero_end(log);
-    window_release(&log->clean_window);
     log_verified_free(log);
     damage_table_release(&log->damage);
     chunks_free(&log->filling);

@@ -270,10 +270,12 @@ uint64_t log_oldest(const struct log *log);  /* number of the oldest segment */
 /* the oldest segment is whole and durable and not the one being filled */
 bool log_can_clean(const struct log *log);
 
-/* Reads records of the oldest segment from where the last call stopped, about `bytes` of them; true
- * when the last was among them. Damage is reported: see log_clean_is_stuck. If the reader returns
- * an error, the next call repeats the current frame. Small frames that the reader appends are merged. */
-bool log_clean_read(struct log *log, size_t bytes, const struct log_reader *reader);
+uint64_t log_oldest_end(const struct log *log); /* the position after the oldest segment */
+/* Between these two calls, all appended data is compaction's, and small frames are merged. */
+void log_clean_step_begin(struct log *log);
+void log_clean_step_end(struct log *log);
+/* Reports that no live record is left below this position, so that the space counts as free. */
+void log_clean_advance(struct log *log, uint64_t position);
 /* Forgets the oldest segment; its file is removed once everything appended so far is durable. */
 void log_clean_drop(struct log *log);
 /* True while the file of a dropped segment has not been removed. */

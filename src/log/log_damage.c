@@ -127,7 +127,6 @@ void log_damage_forget(struct log *log, uint64_t position, uint64_t bytes) {
     damage_table_remove(&log->damage, position, bytes);
     log_verified_clear(log);
     log->page.n = 0;
-    log->clean_window.n = 0;
 }
 
 void damaged_records_add(struct damaged_records *d, uint64_t position, uint64_t segment_bytes) {

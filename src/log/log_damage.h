@@ -37,13 +37,3 @@ uint8_t log_damaged_type(const struct buf *read);
  * log_record_read until log_verified_clear, so that a delivery neither reads nor verifies them twice. */
 bool log_record_verify(struct log *log, uint64_t position, size_t bytes);
 void log_verified_clear(struct log *log);
-
-/* -- compacting a damaged segment (loop thread) ---------------------------------------------- */
-
-/* True once log_clean_read has stopped at a frame that it cannot parse. The caller must then find the remaining live records
- * of the oldest segment itself. */
-bool log_clean_is_stuck(const struct log *log);
-/* Passes such records, sorted by position, to the reader as log_clean_read would. Stops after about `bytes` or at the reader's
- * first error, and returns the number that are done. */
-size_t log_clean_supply(struct log *log, const struct log_record *records, size_t count,
-                        size_t bytes, const struct log_reader *reader);

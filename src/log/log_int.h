@@ -105,9 +105,6 @@ struct log {
     bool batch_out, batch_ends_with_mark, unmarked, look_for_room;
     struct drop *drops;
     size_t drop_count, drop_cap;
-    uint64_t clean_position;
-    struct window clean_window; /* keeps its read-ahead from step to step */
-    bool is_clean_stuck;
     uint64_t clean_passed; /* no live record is left below this position */
     uint64_t merge_from;   /* small frames from this position on are merged; 0 = none are */
     struct log_transaction {

@@ -44,7 +44,7 @@ def server(tmp_path):
         yield running
 
 
-def test_damage_in_consumed_data_is_a_warning(server):
+def test_compaction_does_not_read_consumed_data(server):
     q = Client(server).queue("q")
     q.put(retention={"succeeded_max": 0})
     q.enqueue("NEEDLE" + "x" * 100)
@@ -52,7 +52,7 @@ def test_damage_in_consumed_data_is_a_warning(server):
     file, offset = damage(server, "NEEDLE")
     flip(file, file.read_bytes().index(b"NXFD", offset) + 40)
     compact_past(server, 1)
-    assert server.stderr().count(f"damaged data in file {file.name}") >= 2
+    assert server.stderr().count(f"damaged data in file {file.name}") == 0
     assert (metric(server, "nixie_damaged_messages"), metric(server, "nixie_damaged_records"), findings(server)) == (0, 0, [])
     server.restart()
     assert len(Client(server).queue("other").claim_many(30)) == 20

@@ -34,14 +34,13 @@ def payloads(server):
 
 @pytest.mark.parametrize(("zeros", "times"), [(False, 3), (True, 2)], ids=["error", "zeros"])
 def test_faulty_reads_during_compaction_cost_no_message(tmp_path, zeros, times):
-    """The last fault hits the record when it is read by itself; the others hit its frame."""
     disk = BadDisk(tmp_path)
     with Server(tmp_path / "data", *FLAGS, "--scrub-rate", "0", env=disk.env) as server:
         Client(server).queue("q").enqueue("x" * 9000 + "NEEDLE")
         server.restart()
         disk.lose("NEEDLE", times=times, zeros=zeros)
         compact_past(server, 1)
-        assert "intact only at the second read" in server.stderr()
+        assert "damaged data in file" in server.stderr()
         assert payloads(server) == ["x" * 9000 + "NEEDLE"]
 
 

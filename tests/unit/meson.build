@@ -21,6 +21,7 @@ unit_tests = [
   'checkpoint',
   'clean',
   'clean_pace',
+  'evacuation',
   'clock',
   'clock_guard',
   'commits',

@@ -522,24 +522,19 @@ static void a_failed_sync_is_not_built_upon(void) {
 
 /* -- cleaning ------------------------------------------------------------------------------------------------------------------- */
 
-static void cleaning_reads_the_oldest_in_pieces(struct rig *r) {
+static void cleaning_drops_the_oldest_segment(struct rig *r) {
     rig_open(r);
     CHECK(!log_can_clean(r->log));
+    size_t carried = 0;
     while (log_stats(r->log).segments_made < 3) {
-        rig_append(r, 2, 5000);
+        carried += rig_append(r, 2, 5000) < log_oldest_end(r->log) ? 2 : 0;
         rig_commit(r);
     }
     CHECK(log_can_clean(r->log));
     uint64_t first = log_oldest(r->log), last_tag = r->next_tag - 1;
     CHECK(log_bytes(r->log) > 3 * LOG_SEGMENT_BYTES_MIN);
     CHECK(log_skipped(r->log) > 0 && log_skipped(r->log) < 3 * 11000);
-    size_t calls = 1;
-    struct log_reader reader = rig_reader(r);
-    while (!log_clean_read(r->log, 20 * KIB, &reader))
-        calls++;
-    CHECK(calls > 5 && calls < 20);
-    CHECK(r->seen > 40 && rig_saw(r, 1, r->seen));
-    size_t carried = r->seen;
+    CHECK(carried > 40);
 
     rig_append(r, 1, 100); /* stands for what is carried */
     log_clean_drop(r->log);
@@ -553,15 +548,11 @@ static void cleaning_reads_the_oldest_in_pieces(struct rig *r) {
     CHECK(r->found.first_segment == first + 1);
     CHECK(log_skipped(r->log) == skipped);
     CHECK(rig_saw(r, carried + 1, last_tag + 1));
-
-    reader = rig_reader(r); /* the next one begins at its begin */
-    CHECK(!log_clean_read(r->log, 1, &reader));
-    CHECK(r->seen > 0 && r->tags[0] == carried + 1);
     rig_close(r);
 }
 
 static void cleaning_over_both(void) {
-    over_both(cleaning_reads_the_oldest_in_pieces);
+    over_both(cleaning_drops_the_oldest_segment);
 }
 
 /* Power may go anywhere around a drop: what was carried, or what it was carried from, is there. */

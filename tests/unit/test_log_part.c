@@ -55,8 +55,6 @@ static void one_whose_segment_goes(void) {
     struct log_part *p = log_part_new(rig.log, position, PART_BYTES);
     rig_append(&rig, 1, DATA_BYTES);
     rig_commit(&rig);
-    struct log_reader reader = rig_reader(&rig);
-    while (!log_clean_read(rig.log, DATA_BYTES, &reader)) {}
     log_clean_drop(rig.log);
     rig_append(&rig, 1, 10);
     rig_commit(&rig);

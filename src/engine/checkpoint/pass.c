@@ -51,7 +51,7 @@ static bool save_small_table(struct checkpoint_pass *p) {
 static bool save_large_table(struct checkpoint_pass *p) {
     const struct record_kind *kind = record_kind((unsigned)p->index);
     struct pass_cursor *at = &p->within;
-    if (!kind || !kind->range)
+    if (!kind || kind->role != RECORD_ROLE_IMAGE || !kind->range)
         return true;
     if (at->entry_end == 0) {
         const struct index_range range = kind->range(p->st);

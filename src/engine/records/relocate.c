@@ -3,8 +3,7 @@
 #include "engine/storage/damage_int.h"
 #include "engine/storage/shared_payloads.h"
 #include "engine/storage/space.h"
-
-#include <assert.h>
+#include "log/log_damage.h"
 
 static bool has_room(const struct engine *e, size_t bytes) {
     return log_has_room(e->log, LOG_USE_CLEAN, bytes);
@@ -47,8 +46,10 @@ enum err relocate_message(struct engine *e, struct any_record *r) {
     struct carry c = {.bytes = message_bytes(&m)};
     if (!drops_history)
         carry_plan(e, s, &m, &c);
-    bool fits = has_room(e, c.bytes);
-    if (fits) {
+    enum err err = has_room(e, c.bytes) ? OK : ERR_DISK_FULL;
+    if (damage_awaits_repair(e)) /* of its history */
+        err = ERR_CORRUPT;
+    if (err == OK) {
         log_frame_begin(e->log, c.bytes);
         carry_append(e, &m, &c);
         log_frame_end(e->log);
@@ -56,7 +57,7 @@ enum err relocate_message(struct engine *e, struct any_record *r) {
         e->space_losses.histories_dropped += drops_history && !is_evicted;
     }
     carry_release(&c);
-    return fits ? OK : ERR_DISK_FULL;
+    return err;
 }
 
 static enum err copy(struct engine *e, struct any_record *r) {
@@ -138,18 +139,27 @@ enum err relocate_key_state(struct engine *e, struct any_record *r) {
     return copy(e, r);
 }
 
-enum err relocate_if_live(struct engine *e, const struct log_record *r) {
+/* True if relocating this live record reads it from the log. */
+static bool needs_read(const struct engine *e, const struct any_record *r) {
+    if (r->type == RECORD_MESSAGE) {
+        const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->message.id));
+        return !should_evict(e, s) || slot_set(s) == SET_KEPT;
+    }
+    if (r->type == RECORD_PAYLOAD)
+        return payload_by_number(&e->st.payloads, r->number)->references > 0;
+    return record_kind(r->type)->role == RECORD_ROLE_INDEXED;
+}
+
+enum err relocate_if_live(struct engine *e, struct any_record *r) {
     const struct record_kind *kind = record_kind(r->type);
-    assert(kind);
-    if (kind->role == RECORD_ROLE_CHANGE)
+    if (kind->live_position(&e->st, r) != r->position)
         return OK;
-    uint64_t ids[RECORD_GONE_IDS];
-    struct any_record decoded;
-    enum err err = decode_record(r, ids, &decoded);
-    assert(err == OK);
-    if (kind->live_position(&e->st, &decoded) != r->position)
-        return OK;
-    if (damage_awaits_repair(e, r))
-        return ERR_CORRUPT;
-    return kind->relocate ? kind->relocate(e, &decoded) : copy(e, &decoded);
+    if (needs_read(e, r)) {
+        /* An intact record is kept for the copy. Any other is read again before its content is given up. */
+        log_verified_clear(e->log);
+        (void)log_record_verify(e->log, r->position, r->bytes);
+        if (damage_awaits_repair(e))
+            return ERR_CORRUPT;
+    }
+    return kind->relocate ? kind->relocate(e, r) : copy(e, r);
 }

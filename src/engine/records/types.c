@@ -278,6 +278,33 @@ static void report_images(const struct engine_state *st, uint64_t index,
         VISIT(v, x->position, x->record_bytes, .report = x->image);
 }
 
+static struct index_range message_range(const struct engine_state *st) {
+    return (struct index_range){1, st->slot_count};
+}
+
+static struct index_range audit_range(const struct engine_state *st) {
+    return (struct index_range){st->audit.first, st->audit.count};
+}
+
+/* Without a valid action, the image could not be decoded. */
+static void audit_images(const struct engine_state *st, uint64_t index,
+                         const struct image_visitor *v) {
+    const struct audit_place *x = audit_at(st, index);
+    if (x)
+        VISIT(v, x->position, x->bytes, .audit = {.number = index, .action = AUDIT_SALVAGE});
+}
+
+static struct index_range payload_range(const struct engine_state *st) {
+    return (struct index_range){1, st->payloads.count};
+}
+
+static void payload_images(const struct engine_state *st, uint64_t index,
+                           const struct image_visitor *v) {
+    const struct shared_payload *x = &st->payloads.items[index];
+    if (x->number != 0)
+        VISIT(v, x->position, x->record_bytes, .number = x->number);
+}
+
 /* -- the table ------------------------------------------------------------------------------- */
 
 // clang-format off
@@ -290,7 +317,8 @@ static const struct record_kind KINDS[RECORD_TYPE_END] = {
         .range = queue_range, .images = queue_images},
     [RECORD_QUEUE_GONE] = {RECORD_ROLE_CHANGE, 1, .fields = queue_gone_fields, .apply = on_queue_gone},
     [RECORD_MESSAGE] = {RECORD_ROLE_INDEXED, 1, .decode = decode_message, .apply = on_message,
-        .live_position = message_position, .relocate = relocate_message, .is_repaired = true},
+        .live_position = message_position, .relocate = relocate_message, .is_repaired = true,
+        .range = message_range},
     [RECORD_STATE] = {RECORD_ROLE_CHANGE, 1, .decode = decode_state, .apply = on_state},
     [RECORD_GONE] = {RECORD_ROLE_CHANGE, 1, .decode = decode_gone, .apply = on_gone},
     [RECORD_HISTORY] = {RECORD_ROLE_CHANGE, 1, .decode = decode_history, .apply = on_history},
@@ -306,7 +334,8 @@ static const struct record_kind KINDS[RECORD_TYPE_END] = {
     [RECORD_JOB_SKIP] = {RECORD_ROLE_CHANGE, 1, .fields = job_skip_fields, .apply = on_job_skip},
     [RECORD_JOB_GONE] = {RECORD_ROLE_CHANGE, 1, .fields = short_id_fields, .apply = on_job_gone},
     [RECORD_AUDIT] = {RECORD_ROLE_INDEXED, 1, .fields = audit_fields, .apply = on_audit,
-        .live_position = audit_position, .relocate = relocate_audit, .is_repaired = true},
+        .live_position = audit_position, .relocate = relocate_audit, .is_repaired = true,
+        .range = audit_range, .images = audit_images},
     [RECORD_EXCHANGE] = {RECORD_ROLE_IMAGE, 1, .fields = exchange_fields, .apply = on_exchange,
         .live_position = exchange_position, .is_repaired = true,
         .range = exchange_range, .images = exchange_images},
@@ -339,9 +368,11 @@ static const struct record_kind KINDS[RECORD_TYPE_END] = {
         .range = report_range, .images = report_images},
     [RECORD_REPORT_GONE] = {RECORD_ROLE_CHANGE, 4, .fields = number_fields, .apply = on_report_gone},
     [RECORD_KEY_STATE] = {RECORD_ROLE_INDEXED, 3, .fields = key_state_fields, .apply = on_key_state,
-        .live_position = key_state_position, .relocate = relocate_key_state, .is_repaired = true},
+        .live_position = key_state_position, .relocate = relocate_key_state, .is_repaired = true,
+        .range = queue_range},
     [RECORD_PAYLOAD] = {RECORD_ROLE_INDEXED, 3, .fields = payload_fields, .apply = on_payload,
-        .live_position = payload_position, .relocate = relocate_payload, .is_repaired = true},
+        .live_position = payload_position, .relocate = relocate_payload, .is_repaired = true,
+        .range = payload_range, .images = payload_images},
     [RECORD_PAYLOAD_GONE] = {RECORD_ROLE_CHANGE, 3, .fields = id_fields, .apply = on_payload_gone},
 };
 // clang-format on
@@ -354,12 +385,19 @@ bool record_type_is_allowed(const struct engine *e, enum record_type type) {
     return log_allows_format(e->log, KINDS[type].format);
 }
 
+struct index_range record_range(const struct engine_state *st, unsigned type) {
+    const struct record_kind *kind = record_kind(type);
+    if (!kind || kind->role == RECORD_ROLE_CHANGE)
+        return (struct index_range){0, 0};
+    return kind->range ? kind->range(st) : (struct index_range){0, 1};
+}
+
 void record_visit_images(const struct engine_state *st, unsigned type,
                          const struct image_visitor *v) {
     const struct record_kind *kind = record_kind(type);
     if (!kind || kind->role != RECORD_ROLE_IMAGE)
         return;
-    const struct index_range range = kind->range ? kind->range(st) : (struct index_range){0, 1};
+    const struct index_range range = record_range(st, type);
     for (uint64_t i = 0; i < range.count; i++)
         kind->images(st, range.first + i, v);
 }

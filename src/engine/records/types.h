@@ -40,10 +40,9 @@ struct record_kind {
     enum err (*relocate)(struct engine *e, struct any_record *r);
     /* salvage_write.c repairs and writes these records. It copies the images of all other types. */
     bool is_repaired;
-
-    /* -- RECORD_ROLE_IMAGE: */
     /* NULL for a small table whose entries move: then `images` visits all of them for index 0. */
     struct index_range (*range)(const struct engine_state *st);
+    /* For RECORD_ROLE_INDEXED, an image has only the key. NULL for messages and key states. */
     void (*images)(const struct engine_state *st, uint64_t index, const struct image_visitor *v);
 };
 
@@ -53,6 +52,8 @@ struct record_kind {
 const struct record_kind *record_kind(unsigned type);
 /* False while the cluster has a node that cannot read this type. */
 bool record_type_is_allowed(const struct engine *e, enum record_type type);
+/* The indexes of the objects of a type; none for a change or an unknown type. */
+struct index_range record_range(const struct engine_state *st, unsigned type);
 /* Visits all images of a type; none unless its role is RECORD_ROLE_IMAGE. */
 void record_visit_images(const struct engine_state *st, unsigned type,
                          const struct image_visitor *v);
@@ -76,7 +77,7 @@ void emit_record(struct engine *e, struct any_record *r);
 
 /* Compaction: writes the record again at the end of the log if it is live. ERR_DISK_FULL; ERR_CORRUPT while it waits
  * for a repair. */
-enum err relocate_if_live(struct engine *e, const struct log_record *r) MUST_CHECK;
+enum err relocate_if_live(struct engine *e, struct any_record *r) MUST_CHECK;
 
 /* For the table. */
 enum err relocate_engine(struct engine *e, struct any_record *r);

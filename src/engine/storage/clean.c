@@ -2,7 +2,7 @@
  * goes (L5). Records of state need no look: whatever they say of a living message is in its image
  * when that is carried, and an image is never younger than its changes. */
 #include "engine/records/types.h"
-#include "engine/storage/damage_int.h"
+#include "engine/storage/evacuation.h"
 #include "engine/storage/space.h"
 #include "engine/upkeep.h"
 #include "log/log_damage.h"
@@ -13,7 +13,7 @@
 
 #define CLEAN_STEP_MIN ((size_t)32 * 1024)
 #define CLEAN_STEP_MAX ((size_t)8 * 1024 * 1024)
-#define CLEAN_PACE 4 /* bytes read for each byte appended since the last step */
+#define CLEAN_PACE 4 /* bytes of records handled for each byte appended since the last step */
 #define CACHE_MARGIN_SEGMENTS 2
 #define MESSAGE_KEPT ((size_t)1024 * 1024) /* memory of a larger one goes at the end of the turn */
 
@@ -33,19 +33,26 @@ static void trim_audit(struct engine *e) {
 
 /* -- the oldest segment, record by record ---------------------------------------------------- */
 
-struct step {
-    struct engine *engine;
-    bool is_blocked; /* a record found no room */
-    bool awaits_repair;
-};
-
-static enum err clean_record(void *ctx, const struct log_record *r) {
-    struct step *step = ctx;
-    enum err err = relocate_if_live(step->engine, r);
-    step->awaits_repair = err == ERR_CORRUPT;
-    step->is_blocked = err == ERR_DISK_FULL;
-    assert(err == OK || step->is_blocked || step->awaits_repair);
-    return err;
+/* Handles about `budget` bytes of records, and sets *ret_is_empty after the last. The errors are those of relocate_if_live. */
+static enum err relocate_records(struct engine *e, int64_t budget, bool *ret_is_empty) {
+    while (budget > 0 && evacuation_prepare(e, &budget)) {
+        struct any_record r;
+        if (!evacuation_peek(e, 0, &r)) {
+            if (!evacuation_finish(e))
+                continue;
+            log_clean_advance(e->log, log_oldest_end(e->log));
+            *ret_is_empty = true;
+            break;
+        }
+        const uint64_t end = log_end(e->log), bytes = r.bytes;
+        log_clean_advance(e->log, r.position);
+        enum err err = relocate_if_live(e, &r);
+        if (err != OK)
+            return err;
+        evacuation_pop(e);
+        budget -= (int64_t)MAX(bytes, log_end(e->log) - end);
+    }
+    return OK;
 }
 
 /* False when there is no room. */
@@ -72,7 +79,7 @@ static bool is_due(const struct engine *e) {
     return exceeds_target(e, 0) && log_bytes(e->log) > 2 * log_frame_bytes_max(e->log);
 }
 
-/* Compaction reads all of the log, so the cache is trimmed only while it is not about to run. */
+/* Once compaction runs, the log reuses its files and their pages, so the cache is trimmed only before that. */
 static void trim_cache(struct engine *e) {
     if (!exceeds_target(e, CACHE_MARGIN_SEGMENTS * log_frame_bytes_max(e->log)))
         log_cache_trim(e->log, &e->st.footprint.pins);
@@ -108,18 +115,19 @@ void engine_keep_succeeded(struct engine *e, unsigned percent) {
     e->succeeded_percent = percent;
 }
 
-/* Compacts about `bytes` of the oldest segment. False when there is no room to continue. */
+/* Compacts about `bytes` of the oldest segment. False if it has to wait. */
 static bool compact(struct engine *e, size_t bytes) {
-    struct step step = {.engine = e};
-    const struct log_reader reader = {.ctx = &step, .record = clean_record};
+    bool is_empty = false;
     e->cleaning = true;
-    if (log_clean_is_stuck(e->log) ? evacuation_step(e, bytes, &reader)
-                                   : log_clean_read(e->log, bytes, &reader))
-        step.is_blocked = !end_segment(e);
+    log_clean_step_begin(e->log);
+    enum err err = relocate_records(e, (int64_t)bytes, &is_empty);
+    log_clean_step_end(e->log);
+    if (is_empty && !end_segment(e))
+        err = ERR_DISK_FULL;
     e->clean_end_seen = log_end(e->log);
     e->clean_frames_seen = log_stats(e->log).frames;
-    log_set_stalled(e->log, step.is_blocked && !log_is_dropping(e->log));
-    return !step.is_blocked && !step.awaits_repair;
+    log_set_stalled(e->log, err == ERR_DISK_FULL && !log_is_dropping(e->log));
+    return err == OK;
 }
 
 static bool clean_step(struct engine *e) {

@@ -343,14 +343,10 @@ void engine_set_repair_grace(struct engine *e, int64_t grace_ms) {
     state_of(e)->grace_ms = grace_ms;
 }
 
-bool damage_awaits_repair(struct engine *e, const struct log_record *r) {
+bool damage_awaits_repair(struct engine *e) {
     const struct damage_state *d = e->damage;
     if (d == NULL || d->grace_ms == 0)
         return false;
-    if (log_clean_is_stuck(e->log) || (r->data.n > 0 && r->data.p == NULL)) {
-        log_verified_clear(e->log); /* what was not read with its frame is read only here */
-        (void)log_record_verify(e->log, r->position, r->bytes);
-    }
     return log_damage_list(e->log, NULL, 0) > 0 && !space_is_urgent(e) &&
            (d->grace_until != 0 || d->generation != log_damage_generation(e->log));
 }

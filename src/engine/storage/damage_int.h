@@ -43,12 +43,6 @@ void damage_suspect_sharers(struct engine *e, uint64_t number);
 void damage_set_aside(struct engine *e, uint32_t slot, int64_t now);
 /* Finds the messages that newly reported damage affects, and sets suspects aside: a bounded step. True if there is more. */
 bool damage_step(struct engine *e, int64_t now);
-/* True if compaction should wait before it rewrites this live record (engine_set_repair_grace). */
-bool damage_awaits_repair(struct engine *e, const struct log_record *r);
+/* True if compaction should wait before it rewrites data that it has read (engine_set_repair_grace). */
+bool damage_awaits_repair(struct engine *e);
 void damage_release(struct engine *e);
-
-/* -- evacuation.c ---------------------------------------------------------------------------- */
-
-/* Replaces log_clean_read once log_clean_is_stuck: takes the live records of the oldest segment from the state in memory. */
-bool evacuation_step(struct engine *e, size_t bytes, const struct log_reader *reader);
-void evacuation_release(struct engine *e);

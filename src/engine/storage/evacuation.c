@@ -1,140 +1,257 @@
-/* Compacting a segment that cannot be parsed. The state has the position of every live record, so one pass over it yields a
- * substitute for each: the whole image of an object that is kept in memory, and only the key of any other. */
-#include "engine/storage/damage_int.h"
+/* A sweep over all tables of the state builds the list in bounded steps, while traffic continues.
+ *
+ * E1 the list covers only finished segments. Their records can become obsolete, but never live.
+ * E2 an object keeps its index in its table as long as it keeps its record, so the sweep misses none.
+ * E3 one sweep serves as many segments as fit the list's memory. That is a fixed share of the state, so the number of sweeps in a
+ *    pass over the log does not grow with the number of objects. */
+#include "engine/storage/evacuation.h"
 
 #include "base/mem.h"
-#include "engine/records/types.h"
-#include "log/log_damage.h"
 
+#include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
-struct evacuation {
-    uint64_t end;       /* of the segment */
-    struct buf records; /* struct log_record, by position */
-    struct buf copies;  /* char *: the memory that they point to */
-    size_t done;
-    unsigned type; /* of the images that are being visited */
+enum {
+    EXTENTS_PER_SEGMENT = 64,
+    EXTENTS_MAX = 32 * 1024,
+    SWEEPS_PER_PASS = 16,
+    LISTED_IMAGE_BYTES = 64, /* an estimate */
+    /* The cost of a visit, in bytes of compaction: */
+    SLOT_COST = 4,
+    OBJECT_COST = 32,
 };
 
-static struct log_record *records_of(const struct evacuation *v) {
-    return (struct log_record *)(void *)v->records.p;
+struct entry {
+    uint64_t key : 56; /* a message's id, or the offset of a `struct image_header` */
+    uint64_t type : 8;
+    uint32_t offset; /* in the extent */
+    uint32_t bytes;
+};
+
+/* The encoded record follows. */
+struct image_header {
+    uint32_t meta_bytes, data_bytes;
+};
+
+/* A part of the log that is small enough to be sorted at once. */
+struct extent {
+    struct buf entries, images;
+    size_t popped;
+    bool is_sorted;
+};
+
+struct evacuation {
+    uint64_t begin, end; /* the positions that the list covers */
+    uint64_t extent_bytes;
+    struct extent *extents;
+    size_t first, count; /* the extents outside first .. count - 1 are freed */
+    size_t memory_bytes, memory_bytes_max;
+    struct {
+        unsigned type; /* RECORD_TYPE_END once the list is ready */
+        uint64_t index;
+        uint32_t bucket; /* of a queue's key states */
+    } sweep;
+};
+
+/* -- the list -------------------------------------------------------------------------------- */
+
+static size_t extent_memory(const struct extent *x) {
+    return x->entries.n + x->images.n;
 }
 
-static size_t count_of(const struct evacuation *v) {
-    return v->records.n / sizeof(struct log_record);
+static size_t extent_remaining(const struct extent *x) {
+    return x->entries.n / sizeof(struct entry) - x->popped;
 }
 
-/* spans[0] is the meta part, the others are the data part. */
-static void add(struct evacuation *v, struct log_record r, struct span *spans, size_t count) {
-    size_t bytes = spans_bytes(spans, count);
-    char *copy = spans_keep(spans, count);
-    buf_add(&v->copies, &copy, sizeof copy);
-    r.meta = span_of(copy, spans[0].n);
-    r.data = span_of(copy + r.meta.n, bytes - r.meta.n);
-    buf_add(&v->records, &r, sizeof r);
+static void extent_release(struct extent *x) {
+    buf_release(&x->entries);
+    buf_release(&x->images);
+}
+
+static uint64_t extent_position(const struct evacuation *v, size_t i) {
+    return v->begin + i * v->extent_bytes;
+}
+
+/* NULL if the list does not cover the position, such as the 0 of an unused table entry. */
+static struct extent *extent_of(const struct evacuation *v, uint64_t position) {
+    return position > v->begin && position < v->end
+               ? &v->extents[(position - v->begin) / v->extent_bytes]
+               : NULL;
+}
+
+/* Leaves the newest extents to a later sweep while the others fill the memory. */
+static void trim(struct evacuation *v) {
+    while (v->memory_bytes - extent_memory(&v->extents[v->count - 1]) > v->memory_bytes_max) {
+        struct extent *last = &v->extents[--v->count];
+        v->memory_bytes -= extent_memory(last);
+        extent_release(last);
+        v->end = extent_position(v, v->count);
+    }
+}
+
+static void add_entry(struct evacuation *v, uint64_t position, size_t bytes, uint64_t key) {
+    struct extent *x = extent_of(v, position);
+    if (x == NULL)
+        return;
+    const struct entry entry = {.key = key & LIMIT_ID,
+                                .type = (uint8_t)v->sweep.type,
+                                .offset = (uint32_t)((position - v->begin) % v->extent_bytes),
+                                .bytes = (uint32_t)bytes};
+    buf_add(&x->entries, &entry, sizeof entry);
+    v->memory_bytes += sizeof entry;
+    trim(v);
 }
 
 static void add_image(void *ctx, struct any_record *image) {
     struct evacuation *v = ctx;
-    if (image->position == 0 || image->position >= v->end)
+    struct extent *x = extent_of(v, image->position);
+    if (x == NULL)
         return;
     struct encoded_record encoded;
-    record_encode(record_kind(v->type)->fields, image, &encoded);
-    struct span spans[1 + JOB_SPANS] = {span_of(encoded.meta, encoded.meta_bytes)};
-    memcpy(spans + 1, encoded.data, encoded.data_count * sizeof *spans);
-    add(v,
-        (struct log_record){
-            .position = image->position, .type = (uint8_t)v->type, .bytes = image->bytes},
-        spans, 1 + encoded.data_count);
+    record_encode(record_kind(v->sweep.type)->fields, image, &encoded);
+    const struct image_header header = {(uint32_t)encoded.meta_bytes,
+                                        (uint32_t)spans_bytes(encoded.data, encoded.data_count)};
+    const size_t offset = x->images.n;
+    buf_add(&x->images, &header, sizeof header);
+    buf_add(&x->images, encoded.meta, encoded.meta_bytes);
+    for (size_t i = 0; i < encoded.data_count; i++)
+        buf_add_span(&x->images, encoded.data[i]);
+    v->memory_bytes += x->images.n - offset;
+    add_entry(v, image->position, image->bytes, offset);
 }
 
-static void add_messages(const struct engine_state *st, struct evacuation *v) {
-    for (uint32_t i = 1; i <= st->slot_count; i++) {
-        const struct slot *s = slot_at(st, i);
-        if (slot_position(s) >= v->end || slot_find(st, s->id) != i)
-            continue;
-        uint8_t meta[RECORD_META_MAX];
-        size_t n = record_message_put(meta, &(struct record_message){.id = s->id});
-        add(v,
-            (struct log_record){.position = slot_position(s),
-                                .type = RECORD_MESSAGE,
-                                .bytes = slot_record_bytes(s)},
-            &(struct span){meta, n}, 1);
+/* -- the sweep ------------------------------------------------------------------------------- */
+
+/* Visits one bucket; false after the last. When the table grows, entries move only to later buckets. */
+static bool add_key_states(struct evacuation *v, const struct queue *q) {
+    if (q == NULL || q->key_table == NULL || v->sweep.bucket >= q->key_table->bucket_count)
+        return false;
+    for (const struct hash_link *l = q->key_table->buckets[v->sweep.bucket++]; l; l = l->next) {
+        const struct key_entry *k = (const struct key_entry *)l;
+        add_image(v, &(struct any_record){.position = k->position,
+                                          .bytes = k->record_bytes,
+                                          .key_state = {.queue = q->number, .lost_key = l->hash}});
     }
+    return true;
 }
 
-static void add_payloads_and_audit(const struct engine_state *st, struct evacuation *v) {
-    v->type = RECORD_PAYLOAD;
-    for (uint32_t i = 1; i <= st->payloads.count; i++) {
-        const struct shared_payload *p = &st->payloads.items[i];
-        if (p->number != 0)
-            add_image(v, &(struct any_record){.position = p->position,
-                                              .bytes = p->record_bytes,
-                                              .number = p->number});
+static void visit_next(struct evacuation *v, const struct engine_state *st) {
+    const uint64_t index = v->sweep.index;
+    if (v->sweep.type == RECORD_MESSAGE) {
+        const struct slot *s = slot_at(st, (uint32_t)index);
+        add_entry(v, slot_position(s), slot_record_bytes(s), s->id);
+    } else if (v->sweep.type != RECORD_KEY_STATE) {
+        record_kind(v->sweep.type)->images(st, index, &(struct image_visitor){add_image, v});
+    } else if (add_key_states(v, queue_at(st, (uint32_t)index))) {
+        return;
     }
-    v->type = RECORD_AUDIT;
-    for (uint64_t number = st->audit.first; number < st->audit.first + st->audit.count; number++) {
-        const struct audit_place *p = audit_at(st, number);
-        if (p != NULL)
-            add_image(v,
-                      &(struct any_record){.position = p->position,
-                                           .bytes = p->bytes,
-                                           .audit = {.number = number, .action = AUDIT_SALVAGE}});
-    }
+    v->sweep.index++;
+    v->sweep.bucket = 0;
 }
 
-static void add_key_states(const struct queue *q, struct evacuation *v) {
-    v->type = RECORD_KEY_STATE;
-    for (const struct key_entry *k = NULL; (k = key_entry_next(q, k)) != NULL;)
-        add_image(
-            v, &(struct any_record){.position = k->position,
-                                    .bytes = k->record_bytes,
-                                    .key_state = {.queue = q->number, .lost_key = k->link.hash}});
+static size_t whole_list_bytes(const struct engine_state *st) {
+    size_t bytes = st->key_states * LISTED_IMAGE_BYTES;
+    for (unsigned type = 0; type < RECORD_TYPE_END; type++)
+        bytes += record_range(st, type).count *
+                 (type == RECORD_MESSAGE ? sizeof(struct entry) : LISTED_IMAGE_BYTES);
+    return bytes;
 }
 
-static int compare_positions(const void *a, const void *b) {
-    const struct log_record *x = a, *y = b;
-    return (x->position > y->position) - (x->position < y->position);
-}
-
-static struct evacuation *evacuation_new(struct engine *e) {
+static struct evacuation *evacuation_new(const struct engine *e) {
+    const uint64_t segment = (uint64_t)log_space(e->log).segment;
     struct evacuation *v = mem_alloc(sizeof *v);
-    v->end = (log_oldest(e->log) + 1) * (uint64_t)log_space(e->log).segment;
-    buf_init(&v->records, SIZE_MAX);
-    buf_init(&v->copies, SIZE_MAX);
-    for (v->type = 0; v->type < RECORD_TYPE_END; v->type++)
-        record_visit_images(&e->st, v->type, &(struct image_visitor){add_image, v});
-    add_messages(&e->st, v);
-    add_payloads_and_audit(&e->st, v);
-    for (uint32_t i = 1; i <= e->st.queue_count; i++)
-        if (queue_at(&e->st, i) != NULL)
-            add_key_states(queue_at(&e->st, i), v);
-    if (count_of(v) > 0)
-        qsort(records_of(v), count_of(v), sizeof(struct log_record), compare_positions);
+    v->extent_bytes = segment / EXTENTS_PER_SEGMENT;
+    v->begin = log_oldest(e->log) * segment;
+    v->end = MIN(log_durable(e->log) / segment * segment, extent_position(v, EXTENTS_MAX));
+    v->count = howmany(v->end - v->begin, v->extent_bytes);
+    v->extents = mem_alloc(v->count * sizeof *v->extents);
+    for (size_t i = 0; i < v->count; i++)
+        v->extents[i].entries.max = v->extents[i].images.max = SIZE_MAX;
+    v->memory_bytes_max = MAX(v->extent_bytes, whole_list_bytes(&e->st) / SWEEPS_PER_PASS);
     return v;
 }
 
-bool evacuation_step(struct engine *e, size_t bytes, const struct log_reader *reader) {
+bool evacuation_prepare(struct engine *e, int64_t *budget) {
     if (e->evacuation == NULL)
         e->evacuation = evacuation_new(e);
     struct evacuation *v = e->evacuation;
-    if (v->done < count_of(v))
-        v->done +=
-            log_clean_supply(e->log, records_of(v) + v->done, count_of(v) - v->done, bytes, reader);
-    bool is_done = v->done == count_of(v);
-    if (is_done)
+    for (; v->sweep.type < RECORD_TYPE_END; v->sweep.type++, v->sweep.index = 0) {
+        const struct index_range range = record_range(&e->st, v->sweep.type);
+        v->sweep.index = MAX(v->sweep.index, range.first);
+        while (v->sweep.index < range.first + range.count) {
+            if (*budget <= 0)
+                return false;
+            *budget -= v->sweep.type == RECORD_MESSAGE ? SLOT_COST : OBJECT_COST;
+            visit_next(v, &e->st);
+        }
+    }
+    return true;
+}
+
+/* -- reading the list ------------------------------------------------------------------------ */
+
+static int compare_entries(const void *a, const void *b) {
+    const struct entry *x = a, *y = b;
+    return (x->offset > y->offset) - (x->offset < y->offset);
+}
+
+static void extent_get(struct extent *x, uint64_t position, size_t ahead, struct any_record *ret) {
+    struct entry *entries = (struct entry *)(void *)x->entries.p;
+    if (!x->is_sorted)
+        qsort(entries, extent_remaining(x), sizeof *entries, compare_entries);
+    x->is_sorted = true;
+    const struct entry *entry = &entries[x->popped + ahead];
+    if (entry->type == RECORD_MESSAGE) {
+        ret->message.id = entry->key;
+    } else {
+        struct image_header header;
+        memcpy(&header, x->images.p + entry->key, sizeof header);
+        const uint8_t *meta = x->images.p + entry->key + sizeof header;
+        enum err err =
+            record_decode(record_kind(entry->type)->fields, span_of(meta, header.meta_bytes),
+                          span_of(meta + header.meta_bytes, header.data_bytes), ret);
+        assert(err == OK);
+    }
+    ret->type = entry->type;
+    ret->position = position + entry->offset;
+    ret->bytes = entry->bytes;
+}
+
+bool evacuation_peek(struct engine *e, size_t ahead, struct any_record *ret) {
+    struct evacuation *v = e->evacuation;
+    while (v->first < v->count && extent_remaining(&v->extents[v->first]) == 0)
+        extent_release(&v->extents[v->first++]);
+    const uint64_t end = log_oldest_end(e->log);
+    for (size_t i = v->first; i < v->count && extent_position(v, i) < end; i++) {
+        struct extent *x = &v->extents[i];
+        if (ahead < extent_remaining(x)) {
+            extent_get(x, extent_position(v, i), ahead, ret);
+            return ret->position < end;
+        }
+        ahead -= extent_remaining(x);
+    }
+    return false;
+}
+
+void evacuation_pop(struct engine *e) {
+    e->evacuation->extents[e->evacuation->first].popped++;
+}
+
+bool evacuation_finish(struct engine *e) {
+    const uint64_t list_end = e->evacuation->end, segment_end = log_oldest_end(e->log);
+    if (list_end <= segment_end)
         evacuation_release(e);
-    return is_done;
+    return list_end >= segment_end;
 }
 
 void evacuation_release(struct engine *e) {
     struct evacuation *v = e->evacuation;
     if (v == NULL)
         return;
-    for (size_t i = 0; i < count_of(v); i++)
-        free(((char **)(void *)v->copies.p)[i]);
-    buf_release(&v->copies);
-    buf_release(&v->records);
+    for (size_t i = v->first; i < v->count; i++)
+        extent_release(&v->extents[i]);
+    free(v->extents);
     free(v);
     e->evacuation = NULL;
 }

@@ -1,0 +1,19 @@
+/* The live records of the oldest segments, in the order of their positions. They are listed from the state in memory, so
+ * compaction reads no garbage, and needs no intact frames (docs/decisions/0001-own-log.md). Internal to src/engine/. */
+#pragma once
+
+#include "engine/records/types.h"
+
+/* Continues to build the list, and subtracts the work from *budget, in bytes of compaction. True once the list is ready,
+ * which the functions below require. */
+bool evacuation_prepare(struct engine *e, int64_t *budget);
+
+/* The record of the oldest segment that is `ahead` places after the next one; false if none is listed. It may have become
+ * obsolete. Of an object whose data stays in the log, *ret has only the key. It is valid until the record is popped. */
+bool evacuation_peek(struct engine *e, size_t ahead, struct any_record *ret);
+/* Removes the next record, which evacuation_peek has returned. */
+void evacuation_pop(struct engine *e);
+/* Once evacuation_peek finds no record: true if the oldest segment is empty, and false if the list ended within it. */
+bool evacuation_finish(struct engine *e);
+
+void evacuation_release(struct engine *e);
