@@ -1,4 +1,5 @@
 """What the points of bench/run share: servers, load, and the table."""
+import contextlib
 import http.client
 import json
 import os
@@ -142,6 +143,12 @@ class Nixie(Listening):
         if reply.status // 100 != 2:
             raise Trouble(f"{method} {path}: {reply.status} {text[:500]}")
         return text
+
+    def evict_log(self) -> None:
+        """Removes the log from the page cache."""
+        for path in pathlib.Path(self.dir).glob("segment-*"):
+            with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
     def metrics(self):
         """Every sample by its name, without labels: those that have some are added up."""

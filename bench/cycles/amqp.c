@@ -22,6 +22,7 @@ enum {
     PUBLISH = 60 << 16 | 40,
     DELIVER = 60 << 16 | 60,
     ACK = 60 << 16 | 80,
+    REJECT = 60 << 16 | 90,
     SELECT = 85 << 16 | 10,
 };
 
@@ -87,12 +88,21 @@ static void on_confirm(uint64_t tag, bool is_multiple) {
         is_confirmed[oldest % TAGS] = false;
 }
 
-static void acknowledge_deliveries(struct buf *out) {
-    if (acknowledged_tag == delivery_tag)
+static void acknowledge_through(struct buf *out, uint64_t tag) {
+    if (acknowledged_tag == tag)
         return;
     size_t at = begin_method(out, 1, ACK);
-    be_add64(out, delivery_tag);
+    be_add64(out, tag);
     buf_add_byte(out, 1); /* multiple */
+    end_frame(out, at);
+    acknowledged_tag = tag;
+}
+
+static void reject_delivery(struct buf *out) {
+    acknowledge_through(out, delivery_tag - 1);
+    size_t at = begin_method(out, 1, REJECT);
+    be_add64(out, delivery_tag);
+    buf_add_byte(out, 0); /* no requeue */
     end_frame(out, at);
     acknowledged_tag = delivery_tag;
 }
@@ -102,8 +112,10 @@ static void on_frame(struct connection *c, uint8_t type, struct span body) {
     uint32_t method = type == METHOD ? be_get32(body.p) : 0;
     if (type == BODY) {
         cycle_receive(body);
-        if (delivery_tag - acknowledged_tag >= cycle.window / 8)
-            acknowledge_deliveries(&c->out);
+        if (cycle.reject_every > 0 && delivery_tag % cycle.reject_every == 0)
+            reject_delivery(&c->out);
+        else if (delivery_tag - acknowledged_tag >= cycle.window / 8)
+            acknowledge_through(&c->out, delivery_tag);
     } else if (method == DELIVER) {
         delivery_tag = be_get64(body.p + 5 + body.p[4]);
     } else if (method == ACK) {
@@ -179,17 +191,35 @@ static void close_connection(struct connection *c) {
     connection_close(c);
 }
 
-void declare_amqp_queue(void) {
-    static const char arguments[] = "\x0cx-queue-typeS\0\0\0\x06quorum";
-    struct buf *out = &publisher.out;
-    open_channel(&publisher);
+static void add_argument(struct buf *out, const char *name, const char *value) {
+    add_short_string(out, name);
+    buf_add_byte(out, 'S');
+    be_add32(out, (uint32_t)strlen(value));
+    buf_add_str(out, value);
+}
+
+static void declare(struct buf *out, const char *queue, const char *dead_letter_queue) {
     size_t at = begin_method(out, 1, DECLARE);
     be_add16(out, 0);
-    add_short_string(out, cycle.queue);
+    add_short_string(out, queue);
     buf_add_byte(out, 2); /* durable */
-    be_add32(out, sizeof arguments - 1);
-    buf_add(out, arguments, sizeof arguments - 1);
+    be_add32(out, 0);
+    size_t table = out->n;
+    add_argument(out, "x-queue-type", "quorum");
+    if (dead_letter_queue != NULL) {
+        add_argument(out, "x-dead-letter-exchange", "");
+        add_argument(out, "x-dead-letter-routing-key", dead_letter_queue);
+    }
+    be_put32(out->p + table - 4, (uint32_t)(out->n - table));
     call(out, at);
+}
+
+void declare_amqp_queue(void) {
+    const char *dead_letter_queue = cycle.reject_every > 0 ? "cycles-dead" : NULL;
+    open_channel(&publisher);
+    if (dead_letter_queue != NULL)
+        declare(&publisher.out, dead_letter_queue, NULL);
+    declare(&publisher.out, cycle.queue, dead_letter_queue);
     close_connection(&publisher);
 }
 
@@ -218,7 +248,7 @@ void run_amqp(void) {
     open_channel(&consumer);
     consume(&consumer.out);
     pipeline_run();
-    acknowledge_deliveries(&consumer.out);
+    acknowledge_through(&consumer.out, delivery_tag);
     close_connection(&publisher);
     close_connection(&consumer);
 }

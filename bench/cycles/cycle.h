@@ -11,7 +11,7 @@ enum { CYCLE_STAMP_BYTES = 16, CYCLE_PAYLOAD_MAX = 100000, CYCLE_BATCH_MAX = 100
 struct cycle {
     /* Options */
     const char *port, *queue, *payloads_path;
-    uint64_t size, messages, duration_ms, window, connections, batch, streams;
+    uint64_t size, messages, duration_ms, window, connections, batch, streams, reject_every;
     /* Counters. Each protocol counts `confirmed` itself. */
     uint64_t sent, confirmed, received;
 };

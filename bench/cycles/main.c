@@ -15,6 +15,7 @@ static const char usage[] =
     "  --messages N      number of messages, instead of --ms\n"
     "  --connections N   http, redis, sqs: each has one request in flight (default 64)\n"
     "  --window N        the others: unconfirmed messages, and the prefetch (default 512)\n"
+    "  --reject-every N  amqp: one message in N is rejected into the queue cycles-dead\n"
     "  --batch N         sqs, pubsub: messages per request (default 1)\n"
     "  --streams N       pubsub: StreamingPull calls (default 1)\n";
 
@@ -35,6 +36,7 @@ static const struct {
     {"--messages", &cycle.messages, 1, UINT32_MAX},
     {"--connections", &cycle.connections, 1, LOAD_CONNECTIONS_MAX},
     {"--window", &cycle.window, 1, UINT16_MAX},
+    {"--reject-every", &cycle.reject_every, 1, UINT32_MAX},
     {"--batch", &cycle.batch, 1, CYCLE_BATCH_MAX},
     {"--streams", &cycle.streams, 1, 100},
 };
