@@ -1,8 +1,6 @@
 """The point `cold`: a worker's latency while dead letters are redriven from a network volume (tests/lib/cold_disk.c)."""
 import concurrent.futures
 import json
-import os
-import pathlib
 import time
 from typing import Any
 
@@ -34,9 +32,7 @@ def store_cold_letters(server: ColdNixie, batches: int) -> None:
         messages = server.call("POST", "/queues/old/claim", {"count": BATCH})["messages"]
         server.call("POST", "/queues/old/settle", {"items": [{"id": m["id"], "action": "fail", "permanent": True} for m in messages]})
     settle_down(server)
-    for path in pathlib.Path(server.dir).glob("segment-*"):
-        with path.open("rb") as file:
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    server.evict_log()
 
 
 def redrive(server: ColdNixie, letters: int) -> float:
