@@ -18,10 +18,10 @@ PERIOD_SECONDS = 0.11  # PERIOD_MS in log_prefetch.c
 
 
 class ColdServer:
-    def __init__(self, start, folder, **options):
+    def __init__(self, start, folder, *flags, **options):
         self.log = folder / "blocking-reads"
         env = {**preload("cold_disk"), "COLD_DISK_LOG": str(self.log), "COLD_DISK_US": "500"}
-        self.server = start("--scrub-rate", "0", env=env, test_clock=False, **options)
+        self.server = start("--scrub-rate", "0", *flags, env=env, test_clock=False, **options)
         self.client = Client(self.server)
         self.read_before = None
 
@@ -177,3 +177,17 @@ def test_an_amqp_consumer_gets_a_backlog_in_order(start, tmp_path):
         deliveries = connection.channel().consume("q", inactivity_timeout=30)
         assert [next(deliveries)[2] for _ in expected] == expected
     cold.assert_read_in_background()
+
+
+def test_compaction_fetches_only_the_dead_letters(start, tmp_path):
+    cold = ColdServer(start, tmp_path, "--segment-bytes", "4M")
+    letters = cold.fill("q", fails=True)
+    obsolete_bytes = 20_000_000
+    for _ in range(40):
+        cold.client.queue("obsolete").batch([{"payload": "z" * (obsolete_bytes // 2000)}] * 50)
+    restart_cold(cold)
+    assert cold.client.delete("/queues/obsolete?discard=true").status < 300
+    eventually(lambda: cold.client.get("/backup").json["first_segment"] > 3)
+    cold.assert_read_in_background()
+    assert cold.bytes_read() - cold.read_before < obsolete_bytes / 10
+    assert letters.counts()["dead"] == COUNT

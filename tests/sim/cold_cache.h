@@ -46,3 +46,11 @@ static inline bool cold_tick(struct engine *e, struct log *log, int64_t now) {
     cold_turn(log);
     return is_due || log_prefetch_misses(log) != misses;
 }
+
+/* One step of compaction, which is repeated for a while if it waits for a fetch. */
+static inline void cold_clean(struct engine *e, struct log *log) {
+    cold_start(log);
+    for (int turns = 0; turns < 20 && !engine_clean(e) && log_prefetch_misses(log) > 0; turns++)
+        cold_turn(log);
+    log_prefetch_stop(log);
+}

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "cold_cache.h"
 #include "engine/engine_int.h"
 #include "sim/checkpoint_compare.h"
 #include "sim/checkpoints.h"
@@ -155,7 +156,10 @@ void world_clean(struct world *w) {
     }
     int64_t shift = w->control == CONTROL_PAYLOAD_FORGOTTEN ? LOG_RECORD_ALIGN : 0;
     shift_payloads(&w->engine->st.payloads, shift);
-    engine_clean(w->engine);
+    if (w->is_cold)
+        cold_clean(w->engine, w->log);
+    else
+        engine_clean(w->engine);
     shift_payloads(&w->engine->st.payloads, -shift);
     if (shift) /* before a read of the payload ends the process */
         world_verify(w);

@@ -123,7 +123,7 @@ static inline void churn(struct rig *r) {
     CHECK(engine_enqueue(r->engine, r->now, s("churn"), &m, 1, &(struct enqueued){0}) == OK);
     CHECK(engine_queue_delete(r->engine, r->now, s("churn"), true, &(struct act){0}) == OK);
     settle_down(r);
-    (void)engine_clean(r->engine);
+    cold_clean(r->engine, r->log);
     rig_commit(r);
 }
 

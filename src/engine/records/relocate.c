@@ -1,12 +1,17 @@
 /* Compaction's step for one record: a live one is written again at the end of the log. */
 #include "engine/records/types.h"
 #include "engine/storage/damage_int.h"
+#include "engine/storage/prefetch_int.h"
 #include "engine/storage/shared_payloads.h"
 #include "engine/storage/space.h"
 #include "log/log_damage.h"
 
 static bool has_room(const struct engine *e, size_t bytes) {
     return log_has_room(e->log, LOG_USE_CLEAN, bytes);
+}
+
+static const struct slot *slot_of(const struct engine *e, const struct any_record *r) {
+    return slot_at(&e->st, slot_find(&e->st, r->message.id));
 }
 
 static bool should_evict(const struct engine *e, const struct slot *s) {
@@ -26,7 +31,7 @@ static enum err evict(struct engine *e, const struct slot *s) {
 }
 
 enum err relocate_message(struct engine *e, struct any_record *r) {
-    const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->message.id));
+    const struct slot *s = slot_of(e, r);
     bool is_evicted = should_evict(e, s);
     if (is_evicted && slot_set(s) != SET_KEPT)
         return evict(e, s);
@@ -142,12 +147,21 @@ enum err relocate_key_state(struct engine *e, struct any_record *r) {
 /* True if relocating this live record reads it from the log. */
 static bool needs_read(const struct engine *e, const struct any_record *r) {
     if (r->type == RECORD_MESSAGE) {
-        const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->message.id));
+        const struct slot *s = slot_of(e, r);
         return !should_evict(e, s) || slot_set(s) == SET_KEPT;
     }
     if (r->type == RECORD_PAYLOAD)
         return payload_by_number(&e->st.payloads, r->number)->references > 0;
     return record_kind(r->type)->role == RECORD_ROLE_INDEXED;
+}
+
+bool relocate_prefetch(struct engine *e, const struct any_record *r) {
+    if (record_kind(r->type)->live_position(&e->st, r) != r->position || !needs_read(e, r))
+        return true;
+    const bool has_record = log_prefetch(e->log, r->position, r->bytes);
+    const bool has_history =
+        r->type != RECORD_MESSAGE || message_prefetch(e, slot_of(e, r), PREFETCH_HISTORY);
+    return has_record && has_history;
 }
 
 enum err relocate_if_live(struct engine *e, struct any_record *r) {

@@ -78,6 +78,8 @@ void emit_record(struct engine *e, struct any_record *r);
 /* Compaction: writes the record again at the end of the log if it is live. ERR_DISK_FULL; ERR_CORRUPT while it waits
  * for a repair. */
 enum err relocate_if_live(struct engine *e, struct any_record *r) MUST_CHECK;
+/* True if that would not wait for the disk. Otherwise the data is fetched (log/log_prefetch.h). */
+bool relocate_prefetch(struct engine *e, const struct any_record *r);
 
 /* For the table. */
 enum err relocate_engine(struct engine *e, struct any_record *r);

@@ -33,26 +33,29 @@ static void trim_audit(struct engine *e) {
 
 /* -- the oldest segment, record by record ---------------------------------------------------- */
 
-/* Handles about `budget` bytes of records, and sets *ret_is_empty after the last. The errors are those of relocate_if_live. */
-static enum err relocate_records(struct engine *e, int64_t budget, bool *ret_is_empty) {
-    while (budget > 0 && evacuation_prepare(e, &budget)) {
+enum step_end { STEP_SPENT, STEP_EMPTIED, STEP_AWAITS_READ, STEP_AWAITS_REPAIR, STEP_NO_ROOM };
+
+/* Subtracts the bytes of the records that it handles from *budget. */
+static enum step_end relocate_records(struct engine *e, int64_t *budget) {
+    while (*budget > 0 && evacuation_prepare(e, budget)) {
         struct any_record r;
-        if (!evacuation_peek(e, 0, &r)) {
+        if (!evacuation_peek(e, &r)) {
             if (!evacuation_finish(e))
                 continue;
             log_clean_advance(e->log, log_oldest_end(e->log));
-            *ret_is_empty = true;
-            break;
+            return STEP_EMPTIED;
         }
-        const uint64_t end = log_end(e->log), bytes = r.bytes;
         log_clean_advance(e->log, r.position);
+        if (!evacuation_prefetch(e, &r))
+            return STEP_AWAITS_READ;
+        const uint64_t end = log_end(e->log), bytes = r.bytes;
         enum err err = relocate_if_live(e, &r);
         if (err != OK)
-            return err;
+            return err == ERR_DISK_FULL ? STEP_NO_ROOM : STEP_AWAITS_REPAIR;
         evacuation_pop(e);
-        budget -= (int64_t)MAX(bytes, log_end(e->log) - end);
+        *budget -= (int64_t)MAX(bytes, log_end(e->log) - end);
     }
-    return OK;
+    return STEP_SPENT;
 }
 
 /* False when there is no room. */
@@ -117,17 +120,19 @@ void engine_keep_succeeded(struct engine *e, unsigned percent) {
 
 /* Compacts about `bytes` of the oldest segment. False if it has to wait. */
 static bool compact(struct engine *e, size_t bytes) {
-    bool is_empty = false;
+    int64_t budget = (int64_t)bytes;
     e->cleaning = true;
     log_clean_step_begin(e->log);
-    enum err err = relocate_records(e, (int64_t)bytes, &is_empty);
+    enum step_end end = relocate_records(e, &budget);
     log_clean_step_end(e->log);
-    if (is_empty && !end_segment(e))
-        err = ERR_DISK_FULL;
+    if (end == STEP_EMPTIED && !end_segment(e))
+        end = STEP_NO_ROOM;
     e->clean_end_seen = log_end(e->log);
+    if (end == STEP_AWAITS_READ && budget > 0) /* pace() grants it again */
+        e->clean_end_seen -= (uint64_t)budget / 2;
     e->clean_frames_seen = log_stats(e->log).frames;
-    log_set_stalled(e->log, err == ERR_DISK_FULL && !log_is_dropping(e->log));
-    return err == OK;
+    log_set_stalled(e->log, end == STEP_NO_ROOM && !log_is_dropping(e->log));
+    return end == STEP_SPENT || end == STEP_EMPTIED;
 }
 
 static bool clean_step(struct engine *e) {

@@ -7,6 +7,7 @@
 #include "engine/storage/evacuation.h"
 
 #include "base/mem.h"
+#include "log/log_prefetch.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -16,7 +17,8 @@ enum {
     EXTENTS_PER_SEGMENT = 64,
     EXTENTS_MAX = 32 * 1024,
     SWEEPS_PER_PASS = 16,
-    LISTED_IMAGE_BYTES = 64, /* an estimate */
+    READ_AHEAD_ENTRIES = 4096, /* most of them may need no read */
+    LISTED_IMAGE_BYTES = 64,   /* an estimate */
     /* The cost of a visit, in bytes of compaction: */
     SLOT_COST = 4,
     OBJECT_COST = 32,
@@ -47,6 +49,7 @@ struct evacuation {
     struct extent *extents;
     size_t first, count; /* the extents outside first .. count - 1 are freed */
     size_t memory_bytes, memory_bytes_max;
+    uint64_t read_ahead_from; /* the position of the latest miss */
     struct {
         unsigned type; /* RECORD_TYPE_END once the list is ready */
         uint64_t index;
@@ -218,19 +221,36 @@ static void extent_get(struct extent *x, uint64_t position, size_t ahead, struct
     ret->bytes = entry->bytes;
 }
 
-bool evacuation_peek(struct engine *e, size_t ahead, struct any_record *ret) {
+bool evacuation_peek(struct engine *e, struct any_record *ret) {
     struct evacuation *v = e->evacuation;
     while (v->first < v->count && extent_remaining(&v->extents[v->first]) == 0)
         extent_release(&v->extents[v->first++]);
-    const uint64_t end = log_oldest_end(e->log);
-    for (size_t i = v->first; i < v->count && extent_position(v, i) < end; i++) {
-        struct extent *x = &v->extents[i];
-        if (ahead < extent_remaining(x)) {
-            extent_get(x, extent_position(v, i), ahead, ret);
-            return ret->position < end;
+    if (v->first == v->count)
+        return false;
+    extent_get(&v->extents[v->first], extent_position(v, v->first), 0, ret);
+    return ret->position < log_oldest_end(e->log);
+}
+
+static void read_ahead(struct engine *e, struct evacuation *v) {
+    size_t visited = 0;
+    for (size_t i = v->first; i < v->count && extent_position(v, i) < log_oldest_end(e->log); i++) {
+        for (size_t ahead = 0; ahead < extent_remaining(&v->extents[i]); ahead++) {
+            if (++visited > READ_AHEAD_ENTRIES || !log_prefetch_has_room(e->log))
+                return;
+            struct any_record r;
+            extent_get(&v->extents[i], extent_position(v, i), ahead, &r);
+            (void)relocate_prefetch(e, &r);
         }
-        ahead -= extent_remaining(x);
     }
+}
+
+bool evacuation_prefetch(struct engine *e, const struct any_record *next) {
+    struct evacuation *v = e->evacuation;
+    if (relocate_prefetch(e, next))
+        return true;
+    if (v->read_ahead_from != next->position)
+        read_ahead(e, v);
+    v->read_ahead_from = next->position;
     return false;
 }
 

@@ -8,9 +8,11 @@
  * which the functions below require. */
 bool evacuation_prepare(struct engine *e, int64_t *budget);
 
-/* The record of the oldest segment that is `ahead` places after the next one; false if none is listed. It may have become
- * obsolete. Of an object whose data stays in the log, *ret has only the key. It is valid until the record is popped. */
-bool evacuation_peek(struct engine *e, size_t ahead, struct any_record *ret);
+/* The next record of the oldest segment; false if none is listed. It may have become obsolete. Of an object whose data stays
+ * in the log, *ret has only the key. It is valid until the record is popped. */
+bool evacuation_peek(struct engine *e, struct any_record *ret);
+/* relocate_prefetch for that record. After a miss, the following records are requested too. */
+bool evacuation_prefetch(struct engine *e, const struct any_record *next);
 /* Removes the next record, which evacuation_peek has returned. */
 void evacuation_pop(struct engine *e);
 /* Once evacuation_peek finds no record: true if the oldest segment is empty, and false if the list ended within it. */
