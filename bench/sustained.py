@@ -13,7 +13,7 @@ AGING_SECONDS_MAX = 3600
 ROUNDS, ROUND_BYTES = 40, 64 * MIB
 READ_RATIO_MAX = 0.05
 # A row, its peer, the peer's protocol, and the target ratio
-COMPARISONS = [
+COMPARISONS: list[tuple[Row, Any, str, int]] = [
     (Row("AMQP, 1% dead letters", "amqp", "16k", DEAD_LETTERS), Rabbit, "amqp", 3),
     (Row("AMQP, 1% dead letters", "amqp", "256", DEAD_LETTERS), Rabbit, "amqp", 10),
     (Row("HTTP", "http", "256"), Redis, "redis", 1),
@@ -49,7 +49,7 @@ def compare(settings: Any, row: Row, peer_class: Any, peer_protocol: str) -> tup
             return measure(settings, server, protocol, row)
 
         age(settings, nixie, row.payload)
-        warm_until_level(settings.quick, lambda: run_row(settings, peer, peer_protocol, row, WARM_UP_MS)["messages_per_second"], 5)
+        warm_until_level(settings.quick, lambda: float(run_row(settings, peer, peer_protocol, row, WARM_UP_MS)["messages_per_second"]), 5)
         before = compacted_segments(nixie)
         ours, theirs = pairs(settings, lambda: run(nixie, row.protocol), lambda: run(peer, peer_protocol))
         note(f"{count(compacted_segments(nixie) - before)} segments were compacted meanwhile")
