@@ -454,6 +454,7 @@ struct record_job {
     /* Format 4: as in struct job_new. The job sends nothing while it awaits the deployment. */
     bool when_deployed, awaits_deployment;
     uint16_t quiet_seconds;
+    bool is_adaptive; /* format 5: as in struct job_new */
     /* Format 5: repeated samples of a job with `when_deployed` (engine/jobs/deployment.c). */
     bool lacks_versions; /* only a probe can show a deployment */
     bool is_probing;     /* the sample is limited to its first letter */

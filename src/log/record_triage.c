@@ -137,7 +137,7 @@ static void job_texts(const struct record_job *r, struct span ret[static JOB_TEX
 
 static bool job_needs_format_5(const struct record_job *j) {
     return j->counts.unverified > 0 || j->lacks_versions || j->is_probing || j->is_reselecting ||
-           j->failed_samples > 0 || j->sent_before > 0;
+           j->failed_samples > 0 || j->sent_before > 0 || j->is_adaptive;
 }
 
 static void code_job_additions(struct codec *c, struct record_job *j) {
@@ -164,7 +164,7 @@ static void code_job_additions(struct codec *c, struct record_job *j) {
         return;
     }
     CODE(c, j->counts.unverified, 8);
-    CODE_FLAGS(c, &j->lacks_versions, &j->is_probing, &j->is_reselecting);
+    CODE_FLAGS(c, &j->lacks_versions, &j->is_probing, &j->is_reselecting, &j->is_adaptive);
     CODE(c, j->failed_samples, 1);
     CODE(c, j->sent_before, 8);
     code_require(c, job_needs_format_5(j));

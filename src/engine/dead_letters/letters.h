@@ -292,6 +292,8 @@ struct job_new {
     struct span topic; /* of the source's broker; empty: where each letter failed */
     bool home;         /* each to the queue that it came to first; not with `to` */
     bool hold;         /* it stops behind its sample */
+    /* It reorders its letters, starts slowly, and waits for consumers without a limit (engine/jobs/pacing.h). */
+    bool is_adaptive;
     /* It sends only while the destination's workers run none of the versions on which its letters failed. */
     bool when_deployed;
     uint16_t quiet_seconds; /* after which an idle worker counts as stopped; 0 = the default */
@@ -357,7 +359,7 @@ struct job_view {
     uint64_t rate_milli;
     uint32_t sample; /* 0 = none */
     uint32_t stop_if_ppm;
-    bool force, clear_deaths, home, hold, bypass_pause, without_evidence, is_return;
+    bool force, clear_deaths, home, hold, bypass_pause, without_evidence, is_return, is_adaptive;
     bool when_deployed, lacks_versions; /* as in struct record_job */
     unsigned failed_samples;
     uint64_t window;           /* 0 = the job is not paced, or has ended */

@@ -21,6 +21,7 @@ struct cohort {
     size_t closed;  /* the members before this index are no longer open */
     bool is_sealed; /* readings have begun */
     int64_t created_at, poll_at;
+    int64_t progress_at; /* the last reading with any sign of a consumer, or `created_at` */
     int64_t closes_at;            /* TIME_NEVER while it is undecided */
     int64_t active_at, active_ms; /* the last reading with an active consumer, and the total time */
     int64_t period_ms;            /* the total that it needs */

@@ -21,6 +21,7 @@ struct finding {
     struct span queue; /* empty: it is about the server */
     struct span fact;  /* a sentence, with the numbers */
     struct span fix;   /* a command, or a change of the policy */
+    bool is_advisory;  /* it does not affect the command's exit status */
 };
 /* The spans live for the call. */
 typedef void doctor_found(void *ctx, const struct finding *finding);

@@ -62,6 +62,7 @@ struct alert {
     uint8_t secret[ALERT_SECRET_MAX];
     size_t secret_bytes; /* 0 = what is sent is not signed */
     int64_t repeat_ms;   /* what holds on is told again after so long */
+    bool shares_incidents; /* PagerDuty: with other queues that report the same error */
     /* of its kind; else 0 */
     int64_t after_ms, within_ms, records;
     uint32_t per_minute;
@@ -77,6 +78,7 @@ size_t alerts_read(struct span json, struct alert *ret, size_t most);
 bool alerts_need_format_3(struct span json);
 /* True if it has a member that a node of record format 3 cannot read. */
 bool alerts_need_format_4(struct span json);
+bool alerts_need_format_5(struct span json);
 
 /* Identifies the alert's destination (format, URL and routing key) without revealing it. */
 uint64_t alert_receiver_id(const struct alert *a);
