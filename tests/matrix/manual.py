@@ -1,4 +1,5 @@
 """Generates the manual's "Features by protocol" page. To update it: cd tests && /usr/bin/python3 -m matrix.manual"""
+from lib.markdown import table
 from lib.server import ROOT
 from matrix.adapters import ADAPTERS, CONSUMERS, Unsupported
 from matrix.features import FEATURES
@@ -34,10 +35,6 @@ itself. Workers of the other protocols report it with a [hook](../workers/writin
 
 {consumers}
 """
-
-
-def table(titles, rows):
-    return "\n".join(f"| {' | '.join(row)} |" for row in [titles, ["---"] * len(titles), *rows])
 
 
 def support_table(side, adapters):
