@@ -227,6 +227,8 @@ struct source_cohort {
     /* Unless proven: a clause such as "the queue orders has no consumer". */
     char reason[SOURCE_TEXT_MAX];
     int64_t retry_ms; /* how much longer retries can delay a second death; 0: unknown or none */
+    /* Any number that changes when the consumer advances, or while that cannot be known yet. Kept between calls. */
+    int64_t progress;
 };
 /* Sets the evidence and the reason. */
 void source_cohort_conclude(struct source_cohort *cohort, enum evidence evidence,
