@@ -41,7 +41,7 @@ MAY_INCLUDE = {
     "net": {"base"},
     "service": {"base", "model", "net", "http/server.h", "log/log.h", "log/log_health.h", "log/log_pressure.h", "log/log_thread.h",
                 "outbound/address.h"} | VERBS,
-    "credentials": {"base", "outbound/answer.h", "outbound/proxy.h", "wire/atom/scalars.h", "wire/atom/xml.h", "wire/sqs/sign.h"},
+    "credentials": {"base", "outbound/answer.h", "outbound/proxy.h", "model/xsd.h", "wire/atom/xml.h", "wire/sqs/sign.h"},
     "replica": {"base", "credentials", "engine/checkpoint/checkpoint.h", "engine/upkeep.h", "log/log.h", "log/log_health.h", "log/log_tail.h",
                 "log/log_repair.h", "log/record.h"},
     "backup": {"base", "model", "log", "engine/storage/lineage.h", "engine/upkeep.h", "api/view.h", "api/messages/story.h"} | VERBS,

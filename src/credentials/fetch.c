@@ -7,8 +7,8 @@
 #include "base/percent.h"
 #include "base/redact.h"
 #include "base/secrets.h"
+#include "model/xsd.h"
 #include "outbound/answer.h"
-#include "wire/atom/scalars.h"
 
 #include <errno.h>
 #include <fcntl.h>

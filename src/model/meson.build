@@ -101,6 +101,7 @@ core_sources += files(
   'stacktrace/unwrap.c',
   'stacktrace/unwrap_json.c',
   'stacktrace/unwrap_prefix.c',
+  'xsd.c',
 )
 subdir('content')
 subdir('filter')

@@ -14,7 +14,6 @@ core_sources += files(
   'amqp1/writer.c',
   'atom/description.c',
   'atom/rule.c',
-  'atom/scalars.c',
   'atom/xml.c',
   'pubsub/codec.c',
   'pubsub/json_read.c',

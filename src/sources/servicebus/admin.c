@@ -3,11 +3,11 @@
 #include "base/clock.h"
 #include "base/percent.h"
 #include "credentials/ambient.h"
+#include "model/xsd.h"
 #include "sources/auth.h"
 #include "sources/servicebus/client.h"
 #include "wire/amqp1/sas.h"
 #include "wire/atom/description.h"
-#include "wire/atom/scalars.h"
 
 #include <stdio.h>
 #include <sys/param.h>

@@ -1,8 +1,8 @@
 #include "wire/atom/description.h"
 
 #include "base/encoding.h"
+#include "model/xsd.h"
 #include "wire/atom/rule.h"
-#include "wire/atom/scalars.h"
 
 #include <assert.h>
 

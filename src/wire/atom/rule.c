@@ -2,8 +2,8 @@
 
 #include "base/encoding.h"
 #include "base/json.h"
+#include "model/xsd.h"
 #include "wire/atom/description.h"
-#include "wire/atom/scalars.h"
 
 #define PAIR "KeyValueOfstringanyType"
 #define TRUE_SQL "1=1"

@@ -1,4 +1,4 @@
-#include "wire/atom/scalars.h"
+#include "model/xsd.h"
 
 #include "base/clock.h"
 #include "model/ascii.h"
