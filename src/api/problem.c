@@ -84,6 +84,7 @@ struct problem problem_of(enum err e) {
     case ERR_OLD_NODE:
         return problem(409, "upgrade incomplete", err_text(e));
     case OK:
+    case ERR_UNCACHED:
     case ERR_IO:
     case ERR_CORRUPT:
     case ERR_LOCKED:

@@ -37,6 +37,7 @@ static const char *const texts[] = {
     [ERR_DISK_FULL] = "the disk is full",
     [ERR_MEMORY_FULL] = "the memory limit is reached",
     [ERR_OLD_NODE] = "every node of the cluster must be upgraded first",
+    [ERR_UNCACHED] = "the data is still being loaded from disk",
     [ERR_IO] = "a file operation failed",
     [ERR_CORRUPT] = "the log is corrupt",
     [ERR_LOCKED] = "the data directory is in use by another process",

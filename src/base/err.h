@@ -38,6 +38,7 @@ enum err {
     ERR_DISK_FULL,   /* no room in the log for this kind of work */
     ERR_MEMORY_FULL, /* memory-max is reached: no new messages */
     ERR_OLD_NODE,    /* a node of the cluster cannot read the record that this needs */
+    ERR_UNCACHED,    /* the data is being prefetched: retry in a later loop iteration */
     ERR_IO,          /* a file call failed; errno says why */
 
     /* the log on disk */

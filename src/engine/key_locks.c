@@ -4,6 +4,7 @@
 #include "engine/key_state.h"
 #include "engine/records/types.h"
 #include "engine/storage/memory.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -72,20 +73,30 @@ bool engine_key_is_held(const struct engine *e, int64_t now, const struct key_lo
     return now < lock->until && queue_of_lock(e, lock);
 }
 
-static enum err settle_all(struct engine *e, int64_t now, const struct queue *q, uint64_t hash,
-                           const struct settle *outcome) {
-    const struct line *l = line_of_key(&e->st, q, hash);
-    size_t count = !l ? 0 : l->processing < LIMIT_BATCH ? l->processing : LIMIT_BATCH;
-    if (count == 0)
-        return OK;
-    struct settle *items = mem_alloc(count * sizeof *items);
+size_t engine_key_deliveries(const struct engine *e, const struct key_lock *lock,
+                             uint64_t *ret_ids) {
+    const struct queue *q = queue_of_lock(e, lock);
+    const struct line *l = q ? line_of_key(&e->st, q, lock->hash) : NULL;
     size_t n = 0;
-    for (uint32_t i = l->first; i && n < count; i = line_place_at(&e->st, i)->behind) {
+    for (uint32_t i = l ? l->first : 0; i && n < l->processing && n < LIMIT_BATCH;) {
         const struct line_place *p = line_place_at(&e->st, i);
-        if (p->counted_as != STATE_PROCESSING)
-            continue;
-        items[n] = *outcome;
-        items[n++].id = slot_at(&e->st, p->slot)->id;
+        if (p->counted_as == STATE_PROCESSING)
+            ret_ids[n++] = slot_at(&e->st, p->slot)->id;
+        i = p->behind;
+    }
+    return n;
+}
+
+static enum err settle_all(struct engine *e, int64_t now, const struct queue *q,
+                           const struct key_lock *lock, const struct settle *outcome) {
+    uint64_t ids[LIMIT_BATCH];
+    const size_t n = engine_key_deliveries(e, lock, ids);
+    if (n == 0)
+        return OK;
+    struct settle *items = mem_alloc(n * sizeof *items);
+    for (size_t i = 0; i < n; i++) {
+        items[i] = *outcome;
+        items[i].id = ids[i];
     }
     enum err results[LIMIT_BATCH];
     enum err err = engine_settle(e, now, span_of(q->name, q->name_bytes), items, n, results);
@@ -97,7 +108,7 @@ enum err engine_key_renew(struct engine *e, int64_t now, struct key_lock *lock) 
     if (!engine_key_is_held(e, now, lock))
         return ERR_STALE_LEASE;
     const struct queue *q = queue_of_lock(e, lock);
-    enum err err = settle_all(e, now, q, lock->hash, &(struct settle){.action = SETTLE_EXTEND});
+    enum err err = settle_all(e, now, q, lock, &(struct settle){.action = SETTLE_EXTEND});
     if (err == OK)
         lock->until = now + q->effective.base.lease_ms;
     return err;
@@ -109,7 +120,7 @@ void engine_key_unlock(struct engine *e, int64_t now, struct key_lock *lock,
     if (!q)
         return;
     if (outcome) {
-        enum err err = settle_all(e, now, q, lock->hash, outcome);
+        enum err err = settle_all(e, now, q, lock, outcome);
         assert(err == OK || err == ERR_DISK_FULL);
     }
     key_set_lock(&e->st, q, lock->hash, NULL);
@@ -189,11 +200,12 @@ static struct span read_state_key(struct engine *e, const struct key_entry *k) {
     return r.key_state.key;
 }
 
-void engine_keys(struct engine *e, struct span queue, const struct key_list *list,
+bool engine_keys(struct engine *e, struct span queue, const struct key_list *list,
                  void (*f)(void *ctx, struct span key), void *ctx) {
     const struct queue *q = queue_in_use(&e->st, queue);
     if (!q)
-        return;
+        return true;
+    const uint64_t misses = log_prefetch_misses(e->log);
     uint64_t seen = 0, end = list->skip + list->count;
     for (const struct key_entry *k = NULL; seen < end && (k = key_entry_next(q, k));)
         if (k->position && k->updated_at > list->since && seen++ >= list->skip)
@@ -204,4 +216,5 @@ void engine_keys(struct engine *e, struct span queue, const struct key_list *lis
         if (l->queue == q->place && !(k && k->position) && seen++ >= list->skip)
             f(ctx, read_key(e, l));
     }
+    return log_prefetch_misses(e->log) == misses;
 }

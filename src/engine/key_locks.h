@@ -14,11 +14,14 @@
  * ERR_IN_USE (it is locked, or has messages in processing). */
 enum err engine_key_lock(struct engine *e, int64_t now, struct span queue, struct span key,
                          struct key_lock *lock) MUST_CHECK;
-/* The same for the free key whose turn it is. ERR_NO_MESSAGE if none has a ready message, or the queue is paused. */
+/* The same for the free key whose turn it is. ERR_NO_MESSAGE if none has a ready message, or the queue is paused. ERR_UNCACHED. */
 enum err engine_key_lock_next(struct engine *e, int64_t now, struct span queue,
                               struct key_lock *lock, struct span *ret_key) MUST_CHECK;
 /* False once it has expired or its queue was deleted. */
 bool engine_key_is_held(const struct engine *e, int64_t now, const struct key_lock *lock);
+/* The ids of up to LIMIT_BATCH of its messages in processing. Returns their number. */
+size_t engine_key_deliveries(const struct engine *e, const struct key_lock *lock,
+                             uint64_t *ret_ids);
 /* Extends the lock and its leases. ERR_STALE_LEASE, ERR_DISK_FULL. */
 enum err engine_key_renew(struct engine *e, int64_t now, struct key_lock *lock) MUST_CHECK;
 /* Settles each of its messages in processing like `outcome`, and frees the key. If `outcome` is NULL or the disk is full,
@@ -38,6 +41,6 @@ struct key_list {
     uint64_t skip;
     size_t count; /* 1..LIMIT_BATCH */
 };
-/* Calls f for each key, in an order that changes only when keys come or go. */
-void engine_keys(struct engine *e, struct span queue, const struct key_list *list,
+/* Calls f for each key, in an order that changes only when keys come or go. False if it omitted uncached keys. */
+bool engine_keys(struct engine *e, struct span queue, const struct key_list *list,
                  void (*f)(void *ctx, struct span key), void *ctx);

@@ -46,6 +46,7 @@ struct claim {
     bool skips_isolated;   /* takes the messages behind isolated ones instead of waiting */
     bool is_one_per_key;   /* takes no batch of a key, even with `order: batch` */
     bool is_push;          /* must match the queue's policy, else ERR_PUSH_QUEUE */
+    bool is_one_shot;      /* waits for its whole batch instead of ending at an uncached message */
     const struct key_lock *lock; /* or NULL: takes only its key, and replaces lease_ms */
     /* Set when the message given goes alone, or one that waits for a worker that is not busy is next; or
      * NULL. */
@@ -56,8 +57,8 @@ struct claim {
     (-1) /* whoever holds it settles it (SETTLE_RETURN), or engine_begin after a restart */
 
 /* Hands out up to count ready messages; their deliveries are raised. *ret_n is 0 when there is
- * nothing (also when there is no such queue). ERR_DISK_FULL. The lease token of a message is its
- * `deliveries`. */
+ * nothing (also when there is no such queue). ERR_DISK_FULL, ERR_UNCACHED. The lease token of a
+ * message is its `deliveries`. */
 enum err engine_claim(struct engine *e, int64_t now, struct span queue, const struct claim *claim,
                       uint64_t *ret_ids, size_t *ret_n) MUST_CHECK;
 

@@ -72,6 +72,7 @@ static enum grpc_code code_of(enum err e) {
     case ERR_DISK_FULL:
     case ERR_MEMORY_FULL:
         return GRPC_RESOURCE_EXHAUSTED;
+    case ERR_UNCACHED:
     case ERR_IO:
     case ERR_CORRUPT:
     case ERR_LOCKED:

@@ -88,6 +88,7 @@ static enum sb_condition condition_of(enum err e) {
     case ERR_DISK_FULL:
     case ERR_MEMORY_FULL:
     case ERR_OLD_NODE:
+    case ERR_UNCACHED:
         return SB_SERVER_BUSY;
     case ERR_IO:
     case ERR_CORRUPT:

@@ -90,6 +90,7 @@ enum fault fault_of(enum err e) {
     case ERR_DISK_FULL:
     case ERR_MEMORY_FULL:
     case ERR_OLD_NODE:
+    case ERR_UNCACHED:
         return FAULT_UNAVAILABLE;
     case ERR_INVALID:
     case ERR_TOO_LARGE:

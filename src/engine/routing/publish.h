@@ -57,6 +57,8 @@ struct publish {
     const struct death_info *death; /* if that is a dead letter, for filters; else NULL */
     /* A trial fails with ERR_NO_QUEUE unless a queue other than an archive gets a copy. */
     bool needs_queue;
+    /* Fail with ERR_UNCACHED instead of waiting for the disk, if a message is a consumer's copy of an uncached one. */
+    bool may_postpone;
 
     /* Gives up atomicity: a full queue refuses only its own copy, and the copies may span several frames.
      * Requires a single message without an idempotency key. */

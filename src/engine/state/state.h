@@ -286,6 +286,7 @@ struct queue {
     struct queue_links links;
     bool dropping, on_woken_list;
     bool on_over_list;    /* to be looked at for its length */
+    bool has_cold_claim;  /* a consumer waits for a prefetch, so the length limit waits too */
     bool on_expires_list; /* its time to live without a use has changed */
     bool on_unrouted_list, on_forwarding_list;
     bool is_seeking, is_being_copied; /* engine/seek/; not durable */
