@@ -87,7 +87,7 @@ struct session {
     char *client;              /* the library that it uses, as it says; owned */
     bool is_told;              /* the log, why it failed */
     char *version;             /* of the worker, or NULL; owned */
-    bool has_no_ack_timeout;
+    bool has_no_ack_timeout, has_crash_limit;
     /* what the client said it can do */
     bool can_cancel_notify, can_blocked, can_auth_close;
     bool has_published, was_told_blocked;
@@ -118,6 +118,7 @@ struct session {
     bool is_wound_up;            /* has given back what it had */
     bool is_asked_to_end;        /* and then says so */
     bool was_closed;             /* by its client, in order */
+    bool was_dropped;            /* its client closed the socket of an open session */
     bool had_several;            /* deliveries, when it ended */
     bool is_settling;            /* a channel of it has more to settle, publish or purge */
     unsigned leaving;            /* ended channels of it whose deliveries are still going back */

@@ -414,6 +414,7 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
 struct group_subject {
     const struct slot *slot;
     const struct message_view *view;
+    int64_t died_at; /* 0 = unknown */
 };
 /* group_choose for a known message. Invalidates the results of engine_decode and engine_mask. */
 void group_choose_for(struct engine *e, int64_t now, const struct queue *q,

@@ -102,6 +102,9 @@ enum tried {
     WAS_TRIED = 0, /* its receiver gave it back, or ended with nothing else in hand */
     WAS_BUFFERED, /* its receiver ended in order and held others, or we ended: nobody began with it */
     MAY_BE_POISON, /* it came back with others, any of which may be why */
+    /* As WAS_TRIED and MAY_BE_POISON, after the death of a receiver that asked for the crash limit: */
+    CRASHED_ALONE,
+    CRASHED_WITH_OTHERS,
 };
 
 /* Replaces the JSON headers and the envelope of a message. */

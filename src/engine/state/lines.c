@@ -99,8 +99,10 @@ const struct line_place *line_place_at(const struct engine_state *st, uint32_t i
 static void uncount(struct engine_state *st, uint32_t i) {
     struct line *l = &st->lines[i];
     struct queue *q = queue_at(st, l->queue);
-    if (l->is_parked)
+    if (l->is_parked) {
         q->parked -= l->pending;
+        q->parked_resent -= l->redriven;
+    }
     q->parked_keys -= l->has_dead_head;
 }
 
@@ -113,8 +115,10 @@ static void count(struct engine_state *st, uint32_t i) {
         is_away ? !key_hold_of(st, head)->is_delayed : head && head->state == STATE_DEAD;
     l->is_parked =
         l->has_dead_head || (head && !is_away && head->by_hand) || parked_key_find(q, l->key);
-    if (l->is_parked)
+    if (l->is_parked) {
         q->parked += l->pending;
+        q->parked_resent += l->redriven;
+    }
     q->parked_keys += l->has_dead_head;
 }
 
@@ -343,6 +347,11 @@ uint32_t line_neighbor(const struct engine_state *st, const struct slot *s, bool
     const struct line_place *p = slot_line_place(st, s);
     uint32_t i = !p ? 0 : is_after ? p->behind : p->before;
     return i && !place_at(st, i)->is_placeholder ? place_at(st, i)->slot : 0;
+}
+
+bool line_has_successor(const struct engine_state *st, const struct slot *s) {
+    const struct line_place *p = slot_line_place(st, s);
+    return p && !s->by_hand && p->behind && place_at(st, p->behind)->rank == p->rank;
 }
 
 uint32_t line_claimable(const struct engine_state *st, const struct queue *q, uint64_t key,

@@ -28,6 +28,7 @@ struct send_order {
     enum { PASS_NONE, PASS_COUNT, PASS_PICK, PASS_ADD } pass;
     uint64_t visited;        /* letters in this pass */
     struct sampler *sampler; /* owned, or NULL */
+    bool has_unranked;       /* a letter gets its rank only when it is sent */
     struct buf postponed;    /* ids */
     struct buf failures;     /* the picks that died again */
 };

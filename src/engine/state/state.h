@@ -321,6 +321,7 @@ struct queue {
     struct span breaker_cause; /* in texts_memory */
     uint64_t alone_claims;
     uint64_t held, parked;    /* pending: that may not go; of them, behind a dead head or by hand */
+    uint64_t parked_resent;   /* resent messages of parked keys */
     uint64_t parked_keys;     /* whose head is dead */
     struct parked_keys *hand; /* what people parked, or NULL */
     struct hash_table *key_table; /* of struct key_entry, or NULL */
@@ -578,6 +579,8 @@ void line_review(struct engine_state *st, uint32_t slot);
 uint32_t line_next(const struct engine_state *st, uint32_t slot);
 /* The slot after or before this one in its line, or 0. */
 uint32_t line_neighbor(const struct engine_state *st, const struct slot *s, bool is_after);
+/* True if a newer message has inherited the position of `s` in its key. */
+bool line_has_successor(const struct engine_state *st, const struct slot *s);
 uint32_t line_turn(const struct engine_state *st, const struct queue *q);
 void line_set(struct engine_state *st, uint32_t slot, uint64_t key, uint64_t rank);
 void line_clear(struct engine_state *st, uint32_t slot); /* it leaves its key for good */
