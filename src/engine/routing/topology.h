@@ -100,6 +100,8 @@ struct queue_amqp_view {
 };
 enum err engine_queue_amqp(const struct engine *e, struct span queue,
                            struct queue_amqp_view *ret) MUST_CHECK;
+/* True for a deleted queue that was non-durable, exclusive or auto-delete. */
+bool engine_queue_was_temporary(const struct engine *e, struct span queue);
 
 /* What it is for: it may delay, or keep what died elsewhere, and want no worker. */
 enum doctor_use engine_queue_use(const struct engine *e, struct span queue);
