@@ -105,12 +105,6 @@ static int bounded_read(void *dir, int handle, int64_t offset, void *p, size_t n
     return fd < 0 ? fd : log_io_posix.read(dir, fd, offset, p, n);
 }
 
-static void bounded_prefetch(void *dir, int handle, int64_t offset, int64_t n) {
-    int fd = for_reading(handle);
-    if (fd >= 0)
-        log_io_posix.prefetch(dir, fd, offset, n);
-}
-
 static int bounded_write(void *dir, int handle, int64_t offset, const void *p, size_t n) {
     int fd = for_writing(handle);
     return fd < 0 ? fd : log_io_posix.write(dir, fd, offset, p, n);
@@ -159,7 +153,6 @@ const struct log_io *bounded_io(void) {
     io.open = bounded_open;
     io.close = bounded_close;
     io.read = bounded_read;
-    io.prefetch = bounded_prefetch;
     io.write = bounded_write;
     io.shrink = bounded_shrink;
     io.allocate = bounded_allocate;
@@ -169,6 +162,7 @@ const struct log_io *bounded_io(void) {
     io.exchange = bounded_exchange;
     io.read_direct = NULL; /* the handles are not descriptors */
     io.lock_file = NULL;
+    io.start_writeback = NULL;
     io.uncache = NULL;
     io.write_transient = NULL;
     return &io;

@@ -499,6 +499,9 @@ static int write_chunk(struct log *log, int handle, struct chunk *c) {
     int e = log_cache_is_transient(log, c->position)
                 ? log->io->write_transient(log->io_ctx, handle, (int64_t)offset, c->p, padded)
                 : log->io->write(log->io_ctx, handle, (int64_t)offset, c->p, padded);
+    /* The device can write this chunk while the next one is checksummed and copied. */
+    if (e >= 0 && c->next != NULL && !log->skip_sync && log->io->start_writeback != NULL)
+        log->io->start_writeback(log->io_ctx, handle, (int64_t)offset, (int64_t)c->n);
     return e >= 0 && ends_segment(log, c) ? log_reuse_finish(log, handle, offset + padded) : e;
 }
 

@@ -8,7 +8,7 @@
 #define TRANSIENT_LAG_BYTES (LOG_RANGE_BYTES * 2 * LOG_RANGES_KEPT)
 
 static bool is_pinned(const struct log_pins *pins, uint64_t range) {
-    return pins->counts[range % LOG_RANGES] > 0;
+    return pins->costs[range % LOG_RANGES] > LOG_PIN_COST_MAX;
 }
 
 void log_cache_trim(struct log *log, const struct log_pins *pins) {

@@ -1,4 +1,4 @@
-/* Removes data that no consumer needs from the page cache, so that a growing log writes into the pages that it has
+/* Removes mostly finished data from the page cache, so that the log writes into the pages that it has
  * just freed (docs/design/storage.md#page-cache). This is only a hint to the kernel: all data stays readable. */
 #pragma once
 
@@ -12,20 +12,27 @@ struct log;
 /* The newest ranges are left alone, because consumers finish messages somewhat out of order. */
 #define LOG_RANGES_KEPT 8
 
-/* For each range of positions, the number of records in it that must stay cached. Ranges that are LOG_RANGES apart share
+/* The cost of reading a record back from the disk is its size plus that of one request, in pages. A range stays cached if
+ * its records would cost more than an eighth of its size. */
+#define LOG_PIN_PAGE_BYTES 4096
+#define LOG_PIN_REQUEST_COST 8
+#define LOG_PIN_COST_MAX (LOG_RANGE_BYTES / LOG_PIN_PAGE_BYTES / 8)
+
+/* For each range of positions, the cost of the records in it that may still be read. Ranges that are LOG_RANGES apart share
  * a counter, which can only keep more data in the cache. */
 struct log_pins {
-    uint32_t counts[LOG_RANGES];
+    uint32_t costs[LOG_RANGES];
 };
 
 /* Pins a record if `sign` is 1, and unpins it if `sign` is -1, modulo 2^32. */
 static inline void log_pins_count(struct log_pins *pins, uint64_t position, size_t bytes,
                                   uint32_t sign) {
-    uint64_t end = position + bytes;
+    const uint64_t end = position + bytes;
+    const uint32_t cost = LOG_PIN_REQUEST_COST + (uint32_t)(bytes / LOG_PIN_PAGE_BYTES);
     for (uint64_t range = position / LOG_RANGE_BYTES; range * LOG_RANGE_BYTES < end; range++)
-        pins->counts[range % LOG_RANGES] += sign;
+        pins->costs[range % LOG_RANGES] += sign * cost;
 }
 
-/* Selects the next durable ranges without pins, which the log thread removes from the cache after the next batch if the
+/* Selects the next durable ranges with few pins, which the log thread removes from the cache after the next batch if the
  * load is heavy. Pinned ranges before them are not examined again. Loop thread; cheap enough for every iteration. */
 void log_cache_trim(struct log *log, const struct log_pins *pins);

@@ -237,9 +237,9 @@ static int64_t posix_room(void *ctx) {
     return (int64_t)(disk.f_bavail * disk.f_frsize);
 }
 
-static void posix_prefetch(void *ctx, int handle, int64_t offset, int64_t n) {
+static void posix_start_writeback(void *ctx, int handle, int64_t offset, int64_t n) {
     (void)ctx;
-    (void)posix_fadvise(handle, offset, n, POSIX_FADV_WILLNEED);
+    (void)sync_file_range(handle, offset, n, SYNC_FILE_RANGE_WRITE);
 }
 
 static void posix_uncache(void *ctx, int handle, int64_t offset, int64_t n) {
@@ -327,7 +327,7 @@ const struct log_io log_io_posix = {
     .exchange = posix_exchange,
     .list = posix_list,
     .room = posix_room,
-    .prefetch = posix_prefetch,
+    .start_writeback = posix_start_writeback,
     .uncache = posix_uncache,
     .write_transient = posix_write_transient,
     .lock = posix_lock,

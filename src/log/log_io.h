@@ -47,8 +47,8 @@ struct log_io {
     /* Bytes that new files may take at most; negative when the system does not tell. */
     int64_t (*room)(void *ctx);
 
-    /* A hint that a range will be read soon; never fails. */
-    void (*prefetch)(void *ctx, int handle, int64_t offset, int64_t n);
+    /* Starts to write a range to the device. Only `sync` makes it durable, and reports errors. Optional. */
+    void (*start_writeback)(void *ctx, int handle, int64_t offset, int64_t n);
     /* A hint that a synced range can leave the page cache; never fails. Optional. */
     void (*uncache)(void *ctx, int handle, int64_t offset, int64_t n);
     /* Like `write`, but cheaper for data that will soon leave the cache. Present if `uncache` is. */

@@ -609,10 +609,6 @@ static int64_t io_room(void *ctx) {
     return d->capacity == 0 ? INT64_MAX : left > 0 ? left : 0;
 }
 
-static void io_prefetch(void *ctx, int handle, int64_t offset, int64_t n) {
-    (void)ctx, (void)handle, (void)offset, (void)n;
-}
-
 static int io_lock(void *ctx) {
     struct crash_io *d = ctx;
     if (d->locked)
@@ -639,7 +635,6 @@ const struct log_io crash_io_table = {
     .rename = io_rename,
     .list = io_list,
     .room = io_room,
-    .prefetch = io_prefetch,
     .lock = io_lock,
     .unlock = io_unlock,
 };

@@ -1,4 +1,4 @@
-/* A growing log removes finished messages from the page cache, and nothing that a consumer or compaction will read. */
+/* The log removes finished messages from the page cache, and nothing that would be expensive to read back. */
 #define RIG_SEGMENT_BYTES (3 * 1024 * 1024) /* so that ranges span segments */
 
 #include "base/le.h"
@@ -11,7 +11,7 @@ enum { RANGES = 16, MESSAGES = 32, PAYLOAD_BYTES = 16 * 1024, LARGE_BYTES = 2 * 
 
 static struct rig rig;
 static uint64_t uncached[4 * RANGES]; /* bytes of each range */
-static unsigned transient_writes;
+static unsigned transient_writes, early_writebacks;
 static const uint8_t payload[LARGE_BYTES];
 
 static void note_uncached(void *ctx, int handle, int64_t offset, int64_t n) {
@@ -27,6 +27,12 @@ static void note_uncached(void *ctx, int handle, int64_t offset, int64_t n) {
 static int write_transient(void *ctx, int handle, int64_t offset, const void *p, size_t n) {
     transient_writes++;
     return crash_io_table.write(ctx, handle, offset, p, n);
+}
+
+static void note_writeback(void *ctx, int handle, int64_t offset, int64_t n) {
+    (void)ctx, (void)handle;
+    CHECK(n > 0 && offset + n <= RIG_SEGMENT_BYTES);
+    early_writebacks++;
 }
 
 static uint64_t newest_range(void) {
@@ -45,7 +51,8 @@ static void begin(void) {
     io = crash_io_table;
     io.uncache = note_uncached;
     io.write_transient = write_transient;
-    transient_writes = 0;
+    io.start_writeback = note_writeback;
+    transient_writes = early_writebacks = 0;
     memset(uncached, 0, sizeof uncached);
     topology_begin(&rig);
     rig.log->io = &io;
@@ -86,17 +93,25 @@ static void finished_messages_leave_the_cache_once(void) {
     rig_end(&rig);
 }
 
-static void pending_messages_and_dead_letters_stay(void) {
-    uint64_t id;
+static void leave_unfinished(int count, uint64_t expected_uncached) {
+    uint64_t ids[MESSAGES];
     begin();
     cycle_until(2, MESSAGES);
-    enqueue("idle", 1, 1);
+    enqueue("idle", 1, count);
     cycle_until(4, MESSAGES);
-    rig_die(&rig, &(struct rig_death){.queue = "failing", .permanent = true}, 1, &id);
+    rig_die(&rig, &(struct rig_death){.queue = "failing", .permanent = true}, (size_t)count, ids);
     cycle_until(RANGES, MESSAGES);
     for (int i = 1; i <= 5; i++)
-        CHECK_EQ(uncached[i], i == 2 || i == 4 ? 0 : LOG_RANGE_BYTES);
+        CHECK_EQ(uncached[i], i == 2 || i == 4 ? expected_uncached : LOG_RANGE_BYTES);
     rig_end(&rig);
+}
+
+static void pending_messages_and_dead_letters_stay(void) {
+    leave_unfinished(17, 0);
+}
+
+static void a_few_messages_do_not_keep_a_range(void) {
+    leave_unfinished(16, LOG_RANGE_BYTES);
 }
 
 /* Range 4 begins in the middle of segment 5, and only the payload reaches into it. */
@@ -168,8 +183,10 @@ static bool survives_power_loss(bool syncs_lie) {
     cycle_until(LOG_RANGES_KEPT + 2, MESSAGES);
     CHECK(transient_writes > 0);
     crash_io_lie(rig.disk, syncs_lie);
+    early_writebacks = 0;
     enqueue("q", PAYLOAD_BYTES, MESSAGES);
     rig_commit(&rig);
+    CHECK(early_writebacks > 0);
     uint64_t sum = engine_checksum(rig.engine);
     rig_close(&rig);
     bool survives = true;
@@ -199,6 +216,7 @@ static void a_real_file_keeps_its_data(void) {
     assert(file != NULL);
     int fd = fileno(file);
     CHECK(log_io_posix.write_transient(NULL, fd, 8, written, sizeof written) == 0);
+    log_io_posix.start_writeback(NULL, fd, 8, LARGE_BYTES);
     CHECK(log_io_posix.sync(NULL, fd) == 0);
     log_io_posix.uncache(NULL, fd, 0, LARGE_BYTES);
     CHECK(log_io_posix.read(NULL, fd, 8, found, sizeof found) == 0);
@@ -210,30 +228,32 @@ static void a_light_load_leaves_the_cache_alone(void) {
     begin();
     cycle_until(RANGES, 1);
     CHECK_EQ(uncached_ranges(), 0);
+    CHECK(early_writebacks <= log_stats(rig.log).segments_made); /* batches that span two files */
     rig_end(&rig);
 }
 
-/* Retention holds the log at a size at which its oldest ranges would qualify. */
-static void data_stays_when_compaction_is_near(void) {
+/* Retention holds the log at a size at which its oldest ranges qualify. */
+static void trimming_continues_during_compaction(void) {
     begin();
     log_limit(rig.log, 200 * (int64_t)RIG_SEGMENT_BYTES);
     engine_keep_succeeded(rig.engine, 4);
     cycle_until(RANGES, MESSAGES);
     CHECK(log_oldest(rig.log) > 1 && log_bytes(rig.log) > (LOG_RANGES_KEPT + 2) * LOG_RANGE_BYTES);
-    for (int i = 3; i <= RANGES; i++)
-        CHECK_EQ(uncached[i], 0);
+    for (int i = 3; i < RANGES - LOG_RANGES_KEPT - 1; i++)
+        CHECK_EQ(uncached[i], LOG_RANGE_BYTES);
     rig_end(&rig);
 }
 
 int main(void) {
     RUN(finished_messages_leave_the_cache_once);
     RUN(pending_messages_and_dead_letters_stay);
+    RUN(a_few_messages_do_not_keep_a_range);
     RUN(a_payload_keeps_every_range_that_it_touches);
     RUN(a_backlog_stays_until_it_is_consumed);
     RUN(transient_writes_end_when_a_backlog_grows);
     RUN(transient_writes_are_durable);
     RUN(a_real_file_keeps_its_data);
     RUN(a_light_load_leaves_the_cache_alone);
-    RUN(data_stays_when_compaction_is_near);
+    RUN(trimming_continues_during_compaction);
     return check_done();
 }

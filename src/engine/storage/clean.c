@@ -14,7 +14,6 @@
 #define CLEAN_STEP_MIN ((size_t)32 * 1024)
 #define CLEAN_STEP_MAX ((size_t)8 * 1024 * 1024)
 #define CLEAN_PACE 4 /* bytes of records handled for each byte appended since the last step */
-#define CACHE_MARGIN_SEGMENTS 2
 #define MESSAGE_KEPT ((size_t)1024 * 1024) /* memory of a larger one goes at the end of the turn */
 
 /* Always keeps the newest entry. */
@@ -73,19 +72,10 @@ static bool end_segment(struct engine *e) {
 /* -- scheduling ------------------------------------------------------------------------------- */
 
 /* With ample space, compaction keeps the log and the reserve for its debt below twice the live data. */
-static bool exceeds_target(const struct engine *e, uint64_t growth_bytes) {
-    uint64_t bytes = log_bytes(e->log) + growth_bytes + e->st.footprint.demand.debt.bytes;
-    return bytes > 2 * (e->st.live_bytes - space_succeeded_surplus(e));
-}
-
 static bool is_due(const struct engine *e) {
-    return exceeds_target(e, 0) && log_bytes(e->log) > 2 * log_frame_bytes_max(e->log);
-}
-
-/* Once compaction runs, the log reuses its files and their pages, so the cache is trimmed only before that. */
-static void trim_cache(struct engine *e) {
-    if (!exceeds_target(e, CACHE_MARGIN_SEGMENTS * log_frame_bytes_max(e->log)))
-        log_cache_trim(e->log, &e->st.footprint.pins);
+    const uint64_t bytes = log_bytes(e->log), debt = e->st.footprint.demand.debt.bytes;
+    return bytes > 2 * log_frame_bytes_max(e->log) &&
+           bytes + debt > 2 * (e->st.live_bytes - space_succeeded_surplus(e));
 }
 
 /* The gain of a pass is only an estimate. After two passes without other writes, nothing is left to gain. */
@@ -144,7 +134,6 @@ static bool clean_step(struct engine *e) {
     bool is_urgent = space_is_urgent(e);
     bool blocks_recovery = log_has_structural_damage(e->log);
     if (!e->cleaning && !is_urgent && !blocks_recovery && !is_due(e)) {
-        trim_cache(e);
         log_set_stalled(e->log, false);
         return false;
     }
@@ -162,6 +151,7 @@ static bool clean_step(struct engine *e) {
 
 bool engine_clean(struct engine *e) {
     trim_audit(e);
+    log_cache_trim(e->log, &e->st.footprint.pins);
     bool has_long_stories = !is_disk_behind(e) && stories_shorten(e);
     return clean_step(e) || has_long_stories;
 }
