@@ -1,4 +1,4 @@
-"""The points `slow-disk` and `steady`: a server with 1 GiB of memory during a long compaction, and under a constant load."""
+"""The points `slow-disk`, `steady` and `large-log`: memory during a long compaction, under a constant load, and with a large backlog."""
 import importlib
 import json
 import pathlib
@@ -7,9 +7,10 @@ import sys
 import time
 from typing import Any
 
-from harness import MIB, PAYLOAD_BYTES, Nixie, Table, Trouble, count
+from harness import MIB, PAYLOAD_BYTES, Nixie, Table, Trouble, count, settle_down
 
 MEMORY_BYTES = 1024 * MIB
+SMALL_MEMORY_BYTES, BACKLOG_PAYLOAD_BYTES = 256 * MIB, 4096
 DISK_MB_PER_SECOND = 125
 LARGE_PAYLOAD_BYTES = 100_000
 COMPACTION_SECONDS_MAX = 600
@@ -59,3 +60,33 @@ def point_steady(settings: Any, table: Table) -> None:
                 server.request("POST", "/queues/jobs/settle", {"items": [{"id": m["id"], "action": "succeed"} for m in claimed]})
             table.add("steady", f"after {count(sent)} messages at {count(sent / (time.monotonic() - begin))}/s: charged, resident",
                       f"{server.metrics()['nixie_memory_used_bytes'] / MIB:.0f} MiB, {server.memory()['VmRSS'] / MIB:.0f} MiB")
+
+
+class SmallMemoryNixie(Nixie):
+    def command(self) -> list[Any]:
+        return [*super().command(), "--memory-max", str(SMALL_MEMORY_BYTES)]
+
+
+def settle_uncached(server: Nixie, messages: int, **outcome: object) -> None:
+    settle_down(server)
+    server.evict_log()
+    while messages > 0:
+        claimed = json.loads(server.request("POST", "/queues/jobs/claim", {"count": BATCH, "wait_seconds": 10}))["messages"]
+        if not claimed:
+            raise Trouble(f"{count(messages)} messages were not delivered")
+        server.request("POST", "/queues/jobs/settle", {"items": [{"id": m["id"], **outcome} for m in claimed]})
+        messages -= len(claimed)
+
+
+def point_large_log(settings: Any, table: Table) -> None:
+    """Ten times `memory-max` of messages die, are redriven, succeed, and are compacted."""
+    messages = settings.scaled(10 * SMALL_MEMORY_BYTES // BACKLOG_PAYLOAD_BYTES)
+    with SmallMemoryNixie(settings) as server:
+        server.request("PUT", "/queues/jobs", {"retention": {"succeeded_seconds": 0}})
+        server.load("batch-enqueue", 4, messages, queue="jobs", batch=64, size=BACKLOG_PAYLOAD_BYTES)
+        settle_uncached(server, messages, action="fail", permanent=True)
+        server.request("POST", "/redrives", {"queue": "jobs", "all": True})
+        settle_uncached(server, messages, action="succeed")
+        peak, segments = server.memory()["VmHWM"], server.metrics()["nixie_log_segments_removed_total"]
+        table.add("large-log", f"peak resident memory with {count(messages)} messages and {count(segments)} segments compacted",
+                  f"{peak / MIB:.0f} MiB", target=f"<= {SMALL_MEMORY_BYTES // MIB} MiB", met=peak <= SMALL_MEMORY_BYTES)
