@@ -13,7 +13,9 @@ PRINTED_ALERTS = """BackupStale BalanceBroken BreakerOpen CertificateExpires Con
     DeadLettersExpireSoon DeathRateStep DeathsOutrunRedrives DescriptorsRunOut DiskFillsUp DiskNearlyFull Down KafkaErrors LogFull
     LogMovedAside MemoryFull MemoryNearlyFull NewCause NobodyClaims NodeAway NodeBehind NothingConfirmed QueuePaused RedriveDiesAgain
     Restarts RetentionHalfUsed RetentionNearlyUsed ServerErrors SettingsDiffer SourceFailing SourceLag SourceLostRecords
-    SourceWarning""".split()
+    SourceWarning ClockAhead ClockJumped ClockSkew CredentialsFailing DataDamaged DiskHung RestoreHold ScrubStale""".split()
+PRINTED_IN_FOLDERS = """operations/cluster-recovery.md operations/damaged-data.md operations/kafka-for-clusters.md operations/scrub.md
+    reference/doctor.md reference/settings.md sources/kafka.md""".split()
 
 
 def prose(page):
@@ -72,7 +74,7 @@ def test_design_index_lists_every_page():
 
 
 def test_addresses_that_releases_print_resolve():
-    links = [*PRINTED_PAGES, *(f"runbook.md#nixie{alert.lower()}" for alert in PRINTED_ALERTS)]
+    links = [*PRINTED_PAGES, *PRINTED_IN_FOLDERS, *(f"runbook.md#nixie{alert.lower()}" for alert in PRINTED_ALERTS)]
     assert [link for link in links if not resolves(ROOT / "docs/README.md", link)] == []
 
 
