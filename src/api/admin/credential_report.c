@@ -94,7 +94,7 @@ static void report(const char *code, const char *queue, const char *owner,
     const char *fix =
         "check the identity provider, the role and the server's environment; Nixie keeps retrying";
     found(ctx, &(struct finding){code, s->is_valid ? SEVERITY_WARN : SEVERITY_CRITICAL,
-                                 span_str(queue), span_str(fact), span_str(fix)});
+                                 span_str(queue), span_str(fact), span_str(fix), false});
 }
 
 void source_credential_findings(const struct source_status *s, doctor_found *found, void *ctx) {

@@ -23,8 +23,8 @@ add(const struct sink *s, const char *code, enum severity severity, const char *
     va_start(ap, format);
     vsnprintf(fact, sizeof fact, format, ap);
     va_end(ap);
-    s->found(s->ctx,
-             &(struct finding){code, severity, span_str(s->source), span_str(fact), span_str(fix)});
+    s->found(s->ctx, &(struct finding){code, severity, span_str(s->source), span_str(fact),
+                                       span_str(fix), false});
 }
 
 /* Connectors report errors as text, in which every failure at the HTTP proxy names it. */

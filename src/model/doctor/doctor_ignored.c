@@ -14,7 +14,7 @@ struct report {
 
 static void add_finding(const struct report *r, const char *code, enum severity severity,
                         struct span fact, const char *fix) {
-    r->found(r->ctx, &(struct finding){code, severity, r->queue, fact, span_str(fix)});
+    r->found(r->ctx, &(struct finding){code, severity, r->queue, fact, span_str(fix), false});
 }
 
 static void check_servicebus(const struct report *r, const struct doctor_queue *q) {
