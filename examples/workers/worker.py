@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A worker in Python: worker.py URL QUEUE. A copy outside this folder needs the library: pip install ./clients/python"""
+"""A worker in Python: worker.py URL QUEUE. A copy outside this folder needs the library: pip install ./clients/nixie-queue"""
 import sys
 
 import nixie

@@ -25,11 +25,13 @@ def version():
     return runbook.run_commands("nixie --version").split()[1]
 
 
-def test_python(clone, version, tmp_path):
+@pytest.mark.parametrize("name, folder", [("nixie-queue", "clients/nixie-queue"), ("nixie", "clients/python")])
+def test_python(clone, version, tmp_path, name, folder):
     pip = f"{sys.executable} -m pip install --no-index --no-cache-dir --no-build-isolation --target {tmp_path}"
-    runbook.run("Install", page="docs/workers/python.md", replace={"pip install": pip, "CLONE": clone})
+    runbook.run("Install", page="docs/workers/python.md",
+                replace={"pip install": pip, "CLONE": clone, "clients/nixie-queue": f"{folder}&egg={name}"})
     distribution, = importlib.metadata.distributions(path=[str(tmp_path)])
-    assert (distribution.name, distribution.version) == ("nixie-queue", version)
+    assert (distribution.name, distribution.version) == (name, version)
     assert runbook.run_commands(f"{sys.executable} -S -c 'import nixie; print(nixie.__version__)'", cwd=tmp_path).strip() == version
 
 

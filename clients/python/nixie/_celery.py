@@ -26,7 +26,7 @@ log = logging.getLogger("nixie")
 LATE_ACK_OPTIONS = {"acks_late": True, "acks_on_failure_or_timeout": False}
 
 
-def install(app: Any, dead_letters: bool, reporter: Reporter) -> None:
+def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: bool, reopen_chords: bool) -> None:
     if dead_letters:
         acknowledge_late(app)
 
@@ -43,11 +43,11 @@ def install(app: Any, dead_letters: bool, reporter: Reporter) -> None:
 
     def is_expected(task: Any, error_type: type) -> bool:
         throws: Any = task.throws if isinstance(task.throws, type) else tuple(task.throws or ())
-        return dead_letters and issubclass(error_type, throws) and not issubclass(error_type, TaskPredicate)
+        return dead_letters and ack_throws and issubclass(error_type, throws) and not issubclass(error_type, TaskPredicate)
 
     def on_prerun(task: Any, **_: Any) -> None:
         if task.app is app and not task.request.is_eager:
-            prepare_rerun(task)
+            prepare_rerun(task, reopen_chords)
 
     def report(task_id: str, request: Mapping[str, Any], error: BaseException, **overrides: str) -> None:
         for queue in possible_queues(app, request):

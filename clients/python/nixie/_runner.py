@@ -1,7 +1,7 @@
 """Runs the handler for each claimed message, and turns its result into an outcome.
 
 1. An ordinary function runs in one of `concurrency` threads. They are daemons, so an abandoned one does not keep the process alive.
-2. All coroutines run on one event loop, including those that an ordinary function returns.
+2. All coroutines run on the worker's event loop. If it has none, a coroutine that a function returns gets its own, in the same thread.
 3. A handler that reaches the time limit is interrupted: its task is cancelled, or its thread is abandoned and replaced. A thread that
    finds its message missing from `_threads` has been abandoned.
 4. The loop times out its own tasks, unless it is blocked. If a handler blocks it, only that attempt fails, and the others are released.
@@ -57,10 +57,9 @@ class Runner:
         self._threads: dict[Message, threading.Thread] = {}
         self._abandoned: list[threading.Thread] = []
         self._tasks: dict[Message, asyncio.Task[Outcome]] = {}
-        self._loop_lock = threading.Lock()
 
     def run(self, loop: asyncio.AbstractEventLoop | None) -> None:
-        """Returns after the session. The owner of `loop` must then await `cancel_tasks`. Without a loop, one is started on demand."""
+        """Returns after the session. The owner of `loop` must then await `cancel_tasks`."""
         self._loop = loop
         threads = 0 if self.is_async else self._concurrency
         try:
@@ -71,8 +70,6 @@ class Runner:
             self._session.fail(error)
         for _ in range(threads):
             self._inbox.put(None)
-        if loop is None and self._loop is not None:
-            self._stop_own_loop(self._loop)
 
     async def cancel_tasks(self) -> None:
         for task in self._tasks.values():
@@ -80,8 +77,8 @@ class Runner:
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
     def _dispatch(self, messages: list[Message]) -> None:
-        if self.is_async:
-            self._submit(dict.fromkeys(messages))
+        if self._loop is not None and self.is_async:
+            self._submit(self._loop, dict.fromkeys(messages))
         else:
             for message in messages:
                 self._inbox.put(message)
@@ -97,7 +94,11 @@ class Runner:
 
     def _time_out(self, message: Message) -> None:
         if (thread := self._threads.pop(message, None)) is not None:
-            self._report_hang(message, _stacks.of_thread(thread, below=Runner._work.__code__))
+            if message in self._tasks:
+                with contextlib.suppress(RuntimeError):  # the thread has just closed its loop
+                    self._time_out_task(message)
+            else:
+                self._report_hang(message, _stacks.of_thread(thread, below=Runner._work.__code__))
             self._replace(thread)
         elif self._loop is None:  # not started
             self._session.abandon(message, RELEASE)
@@ -142,13 +143,15 @@ class Runner:
                 if _django.is_in_use():
                     _django.close_broken_connections()
                 result, outcome = self._handler(message), SUCCEED
+                if result is not None and self._loop is None and inspect.isawaitable(result):
+                    result, outcome = None, asyncio.run(self._await_alone(message, result))
             except BaseException as error:
                 result, outcome = None, self._failure(message, error)
             if self._threads.pop(message, None) is None:
                 discard(result)
                 return
-            if result is not None and inspect.isawaitable(result):
-                self._submit({message: result})
+            if result is not None and self._loop is not None and inspect.isawaitable(result):
+                self._submit(self._loop, {message: result})
             else:
                 self._session.finish(message, outcome)
 
@@ -160,11 +163,11 @@ class Runner:
 
     # Tasks
 
-    def _submit(self, awaitables: dict[Message, Any]) -> None:
+    def _submit(self, loop: asyncio.AbstractEventLoop, awaitables: dict[Message, Any]) -> None:
         """Schedules the awaitable that the handler has returned for each message or, for None, the handler itself."""
         try:
-            self._event_loop().call_soon_threadsafe(self._start_tasks, awaitables)
-        except (RuntimeError, OSError) as error:  # the loop is closed or cannot start
+            loop.call_soon_threadsafe(self._start_tasks, awaitables)
+        except RuntimeError as error:  # the loop is closed
             self._session.fail(error)
             for message, awaitable in awaitables.items():
                 discard(awaitable)
@@ -200,20 +203,8 @@ class Runner:
         self._session.finish(message, outcome_of(task))
         del self._tasks[message]
 
-    def _event_loop(self) -> asyncio.AbstractEventLoop:
-        def serve(loop: asyncio.AbstractEventLoop) -> None:
-            with contextlib.closing(loop):
-                loop.run_forever()
-                loop.run_until_complete(self.cancel_tasks())
-
-        with self._loop_lock:
-            if self._loop is None:
-                loop = asyncio.new_event_loop()
-                self._loop_thread = threading.Thread(target=serve, args=(loop,), name="nixie-loop", daemon=True)
-                self._loop_thread.start()
-                self._loop = loop
-            return self._loop
-
-    def _stop_own_loop(self, loop: asyncio.AbstractEventLoop) -> None:
-        loop.call_soon_threadsafe(loop.stop)
-        self._loop_thread.join(CLEANUP_SECONDS + 1)
+    async def _await_alone(self, message: Message, awaitable: Any) -> Outcome:
+        task = self._tasks[message] = asyncio.create_task(self._await(message, awaitable))
+        await asyncio.wait([task])
+        del self._tasks[message]
+        return outcome_of(task)

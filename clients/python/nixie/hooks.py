@@ -104,14 +104,17 @@ def lambda_batch(handler: Callable[[Any], object], *,
     return functools.update_wrapper(handle_batch, handler)
 
 
-def celery(app: Any, *, dead_letters: bool = True, reporter: Reporter | None = None) -> None:
+def celery(app: Any, *, dead_letters: bool = True, reporter: Reporter | None = None, ack_throws: bool = False,
+           reopen_chords: bool = False) -> None:
     """Reports the failed and rejected tasks of a Celery app. Call it before the worker starts, at the latest in `celeryd_init`.
 
     With `dead_letters`, it also changes the app's settings so that a task is acknowledged only when it succeeds. A task may then run twice.
+    With `ack_throws`, an exception of a task's `throws` leaves no dead letter. With `reopen_chords` and the Redis result backend, redriven
+    members complete a chord that has already failed.
     """
     from ._celery import install
 
-    install(app, dead_letters, reporter or _shared)
+    install(app, dead_letters, reporter or _shared, ack_throws=ack_throws, reopen_chords=reopen_chords)
 
 
 def dramatiq(broker: Any, *, reporter: Reporter | None = None) -> None:

@@ -139,8 +139,14 @@ long.delay()""")
     worker.wait_for(lambda: tasks.counts()["succeeded"] == 10)
 
 
+def test_an_expected_exception_is_a_dead_letter_by_default(celery_worker, tasks):
+    worker = celery_worker('app.task(charge, name="expected", throws=(TimeoutError,)).delay("bad")\nbill.delay("good")')
+    hooks.expect(worker, tasks, SHOP_CAUSE, succeeded=1)
+
+
 def test_late_installation_expected_exceptions_and_identity(celery_worker, tasks):
-    late = guides.replaced(SAMPLE, "nixie.hooks.celery(app)", "celery.signals.celeryd_init.connect(lambda **_: nixie.hooks.celery(app), weak=False)")
+    late = guides.replaced(SAMPLE, "nixie.hooks.celery(app)",
+                           "celery.signals.celeryd_init.connect(lambda **_: nixie.hooks.celery(app, ack_throws=True), weak=False)")
     worker = celery_worker("""
 for name, options in {"plain": {}, "expected": {"throws": (TimeoutError,)}, "early": {"acks_late": False}}.items():
     app.task(charge, name=name, **options).delay("bad")
@@ -180,7 +186,12 @@ celery.signals.worker_init.connect(lambda **_: django.db.connections.close_all()
 
 
 @pytest.fixture
-def chord(backend, celery_worker, tasks, tmp_path_factory):
+def hook_options():
+    return ""
+
+
+@pytest.fixture
+def chord(backend, hook_options, celery_worker, tasks, tmp_path_factory):
     """A worker with a chord of which two members are dead, and the third is running."""
     folder = tmp_path_factory.mktemp("b")
     with contextlib.ExitStack() as stack:
@@ -189,7 +200,8 @@ def chord(backend, celery_worker, tasks, tmp_path_factory):
             eventually((folder / "s").exists)
         url = {"redis": f"redis+socket://{folder}/s", "file": f"file://{folder}", "cache": "cache+memory://"}.get(backend)
         worker = celery_worker((f"app.conf.result_backend = {url!r}" if url else DJANGO) + CHORD, packages("libraries/python/tasks"),
-                               pool="threads" if backend == "cache" else "prefork")
+                               pool="threads" if backend == "cache" else "prefork",
+                               app=guides.replaced(SAMPLE, "hooks.celery(app)", f"hooks.celery(app, {hook_options})"))
         worker.wait_for(lambda: worker.notes() and len(tasks.letters()) == 2)
         yield worker
 
@@ -213,14 +225,14 @@ def test_a_redriven_member_ends_its_open_chord(chord, tasks, is_fixed):
     assert chord.notes() == ["start", "invoice:21" if is_fixed else "error"]
 
 
-@pytest.mark.parametrize("backend", ["redis"])
-def test_redriven_members_complete_a_failed_chord(chord, tasks):
+@pytest.mark.parametrize("backend, hook_options, callbacks", [("redis", "", []), ("redis", "reopen_chords=True", ["invoice:21"])])
+def test_redriven_members_complete_a_failed_chord_on_request(chord, tasks, callbacks):
     chord.signal("finish")
     chord.wait_for(lambda: tasks.counts()["succeeded"] == 1)
     chord.signal("fixed")
     replay_in_turn(chord, tasks)
-    chord.wait_for(lambda: len(chord.notes()) > 2)
-    assert chord.notes() == ["start", "error", "invoice:21"]
+    chord.wait_for(lambda: all(m["status"] == "succeeded" for m in tasks.all()))
+    assert chord.notes() == ["start", "error", *callbacks]
 
 
 def test_dramatiq(program, broker):

@@ -20,9 +20,19 @@ def run(program, server, queue):
     return run
 
 
-@pytest.mark.parametrize("start", ["worker.run()", "asyncio.run(main())"])
-def test_wrapped_coroutines_share_one_loop(run, start):
-    assert run(f"""
+def test_wrapped_coroutines_may_block_in_a_worker_without_a_loop(run):
+    assert run("""
+import threading
+both = threading.Barrier(2, action=lambda: worker.stop(), timeout=30)
+async def handle(message):
+    both.wait()
+worker = nixie.Worker(QUEUE, lambda message: handle(message), concurrency=2)
+worker.run()
+""", messages=2) == (0, "succeeded", "succeeded")
+
+
+def test_wrapped_coroutines_run_on_the_loop_of_the_application(run):
+    assert run("""
 async def handle(message):
     events.append(message)
     loops.add(asyncio.get_running_loop())
@@ -32,7 +42,7 @@ async def main():
     loops.add(asyncio.get_running_loop())
     await worker.run_async()
 loops, worker = set(), nixie.Worker(QUEUE, lambda message: handle(message), concurrency=2)
-{start}
+asyncio.run(main())
 assert len(loops) == 1
 """, messages=2) == (0, "succeeded", "succeeded")
 
