@@ -15,6 +15,7 @@ void depth_conclude(struct depth_history *history, struct span queue, int64_t de
         source_cohort_conclude(cohort, EVIDENCE_IDLE,
                                "the queue %.*s has not drained, and shows no consumer activity",
                                (int)queue.n, queue.p);
+    cohort->progress += depth < history->lowest;
     if (history->lowest == 0 || depth < history->lowest)
         history->lowest = depth;
     history->last = depth;

@@ -15,7 +15,7 @@ struct observation {
     struct observation *next;
     uint64_t id;
     struct inspection inspection;
-    bool is_inspected;
+    bool is_inspected, has_advanced;
     struct source_cohort cohort;
     struct buf sent_ids; /* spans into `texts` */
     char *texts;
@@ -39,6 +39,7 @@ static bool observe(struct source_session *s) {
     struct observation *v = ((struct source_observer *)s)->current;
     const struct connector *connector = s->definition->connector;
     const char *blind = v->cohort.destination->blind;
+    const int64_t progress = v->cohort.progress;
     bool ok = source_session_connect(s, connector->writer_open, connector->writer_close);
     if (ok && !v->is_inspected)
         ok = v->is_inspected = inspection_run(&v->inspection, connector, &s->context, s->handle);
@@ -51,6 +52,7 @@ static bool observe(struct source_session *s) {
                                s->context.error);
         (void)disconnect(s);
     }
+    v->has_advanced = !ok || v->cohort.progress != progress; /* an outage is no stalled consumer */
     return ok;
 }
 
@@ -112,7 +114,8 @@ static void report(const struct runner *r, const struct observation *v) {
     const int64_t wait_ms =
         destination_wait_ms(r->definition, v->cohort.destination,
                             v->cohort.evidence == EVIDENCE_PROVEN, v->cohort.retry_ms);
-    const struct cohort_report result = {v->cohort.evidence, span_str(reason), wait_ms};
+    const struct cohort_report result = {v->cohort.evidence, span_str(reason), wait_ms,
+                                         v->has_advanced};
     engine_cohort_report(r->service->engine, loop_now(r->service->loop), v->id, &result);
 }
 

@@ -190,8 +190,8 @@ def test_letters_that_another_job_has(queue, jobs):
     assert a["remaining"] == 15
     b = jobs.read(jobs.discard(queue=queue.name))
     assert b["state"] == "done" and b["discarded"] + b["skipped_by"].get("other_job", 0) == b["selected"]
-    while finish(queue):
-        jobs.read(a)
+    finish(queue)
+    finish(queue)
     assert jobs.is_done(a)
     assert queue.counts()["dead"] == 0
 

@@ -16,4 +16,4 @@ def test_a_redrive_stops_if_its_sample_is_discarded(server, client, queue, hold)
     job = jobs.read(job)
     assert counts(job, "state", "sent", "remaining") == ("stopped", 2, 3)
     assert "sample was discarded" in job["stop_reason"] and "awaiting_approval" not in job
-    assert jobs.read(jobs.change(job, state="running"))["sent"] == 4
+    assert jobs.read(jobs.change(job, state="running"))["sent"] == 5

@@ -48,8 +48,8 @@ def test_letters_that_a_redrive_has(queue, jobs):
     jobs.read(a)
     b = jobs.read(jobs.purge(queue))
     assert b["state"] == "done"
-    while finish(queue):
-        jobs.read(a)
+    finish(queue)
+    finish(queue)
     assert jobs.is_done(a)
     assert queue.counts()["dead"] == 0
 

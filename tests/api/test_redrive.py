@@ -159,9 +159,8 @@ def test_more_than_100_letters_go_by_sample(queue, jobs):
     assert (j["state"], j["sent"]) == ("sampling", 10) and counts(j, *OUTCOME) == (101, 9, 0, 1, 91)
     finish(queue, "fail", error="boom")
     j = jobs.read(j)
-    assert (j["state"], j["sent"]) == ("running", 28) and counts(j, *OUTCOME) == (101, 9, 1, 18, 73)
-    while finish(queue):
-        jobs.read(j)
+    assert (j["state"], j["sent"]) == ("running", 101) and counts(j, *OUTCOME) == (101, 9, 1, 91, 0)
+    finish(queue)
     assert counts(jobs.read(j), "state", *OUTCOME) == ("done", 101, 100, 1, 0, 0)
 
 
@@ -228,8 +227,8 @@ def test_a_sample_that_dies_stops_the_job(queue, jobs):
     # Resuming goes on, and counts its share anew.
     j = jobs.change(j, state="running", reason="it was the other cause")
     j = jobs.read(j)
-    assert (j["state"], j["remaining"]) == ("running", 77)
-    assert len({mid for _ in range(3) for mid in finish(queue)} & set(ids)) == 91
+    assert (j["state"], j["remaining"]) == ("running", 0)
+    assert sorted(finish(queue)) == ids[10:]
     assert counts(jobs.read(j), "state", *OUTCOME) == ("done", 101, 98, 3, 0, 0)
 
 
@@ -334,7 +333,7 @@ def test_pausing_a_sample(queue, jobs):
     finish(queue)
     assert counts(jobs.read(j), "state", "sent", "remaining") == ("paused", 10, 91)
     jobs.change(j, state="running")
-    assert counts(jobs.read(j), "state", "sent", "remaining") == ("running", 30, 71)
+    assert counts(jobs.read(j), "state", "sent", "remaining") == ("running", 101, 0)
 
 
 def test_cancel(queue, jobs):
@@ -347,11 +346,11 @@ def test_cancel(queue, jobs):
     assert j["selected"] == 101 and j["open"] == 10
     # What was sent is sent; the rest stays dead, for another job.
     assert queue.counts(now=at(7))["dead"] == 91
-    sample = finish(queue, now=at(7))
+    assert sorted(finish(queue, now=at(7))) == ids[:10]
     assert jobs.read(j, now=at(7))["state"] == "cancelled"
     again = jobs.redrive(queue=queue.name, sample=0, now=at(7))
     assert jobs.read(again, now=at(7))["open"] == 91
-    assert sorted(sample + finish(queue, now=at(7))) == ids
+    assert sorted(finish(queue, now=at(7))) == ids[10:]
     assert jobs.is_done(again, now=at(7))
     jobs.read(j, now=at(7))
 
@@ -417,8 +416,7 @@ def test_letters_discarded_while_the_job_runs(queue, jobs):
     queue.act(ids[5], "undiscard")
     finish(queue)
     j = jobs.read(j)
-    assert counts(j, "discarded", "open", "remaining") == (3, 4, 1)
-    finish(queue)
+    assert counts(j, "discarded", "open", "remaining") == (3, 5, 0)
     finish(queue)
     assert counts(jobs.read(j), "state", "succeeded", "discarded") == ("done", 7, 3)
     assert queue.read(ids[5])["status"] == "dead"
@@ -431,8 +429,8 @@ def test_letters_replayed_while_the_job_runs(queue, jobs):
     queue.replay(ids[4])
     j = jobs.read(j)
     assert j["skipped_by"] == {"replayed": 1} and j["remaining"] == 3
-    while finish(queue):
-        jobs.read(j)
+    finish(queue)
+    finish(queue)
     assert counts(jobs.read(j), "state", "succeeded", "skipped") == ("done", 4, 1)
     assert queue.read(ids[4])["redrive_count"] == 1
 
@@ -443,8 +441,8 @@ def test_letters_edited_while_the_job_runs(queue, jobs):
     jobs.read(j)
     queue.act(ids[4], "edit", expect=201, payload="better")
     assert jobs.read(j)["skipped_by"] == {"edited": 1}
-    while finish(queue):
-        jobs.read(j)
+    finish(queue)
+    finish(queue)
     assert counts(jobs.read(j), "state", "succeeded", "skipped") == ("done", 4, 1)
 
 
@@ -465,8 +463,8 @@ def test_a_discard_and_a_redrive_over_the_same_letters(queue, jobs):
     jobs.read(a)
     b = jobs.read(jobs.discard(queue=queue.name))
     assert b["state"] == "done"
-    while finish(queue):
-        jobs.read(a)
+    finish(queue)
+    finish(queue)
     a = jobs.read(a)
     assert a["state"] == "done" and a["succeeded"] + b["discarded"] == 20
     assert queue.counts()["dead"] == 0

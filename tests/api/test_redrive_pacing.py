@@ -1,4 +1,4 @@
-"""The sample, the window, stopped jobs, and probes for a deployment."""
+"""Adaptive redrives: the sample, the window, stopped jobs, and probes for a deployment."""
 import collections
 
 import pytest
@@ -7,8 +7,8 @@ from lib.client import Client, at
 
 
 class Scene:
-    def __init__(self, server):
-        self.client, self.seconds = Client(server), 0
+    def __init__(self, server, **defaults):
+        self.client, self.seconds, self.defaults = Client(server), 0, defaults
         self.queue = self.client.queue("orders")
         self.advance(0)
 
@@ -35,7 +35,7 @@ class Scene:
         return [m["id"] for m in self.drain(error=error, **claim)]
 
     def redrive(self, **options):
-        reply = self.client.post("/redrives", {"queue": "orders", "all": True, **options})
+        reply = self.client.post("/redrives", {"queue": "orders", "all": True, **self.defaults, **options})
         assert reply.status < 300, reply.json
         self.advance(0)
         return reply.json
@@ -56,7 +56,7 @@ class Scene:
 
 @pytest.fixture
 def scene(start):
-    return Scene(start())
+    return Scene(start(), adaptive=True)
 
 
 def test_the_window_doubles_and_a_relapse_stops_the_job(scene):

@@ -18,7 +18,7 @@ QUEUES = ("invoices", "emails", "webhooks", "search", "exports", "shipments", "i
 CLASSES = ("ConnectionRefused", "SchemaError", "NotFound", "DecodeError")
 DOINGS = ("store", "render", "send", "index", "convert")  # 20 causes a queue
 HIT, LATE, OBSOLETE = 412, 37, 3
-BAD = 66  # of the letters hit, the one whose order has no currency; it is in the sample
+BAD = 4  # of the letters hit, the one whose order has no currency; it is in the sample
 NEW_RATE, LOW_RATE = 100, 60
 PAGE_MS, DEEP = 200, 20_000
 TERMS = ("succeeded", "died_again", "open", "discarded", "skipped", "remaining")
@@ -97,8 +97,8 @@ class Scene:
             bury(self.http, queue, share + (more if queue == "orders" else 0), lambda i: {"item": i}, old_failure, "1.3.9")
         self.obsolete = bury(self.http, "orders", OBSOLETE, lambda i: {"order": 47000 + i, "coupon": "SPRING"},
                              lambda i: {"error_class": "CouponExpired", "error": f"coupon 'SPRING' ended {i + 2} days ago"}, "1.4.2")
-        self.hit = bury(self.http, "orders", HIT, lambda i: order(48004 - BAD + i, currency="" if i == BAD else "EUR"),
-                        lambda i: payment_timeout(48004 - BAD + i), "1.4.2")
+        self.hit = bury(self.http, "orders", HIT, lambda i: order(48000 + i, currency="" if i == BAD else "EUR"),
+                        lambda i: payment_timeout(48000 + i), "1.4.2")
 
     def arrive(self, count):
         """Orders from the west."""

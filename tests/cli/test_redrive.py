@@ -310,9 +310,9 @@ def test_a_hold_is_announced_and_reported(cli):
 
 
 def test_it_stops_by_itself_and_is_resumed(cli):
-    bury(cli, 120)
-    failures = iter([True] * 10)
-    with Worker(cli, fails=lambda m: next(failures, False)):
+    ids = bury(cli, 120)
+    broken = set(ids[:10])
+    with Worker(cli, fails=lambda m: m["id"] in broken):
         done = cli.run("redrive", cli.queue, "--all", "--stop-if", "5%", "--yes")
         assert done.returncode == 3
         job = check(json.loads(done.stdout))

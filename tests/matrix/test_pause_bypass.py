@@ -32,15 +32,14 @@ def test_only_the_sample_is_delivered(node, spare, consumer, place, order):
     plan = redrive(c, dry_run=True)
     assert (plan["destinations"], [w["code"] for w in plan["warnings"]]) == ([c.queue], ["paused"])
     job = redrive(c, sample=2, hold=True, bypass_pause=True)
-    second, last = ("dead2", "dead1") if order == "none" else ("dead1", "dead2")
-    assert c.drain() == ["dead0", second]
+    assert c.drain() == ["dead0", "dead1"]
     assert [(j["id"], j["awaiting_approval"]) for j in node.call("GET", "/redrives?state=stopped")["redrives"]] == [(job["id"], True)]
     assert redrive(c, dry_run=True)["other_jobs"] == [job["id"]]
     node.call("PATCH", f"/redrives/{job['id']}", {"state": "running"})
     node.advance(1)
     assert c.drain() == []
     node.call("POST", f"/queues/{c.queue}/resume")
-    assert sorted(c.drain()) == ["backlog", "backlog", last]
+    assert sorted(c.drain()) == ["backlog", "backlog", "dead2"]
 
 
 def test_a_sample_is_retried_after_a_restart_and_can_fail(node, spare):

@@ -240,6 +240,7 @@ static void step_redrive(struct world *w) {
     struct job_new job = {.kind = JOB_REDRIVE, .rate_milli = any_rate(w)};
     job.home = to == NO_QUEUE && dice(w, 4) == 0;
     job.sample = dice(w, 3) ? 0 : 2;
+    job.is_adaptive = w->engine->st.next_job % 2;
     job.stop_if_ppm = dice(w, 2) ? STOP_NEVER : 500000;
     job.force = dice(w, 4) != 0;
     job.clear_deaths = dice(w, 4) == 0;

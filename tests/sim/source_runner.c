@@ -419,7 +419,11 @@ void step_observe(struct world *w) {
     for (uint64_t id; (id = engine_cohort_next(w->engine, w->now, SOURCE_NAME));) {
         struct cohort_view view = engine_cohort_view(w->engine, id);
         struct cohort_report report = {read_broker(w, &w->sources->jobs[id >> 32], &view),
-                                       span_str("not taken"), OBSERVE_MS};
+                                       span_str("not taken"), OBSERVE_MS, false};
+        /* Later letters of a default job are closed if their consumer stalls, which P9 would report. */
+        report.has_advanced =
+            view.follows_sample &&
+            !job_by_number(&w->engine->st, (uint32_t)(id >> 32))->image.is_adaptive;
         if (report.evidence != EVIDENCE_PROVEN && !view.follows_sample && dice(w, 10) == 0)
             report.evidence = EVIDENCE_UNAVAILABLE;
         send_targets_release(&view.targets);

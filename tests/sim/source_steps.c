@@ -107,6 +107,7 @@ static void step_redrive(struct world *w) {
         job.rate_milli = dice(w, 4) == 0 ? 3000 : 0;
         job.stop_if_ppm = dice(w, 2) ? STOP_NEVER : 200000;
         job.force = dice(w, 2);
+        job.is_adaptive = st->next_job % 2;
     }
     start_job(w, job);
 }

@@ -8,6 +8,7 @@
 enum { PERIOD_S = 10 };
 
 static const char *failing_topic = "";
+static bool is_advancing;
 
 static uint32_t send_first(unsigned letters, struct job_new options) {
     begin();
@@ -19,8 +20,8 @@ static uint32_t send_first(unsigned letters, struct job_new options) {
 
 /* Gives this result to each reading, and sends the letters that the job releases. */
 static void observe(enum evidence evidence, int seconds) {
-    const struct cohort_report report = {evidence, span_str("the reason"),
-                                         PERIOD_S * INT64_C(1000)};
+    const struct cohort_report report = {evidence, span_str("the reason"), PERIOD_S * INT64_C(1000),
+                                         is_advancing};
     for (int i = 0; i < 2 * seconds; i++) {
         pass(500);
         for (uint64_t id; (id = engine_cohort_next(rig.engine, rig.now, NAME));)
@@ -33,7 +34,7 @@ static void observe(enum evidence evidence, int seconds) {
 }
 
 static void a_job_waits_for_its_consumer_and_continues_after_the_proof(void) {
-    const uint32_t number = send_first(5, (struct job_new){.sample = 2});
+    const uint32_t number = send_first(5, (struct job_new){.sample = 2, .is_adaptive = true});
     observe(EVIDENCE_BEHIND, 30 * PERIOD_S);
     CHECK(job(number).state == JOB_SAMPLING && contains(job(number).waiting_for, "the reason"));
     restart();
@@ -44,6 +45,23 @@ static void a_job_waits_for_its_consumer_and_continues_after_the_proof(void) {
     observe(EVIDENCE_PROVEN, 2 * PERIOD_S);
     CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 0);
     end();
+}
+
+static void by_default_the_wait_ends_once_the_consumer_has_stalled(void) {
+    for (uint32_t sample = 0; sample <= 2; sample += 2) {
+        const uint32_t number = send_first(5, (struct job_new){.sample = sample});
+        is_advancing = true;
+        observe(EVIDENCE_BEHIND, 30 * PERIOD_S);
+        is_advancing = false;
+        observe(EVIDENCE_BEHIND, 9 * PERIOD_S);
+        CHECK_EQ(job(number).counts.succeeded, 0);
+        observe(EVIDENCE_BEHIND, 2 * PERIOD_S);
+        const struct job_view v = job(number);
+        CHECK_EQ(v.counts.unverified, v.sent);
+        CHECK(sample ? v.state == JOB_STOPPED && contains(v.stop_reason, "the reason")
+                     : v.state == JOB_DONE);
+        end();
+    }
 }
 
 static void without_proof_the_window_at_most_doubles_per_period(void) {
@@ -121,7 +139,7 @@ static void a_failing_destination_does_not_fill_the_window(void) {
     CHECK_EQ(send_all(), 2);
     failing_topic = "legacy";
     observe(EVIDENCE_PROVEN, 10 * PERIOD_S);
-    CHECK(job(number).counts.succeeded == 21 && job(number).counts.remaining > 0);
+    CHECK(job(number).counts.succeeded == 22 && job(number).counts.remaining > 0);
     failing_topic = "";
     end();
 }
@@ -180,6 +198,7 @@ static void headers_reveal_delayed_retries(void) {
 
 int main(void) {
     RUN(a_job_waits_for_its_consumer_and_continues_after_the_proof);
+    RUN(by_default_the_wait_ends_once_the_consumer_has_stalled);
     RUN(without_proof_the_window_at_most_doubles_per_period);
     RUN(one_idle_reading_does_not_report_an_absent_consumer);
     RUN(an_absence_does_not_complete_a_period);

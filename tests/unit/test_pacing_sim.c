@@ -98,6 +98,7 @@ static struct result simulate(struct scenario scenario) {
     const struct job_new job = {.kind = JOB_REDRIVE,
                                 .queue = span_str("q"),
                                 .sample = scenario.sample,
+                                .is_adaptive = true,
                                 .stop_if_ppm = 200000};
     uint32_t number;
     CHECK(engine_job_start(w.rig.engine, w.rig.now, &job, &number) == OK);

@@ -64,6 +64,8 @@ static void put_settings(const struct job_view *j, struct json_writer *w) {
     view_flag(w, "hold", j->hold);
     if (j->bypass_pause)
         view_flag(w, "bypass_pause", true);
+    if (j->is_adaptive)
+        view_flag(w, "adaptive", true);
     if (j->without_evidence)
         view_flag(w, "without_evidence", true);
     if (j->is_return)
@@ -145,7 +147,7 @@ void view_warnings(const struct job_view *j, struct json_writer *w) {
     if (warnings->has_chord_member)
         put_warning(
             w, "chord",
-            "if the Celery chord of a task has already failed, its callback runs only with Nixie's hook "
+            "if the Celery chord of a task has already failed, its callback runs only with the hook's reopen_chords "
             "and the Redis result backend: otherwise start the callback yourself");
     if (warnings->may_have_copies)
         put_warning(

@@ -239,6 +239,7 @@ void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
                                         "return",
                                         "when_deployed",
                                         "quiet_seconds",
+                                        "adaptive",
                                         NULL};
     if (!check_object(v, false, errors))
         return;
@@ -275,6 +276,7 @@ void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
     job->force = field_bool(&f, "force", false);
     job->clear_deaths = field_bool(&f, "clear_deaths", false);
     job->without_evidence = field_bool(&f, "without_evidence", false);
+    job->is_adaptive = field_bool(&f, "adaptive", false);
     if (field_bool(&f, "return", false))
         make_return(job, &f);
     fields_known(&f, names);

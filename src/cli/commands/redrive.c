@@ -18,6 +18,7 @@ static struct {
     const char *to, *topic, *rate, *stop_if;
     int64_t sample, quiet_seconds;
     bool force, clear_deaths, home, hold, bypass_pause, without_evidence, when_deployed, all_queues;
+    bool adaptive;
     struct patch_args patch_args;
     struct buf patch; /* JSON; empty: none */
 } given = {.sample = OPTION_NOT_GIVEN, .quiet_seconds = OPTION_NOT_GIVEN};
@@ -32,6 +33,7 @@ static void write_redrive(struct json_writer *w) {
     body_put_flag(w, "force", given.force);
     body_put_flag(w, "clear_deaths", given.clear_deaths);
     body_put_flag(w, "home", given.home);
+    body_put_flag(w, "adaptive", given.adaptive);
     body_put_flag(w, "hold", given.hold);
     body_put_flag(w, "bypass_pause", given.bypass_pause);
     body_put_flag(w, "without_evidence", given.without_evidence);
@@ -74,6 +76,10 @@ static const struct option_spec options[] = {
      .number = &given.sample,
      .max = JOB_SAMPLE_MAX,
      .help = "send N first and wait for their outcomes (default 10 if more than 100 match)"},
+    {.name = "adaptive",
+     .flag = &given.adaptive,
+     .is_whole = true,
+     .help = "sample across causes and ages, start slowly, and wait for absent consumers"},
     {.name = "hold",
      .flag = &given.hold,
      .help = "pause after the sample; continue with nixie jobs ID --resume"},
@@ -141,9 +147,9 @@ static bool is_id_argument(const char *arg) {
 static bool has_job_options(void) {
     return given.to != NULL || given.rate != NULL || given.stop_if != NULL ||
            given.sample != OPTION_NOT_GIVEN || given.quiet_seconds != OPTION_NOT_GIVEN ||
-           given.home || given.hold || given.bypass_pause || given.without_evidence ||
-           given.when_deployed || patch_args_given(&given.patch_args) || bulk.name != NULL ||
-           bulk.progress != NULL || bulk.fence != OPTION_NOT_GIVEN ||
+           given.adaptive || given.home || given.hold || given.bypass_pause ||
+           given.without_evidence || given.when_deployed || patch_args_given(&given.patch_args) ||
+           bulk.name != NULL || bulk.progress != NULL || bulk.fence != OPTION_NOT_GIVEN ||
            bulk.ages_from_ms != OPTION_NOT_GIVEN;
 }
 

@@ -157,6 +157,7 @@ struct job_view view_of_job(const struct engine *e, int64_t now, const struct re
         .bypass_pause = r->bypass_pause,
         .without_evidence = r->without_evidence,
         .is_return = r->is_return,
+        .is_adaptive = r->is_adaptive,
         .when_deployed = r->when_deployed,
         .lacks_versions = r->lacks_versions,
         .failed_samples = r->failed_samples,
@@ -316,6 +317,7 @@ enum err job_image_of_new(const struct engine *e, int64_t now, const struct job_
         .bypass_pause = job->bypass_pause,
         .without_evidence = job->without_evidence,
         .is_return = job->is_return,
+        .is_adaptive = job->is_adaptive,
         .when_deployed = job->when_deployed,
         .awaits_deployment = job->when_deployed,
         .quiet_seconds = job->quiet_seconds,
@@ -392,6 +394,8 @@ static enum log_use start_use(const struct engine *e, const struct record_job *r
 
 /* The record format that a node must read to take over the job. */
 static unsigned format_of_job(const struct record_job *r) {
+    if (r->is_adaptive)
+        return 5;
     struct filter *f = r->filter.n > 0
                            ? filter_parse_kept(r->filter, job_filter_scope(r->kind), r->ages_from)
                            : NULL;
@@ -454,7 +458,17 @@ static void say_change(struct engine *e, const struct job_change *c) {
         buf_printf(&e->result, "%sno stop_if", e->result.n ? ", " : "");
 }
 
+/* The operator overrules the sample that a new version has failed. If nothing has succeeded yet, that version gets only another sample. */
+static void accept_failed_version(struct record_job *r) {
+    r->version_count--;
+    r->failed_samples--;
+    r->sample_passed = r->counts.succeeded > 0;
+    r->state = r->sample_passed ? JOB_RUNNING : JOB_SAMPLING;
+}
+
 static void change_state(struct record_job *r, int64_t now, enum job_state state) {
+    const bool has_failed_version =
+        r->state == JOB_SAMPLING && r->stop_reason.n > 0 && r->failed_samples > 0;
     if (r->state == JOB_SAMPLING && state != JOB_CANCELLED) /* see view_failed_sample */
         r->stop_reason = (struct span){0};
     if (state == JOB_PAUSED && r->state != JOB_STOPPED) {
@@ -462,6 +476,8 @@ static void change_state(struct record_job *r, int64_t now, enum job_state state
     } else if (state == JOB_CANCELLED) {
         r->state = JOB_CANCELLED;
         r->ended_at = now;
+    } else if (state == JOB_RUNNING && has_failed_version) {
+        accept_failed_version(r);
     } else if (state == JOB_RUNNING && (r->state == JOB_PAUSED || r->state == JOB_STOPPED)) {
         if (r->state == JOB_STOPPED) {
             /* Whoever resumes has seen the sample. */

@@ -1,6 +1,6 @@
-/* Builds the order in which a job sends its remaining letters, in bounded steps: the sample, and then the rest from the oldest to
- * the newest. A paced job postpones the letters that are the most likely to stop it: those that were redriven before, and the
- * neighbors of its sample's failures. Neither exception changes the order within a key.
+/* Builds the order in which a job sends its remaining letters, in bounded steps: from the oldest to the newest. An adaptive job
+ * begins with a representative sample, and postpones the letters that are the most likely to stop it: those that were redriven before,
+ * and the neighbors of its sample's failures. Neither exception changes the order within a key.
  * The sample's letters occur twice, and are passed over the second time. */
 #include "engine/jobs/job_audit.h"
 #include "engine/jobs/jobs.h"
@@ -120,7 +120,7 @@ void job_review_order(struct engine *e, struct job *j) {
 static void add_letter(struct loading *loading, const struct slot *s, bool is_likely_to_fail) {
     struct job *j = loading->job;
     const struct sample_letter p = position_of(loading, s);
-    if (is_likely_to_fail && p.key == 0 && job_is_paced(&j->image))
+    if (is_likely_to_fail && p.key == 0 && job_is_adaptive(&j->image) && job_is_paced(&j->image))
         send_order_postpone(&j->order, p.id);
     else
         send_order_add(&j->order, p.id, p.rank);
@@ -156,7 +156,8 @@ static bool visit_letter(void *ctx, const struct slot *s, const struct letter *l
 
 /* A probe is the first letter of the sample. */
 static size_t pick_count(const struct record_job *r) {
-    const bool samples = !r->sample_passed && !r->selecting && r->sample < r->counts.remaining;
+    const bool samples =
+        job_is_adaptive(r) && !r->sample_passed && !r->selecting && r->sample < r->counts.remaining;
     return samples ? MIN(r->is_probing ? r->sample : job_sample_unsent(r), SAMPLER_PICKS_MAX) : 0;
 }
 

@@ -12,8 +12,23 @@ enum {
     BROKER_TOLERATED_MS = 60000, /* commit intervals and statistics delay a broker's proofs */
 };
 
+/* Probes must take different letters, and may have to wait for days. */
+bool job_is_adaptive(const struct record_job *r) {
+    return r->is_adaptive || r->lacks_versions;
+}
+
 bool job_is_paced(const struct record_job *r) {
-    return r->sample > 0 && !r->without_evidence;
+    return r->sample > 0 && !r->without_evidence &&
+           (r->stop_if_ppm != STOP_NEVER || job_is_adaptive(r));
+}
+
+static bool starts_slowly(const struct record_job *r) {
+    return job_is_adaptive(r) || r->is_outbound;
+}
+
+static uint64_t window_min(const struct record_job *r) {
+    /* A job of this size would not even have a sample. */
+    return starts_slowly(r) ? r->sample : MAX(r->sample, LIMIT_SAMPLE_FROM);
 }
 
 uint64_t job_sample_unsent(const struct record_job *r) {
@@ -26,7 +41,7 @@ uint64_t job_sample_unsent(const struct record_job *r) {
 void pacing_start(struct job *j, int64_t now) {
     if (!job_is_paced(&j->image) || j->window.size > 0)
         return;
-    job_window_start(&j->window, j->image.sample, now);
+    job_window_start(&j->window, window_min(&j->image), now);
     j->window.flight = j->image.counts.open;
 }
 
@@ -96,11 +111,26 @@ static const struct queue *destination_of(const struct engine *e, const struct j
     return queue_by_number(&e->st, j->window.destination ? j->window.destination : planned);
 }
 
-uint64_t pacing_room(const struct engine *e, const struct job *j) {
+static bool is_unattended(const struct job_window *w, const struct queue *q, int64_t now) {
+    /* After a restart, the workers need time to reconnect. */
+    const bool is_overdue = now - w->round.started_at > LIMIT_WORKER_SEEN_MS;
+    return q && q->resent > 0 && (q->paused_at || (is_overdue && !queue_has_worker(q, now)));
+}
+
+/* A script may start its consumers, or resume the queue, only after the job has sent everything. */
+static bool has_unattended_destination(const struct engine *e, int64_t now, const struct job *j) {
+    bool found = is_unattended(&j->window, destination_of(e, j), now);
+    struct span rest = buf_span(&j->related), name;
+    while (!found && j->image.home && audit_related_next(&rest, &name))
+        found = is_unattended(&j->window, queue_by_name(&e->st, name), now);
+    return found;
+}
+
+uint64_t pacing_room(const struct engine *e, int64_t now, const struct job *j) {
     const struct record_job *r = &j->image;
     if (r->state == JOB_SAMPLING)
         return job_sample_unsent(r);
-    if (!job_is_paced(r))
+    if (!job_is_paced(r) || (!starts_slowly(r) && has_unattended_destination(e, now, j)))
         return UINT64_MAX;
     /* Parked letters get no outcome, and must not block those of other keys. */
     const struct queue *q = destination_of(e, j);
@@ -113,7 +143,7 @@ uint64_t pacing_room(const struct engine *e, const struct job *j) {
 
 bool pacing_needs_polling(const struct engine *e, const struct job *j) {
     const struct queue *q = destination_of(e, j);
-    return (q && q->parked > 0) || lanes_count(e, j->number) > 0;
+    return !starts_slowly(&j->image) || (q && q->parked > 0) || lanes_count(e, j->number) > 0;
 }
 
 /* -- the share of failures --------------------------------------------------------------------- */
@@ -149,7 +179,8 @@ static int64_t time_at_rate_ms(uint64_t count, uint64_t rate_milli) {
 int64_t job_plan_duration_ms(const struct job_view *plan) {
     const uint64_t count = plan->counts.remaining, sample = MIN(plan->sample, count);
     const int64_t last_round_ms = count > sample ? plan->round_ms : 0;
-    if (sample == 0 || plan->without_evidence)
+    const bool is_adaptive = plan->is_adaptive || plan->lacks_versions;
+    if (sample == 0 || plan->without_evidence || (plan->stop_if_ppm == STOP_NEVER && !is_adaptive))
         return (sample ? plan->round_ms : 0) + time_at_rate_ms(count, plan->rate_milli) +
                last_round_ms;
     /* The window doubles until the rate becomes the limit. */
@@ -217,7 +248,7 @@ void pacing_view(struct engine *e, int64_t now, const struct job *j, struct job_
         return;
     const bool is_running = v->state == JOB_RUNNING;
     if (job_is_paced(r) && r->sample_passed)
-        v->window = MAX(j->window.size, r->sample);
+        v->window = MAX(j->window.size, window_min(r));
     const int64_t ms =
         job_window_estimate_ms(&j->window, now, r->counts.remaining + r->counts.open);
     if (is_running && ms >= 0)

@@ -1,9 +1,13 @@
 /* Paces a redrive by its outcomes: feeds its window (state/job_window.h), and computes its share of failures and its duration.
- * The same for local queues and for brokers. Internal to src/engine/. */
+ * Internal to src/engine/.
+ *
+ * By default, the window only gives `stop_if` the time to act: it changes no order, and never waits for a consumer indefinitely.
+ * An adaptive job has neither restriction (docs/design/redrive.md#pacing). */
 #pragma once
 
 #include "engine/engine_int.h"
 
+bool job_is_adaptive(const struct record_job *r);
 bool job_is_paced(const struct record_job *r);
 /* The letters of the current sample or probe that are still to be sent. */
 uint64_t job_sample_unsent(const struct record_job *r);
@@ -13,7 +17,7 @@ void pacing_start(struct job *j, int64_t now);
 /* Call before a change of a letter that is open in a job is applied. */
 void pacing_note_change(struct engine *e, const struct record_state *r);
 /* The number of letters that the sample or the window admits now. */
-uint64_t pacing_room(const struct engine *e, const struct job *j);
+uint64_t pacing_room(const struct engine *e, int64_t now, const struct job *j);
 /* True if a full window can get room without an outcome, which would wake the job. */
 bool pacing_needs_polling(const struct engine *e, const struct job *j);
 

@@ -424,7 +424,7 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
     }
     uint64_t remained = r->counts.remaining;
     j->full = 0;
-    const uint64_t room = pacing_room(e, j);
+    const uint64_t room = pacing_room(e, now, j);
     if (room == 0) {
         if (pacing_needs_polling(e, j))
             plan_next(e, j, now + FULL_PAUSE_MS);

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "engine/jobs/pacing.h"
 #include "engine/sources/sources_int.h"
 
 #include <assert.h>
@@ -17,7 +18,9 @@ enum {
     POLL_MAX_MS = 10000,
     POLLS_PER_AGE = 60,    /* between those limits, the interval grows with the cohort's age */
     IDLE_AFTER_MS = 30000, /* single readings can miss an active consumer */
-    EXAMINED_MAX = 100,    /* letters of a cohort that are read for its description */
+    STALL_PERIODS = 10,    /* observation periods without progress, which allow for a restart */
+    STALL_EXTRA_MAX_MS = 300000, /* the limit on that time beyond the first period */
+    EXAMINED_MAX = 100,          /* letters of a cohort that are read for its description */
 };
 
 static bool is_observed(const struct job *j) {
@@ -101,6 +104,7 @@ static struct cohort *join(struct engine *e, struct job *j, const struct slot *s
                              .members.max = SIZE_MAX,
                              .sent_ids.max = SIZE_MAX,
                              .created_at = clock_ms,
+                             .progress_at = clock_ms,
                              .closes_at = TIME_NEVER};
         j->sending.cohorts = c;
     }
@@ -204,6 +208,19 @@ static void count_activity(struct cohort *c, int64_t clock_ms, int64_t period_ms
         c->closes_at = clock_ms;
 }
 
+/* C3. */
+static bool has_stalled(const struct job *j, const struct cohort *c, int64_t clock_ms,
+                        int64_t period_ms) {
+    return !job_is_adaptive(&j->image) &&
+           clock_ms - c->progress_at >
+               MIN(STALL_PERIODS * period_ms, period_ms + STALL_EXTRA_MAX_MS);
+}
+
+static void close_without_evidence(struct job *j, struct cohort *c, int64_t at) {
+    c->closes_at = at;
+    text_replace(&j->sending.sample_obstacle, span_str(c->reason));
+}
+
 void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
                           const struct cohort_report *report) {
     struct job *j = job_of_cohort(e, id);
@@ -215,14 +232,19 @@ void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
         return;
     c->evidence = report->evidence;
     text_replace(&c->reason, report->reason);
+    if (report->has_advanced || c->evidence == EVIDENCE_ACTIVE || c->evidence == EVIDENCE_PROVEN)
+        c->progress_at = clock_ms;
+    if (has_stalled(j, c, clock_ms, report->wait_ms)) {
+        close_without_evidence(j, c, clock_ms);
+        return;
+    }
     switch (report->evidence) {
     case EVIDENCE_PENDING:
         if (!needs_evidence(j))
             count_activity(c, clock_ms, report->wait_ms);
         return;
     case EVIDENCE_UNAVAILABLE:
-        c->closes_at = clock_ms + report->wait_ms;
-        text_replace(&j->sending.sample_obstacle, report->reason);
+        close_without_evidence(j, c, clock_ms + report->wait_ms);
         return;
     case EVIDENCE_BEHIND:
         c->active_at = c->active_ms = 0;

@@ -3,7 +3,8 @@
  *
  * C1 After a proof, a cohort closes when the retries that can still happen are over.
  * C2 Without proof, it closes as unverified after one observation period with an active consumer.
- * C3 It does not close while its consumer is behind, or while the source cannot collect returns.
+ * C3 It does not close while the source cannot collect returns, or while its consumer is behind. Unless the job is adaptive, a consumer
+ *    that makes no progress for too long ends that wait: the cohort is unverified, and a sample fails.
  * C4 A job without a sample needs no evidence. Its letters keep their timers until the broker reports on their consumer.
  * C5 Cohorts are not durable. After a restart, the sent letters of each destination form a new one.
  *
@@ -32,6 +33,7 @@ struct cohort_report {
     enum evidence evidence;
     struct span reason; /* unless proven; UTF-8 */
     int64_t wait_ms;    /* proven: the time for retries; otherwise the observation period */
+    bool has_advanced;  /* the consumer, since the previous reading */
 };
 void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
                           const struct cohort_report *report);

@@ -220,6 +220,7 @@ static void visit_group(void *arg, const struct kafka_group_offsets *offsets) {
         snprintf(cohort->reason, sizeof cohort->reason,
                  "the group %.150s has not committed offset %" PRId64 " of %s, partition %" PRId32,
                  offsets->group, goals[i].end, o->topic, at.partition);
+        cohort->progress = at.offset;
         o->is_behind = true;
     }
 }

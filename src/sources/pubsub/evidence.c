@@ -11,6 +11,7 @@
 #include "wire/pubsub/json.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #define NO_MONITORING                                                                              \
@@ -131,6 +132,12 @@ static bool begin(struct pubsub_client *c, struct source_cohort *cohort) {
 
 static void report_waiting(const struct observation *o, const struct resource_name *subscription,
                            struct source_cohort *cohort) {
+    const int64_t now = clock_now_ms();
+    const int64_t progress = now < o->sent_at + DELAY_MS && o->point.at <= o->sent_at + MARGIN_MS
+                                 ? now
+                                 : o->point.settled_before;
+    if (llabs(progress - cohort->progress) > 1000) /* ages are whole seconds */
+        cohort->progress = progress;
     if (o->point.at > o->sent_at + MARGIN_MS)
         source_cohort_conclude(
             cohort, EVIDENCE_BEHIND,

@@ -242,6 +242,7 @@ static bool read_partitions(struct observation *o) {
     struct source_cohort *cohort = o->cohort;
     struct partition *all = (void *)cohort->state.p;
     bool is_passed = true;
+    cohort->progress = 0;
     for (struct partition *p = all; p < all + cohort->state.n / sizeof *all; p++) {
         if (p->is_passed)
             continue;
@@ -252,6 +253,7 @@ static bool read_partitions(struct observation *o) {
         if (!(o->writer->admin.url ? ask_admin_api(o, p, &reading) : ask_as_consumer(o, &reading)))
             return false;
         update(p, &reading);
+        cohort->progress += reading.cursor.entry;
         /* A TTL, a cleared backlog and a recreated subscription move the cursor too. */
         if (p->is_passed && (reading.lacks_consumer || reading.expired > p->expired)) {
             conclude(o, EVIDENCE_UNAVAILABLE, "the subscription %s of %s is past the %s, but %s",

@@ -49,6 +49,8 @@ void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit
         rabbit_has_management(c->context->config) && read_figures(c, queue, &f);
     if (has_figures && now >= s->current_at)
         update_goal(s, &f);
+    if (has_figures)
+        cohort->progress = MIN(now, s->current_at) + f.first_deliveries - f.unacknowledged;
     if (has_figures && now < s->current_at)
         source_cohort_conclude(cohort, EVIDENCE_IDLE,
                                "the statistics of the queue %.*s do not include the letters yet",

@@ -202,6 +202,19 @@ static bool check_pending(struct bus_writer *w, struct source_cohort *cohort) {
     return true;
 }
 
+/* Follows the first active message. Deferred and scheduled ones do not block the consumer. */
+static bool measure_progress(struct bus_writer *w, struct source_cohort *cohort) {
+    struct bus_page page;
+    if (!peek(w, cohort, 0, BUS_PAGE_MAX / 4, &page))
+        return false;
+    int64_t head = watch_of(cohort)->search_from;
+    for (struct bus_peeked m; bus_page_next(&page, &m);)
+        if (amqp1_map_get(&m.message.annotations, "x-opt-message-state").number == 0)
+            head = MIN(head, m.sequence);
+    cohort->progress = MAX(head, 0) - (int64_t)pending_count(cohort);
+    return true;
+}
+
 static bool observe_by_peeking(struct bus_writer *w, struct source_cohort *cohort) {
     if (!search(w, cohort) || !find_search_end(w, cohort) || !check_pending(w, cohort))
         return false;
@@ -212,7 +225,7 @@ static bool observe_by_peeking(struct bus_writer *w, struct source_cohort *cohor
         conclude(cohort, EVIDENCE_BEHIND, "still holds messages of the job",
                  watch->has_failed_delivery ? ", whose delivery has failed"
                                             : ", and may have no consumer");
-        return true;
+        return measure_progress(w, cohort);
     }
     if (watch->may_drop_duplicates && !has_found_all(cohort))
         conclude(cohort, EVIDENCE_UNAVAILABLE,

@@ -167,8 +167,7 @@ def test_second_deaths_stop_the_sample_and_count_towards_the_limit(source):
     source.queue.act(ids[0], "succeed", expect=409)
     source.fail_again(records)
     assert source.wait_for_job(job, "stopped")["died_again"] == 2
-    assert [(m["id"], m["error_class"]) for m in source.letters(6)] == list(zip(ids, [
-        "StillBroken" if b"%d" % n in [r.value() for r in records] else "Timeout" for n in range(6)], strict=True))
+    assert [(m["id"], m["error_class"]) for m in source.letters(6)] == list(zip(ids, ["StillBroken"] * 2 + ["Timeout"] * 4, strict=True))
     source.queue.replay(ids[0], expect=409)
     assert source.kafka.end_offset(source.name) == 2
 
@@ -195,7 +194,6 @@ def test_a_paused_queue_sends_only_a_sample_that_bypasses_the_pause(source):
     source.fail([b"a", b"b"])
     source.put()
     source.letters(2)
-    source.kafka.commit(source.name, source.name, 1)
     source.queue.pause()
     job = source.redrive(sample=1, bypass_pause=True)
     eventually(lambda: source.client.get(f"/redrives/{job['id']}").json["not_returned"] == 1)
