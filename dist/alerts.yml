@@ -89,7 +89,7 @@ groups:
           summary: '{{ $labels.queue }}: messages are dead-lettered faster than they are redriven'
           runbook_url: 'docs/runbook.md#nixiedeathsoutrunredrives'
       - alert: NixieDiskNearlyFull
-        expr: 'nixie_log_retained_bytes > 0.8 * nixie_log_capacity_bytes'
+        expr: '(nixie_log_retained_bytes or nixie_log_bytes) > 0.8 * nixie_log_capacity_bytes'
         for: 5m
         labels:
           severity: critical

@@ -79,7 +79,8 @@ uint64_t incident_open(struct watch *w, size_t i, struct span document, struct i
     /* New causes get their own incident, because an acknowledged one notifies nobody. */
     if (incident == NULL || (alert_is_about_causes(kind) && incident->since != since &&
                              count < INCIDENTS_PER_ALERT_MAX)) {
-        const uint64_t error_hash = hash_error(w, kind, document);
+        const uint64_t error_hash =
+            w->alerts->items[i].shares_incidents ? hash_error(w, kind, document) : 0;
         const uint64_t id = choose_id(w, i, error_hash, all, now);
         incident =
             alert_state_add(&w->state, (struct incident){.id = id,

@@ -5,7 +5,7 @@
 #include "alerts/post.h"
 #include "alerts/watch.h"
 
-/* Queues with the same error share an incident: each stores it under the same id, and the last one resolves it. */
+/* With `share_incidents`, queues with the same error store an incident under the same id, and the last one resolves it. */
 struct incident_context {
     struct watch *const *watches; /* of all queues */
     size_t count;

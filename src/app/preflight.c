@@ -175,8 +175,10 @@ void preflight_warn(const struct config *c) {
     for (size_t i = 0; i < c->settings->given_count; i++) {
         const struct given *g = &c->settings->given[i];
         if (g->is_ambiguous)
-            log_warn("%s:%u: %s " SETTINGS_AMBIGUOUS_COMMENT, c->settings->file, g->line,
-                     g->row->setting->name);
+            log_warn(
+                "%s:%u: %s has a comment that could be a part of its value%s: put the value in quotes",
+                c->settings->file, g->line, g->row->setting->name,
+                g->row->setting->traits & SETTING_GRANT ? ", and grants nothing" : "");
     }
     if (!c->outbound)
         log_warn("outbound is off: no alerts or webhooks are sent, and sources do not run");

@@ -47,6 +47,10 @@ static size_t terminal_columns(void) {
     return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col : 80;
 }
 
+static const char *title_of(const struct column *c) {
+    return c->piped_title != NULL && !isatty(STDOUT_FILENO) ? c->piped_title : c->title;
+}
+
 void out_begin(struct out *o, const struct cli *cli, bool is_list, const struct column *columns,
                size_t column_count) {
     assert(column_count <= OUT_COLUMNS_MAX);
@@ -57,7 +61,7 @@ void out_begin(struct out *o, const struct cli *cli, bool is_list, const struct 
                       .terminal_columns = terminal_columns()};
     buf_init(&o->cells, TEXT_BYTES_MAX);
     for (size_t i = 0; i < column_count; i++)
-        o->widths[i] = text_columns(span_str(columns[i].title));
+        o->widths[i] = text_columns(span_str(title_of(&columns[i])));
 }
 
 static void write_json_text(struct span json, bool is_indented, unsigned margin) {
@@ -368,7 +372,7 @@ void out_flush(struct out *o) {
         size_t widths[OUT_COLUMNS_MAX];
         lay_out(o, widths);
         for (size_t i = 0; !o->has_header && i < columns; i++)
-            write_cell(o, widths, i, o->columns[i].title);
+            write_cell(o, widths, i, title_of(&o->columns[i]));
         o->has_header = true;
         const char *p = (const char *)o->cells.p;
         for (size_t i = 0; i < o->cell_count; i++, p += strlen(p) + 1)

@@ -177,6 +177,8 @@ static enum err check_config(const struct engine *e, const struct queue *q, stru
         return ERR_OLD_NODE;
     if (texts && !log_allows_format(e->log, 4) && alerts_need_format_4(texts->alerts))
         return ERR_OLD_NODE;
+    if (texts && !log_allows_format(e->log, 5) && alerts_need_format_5(texts->alerts))
+        return ERR_OLD_NODE;
     if (!q && e->st.live_queues >= LIMIT_QUEUES)
         return ERR_TOO_MANY_QUEUES;
     if (!q)

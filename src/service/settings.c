@@ -233,8 +233,6 @@ static bool take_line(struct settings *s, const struct settings_line *l, struct 
     if (!l->has_value && row->setting->value != NULL)
         return trouble_say(t, "%s:%u: %s has no value: write %s = %s", s->file, l->line, l->name,
                            l->name, row->setting->value);
-    if (l->is_ambiguous && row->setting->traits & SETTING_GRANT)
-        return trouble_say(t, "%s:%u: %s " SETTINGS_AMBIGUOUS_COMMENT, s->file, l->line, l->name);
     unsigned before = line_before(s, row);
     if (before > 0)
         return trouble_say(t, "%s:%u: %s is already set on line %u", s->file, l->line, l->name,
@@ -242,9 +240,10 @@ static bool take_line(struct settings *s, const struct settings_line *l, struct 
     struct given g = {
         .row = row, .source = SOURCE_FILE, .line = l->line, .is_ambiguous = l->is_ambiguous};
     if (l->has_value) {
-        g.text = mem_alloc(l->value.n + 1);
-        memcpy(g.text, l->value.p, l->value.n);
-        g.text[l->value.n] = '\0';
+        const size_t n = l->is_ambiguous && row->setting->traits & SETTING_GRANT ? 0 : l->value.n;
+        g.text = mem_alloc(n + 1);
+        memcpy(g.text, l->value.p, n);
+        g.text[n] = '\0';
     }
     give(s, &g);
     return true;

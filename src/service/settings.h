@@ -9,8 +9,6 @@
 #include <sys/stat.h>
 
 #define SETTINGS_MAX 96
-#define SETTINGS_AMBIGUOUS_COMMENT                                                                 \
-    "has a comment that could be a part of its value: put the value in quotes"
 
 /* In the order in which one goes before the other. */
 enum setting_source { SOURCE_FILE, SOURCE_ENVIRONMENT, SOURCE_OPTION, SOURCES };

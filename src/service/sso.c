@@ -174,6 +174,7 @@ bool sso_set(struct sso *s, enum sso_setting id, const char *text, struct troubl
         return read_secret(s, text, t);
     case SSO_SET_GRANT:
     case SSO_SET_USER_GRANT:
+        s->has_grant_setting = true;
         return add_grants(s, span_str(text), id == SSO_SET_USER_GRANT, t);
     case SSO_SET_USER_HEADER:
         return set_header(&s->user_header, text, t);
@@ -190,10 +191,10 @@ bool sso_set(struct sso *s, enum sso_setting id, const char *text, struct troubl
 }
 
 bool sso_check(struct sso *s, const char *token, struct trouble *t) {
-    const char *missing = s->proxy_count == 0   ? "--sso-proxy"
-                          : s->secret.n == 0    ? "--sso-secret-file"
-                          : s->grant_count == 0 ? "--sso-grant or --sso-user-grant"
-                                                : NULL;
+    const char *missing = s->proxy_count == 0     ? "--sso-proxy"
+                          : s->secret.n == 0      ? "--sso-secret-file"
+                          : !s->has_grant_setting ? "--sso-grant or --sso-user-grant"
+                                                  : NULL;
     if (missing != NULL)
         return trouble_say(t, "single sign-on also requires %s", missing);
     if (token == NULL)

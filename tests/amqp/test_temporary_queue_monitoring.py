@@ -24,3 +24,11 @@ def test_a_deleted_queue_keeps_its_letter_and_only_the_series_about_it(broker, c
     series = [line for line in api.get("/metrics").body.decode().splitlines() if name in line]
     assert f'nixie_dead_letters{{queue="{name}"}} 1' in series and len(series) == 9
     assert len(api.queue(name).letters()) == 1 and api.audit(queue=name) == []
+
+
+def test_a_deleted_durable_queue_keeps_all_its_series(broker, channel, queue):
+    name = channel.queue_declare(f"{queue}-durable", durable=True).method.queue
+    channel.basic_publish("", name, "a")
+    channel.basic_reject(next(channel.consume(name))[0].delivery_tag, requeue=False)
+    channel.queue_delete(name)
+    assert f'nixie_queue_messages{{queue="{name}",state="pending"}} 0' in Client(broker).get("/metrics").body.decode()

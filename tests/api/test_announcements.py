@@ -107,9 +107,17 @@ def test_a_combined_message_is_retried_as_one(serve, endpoint):
     delivered(client)
 
 
+def test_each_queue_has_its_own_incident_by_default(serve, endpoint):
+    client = serve(*default(alert(endpoint, "pagerduty", "dead_letter")))
+    for name in "ab":
+        fail(client.queue(name))
+    advance(client, 20)
+    assert take(endpoint)["dedup_key"] != take(endpoint)["dedup_key"]
+
+
 @pytest.mark.parametrize("kind", ["new_group", "dead_letter"])
 def test_an_outage_is_one_incident_until_the_last_queue_recovers(serve, endpoint, kind):
-    client = serve(*default(alert(endpoint, "pagerduty", kind)))
+    client = serve(*default(alert(endpoint, "pagerduty", kind, share_incidents=True)))
     queues = [client.queue(f"q{i}") for i in range(10)]
     letters = []
     for i, queue in enumerate(queues):

@@ -31,9 +31,14 @@ def test_users_have_grants_without_groups(start, tmp_path):
 
 @pytest.mark.parametrize("line", ["sso-grant = admin * Team #1", "sso-grant = admin * Team # 1", "sso-grant = admin * Team #blue # ours",
                                   "sso-grant = admin * Team\u00a0#1", "sso-grant = admin * a ;read * b", "sso-user-grant = admin * * #2"])
-def test_a_grant_with_an_ambiguous_comment_is_refused(tmp_path, line):
+def test_a_grant_with_an_ambiguous_comment_is_reported(tmp_path, line):
     done = check(tmp_path, line)
-    assert done.returncode == 2 and "nixie.conf:1: sso-" in done.stderr and "in quotes" in done.stderr
+    assert done.returncode == 0 and "nixie.conf:1: sso-" in done.stderr and "grants nothing" in done.stderr and "admin *" not in done.stdout
+
+
+def test_the_server_starts_without_an_ambiguous_grant(start, tmp_path):
+    server = start("--config", settings(tmp_path, "admin * Team #1"))
+    assert Person(server, "Team").get("/queues").status == 403
 
 
 @pytest.mark.parametrize("value", ["admin * C# # 2 people", "admin * C#  #ours", "admin * C#\t#ours", "'admin * C#' #1", "admin * C# #"])

@@ -21,7 +21,7 @@ def test_it_holds(cli):
     assert json.loads(done.stdout) == {"queue": cli.queue, **dict.fromkeys(TERMS_IN + TERMS_OUT, 0), "accepted": 4, "pending": 1,
                                        "processing": 1, "dead": 1, "succeeded_total": 1, "holds": True}
     head, row = cli.table("balance", cli.queue)
-    assert head.split()[-2:] == ["BALANCED", "QUEUE"] and row.split() == [*"401101100", "true", cli.queue]
+    assert head.split()[-2:] == ["HOLDS", "QUEUE"] and row.split() == [*"401101100", "true", cli.queue]
 
 
 def test_all_queues(cli):

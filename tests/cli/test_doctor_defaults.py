@@ -44,3 +44,9 @@ def test_default_alerts_resolve_the_findings_of_a_webhook(start, tmp_path):
         cli = Cli(f"http://{server.host}:{server.port}", tmp_path)
         cli.policy(push={"url": "http://127.0.0.1:1/hook"})
         assert {json.loads(line)["code"] for line in cli.run("doctor", cli.queue).stdout.splitlines()} == expected
+
+
+def test_advisory_findings_do_not_fail_a_strict_check(cli):
+    cli.policy(owner="ann", breaker={})
+    cli.ok("enqueue", cli.queue, "x", "--key", "a")
+    assert [(f["code"], f["advisory"]) for f in cli.ok("doctor", cli.queue, "--strict")] == [("D135", True)]

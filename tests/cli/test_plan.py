@@ -60,7 +60,7 @@ def test_the_table():
                "60s", "--transient", "1%", "-o", "table", env=NOWHERE)
     assert done.returncode == 0 and done.stderr == ""
     head, *rows = done.stdout.splitlines()
-    assert head.split() == ["ESTIMATE", "DESCRIPTION"]
+    assert head.split() == ["FIGURE", "OF"]
     assert [row.split()[0] for row in rows] == ["4m00s", "720,000", "8,000", "1,728", "57.6", "0.2", "0.0173"]
     assert len({row.index(row.split()[1]) for row in rows}) == 1
 

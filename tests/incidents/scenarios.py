@@ -154,7 +154,7 @@ def two_bugs(drill):
         drill.expect("names-exception", keys, f"no cause has the 30 letters of {exception}")
         cause = drill.cli("group", keys[0]).rows[0]
         drill.expect("names-function", function in (cause.get("culprit") or ""), f"the culprit is {cause.get('culprit')}")
-        fields = [row["field"] for row in (cause.get("comparison") or {}).get("differences", [])]
+        fields = [row["field"] for rows in ("differences", "hints") for row in (cause.get("comparison") or {}).get(rows, [])]
         drill.expect("names-field", fields and fields[0].endswith(field), f"the trigger is {field}, and the cause names {fields}")
 
     drill.configure(alerts=[{"kind": "new_group", "url": drill.webhook.url}])

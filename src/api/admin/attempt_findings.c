@@ -30,6 +30,7 @@ void attempt_findings(struct engine *e, int64_t now, struct span queue, doctor_f
     /* Without extensions, the lease or the acknowledgement timeout will end the attempt. */
     found(ctx, &(struct finding){.code = "D130",
                                  .severity = a.was_extended ? SEVERITY_WARN : SEVERITY_INFO,
+                                 .is_advisory = true,
                                  .queue = queue,
                                  .fact = span_str(fact),
                                  .fix = span_str(fix)});

@@ -144,6 +144,8 @@ void view_finding(struct json_writer *w, const struct finding *f) {
     view_text_or_null(w, "queue", f->queue);
     view_text(w, "fact", f->fact);
     view_text(w, "fix", f->fix);
+    if (f->is_advisory)
+        view_flag(w, "advisory", true);
     json_end(w, '}');
 }
 

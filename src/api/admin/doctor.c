@@ -275,6 +275,7 @@ static void check_unordered_keys(struct round *d, struct span name) {
             continue;
         const struct finding f = {
             .code = "D135",
+            .is_advisory = true,
             .severity = SEVERITY_INFO,
             .queue = name,
             .fact = span_str(
@@ -478,7 +479,8 @@ static void check_guest(struct round *d) {
         return;
     const struct finding f = {
         .code = "D31",
-        .severity = SEVERITY_INFO, /* a warning would change the exit status for existing scripts */
+        .severity = SEVERITY_INFO,
+        .is_advisory = true,
         .fact = span_str("the server has a token, but AMQP admits guest from loopback, and so from "
                          "any proxy or sidecar on this machine"),
         .fix = span_str("nixie serve --trust-loopback off, or --amqp-user USER:PASSWORD")};

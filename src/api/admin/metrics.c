@@ -11,6 +11,7 @@
 #include "engine/routing/topology.h"
 
 #include "base/mem.h"
+#include "engine/routing/topology.h"
 #include "net/loop.h"
 #include "push/push.h"
 
@@ -33,7 +34,7 @@ struct numbers {
     struct queue_tally tally;   /* zeros when nothing happened since the start */
     int64_t keep_dead_ms;
     struct push_stats push;
-    bool holds, needs_consumers, is_push;
+    bool holds, needs_consumers, is_push, was_temporary;
 };
 
 struct metrics {
@@ -73,6 +74,7 @@ static bool copy_queue(void *ctx, const struct queue_view *q) {
         .name_at = m->names.n,
         .view = *q,
         .keep_dead_ms = q->policy->keep_dead_ms,
+        .was_temporary = engine_queue_was_temporary(m->engine, q->name),
         .holds = queue_view_holds(q),
         .needs_consumers = engine_queue_use(m->engine, q->name) == USE_WORK,
     };
@@ -86,7 +88,7 @@ static bool copy_queue(void *ctx, const struct queue_view *q) {
     return true;
 }
 
-/* A deleted queue only stores dead letters, and there can be one for each client that ever connected. */
+/* A deleted temporary queue only stores dead letters, and there can be one for each client that ever connected. */
 static bool is_shown_when_deleted(const char *name, bool has_label, uint64_t value) {
     const bool is_of_letters = strstr(name, "_dead_") != NULL ||
                                strcmp(name, "nixie_deaths_total") == 0 ||
@@ -98,7 +100,7 @@ static bool is_shown_when_deleted(const char *name, bool has_label, uint64_t val
 /* With a label of its own besides the queue, unless `label` is NULL. */
 static void put_sample(const struct metrics *m, const char *name, const struct numbers *n,
                        const char *label, const char *label_value, uint64_t value) {
-    if (n->view.deleted_at != 0 && !is_shown_when_deleted(name, label != NULL, value))
+    if (n->was_temporary && !is_shown_when_deleted(name, label != NULL, value))
         return;
     buf_add_str(m->out, name);
     buf_add_str(m->out, "{queue=\"");
@@ -232,7 +234,7 @@ static void put_deliveries(const struct metrics *m) {
     put_head(m->out, "nixie_message_deliveries", "histogram",
              "Deliveries per message at success or dead-lettering, since server start.");
     for (size_t i = 0; i < m->count; i++) {
-        if (m->queues[i].view.deleted_at != 0)
+        if (m->queues[i].was_temporary)
             continue;
         put_histogram(m, &m->queues[i], "succeeded", &m->queues[i].tally.succeeded);
         put_histogram(m, &m->queues[i], "died", &m->queues[i].tally.died);

@@ -107,6 +107,10 @@ static void write_reply(struct comparing *k) {
     if (k->peek_error != NULL)
         view_str(&w, "neighbors_error", k->peek_error);
     json_name(&w, "differences");
+    if (!has_successes) { /* programs divide by the successes of a difference */
+        json_put_raw(&w, span_str("[]"));
+        json_name(&w, "hints");
+    }
     json_begin(&w, '[');
     for (size_t i = 0; i < k->result_count; i++)
         put_difference(&w, &k->results[i], baseline == BASELINE_OTHER_CAUSES);

@@ -18,7 +18,7 @@ static const struct column columns[] = {
     {.title = "SUCCEEDED", .member = "succeeded_total", .is_right = true, .gives_way = 4},
     {.title = "DISCARDED", .member = "discarded_total", .is_right = true, .gives_way = 5},
     {.title = "MOVED OUT", .member = "moved_out", .is_right = true, .spare = 3},
-    {.title = "BALANCED", .member = "holds"},
+    {.title = "BALANCED", .piped_title = "HOLDS", .member = "holds"},
     {.title = "QUEUE", .member = "queue", .is_name = true},
 };
 

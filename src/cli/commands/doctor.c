@@ -30,6 +30,7 @@ struct report {
     const struct cli *cli;
     struct out out; /* unless it is a page */
     enum severity worst;
+    bool has_binding; /* a finding that is not advisory */
     uint64_t count;
     size_t group_count;
     struct group groups[GROUPS_MAX];
@@ -163,7 +164,9 @@ static void flush_groups(struct report *p) {
 
 static void report_add(struct report *p, const struct json *finding) {
     int severity = severity_of(finding);
-    if (severity > (int)p->worst)
+    const bool is_binding = !member_is_true(finding, "advisory");
+    p->has_binding |= is_binding;
+    if (is_binding && severity > (int)p->worst)
         p->worst = (enum severity)severity;
     p->count++;
     if (p->cli->format != FORMAT_TABLE) {
@@ -182,9 +185,9 @@ static int report_end(struct report *p, int code) {
     if (code < 0 && p->count == 0)
         cli_note(p->cli, "nothing found");
     if (code < 0)
-        code = p->worst == SEVERITY_CRITICAL                              ? CLI_CRITICAL
-               : p->worst == SEVERITY_WARN || (is_strict && p->count > 0) ? CLI_WARN
-                                                                          : CLI_DONE;
+        code = p->worst == SEVERITY_CRITICAL                                ? CLI_CRITICAL
+               : p->worst == SEVERITY_WARN || (is_strict && p->has_binding) ? CLI_WARN
+                                                                            : CLI_DONE;
     return out_finish(&p->out, code);
 }
 

@@ -265,7 +265,8 @@ static void add_comparison_title(const struct json *comparison, const struct bas
 static void print_comparison(const struct json *comparison) {
     if (count_of(comparison, "letters") == 0)
         return;
-    const struct json *differences = json_get(comparison, "differences");
+    const struct json *hints = json_get(comparison, "hints");
+    const struct json *differences = hints != NULL ? hints : json_get(comparison, "differences");
     const size_t n = json_is(differences, JSON_ARRAY) ? json_count(differences) : 0;
     const struct baseline *b = baseline_of(comparison);
     const struct span error = reply_text(comparison, "neighbors_error");

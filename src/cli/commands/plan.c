@@ -253,8 +253,9 @@ static void add_figure(const struct figure *f, struct buf *out) {
 }
 
 static void print_table(const struct cli *cli, const struct figure figures[static FIGURES]) {
-    static const struct column columns[] = {{.title = "ESTIMATE", .is_right = true},
-                                            {.title = "DESCRIPTION"}};
+    static const struct column columns[] = {
+        {.title = "ESTIMATE", .piped_title = "FIGURE", .is_right = true},
+        {.title = "DESCRIPTION", .piped_title = "OF"}};
     struct out o;
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);

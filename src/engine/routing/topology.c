@@ -352,6 +352,11 @@ enum err engine_unbind(struct engine *e, int64_t now, const struct binding_new *
 
 /* -- queues ------------------------------------------------------------------------------------ */
 
+bool engine_queue_was_temporary(const struct engine *e, struct span queue) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    return q && q->deleted_at && queue_undeclared(q, true).was_temporary;
+}
+
 enum err engine_queue_amqp(const struct engine *e, struct span queue, struct queue_amqp_view *ret) {
     const struct queue *q = queue_in_use(&e->st, queue);
     if (!q)

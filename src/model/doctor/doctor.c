@@ -55,6 +55,7 @@ struct check {
     doctor_found *found;
     void *ctx;
     struct buf fact, fix;
+    bool is_advisory;
 };
 
 static void check_init(struct check *c, const struct doctor_queue *q, doctor_found *found,
@@ -77,10 +78,12 @@ static void tell(struct check *c, const char *code, enum severity severity) {
         .queue = c->q != NULL ? c->q->name : span_of(NULL, 0),
         .fact = buf_span(&c->fact),
         .fix = buf_span(&c->fix),
+        .is_advisory = c->is_advisory,
     };
     c->found(c->ctx, &f);
     buf_clear(&c->fact);
     buf_clear(&c->fix);
+    c->is_advisory = false;
 }
 
 static const struct time_unit {
@@ -210,17 +213,20 @@ static void check_retries(struct check *c) {
     tell(c, "D03", limit.count == LIMIT_POLICY_RETRIES ? SEVERITY_INFO : SEVERITY_WARN);
 }
 
+static bool survives_outage(const struct policy *p, bool is_immediate) {
+    return p->breaker.is_on || (is_immediate ? attempt_limit_of(p).count > LIMIT_POLICY_RETRIES
+                                             : doctor_horizon_ms(p) >= OUTAGE_MS);
+}
+
 static void check_outage(struct check *c) {
     const struct policy policy = outage_policy(c->q);
     const struct attempt_limit limit = attempt_limit_of(&policy);
-    const int64_t horizon_ms = doctor_horizon_ms(&policy);
     const bool is_immediate = doctor_redelivers_at_once(c->q);
     if (outage_is_unnoticed(c->q)) {
         buf_add_str(&c->fact,
                     "rejected and republished messages bypass max_retries and the circuit "
                     "breaker: an outage dead-letters healthy messages");
-    } else if (policy.breaker.is_on ||
-               (is_immediate ? limit.count > LIMIT_POLICY_RETRIES : horizon_ms >= OUTAGE_MS)) {
+    } else if (survives_outage(&policy, is_immediate)) {
         return;
     } else if (is_immediate) {
         buf_printf(&c->fact,
@@ -231,12 +237,13 @@ static void check_outage(struct check *c) {
         put_count(&c->fact, limit.count, "attempt");
         put_origin(c, limit.name);
         buf_add_str(&c->fact, limit.count == 1 ? " takes " : " take ");
-        put_span(&c->fact, horizon_ms);
+        put_span(&c->fact, doctor_horizon_ms(&policy));
         buf_add_str(
             &c->fact,
             ", and there is no circuit breaker: a longer outage dead-letters healthy messages");
     }
     outage_advise(c->q, &c->fix);
+    c->is_advisory = survives_outage(c->q->policy, is_immediate);
     tell(c, "D04", SEVERITY_INFO);
 }
 

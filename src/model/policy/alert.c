@@ -144,17 +144,21 @@ static void read_format(const struct fields *f, struct alert *a) {
     a->format = (enum alert_format)field_choice(f, "format", format_names, ALERT_JSON);
     if (a->format != ALERT_JSON)
         refuse_with_format(f, a->format, "secret");
-    if (a->format == ALERT_PAGERDUTY)
+    if (a->format == ALERT_PAGERDUTY) {
         read_routing_key(f, a->routing_key);
-    else
+        a->shares_incidents = field_bool(f, "share_incidents", false);
+    } else {
         refuse_with_format(f, a->format, "routing_key");
+        refuse_with_format(f, a->format, "share_incidents");
+    }
 }
 
 static void read_alert(const struct json *v, size_t number, struct field_errors *errors,
                        struct alert *ret) {
     static const char *const names[] = {"kind",       "url",    "secret",         "after_seconds",
                                         "per_minute", "share",  "within_seconds", "repeat_seconds",
-                                        "records",    "format", "routing_key",    NULL};
+                                        "records",    "format", "routing_key",    "share_incidents",
+                                        NULL};
     char prefix[PREFIX_SIZE];
     snprintf(prefix, sizeof prefix, "alerts[%zu].", number);
     const struct fields f = {.object = v, .prefix = prefix, .errors = errors};
@@ -219,13 +223,21 @@ bool alerts_need_format_3(struct span json) {
     return false;
 }
 
-bool alerts_need_format_4(struct span json) {
+static bool has_member(struct span json, const char *name) {
     struct json *alerts = json_parse_stored(json);
-    bool has_format = false;
+    bool found = false;
     for (size_t i = 0; i < json_count(alerts); i++)
-        has_format |= json_get(json_at(alerts, i), "format") != NULL;
+        found |= json_get(json_at(alerts, i), name) != NULL;
     json_free(alerts);
-    return has_format;
+    return found;
+}
+
+bool alerts_need_format_4(struct span json) {
+    return has_member(json, "format");
+}
+
+bool alerts_need_format_5(struct span json) {
+    return has_member(json, "share_incidents");
 }
 
 static uint64_t digest(const struct span *parts, size_t count) {

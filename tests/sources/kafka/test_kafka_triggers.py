@@ -43,7 +43,8 @@ def key_of(source, title):
 
 def compare(source, title="Bug4"):
     comparison = source.call("GET", f"/groups/{key_of(source, title)}/differences")
-    return comparison.get("baseline"), comparison["succeeded"], [d["filter"] for d in comparison["differences"]]
+    assert all(d["succeeded"]["compared"] > 0 for d in comparison["differences"])
+    return comparison.get("baseline"), comparison["succeeded"], [d["filter"] for d in comparison.get("hints", comparison["differences"])]
 
 
 def page(source, title="Bug4"):

@@ -68,7 +68,8 @@ function Difference({ difference, causeFilter, baseline }: { difference: Schema[
 }
 
 export function Differences({ comparison, queue, filter }: { comparison: Schema['Comparison']; queue: string; filter: string }) {
-  const { letters, succeeded, others, differences, baseline = 'succeeded', neighbors_error: error } = comparison;
+  const { letters, succeeded, others, baseline = 'succeeded', neighbors_error: error } = comparison;
+  const differences = comparison.hints ?? comparison.differences;
   const nouns = baseline === 'none' ? undefined : BASELINES[baseline];
   const samples =
     nouns &&
