@@ -116,6 +116,7 @@ void engine_attach(struct engine *e, struct log *log) {
     e->log = log;
     engine_report_demand(e, log);
     e->clean_end_seen = log_end(log);
+    e->reports.cause_fence = engine_fence(e); /* the plans of earlier runs are unknown */
     /* Without room, the log of an earlier release gets its identity during compaction. */
     if (e->st.engine_position == 0 ||
         (!e->st.is_identity_stored && log_has_room(log, LOG_USE_SETTLE, LOG_STATE_ROOM)))

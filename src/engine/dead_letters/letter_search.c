@@ -195,6 +195,8 @@ bool letters_walk(struct engine *e, struct walk *w,
     int64_t low = INT64_MIN, high = INT64_MAX;
     if (w->query.filter)
         filter_died_range(w->query.filter, &low, &high);
+    if (w->query.fence > e->reports.cause_fence && filter_selects_by_cause(w->query.filter))
+        e->reports.cause_fence = w->query.fence;
     bool oldest_first = w->query.oldest_first;
     struct letter_place start = start_of(&w->query, low, high);
     size_t n = begin_walk(e, w, start);

@@ -107,17 +107,6 @@ struct taking {
     bool is_regrouped; /* a cause has received letters since the fence (regroup.h, R4) */
 };
 
-/* True if a merge, a split or a late error can make a letter match. */
-static bool selects_by_cause(const struct filter *f) {
-    static const enum filter_word words[] = {WORD_GROUP,      WORD_ERROR,   WORD_MESSAGE,
-                                             WORD_ROOT_CLASS, WORD_VERSION, WORD_WORKER,
-                                             WORD_TEXT};
-    for (size_t i = 0; f != NULL && i < sizeof words / sizeof *words; i++)
-        if (filter_has(f, words[i]))
-            return true;
-    return false;
-}
-
 static bool prefetch_letter(void *ctx, const struct slot *s) {
     const struct selection *sel = &((const struct taking *)ctx)->selection;
     const bool is_read =
@@ -133,7 +122,7 @@ static bool take_letter(void *ctx, const struct slot *s, const struct letter *l)
     const struct filter *filter = job_filter(t->job);
     t->is_regrouped |= group_at(&t->selection.engine->st, l->group)->image.moved_in_seq >
                            t->selection.job->fence &&
-                       selects_by_cause(filter);
+                       filter_selects_by_cause(filter);
     if (selection_add(&t->selection, s, l)) {
         t->ids[t->n++] = s->id;
         t->takeovers += other_job(t->selection.engine, s, t->job->number) != NULL;

@@ -46,6 +46,7 @@ struct report_work {
     struct report_index *index; /* or NULL */
     struct report_limits limits;
     int64_t reported_at;
+    uint64_t cause_fence;      /* the highest fence that was used with a filter on the cause */
     struct report_stats stats; /* without the waiting reports */
 };
 

@@ -158,7 +158,7 @@ static bool is_old_death(const struct engine_state *st, const struct move *m,
            (r->state == GROUP_RESOLVED && m->died_at < r->state_at);
 }
 
-/* Sets m->home_group. With `group_by`, that may be the old cause: its versions and the letter's dead_seq still change. */
+/* Sets m->home_group. With `group_by`, that may be the old cause: its versions still change. */
 static void join_home(struct engine *e, const struct slot *s, const struct record_event *error,
                       struct move *m) {
     struct failure_facts facts = {
@@ -209,10 +209,12 @@ static void move_copy(struct engine *e, const struct slot *s, const struct move 
     struct record_state r = change_of(e, s, (int64_t)s->updated_at, EVENT_NONE);
     r.image.letter.group = c.group;
     r.image.letter.version = c.version;
-    c.is_written = !can_renumber(e, s, m);
+    /* Only a plan that selects by cause can gain the letter. A new number also removes it from other plans and from exports. */
+    const bool may_join_plan = m->dead_seq <= e->reports.cause_fence;
+    c.is_written = may_join_plan && !can_renumber(e, s, m);
     if (c.is_written)
         c.image.moved_in_seq = e->st.next_dead_seq; /* R4 of regroup.h */
-    else
+    else if (may_join_plan)
         r.image.letter.dead_seq = e->st.next_dead_seq;
     if (q != m->home)
         join_cause(e, m, &c);

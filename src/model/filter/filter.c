@@ -294,6 +294,16 @@ bool term_matches_json(const struct filter_term *t, const struct json *value) {
     return false;
 }
 
+bool filter_selects_by_cause(const struct filter *f) {
+    static const enum filter_word cause_words[] = {WORD_GROUP,      WORD_ERROR,   WORD_MESSAGE,
+                                                   WORD_ROOT_CLASS, WORD_VERSION, WORD_WORKER,
+                                                   WORD_TEXT};
+    for (size_t i = 0; f != NULL && i < sizeof cause_words / sizeof *cause_words; i++)
+        if (filter_has(f, cause_words[i]))
+            return true;
+    return false;
+}
+
 bool filter_needs_format_4(const struct filter *f) {
     return filter_has(f, WORD_DUPLICATE) || filter_has(f, WORD_TIMESTAMP) ||
            filter_has(f, WORD_ROOT_CLASS);

@@ -144,6 +144,8 @@ size_t filter_ids(const struct filter *f, uint64_t *ret_ids, size_t most);
 size_t filter_term_index(const struct filter *f, const struct filter_term *t);
 /* True when some term has this word. */
 bool filter_has(const struct filter *f, enum filter_word word);
+/* True if a merge, a split or a late error can make a letter match. False for NULL. */
+bool filter_selects_by_cause(const struct filter *f);
 /* True if a message_id term has the form of death_message_id, which the stored message alone does not determine. */
 bool filter_has_death_id(const struct filter *f);
 /* True if it has a word that nodes before record format 4 cannot parse. */
