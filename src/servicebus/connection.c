@@ -62,6 +62,10 @@ bool sb_connection_is_congested(struct sb_connection *c) {
     return is_congested;
 }
 
+bool sb_connection_is_broken(const struct sb_connection *c) {
+    return c->amqp.phase == AMQP1_CLOSED && !c->amqp.is_closed_by_peer && !c->sb->is_draining;
+}
+
 static bool must_pause(const struct sb_connection *c) {
     size_t unsent_max = c->was_authenticated
                             ? LIMIT_AMQP_PRESSED + c->sb->service->limits.payload_bytes_most

@@ -42,6 +42,8 @@ extern const struct protocol sb_protocol; /* its listener context is the struct 
 void sb_connection_touch(struct sb_connection *c);
 /* True if so much output waits that no message should be delivered. Its links get `flow` when that ends. */
 bool sb_connection_is_congested(struct sb_connection *c);
+/* True if it ended without the peer's close frame or a shutdown, so its process may have died. */
+bool sb_connection_is_broken(const struct sb_connection *c);
 /* Closes it after the pending output. Links are freed later, so callers may go on using them. */
 void sb_connection_close(struct sb_connection *c, const char *condition, const char *description);
 /* Call it when its grants changed. */

@@ -306,8 +306,7 @@ static enum tried tried_at_end(const struct sb_link *l, bool is_broken) {
 
 static void on_release(struct sb_link *l) {
     const struct sb_connection *c = l->connection;
-    const bool is_broken =
-        c->amqp.phase == AMQP1_CLOSED && !c->amqp.is_closed_by_peer && !l->sb->is_draining;
+    const bool is_broken = sb_connection_is_broken(c);
     if (is_broken) /* the socket may close after the messages have returned */
         consumers_note_disconnect(l->sb->service->consumers, conn_peer(c->conn));
     sb_session_release(l);

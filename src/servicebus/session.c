@@ -154,8 +154,7 @@ bool sb_session_attach(struct sb_link *l, const struct amqp1_attach *attach,
 
 /* A worker that crashes never closes its link. Counting that lets the message that kills it become a dead letter. */
 static struct settle outcome_of(const struct sb_link *l) {
-    const struct amqp1_connection *c = &l->connection->amqp;
-    if (c->phase != AMQP1_CLOSED || c->is_closed_by_peer || l->sb->is_draining)
+    if (!sb_connection_is_broken(l->connection))
         return (struct settle){.action = SETTLE_RETURN, .tried = WAS_BUFFERED};
     return (struct settle){
         .action = SETTLE_FAIL,

@@ -51,12 +51,15 @@ static void operation_free(struct operation *o) {
 }
 
 /* The client cannot settle the message again, so it does not stay locked. If this fails, the lock expires. */
-static void abandon(struct servicebus *sb, const struct queue_settle *s) {
+static void abandon(const struct sb_connection *c, const struct queue_settle *s) {
+    const struct servicebus *sb = c->sb;
+    const bool is_broken = sb_connection_is_broken(c);
     struct settle item = s->item;
     item.action = SETTLE_FAIL;
     item.is_generic = true;
-    item.error_class = span_of(NULL, 0);
-    item.error = span_str("the transaction was rolled back");
+    item.error_class = span_str(is_broken ? "connection_lost" : "");
+    item.error = span_str(is_broken ? "the worker died or lost its connection during a transaction"
+                                    : "the transaction was rolled back");
     item.amendment = NULL;
     enum err result;
     enum err e =
@@ -68,7 +71,7 @@ static void clear_operations(struct servicebus *sb, struct sb_transaction *t) {
     for (struct operation *o = STAILQ_FIRST(&t->operations), *next; o != NULL; o = next) {
         next = STAILQ_NEXT(o, link);
         if (o->is_presettled && !t->is_committed)
-            abandon(sb, &o->settle);
+            abandon(t->coordinator->connection, &o->settle);
         operation_free(o);
     }
     STAILQ_INIT(&t->operations);
