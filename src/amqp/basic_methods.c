@@ -185,7 +185,9 @@ static void get(struct channel *c, const amqp_basic_get_t *m) {
         return;
     }
     enum err e = queue_get(c, &q, m->no_ack, view.type == QUEUE_QUORUM);
-    if (e != OK)
+    if (e == ERR_UNCACHED)
+        session_postpone(c->session);
+    else if (e != OK)
         channel_fail_err(c, method, e);
 }
 

@@ -147,6 +147,10 @@ static void channel_method(struct channel *c, const struct method *m) {
         channel_fail(c, CODE_CHANNEL_ERROR, m->id, "second 'channel.open' seen");
         break;
     case AMQP_CHANNEL_CLOSE_METHOD: {
+        if (!deliveries_prefetch_return(c)) {
+            session_postpone(c->session);
+            break;
+        }
         wind_up(c);
         amqp_channel_close_ok_t ok = {0};
         channel_send(c, true, AMQP_CHANNEL_CLOSE_OK_METHOD, &ok);

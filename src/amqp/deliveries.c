@@ -65,8 +65,22 @@ static void after_settling(struct channel *c, enum settle_action action) {
         channel_wake_consumers(c);
 }
 
+/* A prompt acknowledgement needs no check, because its claim has just read the message. */
+static inline bool is_cached(const struct channel *c, uint64_t first_tag, uint64_t last_tag,
+                             enum settle_action action) {
+    const struct amqp *a = c->session->amqp;
+    return (action == SETTLE_SUCCEED && !deliveries_are_late(c, a->awake_s)) ||
+           settler_prefetch(a->service->settler, &c->unacked, first_tag, last_tag, action);
+}
+
+bool deliveries_prefetch_return(const struct channel *c) {
+    return is_cached(c, 0, UINT64_MAX, SETTLE_RETURN);
+}
+
 /* Of those up to `settle_to` as many as one turn takes, the oldest first; true when there are more. */
 static bool settle_some(struct channel *c) {
+    if (!is_cached(c, 0, c->settle_to, c->settle_action))
+        return true;
     uint32_t most = LIMIT_AMQP_SETTLE;
     if (c->settle_action == SETTLE_REJECT)
         most /= REJECT_SETTLES;
@@ -100,6 +114,10 @@ bool deliveries_settle(struct channel *c, uint64_t tag, bool multiple, enum sett
     struct to_settle to = {.channel = c, .action = action};
     c->session->window.has_ack = true;
     if (!multiple) {
+        if (!is_cached(c, tag, tag, action)) {
+            session_postpone(c->session);
+            return true;
+        }
         if (!unsettled_take(&c->unacked, tag, settle_taken, &to))
             return false;
         after_settling(c, action);

@@ -112,6 +112,8 @@ struct session {
     unsigned body_count;
     struct barrier_waiter commit;
     struct barrier_waiter stall; /* reading waits until less is unsynced */
+    struct loop_timer retry;     /* runs while is_postponed */
+    bool is_postponed;           /* its next frame waits for a prefetch */
     bool is_paused;              /* not read: stalled, congested or blocked */
     bool is_starved;             /* somebody was told that it is congested */
     bool is_done;                /* closes when all is sent */
@@ -146,6 +148,9 @@ bool session_waits_for_us(const struct session *s);
 /* What the channel has to do waits for room on the disk, and the session is not read meanwhile;
  * publish_again and tx_again go on with it. */
 void session_wait_for_room(struct channel *c);
+/* From the handler of a method that has changed nothing, because its data is being prefetched. The frame is handled again later, before
+ * any other. */
+void session_postpone(struct session *s);
 /* It is read again when nothing else is in the way: is_settling is over, or `leaving`. */
 void session_settled(struct session *s);
 
@@ -348,7 +353,7 @@ enum published_how {
     PUBLISH_DONE,
     PUBLISH_REFUSED, /* by a queue; a nack says so, if there are confirms */
     PUBLISH_WAITS,   /* nothing was done: there is no room on the disk */
-    PUBLISH_GOES_ON, /* there are many queues: publish_again, or tx_again, comes in the next turn */
+    PUBLISH_GOES_ON, /* many queues, or a prefetch: publish_again or tx_again follows */
     PUBLISH_FAILED,  /* the channel */
 };
 /* Routes it; returns and confirms it. */
@@ -360,6 +365,8 @@ enum published_how publish_try(struct channel *c, const struct publication *p,
 bool publish_again(struct channel *c);
 /* Goes on with those that go to many queues; true when they still do. */
 bool publishings_go_on(struct amqp *a);
+/* The channel's publish or commit continues in a later iteration. Until then its session is not read. */
+void publish_resume_later(struct channel *c);
 /* Writes the confirms of the channel that are due, merged. */
 void confirms_write(struct channel *c);
 
@@ -413,6 +420,8 @@ void deliveries_recover(struct channel *c, bool tell);
 /* Returns what is outstanding, the oldest first: of more than LIMIT_AMQP_SETTLE the rest in later
  * turns. */
 void deliveries_free(struct channel *c);
+/* True if deliveries_free would not wait for the disk. */
+bool deliveries_prefetch_return(const struct channel *c);
 /* True when one that is outstanding was handed out before `time_s` (amqp.awake_s). */
 bool deliveries_are_late(const struct channel *c, uint32_t time_s);
 /* The session ends: nobody waits for what is still going back. */

@@ -48,8 +48,7 @@ static void let_go(struct channel *c) {
         buf_release(&w->header);
 }
 
-/* The next queues get it in the next turn; until then the session is not read. */
-static void go_on_later(struct channel *c) {
+void publish_resume_later(struct channel *c) {
     struct amqp *a = c->session->amqp;
     c->session->is_settling = true;
     c->next_going_on = a->going_on;
@@ -355,6 +354,7 @@ static enum published_how publish(struct channel *c, const struct publication *p
                                     .publisher =
                                         principal_publisher(a->service, &c->session->principal),
                                     .envelope = a->envelope,
+                                    .may_postpone = !c->is_tx || trial != NULL,
                                     .is_partial = is_partial,
                                     .consumers_first = is_first,
                                     .rest = is_partial && trial == NULL ? rest : NULL,
@@ -365,13 +365,18 @@ static enum published_how publish(struct channel *c, const struct publication *p
         service_serve(a->service);
         return publish(c, p, false, NULL);
     }
+    if (e == ERR_UNCACHED) {
+        if (trial == NULL)
+            publish_resume_later(c);
+        return PUBLISH_GOES_ON;
+    }
     if (e != OK && e != ERR_QUEUE_FULL)
         return fail_publish(c, p, e);
     bool is_refused = e == ERR_QUEUE_FULL || done.refused > 0;
     if (trial != NULL)
         return is_refused ? PUBLISH_REFUSED : PUBLISH_DONE;
     if (rest->queues != NULL) {
-        go_on_later(c);
+        publish_resume_later(c);
         return PUBLISH_GOES_ON;
     }
     if (p->mandatory && !is_refused && done.queues == 0 && !done.duplicate)

@@ -13,13 +13,14 @@
  *    possibly behind a body (bodies.c): nothing is held and forgotten.
  * S3 It is paused for a reason that ends: the disk (stall), its output (commit, drained), room on the
  *    disk or in memory (session_look_at_disk), the body budget (on_reserved), much to settle
- *    (session_settled). Each end calls resume(), which looks at all reasons anew. */
+ *    (session_settled), a prefetch (on_retry). Each end calls resume(), which looks at all reasons anew. */
 #include "amqp/front.h"
 
 #include "base/be.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "engine/storage/memory.h"
+#include "engine/storage/prefetch.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -179,7 +180,7 @@ static bool is_stalled(struct session *s) {
 
 /* What it asked for takes several turns, and nothing may overtake that. */
 static bool is_at_work(const struct session *s) {
-    return s->is_settling || s->leaving > 0;
+    return s->is_settling || s->is_postponed || s->leaving > 0;
 }
 
 bool session_waits_for_us(const struct session *s) {
@@ -252,6 +253,17 @@ void session_settled(struct session *s) {
         session_finish(s, CLOSE_PEER); /* it left meanwhile */
     else
         resume(s);
+}
+
+void session_postpone(struct session *s) {
+    s->is_postponed = true;
+    loop_timer_start(&s->retry, PREFETCH_RETRY_MS);
+}
+
+static void on_retry(struct loop_timer *t) {
+    struct session *s = (struct session *)(void *)((char *)t - offsetof(struct session, retry));
+    s->is_postponed = false;
+    resume(s);
 }
 
 static void on_stall(struct barrier_waiter *w) {
@@ -381,6 +393,7 @@ void session_fail(struct session *s, enum code code, uint32_t method, const char
     session_send(s, AMQP_CONNECTION_CLOSE_METHOD, &close);
     s->phase = CLOSING;
     s->is_paused = false; /* its answer is heard, whatever it waited for */
+    s->is_postponed = false;
     conn_resume(s->conn);
     conn_set_deadline(s->conn, LIMIT_AMQP_GRACE_MS);
     link_failed(s);
@@ -397,6 +410,12 @@ static void close_ok(struct session *s) {
     if (s->phase == CLOSING) {
         tell_closed(s);
         return;
+    }
+    for (uint32_t i = 0; i < s->channel_cap; i++) {
+        if (s->channels[i] != NULL && !deliveries_prefetch_return(s->channels[i])) {
+            session_postpone(s);
+            return;
+        }
     }
     service_serve(s->amqp->service);
     write_confirms(s);
@@ -480,8 +499,9 @@ static bool take_next(struct session *s, struct span in) {
     }
     switch (frame_read(in, s->frame_max, &f, &why)) {
     case FRAME_WHOLE:
-        conn_consume(s->conn, f.bytes); /* its bytes stay where they are until this returns */
         take_frame(s, &f);
+        if (!s->is_postponed)
+            conn_consume(s->conn, f.bytes);
         return true;
     case FRAME_MORE:
         return false;
@@ -529,6 +549,7 @@ static bool on_opened(struct conn *c, void *listener_ctx) {
     consumer_group_init(&s->group);
     s->commit.done = on_commit;
     s->stall.done = on_stall;
+    loop_timer_init(a->service->loop, &s->retry, on_retry);
     s->reservation =
         (struct reservation){.budget = &a->service->bodies, .granted = on_reserved, .ctx = s};
     byte_queue_init(&s->held, CONN_OUT_MAX);
@@ -594,6 +615,7 @@ static void on_closed(struct conn *c, enum close_reason reason) {
     unlink_failed(s);
     barrier_cancel(&a->service->barrier, &s->commit);
     barrier_cancel(&a->service->barrier, &s->stall);
+    loop_timer_close(&s->retry);
     *s->link = s->next;
     if (s->next != NULL)
         s->next->link = s->link;

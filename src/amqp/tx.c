@@ -7,6 +7,7 @@
 #include "wire/amqp/content.h"
 
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -36,6 +37,7 @@ struct tx {
     bool is_refused; /* one of those, by a queue */
     struct to_settle *settles;
     size_t settle_count, settle_cap;
+    size_t prefetched; /* of settles */
     size_t bytes;
     enum settle_action action; /* of those that are being taken */
 };
@@ -150,6 +152,8 @@ static enum published_how try_all(struct channel *c, const struct tx *t,
     enum published_how how = PUBLISH_DONE;
     for (size_t i = 0; how == PUBLISH_DONE && i < t->kept_count; i++)
         how = publish_kept(c, &t->kept[i], trial);
+    if (how == PUBLISH_GOES_ON)
+        publish_resume_later(c);
     if (how == PUBLISH_REFUSED)
         channel_fail(c, CODE_PRECONDITION_FAILED, AMQP_TX_COMMIT_METHOD,
                      "a queue is full and refuses: nothing of the transaction was done");
@@ -214,6 +218,16 @@ static void commit(struct channel *c) {
     engine_transaction_end(engine);
 }
 
+static bool prefetch(struct channel *c) {
+    struct engine *engine = c->session->amqp->service->engine;
+    for (struct tx *t = need(c); t->prefetched < t->settle_count; t->prefetched++) {
+        const struct to_settle *s = &t->settles[t->prefetched];
+        if (!engine_prefetch_settle(engine, s->delivery.id, s->action))
+            return false;
+    }
+    return true;
+}
+
 void tx_again(struct channel *c) {
     commit(c);
     method_pool_clear(c->session->amqp->pool);
@@ -236,7 +250,10 @@ void tx_method(struct channel *c, const struct method *m) {
     } else if (!c->is_tx) {
         channel_fail(c, CODE_PRECONDITION_FAILED, m->id, "channel is not transactional");
     } else if (m->id == AMQP_TX_COMMIT_METHOD) {
-        commit(c);
+        if (prefetch(c))
+            commit(c);
+        else
+            session_postpone(c->session);
     } else {
         tx_free(c);
         amqp_tx_rollback_ok_t ok = {0};

@@ -3,6 +3,7 @@
 #include "model/metadata/envelope.h"
 
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 #include "net/loop.h"
 
 #include <stdlib.h>
@@ -20,13 +21,17 @@ void amqp_work_release(struct amqp *a) {
 /* A step of what takes several turns; true when the next can follow at once. */
 static bool go_on(struct amqp *a) {
     struct service *s = a->service;
+    if (a->unsettled == NULL && a->going_on == NULL)
+        return false;
     if (!service_is_committed(s, s->step_end))
         return false; /* there is a turn when it is */
+    const uint64_t misses = engine_prefetch_misses(s->engine);
     bool is_settling = deliveries_settle_rest(a);
     bool is_publishing = publishings_go_on(a);
     if (is_settling || is_publishing)
         service_step_done(s);
-    return (is_settling || is_publishing) && service_is_committed(s, s->step_end);
+    return (is_settling || is_publishing) && service_is_committed(s, s->step_end) &&
+           engine_prefetch_misses(s->engine) == misses; /* a finished fetch wakes the loop */
 }
 
 void amqp_work(struct amqp *a) {

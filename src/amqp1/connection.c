@@ -222,6 +222,10 @@ static void receive_frame(struct amqp1_connection *c, const struct amqp1_frame *
         amqp1_close(c, "amqp:illegal-state", "unexpected frame");
 }
 
+void amqp1_postpone(struct amqp1_connection *c) {
+    c->is_postponed = true;
+}
+
 bool amqp1_receive(struct amqp1_connection *c, struct span *in) {
     c->has_received |= in->n > 0;
     if (c->phase == AMQP1_CLOSED || in->n < AMQP1_PROTOCOL_HEADER_BYTES)
@@ -231,6 +235,9 @@ bool amqp1_receive(struct amqp1_connection *c, struct span *in) {
         *in = span_of(in->p + AMQP1_PROTOCOL_HEADER_BYTES, in->n - AMQP1_PROTOCOL_HEADER_BYTES);
         return true;
     }
+    const struct span before = *in;
+    c->is_repeating = c->is_postponed;
+    c->is_postponed = false;
     struct amqp1_frame f;
     enum amqp1_frame_result result = amqp1_frame_read(in, AMQP1_FRAME_BYTES_MAX, &f);
     if (result == AMQP1_FRAME_OK)
@@ -239,7 +246,9 @@ bool amqp1_receive(struct amqp1_connection *c, struct span *in) {
         amqp1_close(c, "amqp:connection:framing-error", "a frame exceeds the max-frame-size");
     else if (result == AMQP1_FRAME_MALFORMED)
         amqp1_close(c, "amqp:decode-error", "a frame is malformed or nested too deeply");
-    return result == AMQP1_FRAME_OK;
+    if (c->is_postponed)
+        *in = before;
+    return result == AMQP1_FRAME_OK && !c->is_postponed;
 }
 
 /* Ticks come four times per timeout, so the longest silence is half of the peer's timeout. */

@@ -99,6 +99,8 @@ struct amqp1_connection {
     uint32_t peer_frame_bytes_max, peer_idle_timeout_ms;
     uint16_t peer_channel_max;
     bool has_received, has_sent; /* since the last tick */
+    bool is_postponed;           /* the last frame; it is still in the input */
+    bool is_repeating;           /* that frame, which its session has already counted */
     int64_t received_at;
     /* Consecutive accepted deliveries, which become one disposition frame. */
     struct amqp1_session *accepting;
@@ -150,8 +152,11 @@ void amqp1_connection_init(struct amqp1_connection *c, const struct amqp1_config
 /* Calls `detached` for the remaining links. */
 void amqp1_connection_release(struct amqp1_connection *c);
 
-/* Handles one header or frame, and removes it from `in`. False if more input is needed. */
+/* Handles one header or frame, and removes it from `in`. False if more input is needed, or the frame was postponed. */
 bool amqp1_receive(struct amqp1_connection *c, struct span *in);
+/* From the `message` or `outcome` hook, which must have changed nothing. The frame stays in the input, and the next amqp1_receive
+ * calls the hook again. */
+void amqp1_postpone(struct amqp1_connection *c);
 /* The bytes to send. The owner removes what it has sent. */
 struct buf *amqp1_output(struct amqp1_connection *c);
 /* Sends heartbeats and enforces the idle timeout. Returns the milliseconds until the next call. An owner

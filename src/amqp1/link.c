@@ -304,7 +304,13 @@ static void receive_part(struct amqp1_link *l, const struct amqp1_frame *f) {
         hooks_of(l)->flow(l); /* it used credit */
     else
         hooks_of(l)->message(l, &p->delivery);
-    partial_free(c, p);
+    if (!c->is_postponed) {
+        partial_free(c, p);
+        return;
+    }
+    l->partial = p;
+    p->bytes.n -= f->payload.n;
+    c->partial_bytes -= f->payload.n;
 }
 
 void amqp1_link_receive_transfer(struct amqp1_link *l, const struct amqp1_frame *f) {
@@ -331,6 +337,10 @@ void amqp1_link_receive_transfer(struct amqp1_link *l, const struct amqp1_frame 
         l->delivery_count++;
         if (!t->has_more && !t->is_aborted) {
             hooks_of(l)->message(l, &d);
+            if (l->session->connection->is_postponed) {
+                l->credit++;
+                l->delivery_count--;
+            }
             return;
         }
         l->partial = partial_new(&d);

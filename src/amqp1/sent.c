@@ -35,6 +35,11 @@ void sent_remove(struct sent_list *s, uint32_t index) {
     s->live--;
 }
 
+void sent_restore(struct sent_list *s, uint32_t index, struct amqp1_link *link) {
+    s->items[index].link = link;
+    s->live++;
+}
+
 void sent_remove_link(struct sent_list *s, const struct amqp1_link *link) {
     for (uint32_t i = 0; i < s->count; i++)
         if (s->items[i].link == link)

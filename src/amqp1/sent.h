@@ -24,6 +24,8 @@ void sent_add(struct sent_list *s, struct amqp1_link *link, uint32_t id, struct 
 /* The index of the first item at or after `id`; `next_id` is the id that follows all items. */
 uint32_t sent_find(const struct sent_list *s, uint32_t id, uint32_t next_id);
 void sent_remove(struct sent_list *s, uint32_t index);
+/* Undoes sent_remove. */
+void sent_restore(struct sent_list *s, uint32_t index, struct amqp1_link *link);
 void sent_remove_link(struct sent_list *s, const struct amqp1_link *link);
 /* Closes the holes once they are the majority. Invalidates indexes. */
 void sent_compact(struct sent_list *s);

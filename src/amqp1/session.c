@@ -236,6 +236,11 @@ static void receive_outcomes(struct amqp1_session *s, const struct amqp1_disposi
                                                      .is_settled = d->is_settled,
                                                      .tag = span_of(item.tag, item.tag_bytes),
                                                      .state = &d->state});
+        if (s->connection->is_postponed) {
+            sent_restore(&s->sent, i, item.link);
+            item.link->unsettled++;
+            break;
+        }
     }
     sent_compact(&s->sent);
     if (was_blocked && !is_blocked(s))
@@ -250,9 +255,11 @@ static void receive_disposition(struct amqp1_session *s, const struct amqp1_disp
 }
 
 static void receive_transfer(struct amqp1_session *s, const struct amqp1_frame *f) {
-    s->next_incoming_id++;
-    if (--s->incoming_window < AMQP1_WINDOW / 2)
-        amqp1_session_write_flow(s, NULL);
+    if (!s->connection->is_repeating) {
+        s->next_incoming_id++;
+        if (--s->incoming_window < AMQP1_WINDOW / 2)
+            amqp1_session_write_flow(s, NULL);
+    }
     struct amqp1_link *l = find_link(s, f->transfer.handle);
     if (l != NULL && !l->is_detached)
         amqp1_link_receive_transfer(l, f);

@@ -24,28 +24,18 @@ struct caller {
     struct buf credentials;
     struct redrive_check redrive_check;
     struct asked asked; /* what is answered later */
-    bool awaits_prefetch;
-    struct loop_timer retry;
 };
-
-static void on_retry(struct loop_timer *t) {
-    struct caller *caller = (struct caller *)(void *)((char *)t - offsetof(struct caller, retry));
-    caller->awaits_prefetch = false;
-    connection_go_on(caller->http.connection);
-}
 
 static void *opened(void *self, struct connection *k) {
     struct caller *caller = mem_alloc(sizeof *caller);
     caller->api = self;
     http_call_init(&caller->http, caller->api->service, k);
     buf_init(&caller->credentials, LIMIT_HEAD);
-    loop_timer_init(caller->api->service->loop, &caller->retry, on_retry);
     return caller;
 }
 
 static void closed(void *user) {
     struct caller *caller = user;
-    loop_timer_close(&caller->retry);
     http_call_release(&caller->http);
     buf_release(&caller->credentials);
     free(caller);
@@ -55,10 +45,6 @@ static void closed(void *user) {
 static bool is_ready(void *user) {
     struct caller *caller = user;
     struct service *s = caller->api->service;
-    if (caller->awaits_prefetch) {
-        loop_timer_start(&caller->retry, PREFETCH_RETRY_MS);
-        return false;
-    }
     if (!service_is_behind(s))
         return true;
     service_wait(s, &caller->http.commit);
@@ -183,7 +169,8 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
     const struct engine *e = caller->api->service->engine;
     const uint64_t misses = engine_prefetch_misses(e);
     enum outcome outcome = dispatch(caller, &call);
-    caller->awaits_prefetch = outcome == OUTCOME_AGAIN && engine_prefetch_misses(e) != misses;
+    if (outcome == OUTCOME_AGAIN && engine_prefetch_misses(e) != misses)
+        http_call_retry_later(&caller->http);
     *reply = call.reply;
     api_trim(caller->api);
     return outcome;

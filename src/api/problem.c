@@ -22,8 +22,7 @@ static struct problem no_room(const char *title, const char *detail) {
     return problem(507, title, detail);
 }
 
-struct problem problem_of(enum err e) {
-    assert(e != OK);
+static struct problem describe(enum err e) {
     switch (e) {
     case ERR_INVALID:
         return problem(400, "invalid request", "a value is out of range or of the wrong form");
@@ -92,6 +91,11 @@ struct problem problem_of(enum err e) {
         break;
     }
     return problem(500, "internal error", "the server could not complete the request");
+}
+
+struct problem problem_of(enum err e) {
+    assert(e != OK);
+    return describe(e);
 }
 
 void problem_write(struct problem p, struct json_writer *w) {

@@ -16,6 +16,7 @@
 
 /* Of what one claim gives, with headers and all: they may be many times the payloads. */
 #define RECORDS_MOST ((size_t)2 * LIMIT_REPLY)
+#define PARKED_READS_MAX 200 /* of one claim, beyond its count */
 
 static bool is_over(const struct engine *e, const struct slot *s, int64_t now) {
     int64_t expires_at = slot_extra(&e->st, s)->expires_at;
@@ -195,6 +196,11 @@ static uint32_t first_ready(const struct engine *e, const struct queue *q, int64
         uint32_t next = last ? line_next(st, last) : 0;
         return next ? next : line_turn(st, q);
     }
+    if (q->ready_in[LANE_NEW] == q->ready) { /* the common case */
+        const uint32_t head = set_first(st, q, SET_READY);
+        if (!head || slot_at(st, head)->priority == 0)
+            return head;
+    }
     uint32_t behind = turn_of_those_behind(st, q, now);
     if (behind)
         return behind;
@@ -225,14 +231,38 @@ static uint32_t first_not_isolated(const struct engine_state *st, const struct q
     return fallback;
 }
 
+struct claim_cursor {
+    uint32_t last;    /* the slot whose key's batch continues, or 0 */
+    uint32_t reads;   /* of keys that may be parked; counts down */
+    uint64_t horizon; /* messages before this position need a prefetch */
+    bool is_uncached; /* the claim has ended at such a message */
+};
+
+static size_t record_bytes_max(const struct claim *claim) {
+    return claim->record_bytes_max ? claim->record_bytes_max : RECORDS_MOST;
+}
+
+/* A one-shot claim cannot be continued, so it checks its whole batch once, before it takes the first message. */
+static bool is_cached(struct engine *e, struct queue *q, int64_t now, const struct claim *claim,
+                      uint32_t i, struct claim_cursor *cursor) {
+    struct claim needed = *claim;
+    needed.count = claim->is_one_shot ? limits_allow(q, now, breaker_allows(q, claim->count)) : 1;
+    needed.bytes_max = MIN(claim->bytes_max, record_bytes_max(claim));
+    if (claim->is_one_shot)
+        cursor->horizon = 0;
+    cursor->is_uncached = !prefetch_claim(e, q, &needed, i);
+    q->has_cold_claim |= cursor->is_uncached;
+    return !cursor->is_uncached;
+}
+
 /* The next one that may go: those that may not any more die on the way, and those whose key is parked are held where
- * nobody had looked yet, which is read: *reads more of them. 0 = none, or no room to let them die. */
+ * nobody had looked yet, which is read. 0 = none, no room to let them die, or an uncached message. */
 static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now,
-                           const struct claim *claim, uint32_t last, uint32_t *reads) {
+                           const struct claim *claim, struct claim_cursor *cursor) {
     const bool skips_isolated =
         claim->skips_isolated && !q->paused_at && q->effective.base.order != ORDER_BATCH;
     uint32_t i;
-    while ((i = first_ready(e, q, now, claim->lock, last)) &&
+    while ((i = first_ready(e, q, now, claim->lock, cursor->last)) &&
            log_has_room(e->log, LOG_USE_CLAIM, LOG_DEATH_ROOM)) {
         bool may_reorder = q->breaker == BREAKER_HALF_OPEN || q->effective.is_push;
         /* A held message continues its key's batch. */
@@ -241,10 +271,12 @@ static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now,
         if (skips_isolated && slot_extra(&e->st, slot_at(&e->st, i))->is_alone)
             i = first_not_isolated(&e->st, q, i);
         struct slot *s = slot_at(&e->st, i);
+        if (slot_position(s) < cursor->horizon && !is_cached(e, q, now, claim, i, cursor))
+            return 0;
         if (!is_looked_at(q, slot_arrival(&e->st, s))) {
-            if (*reads == 0)
+            if (cursor->reads == 0)
                 return 0;
-            --*reads;
+            cursor->reads--;
             if (park_if_parked(e, i))
                 continue;
         }
@@ -304,15 +336,19 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     breaker_due(e, q, now);
 
     int64_t lease_ms = lease_of(q, now, claim);
-    size_t record_bytes_max = claim->record_bytes_max ? claim->record_bytes_max : RECORDS_MOST;
     bool in_company = false;
     e->run = 0;
     log_verified_clear(e->log);
-    uint32_t last = 0, reads = (uint32_t)claim->count + LIMIT_JOB_READS;
+    struct claim_cursor cursor = {.reads = (uint32_t)claim->count + PARKED_READS_MAX,
+                                  .horizon = claim->is_one_shot && claim->count > 1
+                                                 ? UINT64_MAX
+                                                 : log_prefetch_horizon(e->log)};
     while (n < claim->count && breaker_allows(q, 1) > 0 && limits_allow(q, now, 1) > 0) {
-        uint32_t i = next_ready(e, q, now, claim, last, &reads);
+        uint32_t i = next_ready(e, q, now, claim, &cursor);
         if (!i) {
-            if (n == 0 && q->ready > 0 && reads > 0 && !q->paused_at && !claim->lock)
+            if (n == 0 && cursor.is_uncached)
+                return ERR_UNCACHED;
+            if (n == 0 && q->ready > 0 && cursor.reads > 0 && !q->paused_at && !claim->lock)
                 return ERR_DISK_FULL;
             break;
         }
@@ -323,7 +359,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
         if (is_alone && (claim->is_busy || (claim->refuses_suspects && s->lost_worker)))
             break;
         if (n > 0 && (is_alone || bytes + s->payload_bytes > claim->bytes_max ||
-                      record_bytes + slot_content_bytes(s) > record_bytes_max ||
+                      record_bytes + slot_content_bytes(s) > record_bytes_max(claim) ||
                       !has_room_for_history(e, s)))
             break;
         if (!message_is_deliverable(e, s)) {
@@ -342,7 +378,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
         breaker_probe_sent(q);
         rate_note(q, now);
         ret_ids[n++] = s->id;
-        last = claim->is_one_per_key ? 0 : i;
+        cursor.last = claim->is_one_per_key ? 0 : i;
         if (is_alone)
             break;
     }
@@ -350,59 +386,6 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     rate_plan(e, q, now);
     (void)relieve(e, now); /* what died on the way may have filled another queue */
     return OK;
-}
-
-/* Predicts the order of claims without changing the state. It ignores the shares of lower lanes and priorities. */
-struct forecast {
-    const struct queue *queue;
-    const struct claim *claim;
-    uint32_t heads[LANE_COUNT];
-};
-
-static uint32_t forecast_next(const struct engine_state *st, struct forecast *f, uint32_t last) {
-    const struct slot *s = slot_at(st, last);
-    uint32_t next = f->claim->is_one_per_key ? 0 : line_next(st, last);
-    if (next || f->claim->lock || f->queue->paused_at)
-        return next;
-    if (f->queue->effective.base.order == ORDER_BATCH) {
-        const struct line *l = line_of(st, s);
-        return l && l->has_turn && l->turn_behind
-                   ? line_place_at(st, st->lines[l->turn_behind].first)->slot
-                   : 0;
-    }
-    const uint32_t i = set_after(st, f->queue, SET_READY, slot_line(s), slot_arrival(st, s));
-    if (f->queue->ready_in[LANE_NEW] == f->queue->ready)
-        return i;
-    f->heads[slot_lane(s)] = i && slot_lane(slot_at(st, i)) == slot_lane(s) ? i : 0;
-    for (enum lane lane = 0; lane < LANE_COUNT && (lane <= LANE_RETRY || !next); lane++)
-        next = nearer(st, next, f->heads[lane]);
-    return next;
-}
-
-size_t engine_prefetch_claim(struct engine *e, int64_t now, struct span queue,
-                             const struct claim *claim) {
-    const struct engine_state *st = &e->st;
-    struct queue *q = queue_in_use(st, queue);
-    if (!q || (claim->lock ? !engine_key_is_held(e, now, claim->lock) : q->ready == 0))
-        return claim->count;
-    uint32_t i = first_ready(e, q, now, claim->lock, 0);
-    if (!i || slot_position(slot_at(st, i)) >= log_prefetch_horizon(e->log))
-        return claim->count; /* the consumers keep up */
-    struct forecast f = {.queue = q, .claim = claim};
-    for (enum lane lane = 0; lane < LANE_COUNT; lane++)
-        f.heads[lane] = first_of(st, q, lane, false);
-    const size_t count = limits_allow(q, now, breaker_allows(q, claim->count));
-    const size_t bytes_max =
-        MIN(claim->bytes_max, claim->record_bytes_max ? claim->record_bytes_max : RECORDS_MOST);
-    size_t cached = 0;
-    for (size_t bytes = 0; message_prefetch(e, slot_at(st, i), PREFETCH_ALL);) {
-        bytes += slot_at(st, i)->payload_bytes;
-        if (++cached >= count || bytes >= bytes_max || !(i = forecast_next(st, &f, i)))
-            return claim->count;
-    }
-    for (size_t n = 1; prefetch_reaches(e, n) && (i = forecast_next(st, &f, i)); n++)
-        (void)message_prefetch(e, slot_at(st, i), PREFETCH_ALL);
-    return cached;
 }
 
 struct claim_info engine_claim_info(const struct engine *e, uint64_t id) {

@@ -8,6 +8,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* -- locks ----------------------------------------------------------------------------------- */
 
@@ -40,10 +41,15 @@ enum err engine_key_lock(struct engine *e, int64_t now, struct span queue, struc
     return OK;
 }
 
-static struct span read_key(struct engine *e, const struct line *l) {
+/* False while the key is being prefetched. */
+static bool read_key(struct engine *e, const struct line *l, struct span *ret) {
+    const struct slot *s = slot_at(&e->st, line_place_at(&e->st, l->first)->slot);
+    if (!message_prefetch(e, s, PREFETCH_RECORD))
+        return false;
     struct record_message m;
-    read_message_but(e, slot_at(&e->st, line_place_at(&e->st, l->first)->slot), 0, &e->message, &m);
-    return m.key;
+    read_message_but(e, s, 0, &e->message, &m);
+    *ret = m.key;
+    return true;
 }
 
 enum err engine_key_lock_next(struct engine *e, int64_t now, struct span queue,
@@ -57,7 +63,8 @@ enum err engine_key_lock_next(struct engine *e, int64_t now, struct span queue,
         i = e->st.lines[i].turn_behind;
     if (!i)
         return ERR_NO_MESSAGE;
-    *ret_key = read_key(e, &e->st.lines[i]);
+    if (!read_key(e, &e->st.lines[i], ret_key))
+        return ERR_UNCACHED;
     take_lock(e, now, q, e->st.lines[i].key, lock);
     return OK;
 }
@@ -178,6 +185,11 @@ enum err engine_key_state_put(struct engine *e, int64_t now, struct span queue, 
     return OK;
 }
 
+bool engine_prefetch_key_state(struct engine *e, struct span queue, struct span key) {
+    const struct key_entry *k = find_state(queue_in_use(&e->st, queue), key);
+    return !k || log_prefetch(e->log, k->position, k->record_bytes);
+}
+
 bool engine_key_state(struct engine *e, struct span queue, struct span key, struct span *ret) {
     const struct key_entry *k = find_state(queue_in_use(&e->st, queue), key);
     struct record_key_state stored;
@@ -189,15 +201,19 @@ bool engine_key_state(struct engine *e, struct span queue, struct span key, stru
 
 /* -- listing --------------------------------------------------------------------------------- */
 
-static struct span read_state_key(struct engine *e, const struct key_entry *k) {
+/* False while the key is being prefetched. */
+static bool read_state_key(struct engine *e, const struct key_entry *k, struct span *ret) {
     size_t head_bytes = log_record_bytes(RECORD_KEY_STATE_META_MAX, 0);
+    if (!log_prefetch(e->log, k->position, MIN(k->record_bytes, head_bytes)))
+        return false;
     struct span meta, data;
     struct any_record r;
     if (k->record_bytes <= head_bytes ||
         !log_record_read_front(e->log, k->position, head_bytes, &e->message, &meta, &data) ||
         record_decode(key_state_fields, meta, data, &r) != OK)
         (void)read_key_state(e, k, &r.key_state);
-    return r.key_state.key;
+    *ret = r.key_state.key;
+    return true;
 }
 
 bool engine_keys(struct engine *e, struct span queue, const struct key_list *list,
@@ -206,15 +222,18 @@ bool engine_keys(struct engine *e, struct span queue, const struct key_list *lis
     if (!q)
         return true;
     const uint64_t misses = log_prefetch_misses(e->log);
+    struct span key;
     uint64_t seen = 0, end = list->skip + list->count;
     for (const struct key_entry *k = NULL; seen < end && (k = key_entry_next(q, k));)
-        if (k->position && k->updated_at > list->since && seen++ >= list->skip)
-            f(ctx, read_state_key(e, k));
+        if (k->position && k->updated_at > list->since && seen++ >= list->skip &&
+            read_state_key(e, k, &key))
+            f(ctx, key);
     for (uint32_t i = 1; list->since == 0 && seen < end && i <= e->st.line_count; i++) {
         const struct line *l = &e->st.lines[i];
         const struct key_entry *k = l->queue == q->place ? key_entry_find(q, l->key) : NULL;
-        if (l->queue == q->place && !(k && k->position) && seen++ >= list->skip)
-            f(ctx, read_key(e, l));
+        if (l->queue == q->place && !(k && k->position) && seen++ >= list->skip &&
+            read_key(e, l, &key))
+            f(ctx, key);
     }
     return log_prefetch_misses(e->log) == misses;
 }

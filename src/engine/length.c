@@ -8,7 +8,7 @@
  *
  * A message goes to whoever waits for it before a limit looks at it. So queues that somebody waits at
  * are noted apart, and looked at when those were served (engine_trim). */
-#include "engine/engine_int.h"
+#include "engine/storage/prefetch_int.h"
 #include "log/log_pressure.h"
 
 /* Of the lowest priority in that lane the one that is there for longest: the first of its last line. */
@@ -51,7 +51,10 @@ bool relieve(struct engine *e, int64_t now) {
             log_end(e->log) - end > LIMIT_RELIEVE_BYTES || is_disk_behind(e) ||
             !log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM))
             return false;
-        die_of_length(e, slot_at(&e->st, head_of(&e->st, q)), now);
+        struct slot *head = slot_at(&e->st, head_of(&e->st, q));
+        if (!prefetch_death(e, head, REASON_MAX_LENGTH))
+            return false;
+        die_of_length(e, head, now);
     }
     return true;
 }

@@ -5,6 +5,7 @@
 #include "engine/park.h"
 #include "engine/settle.h"
 #include "engine/storage/damage_int.h"
+#include "engine/storage/prefetch_int.h"
 #include "log/log_damage.h"
 #include "model/predicate/message_fields.h"
 
@@ -141,6 +142,7 @@ static uint32_t next_candidate(struct engine *e, const struct queue *q, const st
 bool engine_peek(struct engine *e, struct span queue, struct peek *p, uint64_t *ids, size_t *n) {
     const struct engine_state *st = &e->st;
     const struct queue *q = queue_in_use(st, queue);
+    p->is_uncached = false;
     if (!q || p->from > LIMIT_ID)
         return true;
     p->from += p->from == 0;
@@ -153,9 +155,13 @@ bool engine_peek(struct engine *e, struct span queue, struct peek *p, uint64_t *
         if (!i)
             return true;
         const struct slot *s = slot_at(st, i);
-        p->from = slot_arrival(st, s) + 1;
         bool is_superseded = p->is_letters && slot_letter(st, s)->edited_to;
-        if (!is_superseded && (!p->key || has_key(st, s, hash)) && message_is_intact(e, s))
+        bool is_match = !is_superseded && (!p->key || has_key(st, s, hash));
+        p->is_uncached = is_match && !message_prefetch_in_order(e, s, PREFETCH_ALL);
+        if (p->is_uncached)
+            return false;
+        p->from = slot_arrival(st, s) + 1;
+        if (is_match && message_is_intact(e, s))
             ids[(*n)++] = s->id;
     }
     return *n == p->count;
@@ -200,12 +206,19 @@ enum err engine_claim_deferred(struct engine *e, int64_t now, struct span queue,
     for (size_t k = 0; k < claim->count; k++) {
         const struct slot *s = find_deferred(&e->st, q, is_letters, sequences[k]);
         if (!s || is_repeated(sequences, k) ||
-            (claim->lock && !has_key(&e->st, s, claim->lock->hash)) || !message_is_intact(e, s))
+            (claim->lock && !has_key(&e->st, s, claim->lock->hash)))
+            return ERR_NO_MESSAGE;
+        ret_ids[k] = s->id;
+    }
+    if (!engine_prefetch(e, ret_ids, claim->count, PREFETCH_ALL))
+        return ERR_UNCACHED;
+    for (size_t k = 0; k < claim->count; k++) {
+        const struct slot *s = slot_at(&e->st, slot_find(&e->st, ret_ids[k]));
+        if (!message_is_intact(e, s))
             return ERR_NO_MESSAGE;
         if (!is_letters && (s->held || parked_key_of(e, s)))
             return ERR_WRONG_STATE;
         bytes += slot_content_bytes(s);
-        ret_ids[k] = s->id;
     }
     if (claim->count > 1 && bytes > claim->bytes_max)
         return ERR_TOO_LARGE;

@@ -161,6 +161,7 @@ core_sources += files(
   'storage/lineage.c',
   'storage/memory.c',
   'storage/prefetch.c',
+  'storage/prefetch_delivery.c',
   'storage/salvage_replay.c',
   'storage/salvage_write.c',
   'storage/shared_payloads.c',

@@ -415,13 +415,16 @@ static bool is_get_or_head(struct span in) {
     return memcmp(in.p, "GET ", n) == 0 || memcmp(in.p, "HEAD", n) == 0;
 }
 
-/* True when reading must wait for the handler. */
-static bool is_stalled(struct connection *k) {
-    if (k->server->handler->is_ready(k->user))
-        return false;
+void connection_stall(struct connection *k) {
     k->phase = PHASE_STALLED;
     conn_pause(k->conn);
-    return true;
+}
+
+/* True when reading must wait for the handler. */
+static bool is_stalled(struct connection *k) {
+    if (k->phase != PHASE_STALLED && !k->server->handler->is_ready(k->user))
+        connection_stall(k);
+    return k->phase == PHASE_STALLED;
 }
 
 /* Works on what has come in. */

@@ -119,6 +119,8 @@ void connection_answer(struct connection *k, const struct reply *reply);
 /* What the connection waits for has come: its reply is sent (`is_held`), or the next request read
  * (`is_ready`). */
 void connection_go_on(struct connection *k);
+/* From a handler that returns OUTCOME_AGAIN: the request is repeated only after connection_go_on. */
+void connection_stall(struct connection *k);
 
 /* A request that outlives its call of `handle`. */
 struct kept_request {

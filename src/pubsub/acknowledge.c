@@ -1,6 +1,6 @@
 #include "pubsub/acknowledge.h"
 
-#include "engine/messages.h"
+#include "engine/storage/prefetch.h"
 #include "pubsub/data.h"
 #include "service/receipt.h"
 
@@ -19,6 +19,23 @@ static bool read_id(ProtobufCBinaryData text, struct settle *item) {
 
 static int32_t deadline_of(const struct ack_request *r, size_t i) {
     return r->deadlines[r->is_one_deadline ? 0 : i];
+}
+
+static enum settle_action action_of(const struct ack_request *r, size_t i) {
+    return r->deadlines == NULL    ? SETTLE_SUCCEED
+           : deadline_of(r, i) > 0 ? SETTLE_EXTEND
+                                   : SETTLE_FAIL;
+}
+
+bool acks_prefetch(struct rpc *c, const struct ack_request *r, size_t offset) {
+    for (struct settle item; c->progress < offset + r->count; c->progress++) {
+        const size_t i = c->progress - offset;
+        if (read_id(r->ids[i], &item) &&
+            !engine_prefetch_settle(c->service->engine, item.id, action_of(r, i)) &&
+            rpc_postpone(c))
+            return false;
+    }
+    return true;
 }
 
 /* With exactly-once delivery, a malformed id fails alone. */
@@ -45,18 +62,15 @@ static bool check_request(struct rpc *c, const struct pubsub_subscription *s,
 /* Only an ack may be late. An SDK's extension can arrive after its nack, and must not undo it. */
 static void make_item(const struct pubsub_subscription *s, const struct ack_request *r, size_t i,
                       struct settle *ret) {
-    *ret = (struct settle){.has_token = true, .delay_ms = -1};
+    *ret = (struct settle){.action = action_of(r, i), .has_token = true, .delay_ms = -1};
     if (!read_id(r->ids[i], ret))
         ret->id = 0;
-    if (r->deadlines == NULL) {
-        ret->action = SETTLE_SUCCEED;
+    if (ret->action == SETTLE_SUCCEED) {
         ret->is_late = !s->is_exactly_once && !s->is_ordered;
         ret->is_void_after_replay = true;
-    } else if (deadline_of(r, i) > 0) {
-        ret->action = SETTLE_EXTEND;
+    } else if (ret->action == SETTLE_EXTEND) {
         ret->lease_ms = deadline_of(r, i) * INT64_C(1000);
     } else {
-        ret->action = SETTLE_FAIL;
         ret->is_generic = true;
         ret->error_class = span_str("nacked");
         ret->error = span_str("the subscriber nacked the message");
@@ -131,7 +145,7 @@ static void handle(struct rpc *c, ProtobufCBinaryData subscription, const struct
     struct pubsub_subscription s;
     struct ack_outcome outcome;
     if (!pubsub_subscription_resolve(c, subscription, ACTION_CONSUME, &s) ||
-        !acks_apply(c, &s, r, &outcome))
+        !acks_prefetch(c, r, 0) || !acks_apply(c, &s, r, &outcome))
         return;
     if (r->count == 0)
         rpc_fail(c, GRPC_INVALID_ARGUMENT, "The request has no ack ids.");

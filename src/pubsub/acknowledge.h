@@ -16,6 +16,8 @@ struct ack_outcome {
     size_t done_count, invalid_count;
 };
 
+/* False: the request was postponed. `offset` is the number of ids in the request's earlier parts. */
+bool acks_prefetch(struct rpc *c, const struct ack_request *r, size_t offset) MUST_CHECK;
 /* False: the call has ended with an error. */
 bool acks_apply(struct rpc *c, const struct pubsub_subscription *s, const struct ack_request *r,
                 struct ack_outcome *ret) MUST_CHECK;

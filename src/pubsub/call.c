@@ -4,6 +4,7 @@
 #include "base/encoding.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 #include "service/failures.h"
 #include "wire/pubsub/codec.h"
 
@@ -16,6 +17,7 @@ enum {
     TEXT_BYTES_MAX = 1024,
     /* Decoded requests of deferred calls. Past it, only small requests are accepted. */
     RETAINED_BYTES_MAX = 128 * 1024 * 1024,
+    WAITING_BYTES_MAX = 4 * 1024 * 1024, /* of the requests of one stream */
 };
 
 #define CALL_OF(p, member)                                                                         \
@@ -168,8 +170,10 @@ void rpc_call_abandon(struct rpc_call *c) {
     struct barrier *barrier = &c->rpc.service->barrier;
     c->client = NULL;
     c->stream = NULL;
-    rpc_call_cancel(c, GRPC_CANCELLED, "");
     barrier_cancel(barrier, &c->output);
+    if (c->is_postponed && c->hooks != NULL && !c->is_ended)
+        return; /* a stream's last settlements still count: on_retry calls this again */
+    rpc_call_cancel(c, GRPC_CANCELLED, "");
     barrier_cancel(barrier, &c->commit);
     make_ready(c);
 }
@@ -177,6 +181,7 @@ void rpc_call_abandon(struct rpc_call *c) {
 static void free_call(struct rpc_call *c) {
     barrier_cancel(&c->rpc.service->barrier, &c->output);
     loop_timer_close(&c->timer);
+    loop_timer_close(&c->retry);
     LIST_REMOVE(c, link);
     *count_of(c) -= c->is_admitted;
     server_of(c)->retained_bytes -= c->retained_bytes;
@@ -199,6 +204,7 @@ struct rpc_call *rpc_call_new(struct rpc_server *s, const struct rpc_transport *
     c->deadline = TIME_NEVER;
     c->commit.done = on_commit;
     c->output.done = on_output_durable;
+    STAILQ_INIT(&c->waiting);
     buf_init(&c->text, SIZE_MAX);
     buf_init(&c->info, SIZE_MAX);
     LIST_INSERT_HEAD(&s->calls, c, link);
@@ -232,28 +238,69 @@ static void call_handler(struct rpc_call *c) {
         rpc_fail(&c->rpc, GRPC_RESOURCE_EXHAUSTED, "too many large requests are in progress");
     else
         invoke(c, c->rpc.method->handle);
-    assert(c->is_ended || c->hooks != NULL);
+    assert(c->is_ended || c->is_postponed || c->hooks != NULL);
+}
+
+/* Handles c->rpc.request and the waiting ones, until one is postponed. */
+static void handle_requests(struct rpc_call *c) {
+    for (c->is_postponed = false; !c->is_ended;) {
+        if (c->hooks == NULL)
+            call_handler(c);
+        else
+            invoke(c, c->hooks->request);
+        if (c->is_postponed || STAILQ_EMPTY(&c->waiting))
+            break;
+        c->rpc.request = STAILQ_FIRST(&c->waiting)->message;
+        c->rpc.progress = 0;
+        STAILQ_REMOVE_HEAD(&c->waiting, link);
+    }
+    if (c->is_ended || (is_streaming(c) && !c->is_postponed)) {
+        c->rpc.request = NULL;
+        arena_release(&c->arena);
+    }
+    server_of(c)->retained_bytes += c->arena.bytes - c->retained_bytes;
+    c->retained_bytes = c->arena.bytes;
 }
 
 void rpc_call_dispatch(struct rpc_call *c, const void *request) {
-    bool is_first = !c->has_request;
-    c->has_request = true;
-    c->rpc.request = request;
-    if (is_first)
-        call_handler(c);
-    else
-        invoke(c, c->hooks->request);
-    if (c->is_ended || is_streaming(c)) {
-        c->rpc.request = NULL;
-        arena_release(&c->arena);
+    if (c->is_postponed) {
+        struct rpc_request *waiting = arena_alloc(&c->arena, sizeof *waiting);
+        waiting->message = request;
+        STAILQ_INSERT_TAIL(&c->waiting, waiting, link);
     } else {
-        c->retained_bytes = c->arena.bytes;
-        server_of(c)->retained_bytes += c->retained_bytes;
+        c->rpc.request = request;
+        c->rpc.progress = 0;
     }
+    handle_requests(c);
+}
+
+static void on_retry(struct loop_timer *t) {
+    struct rpc_call *c = CALL_OF(t, retry);
+    if (!c->is_postponed || c->is_ended)
+        return;
+    handle_requests(c);
+    if (c->client == NULL)
+        rpc_call_abandon(c);
+    else if (c->is_half_closed && !c->is_ended)
+        rpc_call_half_close(c);
+}
+
+bool rpc_postpone(struct rpc *r) {
+    struct rpc_call *c = CALL_OF(r, rpc);
+    if (is_streaming(c) &&
+        (c->arena.bytes > WAITING_BYTES_MAX || server_of(c)->retained_bytes > RETAINED_BYTES_MAX))
+        return false;
+    c->is_postponed = true;
+    loop_timer_close(&c->retry);
+    loop_timer_init(r->service->loop, &c->retry, on_retry);
+    loop_timer_start(&c->retry, PREFETCH_RETRY_MS);
+    return true;
 }
 
 void rpc_call_half_close(struct rpc_call *c) {
-    if (c->hooks != NULL)
+    if (c->is_postponed)
+        c->is_half_closed = true;
+    else if (c->hooks != NULL)
         invoke(c, c->hooks->half_closed);
     else if (is_streaming(c))
         rpc_reply(&c->rpc, NULL);
@@ -308,7 +355,7 @@ int64_t rpc_remaining_ms(const struct rpc *r) {
 
 void rpc_send(struct rpc *r, const void *response) {
     struct rpc_call *c = CALL_OF(r, rpc);
-    if (c->is_ended || c->has_overflowed)
+    if (c->is_ended || c->has_overflowed || c->client == NULL)
         return;
     if (!c->transport->write(c, response)) {
         c->has_overflowed = true;
@@ -322,7 +369,7 @@ void rpc_send(struct rpc *r, const void *response) {
 
 bool rpc_is_writable(struct rpc *r) {
     struct rpc_call *c = CALL_OF(r, rpc);
-    return !c->is_ended && !c->has_overflowed &&
+    return !c->is_ended && !c->has_overflowed && c->client != NULL &&
            (c->stream == NULL || grpc_stream_is_writable(c->stream));
 }
 
@@ -398,7 +445,12 @@ struct rpc_server *rpc_server_new(struct pubsub *p) {
 }
 
 void rpc_server_free(struct rpc_server *s) {
-    run_ready(s); /* closing the connections has abandoned all calls */
+    /* Closing the connections has abandoned all calls, but postponed streams remain. */
+    for (struct rpc_call *c = LIST_FIRST(&s->calls); c != NULL; c = LIST_NEXT(c, link)) {
+        c->is_postponed = false;
+        rpc_call_abandon(c);
+    }
+    run_ready(s);
     assert(LIST_EMPTY(&s->calls));
     barrier_cancel(&s->service->barrier, &s->backlog);
     connections_unregister(s->service, &s->directory);

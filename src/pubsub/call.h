@@ -1,7 +1,7 @@
 /* One Pub/Sub call, whether it came through gRPC or REST. Loop thread.
  *
  * C1 A handler gets an authenticated call with a decoded request, whose texts are valid UTF-8. Before it returns, it either ends the
- *    call (rpc_reply, rpc_fail) or keeps it (rpc_defer).
+ *    call (rpc_reply, rpc_fail) or keeps it (rpc_defer, rpc_postpone).
  * C2 Output is encoded at once, and sent in order when everything recorded before it is durable.
  * C3 No hook is called from inside an rpc_ function, or after the call has ended.
  * C4 An ended call, with its request and rpc_alloc memory, stays readable until the current handler or hook returns. Ending it
@@ -62,6 +62,7 @@ struct rpc {
     const char *peer; /* "127.0.0.1:5555" */
     int64_t now;      /* service_now, updated before each handler and hook */
     void *user;       /* from rpc_defer */
+    size_t progress;  /* for a handler that postpones its request; 0 at first */
     bool is_rest;
 };
 
@@ -93,6 +94,9 @@ ProtobufCBinaryData rpc_copy(struct rpc *r, struct span bytes);
 /* -- calls that outlive their handler -------------------------------------------------------- */
 
 void rpc_defer(struct rpc *r, const struct rpc_hooks *hooks, void *user);
+/* From a handler or `request` hook that has changed nothing, because its data is being prefetched. It is called again later, and a
+ * stream's further requests wait for it. Fails only for a stream with too many waiting requests, which must then read the disk itself. */
+bool rpc_postpone(struct rpc *r);
 /* Calls the `step` hook once, in a later loop iteration, when everything recorded so far is durable. */
 void rpc_continue(struct rpc *r);
 /* Real time until the client's deadline, or INT64_MAX. At the deadline the call is cancelled. */

@@ -59,6 +59,7 @@ static enum err publish_part(struct rpc *c, struct span topic, struct progress *
     size_t remaining = r->n_messages - p->published;
     struct publish batch = {.topic = topic,
                             .publisher = principal_publisher(c->service, &c->principal),
+                            .may_postpone = p->published == 0, /* the first part */
                             .messages = p->messages,
                             .count = remaining < p->part_size ? remaining : p->part_size};
     struct buf storage;
@@ -85,7 +86,9 @@ static void step(struct rpc *c, struct span topic, struct progress *p) {
     static const struct rpc_hooks hooks = {.cancelled = on_cancelled, .step = resume};
     const Ps__PublishRequest *r = c->request;
     enum err e = publish_part(c, topic, p);
-    if (e == ERR_QUEUE_FULL) {
+    if (e == ERR_UNCACHED) {
+        (void)rpc_postpone(c);
+    } else if (e == ERR_QUEUE_FULL) {
         rpc_fail(c, GRPC_RESOURCE_EXHAUSTED, "The subscription %.*s is full. %s published.",
                  RPC_SPAN(resource_id(engine_full_queue(c->service->engine))),
                  p->published == 0 ? "Nothing was" : "Only some of the messages were");
@@ -115,9 +118,12 @@ void pubsub_publish(struct rpc *c) {
     struct exchange_view topic;
     if (!pubsub_topic_resolve(c, r->topic, ACTION_PRODUCE, &topic) || !check_messages(c, r))
         return;
-    struct progress *p = rpc_alloc(c, sizeof *p);
-    p->part_size = r->n_messages;
-    p->messages = rpc_alloc(c, r->n_messages * sizeof *p->messages);
-    p->results = rpc_alloc(c, r->n_messages * sizeof *p->results);
+    struct progress *p = c->user; /* not NULL if the request was postponed */
+    if (p == NULL) {
+        p = c->user = rpc_alloc(c, sizeof *p);
+        p->part_size = r->n_messages;
+        p->messages = rpc_alloc(c, r->n_messages * sizeof *p->messages);
+        p->results = rpc_alloc(c, r->n_messages * sizeof *p->results);
+    }
     step(c, topic.name, p);
 }

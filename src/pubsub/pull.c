@@ -1,7 +1,6 @@
 #include "pubsub/data.h"
 
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
 #include "pubsub/deliveries.h"
 #include "service/consumers/long_poll.h"
 
@@ -100,13 +99,14 @@ void pubsub_pull(struct rpc *c) {
     size_t n = 0;
     enum err e = deliveries_refusal(&s);
     const bool may_wait = !r->return_immediately && !service->draining;
-    if (e == OK &&
-        (!may_wait || engine_prefetch_claim(service->engine, c->now, queue, &claim) == claim.count))
+    if (e == OK)
         e = consumers_fetch(service->consumers, queue, &claim, NULL, ids, &n);
-    if (e != OK)
+    if (e != OK && e != ERR_UNCACHED)
         deliveries_fail(c, queue, e);
-    else if (n > 0 || !may_wait)
-        reply(c, &s, ids, n);
-    else
+    else if (n == 0 && may_wait)
         wait_for_messages(c, queue, &claim);
+    else if (e == ERR_UNCACHED)
+        (void)rpc_postpone(c);
+    else
+        reply(c, &s, ids, n);
 }

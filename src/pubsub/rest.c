@@ -180,7 +180,8 @@ static void dispatch(struct rpc_call *c, const struct decoding *d) {
 }
 
 static void await_call(struct rest_client *client) {
-    client->later.ends_with_peer = !client->call->is_ended && client->decoding == NULL;
+    client->later.ends_with_peer =
+        !client->call->is_ended && !client->call->is_postponed && client->decoding == NULL;
     connection_set_later(client->connection, &client->later);
 }
 

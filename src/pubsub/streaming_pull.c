@@ -75,13 +75,26 @@ static bool check_request(struct rpc *c, bool is_first) {
                "modify_deadline_seconds and modify_deadline_ack_ids must have the same length.");
 }
 
+static struct ack_request acks_of(const Ps__StreamingPullRequest *r) {
+    return (struct ack_request){.ids = r->ack_ids, .count = r->n_ack_ids};
+}
+
+static struct ack_request changes_of(const Ps__StreamingPullRequest *r) {
+    return (struct ack_request){.ids = r->modify_deadline_ack_ids,
+                                .count = r->n_modify_deadline_ack_ids,
+                                .deadlines = r->modify_deadline_seconds};
+}
+
+/* False: the request was postponed. */
+static bool prefetch_request(struct rpc *c) {
+    const struct ack_request acks = acks_of(c->request), changes = changes_of(c->request);
+    return acks_prefetch(c, &acks, 0) && acks_prefetch(c, &changes, acks.count);
+}
+
 /* Applies the request's deadline and ack ids. False: the call has ended. */
 static bool apply_request(struct pull_stream *s, bool must_answer) {
     const Ps__StreamingPullRequest *r = s->call->request;
-    const struct ack_request acks = {.ids = r->ack_ids, .count = r->n_ack_ids};
-    const struct ack_request changes = {.ids = r->modify_deadline_ack_ids,
-                                        .count = r->n_modify_deadline_ack_ids,
-                                        .deadlines = r->modify_deadline_seconds};
+    const struct ack_request acks = acks_of(r), changes = changes_of(r);
     struct ack_outcome acked, changed;
     if (r->stream_ack_deadline_seconds != 0)
         s->consumer.claim.lease_ms = r->stream_ack_deadline_seconds * INT64_C(1000);
@@ -112,7 +125,8 @@ static void on_request(struct rpc *c) {
     enum err refusal = deliveries_prepare(c->service, &s->consumer, &s->subscription);
     if (refusal != OK)
         consumer_end(&s->consumer, refusal);
-    else if (!check_request(c, false) || !apply_request(s, s->answers_keepalives))
+    else if (!check_request(c, false) ||
+             (prefetch_request(c) && !apply_request(s, s->answers_keepalives)))
         stream_free(s);
 }
 
@@ -175,7 +189,7 @@ void pubsub_streaming_pull(struct rpc *c) {
     const Ps__StreamingPullRequest *r = c->request;
     struct pubsub_subscription subscription;
     if (!pubsub_subscription_resolve(c, r->subscription, ACTION_CONSUME, &subscription) ||
-        !check_request(c, true))
+        !check_request(c, true) || !prefetch_request(c))
         return;
     struct pull_stream *s = stream_new(c, &subscription);
     if (s == NULL)

@@ -22,6 +22,11 @@ struct rpc_transport {
     void (*finish)(struct rpc_call *c);
 };
 
+struct rpc_request {
+    STAILQ_ENTRY(rpc_request) link;
+    const void *message;
+};
+
 struct rpc_call {
     struct rpc rpc; /* first */
     const struct rpc_transport *transport;
@@ -30,13 +35,18 @@ struct rpc_call {
     LIST_ENTRY(rpc_call) link;
     TAILQ_ENTRY(rpc_call) ready_link;
     const struct rpc_hooks *hooks; /* NULL until it is deferred */
-    bool is_admitted, has_request, is_ended, is_ready, has_overflowed;
+    bool is_admitted, is_ended, is_ready, has_overflowed;
     char peer[64];
 
     struct arena arena;
     size_t retained_bytes; /* of the arena, as counted in the server's total */
     int64_t deadline;      /* on the loop's clock */
     struct loop_timer timer;
+
+    /* While c->rpc.request is postponed, the stream's later events wait too. */
+    bool is_postponed, is_half_closed;
+    STAILQ_HEAD(rpc_requests, rpc_request) waiting; /* in the arena */
+    struct loop_timer retry;
 
     struct barrier_waiter commit; /* for the status or the next step */
     struct barrier_waiter output; /* for a stream's responses, */

@@ -1,14 +1,23 @@
 #include "service/http_call.h"
 
+#include "engine/storage/prefetch.h"
+
 static void on_commit(struct barrier_waiter *w) {
     connection_go_on(((struct http_call *)w)->connection);
 }
 
+static void on_retry(struct loop_timer *t) {
+    const struct http_call *c = (void *)((char *)t - offsetof(struct http_call, retry));
+    connection_go_on(c->connection);
+}
+
 void http_call_init(struct http_call *c, struct service *s, struct connection *k) {
     *c = (struct http_call){.commit.done = on_commit, .service = s, .connection = k};
+    loop_timer_init(s->loop, &c->retry, on_retry);
 }
 
 void http_call_release(struct http_call *c) {
+    loop_timer_close(&c->retry);
     barrier_cancel(&c->service->barrier, &c->commit);
 }
 
@@ -16,4 +25,9 @@ void http_call_hold(struct http_call *c, struct reply *reply) {
     reply->is_held = !service_is_committed(c->service, service_position(c->service));
     if (reply->is_held)
         service_wait(c->service, &c->commit);
+}
+
+void http_call_retry_later(struct http_call *c) {
+    connection_stall(c->connection);
+    loop_timer_start(&c->retry, PREFETCH_RETRY_MS);
 }

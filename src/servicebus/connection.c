@@ -1,10 +1,11 @@
 /* Invariants:
  * C1 A connection is freed only in on_closed, which no handler of a frame causes.
  * C2 Output is empty, or `commit` waits, or the connection is dirty.
- * C3 Reading pauses for the disk (`stall`), the body budget, or unread output. The end of each calls resume(). */
+ * C3 Reading pauses for the disk (`stall`), a prefetch, the body budget, or unread output. The end of each calls resume(). */
 #include "servicebus/connection.h"
 
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 #include "model/rabbitmq/version.h"
 #include "service/failures.h"
 #include "servicebus/link.h"
@@ -70,7 +71,7 @@ static bool must_pause(const struct sb_connection *c) {
     size_t unsent_max = c->was_authenticated
                             ? LIMIT_AMQP_PRESSED + c->sb->service->limits.payload_bytes_most
                             : CONN_OUT_HIGH;
-    return c->stall.link != NULL || reservation_is_waiting(&c->reservation) ||
+    return c->stall.link != NULL || c->is_postponed || reservation_is_waiting(&c->reservation) ||
            send_window_excess(&c->window, unsent_bytes(c)) > unsent_max;
 }
 
@@ -285,6 +286,23 @@ static void on_stall(struct barrier_waiter *w) {
     resume(CONNECTION_OF(w, stall));
 }
 
+void sb_connection_postpone(struct sb_connection *c) {
+    amqp1_postpone(&c->amqp);
+    c->is_postponed = c->is_paused = true;
+    loop_timer_start(&c->retry, PREFETCH_RETRY_MS);
+}
+
+void sb_connection_retry_flow(struct sb_connection *c) {
+    loop_timer_start(&c->retry, PREFETCH_RETRY_MS);
+}
+
+static void on_retry(struct loop_timer *t) {
+    struct sb_connection *c = CONNECTION_OF(t, retry);
+    c->is_postponed = false;
+    sb_links_wake(c);
+    resume(c);
+}
+
 static void on_reserved(void *ctx) {
     struct sb_connection *c = ctx;
     sb_connection_touch(c); /* flush() resumes it */
@@ -295,7 +313,8 @@ static void on_tick(struct loop_timer *t) {
     struct sb_connection *c = CONNECTION_OF(t, tick);
     struct service *s = c->sb->service;
     int64_t now = loop_now(s->loop);
-    bool waits_for_server = c->stall.link != NULL || reservation_is_waiting(&c->reservation);
+    bool waits_for_server =
+        c->stall.link != NULL || c->is_postponed || reservation_is_waiting(&c->reservation);
     if (waits_for_server)
         c->partial_since = now;
     if (reservation_is_contended(&c->reservation) &&
@@ -371,6 +390,7 @@ static bool on_opened(struct conn *conn, void *listener_ctx) {
     c->reservation = (struct reservation){
         .budget = &s->bodies, .class = BUDGET_LARGE, .granted = on_reserved, .ctx = c};
     loop_timer_init(s->loop, &c->tick, on_tick);
+    loop_timer_init(s->loop, &c->retry, on_retry);
     loop_timer_init(s->loop, &c->decay, on_decay);
     LIST_INSERT_HEAD(&sb->connections, c, in_all);
     sb->connection_count++;
@@ -393,6 +413,7 @@ static void on_closed(struct conn *conn, enum close_reason reason) {
     barrier_cancel(&s->barrier, &c->commit);
     barrier_cancel(&s->barrier, &c->stall);
     loop_timer_close(&c->tick);
+    loop_timer_close(&c->retry);
     loop_timer_close(&c->decay);
     sb_access_release(&c->access);
     buf_release(&c->properties);

@@ -22,7 +22,7 @@ struct sb_connection {
 
     /* Private to connection.c. */
     LIST_ENTRY(sb_connection) in_all, in_dirty;
-    bool is_dirty, is_paused, is_starved, has_deadline, was_authenticated;
+    bool is_dirty, is_paused, is_postponed, is_starved, has_deadline, was_authenticated;
     struct barrier_waiter commit, stall;
     size_t durable_bytes; /* the front of the output that waits only for the socket */
     size_t waiting_bytes; /* the front of the output that `commit` waits for */
@@ -32,6 +32,7 @@ struct sb_connection {
     int64_t partial_since;
     struct buf properties; /* of the server's open frame */
     struct loop_timer tick;
+    struct loop_timer retry;       /* runs while a frame or a drain waits for a prefetch */
     struct loop_timer decay;       /* runs while there is a send window */
     char client[LIMIT_WORKER + 1]; /* product and version */
 };
@@ -44,6 +45,10 @@ void sb_connection_touch(struct sb_connection *c);
 bool sb_connection_is_congested(struct sb_connection *c);
 /* True if it ended without the peer's close frame or a shutdown, so its process may have died. */
 bool sb_connection_is_broken(const struct sb_connection *c);
+/* As amqp1_postpone. Reading pauses while the frame's data is being prefetched. */
+void sb_connection_postpone(struct sb_connection *c);
+/* Its links get `flow` again after a pause for a prefetch. */
+void sb_connection_retry_flow(struct sb_connection *c);
 /* Closes it after the pending output. Links are freed later, so callers may go on using them. */
 void sb_connection_close(struct sb_connection *c, const char *condition, const char *description);
 /* Call it when its grants changed. */

@@ -28,6 +28,7 @@ static const struct {
     [SB_NOT_IMPLEMENTED] = {"amqp:not-implemented", 501},
     [SB_DECODE_ERROR] = {"amqp:decode-error", 400},
     [SB_UNKNOWN_TRANSACTION] = {"amqp:transaction:unknown-id", 400},
+    [SB_UNCACHED] = {"com.microsoft:server-busy", 503},
 };
 
 bool sb_fail(struct sb_error *error, enum sb_condition condition, const char *format, ...) {
@@ -47,6 +48,10 @@ bool sb_fail(struct sb_error *error, enum sb_condition condition, const char *fo
 bool sb_fail_not_found(struct sb_error *error, struct span entity) {
     return sb_fail(error, SB_NOT_FOUND, "The messaging entity '%.*s' could not be found.",
                    SB_TEXT(span_cut_utf8(entity, 300)));
+}
+
+bool sb_check_cached(struct sb_error *error, bool is_cached) {
+    return is_cached || sb_check(error, ERR_UNCACHED, span_of(NULL, 0));
 }
 
 static enum sb_condition condition_of(enum err e) {
@@ -88,8 +93,9 @@ static enum sb_condition condition_of(enum err e) {
     case ERR_DISK_FULL:
     case ERR_MEMORY_FULL:
     case ERR_OLD_NODE:
-    case ERR_UNCACHED:
         return SB_SERVER_BUSY;
+    case ERR_UNCACHED:
+        return SB_UNCACHED;
     case ERR_IO:
     case ERR_CORRUPT:
     case ERR_LOCKED:

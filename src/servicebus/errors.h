@@ -25,6 +25,7 @@ enum sb_condition {
     SB_NOT_IMPLEMENTED,
     SB_DECODE_ERROR,
     SB_UNKNOWN_TRANSACTION,
+    SB_UNCACHED, /* not sent: the request is postponed */
 };
 
 /* Zeroed, it is no error. The description fits the smallest frame that a client may announce. */
@@ -42,6 +43,8 @@ bool sb_fail(struct sb_error *error, enum sb_condition condition, const char *fo
 bool sb_fail_not_found(struct sb_error *error, struct span entity);
 /* True, and no error is set, if `e` is OK. ERR_NO_MESSAGE counts as a lost lock. */
 bool sb_check(struct sb_error *error, enum err e, struct span entity);
+/* The same for the result of a prefetch. */
+bool sb_check_cached(struct sb_error *error, bool is_cached);
 
 /* Spans point into the error. */
 struct amqp1_error sb_error_to_amqp(const struct sb_error *error);

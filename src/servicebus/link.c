@@ -112,6 +112,10 @@ void sb_link_on_message(struct amqp1_link *amqp, const struct amqp1_delivery *d)
     struct amqp1_state state = {.outcome = AMQP1_ACCEPTED, .transaction = d->transaction};
     struct sb_error error;
     if (!l->type->message(l, d, &state, &error)) {
+        if (error.condition == SB_UNCACHED) {
+            sb_connection_postpone(l->connection);
+            return;
+        }
         sb_connection_log_failure(l->connection, "send", &error);
         if (d->is_settled) { /* there is no other way to report it */
             sb_link_close(l, &error);

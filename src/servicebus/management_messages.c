@@ -5,6 +5,7 @@
 #include "engine/dead_letters/letters.h"
 #include "engine/lookup.h"
 #include "engine/queues.h"
+#include "engine/storage/prefetch.h"
 #include "model/metadata/envelope.h"
 #include "servicebus/encode.h"
 #include "servicebus/session.h"
@@ -47,13 +48,25 @@ static size_t read_sequences(const struct sb_request *r, uint64_t ret[static LIM
 
 /* -- locks ----------------------------------------------------------------------------------- */
 
+/* `s` is NULL for a renewal. An invalid token is reported later. */
+static bool prefetch_locks(struct servicebus *sb, struct amqp1_items tokens,
+                           const struct sb_settlement *s, struct sb_error *error) {
+    bool is_cached = true;
+    for (struct sb_lock lock = {0};
+         is_cached && tokens.left > 0 && read_lock(&tokens, &lock, error);)
+        is_cached = s != NULL ? sb_settle_prefetch(sb, &lock, s)
+                              : engine_prefetch_settle(sb->service->engine, lock.id, SETTLE_EXTEND);
+    return sb_check_cached(error, is_cached);
+}
+
 bool sb_renew_lock(const struct sb_request *r, struct sb_reply *reply) {
     struct service *s = r->link->sb->service;
     const struct sb_entity *entity = &r->link->entity;
     struct amqp1_items tokens;
     struct queue_view q;
     if (!sb_argument_items(r, "lock-tokens", &tokens, &reply->error) ||
-        !sb_check(&reply->error, engine_queue_brief(s->engine, entity->name, &q), entity->path))
+        !sb_check(&reply->error, engine_queue_brief(s->engine, entity->name, &q), entity->path) ||
+        !prefetch_locks(r->link->sb, tokens, NULL, &reply->error))
         return false;
     uint32_t count = tokens.left;
     size_t map = sb_reply_begin(reply, "expirations");
@@ -105,8 +118,8 @@ bool sb_update_disposition(const struct sb_request *r, struct sb_reply *reply) {
     struct sb_error *error = &reply->error;
     struct amqp1_items tokens;
     struct sb_settlement s;
-    bool is_good =
-        sb_argument_items(r, "lock-tokens", &tokens, error) && read_settlement(r, &s, error);
+    bool is_good = sb_argument_items(r, "lock-tokens", &tokens, error) &&
+                   read_settlement(r, &s, error) && prefetch_locks(l->sb, tokens, &s, error);
     while (is_good && tokens.left > 0) {
         struct sb_lock lock = {0};
         is_good =
@@ -157,6 +170,13 @@ static void reply_messages(struct sb_link *l, const uint64_t *ids, size_t n, enu
     settler_flush(l->sb->service->settler);
 }
 
+static bool fills_page(const struct engine *e, const uint64_t *ids, size_t n) {
+    size_t bytes = 0;
+    for (size_t i = 0; i < n; i++)
+        bytes += engine_claim_info(e, ids[i]).payload_bytes;
+    return bytes >= PEEK_BYTES_MAX;
+}
+
 bool sb_peek(const struct sb_request *r, struct sb_reply *reply) {
     struct sb_link *l = r->link;
     int64_t from, count;
@@ -171,8 +191,11 @@ bool sb_peek(const struct sb_request *r, struct sb_reply *reply) {
     uint64_t ids[LIMIT_BATCH];
     size_t n = 0;
     bool is_done = l->entity.is_transfer;
-    for (unsigned step = 0; !is_done && n == 0 && step < PEEK_STEPS_MAX; step++)
+    for (unsigned step = 0; !is_done && !p.is_uncached && n == 0 && step < PEEK_STEPS_MAX; step++)
         is_done = engine_peek(l->sb->service->engine, l->entity.name, &p, ids, &n);
+    if (!sb_check_cached(&reply->error,
+                         !p.is_uncached || fills_page(l->sb->service->engine, ids, n)))
+        return false;
     if (n == 0 && !is_done)
         return sb_fail(&reply->error, SB_ARGUMENT_OUT_OF_RANGE,
                        "The search was cut short. Peek again from sequence number %llu.",
@@ -301,7 +324,7 @@ static bool is_scheduled_letter(const struct message_view *m, int64_t now) {
     return amqp1_scheduled_time(&sections) > now;
 }
 
-/* The copies of a message to a topic have consecutive ids, from its sequence number on. */
+/* The copies of a message to a topic have consecutive ids, from its sequence number on. Without `act`, they are only prefetched. */
 static enum err cancel_copies(const struct sb_link *l, uint64_t sequence, const struct act *act) {
     struct service *s = l->sb->service;
     bool is_topic = l->entity.kind == SB_TOPIC;
@@ -311,11 +334,15 @@ static enum err cancel_copies(const struct sb_link *l, uint64_t sequence, const 
     enum err e = ERR_NO_MESSAGE;
     for (uint64_t id = sequence, end = id + (is_topic ? COPY_GAP_MAX : 1); id < end; id++) {
         struct message_view m;
+        if (act == NULL && !engine_prefetch(s->engine, &id, 1, PREFETCH_VIEW))
+            return ERR_UNCACHED;
         if (engine_message_in_parts(s->engine, span_of(NULL, 0), id, &m, NULL) != OK)
             continue;
         if ((is_topic && m.publish_id != sequence) || !was_sent_to(&m, &l->entity))
             break;
         end += is_topic;
+        if (act == NULL)
+            continue;
         if (sb_is_scheduled(&m, now)) /* the right to send allows no other cancellation */
             e = engine_cancel(s->engine, now, m.queue, id, DISCARD_OBSOLETE, act);
         else if (is_scheduled_letter(&m, now))
@@ -336,6 +363,11 @@ bool sb_cancel_scheduled(const struct sb_request *r, struct sb_reply *reply) {
         .reason = span_str("cancelled by its sender")};
     uint64_t sequences[LIMIT_BATCH];
     size_t n = read_sequences(r, sequences, &reply->error), missing = 0;
+    bool is_cached = engine_prefetch(l->sb->service->engine, sequences, n, PREFETCH_VIEW);
+    for (size_t i = 0; i < n && is_cached && l->entity.kind == SB_TOPIC; i++)
+        is_cached = cancel_copies(l, sequences[i], NULL) != ERR_UNCACHED;
+    if (!sb_check_cached(&reply->error, is_cached))
+        return false;
     for (size_t i = 0; i < n; i++) {
         enum err e = cancel_copies(l, sequences[i], &act);
         if (e == ERR_NO_MESSAGE)

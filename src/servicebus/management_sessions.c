@@ -2,6 +2,7 @@
 #include "servicebus/management.h"
 
 #include "base/be.h"
+#include "engine/storage/prefetch.h"
 #include "servicebus/session.h"
 #include "servicebus/transaction.h"
 #include "wire/amqp1/writer.h"
@@ -33,6 +34,9 @@ bool sb_renew_session_lock(const struct sb_request *r, struct sb_reply *reply) {
 bool sb_get_session_state(const struct sb_request *r, struct sb_reply *reply) {
     struct span id, state;
     if (find_session(r, &id, &reply->error) == NULL)
+        return false;
+    if (!sb_check_cached(&reply->error, engine_prefetch_key_state(r->link->sb->service->engine,
+                                                                  r->link->entity.name, id)))
         return false;
     size_t mark = sb_reply_begin(reply, "session-state");
     if (engine_key_state(r->link->sb->service->engine, r->link->entity.name, id, &state))
@@ -89,7 +93,9 @@ bool sb_list_sessions(const struct sb_request *r, struct sb_reply *reply) {
     struct listing found = {.out = reply->body};
     size_t map = sb_reply_begin(reply, "sessions-ids");
     size_t array = amqp1_begin_array(reply->body, AMQP1_CODE_STRING32);
-    engine_keys(r->link->sb->service->engine, r->link->entity.name, &list, add_id, &found);
+    if (!sb_check_cached(&reply->error, engine_keys(r->link->sb->service->engine,
+                                                    r->link->entity.name, &list, add_id, &found)))
+        return false;
     if (found.count == 0) { /* the Python SDK cannot decode an empty array */
         reply->body->n = array;
         array = amqp1_begin_list(reply->body);

@@ -128,6 +128,10 @@ bool sb_node_request(const struct sb_node *node, struct sb_link *l, const struct
     struct sb_reply reply = {.status = 200, .body = &l->sb->reply_body};
     buf_clear(reply.body);
     bool is_good = node->handle(&request, &reply);
+    if (!is_good && reply.error.condition == SB_UNCACHED) {
+        *error = reply.error;
+        return false;
+    }
     if (!is_good)
         sb_connection_log_failure(l->connection, "request", &reply.error);
 

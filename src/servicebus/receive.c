@@ -2,6 +2,7 @@
 
 #include "engine/queues.h"
 #include "engine/routing/topology.h"
+#include "engine/storage/prefetch.h"
 #include "service/receipt.h"
 #include "servicebus/session.h"
 #include "servicebus/settle.h"
@@ -136,15 +137,24 @@ static void on_ended(struct consumer *c, enum err why) {
     sb_link_close(l, &error);
 }
 
-/* A drain that the session's window or the connection cuts short stays pending, and this is called again. */
-static void on_flow(struct sb_link *l) {
-    consumer_wake(&l->consumer);
-    while (l->amqp->is_draining && consumer_fill(&l->consumer))
+/* A drain that a prefetch, the session's window or the connection cuts short stays pending, and this is called again. */
+static void drain(struct sb_link *l) {
+    const struct engine *e = l->sb->service->engine;
+    const uint64_t misses = engine_prefetch_misses(e);
+    while (consumer_fill(&l->consumer))
         continue;
-    if (l->amqp->is_draining && (l->amqp->credit == 0 || transport_room(l) > 0)) {
+    if (l->amqp->credit > 0 && engine_prefetch_misses(e) != misses) {
+        sb_connection_retry_flow(l->connection);
+    } else if (l->amqp->credit == 0 || transport_room(l) > 0) {
         amqp1_drained(l->amqp);
         sb_connection_touch(l->connection);
     }
+}
+
+static void on_flow(struct sb_link *l) {
+    consumer_wake(&l->consumer);
+    if (l->amqp->is_draining)
+        drain(l);
     if (l->amqp->credit == 0)
         consumer_stop_awaiting(&l->consumer);
 }
@@ -155,6 +165,10 @@ static void forget_unsettled(void *ctx, const struct delivery *d) {
 }
 
 static void on_outcome(struct sb_link *l, const struct amqp1_outcome *o) {
+    if (!is_browser(l) && !sb_outcome_prefetch(l, o)) {
+        sb_connection_postpone(l->connection);
+        return;
+    }
     if (l->is_plain) {
         uint32_t age = (uint32_t)l->last_delivery - o->id;
         (void)unsettled_take(&l->unsettled, l->last_delivery - age, forget_unsettled, NULL);

@@ -154,6 +154,7 @@ struct publish sb_publish_of(const struct sb_link *l, const struct message_new *
     const struct sb_entity *to = &l->entity;
     struct publish p = {.messages = messages,
                         .count = count,
+                        .may_postpone = true,
                         .publisher = {may_write, l->sb, &l->connection->access}};
     *(to->kind == SB_TOPIC ? &p.topic : &p.queue) = to->name;
     return p;

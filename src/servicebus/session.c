@@ -1,6 +1,7 @@
 #include "servicebus/session.h"
 
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 #include "wire/amqp1/writer.h"
 
 #include <stdlib.h>
@@ -86,6 +87,29 @@ static enum err settle_deferred(struct sb_session *s, struct settle item) {
     return last_error;
 }
 
+/* -- uncached messages ------------------------------------------------------------------------ */
+
+/* True if all of its deliveries can be settled without waiting for the disk. */
+static bool prefetch(const struct sb_session *s, enum settle_action action) {
+    uint64_t ids[LIMIT_BATCH];
+    const size_t n = engine_key_deliveries(engine_of(s), lock_of(s), ids);
+    for (size_t i = 0; i < n + s->deferred_count; i++)
+        if (!engine_prefetch_settle(engine_of(s), i < n ? ids[i] : s->deferred[i - n].id, action))
+            return false;
+    return true;
+}
+
+/* No other receiver can lock the key until the settler has finished. */
+static void settle_later(struct sb_session *s, struct settle item) {
+    uint64_t ids[LIMIT_BATCH];
+    sb_session_add_deferred(s, ids, engine_key_deliveries(engine_of(s), lock_of(s), ids));
+    for (size_t i = 0; i < s->deferred_count; i++) {
+        item.id = s->deferred[i].id;
+        item.lease = s->deferred[i].lease;
+        settler_submit(s->link->sb->service->settler, s->link->entity.name, &item);
+    }
+}
+
 /* -- locking --------------------------------------------------------------------------------- */
 
 void sb_session_on_locked(struct consumer *c, struct span key) {
@@ -149,7 +173,7 @@ bool sb_session_attach(struct sb_link *l, const struct amqp1_attach *attach,
     if (id.type != AMQP1_NULL)
         return lock_named(s, id.bytes, error);
     enum err e = consumer_lock_key(&l->consumer, NULL);
-    return e == ERR_NO_MESSAGE || sb_check(error, e, l->entity.path);
+    return e == ERR_NO_MESSAGE || e == ERR_UNCACHED || sb_check(error, e, l->entity.path);
 }
 
 /* A worker that crashes never closes its link. Counting that lets the message that kills it become a dead letter. */
@@ -172,9 +196,14 @@ void sb_session_release(struct sb_link *l) {
     if (is_locked(s)) {
         const struct settle outcome = outcome_of(l);
         bool is_held = engine_key_is_held(engine_of(s), now_of(s), lock_of(s));
-        if (is_held) /* if this fails, their leases run out */
+        /* After an orderly detach, the key must be free at once. That reads only reported errors. */
+        bool settles_now =
+            is_held && (outcome.tried == WAS_BUFFERED || prefetch(s, outcome.action));
+        if (settles_now) /* if this fails, their leases run out */
             (void)settle_deferred(s, outcome);
-        engine_key_unlock(engine_of(s), now_of(s), lock_of(s), is_held ? &outcome : NULL);
+        else if (is_held)
+            settle_later(s, outcome);
+        engine_key_unlock(engine_of(s), now_of(s), lock_of(s), settles_now ? &outcome : NULL);
     }
     LIST_REMOVE(s, in_all);
     buf_release(&s->id);
@@ -213,6 +242,8 @@ const struct key_lock *sb_session_lock(const struct sb_session *s) {
 }
 
 enum err sb_session_renew(struct sb_session *s) {
+    if (!prefetch(s, SETTLE_EXTEND))
+        return ERR_UNCACHED;
     enum err e = settle_deferred(s, (struct settle){.action = SETTLE_EXTEND});
     return e != OK ? e : engine_key_renew(engine_of(s), now_of(s), lock_of(s));
 }
@@ -230,7 +261,7 @@ static bool review(struct sb_session *s, int64_t now, struct sb_error *error) {
     if (e == ERR_NO_MESSAGE)
         return now < s->wait_until ||
                sb_fail(error, SB_TIMEOUT, "No session became available in time.");
-    return sb_check(error, e, s->link->entity.path);
+    return e == ERR_UNCACHED || sb_check(error, e, s->link->entity.path);
 }
 
 void sb_sessions_review(struct servicebus *sb) {

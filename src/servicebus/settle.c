@@ -1,5 +1,6 @@
 #include "servicebus/settle.h"
 
+#include "engine/storage/prefetch.h"
 #include "servicebus/transaction.h"
 
 #define REASON_PROPERTY "DeadLetterReason"
@@ -71,6 +72,21 @@ static struct sb_settlement settlement_of(const struct amqp1_state *state, bool 
     s.reason = amqp1_is_text(&reason) || !is_plain ? amqp1_text(&reason) : state->error.condition;
     s.description = amqp1_is_text(&description) ? description.bytes : state->error.description;
     return s;
+}
+
+bool sb_settle_prefetch(struct servicebus *sb, const struct sb_lock *lock,
+                        const struct sb_settlement *s) {
+    struct engine *e = sb->service->engine;
+    if (s->action == SB_COMPLETE)
+        return engine_prefetch_settle(e, lock->id, SETTLE_SUCCEED);
+    return engine_prefetch_settle(e, lock->id, SETTLE_FAIL) &&
+           (!changes_properties(s) || engine_prefetch(e, &lock->id, 1, PREFETCH_ALL));
+}
+
+bool sb_outcome_prefetch(const struct sb_link *l, const struct amqp1_outcome *o) {
+    const struct sb_lock lock = sb_lock_read(o->tag.p, SB_TOKEN_TAG);
+    const struct sb_settlement s = settlement_of(o->state, l->is_plain);
+    return sb_settle_prefetch(l->sb, &lock, &s);
 }
 
 bool sb_settle_prepare(struct servicebus *sb, const struct sb_entity *entity,

@@ -28,3 +28,8 @@ bool sb_settle(struct servicebus *sb, const struct sb_entity *entity, const stru
 void sb_settle_outcome(struct sb_link *l, const struct amqp1_outcome *o);
 /* Completes a message without an answer, no later than the next settler_flush. */
 void sb_complete_later(struct sb_link *l, const struct sb_lock *lock);
+
+/* True if the settlement or outcome can be applied without waiting for the disk. */
+bool sb_settle_prefetch(struct servicebus *sb, const struct sb_lock *lock,
+                        const struct sb_settlement *s);
+bool sb_outcome_prefetch(const struct sb_link *l, const struct amqp1_outcome *o);

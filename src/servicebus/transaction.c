@@ -2,6 +2,7 @@
 
 #include "base/be.h"
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 #include "engine/transaction.h"
 
 #include <assert.h>
@@ -50,7 +51,7 @@ static void operation_free(struct operation *o) {
     free(o);
 }
 
-/* The client cannot settle the message again, so it does not stay locked. If this fails, the lock expires. */
+/* The client cannot settle the message again, so it does not stay locked. */
 static void abandon(const struct sb_connection *c, const struct queue_settle *s) {
     const struct servicebus *sb = c->sb;
     const bool is_broken = sb_connection_is_broken(c);
@@ -61,10 +62,7 @@ static void abandon(const struct sb_connection *c, const struct queue_settle *s)
     item.error = span_str(is_broken ? "the worker died or lost its connection during a transaction"
                                     : "the transaction was rolled back");
     item.amendment = NULL;
-    enum err result;
-    enum err e =
-        engine_settle(sb->service->engine, service_now(sb->service), s->queue, &item, 1, &result);
-    (void)e;
+    settler_submit(sb->service->settler, s->queue, &item);
 }
 
 static void clear_operations(struct servicebus *sb, struct sb_transaction *t) {
@@ -313,6 +311,17 @@ static bool declare(struct sb_link *l, const struct amqp1_value *fields, struct 
     return true;
 }
 
+static bool prefetch(struct engine *e, const struct sb_transaction *t, bool is_rollback) {
+    for (const struct operation *o = STAILQ_FIRST(&t->operations); o != NULL;
+         o = STAILQ_NEXT(o, link)) {
+        const struct settle *item = &o->settle.item;
+        if (o->kind == OPERATION_SETTLE &&
+            !engine_prefetch_settle(e, item->id, is_rollback ? SETTLE_FAIL : item->action))
+            return false;
+    }
+    return true;
+}
+
 static bool discharge(struct sb_link *l, const struct amqp1_value *fields, struct sb_error *error) {
     const struct amqp1_value id = amqp1_list_field(fields, 0), fail = amqp1_list_field(fields, 1);
     if (id.type != AMQP1_BINARY || (fail.type != AMQP1_BOOLEAN && fail.type != AMQP1_NULL))
@@ -320,7 +329,12 @@ static bool discharge(struct sb_link *l, const struct amqp1_value *fields, struc
     struct sb_transaction *t = find_any(l, id.bytes);
     if (t == NULL)
         return fail_unknown(error);
-    t->is_committed = !t->has_expired && fail.number == 0 && commit(l->sb, t, error);
+    const bool commits = !t->has_expired && fail.number == 0;
+    if (!sb_check_cached(error, prefetch(l->sb->service->engine, t, !commits)))
+        return false;
+    t->is_committed = commits && commit(l->sb, t, error);
+    if (commits && !t->is_committed && error->condition == SB_UNCACHED)
+        return false;
     bool is_done = t->has_expired ? fail_unknown(error) : t->is_committed || fail.number != 0;
     transaction_free(l->sb, t);
     return is_done;

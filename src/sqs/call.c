@@ -33,7 +33,9 @@ bool call_fail(struct call *c, enum fault f, const char *format, ...) {
 }
 
 bool call_check(struct call *c, enum err e) {
-    if (fault_of(e) == FAULT_UNAVAILABLE)
+    if (e == ERR_UNCACHED)
+        c->comes_again = true;
+    else if (fault_of(e) == FAULT_UNAVAILABLE)
         call_fail(c, FAULT_UNAVAILABLE, "The request has failed because %s.", err_text(e));
     else if (e != OK)
         call_fail(c, fault_of(e), fault_form(fault_of(e))->text == NULL ? "%s" : NULL, err_text(e));

@@ -12,6 +12,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 #include "service/http_call.h"
 
 #include <stdlib.h>
@@ -218,7 +219,10 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
     struct caller *caller = user;
     struct call c;
     begin(&c, caller, r);
+    const uint64_t misses = engine_prefetch_misses(c.service->engine);
     run(&c, reply->body);
+    if (c.comes_again && engine_prefetch_misses(c.service->engine) != misses)
+        http_call_retry_later(&caller->http);
     if (c.comes_again)
         return OUTCOME_AGAIN;
     caller->progress = (struct progress){0};

@@ -241,6 +241,9 @@ static bool repeat(struct call *c, const struct receive *r) {
     struct settle items[MESSAGES_MOST];
     enum err results[MESSAGES_MOST];
     for (size_t i = 0; a != NULL && i < a->n; i++) {
+        c->comes_again = !engine_prefetch(c->service->engine, &a->handles[i].id, 1, PREFETCH_ALL);
+        if (c->comes_again)
+            return true;
         if (!is_as_given(c, &a->handles[i], a->given_at))
             return false;
         items[i] = (struct settle){
@@ -400,8 +403,6 @@ void receive_message(struct call *c) {
         consumers_serve_queue(c->service->consumers, c->queue_name);
         view_again(c);
     }
-    c->comes_again =
-        engine_prefetch_claim(c->service->engine, c->now, c->queue_name, &r.claim) < r.claim.count;
-    if (!c->comes_again && !repeat(c, &r) && !take(c, &r) && r.wait_s > 0 && !c->service->draining)
+    if (!repeat(c, &r) && !take(c, &r) && r.wait_s > 0 && !c->service->draining)
         wait(c, &r);
 }

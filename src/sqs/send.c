@@ -1,4 +1,5 @@
 /* SendMessage and SendMessageBatch. */
+#include "engine/storage/prefetch.h"
 #include "sqs/attributes.h"
 #include "sqs/batch.h"
 #include "sqs/fifo.h"
@@ -136,13 +137,27 @@ static void answer(struct call *c, const struct outgoing *m) {
     }
 }
 
+static bool prefetch_duplicates(struct call *c, const struct message_new *items, size_t count) {
+    struct engine *e = c->service->engine;
+    uint64_t ids[BATCH_MAX];
+    size_t n = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct span key = items[i].idempotency_key;
+        n += key.n > 0 && engine_key_find(e, c->now, c->queue_name, key, &ids[n]) == OK;
+    }
+    c->comes_again = n > 0 && !engine_prefetch(e, ids, n, PREFETCH_VIEW);
+    return !c->comes_again;
+}
+
 static bool publish(struct call *c, const struct message_new *items, size_t count,
                     struct enqueued *ret) {
     const struct publish p = {.queue = c->queue_name,
                               .messages = items,
                               .count = count,
+                              .may_postpone = true,
                               .publisher = principal_publisher(c->service, &c->principal)};
-    return call_check(c, engine_publish(c->service->engine, c->now, &p, ret));
+    return prefetch_duplicates(c, items, count) &&
+           call_check(c, engine_publish(c->service->engine, c->now, &p, ret));
 }
 
 void send_message(struct call *c) {

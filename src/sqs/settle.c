@@ -1,5 +1,6 @@
 /* DeleteMessage, ChangeMessageVisibility, and their batches. */
 #include "engine/dead_letters/late_success.h"
+#include "engine/storage/prefetch.h"
 #include "sqs/batch.h"
 #include "sqs/handle.h"
 #include "sqs/operations.h"
@@ -27,6 +28,21 @@ static enum state state_of(struct call *c, const struct handle *h) {
     enum state state = STATE_SUCCEEDED;
     (void)!engine_message_state(c->service->engine, c->queue_name, h->id, &state);
     return state;
+}
+
+/* False if the request must be repeated. An invalid entry is reported later. */
+static bool prefetch(struct call *c, const struct json *in, bool is_deletion) {
+    struct engine *e = c->service->engine;
+    const struct json *text = member(in, "ReceiptHandle");
+    struct handle h;
+    if (!json_is(text, JSON_STRING) || !handle_read(json_string(text), &h))
+        return true;
+    if (is_deletion && state_of(c, &h) != STATE_PROCESSING) /* for engine_late_success */
+        c->comes_again |= !engine_prefetch(e, &h.id, 1, PREFETCH_VIEW);
+    else
+        c->comes_again |=
+            !engine_prefetch_settle(e, h.id, is_deletion ? SETTLE_SUCCEED : SETTLE_FAIL);
+    return !c->comes_again;
 }
 
 /* A message that was not deleted in time may be, as long as it is there: whoever worked on it has done so. In a FIFO
@@ -58,7 +74,8 @@ static void delete_one(struct call *c, const struct json *in) {
 }
 
 void delete_message(struct call *c) {
-    delete_one(c, c->in);
+    if (prefetch(c, c->in, true))
+        delete_one(c, c->in);
 }
 
 static bool is_beyond_limit(const struct call *c, const struct handle *h, int64_t visibility_s) {
@@ -110,7 +127,8 @@ static void change_one(struct call *c, const struct json *in) {
 }
 
 void change_message_visibility(struct call *c) {
-    change_one(c, c->in);
+    if (prefetch(c, c->in, false))
+        change_one(c, c->in);
 }
 
 /* -- many -------------------------------------------------------------------------------------- */
@@ -118,7 +136,10 @@ void change_message_visibility(struct call *c) {
 static void each(struct call *c, const char *request, const char *result,
                  void (*one)(struct call *c, const struct json *in)) {
     struct batch b;
-    if (batch_read(c, &b, request)) {
+    const bool is_valid = batch_read(c, &b, request);
+    for (size_t i = 0; is_valid && i < b.n; i++)
+        (void)prefetch(c, b.entries[i].in, one == delete_one);
+    if (is_valid && !c->comes_again) {
         for (size_t i = 0; i < b.n; i++) {
             one(c, b.entries[i].in);
             if (c->fault != FAULT_NONE)

@@ -54,3 +54,12 @@ static inline void cold_clean(struct engine *e, struct log *log) {
         cold_turn(log);
     log_prefetch_stop(log);
 }
+
+/* For the loop around an operation, after cold_start. True, in a new iteration, if it must be repeated; otherwise the cache is warm again. */
+static inline bool cold_repeats(struct log *log, enum err result) {
+    if (result == ERR_UNCACHED)
+        cold_turn(log);
+    else
+        log_prefetch_stop(log);
+    return result == ERR_UNCACHED;
+}

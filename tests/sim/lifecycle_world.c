@@ -63,11 +63,17 @@ static bool publish(struct world *w, int queue, uint32_t tag, const char *payloa
     const struct publish p = {.queue = lifecycle_queue_name(queue),
                               .messages = &m,
                               .count = 1,
+                              .may_postpone = true,
                               .publisher.may_write = may_write};
     lifecycle_declare(w, queue);
     if (!queue_in_use(&w->engine->st, p.queue))
         return false;
-    const enum err err = engine_publish(w->engine, w->now, &p, &(struct enqueued){0});
+    if (w->is_cold)
+        cold_start(w->log);
+    enum err err;
+    do
+        err = engine_publish(w->engine, w->now, &p, &(struct enqueued){0});
+    while (cold_repeats(w->log, err));
     world_note(w, "publish tag %u to queue %d %s: %s", tag, queue, headers, err_text(err));
     lifecycle_expect(w, "publish", err == ERR_QUEUE_FULL ? OK : err);
     return err == OK;
@@ -87,10 +93,15 @@ static void step_publish(struct world *w) {
 
 static void claim(struct world *w, int queue, size_t count) {
     uint64_t ids[ENTRIES_MAX];
-    const struct claim request = {.count = count, .lease_ms = 5000, .bytes_max = SIZE_MAX};
-    lifecycle_expect(
-        w, "claim",
-        engine_claim(w->engine, w->now, lifecycle_queue_name(queue), &request, ids, &count));
+    const struct claim request = {
+        .count = count, .lease_ms = 5000, .bytes_max = SIZE_MAX, .is_one_shot = count != 2};
+    if (w->is_cold)
+        cold_start(w->log);
+    enum err err;
+    do
+        err = engine_claim(w->engine, w->now, lifecycle_queue_name(queue), &request, ids, &count);
+    while (cold_repeats(w->log, err));
+    lifecycle_expect(w, "claim", err);
 }
 
 static void step_claim(struct world *w) {

@@ -13,6 +13,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "engine/records/types.h"
+#include "engine/storage/prefetch.h"
 
 enum { SEEDS = 6, STEPS = 700, MESSAGES_MAX = 4096, FAULTS_MAX = 256, PAYLOAD_MAX = 80000 };
 
@@ -232,11 +233,18 @@ static void check_payload(const struct message_view *v) {
 
 /* Returns the number of deliveries. */
 static size_t deliver(const char *queue, bool always_succeeds) {
-    const struct claim claim = {
-        .count = 1 + below(4), .bytes_max = SIZE_MAX, .worker = s("worker")};
+    const struct claim claim = {.count = 1 + below(4),
+                                .bytes_max = SIZE_MAX,
+                                .worker = s("worker"),
+                                .is_one_shot = below(2)};
     uint64_t ids[4];
     size_t n;
-    CHECK(engine_claim(w.rig.engine, w.rig.now, s(queue), &claim, ids, &n) == OK);
+    enum err e;
+    cold_start(w.rig.log);
+    do
+        e = engine_claim(w.rig.engine, w.rig.now, s(queue), &claim, ids, &n);
+    while (cold_repeats(w.rig.log, e));
+    CHECK(e == OK);
     for (size_t i = 0; i < n; i++) {
         struct message_view v;
         require(engine_message(w.rig.engine, s(queue), ids[i], &v) == OK, "S1");
@@ -251,6 +259,10 @@ static size_t deliver(const char *queue, bool always_succeeds) {
                                     .error_class = s("Timeout"),
                                     .error = s("the backend did not answer in time")};
         enum err result;
+        cold_start(w.rig.log);
+        while (!engine_prefetch_settle(w.rig.engine, item.id, item.action))
+            cold_turn(w.rig.log);
+        log_prefetch_stop(w.rig.log);
         CHECK(engine_settle(w.rig.engine, w.rig.now, s(queue), &item, 1, &result) == OK &&
               result == OK);
         find(ids[i])->is_done = item.action == SETTLE_SUCCEED;

@@ -40,19 +40,23 @@ static size_t run_fetches(void) {
     return count;
 }
 
-static const struct claim claim_all = {.count = COUNT, .lease_ms = LEASE_MS, .bytes_max = SIZE_MAX};
-
-static size_t claimable(void) {
-    return engine_prefetch_claim(rig.engine, rig.now, s("q"), &claim_all);
+/* The number of claimed messages. */
+static size_t claim_all(bool is_one_shot) {
+    const struct claim claim = {
+        .count = COUNT, .lease_ms = LEASE_MS, .bytes_max = SIZE_MAX, .is_one_shot = is_one_shot};
+    size_t n;
+    const enum err e = engine_claim(rig.engine, rig.now, s("q"), &claim, (uint64_t[COUNT]){0}, &n);
+    CHECK_EQ(e, n > 0 ? OK : ERR_UNCACHED);
+    return n;
 }
 
 static void a_claim_reads_ahead_and_requests_each_record_once(void) {
     begin();
-    CHECK_EQ(claimable(), 0);
+    CHECK_EQ(claim_all(false), 0);
     CHECK(log_prefetch_run(rig.log));
-    CHECK_EQ(claimable(), 1);
+    CHECK_EQ(claim_all(false), 1);
     CHECK_EQ(run_fetches(), COUNT - 1);
-    CHECK_EQ(claimable(), COUNT);
+    CHECK_EQ(claim_all(false), COUNT - 1);
     rig_end(&rig);
 }
 
@@ -60,19 +64,24 @@ static void slow_and_failing_fetches_end_the_wait(void) {
     begin();
     bad_sectors[bad_sector_count++] = slot_position(slot_of(&rig, ids[3]));
     for (size_t i = 0; i < COUNT; i++) {
-        CHECK_EQ(claimable(), i);
+        CHECK_EQ(claim_all(true), 0);
         CHECK(log_prefetch_run(rig.log));
         log_prefetch_turn(rig.log, (int64_t)i * 1000);
     }
-    CHECK_EQ(claimable(), COUNT);
+    bad_sector_count = 0;
+    CHECK_EQ(claim_all(true), COUNT);
     log_prefetch_turn(rig.log, COUNT * 1000);
-    CHECK_EQ(claimable(), 0);
+    CHECK(!engine_prefetch(rig.engine, ids, 1, PREFETCH_RECORD));
     rig_end(&rig);
 }
 
 static void leases_expire_in_order_once_their_messages_are_cached(void) {
     begin();
-    CHECK(engine_claim(rig.engine, rig.now, s("q"), &claim_all, ids, &(size_t){0}) == OK);
+    CHECK_EQ(claim_all(true), 0);
+    CHECK_EQ(run_fetches(), COUNT);
+    CHECK_EQ(claim_all(true), COUNT);
+    log_prefetch_turn(rig.log, 0);
+    log_prefetch_turn(rig.log, 1000); /* forgets the fetches */
     rig.now += LEASE_MS;
     for (size_t i = 0; i < COUNT; i++) {
         CHECK_EQ(engine_tick(rig.engine, rig.now), rig.now + PREFETCH_RETRY_MS);

@@ -11,6 +11,7 @@
 #include "engine/storage/salvage.h"
 #include "engine/transaction.h"
 #include "model/policy/servicebus_settings.h"
+#include "sim/cold_cache.h"
 
 enum { SEEDS = 5, STEPS = 1500, MESSAGES = 24, KEYS = 3, TRIES_MAX = 3, LEASE_MS = 5000 };
 enum { PLAIN, KEYED, QUEUES };
@@ -71,7 +72,12 @@ static bool peek_matches(struct world *w, int queue, bool is_letters) {
     struct peek p = {.count = LIMIT_BATCH, .is_letters = is_letters};
     uint64_t ids[LIMIT_BATCH];
     size_t n = 0, expected = 0, found = 0;
-    CHECK(engine_peek(w->rig.engine, s(queues[queue]), &p, ids, &n));
+    cold_start(w->rig.log);
+    while (!engine_peek(w->rig.engine, s(queues[queue]), &p, ids, &n)) {
+        CHECK(p.is_uncached);
+        cold_turn(w->rig.log);
+    }
+    log_prefetch_stop(w->rig.log);
     EACH(m, w) {
         if (!m->id || m->queue != queue || (m->state == STATE_DEAD) != is_letters)
             continue;
@@ -162,8 +168,13 @@ static void step_claim(struct world *w, bool is_letter) {
     const struct claim claim = {.count = 1, .lock = key >= 0 ? &w->locks[key] : NULL};
     uint64_t id = 0;
     size_t n = 0;
-    CHECK((is_letter ? engine_claim_letters : engine_claim)(
-              w->rig.engine, w->rig.now, s(queues[queue]), &claim, &id, &n) == OK);
+    enum err e;
+    cold_start(w->rig.log);
+    do
+        e = (is_letter ? engine_claim_letters : engine_claim)(w->rig.engine, w->rig.now,
+                                                              s(queues[queue]), &claim, &id, &n);
+    while (cold_repeats(w->rig.log, e));
+    CHECK_EQ(e, OK);
     CHECK_EQ(id, m ? m->id : 0);
     if (m)
         model_lease(w, m, claim.lock ? claim.lock->until : w->rig.now + LEASE_MS);
@@ -172,9 +183,12 @@ static void step_claim(struct world *w, bool is_letter) {
 static void step_claim_deferred(struct world *w) {
     struct model_message *m = any(w);
     uint64_t id;
-    enum err e =
-        engine_claim_deferred(w->rig.engine, w->rig.now, s(queues[m->queue]),
-                              &(struct claim){.count = 1}, m->state == STATE_DEAD, &m->id, &id);
+    enum err e;
+    cold_start(w->rig.log);
+    do
+        e = engine_claim_deferred(w->rig.engine, w->rig.now, s(queues[m->queue]),
+                                  &(struct claim){.count = 1}, m->state == STATE_DEAD, &m->id, &id);
+    while (cold_repeats(w->rig.log, e));
     CHECK_EQ(e, m->id && m->is_deferred && !m->until ? OK : ERR_NO_MESSAGE);
     if (e == OK)
         model_lease(w, m, w->rig.now + LEASE_MS);

@@ -84,13 +84,18 @@ static void write_message(struct json_writer *w, struct get *g, const struct mes
 }
 
 /* Reads instead of claiming and returning, so that looking at a message never uses up its deliveries. */
-static void peek(struct management_call *m, struct get *g) {
+static enum err peek(struct management_call *m, struct get *g) {
     struct call *c = m->call;
     struct engine *e = call_engine(c);
     size_t n = 0, bytes = 0;
     engine_list(e, m->queue,
                 &(struct list){.state = STATE_PENDING, .kind = PENDING_READY, .limit = g->count},
                 c->api->ids, &n);
+    for (size_t i = 0, payloads = 0; i < n && payloads < LIMIT_REPLY; i++) {
+        if (!engine_prefetch_next(e, c->api->ids + i, n - i, PREFETCH_ALL))
+            return ERR_UNCACHED;
+        payloads += engine_claim_info(e, c->api->ids[i]).payload_bytes;
+    }
     for (size_t i = 0; i < n && bytes < LIMIT_REPLY; i++) {
         struct message_view message;
         if (engine_message(e, m->queue, c->api->ids[i], &message) != OK)
@@ -99,6 +104,7 @@ static void peek(struct management_call *m, struct get *g) {
         engine_mask(e, &message);
         write_message(&m->out, g, &message);
     }
+    return OK;
 }
 
 /* A message that cannot be settled is delivered again when its lease expires. */
@@ -148,19 +154,12 @@ void management_get(struct management_call *m) {
         !management_queue_is_usable(m) ||
         engine_queue_brief(call_engine(m->call), m->queue, &q) != OK)
         return;
-    const struct claim next = {.count = g.count, .bytes_max = LIMIT_REPLY};
-    m->call->comes_again =
-        m->call->reading == NULL && /* a large body is parsed only once */
-        engine_prefetch_claim(call_engine(m->call), m->call->now, m->queue, &next) < g.count;
+    g.remaining = q.ready;
+    json_begin(&m->out, '[');
+    enum err e = is_peek ? peek(m, &g) : consume(m, &g);
+    m->call->comes_again = e == ERR_UNCACHED;
     if (m->call->comes_again)
         return;
-    g.remaining = q.ready;
-    enum err e = OK;
-    json_begin(&m->out, '[');
-    if (is_peek)
-        peek(m, &g);
-    else
-        e = consume(m, &g);
     json_end(&m->out, ']');
     management_finish(m, e, 200);
 }

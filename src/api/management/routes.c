@@ -2,6 +2,7 @@
 #include "api/management/internal.h"
 
 #include "api/parameters.h"
+#include "api/reading.h"
 #include "base/json_merge.h"
 
 #define PREFIX "/api/"
@@ -267,7 +268,7 @@ static void handle_with_body(struct management_call *m, const struct management_
         route->handle(m);
         json_free(normalized);
     }
-    json_free(body);
+    call_release_body(c, body);
 }
 
 /* -- dispatch --------------------------------------------------------------------------------- */

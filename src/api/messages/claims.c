@@ -3,7 +3,6 @@
 #include "api/parts.h"
 #include "api/reading.h"
 #include "api/view.h"
-#include "engine/storage/prefetch.h"
 #include "service/consumers/consumer.h"
 
 #include <assert.h>
@@ -86,11 +85,8 @@ void claim_reply_error(struct reply *r, enum claim_shape shape, enum err e) {
     buf_add_byte(r->body, '}');
 }
 
-bool claim_prepare(struct call *c, const struct claim *claim) {
+void claim_prepare(struct call *c) {
     consumers_serve_queue(c->service->consumers, c->queue);
-    c->comes_again =
-        engine_prefetch_claim(c->service->engine, c->now, c->queue, claim) < claim->count;
-    return !c->comes_again;
 }
 
 static uint32_t worker_of(struct call *c, const struct claim *claim) {
@@ -110,7 +106,7 @@ void claim_or_wait(struct call *c, struct claim_body *body, enum claim_shape sha
     body->claim.knows_time_limit = true;
     body->claim.holder = worker_of(c, &body->claim);
     enum err e = consumers_fetch(c->service->consumers, c->queue, &body->claim, NULL, api->ids, &n);
-    if (e == OK && n == 0 && body->wait_ms > 0) {
+    if (e == ERR_UNCACHED || (e == OK && n == 0 && body->wait_ms > 0)) {
         e = waiter_add(c, body, shape, buf_span(c->reply.body));
         if (e == OK)
             return;
@@ -127,7 +123,9 @@ void handle_claim(struct call *c) {
         return;
     struct claim_body body;
     claim_body_read(&body, json, "", &c->api->errors);
-    if (call_is_valid(c) && claim_prepare(c, &body.claim))
+    if (call_is_valid(c)) {
+        claim_prepare(c);
         claim_or_wait(c, &body, body.has_count ? CLAIM_MANY : CLAIM_ONE);
+    }
     call_release_body(c, json);
 }

@@ -4,9 +4,8 @@
 #include "api/front.h"
 
 /* Serves the claims that wait for the queue: before anything of this call's reply is written. Else a
- * claim that is read between an enqueue and the end of the turn would overtake them.
- * Then prefetches the claim's messages; false if the request must come again. */
-bool claim_prepare(struct call *c, const struct claim *claim);
+ * claim that is read between an enqueue and the end of the turn would overtake them. */
+void claim_prepare(struct call *c);
 
 /* Claims, and replies or waits. For CLAIM_AFTER_SETTLE the reply's body holds {"results":[...]
  * without its end. */

@@ -113,20 +113,19 @@ static void put_results(struct call *c, const struct settle_body *body, const en
     json_end(&w, ']');
 }
 
-/* A success reads nothing. */
-static bool prefetch_failures(struct call *c, const struct settle_body *body) {
-    size_t count = 0;
-    for (size_t i = 0; i < body->count; i++)
-        if (body->items[i].action == SETTLE_FAIL)
-            c->api->ids[count++] = body->items[i].id;
-    c->comes_again = !engine_prefetch(c->service->engine, c->api->ids, count, PREFETCH_VIEW);
+static bool prefetch_items(struct call *c, const struct settle_body *body) {
+    for (size_t i = 0; i < body->count && !c->comes_again; i++)
+        c->comes_again =
+            !engine_prefetch_settle(c->service->engine, body->items[i].id, body->items[i].action);
     return !c->comes_again;
 }
 
 static void settle_many(struct call *c, struct settle_body *body) {
     struct api *api = c->api;
-    if (!prefetch_failures(c, body) || (body->has_claim && !claim_prepare(c, &body->claim.claim)))
+    if (!prefetch_items(c, body))
         return;
+    if (body->has_claim)
+        claim_prepare(c);
     uint8_t retries[LIMIT_BATCH];
     read_retries(c, body, retries);
     if (body->count > 0) {

@@ -63,7 +63,8 @@ enum err waiter_add(struct call *c, const struct claim_body *claim, enum claim_s
     buf_add_span(&w->results, results);
 
     /* A client that is gone must be given nothing. */
-    w->later = (struct later){.closed = on_closed, .drain = on_drain, .ends_with_peer = true};
+    w->later = (struct later){
+        .closed = on_closed, .drain = on_drain, .ends_with_peer = claim->wait_ms > 0};
     connection_set_later(c->connection, &w->later);
     c->waits = true;
     return OK;

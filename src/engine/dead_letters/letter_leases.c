@@ -33,19 +33,6 @@ static int64_t lease_ms_of(const struct queue *q, const struct claim *claim) {
     return claim->lease_ms > 0 ? claim->lease_ms : q->effective.base.lease_ms;
 }
 
-size_t engine_prefetch_letters(struct engine *e, struct span queue, const struct claim *claim) {
-    const struct queue *q = queue_in_use(&e->st, queue);
-    uint32_t i = q ? set_first(&e->st, q, SET_DEAD) : 0;
-    for (size_t n = 0, bytes = 0; i && n < claim->count && bytes <= claim->bytes_max; n++) {
-        const struct slot *s = slot_at(&e->st, i);
-        if (!message_prefetch_in_order(e, s, PREFETCH_ALL))
-            return n;
-        bytes += slot_content_bytes(s);
-        i = set_after(&e->st, q, SET_DEAD, 0, slot_arrival(&e->st, s));
-    }
-    return claim->count;
-}
-
 enum err engine_claim_letters(struct engine *e, int64_t now, struct span queue,
                               const struct claim *claim, uint64_t *ret_ids, size_t *ret_n) {
     assert(claim->count > 0 && claim->count <= LIMIT_BATCH);
@@ -56,7 +43,14 @@ enum err engine_claim_letters(struct engine *e, int64_t now, struct span queue,
     for (uint32_t i; q && n < claim->count && (i = set_after(&e->st, q, SET_DEAD, 0, passed));) {
         const struct slot *s = slot_at(&e->st, i);
         passed = slot_arrival(&e->st, s);
-        if (message_is_set_aside(e, s) || !message_is_intact(e, s))
+        if (message_is_set_aside(e, s))
+            continue;
+        if (!message_prefetch_in_order(e, s, PREFETCH_ALL)) {
+            if (n == 0)
+                return ERR_UNCACHED;
+            break;
+        }
+        if (!message_is_intact(e, s))
             continue;
         bytes += slot_content_bytes(s);
         if (n > 0 && bytes > claim->bytes_max)

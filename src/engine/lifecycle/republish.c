@@ -1,7 +1,7 @@
 #include "engine/lifecycle/republish.h"
 
 #include "base/mem.h"
-#include "engine/engine_int.h"
+#include "engine/storage/prefetch_int.h"
 #include "model/metadata/told.h"
 #include "model/policy/policy_extensions.h"
 
@@ -92,10 +92,14 @@ bool republish_is_possible(const struct engine *e, const struct message_new *m) 
            attempt_may_be_retry(m);
 }
 
-static void read_noted(struct engine *e, struct republish_index *x) {
+/* False if it stopped at an uncached message. */
+static bool read_noted(struct engine *e, struct republish_index *x, enum prefetch_parts parts) {
     while (x->indexed < x->count) {
-        struct in_flight *entry = &x->entries[++x->indexed];
+        struct in_flight *entry = &x->entries[x->indexed + 1];
         const struct slot *s = slot_of(e, entry);
+        if (s && !message_prefetch_in_order(e, s, parts))
+            return false;
+        x->indexed++;
         if (!s) {
             entry->id = 0;
             continue;
@@ -106,6 +110,22 @@ static void read_noted(struct engine *e, struct republish_index *x) {
             .payload = m.payload, .headers = m.headers, .key = m.key, .envelope = m.envelope});
         hash_index_add(&x->by_content, x->indexed);
     }
+    return true;
+}
+
+bool republish_prefetch(struct engine *e, const struct message_new *m) {
+    struct republish_index *x = &e->republish;
+    const struct attempt_marks copy = attempt_marks_read(m);
+    if (!attempt_is_marked(&copy))
+        return true;
+    bool is_cached = read_noted(e, x, PREFETCH_RECORD | PREFETCH_LARGE_PAYLOAD);
+    for (uint32_t i = hash_index_first(&x->by_content, copy.content), n = 0;
+         i && is_cached && n < CANDIDATES_MAX; i = x->entries[i].next, n++) {
+        const struct slot *s = slot_of(e, &x->entries[i]);
+        if (s && attempt_follows(&copy, &x->entries[i].marks))
+            is_cached = message_prefetch_in_order(e, s, PREFETCH_VIEW);
+    }
+    return is_cached;
 }
 
 static bool may_write(const struct engine *e, const struct publisher *publisher,
@@ -123,7 +143,7 @@ static bool is_better(const struct in_flight *a, const struct in_flight *b, uint
 const struct slot *republish_take_original(struct engine *e, const struct publisher *publisher,
                                            const struct attempt_marks *copy) {
     struct republish_index *x = &e->republish;
-    read_noted(e, x);
+    (void)read_noted(e, x, PREFETCH_NONE);
     struct in_flight *best = NULL;
     uint32_t candidates = 0;
     for (uint32_t i = hash_index_first(&x->by_content, copy->content), next;

@@ -26,6 +26,8 @@ void republish_index_release(struct republish_index *x);
 void republish_note_claim(struct engine *e, struct slot *s);
 /* A quick check without false negatives. */
 bool republish_is_possible(const struct engine *e, const struct message_new *m);
+/* True if the original of this message, if it is a copy, can be found and read without waiting for the disk. */
+bool republish_prefetch(struct engine *e, const struct message_new *m);
 /* Returns the message in flight that `copy` follows, and forgets it. NULL if there is none in a queue that the publisher may write to. */
 const struct slot *republish_take_original(struct engine *e, const struct publisher *publisher,
                                            const struct attempt_marks *copy);

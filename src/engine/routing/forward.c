@@ -144,13 +144,13 @@ static enum err forward_one(struct engine *e, const struct queue *q, int64_t now
         return ERR_NO_MESSAGE;
     if (!log_has_room(e->log, LOG_USE_OPTIONAL, 4 * LOG_DEATH_ROOM))
         return ERR_DISK_FULL;
-    if (engine_prefetch_claim(e, now, name, &claim) == 0)
-        return OK;
     uint64_t id;
     size_t n;
     e->is_forwarding = true;
     enum err err = engine_claim(e, now, name, &claim, &id, &n);
     e->is_forwarding = false;
+    if (err == ERR_UNCACHED)
+        return OK;
     if (err != OK || n == 0)
         return err != OK ? err : ERR_NO_MESSAGE;
     struct message_view v;

@@ -419,6 +419,18 @@ static bool reaches_queue(const struct batch *b) {
     return false;
 }
 
+static bool prefetch_originals(const struct batch *b) {
+    size_t next = 0; /* the copies of a message are adjacent */
+    for (const struct copy *c = b->copies; c < b->copies + b->count; c++) {
+        if (c->message < next || !(c->may_be_successor || c->may_be_letter))
+            continue;
+        if (!republish_prefetch(b->engine, &b->request->messages[c->message]))
+            return false;
+        next = c->message + 1;
+    }
+    return true;
+}
+
 static enum err plan_and_store(struct batch *b) {
     enum err err = b->request->queue.n > 0 ? plan_queue(b) : plan_topic_within_limit(b);
     if (err != OK)
@@ -430,6 +442,9 @@ static enum err plan_and_store(struct batch *b) {
     if (b->needs_ids &&
         !log_has_room(b->engine->log, publish_log_use(b->request), b->bytes + LOG_STATE_ROOM))
         return ERR_DISK_FULL;
+    if (b->engine->republish.count > 0 && b->request->may_postpone && !b->engine->is_committing &&
+        !prefetch_originals(b))
+        return ERR_UNCACHED;
     err = store(b);
     if (err == OK && b->needs_ids)
         number_unrouted(b);

@@ -39,6 +39,7 @@ void queue_note_length(struct engine_state *st, struct queue *q) {
         return;
     add(q->watchers > 0 ? &st->topology.over_awaited : &st->topology.over, q->number);
     q->on_over_list = true;
+    q->has_cold_claim = false;
 }
 
 struct queue *state_over(struct engine_state *st) {
@@ -56,9 +57,18 @@ struct queue *state_over(struct engine_state *st) {
 
 void state_over_was_offered(struct engine_state *st) {
     struct topology *t = &st->topology;
-    for (size_t i = 0; i < t->over_awaited.count; i++)
-        add(&t->over, t->over_awaited.items[i]);
-    t->over_awaited.count = 0;
+    size_t kept = 0;
+    for (size_t i = 0; i < t->over_awaited.count; i++) {
+        const uint64_t number = t->over_awaited.items[i];
+        struct queue *q = queue_by_number(st, number);
+        if (q && q->has_cold_claim) {
+            q->has_cold_claim = false;
+            t->over_awaited.items[kept++] = number;
+        } else {
+            add(&t->over, number);
+        }
+    }
+    t->over_awaited.count = kept;
 }
 
 /* -- the others ---------------------------------------------------------------------------------- */

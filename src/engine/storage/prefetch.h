@@ -21,11 +21,10 @@ bool engine_prefetch_next(struct engine *e, const uint64_t *ids, size_t count,
 /* True if all of them can be read now. */
 bool engine_prefetch(struct engine *e, const uint64_t *ids, size_t count,
                      enum prefetch_parts parts);
-/* Returns the claim's count, reduced so that the claim is expected to end before the first uncached message. */
-size_t engine_prefetch_claim(struct engine *e, int64_t now, struct span queue,
-                             const struct claim *claim);
-/* The same for engine_claim_letters. */
-size_t engine_prefetch_letters(struct engine *e, struct span queue, const struct claim *claim);
+/* True if engine_settle would not wait for the disk. Otherwise the queue's following deliveries are requested too. */
+bool engine_prefetch_settle(struct engine *e, uint64_t id, enum settle_action action);
+/* The same for engine_key_state. */
+bool engine_prefetch_key_state(struct engine *e, struct span queue, struct span key);
 
 /* log_prefetch_misses and log_budget_is_spent. */
 uint64_t engine_prefetch_misses(const struct engine *e);

@@ -11,3 +11,9 @@ bool message_prefetch(struct engine *e, const struct slot *s, enum prefetch_part
 bool message_prefetch_in_order(struct engine *e, const struct slot *s, enum prefetch_parts parts);
 /* True if a reader should also request the item at this distance from the one that it waits for. */
 bool prefetch_reaches(const struct engine *e, size_t distance);
+
+/* True if slot `next`, and the other messages that a claim of this size may take, can be read now. Reads ahead after a miss. */
+bool prefetch_claim(struct engine *e, const struct queue *q, const struct claim *claim,
+                    uint32_t next);
+/* True if a pending message can die without waiting for the disk. */
+bool prefetch_death(struct engine *e, const struct slot *s, enum reason reason);

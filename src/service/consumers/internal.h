@@ -93,3 +93,5 @@ void queues_follow_changes(struct consumers *all);
 
 /* Moves it to the end of its priority in a list. With NULL, it is in no list until it is woken. */
 void consumer_move(struct consumer *c, struct consumer_list *to);
+/* Ends a poll whose time is up, after a last offer if its queue is due. False, and it stays, while its messages are being prefetched. */
+bool consumer_expire(struct consumer *c);

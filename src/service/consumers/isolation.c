@@ -275,6 +275,8 @@ enum err isolation_claim(struct isolation *all, struct worker_origin origin, str
     own.is_busy |= own.refuses_suspects && p->is_named; /* holds across a restart of the server */
     own.skips_isolated = p->is_named && p->suspect.holder != NULL;
     const enum err e = engine_claim(engine, now, queue, &own, ret_ids, ret_n);
+    if (e == ERR_UNCACHED)
+        return e;
     if (claim->ret_alone != NULL)
         *claim->ret_alone = is_isolated;
 

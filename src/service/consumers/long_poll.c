@@ -1,9 +1,12 @@
 #include "service/consumers/long_poll.h"
 
+#include "engine/storage/prefetch.h"
 #include "service/consumers/internal.h"
 
 static void on_timeout(struct loop_timer *t) {
-    consumer_end((struct consumer *)(void *)((char *)t - offsetof(struct long_poll, timer)), OK);
+    if (!consumer_expire(
+            (struct consumer *)(void *)((char *)t - offsetof(struct long_poll, timer))))
+        loop_timer_start(t, PREFETCH_RETRY_MS);
 }
 
 enum err long_poll_start(struct long_poll *p, struct service *s, const struct consumer_ops *ops,
@@ -11,6 +14,7 @@ enum err long_poll_start(struct long_poll *p, struct service *s, const struct co
     p->consumer.ops = ops;
     p->consumer.kind = CONSUMER_POLL;
     p->consumer.claim = *claim;
+    p->consumer.claim.is_one_shot = true;
     enum err e = consumer_attach(s->consumers, &p->consumer, queue, NULL);
     if (e != OK)
         return e;

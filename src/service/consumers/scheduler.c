@@ -12,7 +12,6 @@
 
 #include "engine/dead_letters/letter_leases.h"
 #include "engine/lookup.h"
-#include "engine/storage/prefetch.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -195,8 +194,9 @@ static struct room room_of(struct consumer *c, bool is_urgent) {
 
 /* -- one delivery ----------------------------------------------------------------------------- */
 
-/* Returns false if it stopped only to bound the work. */
-static bool browse(struct consumer *c, struct room room, uint64_t *ids, size_t *ret_n) {
+/* Returns false if it stopped to bound the work, or at an uncached message. */
+static bool browse(struct consumer *c, struct room room, uint64_t *ids, size_t *ret_n,
+                   bool *ret_is_uncached) {
     struct engine *e = c->all->service->engine;
     for (size_t count = room.messages;;) {
         struct peek peek = {
@@ -209,6 +209,7 @@ static bool browse(struct consumer *c, struct room room, uint64_t *ids, size_t *
         if (count ==
             *ret_n) { /* otherwise it peeks again, to stop after the last message that fits */
             c->browse_from = peek.from;
+            *ret_is_uncached = peek.is_uncached;
             return is_done;
         }
     }
@@ -286,11 +287,11 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
     uint64_t ids[LIMIT_BATCH], bytes_before = bytes_in_flight(c);
     size_t n = 0;
     if (is_browser(c)) {
-        bool is_done = browse(c, room, ids, &n);
+        bool is_uncached, is_done = browse(c, room, ids, &n, &is_uncached);
         *budget -= is_done ? (int64_t)n * MESSAGE_COST : STEP_BUDGET;
         if (n > 0)
             c->ops->deliver(c, ids, n);
-        return n == 0 && is_done ? OFFER_EMPTY : OFFER_TAKEN;
+        return is_uncached ? OFFER_RETRY : n == 0 && is_done ? OFFER_EMPTY : OFFER_TAKEN;
     }
     bool is_isolated = false, is_held_back = false;
     struct claim claim = c->claim;
@@ -302,6 +303,8 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
                      ? engine_claim_letters(s->engine, service_now(s), c->queue, &claim, ids, &n)
                      : isolation_claim(c->all->isolation, c->origin, c->queue, &claim, ids, &n,
                                        &is_held_back);
+    if (e == ERR_UNCACHED)
+        return OFFER_RETRY;
     if (is_held_back)
         return hold_back(c);
     if (is_isolated && n == 0) {
@@ -330,20 +333,6 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
     return OFFER_TAKEN;
 }
 
-/* The same, but only for messages that can be read without waiting for the disk. */
-static enum offer offer_cached(struct consumer *c, struct room room, int64_t *budget) {
-    struct service *s = c->all->service;
-    struct claim claim = c->claim;
-    claim.count = room.messages;
-    claim.bytes_max = room.bytes;
-    if (c->mode == CONSUME_LETTERS)
-        room.messages = (uint32_t)engine_prefetch_letters(s->engine, c->queue, &claim);
-    else if (!is_browser(c))
-        room.messages =
-            (uint32_t)engine_prefetch_claim(s->engine, service_now(s), c->queue, &claim);
-    return room.messages > 0 ? offer(c, room, budget) : OFFER_RETRY;
-}
-
 /* -- one consumer ----------------------------------------------------------------------------- */
 
 /* Puts a consumer that has room where the end of its wait finds it. */
@@ -361,12 +350,12 @@ static void wait_after(struct consumer *c, enum offer result) {
     }
 }
 
-static bool fill(struct consumer *c, bool is_urgent) {
+static bool fill(struct consumer *c) {
     for (int64_t budget = STEP_BUDGET; budget > 0;) {
         const struct room room = room_of(c, false);
         if (room.messages == 0 || c->all->service->draining)
             return false;
-        enum offer result = is_urgent ? offer(c, room, &budget) : offer_cached(c, room, &budget);
+        enum offer result = offer(c, room, &budget);
         if (result != OFFER_TAKEN && result != OFFER_REFUSED && result != OFFER_HELD_BACK)
             wait_after(c, result);
         if (result != OFFER_TAKEN)
@@ -379,8 +368,20 @@ static bool fill(struct consumer *c, bool is_urgent) {
 }
 
 bool consumer_fill(struct consumer *c) {
-    /* A stream that drains would take a postponed delivery for an empty queue. */
-    return c->source != NULL && !awaits_key(c) && fill(c, c->kind == CONSUMER_STREAM);
+    return c->source != NULL && !awaits_key(c) && fill(c);
+}
+
+bool consumer_expire(struct consumer *c) {
+    const struct consumer_queue *q = queue_of(c->source);
+    collect_wakes(c->all);
+    const bool has_turn = q->is_due && c->list == &q->polls && !c->all->service->draining;
+    const struct room room = has_turn ? room_of(c, false) : (struct room){0};
+    enum offer result = OFFER_EMPTY;
+    if (room.messages > 0 && room.refusal == OK)
+        result = offer(c, room, &(int64_t){STEP_BUDGET});
+    if (result != OFFER_RETRY && result != OFFER_TAKEN && result != OFFER_REFUSED)
+        consumer_end(c, OK);
+    return result != OFFER_RETRY;
 }
 
 static void on_key_wake(struct key_lock *lock) {
@@ -394,7 +395,9 @@ enum err consumer_lock_key(struct consumer *c, const struct span *key) {
     enum err e = key != NULL
                      ? engine_key_lock(s->engine, service_now(s), c->queue, locked, &c->lock)
                      : engine_key_lock_next(s->engine, service_now(s), c->queue, &c->lock, &locked);
-    if (e == ERR_NO_MESSAGE && c->list == NULL)
+    if (e == ERR_UNCACHED)
+        schedule(queue_of(c->source), false);
+    if ((e == ERR_NO_MESSAGE || e == ERR_UNCACHED) && c->list == NULL)
         consumer_move(c, &queue_of(c->source)->key_waiters);
     if (e != OK)
         return e;
@@ -457,8 +460,7 @@ static void take_turns(struct consumer_queue *q, struct watch_view view) {
     struct room room;
     for (struct consumer *c; (c = next_turn(q, &step, &room)) != NULL;) {
         bool is_poll = c->kind != CONSUMER_STREAM;
-        enum offer result =
-            step.is_urgent ? offer(c, room, &budget) : offer_cached(c, room, &budget);
+        enum offer result = offer(c, room, &budget);
         if (result == OFFER_RETRY)
             schedule(q, false);
         if (result == OFFER_EMPTY)
@@ -535,7 +537,7 @@ void consumers_serve(struct consumers *all) {
         consumer_move(c, NULL);
         q->source.refs++;
         if (queue_check(q))
-            (void)fill(c, false);
+            (void)fill(c);
         queue_unref(q, 1);
     }
     settler_flush(all->settler);
@@ -555,17 +557,19 @@ enum err consumers_fetch(struct consumers *all, struct span queue, const struct 
                          struct consumer_group *group, uint64_t *ret_ids, size_t *ret_n) {
     const struct worker_origin origin = workers_origin(&all->service->workers, claim->holder);
     bool is_held_back;
+    struct claim whole = *claim;
+    whole.is_one_shot = true;
     if (group == NULL)
-        return isolation_claim(all->isolation, origin, queue, claim, ret_ids, ret_n, &is_held_back);
+        return isolation_claim(all->isolation, origin, queue, &whole, ret_ids, ret_n,
+                               &is_held_back);
     *ret_n = 0;
     if (group->holds_isolated)
         return OK;
     bool is_isolated = false;
-    struct claim grouped = *claim;
-    grouped.is_busy = group->in_flight > 0;
-    grouped.ret_alone = &is_isolated;
+    whole.is_busy = group->in_flight > 0;
+    whole.ret_alone = &is_isolated;
     enum err e =
-        isolation_claim(all->isolation, origin, queue, &grouped, ret_ids, ret_n, &is_held_back);
+        isolation_claim(all->isolation, origin, queue, &whole, ret_ids, ret_n, &is_held_back);
     group->in_flight += (uint32_t)*ret_n;
     group->holds_isolated = is_isolated && *ret_n > 0;
     return e;

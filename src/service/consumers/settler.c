@@ -1,12 +1,13 @@
 #include "service/consumers/settler.h"
 
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 #include "service/consumers/internal.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-/* An outcome that waits for disk space. */
+/* An outcome that waits for disk space or for a prefetch. */
 struct deferred {
     struct delivery_source *source;
     struct settle item;
@@ -30,6 +31,7 @@ struct settler {
     struct deferred *deferred;
     size_t deferred_count, deferred_cap;
     struct abandoned *abandoned, **abandoned_end;
+    bool awaits_prefetch; /* of the next abandoned deliveries */
 };
 
 /* Returns false if it must be retried. Results of single items are ignored: a delivery may have been
@@ -44,22 +46,31 @@ static bool settle(struct settler *t, struct delivery_source *source, const stru
     return true;
 }
 
-static void flush_batch(struct settler *t) {
-    size_t n = t->n;
-    t->n = 0;
-    if (n == 0 || settle(t, t->source, t->batch, n))
-        return;
+static void defer(struct settler *t, struct delivery_source *source, const struct settle *items,
+                  size_t n) {
     if (t->deferred_count + n > t->deferred_cap) {
         t->deferred_cap = 2 * (t->deferred_count + n);
         t->deferred = mem_grow(t->deferred, t->deferred_cap * sizeof *t->deferred);
     }
     for (size_t i = 0; i < n; i++)
-        t->deferred[t->deferred_count++] = (struct deferred){t->source, t->batch[i]};
+        t->deferred[t->deferred_count++] = (struct deferred){source, items[i]};
+}
+
+static void flush_batch(struct settler *t) {
+    size_t n = t->n;
+    t->n = 0;
+    if (n > 0 && !settle(t, t->source, t->batch, n))
+        defer(t, t->source, t->batch, n);
+}
+
+static bool settle_deferred(struct settler *t, const struct deferred *d) {
+    return engine_prefetch_settle(t->service->engine, d->item.id, d->item.action) &&
+           settle(t, d->source, &d->item, 1);
 }
 
 void settler_flush(struct settler *t) {
     size_t n = 0;
-    while (n < t->deferred_count && settle(t, t->deferred[n].source, &t->deferred[n].item, 1))
+    while (n < t->deferred_count && settle_deferred(t, &t->deferred[n]))
         n++;
     if (n > 0) {
         t->deferred_count -= n;
@@ -80,6 +91,28 @@ void settler_add(struct settler *t, struct delivery_source *source, uint64_t id,
     item->id = id;
     item->lease = lease;
     item->delay_ms = -1;
+}
+
+void settler_submit(struct settler *t, struct span queue, const struct settle *item) {
+    const struct deferred d = {delivery_source_ref(t->service->consumers, queue), *item};
+    if (t->deferred_count > 0 || !settle_deferred(t, &d))
+        defer(t, d.source, item, 1);
+}
+
+struct prefetch {
+    struct engine *engine;
+    enum settle_action action;
+};
+
+static bool prefetch_delivery(void *ctx, const struct delivery *d) {
+    const struct prefetch *p = ctx;
+    return engine_prefetch_settle(p->engine, d->id, p->action);
+}
+
+bool settler_prefetch(struct settler *t, const struct unsettled *deliveries, uint64_t first_tag,
+                      uint64_t last_tag, enum settle_action action) {
+    return unsettled_all(deliveries, first_tag, last_tag, LIMIT_BATCH, prefetch_delivery,
+                         &(struct prefetch){t->service->engine, action});
 }
 
 void settler_abandon(struct settler *t, struct unsettled *deliveries, enum tried tried,
@@ -130,12 +163,18 @@ static bool may_return(const struct settler *t) {
 void settler_return_abandoned(struct settler *t) {
     if (!may_return(t))
         return;
-    take_abandoned(t, LIMIT_AMQP_LEAVE, return_delivery);
+    for (unsigned n = 0; n < LIMIT_AMQP_LEAVE && t->abandoned != NULL; n += LIMIT_BATCH) {
+        t->awaits_prefetch =
+            !settler_prefetch(t, &t->abandoned->deliveries, 0, UINT64_MAX, SETTLE_RETURN);
+        if (t->awaits_prefetch)
+            break;
+        take_abandoned(t, LIMIT_BATCH, return_delivery);
+    }
     service_step_done(t->service);
 }
 
 bool settler_is_busy(const struct settler *t) {
-    return t->n > 0 || may_return(t);
+    return t->n > 0 || (may_return(t) && !t->awaits_prefetch);
 }
 
 bool settler_is_returning(const struct settler *t) {

@@ -14,6 +14,11 @@ void delivery_source_unref(struct delivery_source *source);
 void settler_add(struct settler *t, struct delivery_source *source, uint64_t id, uint32_t lease,
                  enum settle_action action, enum tried tried);
 void settler_flush(struct settler *t);
+/* Settles now, or as soon as the message is cached and the disk has room. The item's texts must be static. */
+void settler_submit(struct settler *t, struct span queue, const struct settle *item);
+/* True if the first LIMIT_BATCH deliveries in a range of tags can be settled without waiting for the disk. */
+bool settler_prefetch(struct settler *t, const struct unsettled *deliveries, uint64_t first_tag,
+                      uint64_t last_tag, enum settle_action action);
 
 /* Takes over the deliveries of a disconnected consumer, with their references, and empties `deliveries`. Calls `returned`
  * when all are back in their queues, unless `owner` is NULL. */

@@ -102,6 +102,16 @@ void unsettled_each(const struct unsettled *r, delivery_taken *f, void *ctx) {
     }
 }
 
+bool unsettled_all(const struct unsettled *r, uint64_t first_tag, uint64_t last_tag, uint32_t max,
+                   bool (*test)(void *ctx, const struct delivery *d), void *ctx) {
+    for (uint32_t i = find(r, first_tag); i < r->count && at(r, i)->tag <= last_tag && max > 0;
+         i++, max--) {
+        if (at(r, i)->id != 0 && !test(ctx, at(r, i)))
+            return false;
+    }
+    return true;
+}
+
 static void take(struct unsettled *r, uint32_t i, delivery_taken *f, void *ctx) {
     struct delivery *d = at(r, i);
     if (d->id == 0)

@@ -41,6 +41,9 @@ const struct delivery *unsettled_oldest(const struct unsettled *r); /* NULL if e
 
 /* Calls f for each delivery, without removing it. */
 void unsettled_each(const struct unsettled *r, delivery_taken *f, void *ctx);
+/* True if the first `max` entries in a range of tags pass the test. */
+bool unsettled_all(const struct unsettled *r, uint64_t first_tag, uint64_t last_tag, uint32_t max,
+                   bool (*test)(void *ctx, const struct delivery *d), void *ctx);
 /* Returns false if there is no such delivery. */
 bool unsettled_take(struct unsettled *r, uint64_t tag, delivery_taken *f, void *ctx);
 /* Removes at most `max` deliveries up to a tag, oldest first. Returns true if more remain up to it. */
