@@ -2,18 +2,15 @@
 and not before. Prometheus judges the rules, over scrapes of a server under the test clock."""
 import json
 import re
-import subprocess
 
 import pytest
 
+from lib.alert_rules import NAMES, RULES, firing
 from lib.client import Client, at
 from lib.server import ROOT
 from test_metrics import metrics
 
-ALERTS = ROOT / "dist" / "alerts.yml"
-RULES = ALERTS.read_text()
 DASHBOARD = (ROOT / "dist" / "grafana.json").read_text()
-NAMES = re.findall(r"- alert: (\w+)\n", RULES)
 FOR = {name: int(n or 0) * {"m": 1, "h": 60}[unit or "m"]
        for name, n, unit in re.findall(r"- alert: (\w+)\n +expr: [^\n]*\n(?: +for: (\d+)([mh])\n)?", RULES)}
 TARGET = {"job": "any", "instance": "nixie:8072"}
@@ -36,21 +33,6 @@ def series(scrapes):
                 text = name + "{" + ",".join(f"{k}={json.dumps(v)}" for k, v in [*labels, *TARGET.items()]) + "}"
                 found.setdefault(text, [f"_x{minutes[i]}"] if minutes[i] else []).append(f"{value:.17g}+0x{lasts - 1}")
     return {text: " ".join(values) for text, values in found.items()}, minutes[-1]
-
-
-def firing(tmp_path, values, minute):
-    """The alerts that fire in this minute."""
-    checks = [{"expr": f'count(ALERTS{{alertname="{name}",alertstate="firing"}}) or vector(0)', "eval_time": f"{minute}m",
-               "exp_samples": [{"labels": "{}", "value": 0}]} for name in NAMES]
-    tests = {"rule_files": [str(ALERTS)], "evaluation_interval": "1m",
-             "tests": [{"interval": "1m", "input_series": [{"series": s, "values": v} for s, v in values.items()], "promql_expr_test": checks}]}
-    file = tmp_path / f"test{minute}.yml"
-    file.write_text(json.dumps(tests))  # which is YAML
-    done = subprocess.run(["promtool", "test", "rules", file], capture_output=True, text=True, timeout=120)
-    said = done.stdout + done.stderr
-    found = re.findall(r'alertname=\\?"(\w+)\\?"', said)
-    assert (done.returncode == 0) == (not found), said
-    return set(found)
 
 
 # -- the scenarios ----------------------------------------------------------------------------------------------------------

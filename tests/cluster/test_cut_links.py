@@ -14,6 +14,7 @@ import pytest
 
 from lib.client import Client
 from lib.cluster import LOST, Cluster, Node, wait_until
+from lib.failover import check_failover
 from lib.kafka import Kafka
 from lib.rabbitmq import CACHE
 
@@ -108,6 +109,7 @@ def cut_off_and_back(directory):
             begin = time.monotonic()
             cluster.wait_for_answer(other if other is not new else old)
             print(f"a node that can be reached led after {time.monotonic() - begin:.1f} s")
+            check_failover(cluster.leader(), "unreachable", alerts=True)
             new.link("c", "up")
             wait_until(lambda: answers(new, 3) == 2, "the one before passes clients on")
         finally:

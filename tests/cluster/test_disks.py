@@ -5,6 +5,7 @@ import pytest
 
 from lib.client import Client
 from lib.cluster import LOST, ClusterClient, wait_until
+from lib.failover import check_failover
 from lib.server import Server, StartFailed, run
 
 SMALL = ("--payload-max", "50000")  # what segments of 256 KiB can hold
@@ -143,4 +144,5 @@ def test_a_leader_without_room(new_cluster, mount_disk, tell):
     cluster.wait_for_answer(through=cluster.nodes[1])
     tell("leader's disk full", time.monotonic() - begin)
     assert cluster.leader() is not small
+    check_failover(cluster.leader(), "disk_full", alerts=True)
     cluster.wait_for_answer(through=small)  # it stands by

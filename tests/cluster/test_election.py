@@ -1,11 +1,11 @@
 """The setting election-timeout, and the reasons of failovers."""
-import contextlib
 import re
 
 import pytest
 import requests
 
-from lib.cluster import Cluster, ClusterClient, wait_until
+from lib.cluster import Cluster, wait_until
+from lib.failover import check_failover
 from lib.server import run
 
 
@@ -17,15 +17,6 @@ def pair(broker, tmp_path):
     cluster.stop()
 
 
-def reason(leader):
-    """The reason in the metrics, which the log must have too."""
-    with contextlib.closing(ClusterClient(leader)) as client:
-        metrics = client.raw("GET", "/metrics").body.decode()
-    found, = re.findall(r'^nixie_cluster_failover_age_seconds{reason="(\w+)"} \d+$', metrics, re.MULTILINE)
-    assert f"the leader changed, reason: {found};" in leader.stderr()
-    return found
-
-
 def leader_and_standby(cluster):
     return sorted(cluster.nodes, key=lambda node: node is not cluster.leader())
 
@@ -33,7 +24,7 @@ def leader_and_standby(cluster):
 def test_a_long_timeout_outlasts_a_stall_and_delays_no_hand_over(pair):
     pair.nodes = [pair.new_node(name, "--election-timeout", "5m", "--status-http", "127.0.0.1:0") for name in "ab"]
     first, second = leader_and_standby(pair.start())
-    assert reason(first) == "initial"
+    check_failover(first, "initial", alerts=False)
 
     first.pause()
     status = "http://" + re.search(r"status port at (\S+)", second.stderr())[1]
@@ -44,22 +35,22 @@ def test_a_long_timeout_outlasts_a_stall_and_delays_no_hand_over(pair):
     assert second.epochs() == []
 
     pair.hand_over(second)
-    assert reason(second) == "operator"
+    check_failover(second, "operator", alerts=False)
 
 
 def test_each_failover_has_its_reason(pair):
     first, second = leader_and_standby(pair.start())
     first.kill()
-    assert reason(pair.wait_for_leader(other_than=first)) == "timeout"
+    check_failover(pair.wait_for_leader(other_than=first), "timeout", alerts=True)
 
     second.kill()
     second.start()
-    assert reason(second) == "restart"
+    check_failover(second, "restart", alerts=True)
 
     pair.start().hand_over(first)
     pair.wait_for_answer(through=second)
     first.stop()
-    assert reason(pair.wait_for_leader(other_than=first)) == "shutdown"
+    check_failover(pair.wait_for_leader(other_than=first), "shutdown", alerts=False)
 
 
 @pytest.mark.parametrize("value", ["1.9", "301", "soon"])

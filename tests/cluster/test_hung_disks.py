@@ -5,6 +5,7 @@ import pytest
 
 from lib.client import Client
 from lib.cluster import Cluster, wait_until
+from lib.failover import check_failover
 from lib.hung_disk import HungDisk
 from lib.kafka import free_ports
 from lib.observe import findings, metric
@@ -54,7 +55,7 @@ def test_a_hung_leader_hands_over_to_the_node_whose_disk_works(nodes):
     a.disk.hang()
     assert nodes.wait_for_leader(other_than=a) is c
     nodes.wait_for_answer(through=c)
-    assert "reason: disk_hung" in c.stderr()
+    check_failover(c, "disk_hung", alerts=True)
     assert readiness(a) == "node a has a hung disk"
     assert Client(a.status).get("/healthz").status == 200
     assert metric(Client(a.status), "nixie_node_disk_hung") == 1

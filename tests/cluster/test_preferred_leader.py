@@ -1,5 +1,6 @@
 """The setting preferred-leader."""
 from lib.client import Client
+from lib.failover import check_failover
 from lib.server import run
 
 
@@ -14,7 +15,7 @@ def test_preferred_node_takes_over_with_all_messages(new_cluster):
     assert cluster.wait_for_leader(other_than=first) is preferred
     assert "node b is the preferred leader" in first.stderr()
     cluster.wait_for_answer(through=first)
-    assert "reason: preferred" in preferred.stderr()
+    check_failover(preferred, "preferred", alerts=False)
     assert Client(first).get("/queues/probe").json["counts"]["pending"] >= 3
 
 
