@@ -8,7 +8,7 @@ from lib.access import SERVER_TOKEN
 from lib.client import Client
 from lib.observe import eventually
 from lib.server import Server
-from lib.storage import restore
+from lib.storage import SMALL, compact_past, restore
 
 from . import test_protocol_data, test_source_data
 from .checkpoints import checked_server
@@ -58,6 +58,18 @@ def test_data_directory(commit, start_from, answers, tmp_path):
             assert held["last_error"] != ERROR["error"]
             client.ask("POST", f"/queues/reports.dead/messages/{held['id']}/release", {})
             eventually(lambda: client.ask("GET", f"/messages/{held['id']}")["last_error"] == ERROR["error"])
+
+
+@pytest.mark.parametrize("commit", SINCE_0_4)
+def test_data_directory_after_compaction(commit, answers, tmp_path):
+    with Server(tmp_path / "data", *SMALL, "--outbound", "off") as server:
+        client = Plain(server, now=NOW)
+        client.ask("GET", "/queues")  # sets the clock
+        compact_past(server, max(int(file.name.removeprefix("segment-")) for file in server.data.glob("segment-*")))
+        client.ask("DELETE", "/queues/churn")
+        server.kill()
+    with opened(tmp_path / "data") as server:
+        assert_same_queues(commit, server, answers)
 
 
 @pytest.mark.parametrize("commit", SINCE_0_2)
