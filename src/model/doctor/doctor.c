@@ -620,7 +620,9 @@ void doctor_check_server(const struct doctor_server *s, doctor_found *found, voi
     check_init(&c, NULL, found, ctx);
     if (s->is_disk_full) {
         buf_add_str(&c.fact, "the disk is full: new messages are refused");
-        buf_add_str(&c.fix, "free disk space on the server");
+        buf_add_str(
+            &c.fix,
+            "consume or discard messages, free disk space on the server, or raise data-max-bytes if it is set");
         tell(&c, "D12", SEVERITY_CRITICAL);
     }
     if (s->clock_behind_ms > CLOCK_BEHIND_MOST_MS) {
