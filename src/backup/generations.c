@@ -117,15 +117,12 @@ int generations_add(struct generations *g, const struct backup *b) {
     return e;
 }
 
-int generations_trim(struct generations *g, size_t keep) {
-    int e = 0;
-    while (e == 0 && g->count > keep) {
-        if (renameat(g->dir, g->items[0].name, g->dir, GENERATION_PART) != 0 || fsync(g->dir) != 0)
-            return -errno;
-        memmove(g->items, g->items + 1, --g->count * sizeof *g->items);
-        e = directory_remove(g->dir, GENERATION_PART);
-    }
-    return e;
+int generations_remove(struct generations *g, size_t index) {
+    struct generation *item = &g->items[index];
+    if (renameat(g->dir, item->name, g->dir, GENERATION_PART) != 0 || fsync(g->dir) != 0)
+        return -errno;
+    memmove(item, item + 1, (--g->count - index) * sizeof *item);
+    return directory_remove(g->dir, GENERATION_PART);
 }
 
 static int relink(int from, const char *replacement, int to, const char *name) {

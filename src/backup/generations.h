@@ -29,7 +29,7 @@ int generations_manifest(const struct generations *g, size_t index, struct backu
 
 /* Adds the folder's current backup `b` as the newest generation. */
 int generations_add(struct generations *g, const struct backup *b);
-/* Deletes the oldest generations until `keep` are left. */
-int generations_trim(struct generations *g, size_t keep);
+/* Deletes a generation; the later ones move down by one index. */
+int generations_remove(struct generations *g, size_t index);
 /* Links the folder's file `replacement` into each generation that shares the folder's file `damaged`. */
 int generations_repair(const struct generations *g, const char *damaged, const char *replacement);

@@ -3,6 +3,7 @@
 #include "backup/files.h"
 #include "base/mem.h"
 #include "engine/queues.h"
+#include "engine/storage/damage.h"
 #include "engine/storage/lineage.h"
 #include "engine/upkeep.h"
 #include "log/record_fields.h"
@@ -126,4 +127,9 @@ bool verifier_continues(const struct verifier *v, const struct backup *previous,
         return identity.log_id == previous->log_id;
     return engine_stats(contents->engine).queues == 0 ||
            engines_share_queue(contents->engine, v->engine);
+}
+
+bool verifier_needs_for_repair(const struct verifier *v, const struct backup *old,
+                               const struct backup *next) {
+    return engine_has_damage_between(v->engine, old->at, next->at);
 }

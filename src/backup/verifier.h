@@ -36,3 +36,7 @@ bool verifier_read_all(struct verifier *v, int dir, struct backup *b) MUST_CHECK
  * segment in common. `contents` is `previous` replayed; it may be NULL if that has a log id. */
 bool verifier_continues(const struct verifier *v, const struct backup *previous,
                         const struct verifier *contents);
+/* True if `old`, which `next` followed, is the last backup from before the damage to a message that is still set aside in the
+ * verified log. */
+bool verifier_needs_for_repair(const struct verifier *v, const struct backup *old,
+                               const struct backup *next);

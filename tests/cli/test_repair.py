@@ -146,8 +146,8 @@ def test_older_generations_are_searched(server, tmp_path):
     wait_until_set_aside(server)
     compact_past(server, 3)
     keep()
-    backup(server, tmp_path / "backup")
-    repair(server, tmp_path / "backup", expect=1)
+    backup(server, tmp_path / "new")
+    repair(server, tmp_path / "new", expect=1)
     repair(server, tmp_path / "kept")
 
 

@@ -6,7 +6,8 @@
  *    the new file then starts with the bytes of the old one.
  * B4 The manifest is replaced only if the new backup is verified and continues the previous one.
  * B5 A segment is deleted only if a durable manifest omits it.
- * B6 An old generation is deleted only after a new one is durable. */
+ * B6 An old generation is deleted only after a new one is durable.
+ * B7 The last backup from before a message was damaged stays while that message is set aside. */
 #include "cli/backup/targets.h"
 
 #include "backup/files.h"
@@ -244,24 +245,52 @@ static int check_generation(const struct folder *f, int e) {
     return CLI_FAILED;
 }
 
+static void report_kept_for_repair(const struct folder *f, size_t index) {
+    cli_error(f->source->cli,
+              "warning: the server has damaged messages, so %s/%s is kept for `nixie repair`",
+              f->path, f->generations.items[index].name);
+}
+
 /* The previous backup is not a generation yet if its run had no --keep, or was interrupted. */
 static int preserve_previous(struct folder *f) {
+    const struct source *s = f->source;
     struct generations *g = &f->generations;
     struct backup newest;
-    if (f->keep < 2 || f->previous.last_segment == 0 ||
+    if (f->previous.last_segment == 0 ||
+        (f->keep < 2 && !verifier_needs_for_repair(s->verifier, &f->previous, &s->log)) ||
         (g->count > 0 && generations_manifest(g, g->count - 1, &newest) == 0 &&
          backup_is_same(&newest, &f->previous)))
         return -1;
     int e = generations_add(g, &f->previous);
-    if (e != -ENOENT)
+    if (e == -ENOENT)
+        cli_error(s->cli, "warning: the previous backup lacks a segment, and is not kept");
+    else if (f->keep > 0)
         return check_generation(f, e);
-    cli_error(f->source->cli, "warning: the previous backup lacks a segment, and is not kept");
+    else if (e < 0) /* without hard links, a failure would prevent all further backups */
+        cli_error(s->cli, "warning: cannot keep the previous backup for `nixie repair`: %s",
+                  strerror(-e));
+    else
+        report_kept_for_repair(f, g->count - 1);
     return -1;
 }
 
+static bool is_needed_for_repair(const struct folder *f, size_t index) {
+    struct backup old, next;
+    return generations_manifest(&f->generations, index, &old) == 0 &&
+           generations_manifest(&f->generations, index + 1, &next) == 0 &&
+           verifier_needs_for_repair(f->source->verifier, &old, &next);
+}
+
 static int rotate_generations(struct folder *f) {
-    int e = generations_add(&f->generations, &f->source->log);
-    return check_generation(f, e < 0 ? e : generations_trim(&f->generations, f->keep));
+    struct generations *g = &f->generations;
+    int e = generations_add(g, &f->source->log);
+    for (size_t i = 0; e == 0 && i + f->keep < g->count;) {
+        if (is_needed_for_repair(f, i))
+            report_kept_for_repair(f, i++);
+        else
+            e = generations_remove(g, i);
+    }
+    return check_generation(f, e);
 }
 
 /* -- a run ----------------------------------------------------------------------------------- */

@@ -313,6 +313,18 @@ uint64_t engine_damaged_count(const struct engine *e) {
     return count;
 }
 
+bool engine_has_damage_between(const struct engine *e, int64_t from, int64_t until) {
+    for (uint32_t i = 1; i <= e->st.group_count; i++) {
+        const struct group *g = group_at(&e->st, i);
+        if (!is_damage_group(g))
+            continue;
+        const uint32_t first = letters_above(&e->st, &g->dead, (struct letter_place){from, 0});
+        if (first && letter_at(&e->st, first)->died_at <= until)
+            return true;
+    }
+    return false;
+}
+
 static struct damaged_message describe(struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
     struct damaged_message m = {

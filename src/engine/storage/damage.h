@@ -24,6 +24,8 @@ void engine_damaged_messages(struct engine *e, void (*f)(void *ctx, const struct
                              void *ctx);
 /* Their number, from memory. */
 uint64_t engine_damaged_count(const struct engine *e);
+/* True if one of them was set aside between these times, inclusive. From memory. */
+bool engine_has_damage_between(const struct engine *e, int64_t from, int64_t until);
 
 /* Compaction discards damaged bytes, which ends the chance of a repair in place. With this, it pauses for up to `grace_ms`
  * after new damage is found, unless space is short. */
