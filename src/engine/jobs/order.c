@@ -20,6 +20,18 @@ static bool is_ordered(const struct queue *q) {
     return q && q->effective.base.order != ORDER_NONE;
 }
 
+static const struct queue *failed_in(const struct engine *e, const struct slot *s) {
+    const struct span source = slot_source(&e->st, s);
+    return source.n > 0 ? queue_by_name(&e->st, source) : queue_at(&e->st, s->queue);
+}
+
+/* A letter without a rank, such as an imported one, may belong to a parked key. */
+static bool may_be_parked_unranked(const struct engine *e, const struct slot *s) {
+    const struct queue *q = failed_in(e, s);
+    uint64_t key;
+    return q && q->parked_keys > 0 && letter_rank(&e->st, s, &key) == 0;
+}
+
 /* The rank is 0 if the order of death applies. */
 static struct sample_letter position_of(struct loading *loading, const struct slot *s) {
     struct engine *e = loading->engine;
@@ -31,14 +43,14 @@ static struct sample_letter position_of(struct loading *loading, const struct sl
         return p;
     }
     p.rank = r->kind == JOB_REDRIVE ? letter_rank(&e->st, s, &p.key) : 0;
-    /* Letters of several queues can share a key there, and the sample must not wait behind an unsent one. */
-    if (r->sample > 0 && r->to && is_ordered(queue_by_number(&e->st, r->to)))
+    /* If the keys in the destination are unknown, only the order of all ranks keeps the sample from waiting behind an unsent letter. */
+    if (r->sample > 0 &&
+        (r->to ? is_ordered(queue_by_number(&e->st, r->to)) : loading->job->order.has_unranked))
         return (struct sample_letter){.id = p.id, .key = 1, .rank = p.rank ? p.rank : p.id};
     if (p.rank != 0 || r->sample == 0 || r->to)
         return p;
     /* Its key is not in memory, so all such letters keep their order. */
-    const struct span source = slot_source(&e->st, s);
-    p.key = is_ordered(source.n > 0 ? queue_by_name(&e->st, source) : queue_at(&e->st, s->queue));
+    p.key = is_ordered(failed_in(e, s));
     return p;
 }
 
@@ -145,6 +157,8 @@ static bool visit_letter(void *ctx, const struct slot *s, const struct letter *l
         return true;
     const bool was_redriven = l->redrive_count > 0 || job_has_tried(&j->image, l);
     j->order.visited++;
+    if (j->order.pass == PASS_COUNT || !j->order.sampler) /* picks need the same positions later */
+        j->order.has_unranked |= may_be_parked_unranked(loading->engine, s);
     if (j->order.pass == PASS_COUNT)
         sampler_count(j->order.sampler, stratum_of(loading, s, l), was_redriven);
     else if (j->order.pass == PASS_ADD)

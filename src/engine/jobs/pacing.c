@@ -111,6 +111,26 @@ static const struct queue *destination_of(const struct engine *e, const struct j
     return queue_by_number(&e->st, j->window.destination ? j->window.destination : planned);
 }
 
+/* True if all resent messages in the job's destinations are parked, so that none of its open letters can get an outcome. */
+static bool is_parked(const struct engine *e, const struct job *j) {
+    const struct record_job *r = &j->image;
+    const struct queue *q = queue_by_number(&e->st, r->to ? r->to : r->queue);
+    uint64_t resent = q ? q->resent : 0, parked = q ? q->parked_resent : 0;
+    for (struct span rest = buf_span(&j->related), name;
+         !r->to && audit_related_next(&rest, &name);) {
+        q = queue_by_name(&e->st, name);
+        resent += q ? q->resent : 0;
+        parked += q ? q->parked_resent : 0;
+    }
+    return parked == resent && parked >= r->counts.open;
+}
+
+bool job_sample_is_settled(const struct engine *e, const struct job *j) {
+    const struct record_job *r = &j->image;
+    return r->counts.open == 0 ||
+           (r->counts.died_again > 0 && job_outcomes(r) > 0 && is_parked(e, j));
+}
+
 static bool is_unattended(const struct job_window *w, const struct queue *q, int64_t now) {
     /* After a restart, the workers need time to reconnect. */
     const bool is_overdue = now - w->round.started_at > LIMIT_WORKER_SEEN_MS;
@@ -133,8 +153,7 @@ uint64_t pacing_room(const struct engine *e, int64_t now, const struct job *j) {
     if (!job_is_paced(r) || (!starts_slowly(r) && has_unattended_destination(e, now, j)))
         return UINT64_MAX;
     /* Parked letters get no outcome, and must not block those of other keys. */
-    const struct queue *q = destination_of(e, j);
-    if (q && q->parked >= r->counts.open && q->parked > 0 && queue_undead(q) == q->parked)
+    if (is_parked(e, j))
         return j->window.size;
     /* Nor must a failing destination block the others. */
     const uint64_t open = r->counts.open - MIN(r->counts.open, lanes_count_failing(e, j->number));
@@ -155,7 +174,8 @@ uint64_t job_outcomes(const struct record_job *r) {
 struct failure_share job_failure_share(const struct engine *e, const struct job *j) {
     const struct record_job *r = &j->image;
     const uint64_t failed = r->counts.died_again - r->died_before + j->sending.suspects;
-    uint64_t open = !r->sample_passed || r->is_outbound ? r->counts.open : 0;
+    const bool awaits_sample = !r->sample_passed && !job_sample_is_settled(e, j);
+    uint64_t open = awaits_sample || r->is_outbound ? r->counts.open : 0;
     /* From a broker, failures return long before successes are known. */
     if (r->is_outbound && r->sample_passed) {
         const uint64_t younger =

@@ -11,6 +11,8 @@ bool job_is_adaptive(const struct record_job *r);
 bool job_is_paced(const struct record_job *r);
 /* The letters of the current sample or probe that are still to be sent. */
 uint64_t job_sample_unsent(const struct record_job *r);
+/* True if its sent letters have their outcomes, except those that are parked after one has died again. */
+bool job_sample_is_settled(const struct engine *e, const struct job *j);
 
 /* Starts the window, unless it has started. */
 void pacing_start(struct job *j, int64_t now);

@@ -41,6 +41,10 @@ static int64_t interval_ns(const struct record_job *r) {
     return (int64_t)(INT64_C(1000000000000) / (int64_t)r->rate_milli);
 }
 
+static void plan_next(struct engine *e, struct job *j, int64_t at) {
+    timers_set(&e->st.timers, TIMER_OF_JOB | j->number, at);
+}
+
 /* -- sending --------------------------------------------------------------------------------- */
 
 /* The next letter that still remains in the job; 0 = none, or many have gone that did: the next step goes on
@@ -340,7 +344,7 @@ static bool sample_fails(struct engine *e, struct job *j, int64_t now) {
         return r->counts.remaining > 0 && stops_for_failures(e, j, now, 0);
     const struct failure_share share = job_failure_share(e, j);
     char reason[FAILURE_TEXT_MAX] = "the probe" DIED_AGAIN;
-    if (r->counts.open > 0 ||
+    if (!job_sample_is_settled(e, j) ||
         !(r->is_probing ? share.failed > 0 : describe_failures(j, share, reason)))
         return false;
     deployment_retry(e, j, now, reason);
@@ -384,8 +388,10 @@ static bool goes_on(struct engine *e, struct job *j, int64_t now) {
     }
     if (r->state == JOB_SAMPLING && r->failed_samples >= LIMIT_PROBES)
         stop(e, j, now, "the last probe or sample failed, so the fix has not arrived");
-    else if (is_sample_sent && r->counts.open == 0)
+    else if (is_sample_sent && job_sample_is_settled(e, j))
         end_sample(e, j, now);
+    else if (is_sample_sent && r->counts.died_again > 0 && pacing_needs_polling(e, j))
+        plan_next(e, j, now + FULL_PAUSE_MS);
     return r->state == JOB_RUNNING ? !stops_for_failures(e, j, now, LIMIT_STOP_OUTCOMES)
                                    : r->state == JOB_SAMPLING && !is_sample_sent;
 }
@@ -403,10 +409,6 @@ static uint32_t quota(struct job *j, int64_t now, uint64_t room) {
         return 0;
     uint64_t by_rate = (uint64_t)((now_ns - j->due_ns) / interval_ns(r)) + 1;
     return (uint32_t)(by_rate < n ? by_rate : n);
-}
-
-static void plan_next(struct engine *e, struct job *j, int64_t at) {
-    timers_set(&e->st.timers, TIMER_OF_JOB | j->number, at);
 }
 
 static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {

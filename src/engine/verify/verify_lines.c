@@ -11,7 +11,7 @@ struct recount {
     uint32_t *redriven;
 };
 struct sums {
-    uint64_t held, parked, parked_keys;
+    uint64_t held, parked, parked_resent, parked_keys;
 };
 
 static bool stands(const struct engine *e, const struct slot *s) {
@@ -117,6 +117,7 @@ static bool check_slot(const struct engine *e, const struct recount *r, uint32_t
                         (unsigned long long)s->id, l->has_turn ? "not " : "");
     sums->held += s->held;
     sums->parked += is_parked && s->state == STATE_PENDING && !waits_in_batch(e, s);
+    sums->parked_resent += is_parked && p->is_redriven;
     sums->parked_keys += has_dead_head && is_head;
     return true;
 }
@@ -137,7 +138,7 @@ static bool verify_queue(const struct engine *e, const struct queue *q, struct r
         sums.parked_keys += e->st.lines[line].queue == q->place && r->head[line] &&
                             is_moved_letter(e, line, slot_at(&e->st, r->head[line]));
     return (sums.held == q->held && sums.parked == q->parked &&
-            sums.parked_keys == q->parked_keys) ||
+            sums.parked_resent == q->parked_resent && sums.parked_keys == q->parked_keys) ||
            complain(c, "queue %.*s: held or parked is counted wrong", (int)q->name_bytes, q->name);
 }
 
