@@ -172,6 +172,8 @@ static enum tried tried_at_end(const struct channel *c) {
         return WAS_BUFFERED;
     if (!s->is_wound_up)
         return unsettled_has_several(&c->unacked, UINT64_MAX) ? WAS_BUFFERED : WAS_TRIED;
+    if (s->was_dropped && s->has_crash_limit)
+        return s->had_several ? CRASHED_WITH_OTHERS : CRASHED_ALONE;
     return !s->had_several ? WAS_TRIED : s->was_closed ? WAS_BUFFERED : MAY_BE_POISON;
 }
 

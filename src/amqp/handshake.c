@@ -135,6 +135,7 @@ static void read_properties(struct session *s, const amqp_table_t *t) {
     if (version != NULL && method_is_string(version->value.bytes))
         s->version = text_of(span_cut_utf8(method_span(version->value.bytes), LIMIT_WORKER));
     s->has_no_ack_timeout = says_yes(t, "x-nixie-no-ack-timeout");
+    s->has_crash_limit = says_yes(t, "x-nixie-crash-limit");
     const amqp_field_value_t *can = find(t, "capabilities", AMQP_FIELD_KIND_TABLE);
     if (can == NULL)
         return;

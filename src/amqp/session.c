@@ -329,6 +329,7 @@ void session_finish(struct session *s, enum close_reason reason) {
     if (s->is_done)
         return;
     log_debug("amqp %s: %s", conn_peer(s->conn), close_reason_text(reason));
+    s->was_dropped = s->phase == OPEN && reason == CLOSE_PEER;
     s->phase = CLOSING;
     s->is_done = true;
     conn_set_deadline(s->conn, LIMIT_AMQP_GRACE_MS); /* of what is held */
@@ -609,6 +610,7 @@ static void on_closed(struct conn *c, enum close_reason reason) {
     log_debug("amqp %s: %s%s%s: gone: %s", conn_peer(c), s->user != NULL ? s->user : "-",
               s->name != NULL ? " " : "", s->name != NULL ? s->name : "",
               close_reason_text(reason));
+    s->was_dropped |= s->phase == OPEN && reason == CLOSE_PEER;
     s->phase = CLOSING; /* what is still said to it is lost */
     session_wind_up(s);
     make_clean(s);

@@ -55,6 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (json_is(headers, JSON_OBJECT)) {
         table_wire_from_json(headers, &table);
         (void)told_read(headers);
+        (void)celery_eta(text_before(input, "\n"));
         (void)task_is_timer(text_before(input, "\n"), text_after(input, "\n"));
         (void)celery_kind_of(text_before(input, "\n"), text_after(input, "\n"));
         (void)deadline_is_set(text_before(input, "\n"), text_after(input, "\n"));

@@ -271,6 +271,9 @@ static void give_back(struct broker_run *r, struct broker_message *x, bool tells
     q->failures += tells;
     if (tried == MAY_BE_POISON) /* its last try is alone */
         x->is_alone = is_over_limit(r->b, q, x, 1);
+    const struct broker_policy *policy;
+    if (tried == WAS_TRIED && x->retry_count == 0 && broker_settings(r->b, q, &policy).limit < 0)
+        x->is_alone = false;
     x->untried += tried == WAS_BUFFERED;
     x->state = STATE_PENDING;
     x->next_at = 0;

@@ -18,12 +18,14 @@ from celery.app.annotations import resolve_all  # type: ignore[import]
 from celery.exceptions import Reject, TaskPredicate, TimeLimitExceeded, WorkerLostError  # type: ignore[import]
 
 from ._celery_chords import prepare_rerun
+from ._celery_pool import settle_fatal_errors
 from ._celery_redelivery import RedeliveryGuard
 from ._reporter import Reporter
 
 log = logging.getLogger("nixie")
 
 LATE_ACK_OPTIONS = {"acks_late": True, "acks_on_failure_or_timeout": False}
+LATE_ACK_PROPERTIES = "x-nixie-no-ack-timeout", "x-nixie-crash-limit"
 
 
 def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: bool, reopen_chords: bool) -> None:
@@ -34,7 +36,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
         def __init__(self, consumer: Any, **_: Any) -> None:
             """Runs before the pool forks, so that all processes report under the name of the worker's connection."""
             nonlocal reporter
-            properties: dict[str, Any] = reporter._amqp_properties() | {"x-nixie-no-ack-timeout": dead_letters}
+            properties: dict[str, Any] = {**reporter._amqp_properties(), **dict.fromkeys(LATE_ACK_PROPERTIES, dead_letters)}
             properties |= app.conf.broker_transport_options.get("client_properties") or {}
             reporter = reporter._renamed(properties["connection_name"])
             set_client_properties(consumer, properties)
@@ -60,7 +62,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
                 report(task_id, vars(task.request), error)
 
     def on_pool_failure(request: Any, error: Any) -> None:
-        if request.acknowledged or not isinstance(error, WorkerLostError | TimeLimitExceeded | SystemExit):
+        if request.acknowledged or isinstance(error, Exception) and not isinstance(error, WorkerLostError | TimeLimitExceeded):
             return
         try:
             report(request.id, request.request_dict, error, detail=task_trace(request.task, error))
@@ -86,6 +88,8 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
 
         if request.app is app:
             request.on_failure, request.on_timeout = on_failure, on_timeout
+            if dead_letters and request.task.acks_late:
+                settle_fatal_errors(request)
 
     app.steps["consumer"].add(Hook)
     # Celery logs and ignores the exceptions of receivers.

@@ -8,6 +8,7 @@
 #include "engine/routing/unrouted.h"
 
 #include "engine/masking.h"
+#include "model/dialect/workflow.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/fingerprint/placeholder.h"
 #include "model/metadata/told.h"
@@ -15,6 +16,7 @@
 
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* Some queues drop a message that expires or overflows, unless it has a target. For a dead letter, even a target that is
  * missing or refuses it counts, because no expiry was announced (retention.c). */
@@ -85,10 +87,8 @@ static void emit_letter(struct engine *e, struct record_state *r, uint32_t slot,
     set_dead(e, &r->image, now, facts->reason);
     r->image.next_at = t->is_deferred ? now : 0;
     struct group_choice choice;
-    group_choose_for(e, now, q, facts, (struct group_subject){.slot = s}, t->worker_version,
-                     target_keeps_letter(e, q, now, t), &choice);
-    if (choice.image.total == 0 && choice.image.announce_at == now)
-        choice.image.announce_at = 0; /* this death dates the alert, which needs no newer format */
+    group_choose_for(e, now, q, facts, (struct group_subject){.slot = s, .died_at = now},
+                     t->worker_version, target_keeps_letter(e, q, now, t), &choice);
     r->image.letter.group = choice.group;
     r->image.letter.version = choice.version;
     log_frame_begin(e->log, choice.bytes + state_bytes(r) + t->bytes);
@@ -107,6 +107,11 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
     const struct failure_facts facts = mask_cause(e, s, error_group_by(e, s, *reported));
     struct queue *q = queue_at(&e->st, s->queue);
     r->image.is_deferred = false;
+    /* It must not park its own republished retry. An edited letter parks nothing in any case. */
+    if (line_has_successor(&e->st, s) && !r->image.letter.edited_to) {
+        r->image.is_ordered = false;
+        r->image.order_key = r->image.order_rank = 0;
+    }
     struct buf version = {.max = SIZE_MAX};
     struct target t;
     target_begin(&t);
@@ -509,6 +514,30 @@ static bool blame_lost_worker(struct engine *e, const struct slot *s, struct rec
     return true;
 }
 
+/* Celery holds a scheduled task until it is due. Such a task has not caused a crash, and would keep the next worker from becoming idle
+ * for an isolated message, so it waits in the queue unless it would expire there. False if it is due. */
+static bool postpone_if_scheduled(struct engine *e, const struct slot *s, int64_t now,
+                                  int64_t *ret_due_at) {
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    const int64_t eta = celery_eta(message_headers(e, &m));
+    const int64_t expires_at = slot_extra(&e->st, s)->expires_at;
+    if (eta > now && (expires_at == 0 || expires_at > eta))
+        *ret_due_at = MIN(eta, now + INT64_C(1000) * LIMIT_DELAY_SECONDS);
+    return eta > now;
+}
+
+static struct attempt returned_attempt(struct engine *e, const struct slot *s, int64_t now,
+                                       enum tried tried, int64_t *ret_due_at) {
+    const bool is_crash = tried == CRASHED_ALONE || tried == CRASHED_WITH_OTHERS;
+    if (tried == WAS_BUFFERED || (is_crash && postpone_if_scheduled(e, s, now, ret_due_at)))
+        return (struct attempt){.outcome = OUTCOME_NEVER_ATTEMPTED};
+    const bool had_others = tried == MAY_BE_POISON || tried == CRASHED_WITH_OTHERS;
+    return (struct attempt){.outcome = had_others ? OUTCOME_CONSUMER_LOST : OUTCOME_RETURNED,
+                            .is_worker_lost = holder_flags(&e->st, s) & HOLDER_IS_LOST,
+                            .is_crash = is_crash};
+}
+
 void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
     uint32_t i = slot_find(&e->st, s->id);
     struct queue *q = queue_at(&e->st, s->queue);
@@ -518,17 +547,14 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
     bool is_failure = tells_error(item) || error_find_specific(e, s, false, &attached);
     struct record_state r =
         change_by_receiver(e, s, now, is_failure ? EVENT_FAILED : EVENT_RELEASED, item);
-    const enum outcome outcome = item->tried == WAS_BUFFERED    ? OUTCOME_NEVER_ATTEMPTED
-                                 : item->tried == MAY_BE_POISON ? OUTCOME_CONSUMER_LOST
-                                                                : OUTCOME_RETURNED;
-    const bool is_lost =
-        !is_failure && item->tried != WAS_BUFFERED && holder_flags(&e->st, s) & HOLDER_IS_LOST;
-    const struct decision d =
-        decide(e, s, (struct attempt){.outcome = outcome, .is_worker_lost = is_lost}, &r);
+    int64_t due_at = 0;
+    struct attempt attempt = returned_attempt(e, s, now, item->tried, &due_at);
+    attempt.is_worker_lost &= !is_failure;
+    const struct decision d = decide(e, s, attempt, &r);
     bool is_fatal = d.action == DECISION_DEAD_LETTER;
     if (is_failure)
         (void)use_specific_error(e, s, is_fatal, &r.event);
-    else if (is_lost && (is_fatal || slot_extra(&e->st, s)->is_alone))
+    else if (attempt.is_worker_lost && (is_fatal || slot_extra(&e->st, s)->is_alone))
         is_failure = blame_lost_worker(e, s, &r);
     if (is_fatal) {
         struct record_event failure = is_failure ? r.event : read_failure(e, s);
@@ -537,6 +563,7 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
             r.event.event = EVENT_EXPIRED;
         emit_death(e, &r, i, now, &facts, true);
     } else {
+        r.image.next_at = due_at;
         emit_state(e, &r);
     }
     if (q->breaker == BREAKER_HALF_OPEN && d.is_outage_sign)

@@ -198,7 +198,9 @@ void group_choose_for(struct engine *e, int64_t now, const struct queue *q,
     } else {
         begin_group(e, now, q, facts, cause->key, ret);
         describe_group(e, cause, &ret->image);
-        announce(e, stays ? now : 0, &ret->image);
+        if (stays &&
+            subject.died_at != now) /* otherwise the death dates the alert, in any format */
+            announce(e, now, &ret->image);
         placeholder_delay_alerts(e, now, facts, &ret->image);
     }
     finish_choice(e, ret, worker_version);

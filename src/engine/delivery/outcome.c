@@ -4,6 +4,7 @@
 
 #define RETRIES_UNLIMITED UINT32_MAX
 #define RETRY_COUNT_SATURATED (LIMIT_POLICY_RETRIES - 2)
+#define CRASH_DELIVERIES_MAX 5 /* in a queue without a delivery limit */
 
 /* max_retries cannot exceed LIMIT_POLICY_RETRIES. At that value it yields to a higher max_deliveries. */
 static uint32_t retry_limit(const struct effective_policy *p, const struct attempt *a) {
@@ -83,15 +84,22 @@ static struct decision decide_return(const struct effective_policy *p, const str
                          .retry_count = a->retry_count,
                          .is_isolated = a->is_isolated,
                          .is_outage_sign = a->outcome != OUTCOME_NEVER_ATTEMPTED};
+    const bool has_limit = p->base.deliveries_max || p->returns_max >= 0;
     if (a->outcome == OUTCOME_NEVER_ATTEMPTED || a->breaker != BREAKER_CLOSED) {
         d.action = DECISION_FREE_RETRY;
         d.is_exempt = true;
+    } else if (a->is_crash && !has_limit) {
+        if (a->is_isolated && a->deliveries >= CRASH_DELIVERIES_MAX)
+            return dead_letter(REASON_DELIVERY_LIMIT, a->retry_count);
+        d.is_isolated |= a->deliveries + 1 >= CRASH_DELIVERIES_MAX;
     } else if (a->outcome == OUTCOME_CONSUMER_LOST) {
         d.is_isolated = is_last_delivery(p, a->deliveries + 1, true);
     } else if (exceeds_returns(p, a->deliveries)) {
         return dead_letter(REASON_DELIVERY_LIMIT, a->retry_count);
     } else if (a->is_worker_lost) { /* its process may have had other connections */
         d.is_isolated |= is_last_delivery(p, a->deliveries + 1, true);
+    } else if (!has_limit && a->retry_count == 0) {
+        d.is_isolated = false; /* its worker survived, and may requeue it without end */
     }
     return d;
 }

@@ -25,6 +25,7 @@ struct attempt {
     uint32_t deliveries; /* that count against the limits, including this one */
     bool is_batched;     /* it was claimed together with others, or shared their worker */
     bool is_worker_lost;
+    bool is_crash;   /* its worker died, and had asked for the crash limit */
     bool is_timeout; /* it may only have waited for a hung neighbor, such as for its lock */
     bool is_isolated;
 };

@@ -2,6 +2,7 @@
 
 #include "base/json_member.h"
 #include "model/content/content.h"
+#include "model/xsd.h"
 
 struct task {
     struct layers content;
@@ -33,6 +34,14 @@ bool task_is_timer(struct span headers, struct span payload) {
         (json_get(t.body, "actor_name") && json_get(json_get(t.body, "options"), "eta"));
     task_release(&t);
     return is_timer;
+}
+
+int64_t celery_eta(struct span headers) {
+    struct json *parsed = json_parse_container(headers);
+    int64_t at;
+    const bool has_eta = xsd_time_parse(member_text(parsed, "eta"), &at);
+    json_free(parsed);
+    return has_eta ? at : 0;
 }
 
 /* The body is [args, kwargs, {"chord": ..., "chain": [...]}]. */

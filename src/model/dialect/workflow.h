@@ -7,6 +7,9 @@
 /* True if the framework republishes the task because it is waiting, and not because it failed. */
 bool task_is_timer(struct span headers, struct span payload);
 
+/* The time until which a Celery worker holds the task without running it; 0 if there is none. */
+int64_t celery_eta(struct span headers);
+
 enum celery_kind {
     CELERY_NONE,
     CELERY_TASK,
