@@ -168,16 +168,19 @@ def test_an_expired_letter_that_is_imported(world, start):
     assert identity(other.queue(orders.name)) == identity(orders)
 
 
-@pytest.mark.parametrize("end", ["source", "other work", "parking lot", "nowhere"])
+@pytest.mark.parametrize("end", ["source", "other work", "new work", "parking lot", "tested parking lot", "nowhere"])
 def test_a_chain_is_a_delay_only_if_it_ends_at_work(world, end):
     orders, first, second, other = (world.queue(max_retries=3) for _ in range(4))
     declare(orders, first)
     declare(first, second, message_ttl=1000)
     declare(second, {"source": orders, "nowhere": None}.get(end, other), message_ttl=1000)
-    if end == "other work":
+    for _ in range({"other work": 11, "tested parking lot": 1}.get(end, 0)):
         work_on(other)
+    if end == "new work":
+        other.enqueue("x")
+        other.claim()
     fail_one(orders)
-    assert len(orders.letters()) == (end in ("parking lot", "nowhere"))
+    assert len(orders.letters()) == (end in ("parking lot", "tested parking lot", "nowhere"))
 
 
 def test_an_error_queue_applies_the_mask_of_a_deleted_origin(world):

@@ -118,6 +118,38 @@ def test_only_a_republished_retry_with_park_keeps_its_position(shop, order, way)
         assert shop.work.succeed(shop.work.claim(now=at(11)))["payload"] == event
 
 
+@pytest.mark.parametrize("has_dlq", [False, True])
+@pytest.mark.parametrize("way", ["work", "wait"])
+def test_a_rejected_original_does_not_park_its_retry(shop, way, has_dlq):
+    shop.api.queue("dlq").put()
+    shop.work.put(order="park", **({"dead_target": {"queue": "dlq"}} if has_dlq else {}))
+    for event in "created", "paid":
+        shop.work.enqueue(event, key="a")
+    shop.work.fail(shop.work.claim(), permanent=True)
+    shop.job = shop.jobs.read_sent(shop.jobs.redrive(queue="work"))
+    original = shop.work.claim()
+    shop.api.queue(way).enqueue("created", key="a", headers={"retries": 1})
+    shop.restart()
+    shop.work.fail(original, permanent=True)
+    shop.restart()
+    assert shop.work.counts()["parked"] == 0
+    for event in "created", "paid":
+        assert shop.work.succeed(shop.work.claim(now=at(11)))["payload"] == event
+    assert shop.outcome() == (0, 1, 0)
+
+
+@pytest.mark.parametrize("taken, seconds, outcome", [(1, 0, (0, 0, 1)), (20, 0, (1, 0, 0)), (20, 3600, (0, 0, 1))])
+def test_a_parking_lot_that_was_once_read_is_no_work_queue(shop, taken, seconds, outcome):
+    other = shop.api.queue("other")
+    other.batch([{"payload": "x"}] * taken)
+    finish(other)
+    shop.redrive()
+    original = shop.work.claim(now=at(seconds))
+    other.enqueue(headers={"retries": 1}, now=at(seconds))
+    shop.work.succeed(original, now=at(seconds))
+    assert shop.outcome() == outcome
+
+
 def test_a_deleted_retry_releases_its_key(shop):
     shop.work.put(order="park")
     for event in "created", "paid":

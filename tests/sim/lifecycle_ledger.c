@@ -3,6 +3,7 @@
 
 #include "cold_cache.h"
 #include "engine/engine_int.h"
+#include "engine/lifecycle/delay.h"
 #include "engine/masking.h"
 
 #include <inttypes.h>
@@ -90,7 +91,7 @@ static bool has_successor(struct lifecycle_world *l, const struct ledger_entry *
 static bool has_lot_that_drops(const struct world *w) {
     for (int i = 0; i < WORK_QUEUES; i++) {
         const struct queue *q = queue_in_use(&w->engine->st, lifecycle_queue_name(i));
-        if (q && w->lifecycle->queues[i].drops && !(queue_is_worked_on(q) && q->ledger.accepted))
+        if (q && w->lifecycle->queues[i].drops && !queue_has_senders_and_workers(q))
             return true;
     }
     return false;

@@ -149,7 +149,7 @@ static void step_republish(struct world *w) {
             "{\"NServiceBus.FailedQ\":\"%s\",\"NServiceBus.ExceptionInfo.Message\":\"no answer\"}",
             (const char *)lifecycle_queue_name(m->queue).p);
     else if (w->control != CONTROL_RETRY_UNMARKED || m->job_part != JOB_PART_OPEN)
-        snprintf(headers, sizeof headers, "{\"retries\":%" PRIu64 "}", w->report->step);
+        snprintf(headers, sizeof headers, "{\"retries\":%" PRIu64 "}", m->id);
     m->is_republished = publish(w, to, m->tag, payload, headers);
     if (m->is_republished)
         settle(w, m, SETTLE_SUCCEED);

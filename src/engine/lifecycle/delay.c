@@ -5,6 +5,8 @@
 #include <assert.h>
 
 #define HOPS_MAX 32 /* NServiceBus chains 28 delay queues */
+#define MANUAL_MESSAGES_MAX 10
+#define MOVED_PER_SENT_MAX 100
 
 struct route_search {
     struct engine *engine;
@@ -12,12 +14,26 @@ struct route_search {
     unsigned hops_left;
 };
 
+static bool is_consumed_now(const struct queue *q) {
+    return q->watchers > 0 || q->count[STATE_PROCESSING] > 0;
+}
+
+bool queue_has_regular_workers(const struct queue *q) {
+    return is_consumed_now(q) || q->ledger.succeeded + q->failures > MANUAL_MESSAGES_MAX;
+}
+
+bool queue_has_senders_and_workers(const struct queue *q) {
+    const uint64_t manual_max = is_consumed_now(q) ? 0 : MANUAL_MESSAGES_MAX;
+    return queue_is_worked_on(q) && queue_has_regular_workers(q) &&
+           q->ledger.accepted > manual_max + q->ledger.moved_in / MOVED_PER_SENT_MAX;
+}
+
 /* A parking lot may have a consumer too, but it has no senders, and the message did not fail there. */
 static bool is_work_queue(const struct queue *q, const struct record_message *m) {
     const bool has_failed = m->image.reason != REASON_NONE; /* a resent letter came from its DLQ */
     return q->number == m->source.queue || (has_failed && q->number == m->moved_from) ||
-           (queue_is_worked_on(q) &&
-            (q->ledger.accepted > 0 || trail_includes(trail_since_redrive(m->trail), q->number)));
+           queue_has_senders_and_workers(q) ||
+           (queue_is_worked_on(q) && trail_includes(trail_since_redrive(m->trail), q->number));
 }
 
 /* `v`: the envelope with which the message enters `q`. */

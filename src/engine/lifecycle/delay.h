@@ -4,6 +4,10 @@
 
 #include "engine/engine_int.h"
 
+/* Neither counts the few messages that an operator sends to a parking lot, or takes from it. */
+bool queue_has_regular_workers(const struct queue *q);
+bool queue_has_senders_and_workers(const struct queue *q);
+
 /* True if `m` would reach a work queue by expiring in `q`, and in any further queues on its route. Overwrites e->scoped and
  * e->headers. */
 bool queue_is_delay(struct engine *e, const struct queue *q, const struct record_message *m);

@@ -2,7 +2,9 @@
 
 #include "base/mem.h"
 #include "engine/dead_letters/error_queue.h"
+#include "engine/jobs/jobs.h"
 #include "engine/key_hashes.h"
+#include "engine/lifecycle/delay.h"
 #include "engine/lifecycle/successor.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/storage/shared_payloads.h"
@@ -94,8 +96,9 @@ static bool is_taken(const struct batch *b, const struct copy *c) {
 /* False for a parking lot or an audit queue, in which a republished message would stay open for ever. */
 static bool may_reach_work(const struct batch *b, const struct queue *q) {
     const struct effective_policy *p = &q->effective;
-    return b->request->forwarded_id || queue_is_worked_on(q) || q->watchers > 0 ||
-           p->forward_to.n > 0 || p->texts.target.n > 0 || dead_topic_takes(p, REASON_EXPIRED);
+    return b->request->forwarded_id ||
+           (queue_has_regular_workers(q) && queue_has_worker(q, b->now)) || p->forward_to.n > 0 ||
+           p->texts.target.n > 0 || dead_topic_takes(p, REASON_EXPIRED);
 }
 
 struct succession {
