@@ -242,17 +242,24 @@ static size_t record_bytes_max(const struct claim *claim) {
     return claim->record_bytes_max ? claim->record_bytes_max : RECORDS_MOST;
 }
 
-/* A one-shot claim cannot be continued, so it checks its whole batch once, before it takes the first message. */
-static bool is_cached(struct engine *e, struct queue *q, int64_t now, const struct claim *claim,
-                      uint32_t i, struct claim_cursor *cursor) {
+/* For a batch of `count` messages that starts with slot `i`. */
+static bool is_cached(struct engine *e, struct queue *q, const struct claim *claim, uint32_t i,
+                      size_t count, struct claim_cursor *cursor) {
     struct claim needed = *claim;
-    needed.count = claim->is_one_shot ? limits_allow(q, now, breaker_allows(q, claim->count)) : 1;
+    needed.count = count;
     needed.bytes_max = MIN(claim->bytes_max, record_bytes_max(claim));
-    if (claim->is_one_shot)
-        cursor->horizon = 0;
     cursor->is_uncached = !prefetch_claim(e, q, &needed, i);
     q->has_cold_claim |= cursor->is_uncached;
     return !cursor->is_uncached;
+}
+
+/* A one-shot claim cannot be continued, so it checks its whole batch before it takes the first message, and none afterwards. */
+static bool begin_one_shot(struct engine *e, struct queue *q, int64_t now,
+                           const struct claim *claim, uint32_t first, struct claim_cursor *cursor) {
+    cursor->horizon = 0;
+    return claim->count == 1 ||
+           is_cached(e, q, claim, first, limits_allow(q, now, breaker_allows(q, claim->count)),
+                     cursor);
 }
 
 /* The next one that may go: those that may not any more die on the way, and those whose key is parked are held where
@@ -271,7 +278,7 @@ static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now,
         if (skips_isolated && slot_extra(&e->st, slot_at(&e->st, i))->is_alone)
             i = first_not_isolated(&e->st, q, i);
         struct slot *s = slot_at(&e->st, i);
-        if (slot_position(s) < cursor->horizon && !is_cached(e, q, now, claim, i, cursor))
+        if (slot_position(s) < cursor->horizon && !is_cached(e, q, claim, i, 1, cursor))
             return 0;
         if (!is_looked_at(q, slot_arrival(&e->st, s))) {
             if (cursor->reads == 0)
@@ -340,9 +347,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     e->run = 0;
     log_verified_clear(e->log);
     struct claim_cursor cursor = {.reads = (uint32_t)claim->count + PARKED_READS_MAX,
-                                  .horizon = claim->is_one_shot && claim->count > 1
-                                                 ? UINT64_MAX
-                                                 : log_prefetch_horizon(e->log)};
+                                  .horizon = log_prefetch_horizon(e->log)};
     while (n < claim->count && breaker_allows(q, 1) > 0 && limits_allow(q, now, 1) > 0) {
         uint32_t i = next_ready(e, q, now, claim, &cursor);
         if (!i) {
@@ -366,6 +371,8 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
             damage_set_aside(e, i, now);
             continue;
         }
+        if (n == 0 && claim->is_one_shot && !begin_one_shot(e, q, now, claim, i, &cursor))
+            return ERR_UNCACHED;
         if (n == 0)
             in_company = has_second(e, q, now, claim, i);
         bytes += s->payload_bytes;

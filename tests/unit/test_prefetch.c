@@ -19,10 +19,12 @@ static int64_t cpu_time_us(void *ctx) {
     return cpu_us;
 }
 
-static void begin(void) {
+static void begin_with(const char *arguments) {
     static const uint8_t payload[9000];
     const struct message_new m = {.payload = span_of(payload, sizeof payload), .ttl_ms = -1};
     damage_begin(&rig, 1);
+    if (arguments != NULL)
+        declare(&rig, "q", arguments);
     for (size_t i = 0; i < COUNT; i++) {
         struct enqueued result;
         CHECK(engine_enqueue(rig.engine, rig.now, s("q"), &m, 1, &result) == OK);
@@ -31,6 +33,10 @@ static void begin(void) {
     rig_commit(&rig);
     log_prefetch_start(rig.log, &(struct prefetch_config){.is_cached = is_never_cached,
                                                           .cpu_time_us = cpu_time_us});
+}
+
+static void begin(void) {
+    begin_with(NULL);
 }
 
 static size_t run_fetches(void) {
@@ -75,6 +81,36 @@ static void slow_and_failing_fetches_end_the_wait(void) {
     rig_end(&rig);
 }
 
+static void a_one_shot_claim_does_not_read_past_expired_messages(void) {
+    begin_with("{\"x-message-ttl\":10}");
+    rig.now += 10;
+    CHECK_EQ(claim_all(true), 0);
+    CHECK(log_prefetch_run(rig.log));
+    CHECK_EQ(claim_all(true), 0);
+    CHECK_EQ(queue_in_use(&rig.engine->st, s("q"))->ready, COUNT - 1);
+    rig_end(&rig);
+}
+
+static void a_length_limit_waits_for_a_consumer_and_then_for_its_own_fetch(void) {
+    begin_with("{\"x-max-length\":20}");
+    struct queue *q;
+    CHECK(engine_watch(rig.engine, rig.now, s("q"), &q) == OK);
+    for (size_t i = 0; i < 2; i++)
+        CHECK(engine_enqueue(rig.engine, rig.now, s("q"), &(struct message_new){.ttl_ms = -1}, 1,
+                             &(struct enqueued){0}) == OK);
+    CHECK_EQ(claim_all(false), 0);
+    CHECK(log_prefetch_run(rig.log));
+    (void)engine_trim(rig.engine, rig.now);
+    CHECK_EQ(q->ready, COUNT + 2);
+    (void)engine_trim(rig.engine, rig.now); /* the consumer has not asked again */
+    CHECK_EQ(q->ready, COUNT + 1);
+    CHECK(log_prefetch_run(rig.log));
+    (void)engine_trim(rig.engine, rig.now);
+    CHECK_EQ(q->ready, COUNT);
+    engine_unwatch(rig.engine, q);
+    rig_end(&rig);
+}
+
 static void leases_expire_in_order_once_their_messages_are_cached(void) {
     begin();
     CHECK_EQ(claim_all(true), 0);
@@ -105,6 +141,8 @@ static void each_iteration_has_one_budget(void) {
 int main(void) {
     RUN(a_claim_reads_ahead_and_requests_each_record_once);
     RUN(slow_and_failing_fetches_end_the_wait);
+    RUN(a_one_shot_claim_does_not_read_past_expired_messages);
+    RUN(a_length_limit_waits_for_a_consumer_and_then_for_its_own_fetch);
     RUN(leases_expire_in_order_once_their_messages_are_cached);
     RUN(each_iteration_has_one_budget);
     return check_done();

@@ -47,7 +47,7 @@ static void request_lanes(struct lookahead *l, const struct queue *q) {
             end = (line / width + 1) * width;
             l->count = l->bytes = l->distance = 0;
         }
-        if (slot_position(s) >= log_prefetch_horizon(l->engine->log)) /* later arrivals are too */
+        if (slot_position(s) >= log_prefetch_horizon(l->engine->log)) /* as are later arrivals */
             i = set_after(st, q, SET_READY, line + 1, 0);
         else if (request(l, s))
             i = set_after(st, q, SET_READY, line, slot_arrival(st, s));
