@@ -112,7 +112,8 @@ struct session {
     unsigned body_count;
     struct barrier_waiter commit;
     struct barrier_waiter stall; /* reading waits until less is unsynced */
-    struct loop_timer retry;     /* runs while is_postponed */
+    struct loop_timer retry;     /* runs while is_postponed or awaits_body */
+    bool awaits_body;            /* the next piece of a large body is being prefetched */
     bool is_postponed;           /* its next frame waits for a prefetch */
     bool is_paused;              /* not read: stalled, congested or blocked */
     bool is_starved;             /* somebody was told that it is congested */

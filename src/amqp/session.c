@@ -127,7 +127,10 @@ static void send_ready(struct session *s) {
         s->sent_at = loop_now(service->loop);
         conn_flush(s->conn);
     }
-    if ((s->held_free > 0 || bodies_first(s) == 0) && conn_out_pending(s->conn) <= CONN_OUT_HIGH) {
+    if (s->awaits_body) {
+        loop_timer_start(&s->retry, PREFETCH_RETRY_MS);
+    } else if ((s->held_free > 0 || bodies_first(s) == 0) &&
+               conn_out_pending(s->conn) <= CONN_OUT_HIGH) {
         make_dirty(s); /* else drained() comes */
         loop_again(service->loop);
     }
@@ -262,8 +265,8 @@ void session_postpone(struct session *s) {
 
 static void on_retry(struct loop_timer *t) {
     struct session *s = (struct session *)(void *)((char *)t - offsetof(struct session, retry));
-    s->is_postponed = false;
-    resume(s);
+    s->is_postponed = s->awaits_body = false;
+    session_flush(s);
 }
 
 static void on_stall(struct barrier_waiter *w) {

@@ -4,11 +4,13 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "log/log_prefetch.h"
 
 #include <assert.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum { PREFIX_STEP = 64 * 1024 };
 
@@ -71,6 +73,14 @@ void log_part_free(struct log_part *p) {
 
 size_t log_part_left(const struct log_part *p) {
     return p->left;
+}
+
+bool log_prefetch_part(const struct log_part *p, size_t bytes) {
+    if (p->handle < 0 || p->is_damaged || p->segment < log_oldest(p->log))
+        return true;
+    /* The first read includes the part of the record before the payload. */
+    return log_prefetch(p->log, p->segment * p->log->segment_bytes + p->offset,
+                        MIN(bytes, p->left) + (p->sum ? 0 : PREFIX_STEP));
 }
 
 static void report(struct log_part *p, const char *cause) {

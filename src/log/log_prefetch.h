@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 struct log;
+struct log_part;
 
 struct prefetch_config {
     /* Takes the context and a handle of the log's log_io. Never waits. */
@@ -36,6 +37,8 @@ bool log_prefetch_run(struct log *log);
 bool log_prefetch(struct log *log, uint64_t position, size_t bytes);
 /* The same for a record of unknown size. */
 bool log_prefetch_record(struct log *log, uint64_t position);
+/* The same for the next bytes of a part. True if compaction has removed its segment. */
+bool log_prefetch_part(const struct log_part *p, size_t bytes);
 /* Data from this position on was written so recently that it needs no prefetch. */
 uint64_t log_prefetch_horizon(const struct log *log);
 /* True while an operation that has to wait should also request the data that it needs next. */

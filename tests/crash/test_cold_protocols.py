@@ -137,6 +137,18 @@ def amqp_large_body(s):
     assert channel.basic_get(s.name, auto_ack=True)[2] == body
 
 
+@case()
+def amqp_slow_reader(s):
+    s.queue.put()
+    channel, body, received = s.channel(), b"x" * 15_000_000, []  # more than the socket buffers
+    channel.basic_consume(s.name, lambda *delivery: received.append(delivery[3]))
+    s.channel().basic_publish("", s.name, body)
+    eventually(lambda: s.queue.counts()["processing"])
+    yield
+    eventually(lambda: channel.connection.process_data_events(1) or received)
+    assert received == [body]
+
+
 @case("single", "multiple", "transaction")
 def amqp_reject(s, variant):
     channel = s.hold(**s.fatal)
