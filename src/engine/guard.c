@@ -48,6 +48,7 @@ struct guard_and_tally {
     struct queue_tally tally;
     struct probe_search probe_search;
     struct throttle throttle;
+    int64_t succeeded_at, retry_timed_out_at; /* the last such calls of a push queue */
     /* The message that has been failing for longest, as far as that is known; it may have ended. */
     uint64_t failing;
     int64_t failing_since;
@@ -229,9 +230,24 @@ uint32_t push_select_message(const struct engine *e, struct queue *q, uint32_t h
     const struct slot *s = slot_at(st, head);
     if (!first_new || !s->returned || !slot_extra(st, s)->first_failed_at)
         return head;
-    /* A failed message goes behind the new ones that were already waiting when it failed. */
+    /* A failed message goes behind the new ones that were already waiting when it failed, or when a retry timed out. */
     const struct slot *other = slot_at(st, first_new);
-    return other->priority >= s->priority && other->updated_at <= s->updated_at ? first_new : head;
+    const int64_t cutoff = MAX((int64_t)s->updated_at, both_of(q)->retry_timed_out_at);
+    return other->priority >= s->priority && (int64_t)other->updated_at <= cutoff ? first_new
+                                                                                  : head;
+}
+
+bool push_note_failure(const struct engine *e, const struct slot *s, int64_t now,
+                       struct span error_class) {
+    struct queue *q = queue_at(&e->st, s->queue);
+    const struct extra *x = slot_extra(&e->st, s);
+    if (!q->effective.is_push || x->retry_count == 0)
+        return false;
+    struct guard_and_tally *both = both_of(q);
+    if (span_equal_str(error_class, "Timeout"))
+        both->retry_timed_out_at = now;
+    return q->breaker == BREAKER_CLOSED && both->succeeded_at > x->first_failed_at &&
+           now - both->succeeded_at < q->effective.base.breaker.window_ms;
 }
 
 struct throttle_view throttle_view_of(const struct queue *q) {
@@ -343,8 +359,11 @@ static void note_probe(struct engine *e, struct queue *q, int64_t now, bool is_g
 
 void breaker_note(struct engine *e, struct queue *q, int64_t now, bool is_good, struct span cause) {
     const struct breaker_policy *p = &q->effective.base.breaker;
-    if (q->effective.is_push && is_good && throttle_of(q)->since)
-        throttle_note_success(e, q);
+    if (q->effective.is_push && is_good) {
+        both_of(q)->succeeded_at = now;
+        if (throttle_of(q)->since)
+            throttle_note_success(e, q);
+    }
     if (q->breaker == BREAKER_HALF_OPEN) {
         note_probe(e, q, now, is_good, cause);
         return;

@@ -35,6 +35,9 @@ bool pushback_excuses(const struct engine *e, const struct slot *s, int64_t now,
 /* Throttles or pauses the queue after a failure. `has_rule`: one of the queue's rules matched it. */
 void pushback_apply(struct engine *e, struct queue *q, int64_t now, const struct failure *f,
                     bool has_rule);
+/* Call before a failure is recorded. True if the breaker should ignore it: the message fails again while its endpoint accepts others. */
+bool push_note_failure(const struct engine *e, const struct slot *s, int64_t now,
+                       struct span error_class);
 /* Selects a push queue's next message, so that rejected ones cannot starve the others. `head` is as for breaker_select_probe. */
 uint32_t push_select_message(const struct engine *e, struct queue *q, uint32_t head);
 struct throttle_view throttle_view_of(const struct queue *q);

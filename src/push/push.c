@@ -38,6 +38,7 @@ struct endpoint {
     struct push_template template;
     bool is_template_current, has_timed_out, is_denied_by_proxy, has_dead_letter_policy;
     uint32_t calls_max;
+    int64_t timely_call_started_us; /* the start of the newest call that ended in time */
     struct push_stats stats;
 };
 
@@ -180,7 +181,10 @@ static void on_response(struct webhook_call *call) {
             log_warn("queue %.*s cannot push: %s", (int)e->queue.n, (const char *)e->queue.p,
                      call->result.error);
         e->is_denied_by_proxy = call->result.is_denied_by_proxy;
-        e->has_timed_out = span_equal_str(outcome.error_class, "Timeout");
+        if (!span_equal_str(outcome.error_class, "Timeout"))
+            e->timely_call_started_us = MAX(e->timely_call_started_us, d->started_us);
+        /* If a later call ended in time, the message is slow and not the endpoint. */
+        e->has_timed_out = d->started_us > e->timely_call_started_us;
         update_window(e);
     } else { /* the response of a former URL says nothing about the present one */
         if (outcome.pushback == PUSHBACK_GONE || outcome.pushback == PUSHBACK_THROTTLED)

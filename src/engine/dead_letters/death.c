@@ -323,12 +323,14 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     r.event.worker_version = f->worker_version;
     if (!r.image.first_failed_at)
         r.image.first_failed_at = now;
+    const bool is_bad_message = push_note_failure(e, s, now, f->error_class);
     const struct attempt attempt = {.outcome = outcome_of(e, s, now, f),
                                     .rule = rule,
                                     .is_batched = f->had_neighbors,
                                     .is_worker_lost = f->is_worker_lost,
                                     .is_timeout = span_equal_str(f->error_class, "attempt_timeout"),
-                                    .matches_breaker = breaker_sees(q, f->error_class)};
+                                    .matches_breaker =
+                                        !is_bad_message && breaker_sees(q, f->error_class)};
     const struct decision d = decide(e, s, attempt, &r);
     if (d.action == DECISION_DEAD_LETTER) {
         if (f->is_worker_lost &&
