@@ -16,6 +16,7 @@ class Adapter(abc.ABC):
     queue = "orders"  # the Nixie queue that owns the dead letters
     dead_letter_queue = None  # the Nixie queue to which they move, if any
     is_attached = False  # another broker delivers the messages, and Nixie collects the dead letters
+    can_report_late = False  # the consumer uses NIXIE_SERVER only to report errors by message id
     server_flags = ()
     requirements, variant = None, ""  # the folder in tests/ whose requirements{variant}.txt pins the consumer's Python packages
     retry_seconds = 2  # from a message's first failure to its last

@@ -5,6 +5,7 @@ import time
 from incidents.ledger import CRASH, CURRENCY, OK, SHIPPING, TIMEOUT, healthy
 from incidents.redrive import Redrive
 from lib.advice import alternatives
+from lib.webhooks import Endpoint
 
 BAD_CURRENCY, BAD_SHIPPING = "XTS", "drone"
 WORKER_DIED = re.compile(r"died|crash|killed|signal|exit|(worker|consumer) ?(was )?lost", re.IGNORECASE)
@@ -172,9 +173,23 @@ def two_bugs(drill):
     drill.audit(letters)
 
 
+def redrive_with_late_errors(drill, count):
+    """The errors of the first ten letters arrive between the plan and its confirmation, as they can under load."""
+    with Endpoint(200) as delayed:
+        drill.adapter.variables["NIXIE_SERVER"] = f"http://127.0.0.1:{delayed.port}"
+        letters = dead_letters(drill, 10)
+        del drill.adapter.variables["NIXIE_SERVER"]
+        letters |= dead_letters(drill, count - 10)
+    drill.require("all orders are dead-lettered", lambda: drill.dead_count() >= count)
+    plan = drill.cli("redrive", drill.adapter.redrive_queue(), "--all", "--dry-run").rows[0]
+    replies = [drill.client.raw("POST", report.path, report.body) for report in delayed.received]
+    assert replies and all(reply.status in (202, 204) for reply in replies), replies
+    return Redrive(drill, letters, "--fence", plan["fence"])
+
+
 def early_redrive(drill):
     """1,000 letters are redriven before the fix. The job stops with at most 100 sent, and reports no success."""
-    redrive = Redrive(drill, dead_letters(drill, 1000))
+    redrive = redrive_with_late_errors(drill, 1000) if drill.adapter.can_report_late else Redrive(drill, dead_letters(drill, 1000))
     drill.wait(lambda: redrive.is_settled() or redrive.job()["sent"] > 100)
     job = redrive.job()
     redrive.expect("at-most-100-sent", max(job["sent"], len(redrive.delivered())) <= 100)

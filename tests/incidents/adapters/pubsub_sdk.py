@@ -13,6 +13,7 @@ class Consumer(Adapter):
     requirements = "pubsub/clients/python"
     queue = "//shop/billing"
     dead_letter_queue = "//shop/dead"
+    can_report_late = True
 
     def set_up(self):
         address = f"127.0.0.1:{self.drill.server.port}"

@@ -8,6 +8,7 @@ from lib import servicebus
 class Consumer(Adapter):
     requirements, variant = "servicebus/clients/python", "-7.15"
     server_flags = ("--servicebus-key", "Root:secret")
+    can_report_late = True
 
     def set_up(self):
         server = self.drill.server
