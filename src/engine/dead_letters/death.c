@@ -99,6 +99,12 @@ static void emit_letter(struct engine *e, struct record_state *r, uint32_t slot,
     log_frame_end(e->log);
 }
 
+/* True if a newer message has inherited the position of `s` in its key. */
+static bool shares_position(const struct engine_state *st, const struct slot *s) {
+    const struct line_place *p = slot_line_place(st, s);
+    return p && !s->by_hand && p->behind && line_place_at(st, p->behind)->rank == p->rank;
+}
+
 /* `is_at_limit`: a limit of the queue ends the message, and no consumer reported a new error. A letter that stays in its dead-letter
  * queue then keeps its reason, cause and version. */
 static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
@@ -108,7 +114,7 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
     struct queue *q = queue_at(&e->st, s->queue);
     r->image.is_deferred = false;
     /* It must not park its own republished retry. An edited letter parks nothing in any case. */
-    if (line_has_successor(&e->st, s) && !r->image.letter.edited_to) {
+    if (shares_position(&e->st, s) && !r->image.letter.edited_to) {
         r->image.is_ordered = false;
         r->image.order_key = r->image.order_rank = 0;
     }

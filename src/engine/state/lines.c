@@ -349,11 +349,6 @@ uint32_t line_neighbor(const struct engine_state *st, const struct slot *s, bool
     return i && !place_at(st, i)->is_placeholder ? place_at(st, i)->slot : 0;
 }
 
-bool line_has_successor(const struct engine_state *st, const struct slot *s) {
-    const struct line_place *p = slot_line_place(st, s);
-    return p && !s->by_hand && p->behind && place_at(st, p->behind)->rank == p->rank;
-}
-
 uint32_t line_claimable(const struct engine_state *st, const struct queue *q, uint64_t key,
                         uint32_t last) {
     const struct line *l = line_of_key(st, q, key);

@@ -579,8 +579,6 @@ void line_review(struct engine_state *st, uint32_t slot);
 uint32_t line_next(const struct engine_state *st, uint32_t slot);
 /* The slot after or before this one in its line, or 0. */
 uint32_t line_neighbor(const struct engine_state *st, const struct slot *s, bool is_after);
-/* True if a newer message has inherited the position of `s` in its key. */
-bool line_has_successor(const struct engine_state *st, const struct slot *s);
 uint32_t line_turn(const struct engine_state *st, const struct queue *q);
 void line_set(struct engine_state *st, uint32_t slot, uint64_t key, uint64_t rank);
 void line_clear(struct engine_state *st, uint32_t slot); /* it leaves its key for good */
