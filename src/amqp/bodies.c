@@ -4,7 +4,7 @@
 #include "wire/amqp/content.h"
 
 #include "base/mem.h"
-#include "log/log_prefetch.h"
+#include "engine/storage/prefetch.h"
 
 #include <stdlib.h>
 
@@ -69,7 +69,7 @@ bool bodies_send(struct session *s) {
     struct buf *out = conn_out(s->conn);
     const size_t most = s->frame_max - FRAME_OVERHEAD, begin = out->n;
     size_t left;
-    s->awaits_body = !log_prefetch_part(payload, CONN_OUT_HIGH + most);
+    s->awaits_body = !engine_prefetch_part(payload, CONN_OUT_HIGH + most);
     if (s->awaits_body)
         return false;
     while ((left = log_part_left(payload)) > 0) {

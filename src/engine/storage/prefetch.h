@@ -25,6 +25,8 @@ bool engine_prefetch(struct engine *e, const uint64_t *ids, size_t count,
 bool engine_prefetch_settle(struct engine *e, uint64_t id, enum settle_action action);
 /* The same for engine_key_state. */
 bool engine_prefetch_key_state(struct engine *e, struct span queue, struct span key);
+/* The same for the next bytes of a payload from engine_message_in_parts. */
+bool engine_prefetch_part(const struct log_part *payload, size_t bytes);
 
 /* log_prefetch_misses and log_budget_is_spent. */
 uint64_t engine_prefetch_misses(const struct engine *e);

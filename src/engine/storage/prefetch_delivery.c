@@ -72,6 +72,10 @@ bool prefetch_claim(struct engine *e, const struct queue *q, const struct claim 
     return !l.has_missed;
 }
 
+bool engine_prefetch_part(const struct log_part *payload, size_t bytes) {
+    return log_prefetch_part(payload, bytes);
+}
+
 /* -- settlements and deaths ------------------------------------------------------------------ */
 
 static bool moves_letters(const struct queue *q, enum reason reason) {
