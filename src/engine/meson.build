@@ -88,6 +88,7 @@ core_sources += files(
   'jobs/cancel.c',
   'jobs/deferral.c',
   'jobs/deployment.c',
+  'jobs/destinations.c',
   'jobs/job_audit.c',
   'jobs/job_plan.c',
   'jobs/jobs.c',

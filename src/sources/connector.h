@@ -229,6 +229,7 @@ struct source_cohort {
     int64_t retry_ms; /* how much longer retries can delay a second death; 0: unknown or none */
     /* Any number that changes when the consumer advances, or while that cannot be known yet. Kept between calls. */
     int64_t progress;
+    uint64_t depth; /* unless proven: all messages of the queue, also those in flight; 0: unknown */
 };
 /* Sets the evidence and the reason. */
 void source_cohort_conclude(struct source_cohort *cohort, enum evidence evidence,

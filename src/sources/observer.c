@@ -114,8 +114,13 @@ static void report(const struct runner *r, const struct observation *v) {
     const int64_t wait_ms =
         destination_wait_ms(r->definition, v->cohort.destination,
                             v->cohort.evidence == EVIDENCE_PROVEN, v->cohort.retry_ms);
-    const struct cohort_report result = {v->cohort.evidence, span_str(reason), wait_ms,
-                                         v->has_advanced};
+    const struct cohort_report result = {
+        .evidence = v->cohort.evidence,
+        .reason = span_str(reason),
+        .wait_ms = wait_ms,
+        .has_advanced = v->has_advanced,
+        .depth = v->cohort.depth,
+        .return_ms = destination_wait_ms(r->definition, v->cohort.destination, true, 0)};
     engine_cohort_report(r->service->engine, loop_now(r->service->loop), v->id, &result);
 }
 

@@ -27,6 +27,13 @@ def test_a_relapse_stops_the_job(scene):
     assert scene.job("state", "died_again") == ("stopped", 100)
 
 
+def test_an_early_run_of_bad_letters_does_not_stop_the_job(scene):
+    bad = set((scene.letters(1000) + scene.letters(1000))[10:170])
+    scene.redrive()
+    scene.drain_failing(bad)
+    assert scene.job("state", "succeeded") == ("done", 1840)
+
+
 def test_a_job_that_never_stops_has_no_window(scene):
     scene.letters(500)
     scene.redrive(stop_if=None)

@@ -30,6 +30,12 @@ class Scene:
     def drain(self, **how):
         return [m for batch in iter(lambda: self.work(**how), []) for m in batch]
 
+    def drain_failing(self, ids):
+        failure = {"action": "fail", "permanent": True, "error": "x"}
+        while messages := self.queue.claim_many(50):
+            self.queue.settle([{"id": m["id"], **(failure if m["id"] in ids else {"action": "succeed"})} for m in messages])
+            self.advance(0)
+
     def letters(self, count, error="Boom", key=None, **claim):
         self.queue.batch([{"payload": f'{{"{error}":1}}', **({"key": key} if key else {})}] * count)
         return [m["id"] for m in self.drain(error=error, **claim)]
@@ -66,7 +72,10 @@ def test_the_window_doubles_and_a_relapse_stops_the_job(scene):
     scene.advance(100)
     assert scene.job("window", "open", "waiting_for") == (40, 40, "a destination has no active consumer")
     scene.work("Boom")
-    assert scene.job("state", "window", "remaining") == ("stopped", 10, 430)
+    assert scene.job("state", "open") == ("sampling", 10)
+    scene.restart()
+    scene.work("Boom")
+    assert scene.job("state", "window", "remaining") == ("stopped", 10, 420)
 
 
 def test_the_stop_reason_gets_the_final_figures(scene):
@@ -107,7 +116,8 @@ def test_a_job_that_waits_for_retries_says_so_and_has_no_estimate(scene):
     assert scene.job("waiting_for", "estimated_seconds") == ("letters that were sent are waiting for a retry or a delay", None)
 
 
-def test_an_absent_consumer_is_reported_for_any_destination(scene):
+@pytest.mark.parametrize("error, result", [(None, ("done", 200, 0)), ("Boom", ("stopped", 100, 35))])
+def test_a_destination_without_a_consumer_is_reported_and_set_aside(scene, error, result):
     scene.client.queue("dlq").put()
     for name in ("abandoned", "orders"):
         scene.queue = scene.client.queue(name)
@@ -117,6 +127,11 @@ def test_an_absent_consumer_is_reported_for_any_destination(scene):
     scene.advance(100)
     scene.work()
     assert scene.job("open", "waiting_for") == (5, "a destination has no active consumer")
+    scene.advance(60)
+    assert len(scene.drain()) == 95
+    assert scene.job("open", "waiting_for") == (5, "a destination has no active consumer")
+    scene.drain(error=error, queue=scene.client.queue("abandoned"))
+    assert scene.job("state", "succeeded", "died_again") == result
 
 
 def test_the_window_stops_growing_when_every_key_is_busy(scene):
@@ -138,16 +153,16 @@ def test_the_window_grows_to_reach_an_idle_key(scene):
 
 @pytest.mark.parametrize("target", [None, {"queue": "dlq"}])
 @pytest.mark.parametrize("cause", ["Boom", "Malformed"])
-def test_a_few_hopeless_old_letters_do_not_stop_the_rest(scene, cause, target):
+@pytest.mark.parametrize("older", [0, 1, 12])
+def test_a_few_hopeless_old_letters_do_not_stop_the_rest(scene, cause, target, older):
     scene.client.queue("dlq").put()
     scene.queue.put(dead_target=target)
+    if older:
+        scene.letters(older)
     hopeless = scene.letters(30, cause)
-    scene.letters(470)
+    scene.letters(470 - older)
     scene.redrive()
-    failure = {"action": "fail", "permanent": True, "error": "x"}
-    while messages := scene.queue.claim_many(50):
-        scene.queue.settle([{"id": m["id"], **(failure if m["id"] in hopeless else {"action": "succeed"})} for m in messages])
-        scene.advance(0)
+    scene.drain_failing(hopeless)
     assert scene.job("state", "succeeded", "died_again") == ("done", 470, 30)
 
 

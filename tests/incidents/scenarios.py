@@ -232,9 +232,10 @@ def relapse(drill):
 
 
 def partial_fix(drill):
-    """After the fix, 2% of the letters are still bad, and the consumer restarts. The other 98% are processed unattended."""
+    """After the fix, 2% of the letters and a run of 20 early ones are still bad, and the consumer restarts. The others are processed
+    unattended."""
     letters = dead_letters(drill, 1000)
-    bad = set(sorted(letters)[25::50])
+    bad = set(sorted(letters)[25::50] + sorted(letters)[30:50])
     drill.stop_consumer()
     drill.ledger.switch(lambda order, _version: CURRENCY if order["id"] in bad else OK)
     redrive = Redrive(drill, letters)

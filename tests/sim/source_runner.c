@@ -38,13 +38,24 @@ static void check_sample(struct world *w, uint32_t number, uint64_t id) {
     if (job->sample == 0 || job->is_overridden || job->has_passed || find_in_sample(job, id) ||
         engine_letter(w->engine, id, &m) != OK)
         return;
+    struct source_origin origin = SOURCE_ORIGIN_UNKNOWN;
+    (void)source_origin_unpack(m.provenance, &origin);
+    const uint64_t topic = hash64(origin.topic, 0);
     if (job->count < job->sample) {
-        job->letters[job->count++] = (struct sample_letter){
-            .id = id, .step = w->report->step, .tag = record_of_payload(w, m.payload).tag};
+        job->letters[job->count++] =
+            (struct sample_letter){.id = id,
+                                   .topic = topic,
+                                   .step = w->report->step,
+                                   .tag = record_of_payload(w, m.payload).tag};
         return;
     }
+    bool may_split = false;
     for (size_t i = 0; i < job->count; i++)
-        if (!is_attended(w->sources, &job->letters[i]))
+        may_split |= is_attended(w->sources, &job->letters[i]);
+    may_split &= job_by_number(&w->engine->st, number)->image.is_adaptive;
+    for (size_t i = 0; i < job->count; i++)
+        if (!is_attended(w->sources, &job->letters[i]) &&
+            (!may_split || job->letters[i].topic == topic))
             world_fail(w, "P2: job %u goes on, but nobody took letter %" PRIu64 " of its sample",
                        number, job->letters[i].id);
     job->has_passed = true;
@@ -418,8 +429,10 @@ void step_observe(struct world *w) {
     (void)engine_lanes_error(w->engine, SOURCE_NAME); /* the sender's turn always comes first */
     for (uint64_t id; (id = engine_cohort_next(w->engine, w->now, SOURCE_NAME));) {
         struct cohort_view view = engine_cohort_view(w->engine, id);
-        struct cohort_report report = {read_broker(w, &w->sources->jobs[id >> 32], &view),
-                                       span_str("not taken"), OBSERVE_MS, false};
+        struct cohort_report report = {.evidence =
+                                           read_broker(w, &w->sources->jobs[id >> 32], &view),
+                                       .reason = span_str("not taken"),
+                                       .wait_ms = OBSERVE_MS};
         /* Later letters of a default job are closed if their consumer stalls, which P9 would report. */
         report.has_advanced =
             view.follows_sample &&

@@ -6,6 +6,7 @@
  *
  * P1 A message is processed, in the broker, or held by the engine. Only the end of `keep_sent_seconds` may lose one.
  * P2 No letter follows a sample until the consumer has taken the sample, unless the operator overrides that.
+ *    An adaptive job may continue with other topics once a part of it was taken.
  * P3 A job's letters of one topic and key reach the broker in the order of their origins.
  * P4 A refused letter keeps its cause, its error and its redrive count.
  * P5 A crash repeats only the rounds in progress, and a repeat is announced.
@@ -89,6 +90,7 @@ struct ledger_job {
     size_t count;
     struct sample_letter {
         uint64_t id, step;
+        uint64_t topic; /* a hash */
         uint32_t tag;
         bool is_duplicate, is_sent;
     } letters[SAMPLE_MAX];

@@ -7,7 +7,8 @@
 
 enum { PERIOD_S = 10 };
 
-static const char *failing_topic = "";
+static const char *failing_topic = "", *abandoned_topic = "";
+static uint64_t queue_depth;
 static bool is_advancing;
 
 static uint32_t send_first(unsigned letters, struct job_new options) {
@@ -18,14 +19,24 @@ static uint32_t send_first(unsigned letters, struct job_new options) {
     return number;
 }
 
+static void report(uint64_t id, enum evidence evidence) {
+    struct cohort_view cohort = engine_cohort_view(rig.engine, id);
+    const bool is_abandoned = span_equal_str(cohort.targets.first->topic, abandoned_topic);
+    send_targets_release(&cohort.targets);
+    const struct cohort_report result = {.evidence = is_abandoned ? EVIDENCE_BEHIND : evidence,
+                                         .reason = span_str("the reason"),
+                                         .wait_ms = PERIOD_S * INT64_C(1000),
+                                         .has_advanced = is_advancing,
+                                         .depth = queue_depth};
+    engine_cohort_report(rig.engine, rig.now, id, &result);
+}
+
 /* Gives this result to each reading, and sends the letters that the job releases. */
 static void observe(enum evidence evidence, int seconds) {
-    const struct cohort_report report = {evidence, span_str("the reason"), PERIOD_S * INT64_C(1000),
-                                         is_advancing};
     for (int i = 0; i < 2 * seconds; i++) {
         pass(500);
         for (uint64_t id; (id = engine_cohort_next(rig.engine, rig.now, NAME));)
-            engine_cohort_report(rig.engine, rig.now, id, &report);
+            report(id, evidence);
         (void)engine_cohorts_close(rig.engine, rig.now, rig.now, NAME);
         pass(0);
         for (struct send_round round; rig_begin_round(&rig, NAME, &round);)
@@ -144,6 +155,41 @@ static void a_failing_destination_does_not_fill_the_window(void) {
     end();
 }
 
+static void a_destination_without_a_consumer_does_not_hold_up_the_others(void) {
+    begin();
+    store(letter("legacy", "old"), 100);
+    store(letter("orders", "new"), 100);
+    const uint32_t number = redrive((struct job_new){.sample = 10, .is_adaptive = true});
+    abandoned_topic = "legacy";
+    observe(EVIDENCE_PROVEN, 20 * PERIOD_S);
+    CHECK(job(number).counts.succeeded == 100 && job(number).counts.open == 5);
+    abandoned_topic = "";
+    observe(EVIDENCE_PROVEN, 2 * PERIOD_S);
+    CHECK(job(number).counts.succeeded == 105 && job(number).counts.open == 10);
+    observe(EVIDENCE_PROVEN, 10 * PERIOD_S);
+    CHECK(job(number).state == JOB_DONE);
+    end();
+}
+
+static void letters_beyond_the_depth_of_their_queue_free_the_window(void) {
+    const uint32_t number = send_first(1000, (struct job_new){.sample = 10, .stop_if_ppm = 200000});
+    queue_depth = 3; /* three failures would fail the sample */
+    observe(EVIDENCE_ACTIVE, 2);
+    CHECK_EQ(job(number).sent, 10);
+    queue_depth = 2;
+    observe(EVIDENCE_ACTIVE, 2);
+    const uint64_t sent = queue_depth = job(number).sent;
+    observe(EVIDENCE_ACTIVE, 2);
+    CHECK(sent > 10 && job(number).sent == sent);
+    queue_depth = 8;
+    observe(EVIDENCE_ACTIVE, PERIOD_S / 2);
+    CHECK_EQ(job(number).counts.open, 1000);
+    observe(EVIDENCE_ACTIVE, 2 * PERIOD_S);
+    CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 1000);
+    queue_depth = 0;
+    end();
+}
+
 static void a_late_return_counts_once_for_its_job(void) {
     begin();
     store(letter("orders", "a"), 1);
@@ -206,6 +252,8 @@ int main(void) {
     RUN(a_job_without_evidence_stops_until_it_is_resumed);
     RUN(a_job_without_a_sample_waits_only_if_its_consumer_is_known_to_be_behind);
     RUN(a_failing_destination_does_not_fill_the_window);
+    RUN(a_destination_without_a_consumer_does_not_hold_up_the_others);
+    RUN(letters_beyond_the_depth_of_their_queue_free_the_window);
     RUN(a_late_return_counts_once_for_its_job);
     RUN(headers_reveal_delayed_retries);
     return check_done();

@@ -16,6 +16,11 @@ struct loading {
     uint32_t reads;
 };
 
+/* A job that has sampled again would otherwise have stopped. */
+static bool may_reorder(const struct record_job *r) {
+    return job_is_adaptive(r) || (r->sample_passed && r->sent_before > 0);
+}
+
 static bool is_ordered(const struct queue *q) {
     return q && q->effective.base.order != ORDER_NONE;
 }
@@ -111,7 +116,7 @@ static bool is_near_failure(struct loading *loading, const struct slot *s, const
 }
 
 void job_review_order(struct engine *e, struct job *j) {
-    if (!j->image.sample_passed || !job_is_paced(&j->image))
+    if (job_is_sampling(&j->image) || !job_is_paced(&j->image))
         return;
     struct buf failures = {.max = SIZE_MAX};
     size_t count;
@@ -132,7 +137,7 @@ void job_review_order(struct engine *e, struct job *j) {
 static void add_letter(struct loading *loading, const struct slot *s, bool is_likely_to_fail) {
     struct job *j = loading->job;
     const struct sample_letter p = position_of(loading, s);
-    if (is_likely_to_fail && p.key == 0 && job_is_adaptive(&j->image) && job_is_paced(&j->image))
+    if (is_likely_to_fail && p.key == 0 && may_reorder(&j->image) && job_is_paced(&j->image))
         send_order_postpone(&j->order, p.id);
     else
         send_order_add(&j->order, p.id, p.rank);
@@ -171,7 +176,7 @@ static bool visit_letter(void *ctx, const struct slot *s, const struct letter *l
 /* A probe is the first letter of the sample. */
 static size_t pick_count(const struct record_job *r) {
     const bool samples =
-        job_is_adaptive(r) && !r->sample_passed && !r->selecting && r->sample < r->counts.remaining;
+        may_reorder(r) && job_is_sampling(r) && !r->selecting && r->sample < r->counts.remaining;
     return samples ? MIN(r->is_probing ? r->sample : job_sample_unsent(r), SAMPLER_PICKS_MAX) : 0;
 }
 

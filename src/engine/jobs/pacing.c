@@ -31,6 +31,10 @@ static uint64_t window_min(const struct record_job *r) {
     return starts_slowly(r) ? r->sample : MAX(r->sample, LIMIT_SAMPLE_FROM);
 }
 
+bool job_is_sampling(const struct record_job *r) {
+    return !r->sample_passed || r->state == JOB_SAMPLING;
+}
+
 uint64_t job_sample_unsent(const struct record_job *r) {
     const uint64_t end = r->sent_before + (r->is_probing ? 1 : r->sample);
     return end - MIN(end, r->sent);
@@ -43,6 +47,24 @@ void pacing_start(struct job *j, int64_t now) {
         return;
     job_window_start(&j->window, window_min(&j->image), now);
     j->window.flight = j->image.counts.open;
+}
+
+void pacing_restart(struct job *j, struct record_job *r) {
+    job_reset_share(r);
+    j->sending.suspects = 0;
+    j->window = (struct job_window){0};
+}
+
+void pacing_note_consumed(struct job *j, int64_t now, uint64_t count, int64_t elapsed_ms) {
+    const struct window_success success = {.buffered_ms = elapsed_ms,
+                                           .tolerated_ms = BROKER_TOLERATED_MS};
+    for (; count > 0 && j->window.size > 0; count--)
+        job_window_succeed(&j->window, now, &success);
+}
+
+uint64_t pacing_awaited(const struct job *j) {
+    const uint64_t open = j->image.counts.open;
+    return open - MIN(open, j->sending.stalled + j->sending.consumed);
 }
 
 static bool has_live_backlog(const struct queue *q) {
@@ -156,7 +178,8 @@ uint64_t pacing_room(const struct engine *e, int64_t now, const struct job *j) {
     if (is_parked(e, j))
         return j->window.size;
     /* Nor must a failing destination block the others. */
-    const uint64_t open = r->counts.open - MIN(r->counts.open, lanes_count_failing(e, j->number));
+    const uint64_t awaited = pacing_awaited(j);
+    const uint64_t open = awaited - MIN(awaited, lanes_count_failing(e, j->number));
     return j->window.size - MIN(j->window.size, open);
 }
 
@@ -174,15 +197,40 @@ uint64_t job_outcomes(const struct record_job *r) {
 struct failure_share job_failure_share(const struct engine *e, const struct job *j) {
     const struct record_job *r = &j->image;
     const uint64_t failed = r->counts.died_again - r->died_before + j->sending.suspects;
-    const bool awaits_sample = !r->sample_passed && !job_sample_is_settled(e, j);
+    const bool awaits_sample = job_is_sampling(r) && !job_sample_is_settled(e, j);
     uint64_t open = awaits_sample || r->is_outbound ? r->counts.open : 0;
+    open -= MIN(open, j->sending.stalled);
     /* From a broker, failures return long before successes are known. */
-    if (r->is_outbound && r->sample_passed) {
+    if (r->is_outbound && !job_is_sampling(r)) {
         const uint64_t younger =
             lanes_count(e, j->number) + send_times_count_younger(&j->send_times);
         open -= MIN(open, younger);
     }
     return (struct failure_share){failed, MAX(failed, job_outcomes(r) + open)};
+}
+
+bool pacing_sample_is_decided(const struct engine *e, const struct job *j) {
+    const struct record_job *r = &j->image;
+    if (job_sample_is_settled(e, j))
+        return true;
+    if (!r->sample_passed && (r->hold || j->sending.sample_obstacle))
+        return false;
+    const struct failure_share share = job_failure_share(e, j);
+    const uint64_t awaited = pacing_awaited(j);
+    return (awaited == 0 || j->sending.consumed > 0) &&
+           !job_exceeds_stop_if(r, share.failed + awaited, share.total);
+}
+
+bool pacing_may_resample(const struct engine *e, const struct job *j) {
+    const struct record_job *r = &j->image;
+    /* The sample must neither be parked behind the failures nor pass a pause again. */
+    const struct queue *q = destination_of(e, j);
+    if ((q && q->effective.base.order == ORDER_PARK) || (r->counts.open > 0 && is_parked(e, j)) ||
+        r->bypass_pause)
+        return false;
+    return job_is_paced(r) && (job_is_adaptive(r) || r->rate_milli == 0) &&
+           r->counts.remaining > r->sample && log_allows_format(e->log, PROBE_FORMAT) &&
+           !job_exceeds_stop_if(r, r->counts.died_again + r->sample, r->counts.selected);
 }
 
 void job_reset_share(struct record_job *r) {
@@ -275,7 +323,7 @@ void pacing_view(struct engine *e, int64_t now, const struct job *j, struct job_
         v->estimated_ms = MAX(ms, time_at_rate_ms(r->counts.remaining, r->rate_milli));
 
     const bool is_blocked =
-        r->counts.remaining == 0 ||
+        r->counts.remaining == 0 || j->sending.stalled > 0 ||
         (is_running ? v->window > 0 && r->counts.open >= v->window : job_sample_unsent(r) == 0);
     if (v->state == JOB_WAITING || (r->is_outbound && r->counts.open > 0)) {
         const char *error = v->unsent > 0 ? engine_lanes_error(e, r->queue_name) : NULL;

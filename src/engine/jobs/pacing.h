@@ -9,6 +9,8 @@
 
 bool job_is_adaptive(const struct record_job *r);
 bool job_is_paced(const struct record_job *r);
+/* True until the first sample has passed, and during a later one. */
+bool job_is_sampling(const struct record_job *r);
 /* The letters of the current sample or probe that are still to be sent. */
 uint64_t job_sample_unsent(const struct record_job *r);
 /* True if its sent letters have their outcomes, except those that are parked after one has died again. */
@@ -16,6 +18,16 @@ bool job_sample_is_settled(const struct engine *e, const struct job *j);
 
 /* Starts the window, unless it has started. */
 void pacing_start(struct job *j, int64_t now);
+/* Forgets the window, and resets the share of failures in `r`, the job's next image. */
+void pacing_restart(struct job *j, struct record_job *r);
+/* For open letters that have left a broker's queue within this time, and have not returned. */
+void pacing_note_consumed(struct job *j, int64_t now, uint64_t count, int64_t elapsed_ms);
+/* The open letters, without those that are stalled or known to be consumed. */
+uint64_t pacing_awaited(const struct job *j);
+/* For a sample that was sent completely and has not failed: true if the job need not wait for its open letters. */
+bool pacing_sample_is_decided(const struct engine *e, const struct job *j);
+/* For a running job whose share of failures is too high: true if another sample could show that the rest is healthy. */
+bool pacing_may_resample(const struct engine *e, const struct job *j);
 /* Call before a change of a letter that is open in a job is applied. */
 void pacing_note_change(struct engine *e, const struct record_state *r);
 /* The number of letters that the sample or the window admits now. */

@@ -3,12 +3,14 @@
  *   selecting: looks for letters up to the fence and marks them as its own ("remaining")
  *   waiting:   with `when_deployed`, sends nothing until the workers run a fix (deployment.c)
  *   sampling:  sends a sample (order.c), and waits for its outcomes
- *   running:   sends (or discards) the rest, within its window (pacing.h) and rate
+ *   running:   sends (or discards) the rest, within its window (pacing.h) and rate; samples again if too many fail
  *
  * A letter goes in one frame: it is either still dead and remaining, or on its way and open. */
+#include "base/clock.h"
 #include "base/number.h"
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/letter_source.h"
+#include "engine/jobs/destinations.h"
 #include "engine/jobs/job_audit.h"
 #include "engine/jobs/jobs.h"
 #include "engine/jobs/pacing.h"
@@ -62,6 +64,7 @@ static uint32_t next_letter(struct engine *e, struct job *j) {
         if (admission != ADMIT_DEFERRED)
             return admission == ADMIT_NOW ? i : 0;
         j->order.next++;
+        job_resume_deferred(e, j);
     }
     return 0;
 }
@@ -185,6 +188,7 @@ static uint32_t redrive_batch(struct engine *e, struct redrive_step *step, uint3
     do {
         resend_append(e, &step->plan, step->actor);
         ids[n++] = resend_id(&step->plan);
+        destination_note_send(j, ids[n - 1], step->now);
         j->order.next++;
     } while (n < max && step->extra_work < LIMIT_JOB_LETTERS && (next = next_letter(e, j)) &&
              may_read(e, step, slot_at(&e->st, next)) &&
@@ -214,8 +218,11 @@ static uint32_t redrive_some(struct engine *e, struct redrive_step *step, const 
     j->window.destination = step->plan.to->number;
     if (step->plan.is_batchable)
         return redrive_batch(e, step, max);
-    return (expects_rewrite || has_space_for(e, j, s, step->plan.is_rewritten)) &&
-           resend_commit(e, &step->plan, step->actor, NULL) == OK;
+    if ((!expects_rewrite && !has_space_for(e, j, s, step->plan.is_rewritten)) ||
+        resend_commit(e, &step->plan, step->actor, NULL) != OK)
+        return 0;
+    destination_note_send(j, resend_id(&step->plan), step->now);
+    return 1;
 }
 
 static uint32_t send_some(struct engine *e, struct job *j, int64_t now, uint32_t most,
@@ -259,6 +266,10 @@ static void change_state(struct engine *e, struct job *j, int64_t now, enum job_
     r.state = state;
     r.changed_at = now;
     r.sample_passed |= state == JOB_RUNNING;
+    if (state == JOB_SAMPLING) {
+        r.sent_before = r.sent;
+        pacing_restart(j, &r);
+    }
     if (state == JOB_DONE)
         r.ended_at = now;
     if (state == JOB_STOPPED)
@@ -301,12 +312,18 @@ static void stop(struct engine *e, struct job *j, int64_t now, const char *reaso
     change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, reason);
 }
 
+/* The failures of a running job may be a cluster of bad letters, so a new sample of the rest decides if it can. */
 static bool stops_for_failures(struct engine *e, struct job *j, int64_t now, uint64_t total_min) {
     const struct failure_share share = job_failure_share(e, j);
     char reason[FAILURE_TEXT_MAX];
     if (share.total < total_min || !describe_failures(j, share, reason))
         return false;
-    stop(e, j, now, reason);
+    if (j->image.state != JOB_RUNNING || !pacing_may_resample(e, j)) {
+        stop(e, j, now, reason);
+    } else if (j->image.counts.open <= j->sending.stalled) {
+        change_state(e, j, now, JOB_SAMPLING, AUDIT_JOB_CHANGED, reason);
+        job_unload(j);
+    }
     return true;
 }
 
@@ -340,7 +357,7 @@ static bool stops_without_target(struct engine *e, struct job *j, int64_t now) {
 /* For a sample that was sent completely. True if it has failed. */
 static bool sample_fails(struct engine *e, struct job *j, int64_t now) {
     const struct record_job *r = &j->image;
-    if (!r->when_deployed || !log_allows_format(e->log, PROBE_FORMAT))
+    if (!r->when_deployed || r->sample_passed || !log_allows_format(e->log, PROBE_FORMAT))
         return r->counts.remaining > 0 && stops_for_failures(e, j, now, 0);
     const struct failure_share share = job_failure_share(e, j);
     char reason[FAILURE_TEXT_MAX] = "the probe" DIED_AGAIN;
@@ -351,7 +368,7 @@ static bool sample_fails(struct engine *e, struct job *j, int64_t now) {
     return true;
 }
 
-/* For a sample or probe that has all its outcomes and has not failed. */
+/* For a sample or probe that is decided and has not failed. */
 static void end_sample(struct engine *e, struct job *j, int64_t now) {
     struct record_job r = job_image(j);
     char reason[SAMPLE_REASON_MAX];
@@ -363,7 +380,7 @@ static void end_sample(struct engine *e, struct job *j, int64_t now) {
     } else if (r.is_probing) {
         r.is_probing = false;
         emit_record(e, &(struct any_record){RECORD_JOB, .job = r});
-    } else if (r.hold) {
+    } else if (r.hold && !r.sample_passed) {
         stop(e, j, now, JOB_HOLD_REASON);
     } else {
         change_state(e, j, now, JOB_RUNNING, AUDIT_JOB_CHANGED, "the sample is good");
@@ -388,7 +405,7 @@ static bool goes_on(struct engine *e, struct job *j, int64_t now) {
     }
     if (r->state == JOB_SAMPLING && r->failed_samples >= LIMIT_PROBES)
         stop(e, j, now, "the last probe or sample failed, so the fix has not arrived");
-    else if (is_sample_sent && job_sample_is_settled(e, j))
+    else if (is_sample_sent && pacing_sample_is_decided(e, j))
         end_sample(e, j, now);
     else if (is_sample_sent && r->counts.died_again > 0 && pacing_needs_polling(e, j))
         plan_next(e, j, now + FULL_PAUSE_MS);
@@ -436,13 +453,13 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
     uint32_t extra_work = 0; /* in letters that change in place */
     uint32_t most = quota(j, now, room), sent = most ? send_some(e, j, now, most, &extra_work) : 0;
     if (sent > 0)
-        j->window.flight = r->counts.open;
+        j->window.flight = pacing_awaited(j);
     if (r->rate_milli)
         j->due_ns += (int64_t)sent * interval_ns(r);
     bool is_held_up = most > 0 && remained > 0 && r->counts.remaining == remained;
     int64_t by_rate = j->due_ns / NS_PER_MS + (j->due_ns % NS_PER_MS != 0);
     if (is_held_up && log_prefetch_misses(e->log) == misses)
-        plan_next(e, j, now + (j->full ? FULL_PAUSE_MS : BUSY_PAUSE_MS));
+        plan_next(e, j, now + (j->full || j->sending.stalled ? FULL_PAUSE_MS : BUSY_PAUSE_MS));
     else
         plan_next(e, j, r->rate_milli && by_rate > now ? by_rate : now);
     return extra_work + (sends_one_by_one(j) ? sent * MOVES_PER_LETTER : sent);
@@ -479,6 +496,9 @@ bool job_due(struct engine *e, struct job *j, int64_t now, uint32_t *ret_done) {
             return true;
         }
     }
+    const int64_t stall_at = destinations_review(e, j, now);
+    if (stall_at != TIME_NEVER)
+        plan_next(e, j, stall_at);
     if (!j->image.selecting && !j->image.awaits_deployment)
         pacing_start(j, now);
     if (j->image.selecting) {

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "engine/jobs/destinations.h"
 #include "engine/jobs/pacing.h"
 #include "engine/sources/sources_int.h"
 
@@ -227,6 +228,10 @@ void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
     struct cohort *c = find_cohort(j, id);
     if (c == NULL || is_decided(c))
         return;
+    if (c->depth == 0 && job_is_paced(&j->image)) {
+        c->depth = report->depth;
+        c->depth_due_at = clock_ms + report->return_ms;
+    }
     if (report->evidence == EVIDENCE_IDLE && c->evidence == EVIDENCE_ACTIVE &&
         clock_ms - c->active_at < MIN(c->period_ms / 2, IDLE_AFTER_MS))
         return;
@@ -271,10 +276,80 @@ void engine_cohorts_report_loss(struct engine *e, struct span name) {
                 span_str("the broker deleted unread records, which may have been second failures"));
 }
 
+/* -- consumed letters (C6) --------------------------------------------------------------------- */
+
+/* True if a reading for `c` also answers for `other`. */
+static bool covers(const struct cohort *c, const struct cohort *other) {
+    return other->destination == c->destination && other->id <= c->id && !is_decided(other);
+}
+
+/* A lower bound, since members of other cohorts may have returned. */
+static uint64_t count_newly_consumed(const struct engine *e, const struct job *j,
+                                     const struct cohort *c) {
+    uint64_t members = 0, others = lanes_count(e, j->number), known = c->depth;
+    for (const struct cohort *other = j->sending.cohorts; other; other = other->older) {
+        if (covers(c, other)) {
+            members += member_count(other) - other->closed;
+            known += other->consumed;
+        } else {
+            others += member_count(other) - other->closed;
+        }
+    }
+    const uint64_t open = MIN(members, j->image.counts.open - MIN(j->image.counts.open, others));
+    return open - MIN(open, known);
+}
+
+/* Keeps the number of readings constant while the job sends ahead of its closings. */
+static void absorb_covered(struct cohort *c) {
+    for (struct cohort **link = &c->older, *other; (other = *link);) {
+        if (!covers(c, other)) {
+            link = &other->older;
+            continue;
+        }
+        const struct buf own = c->members;
+        buf_add_span(&other->members, buf_span(&own));
+        c->members = other->members;
+        c->closed = other->closed;
+        c->consumed += other->consumed;
+        other->members = own;
+        cohort_remove(link);
+    }
+}
+
+static void apply_depths(struct engine *e, struct job *j, int64_t now, int64_t clock_ms) {
+    const bool sees_returns = outbound_may_close(source_definition(e, j->image.queue_name), j);
+    j->sending.consumed = 0;
+    for (struct cohort *c = j->sending.cohorts; c; c = c->older) {
+        if (sees_returns && c->depth > 0 && clock_ms >= c->depth_due_at && !is_decided(c)) {
+            const uint64_t count = count_newly_consumed(e, j, c);
+            c->depth = 0;
+            if (count > 0) {
+                absorb_covered(c);
+                c->consumed += count;
+                destination_note_progress(j, outbound_topic(e, first_open(e, c)));
+                pacing_note_consumed(j, now, count, clock_ms - c->created_at);
+                job_wake(&e->st, j);
+            }
+        }
+        j->sending.consumed += c->consumed;
+    }
+}
+
 /* -- closing ----------------------------------------------------------------------------------- */
 
 static bool is_sampling(const struct job *j) {
     return needs_evidence(j) && !j->image.sample_passed;
+}
+
+static enum err close_member(struct engine *e, struct job *j, struct cohort *c,
+                             const struct slot *s, int64_t now, enum trigger trigger) {
+    const struct job_window window = j->window;
+    const enum err err = outbound_end_observation(e, s, now, trigger);
+    if (err == OK && c->consumed > 0) {
+        c->consumed--;
+        j->window = window; /* it has already counted this success */
+    }
+    return err;
 }
 
 static void close_due(struct engine *e, struct job *j, int64_t now, int64_t clock_ms,
@@ -286,7 +361,7 @@ static void close_due(struct engine *e, struct job *j, int64_t now, int64_t cloc
             c->evidence == EVIDENCE_PROVEN ? ON_NOT_RETURNED : ON_UNVERIFIED;
         const struct slot *s;
         while ((s = first_open(e, c)) && is_due && *budget > 0 &&
-               outbound_end_observation(e, s, now, trigger) == OK)
+               close_member(e, j, c, s, now, trigger) == OK)
             --*budget;
         if (s)
             link = &c->older;
@@ -329,6 +404,7 @@ bool engine_cohorts_close(struct engine *e, int64_t now, int64_t clock_ms, struc
         if (j->sending.cohorts == NULL)
             continue;
         close_due(e, j, now, clock_ms, &budget);
+        apply_depths(e, j, now, clock_ms);
         explain_wait(e, j, clock_ms);
     }
     return budget == 0;

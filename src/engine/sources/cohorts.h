@@ -7,6 +7,8 @@
  *    that makes no progress for too long ends that wait: the cohort is unverified, and a sample fails.
  * C4 A job without a sample needs no evidence. Its letters keep their timers until the broker reports on their consumer.
  * C5 Cohorts are not durable. After a restart, the sent letters of each destination form a new one.
+ * C6 A queue with N messages has at most N of the letters. The others are consumed: they stay open, because it is unknown which they
+ *    are, but the window counts them as successes.
  *
  * `clock_ms` is the monotonic clock of struct round_request. */
 #pragma once
@@ -33,6 +35,8 @@ struct cohort_report {
     enum evidence evidence;
     struct span reason; /* unless proven; UTF-8 */
     int64_t wait_ms;    /* proven: the time for retries; otherwise the observation period */
+    uint64_t depth;     /* as in struct source_cohort */
+    int64_t return_ms;  /* with a depth: the time for retries of a letter that has left the queue */
     bool has_advanced;  /* the consumer, since the previous reading */
 };
 void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,

@@ -31,6 +31,9 @@ void job_sending_drop_deferred(struct job_sending *s) {
 void job_sending_release(struct job_sending *s) {
     job_sending_drop_deferred(s);
     job_sending_drop_cohorts(s);
+    for (size_t i = 0; i < s->destination_count; i++)
+        buf_release(&s->destinations[i].ids);
+    free(s->destinations);
     free(s->sample_obstacle);
     free(s->waiting_for);
     free(s->refusal);

@@ -1,15 +1,23 @@
-/* What a job that sends to a broker keeps only in memory. Zeros are the initial state. */
+/* The in-memory state of a job's sends. Zeros are the initial state. */
 #pragma once
 
 #include "base/bytes.h"
 #include "model/evidence.h"
 
-/* The selected letters of a destination whose lane is full, so that the job can go on with other destinations. */
+/* The selected letters of a destination that has no room, so that the job can go on with other destinations. */
 struct deferred_letters {
     struct span topic;
     char *texts;
     struct buf ids; /* uint64_t */
     size_t next;
+};
+
+/* engine/jobs/destinations.h */
+struct job_destination {
+    uint64_t hash;  /* of its name */
+    struct buf ids; /* uint64_t: its letters, until it has progress */
+    int64_t first_sent_at;
+    bool has_progress, is_stalled;
 };
 
 /* engine/sources/cohorts.h. The times are on its monotonic clock. */
@@ -22,11 +30,14 @@ struct cohort {
     bool is_sealed; /* readings have begun */
     int64_t created_at, poll_at;
     int64_t progress_at; /* the last reading with any sign of a consumer, or `created_at` */
-    int64_t closes_at;            /* TIME_NEVER while it is undecided */
+    int64_t closes_at;   /* TIME_NEVER while it is undecided */
     int64_t active_at, active_ms; /* the last reading with an active consumer, and the total time */
     int64_t period_ms;            /* the total that it needs */
     enum evidence evidence;       /* of the latest reading */
     char *reason;
+    uint64_t depth;       /* a reported depth that has not been applied yet, or 0 */
+    int64_t depth_due_at; /* when the failures before that reading have returned */
+    uint64_t consumed;    /* at least so many of its open members have left the queue */
 };
 
 struct job_sending {
@@ -34,7 +45,14 @@ struct job_sending {
     size_t deferred_count;
     uint64_t admitted; /* the id of the next letter, if its lane is known to have room */
 
+    struct job_destination *destinations;
+    size_t destination_count;
+    uint64_t next_destination; /* the hash of the admitted letter's */
+    int64_t first_success_at;
+    uint64_t stalled; /* the open letters of stalled destinations */
+
     struct cohort *cohorts; /* the newest */
+    uint64_t consumed;      /* their total */
     uint32_t cohorts_created;
     bool are_cohorts_restored, ignores_timers, has_evidence;
     char *sample_obstacle; /* why the sample cannot pass, or NULL */

@@ -185,12 +185,13 @@ bool sqs_inspect(void *writer, struct source_destination *destinations, size_t c
 
 /* -- evidence (docs/design/sources.md#sqs) ------------------------------------------ */
 
-enum { EMPTY_READINGS = 3 }; /* in a row, because the counts are approximate */
+enum { READINGS = 3 }; /* the highest depth of so many counts, because each is approximate */
 
 struct observation {
     struct sqs_queue queue;
     int64_t started_at, lag_ms;
-    unsigned empty_readings;
+    int64_t recent[READINGS];
+    size_t readings;
     struct depth_history depth;
 };
 
@@ -204,11 +205,20 @@ static struct observation *observation_of(struct sqs_writer *w, struct source_co
     return (void *)cohort->state.p;
 }
 
+/* Adds a reading. -1 until there are enough. */
+static int64_t highest_recent_depth(struct observation *o, int64_t depth) {
+    o->recent[o->readings++ % READINGS] = depth;
+    for (size_t i = 0; i < READINGS; i++)
+        depth = MAX(depth, o->recent[i]);
+    return o->readings >= READINGS ? depth : -1;
+}
+
 static void conclude(struct observation *o, struct source_cohort *cohort) {
     const struct sqs_queue *q = &o->queue;
     const struct sqs_attributes *a = &q->attributes;
     const int64_t elapsed_ms = clock_awake_ms() - o->started_at;
-    o->empty_readings = a->messages == 0 ? o->empty_readings + 1 : 0;
+    const int64_t highest = highest_recent_depth(o, a->messages);
+    cohort->depth = elapsed_ms >= o->lag_ms ? (uint64_t)MAX(highest, 0) : 0;
     if (q->error[0] != '\0' || a->messages < 0)
         source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
                                "the depth of the queue %s is unknown (%s)", q->name,
@@ -223,9 +233,8 @@ static void conclude(struct observation *o, struct source_cohort *cohort) {
     else if (a->messages > 0)
         depth_conclude(&o->depth, span_str(q->name), a->messages, a->in_flight > 0, cohort);
     else
-        source_cohort_conclude(
-            cohort, o->empty_readings >= EMPTY_READINGS ? EVIDENCE_PROVEN : EVIDENCE_ACTIVE,
-            "the queue %s has not stayed empty yet", q->name);
+        source_cohort_conclude(cohort, highest == 0 ? EVIDENCE_PROVEN : EVIDENCE_ACTIVE,
+                               "the queue %s has not stayed empty yet", q->name);
     cohort->retry_ms = cohort->evidence == EVIDENCE_PROVEN ? 0 : a->retry_ms;
 }
 

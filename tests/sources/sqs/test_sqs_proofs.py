@@ -27,6 +27,14 @@ def test_a_standing_backlog_gives_an_unverified_result(nixie, broker):
     assert (job()["state"], job()["unverified"]) == ("done", 3)
 
 
+def test_a_message_that_stays_in_flight_does_not_delay_each_round_by_its_visibility_timeout(nixie, broker):
+    broker.put(broker.work, ["other"])
+    broker.receive(broker.work, 1)
+    job = start(nixie, broker, 40, sample=10, observe_seconds=None)
+    broker.consume(broker.work, 40)
+    assert (job()["remaining"], job()["open"]) == (0, 40)
+
+
 def test_a_late_failure_corrects_a_finished_job(nixie, broker):
     job = start(nixie, broker, 2, sample=0, observe_seconds=1)
     eventually(lambda: job()["state"] == "done")
