@@ -171,6 +171,24 @@ static void a_destination_without_a_consumer_does_not_hold_up_the_others(void) {
     end();
 }
 
+static void a_sample_does_not_pass_if_a_part_of_it_closed_without_a_source(void) {
+    begin();
+    store(letter("legacy", "old"), 1);
+    store(letter("orders", "new"), 4);
+    const uint32_t number = redrive((struct job_new){.sample = 2});
+    abandoned_topic = "legacy";
+    observe(EVIDENCE_PROVEN, 2 * PERIOD_S);
+    abandoned_topic = "";
+    change(number, JOB_PAUSED);
+    CHECK(engine_source_remove(rig.engine, rig.now, NAME, &act) == OK);
+    pass(60000);
+    put_source("kafka://a");
+    change(number, JOB_RUNNING);
+    pass(1);
+    CHECK(job(number).state == JOB_STOPPED && job(number).counts.remaining == 3);
+    end();
+}
+
 static void letters_beyond_the_depth_of_their_queue_free_the_window(void) {
     const uint32_t number = send_first(1000, (struct job_new){.sample = 10, .stop_if_ppm = 200000});
     queue_depth = 3; /* three failures would fail the sample */
@@ -253,6 +271,7 @@ int main(void) {
     RUN(a_job_without_a_sample_waits_only_if_its_consumer_is_known_to_be_behind);
     RUN(a_failing_destination_does_not_fill_the_window);
     RUN(a_destination_without_a_consumer_does_not_hold_up_the_others);
+    RUN(a_sample_does_not_pass_if_a_part_of_it_closed_without_a_source);
     RUN(letters_beyond_the_depth_of_their_queue_free_the_window);
     RUN(a_late_return_counts_once_for_its_job);
     RUN(headers_reveal_delayed_retries);

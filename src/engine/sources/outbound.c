@@ -361,5 +361,10 @@ void outbound_due(struct engine *e, uint32_t slot, int64_t now) {
                    now + (wait_ms < RECHECK_MAX_MS ? wait_ms : RECHECK_MAX_MS));
         return;
     }
+    /* Evidence for other letters of its sample must not cover this one. */
+    struct job *j = outbound_job(e, s);
+    if (j && !source_of(e, s))
+        text_replace(&j->sending.sample_obstacle,
+                     span_str("it was not observed, because the source was removed"));
     emit_not_returned(e, s, now, ON_UNVERIFIED);
 }
