@@ -209,7 +209,7 @@ if not sanitized
   subdir('bench')
   # For tests/lib/preload.py. They replace functions of libc, so they are built without the project's flags.
   foreach source : files('tests/crash/fail_fdatasync.c', 'tests/lib/bad_disk.c', 'tests/lib/hung_disk.c', 'tests/lib/slow_disk.c',
-    'tests/lib/cold_disk.c', 'tests/pubsub/hold_fdatasync.c')
+    'tests/lib/cold_disk.c', 'tests/lib/count_inflate.c', 'tests/pubsub/hold_fdatasync.c')
     custom_target(input: source, output: '@BASENAME@.so', build_by_default: true,
       command: [cc.cmd_array(), '-shared', '-fPIC', '-o', '@OUTPUT@', '@INPUT@', '-ldl'])
   endforeach

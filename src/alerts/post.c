@@ -9,6 +9,8 @@
 #include "base/redact.h"
 #include "engine/messages.h"
 #include "engine/queues.h"
+#include "engine/storage/prefetch.h"
+#include "net/loop.h"
 #include "outbound/answer.h"
 #include "outbound/webhook_client.h"
 #include "service/dispatcher.h"
@@ -49,6 +51,7 @@ struct receiver {
 };
 
 struct alerts_post {
+    struct loop_timer retry; /* first; after a prefetch */
     struct service *service;
     struct webhook_client *client;
     struct dispatch_target *target;
@@ -328,8 +331,19 @@ static void receiver_free(struct receiver *r) {
     free(r);
 }
 
+static bool prefetch_backlog(const struct receiver *r) {
+    uint64_t ids[RECEIVER_BACKLOG_MAX];
+    for (unsigned i = 0; i < r->count; i++)
+        ids[i] = dispatch_message_id(backlog_at(r, i));
+    return engine_prefetch(r->post->service->engine, ids, r->count, PREFETCH_VIEW);
+}
+
 /* Starts the receiver's next call, or frees the receiver unless it is paused. */
 static void advance(struct receiver *r) {
+    if (!prefetch_backlog(r)) {
+        loop_timer_start(&r->post->retry, PREFETCH_RETRY_MS);
+        return;
+    }
     for (; r->count > 0; remove_first(r)) {
         if (start_call(r, r->backlog[r->first]))
             return;
@@ -412,6 +426,10 @@ static void flush_alerts(void *ctx) {
     webhook_client_flush(p->client);
 }
 
+static void on_retry(struct loop_timer *t) {
+    flush_alerts(t);
+}
+
 /* -- tests ----------------------------------------------------------------------------------- */
 
 struct test {
@@ -468,6 +486,7 @@ struct alerts_post *alerts_post_new(struct service *service, const struct addres
                                            .flush = flush_alerts,
                                            .ctx = p};
     p->service = service;
+    loop_timer_init(service->loop, &p->retry, on_retry);
     p->lookup = lookup;
     p->client = webhook_client_new(service->loop);
     p->target = dispatch_open(service->dispatcher, &config);
@@ -485,6 +504,7 @@ void alerts_post_set_rules(struct alerts_post *p, const struct address_rules *ru
 
 void alerts_post_free(struct alerts_post *p) {
     webhook_client_free(p->client);
+    loop_timer_close(&p->retry);
     dispatch_close(p->target);
     for (struct receiver *r = LIST_FIRST(&p->receivers), *next; r != NULL; r = next) {
         next = LIST_NEXT(r, link);

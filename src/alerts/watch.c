@@ -285,13 +285,19 @@ static void find_stopped(struct stopped_jobs *stopped, struct engine *e, int64_t
         engine_jobs(e, now, 0, 0, note_job, &walk);
 }
 
+static bool copy_job(void *ret, const struct job_view *job) {
+    *(struct job_view *)ret = *job;
+    return false;
+}
+
 static void add_stopped(struct causes *c, const struct watch *w, struct engine *e,
                         struct stopped_jobs *stopped, int64_t now) {
     find_stopped(stopped, e, now);
-    struct job_view job;
+    struct job_view job = {0};
     for (size_t i = 0; i < stopped->n; i++) {
-        if (engine_job(e, now, stopped->numbers[i], &job) != OK ||
-            !span_equal(job.queue, watch_name(w)) || ++c->n > CAUSES_SHOWN)
+        engine_jobs(e, now, 0, stopped->numbers[i] + 1, copy_job,
+                    &job); /* never reads uncached data */
+        if (!span_equal(job.queue, watch_name(w)) || ++c->n > CAUSES_SHOWN)
             continue;
         json_begin(&c->w, '{');
         char number[24];

@@ -4,6 +4,7 @@
 #include "api/view.h"
 
 #include "base/clock.h"
+#include "base/time_budget.h"
 #include "engine/search/scan.h"
 
 #include <stddef.h>
@@ -11,10 +12,10 @@
 /* A timer of no time would fire again in the same turn. */
 enum { NEXT_TURN_MS = 1 };
 /* A slice ends at the first of these limits. */
-enum { SLICE_STEPS = 50, SLICE_US = 500 * 1000 };
+enum { SLICE_STEPS = 25, SLICE_US = 500 * 1000 };
 
 /* A batch of the scan counts like the steps that would read its messages on the loop. */
-enum { SCANNED_PER_STEP = 100 };
+enum { SCANNED_PER_STEP = COST_STEP / COST_READ };
 
 static void end(struct work *w) {
     w->has_ended = true;

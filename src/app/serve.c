@@ -356,17 +356,10 @@ static void wake_loop(void *loop) {
     loop_wake(loop);
 }
 
-static int64_t thread_cpu_time_us(void *ctx) {
-    (void)ctx;
-    struct timespec t;
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-    return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
-}
-
 /* With the test clock, everything that is due must finish within the request that sets the time. */
 static void start_prefetch(struct service *s) {
     const struct prefetch_config config = {.is_cached = log_io_posix_is_cached,
-                                           .cpu_time_us = thread_cpu_time_us,
+                                           .now_us = clock_monotonic_us,
                                            .wake = wake_loop,
                                            .ctx = s->loop};
     if (!s->test_clock)

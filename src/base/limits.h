@@ -174,14 +174,11 @@
 #define LIMIT_TOKEN_PATTERNS 1024 /* bytes of one token's queue patterns */
 #define LIMIT_TOKEN_SECONDS (3650 * 86400)
 
-#define LIMIT_TICK_MESSAGES 1000 /* expiries and removals */
 #define LIMIT_TICK_QUEUES 1000   /* deleted, by their x-expires */
-#define LIMIT_JOB_LETTERS 1000   /* selected or sent by a job */
-#define LIMIT_JOB_LOOKS 5000     /* letters that a job looks at to select some */
-#define LIMIT_JOB_READS 200      /* of them read from disk */
 #define LIMIT_WALK_LETTERS 20000 /* looked at in memory for one page; then it says so */
 #define LIMIT_WALK_READS 2000    /* messages read from disk for one page; then it says so */
 #define LIMIT_WALK_BYTES (4 * 1024 * 1024) /* and bytes of them; the same */
+#define LIMIT_RELIEVE_MESSAGES 1000        /* evicted by one operation */
 #define LIMIT_RELIEVE_BYTES (256 * 1024)   /* written to shorten queues that are too long */
 #define LIMIT_LIST_LOOKS 5000              /* messages passed in a list */
 #define LIMIT_AUDIT_WALK 20000             /* entries read for one page */

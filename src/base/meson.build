@@ -30,5 +30,6 @@ core_sources += files(
   'settings_file.c',
   'system_memory.c',
   'text_search.c',
+  'time_budget.c',
   'timers.c',
 )

@@ -149,6 +149,8 @@ void engine_audit(struct engine *e, const struct audit_query *query,
         struct audit_entry entry;
         (void)read_audit_entry(e, at, &entry);
         if (is_wanted(query, &entry)) {
+            if (entry.scope.n > 0 && !engine_prefetch_masks(e, entry.queue))
+                break;
             mask_audit_entry(e, &entry);
             hide_foreign_filter(query, &entry);
             f(ctx, &entry);

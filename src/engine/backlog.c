@@ -57,22 +57,23 @@ static enum err update_message(struct engine *e, const struct slot *s,
 }
 
 static enum err update_some(struct engine *e, const struct queue *q, const struct policy *policy,
-                            struct backlog_update *u) {
+                            struct backlog_update *u, struct time_budget *budget) {
     /* Start over if another update finished meanwhile, or the queue was replaced. */
     if (u->passed == 0 || u->ttl_ms != q->effective.base.ttl_ms || u->accepted > q->ledger.accepted)
         *u = (struct backlog_update){.ttl_ms = q->effective.base.ttl_ms,
                                      .accepted = q->ledger.accepted};
     /* Outpace the producers, or the update would never reach the end of the queue. */
-    uint64_t budget = LIMIT_JOB_READS + q->ledger.accepted - u->accepted;
+    uint64_t arrivals = q->ledger.accepted - u->accepted;
     u->accepted = q->ledger.accepted;
-    for (u->is_done = false; budget > 0 && !u->is_done; budget--) {
+    for (u->is_done = false; !u->is_done && (arrivals > 0 || budget_take(budget, COST_READ));
+         arrivals -= arrivals > 0) {
         uint64_t id;
         size_t n = 0;
         struct list list = {.state = -1, .limit = 1, .passed = u->passed};
         u->is_done = engine_list_some(e, span_of(q->name, q->name_bytes), &list, &id, &n) && n == 0;
         const struct slot *s = n > 0 ? slot_at(&e->st, slot_find(&e->st, id)) : NULL;
-        if (s && s->state == STATE_PENDING && policy->ttl_ms != u->ttl_ms &&
-            !message_prefetch_in_order(e, s, PREFETCH_RECORD))
+        if (s && (s->state == STATE_PENDING || s->state == STATE_PROCESSING) &&
+            policy->ttl_ms != u->ttl_ms && !message_prefetch_in_order(e, s, PREFETCH_RECORD))
             break;
         enum err err = s ? update_message(e, s, policy) : OK;
         if (err != OK)
@@ -109,13 +110,14 @@ static void schedule_resume(struct engine *e, struct queue *q, int64_t at) {
     queue_plan_upkeep(&e->st, q);
 }
 
-enum err backlog_resume(struct engine *e, struct queue *q, int64_t now) {
+enum err backlog_resume(struct engine *e, struct queue *q, int64_t now,
+                        struct time_budget *budget) {
     struct policy policy = q->effective.base;
     if (!q->backlog_change.is_superseded) {
         policy.ttl_ms = q->backlog_change.ttl_ms;
         policy.max_retries = q->backlog_change.max_retries;
     }
-    enum err err = update_some(e, q, &policy, &q->backlog_update);
+    enum err err = update_some(e, q, &policy, &q->backlog_update, budget);
     if (err == OK && q->backlog_update.is_done)
         err = store_policy(e, q, now, &policy);
     schedule_resume(e, q, err == OK ? now : now + RESUME_DELAY_MS);
@@ -125,13 +127,14 @@ enum err backlog_resume(struct engine *e, struct queue *q, int64_t now) {
 enum err engine_backlog_update(struct engine *e, int64_t now, struct span queue,
                                const struct policy *policy, struct backlog_update *u) {
     struct queue *q = queue_in_use(&e->st, queue);
+    struct time_budget budget = engine_budget(e);
     u->is_done = !q;
     if (!q)
         return OK;
     const struct backlog_change *c = &q->backlog_change;
     if (c->is_pending &&
         (c->is_superseded || c->ttl_ms != policy->ttl_ms || c->max_retries != policy->max_retries))
-        return backlog_resume(e, q, now); /* the earlier change finishes first */
+        return backlog_resume(e, q, now, &budget); /* the earlier change finishes first */
     u->is_done = policy->ttl_ms == q->effective.base.ttl_ms &&
                  policy->max_retries == q->effective.base.max_retries;
     if (u->is_done)
@@ -148,7 +151,7 @@ enum err engine_backlog_update(struct engine *e, int64_t now, struct span queue,
         return OK; /* not done: the record has replaced the texts that the caller borrowed */
     }
     schedule_resume(e, q, now + RESUME_DELAY_MS);
-    enum err err = update_some(e, q, policy, u);
+    enum err err = update_some(e, q, policy, u, &budget);
     q->backlog_update.is_done = err == OK && u->is_done;
     return err;
 }
@@ -188,10 +191,10 @@ static enum err keep_letter(struct engine *e, const struct slot *s, int64_t now)
 
 /* Letters that consumers hold are in no set of their group. The cursor wraps, because claims continue between steps. */
 static enum err keep_claimed_letters(struct engine *e, const struct queue *q, int64_t now,
-                                     uint64_t *cursor, uint32_t budget) {
+                                     uint64_t *cursor, struct time_budget *budget) {
     const struct engine_state *st = &e->st;
     enum err err = OK;
-    for (; err == OK && budget > 0; budget--) {
+    while (err == OK && budget_take(budget, COST_CHANGE)) {
         uint32_t i = set_after(st, q, SET_PROCESSING, 0, *cursor);
         *cursor = i ? slot_arrival(st, slot_at(st, i)) : 0;
         if (!i)
@@ -209,18 +212,19 @@ enum err engine_backlog_keep_letters(struct engine *e, int64_t now, struct span 
     const struct queue *q = queue_in_use(st, queue);
     if (!q)
         return ERR_NO_QUEUE;
-    uint32_t budget = LIMIT_TICK_MESSAGES;
+    struct time_budget budget = engine_budget(e);
+    budget.guaranteed = COST_STEP; /* an auto-delete takes a fixed number of steps */
     uint64_t claimed = 0;
     for (uint32_t place = q->first_group; place; place = group_at(st, place)->next_of_queue) {
         const struct group *g = group_at(st, place);
         claimed += g->in_flight;
-        for (uint32_t i; budget > 0 && (i = letters_first(st, &g->moved)); budget--) {
+        for (uint32_t i; (i = letters_first(st, &g->moved)) && budget_take(&budget, COST_CHANGE);) {
             enum err err = keep_letter(e, slot_at(st, letter_at(st, i)->slot), now);
             if (err != OK)
                 return err;
         }
     }
-    enum err err = claimed > 0 ? keep_claimed_letters(e, q, now, cursor, budget) : OK;
+    enum err err = claimed > 0 ? keep_claimed_letters(e, q, now, cursor, &budget) : OK;
     if (err == OK)
         *ret_is_done = claimed == 0 && q->moved_letters == 0;
     return err;

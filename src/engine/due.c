@@ -31,9 +31,6 @@
 /* before looking again whether a full disk has room for what is due */
 #define FULL_DISK_PAUSE_MS 500
 #define BEHIND_PAUSE_MS 5
-/* A letter that goes on is written anew, to each queue that it goes to: so many bytes are as much work as
- * a message that is only changed. */
-#define BYTES_A_MESSAGE 256
 #define HAND_BACK_WORK 10 /* in removals: it reads the history, and chooses a cause */
 
 static bool has_room(const struct engine *e, size_t bytes) {
@@ -126,19 +123,21 @@ static bool postpone_if_held(struct engine *e, uint32_t i, int64_t now) {
     return true;
 }
 
-/* The parts that the end of a lease or of a time to live reads. */
-static enum prefetch_parts parts_due(const struct engine *e, const struct slot *s) {
-    if ((s->state != STATE_PENDING && s->state != STATE_PROCESSING) || slot_is_outbound(&e->st, s))
-        return PREFETCH_NONE;
-    if (moves_expired(queue_at(&e->st, s->queue)))
-        return PREFETCH_ALL;
-    return slot_extra(&e->st, s)->history ? PREFETCH_VIEW : PREFETCH_NONE;
+/* True if the timer ends a lease or a time to live, which reads the message. */
+static bool is_expiry(const struct engine *e, const struct slot *s, int64_t now) {
+    const struct extra *x = slot_extra(&e->st, s);
+    return s->state == STATE_PENDING
+               ? x->expires_at && x->expires_at <= now
+               : s->state == STATE_PROCESSING && !x->is_outbound && lease_ends_at(e, s) <= now;
 }
 
 /* False when it has to wait for room. The timer of an uncached message stays first, so that messages expire in order. */
-static bool message_due(struct engine *e, uint32_t i, int64_t now) {
+static bool message_due(struct engine *e, uint32_t i, int64_t now, struct time_budget *budget) {
     struct slot *s = slot_at(&e->st, i);
     const struct extra *x = slot_extra(&e->st, s);
+    if (is_expiry(e, s, now) &&
+        !(budget_take(budget, message_read_cost(s)) && prefetch_death(e, s, REASON_EXPIRED)))
+        return true;
     if (postpone_if_held(e, i, now))
         return true;
     switch (slot_set(s)) {
@@ -174,8 +173,6 @@ static bool message_due(struct engine *e, uint32_t i, int64_t now) {
     }
     if (!has_room(e, LOG_DEATH_ROOM))
         return false;
-    if (!message_prefetch_in_order(e, s, parts_due(e, s)))
-        return true;
     if (s->state == STATE_PENDING && must_wait_to_move(e, s)) {
         timers_set(&e->st.timers, i, now + FULL_DISK_PAUSE_MS);
     } else if (s->state == STATE_PENDING) {
@@ -194,7 +191,7 @@ static bool message_due(struct engine *e, uint32_t i, int64_t now) {
  * walks begin N / 10 ms apart (a million: 100 s), so that they take about one hundredth of it. */
 static int64_t next_walk(const struct queue *q, int64_t now) {
     uint64_t n = q->count[STATE_SUCCEEDED] - q->not_returned;
-    int64_t not_before = n < LIMIT_TICK_MESSAGES ? 0 : now + (int64_t)(n / 10);
+    int64_t not_before = n < RECORD_GONE_IDS ? 0 : now + (int64_t)(n / 10);
     return q->trim_next_at > not_before ? q->trim_next_at : not_before;
 }
 
@@ -270,44 +267,43 @@ uint32_t queue_empty_some(struct engine *e, struct queue *q, uint32_t most) {
 }
 
 /* False when it has to wait for room. */
-static bool queue_due(struct engine *e, struct queue *q, int64_t now, uint32_t budget,
-                      uint32_t *ret_done) {
-    *ret_done = 1;
+static bool queue_due(struct engine *e, struct queue *q, int64_t now, struct time_budget *budget) {
     if (!log_has_room(e->log, LOG_USE_REMOVE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
         return false;
     if (queue_is_emptying(q)) {
-        *ret_done = queue_empty_some(e, q, budget);
-        return *ret_done > 0;
+        const uint32_t done = queue_empty_some(e, q, RECORD_GONE_IDS);
+        budget_charge(budget, done * COST_CHANGE);
+        return done > 0;
     }
     if (queue_expires_at(&e->st, q) <= now)
         return archive_expire(e, q, now);
     if (q->backlog_change.is_pending && q->backlog_resume_at <= now) {
-        (void)backlog_resume(e, q, now);
-        *ret_done = budget;
+        (void)backlog_resume(e, q, now, budget);
         return true;
     }
     if (q->deferred_from && q->deferred_resume_at <= now)
-        deferred_moves_resume(e, q, now);
-    struct park_work work = {.moves = budget, .reads = LIMIT_JOB_READS};
-    follow_parked_keys(e, q, now, &work);
+        deferred_moves_resume(e, q, now, budget);
+    follow_parked_keys(e, q, now, budget);
     keys_forget_until(&e->st, q, now);
     breaker_due(e, q, now);
     rate_due(e, q, now);
-    uint32_t n = trim_succeeded(e, q, now, work.moves);
-    if (n < work.moves)
-        n += retention_step(e, q, now, work.moves - n);
+    uint32_t n = trim_succeeded(e, q, now, RECORD_GONE_IDS);
+    if (n < RECORD_GONE_IDS)
+        n += retention_step(e, q, now, RECORD_GONE_IDS - n);
     queue_plan_upkeep(&e->st, q);
-    /* What was read may have waited for the disk: it is the work of a turn. */
-    n += work.reads == 0 ? budget : budget - work.moves;
-    if (n > 0)
-        *ret_done = n;
+    budget_charge(budget, n * COST_CHANGE);
     return true;
 }
 
 /* Goes on with what is longer than it may be; returns when there is more to do. */
 static int64_t relieve_next(struct engine *e, int64_t now) {
+    if (!state_over(&e->st))
+        return TIME_NEVER;
+    const uint64_t misses = log_prefetch_misses(e->log);
     if (relieve(e, now))
         return TIME_NEVER;
+    if (log_prefetch_misses(e->log) != misses)
+        return now + PREFETCH_RETRY_MS;
     if (is_disk_behind(e))
         return now + BEHIND_PAUSE_MS;
     return has_room(e, LOG_DEATH_ROOM) ? now : now + FULL_DISK_PAUSE_MS;
@@ -319,53 +315,53 @@ int64_t engine_trim(struct engine *e, int64_t now) {
     return relieve_next(e, now);
 }
 
-static int64_t run_timers(struct engine *e, int64_t now) {
+/* Returns TIME_NEVER if no timer is due any more, or else when to continue. */
+static int64_t fire_timers(struct engine *e, int64_t now) {
     struct engine_state *st = &e->st;
-    uint32_t budget = LIMIT_TICK_MESSAGES;
-    const struct timer_entry *first;
-    if (!e->first_tick_at)
-        e->first_tick_at = now;
-    retention_record_starts(e, now);
-    bool has_suspects = !is_disk_behind(e) && damage_step(e, now);
+    struct time_budget budget = engine_budget(e);
     const uint64_t misses = log_prefetch_misses(e->log);
-    while ((first = timers_first(&st->timers)) && first->at <= now &&
-           log_prefetch_misses(e->log) == misses) {
-        if (budget == 0)
+    for (const struct timer_entry *first;
+         (first = timers_first(&st->timers)) && first->at <= now;) {
+        if (log_prefetch_misses(e->log) != misses)
+            return now + PREFETCH_RETRY_MS;
+        if (!budget_take(&budget, COST_CHANGE))
             return now;
         if (is_disk_behind(e))
             return now + BEHIND_PAUSE_MS;
-        uint32_t owner = first->owner, done = 1;
-        const uint64_t end = log_end(e->log), rule_steps = e->routed.rule_steps;
+        const uint32_t owner = first->owner;
         bool ok;
         if (owner & TIMER_OF_QUEUE)
-            ok = queue_due(e, queue_at(st, owner & ~TIMER_OF_QUEUE), now, budget, &done);
+            ok = queue_due(e, queue_at(st, owner & ~TIMER_OF_QUEUE), now, &budget);
         else if (owner & TIMER_OF_JOB)
-            ok = job_due(e, job_by_number(st, owner & ~TIMER_OF_JOB), now, &done);
+            ok = job_due(e, job_by_number(st, owner & ~TIMER_OF_JOB), now, &budget);
         else
-            ok = message_due(e, owner, now);
+            ok = message_due(e, owner, now, &budget);
         if (!ok)
             return now + FULL_DISK_PAUSE_MS;
-        done += (uint32_t)((log_end(e->log) - end) / BYTES_A_MESSAGE);
-        done +=
-            (uint32_t)((e->routed.rule_steps - rule_steps) * LIMIT_TICK_MESSAGES / RULE_STEPS_MAX);
-        if (owner & TIMER_OF_JOB && log_budget_is_spent(e->log))
-            done = budget;
-        budget -= done < budget ? done : budget;
     }
-    int64_t keys_at = topic_keys_expire(e, now), forward_at = forward_step(e, now);
-    int64_t at = keys_at < forward_at ? keys_at : forward_at;
-    bool is_rerouted = reroute(e, now);
-    int64_t next = relieve_next(e, now);
-    if (has_suspects)
-        return now;
-    if (next != TIME_NEVER)
-        return next;
-    if (!is_rerouted)
-        return now + BEHIND_PAUSE_MS;
-    first = timers_first(&st->timers);
-    if (first && first->at <= now && log_prefetch_misses(e->log) != misses)
-        return MIN(at, now + PREFETCH_RETRY_MS);
-    return first && first->at < at ? first->at : at;
+    return TIME_NEVER;
+}
+
+static int64_t first_timer_at(const struct engine *e) {
+    const struct timer_entry *first = timers_first(&e->st.timers);
+    return first ? first->at : TIME_NEVER;
+}
+
+static int64_t run_timers(struct engine *e, int64_t now) {
+    if (!e->first_tick_at)
+        e->first_tick_at = now;
+    retention_record_starts(e, now);
+    const int64_t damage_at = damage_step(e, now);
+    const int64_t resume_at = first_timer_at(e) <= now ? fire_timers(e, now) : TIME_NEVER;
+    if (resume_at != TIME_NEVER &&
+        resume_at > now + PREFETCH_RETRY_MS) /* nothing else can write either */
+        return resume_at;
+    const int64_t keys_at = topic_keys_expire(e, now), forward_at = forward_step(e, now);
+    const int64_t reroute_at = reroute(e, now) ? TIME_NEVER : now + BEHIND_PAUSE_MS;
+    const int64_t relieve_at = relieve_next(e, now);
+    const int64_t timers_at = resume_at != TIME_NEVER ? resume_at : first_timer_at(e);
+    return MIN(MIN(MIN(damage_at, timers_at), MIN(keys_at, forward_at)),
+               MIN(reroute_at, relieve_at));
 }
 
 int64_t engine_tick(struct engine *e, int64_t now) {

@@ -9,6 +9,7 @@
 #include "engine/reports/index.h"
 #include "engine/routing/route.h"
 #include "engine/routing/topology.h"
+#include "engine/storage/prefetch.h"
 #include "engine/time/review.h"
 #include "model/content/reader.h"
 #include "model/fingerprint/cause.h"
@@ -453,8 +454,8 @@ void append_unroutable(struct engine *e, uint32_t slot, int64_t now, struct span
 /* -- jobs (jobs.c) ---------------------------------------------------------------------------- */
 
 /* Does what the job has to do now: a bounded step. Sets its timer. False when it has to wait for room
- * on the disk. *ret_done: letters worked on. */
-bool job_due(struct engine *e, struct job *j, int64_t now, uint32_t *ret_done);
+ * on the disk. */
+bool job_due(struct engine *e, struct job *j, int64_t now, struct time_budget *budget);
 
 /* -- one queue (queues.c) ---------------------------------------------------------------------- */
 
@@ -473,24 +474,27 @@ bool goes_with_queue(const struct queue *q, bool is_moved);
 /* -- walking over letters (letter_search.c) --------------------------------------------------------- */
 
 struct walk {
-    struct letter_query query; /* its queue's name and limit are not looked at */
-    const struct queue *only;  /* NULL = all queues */
-    bool is_stored_only;       /* leaves out the letters of `only` that other queues store */
-    uint64_t looked_most, reads_most;
+    struct letter_query query;  /* its queue's name and limit are not looked at */
+    const struct queue *only;   /* NULL = all queues */
+    bool is_stored_only;        /* leaves out the letters of `only` that other queues store */
+    struct time_budget *budget; /* NULL if the walk cannot be resumed */
+    /* Limits of a reply; 0 = none. The second includes `scanned`, and implies LIMIT_WALK_BYTES. */
+    uint64_t looked_max, reads_max;
     uint64_t looked_at, reads;
-    uint64_t scanned, scanned_max; /* results of the query's scan; a max of 0 is no limit */
-    uint64_t unjudged;             /* looked at, and the filter cannot tell: no match */
+    uint64_t scanned;  /* results of the query's scan */
+    uint64_t unjudged; /* looked at, and the filter cannot tell: no match */
     size_t read_bytes;
-    /* Prefetches the parts of a letter that the callback of letters_walk reads, with the same ctx. NULL if it reads none. */
-    bool (*prefetch)(void *ctx, const struct slot *s);
+    /* The parts of a letter that the callback of letters_walk reads, with the same ctx. NULL if it reads none. */
+    enum prefetch_parts (*parts_read)(void *ctx, const struct slot *s);
 };
 /* Calls f for each letter that matches, in order, until it says false or the work is used up.
  * *ret_next is where to go on. True when nothing is left. f must not change the state, nor walk. */
 bool letters_walk(struct engine *e, struct walk *w,
                   bool (*f)(void *ctx, const struct slot *s, const struct letter *l), void *ctx,
                   struct letter_place *ret_next);
-/* Gives a walk that spans several loop iterations the budget for one more step. */
-void walk_begin_step(struct walk *w);
+/* Prefetches the parts, and charges their reading to the budget. A walk only stops for its budget between messages. */
+bool walk_may_read(struct engine *e, struct walk *w, const struct slot *s,
+                   enum prefetch_parts parts);
 
 /* Cut to what is kept. */
 struct act act_cut(const struct act *act);

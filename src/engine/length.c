@@ -47,7 +47,7 @@ bool relieve(struct engine *e, int64_t now) {
     struct queue *q;
     const uint64_t end = log_end(e->log);
     for (unsigned n = 0; (q = state_over(&e->st)); n++) {
-        if (e->is_committing || n == LIMIT_TICK_MESSAGES ||
+        if (e->is_committing || n == LIMIT_RELIEVE_MESSAGES ||
             log_end(e->log) - end > LIMIT_RELIEVE_BYTES || is_disk_behind(e) ||
             !log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM))
             return false;

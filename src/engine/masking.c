@@ -6,6 +6,7 @@
 #include "engine/mask_scope.h"
 #include "engine/sources/schemas.h"
 #include "engine/sources/sources.h"
+#include "engine/storage/prefetch_int.h"
 #include "model/content/mask_request.h"
 #include "model/content/path.h"
 #include "model/metadata/envelope.h"
@@ -237,6 +238,20 @@ static bool collect_group(struct collection *c, const struct group *g) {
     return collect(c, span_of(q->name, q->name_bytes)) && collect(c, g->image.source);
 }
 
+/* Only a message knows the masks that were copied with it. NULL if the queue is empty. */
+static const struct slot *first_message(struct engine *e, struct span queue) {
+    uint64_t id;
+    size_t n = 0;
+    if (queue.n > 0)
+        engine_list(e, queue, &(struct list){.state = -1, .limit = 1}, &id, &n);
+    return n > 0 ? slot_at(&e->st, slot_find(&e->st, id)) : NULL;
+}
+
+bool engine_prefetch_masks(struct engine *e, struct span queue) {
+    const struct slot *s = has_masks(e) ? first_message(e, queue) : NULL;
+    return s == NULL || message_prefetch(e, s, PREFETCH_RECORD);
+}
+
 /* Adds the masks of a queue and of the queues that its dead letters came from; without a name, those of all dead letters. */
 static void collect_letters(struct engine *e, struct collection *c, struct span queue) {
     for (uint32_t i = 1; queue.n == 0 && i <= e->st.group_count; i++)
@@ -247,14 +262,11 @@ static void collect_letters(struct engine *e, struct collection *c, struct span 
         return;
     for (uint32_t i = q->first_group; i != 0; i = group_at(&e->st, i)->next_of_queue)
         (void)collect_group(c, group_at(&e->st, i));
-    /* Only a message knows the masks that were copied with it. */
-    uint64_t id;
-    size_t n;
-    engine_list(e, queue, &(struct list){.state = -1, .limit = 1}, &id, &n);
-    if (n == 0)
+    const struct slot *s = first_message(e, queue);
+    if (s == NULL)
         return;
     struct buf storage = {.max = SIZE_MAX};
-    const struct message_view m = read_view(e, slot_at(&e->st, slot_find(&e->st, id)), 0, &storage);
+    const struct message_view m = read_view(e, s, 0, &storage);
     (void)mask_queues_each(e, &m, collect, c);
     buf_release(&storage);
 }
@@ -342,13 +354,17 @@ static const struct slot *any_letter(const struct engine_state *st, const struct
     return first != 0 ? slot_at(st, letter_at(st, first)->slot) : NULL;
 }
 
+static bool may_have_passed_on(const struct queue *q) {
+    return q->ledger.moved_out > 0 || q->effective.forward_to.n > 0;
+}
+
 /* True if the mask of `q` applies to the group, judged by one of its letters, which may be NULL. */
 static bool is_group_under(struct engine *e, const struct group *g, const struct slot *letter,
                            const struct queue *q) {
     if (cause_next_in(&e->st, g->image.key, q, NULL) != NULL ||
         span_equal(g->image.source, span_of(q->name, q->name_bytes)))
         return true;
-    if (letter == NULL || (q->ledger.moved_out == 0 && q->effective.forward_to.n == 0))
+    if (letter == NULL || !may_have_passed_on(q))
         return false;
     const struct message_view m = read_view(e, letter, 0, &e->message);
     return !mask_queues_each(e, &m, is_other_queue, (void *)(uintptr_t)q);
@@ -388,6 +404,20 @@ static enum err retitle(struct engine *e, const struct group *g, const struct sl
 static bool has_fixed_title(const struct group *g) {
     return span_equal_str(g->image.title, reason_name(g->image.reason)) ||
            span_equal_str(g->image.title, OTHER_CAUSES_TITLE);
+}
+
+bool mask_prefetch_causes(struct engine *e, const struct queue *q) {
+    bool is_cached = true;
+    size_t bytes = 0;
+    for (uint32_t i = 1; i <= e->st.group_count && bytes <= RETITLE_BYTES_MAX; i++) {
+        const struct group *g = e->st.groups[i];
+        const struct slot *letter = g && g->position ? any_letter(&e->st, g) : NULL;
+        if (letter && (may_have_passed_on(q) || is_group_under(e, g, NULL, q))) {
+            is_cached &= message_prefetch(e, letter, PREFETCH_ALL);
+            bytes += letter->payload_bytes;
+        }
+    }
+    return is_cached;
 }
 
 enum err mask_stored_causes(struct engine *e, const struct queue *q) {

@@ -59,3 +59,6 @@ struct failure_facts mask_cause_of_new(struct engine *e, struct message_view m,
                                        struct failure_facts facts);
 /* Rewrites the titles and the breaker's cause after the queue's mask has gained an entry. ERR_DISK_FULL. */
 enum err mask_stored_causes(struct engine *e, const struct queue *q) MUST_CHECK;
+
+/* True if the letters that mask_stored_causes reads are cached. */
+bool mask_prefetch_causes(struct engine *e, const struct queue *q);

@@ -9,8 +9,8 @@
 
 #include <assert.h>
 
-/* At once, for a person to see; the rest goes on in engine_tick. */
-#define AT_ONCE ((struct park_work){.moves = LIMIT_WALK_LETTERS, .reads = LIMIT_WALK_READS})
+/* The reply counts the held messages, so this amount does not depend on a clock. The rest follows in engine_tick. */
+#define AT_ONCE ((struct time_budget){.guaranteed = LIMIT_WALK_READS * COST_READ})
 #define SOME_IDS 100
 
 /* -- holding and letting go ------------------------------------------------------------------- */
@@ -53,20 +53,20 @@ bool is_looked_at(const struct queue *q, uint64_t arrival) {
     return !q->hand || arrival <= q->hand->reached;
 }
 
-static void hold_some(struct engine *e, struct queue *q, struct park_work *work) {
+static void hold_some(struct engine *e, struct queue *q, struct time_budget *budget) {
     uint64_t ids[SOME_IDS];
     size_t n = SOME_IDS;
     if (queue_keys_parked(q) == 0 || q->effective.base.order != ORDER_NONE)
         q->hand->reached = UINT64_MAX;
-    while (q->hand->reached < UINT64_MAX && work->moves > 0 && work->reads > 0) {
+    while (q->hand->reached < UINT64_MAX) {
         n = list_waiting(e, q, q->hand->reached, ids, SOME_IDS);
-        for (size_t k = 0; k < n && work->moves > 0 && work->reads > 0; k++) {
+        for (size_t k = 0; k < n; k++) {
             uint32_t i = slot_find(&e->st, ids[k]);
-            if (!message_prefetch_in_order(e, slot_at(&e->st, i), PREFETCH_RECORD))
+            const struct slot *s = slot_at(&e->st, i);
+            if ((!s->by_hand && !message_prefetch_in_order(e, s, PREFETCH_RECORD)) ||
+                !budget_take(budget, s->by_hand ? COST_VISIT : COST_READ))
                 return;
-            q->hand->reached = slot_arrival(&e->st, slot_at(&e->st, i));
-            work->reads -= !slot_at(&e->st, i)->by_hand;
-            work->moves--;
+            q->hand->reached = slot_arrival(&e->st, s);
             (void)park_if_parked(e, i);
         }
         if (n == 0)
@@ -92,24 +92,24 @@ static bool let_go(struct engine *e, const struct queue *q, uint32_t i, int64_t 
     return true;
 }
 
-static void let_go_some(struct engine *e, struct queue *q, int64_t now, struct park_work *work) {
+static void let_go_some(struct engine *e, struct queue *q, int64_t now,
+                        struct time_budget *budget) {
     bool goes_on = true;
     for (uint32_t k = 0; k < q->hand->count; k++) {
         const struct parked_key *key = &q->hand->keys[k];
         uint32_t i;
-        while (goes_on && !key->texts && work->moves > 0 &&
-               (i = line_taken_in(&e->st, q, key->key))) {
+        while (goes_on && !key->texts && (i = line_taken_in(&e->st, q, key->key)) &&
+               budget_take(budget, COST_VISIT))
             goes_on = let_go(e, q, i, now);
-            work->moves--;
-        }
     }
 }
 
-void follow_parked_keys(struct engine *e, struct queue *q, int64_t now, struct park_work *work) {
+void follow_parked_keys(struct engine *e, struct queue *q, int64_t now,
+                        struct time_budget *budget) {
     if (!queue_has_keys_to_follow(q))
         return;
-    hold_some(e, q, work);
-    let_go_some(e, q, now, work);
+    hold_some(e, q, budget);
+    let_go_some(e, q, now, budget);
     parked_keys_forget(&e->st, q);
     if (q->ready > 0)
         queue_wake(&e->st, q); /* a claim may have had enough of looking */
@@ -117,9 +117,9 @@ void follow_parked_keys(struct engine *e, struct queue *q, int64_t now, struct p
 }
 
 void begin_parked_keys(struct engine *e) {
-    struct park_work work = AT_ONCE;
+    struct time_budget budget = AT_ONCE;
     for (uint32_t i = e->st.parked_keys ? e->st.oldest_queue : 0; i; i = queue_at(&e->st, i)->newer)
-        follow_parked_keys(e, queue_at(&e->st, i), 0, &work);
+        follow_parked_keys(e, queue_at(&e->st, i), 0, &budget);
 }
 
 /* -- the verbs ---------------------------------------------------------------------------------- */
@@ -156,9 +156,19 @@ enum err engine_key_park(struct engine *e, int64_t now, struct span queue, struc
     append_audit(e, &entry);
     append_record(e, &record);
     log_frame_end(e->log);
-    struct park_work work = AT_ONCE;
-    follow_parked_keys(e, q, now, &work);
+    struct time_budget budget = AT_ONCE;
+    follow_parked_keys(e, q, now, &budget);
     return OK;
+}
+
+bool engine_prefetch_parked(struct engine *e, int64_t now, struct span queue,
+                            struct time_budget *budget) {
+    struct queue *q = queue_in_use(&e->st, queue);
+    const uint64_t misses = log_prefetch_misses(e->log);
+    budget->guaranteed = AT_ONCE.guaranteed;
+    if (q)
+        follow_parked_keys(e, q, now, budget);
+    return log_prefetch_misses(e->log) == misses;
 }
 
 enum err engine_parked_keys(const struct engine *e, struct span queue,

@@ -3,13 +3,8 @@
 
 #include "engine/engine_int.h"
 
-/* What may still be done now: messages moved or passed, and read from the log. */
-struct park_work {
-    uint32_t moves, reads;
-};
-
 /* Holds or lets go some messages of the queue, if there are any to be. `now` 0: not known yet. */
-void follow_parked_keys(struct engine *e, struct queue *q, int64_t now, struct park_work *work);
+void follow_parked_keys(struct engine *e, struct queue *q, int64_t now, struct time_budget *budget);
 /* The log was read: the same of all queues. */
 void begin_parked_keys(struct engine *e);
 

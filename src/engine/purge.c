@@ -8,6 +8,7 @@
 
 /* The slots that one step removes. They are selected first, because removing a message releases the next of its key. */
 struct step {
+    struct time_budget budget; /* without a clock, because each step has an audit entry */
     uint32_t slots[RECORD_GONE_IDS];
     uint32_t count;
 };
@@ -36,7 +37,7 @@ static uint32_t next_dead(const struct engine_state *st, const struct queue *q, 
 /* Returns true when all dead letters have been examined. */
 static bool select_expired(const struct engine_state *st, const struct queue *q, uint64_t *cursor,
                            struct step *step) {
-    for (uint32_t n = 0; n < LIMIT_JOB_LOOKS && step->count < RECORD_GONE_IDS; n++) {
+    while (step->count < RECORD_GONE_IDS && budget_take(&step->budget, COST_VISIT)) {
         uint32_t i = next_dead(st, q, *cursor);
         if (!i || q->dead_by[REASON_EXPIRED] == 0)
             return true;
@@ -53,7 +54,7 @@ static bool select_withheld(const struct engine_state *st, const struct queue *q
                             struct purge *p, struct step *step) {
     if (retention_held_before(st) == 0)
         return true;
-    for (uint32_t n = 0; n < LIMIT_JOB_LOOKS && step->count < RECORD_GONE_IDS; n++) {
+    while (step->count < RECORD_GONE_IDS && budget_take(&step->budget, COST_VISIT)) {
         uint32_t i = set_after(st, q, SET_WAITING, 0, p->cursor);
         if (!i || slot_arrival(st, slot_at(st, i)) > p->fence)
             return true;

@@ -302,6 +302,9 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
     struct update u;
     enum err err = plan_update(e, now, queue, config, &u);
     *ret_created = u.change == QUEUE_CREATED;
+    if (err == OK && hides_more && config->may_postpone && u.queue &&
+        !mask_prefetch_causes(e, u.queue))
+        err = ERR_UNCACHED;
     if (err == OK)
         err = u.queue && u.queue->deleted_at ? restore_and_write(e, now, queue, *config, &u, act)
                                              : write_update(e, now, &u, act);
@@ -414,7 +417,7 @@ bool queue_make_way(struct engine *e, struct queue *q, uint32_t *budget) {
         if (*budget == 0 ||
             !log_has_room(e->log, LOG_USE_REMOVE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
             return false;
-        uint32_t most = *budget < LIMIT_TICK_MESSAGES ? *budget : LIMIT_TICK_MESSAGES;
+        uint32_t most = *budget < RECORD_GONE_IDS ? *budget : RECORD_GONE_IDS;
         const uint32_t done = queue_empty_some(e, q, most);
         if (done == 0)
             return false;
@@ -439,9 +442,9 @@ bool queue_bring_back(struct engine *e, struct queue *q) {
 
 bool engine_queue_is_free(struct engine *e, struct span queue) {
     struct queue *q = queue_by_name(&e->st, queue);
-    uint32_t budget = LIMIT_TICK_MESSAGES - e->made_way;
+    uint32_t budget = RECORD_GONE_IDS - e->made_way;
     bool is_free = !q || queue_make_way(e, q, &budget);
-    e->made_way = LIMIT_TICK_MESSAGES - budget;
+    e->made_way = RECORD_GONE_IDS - budget;
     return is_free || budget > 0; /* no room on the disk: the verb says so */
 }
 

@@ -5,12 +5,12 @@
 #include "engine/storage/damage_int.h"
 
 #include "base/mem.h"
+#include "engine/storage/prefetch_int.h"
 
 #define LINE_ROOM 64 /* what a line may grow by when it is written anew */
 /* A story is shortened each time its message was handed out so often again, or when it takes so much. */
 #define LONG_ATTEMPTS 100
 #define LONG_BYTES (2 * 1024 * 1024)
-#define LINES_A_TURN 2000 /* that are read to shorten stories */
 
 struct story_line {
     uint64_t position;
@@ -151,15 +151,19 @@ static size_t shorten(struct engine *e, const struct slot *s) {
 
 bool stories_shorten(struct engine *e) {
     struct long_stories *l = &e->long_stories;
-    for (size_t lines = 0; l->count > 0 && lines < LINES_A_TURN; l->count--) {
+    if (l->count == 0)
+        return false;
+    for (struct time_budget budget = engine_budget(e); l->count > 0; l->count--) {
         uint32_t i = slot_find(&e->st, l->ids[l->count - 1]);
         const struct slot *s = i ? slot_at(&e->st, i) : NULL;
         if (s == NULL || s->state == STATE_SUCCEEDED || slot_extra(&e->st, s)->history == 0)
             continue;
+        if (!budget_take(&budget, COST_READ) || !message_prefetch(e, s, PREFETCH_HISTORY))
+            return budget.is_spent;
         size_t n = shorten(e, s);
         if (n == 0)
             return false; /* the next step may make room */
-        lines += n;
+        budget_charge(&budget, n * COST_VISIT);
     }
-    return l->count > 0;
+    return false;
 }

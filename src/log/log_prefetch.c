@@ -6,6 +6,7 @@
 #include "log/log_prefetch.h"
 
 #include "base/mem.h"
+#include "base/time_budget.h"
 #include "log/log_int.h"
 
 #include <stdlib.h>
@@ -19,7 +20,6 @@ enum {
     READ_AHEAD_BYTES = 1024 * 1024,
     BUCKETS = 16384,
     PERIOD_MS = 100, /* data is assumed to stay cached for this long */
-    BUDGET_US = 4000,
 };
 
 /* Whole pages. */
@@ -38,8 +38,8 @@ struct prefetcher {
     uint64_t misses;
     uint64_t horizon, next_horizon;
     int64_t period_end_ms;
-    bool has_fetched;      /* in this period */
-    int64_t budget_end_us; /* 0: unused in this iteration */
+    bool has_fetched; /* in this period */
+    struct budget_pool budget_pool;
     pthread_t readers[READERS_MAX];
     size_t reader_count;
 
@@ -101,6 +101,7 @@ static void *run_reader(void *arg) {
 void log_prefetch_start(struct log *log, const struct prefetch_config *config) {
     struct prefetcher *p = log->prefetcher = mem_alloc(sizeof *p);
     p->config = *config;
+    p->budget_pool.now_us = config->now_us;
     p->horizon = p->next_horizon = log->durable;
     pthread_mutex_init(&p->mutex, NULL);
     pthread_cond_init(&p->has_work, NULL);
@@ -166,7 +167,7 @@ void log_prefetch_turn(struct log *log, int64_t now_ms) {
     struct prefetcher *p = log->prefetcher;
     if (p == NULL)
         return;
-    p->budget_end_us = 0;
+    budget_pool_renew(&p->budget_pool);
     collect_finished(p);
     if (now_ms < p->period_end_ms)
         return;
@@ -240,12 +241,6 @@ uint64_t log_prefetch_misses(const struct log *log) {
     return log->prefetcher != NULL ? log->prefetcher->misses : 0;
 }
 
-bool log_budget_is_spent(struct log *log) {
-    struct prefetcher *p = log->prefetcher;
-    if (p == NULL)
-        return false;
-    const int64_t now_us = p->config.cpu_time_us(p->config.ctx);
-    if (p->budget_end_us == 0)
-        p->budget_end_us = now_us + BUDGET_US;
-    return now_us >= p->budget_end_us;
+struct budget_pool *log_budget_pool(const struct log *log) {
+    return log->prefetcher != NULL ? &log->prefetcher->budget_pool : NULL;
 }

@@ -3,20 +3,21 @@
  * Before an operation reads old data, it calls log_prefetch. If the data is not in the page cache, a reader thread loads it, and the
  * operation is retried in a later iteration. This is only a hint: records are still read and verified by log_record_read.
  *
- * Without log_prefetch_start, all data counts as cached and the budget is unlimited. Loop thread. */
+ * Without log_prefetch_start, all data counts as cached and budgets have no clock. Loop thread. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
+struct budget_pool;
 struct log;
 struct log_part;
 
 struct prefetch_config {
     /* Takes the context and a handle of the log's log_io. Never waits. */
     bool (*is_cached)(void *io_ctx, int handle, int64_t offset, size_t n);
-    int64_t (*cpu_time_us)(void *ctx); /* of the loop thread */
+    int64_t (*now_us)(void); /* monotonic, for budgets */
     /* Called by a reader thread after each fetch. If it is NULL, there are no threads, and the owner calls log_prefetch_run. */
     void (*wake)(void *ctx);
     void *ctx;
@@ -46,6 +47,5 @@ bool log_prefetch_has_room(const struct log *log);
 /* The number of times that log_prefetch has returned false. */
 uint64_t log_prefetch_misses(const struct log *log);
 
-/* True once the bulk readers have used this iteration's processor time, which starts at the first call. Call it after each item, so
- * that every reader makes progress. */
-bool log_budget_is_spent(struct log *log);
+/* NULL without log_prefetch_start. */
+struct budget_pool *log_budget_pool(const struct log *log);

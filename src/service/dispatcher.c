@@ -8,6 +8,7 @@
 #include "engine/dead_letters/letters.h"
 #include "engine/messages.h"
 #include "engine/queues.h"
+#include "engine/storage/prefetch.h"
 #include "service/consumers/consumer.h"
 #include "service/service.h"
 
@@ -19,8 +20,6 @@
 #define WORKER_NAME "nixie"
 #define RESCAN_MS 1000
 /* The work for one target in one loop iteration. */
-#define STEP_MESSAGES 2000U
-#define STEP_BYTES (4 * 1024 * 1024)
 
 enum { TEXT_CLASS, TEXT_ERROR, TEXT_DETAIL, TEXT_FINGERPRINT, TEXT_COUNT };
 
@@ -226,13 +225,15 @@ static void unblock(struct dispatch_target *t) {
 
 static void send_step(struct dispatch_target *t, int64_t now) {
     const struct service *s = t->all->service;
-    struct dispatch_window step = {0};
-    for (struct dispatch *d; step.messages < STEP_MESSAGES && step.bytes < STEP_BYTES &&
-                             (d = TAILQ_FIRST(&t->claimed)) != NULL &&
-                             service_is_committed(s, d->position);) {
+    const enum prefetch_parts parts = t->config.streams_payloads ? PREFETCH_VIEW : PREFETCH_ALL;
+    struct time_budget budget = engine_budget(s->engine);
+    if (!t->config.is_push) /* the alerts of one step form digests */
+        budget.guaranteed = 2 * LIMIT_BATCH * COST_READ;
+    for (struct dispatch *d;
+         (d = TAILQ_FIRST(&t->claimed)) != NULL && service_is_committed(s, d->position) &&
+         engine_prefetch(s->engine, &d->id, 1, parts) && budget_take(&budget, COST_READ);) {
         TAILQ_REMOVE(&t->claimed, d, link);
         TAILQ_INSERT_TAIL(&t->sent, d, link);
-        window_add(&step, d);
         bool may_send = !is_stopped(s) && t->config.window.messages > 0;
         struct message_view m;
         if (may_send && read_claimed(d, &m))
@@ -241,7 +242,7 @@ static void send_step(struct dispatch_target *t, int64_t now) {
             dispatch_complete(d, &released);
         t->all->has_worked = true;
     }
-    if (step.messages > 0 && t->config.flush != NULL)
+    if (budget.cost > 0 && t->config.flush != NULL)
         t->config.flush(t->config.ctx);
 }
 
@@ -316,11 +317,16 @@ static void free_completed(struct dispatch_target *t, size_t count) {
 /* An error for one message, or a missing queue, means that the claim has already ended. */
 static void settle_step(struct dispatch_target *t, int64_t now) {
     struct dispatcher *all = t->all;
-    for (size_t total = 0, n; total < STEP_MESSAGES && !TAILQ_EMPTY(&t->completed); total += n) {
-        n = 0;
-        for (const struct dispatch *d = TAILQ_FIRST(&t->completed); d != NULL && n < LIMIT_BATCH;
+    for (struct time_budget budget = engine_budget(all->service->engine);
+         !TAILQ_EMPTY(&t->completed) && budget_take(&budget, LIMIT_BATCH * COST_CHANGE);) {
+        size_t n = 0;
+        for (const struct dispatch *d = TAILQ_FIRST(&t->completed);
+             d != NULL && n < LIMIT_BATCH &&
+             engine_prefetch_settle(all->service->engine, d->id, settle_of(d).action);
              d = TAILQ_NEXT(d, link))
             all->settles[n++] = settle_of(d);
+        if (n == 0)
+            return;
         while (engine_settle(all->service->engine, now, t->config.queue, all->settles, n,
                              all->results) == ERR_DISK_FULL) {
             n /= 2;

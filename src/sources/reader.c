@@ -188,6 +188,7 @@ static void start(struct source_reader *r) {
     r->activity = (struct activity){0};
     r->live_received = r->stored = r->live_stored = r->reports_seen = r->open_reports = 0;
     r->dead_received = r->dead_stored = 0;
+    r->held_since = 0;
     source_session_start(&r->session, run);
 }
 
@@ -196,11 +197,8 @@ static bool awaits_confirmations(struct source_reader *r, const struct source_ba
     int64_t now = loop_now(r->runner->service->loop);
     if (r->held_since == 0)
         r->held_since = now;
-    if (batch->live_count < batch->intake.count && now < r->held_since + CONFIRMATION_WAIT_MS &&
-        source_sender_has_round_since(r->runner->sender, r->held_since))
-        return true;
-    r->held_since = 0;
-    return false;
+    return batch->live_count < batch->intake.count && now < r->held_since + CONFIRMATION_WAIT_MS &&
+           source_sender_has_round_since(r->runner->sender, r->held_since);
 }
 
 /* False if there is no room. */
@@ -210,6 +208,9 @@ static bool store_next(struct source_reader *r) {
     struct source_batch *batch = &r->ring[r->stored % RING_BATCHES];
     if (service_defers_background(service) || awaits_confirmations(r, batch))
         return true;
+    if (!engine_source_prefetch(service->engine, runner->name, &batch->intake))
+        return true;
+    batch->intake.is_budgeted = true;
     batch->intake.counts_letters = runner->definition->config.collect_max > 0;
     batch->intake.is_log = runner->definition->connector->is_log;
     size_t done = batch->intake.done;
@@ -219,12 +220,15 @@ static bool store_next(struct source_reader *r) {
         runner->stored_end = service_position(service);
     if (e != OK)
         return false;
+    loop_again(service->loop);
+    if (batch->intake.done < batch->intake.count + batch->intake.position_count)
+        return true;
+    r->held_since = 0;
     runner->totals.collected += batch->intake.collected;
     runner->totals.consumed += batch->intake.consumed;
     r->live_stored += batch->live_count;
     r->dead_stored += batch->intake.count - batch->live_count;
     r->ends[r->stored++ % RING_BATCHES] = service_position(service);
-    loop_again(service->loop);
     return true;
 }
 

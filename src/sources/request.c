@@ -318,7 +318,8 @@ static void request_free(struct source_request *r) {
 
 static void serve_commit(struct source_request *r) {
     struct service *s = r->session.service;
-    if (atomic_load(&r->stage) == COMMIT_REQUESTED) {
+    if (atomic_load(&r->stage) == COMMIT_REQUESTED &&
+        engine_source_prefetch(s->engine, span_str(r->definition->name), &r->batch.intake)) {
         r->commit_error = engine_source_store(s->engine, service_now(s),
                                               span_str(r->definition->name), &r->batch.intake);
         r->commit_end = service_position(s);

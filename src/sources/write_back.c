@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "engine/dead_letters/letters.h"
 #include "engine/sources/sources.h"
+#include "engine/storage/prefetch.h"
 #include "net/loop.h"
 #include "sources/stored_record.h"
 
@@ -95,6 +96,8 @@ static void select_batch(struct source_write_back *w) {
         source_session_recover(&w->session);
         return;
     }
+    if (!engine_prefetch(e, ids, s.count, PREFETCH_ALL))
+        return;
     w->deliveries = mem_alloc(s.count * sizeof *w->deliveries);
     w->outgoing = mem_alloc(s.count * sizeof *w->outgoing);
     for (size_t i = 0; i < s.count; i++) {

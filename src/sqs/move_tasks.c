@@ -193,8 +193,7 @@ static bool authorize_origins(struct call *c, struct job_new *job) {
     job->has_fence = true;
     job->fence = p->fence;
     p->origins.state = -1;
-    for (size_t reads = 0, bytes = 0; reads < LIMIT_JOB_READS && bytes < LIMIT_WALK_BYTES;
-         reads++) {
+    for (struct time_budget budget = engine_budget(e); budget_take(&budget, COST_READ);) {
         struct message_view m;
         uint64_t id;
         size_t n = 0;
@@ -215,7 +214,6 @@ static bool authorize_origins(struct call *c, struct job_new *job) {
             !access_require(c, ACTION_ROUTE_TO,
                             engine_default_destination(e, job->queue, id, true, name)))
             return false;
-        bytes += m.payload.n + m.headers.n;
     }
     c->comes_again = true;
     return false;

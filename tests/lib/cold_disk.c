@@ -1,8 +1,11 @@
 /* A preloaded library that imitates a network volume. A read of uncached data takes COLD_DISK_US microseconds, and all threads share
- * 125 MB/s. Each such read by the main thread, which runs the event loop, appends a line to the file COLD_DISK_LOG. The kernel's
- * read-ahead is disabled, because it would load data at no cost. */
+ * 125 MB/s. Each such read by the main thread, which runs the event loop, appends a line to the file COLD_DISK_LOG, as does each of
+ * its calls that sync, rename or remove a file. The line has the callers' addresses, for addr2line. The kernel's read-ahead is disabled,
+ * because it would load data at no cost. */
 #define _GNU_SOURCE
+#include <dlfcn.h>
 #include <errno.h>
+#include <execinfo.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -13,7 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { BYTES_PER_US = 125 };
+enum { BYTES_PER_US = 125, FRAMES_MAX = 20 };
 
 static long uncached_bytes(int fd, off64_t at, size_t n) {
     const size_t page = (size_t)getpagesize(), skip = (size_t)at % page;
@@ -43,21 +46,46 @@ static void wait_for_transfer(long bytes) {
     usleep((useconds_t)(wait_us + (latency != NULL ? strtol(latency, NULL, 10) : 0)));
 }
 
-static void log_blocking_read(off64_t at, size_t n) {
-    const char *path = getenv("COLD_DISK_LOG");
-    const int fd = path != NULL ? open(path, O_WRONLY | O_APPEND | O_CREAT, 0600) : -1;
-    if (fd >= 0) {
-        dprintf(fd, "%zu bytes at %lld\n", n, (long long)at);
-        close(fd);
-    }
+static void log_blocking_call(const char *name) {
+    const char *path = gettid() == getpid() ? getenv("COLD_DISK_LOG") : NULL;
+    FILE *file = path != NULL ? fopen(path, "ae") : NULL;
+    if (file == NULL)
+        return;
+    void *frames[FRAMES_MAX];
+    Dl_info module;
+    fputs(name, file);
+    for (int i = 0, count = backtrace(frames, FRAMES_MAX); i < count; i++)
+        if (dladdr(frames[i], &module))
+            fprintf(file, " %tx", (char *)frames[i] - (char *)module.dli_fbase);
+    fputc('\n', file);
+    fclose(file);
+}
+
+int fsync(int fd) {
+    log_blocking_call(__func__);
+    return (int)syscall(SYS_fsync, fd);
+}
+
+int fdatasync(int fd) {
+    log_blocking_call(__func__);
+    return (int)syscall(SYS_fdatasync, fd);
+}
+
+int unlinkat(int dir, const char *name, int flags) {
+    log_blocking_call(__func__);
+    return (int)syscall(SYS_unlinkat, dir, name, flags);
+}
+
+int renameat(int from_dir, const char *from, int to_dir, const char *to) {
+    log_blocking_call(__func__);
+    return renameat2(from_dir, from, to_dir, to, 0);
 }
 
 ssize_t pread64(int fd, void *p, size_t n, off64_t at) {
     const long bytes = uncached_bytes(fd, at, n);
     if (bytes > 0) {
         posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
-        if (gettid() == getpid())
-            log_blocking_read(at, n);
+        log_blocking_call(__func__);
         wait_for_transfer(bytes);
     }
     return syscall(SYS_pread64, fd, p, n, at);

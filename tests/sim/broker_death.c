@@ -592,8 +592,8 @@ void broker_relieve(struct broker_run *r) {
         broker_lose_head(r, d);
         n++;
     }
-    bool may_go_on =
-        r->op->full || n >= LIMIT_TICK_MESSAGES || r->op->end - r->op->begin > LIMIT_RELIEVE_BYTES;
+    bool may_go_on = r->op->full || n >= LIMIT_RELIEVE_MESSAGES ||
+                     r->op->end - r->op->begin > LIMIT_RELIEVE_BYTES;
     for (size_t i = 0; i < r->b->queue_count && !r->is_cut && !may_go_on; i++)
         if (broker_is_over(r->b, &r->b->queues[i]) && broker_head(r->b, &r->b->queues[i]))
             broker_object(r, "queue %s is too long", place_words(r->b->queues[i].name));

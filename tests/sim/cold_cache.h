@@ -7,7 +7,7 @@
 
 static struct {
     uint64_t random;
-    int64_t cpu_time_us, now_ms;
+    int64_t now_us, now_ms;
 } cold_cache;
 
 static inline uint64_t cold_random(uint64_t n) {
@@ -20,16 +20,15 @@ static inline bool cold_is_cached(void *io_ctx, int handle, int64_t offset, size
     return cold_random(2) == 0;
 }
 
-static inline int64_t cold_cpu_time_us(void *ctx) {
-    (void)ctx;
-    return cold_cache.cpu_time_us += (int64_t)cold_random(2000);
+static inline int64_t cold_now_us(void) {
+    return cold_cache.now_us += (int64_t)cold_random(2000);
 }
 
 /* It lasts until log_prefetch_stop. */
 static inline void cold_start(struct log *log) {
     cold_cache.random = log_end(log);
-    log_prefetch_start(log, &(struct prefetch_config){.is_cached = cold_is_cached,
-                                                      .cpu_time_us = cold_cpu_time_us});
+    log_prefetch_start(
+        log, &(struct prefetch_config){.is_cached = cold_is_cached, .now_us = cold_now_us});
 }
 
 /* Ends a loop iteration. */

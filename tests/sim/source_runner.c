@@ -214,7 +214,16 @@ static void begin_round(struct world *w, struct sender *sender) {
         .ctx = &(struct filling){w, sender}};
     struct send_round *round = &sender->round;
     sender->count = 0;
-    if (engine_round_begin(w->engine, w->now, SOURCE_NAME, &request, round) != ROUND_BEGUN)
+    if (w->is_cold)
+        cold_start(w->log);
+    enum round_start start;
+    for (uint64_t misses = 0; (start = engine_round_begin(w->engine, w->now, SOURCE_NAME, &request,
+                                                          round)) != ROUND_BEGUN &&
+                              log_prefetch_misses(w->log) > misses;
+         misses = log_prefetch_misses(w->log))
+        cold_turn(w->log);
+    log_prefetch_stop(w->log);
+    if (start != ROUND_BEGUN)
         return;
     sender->state = SENDER_SENDING;
     sender->topic = topic_index(w, round->topic);
@@ -334,8 +343,14 @@ static void end_round(struct world *w, struct sender *sender) {
     for (size_t i = 0; i < sender->count; i++)
         was_unsent[i] = i >= sender->round.recorded && has_status(w, letters[i].mark, "sending");
     world_note(w, "the round of job %u to topic %d ends", sender->round.job, sender->topic);
-    if (source_expect(w, "round end",
-                      engine_round_end(w->engine, w->now, w->now, SOURCE_NAME, &sender->round)))
+    if (w->is_cold)
+        cold_start(w->log);
+    enum err err;
+    while ((err = engine_round_end(w->engine, w->now, w->now, SOURCE_NAME, &sender->round)) ==
+           ERR_UNCACHED)
+        cold_turn(w->log);
+    log_prefetch_stop(w->log);
+    if (source_expect(w, "round end", err))
         sender->state = SENDER_IDLE;
     for (size_t i = 0; i < sender->count; i++) {
         const struct redrive_mark mark = letters[i].mark;

@@ -144,6 +144,7 @@ unit_tests = [
   'stream',
   'consumers',
   'system_memory',
+  'time_budget',
   'timeline',
   'timers',
   'tls',

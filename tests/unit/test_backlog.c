@@ -3,7 +3,7 @@
 #include "engine/engine_int.h"
 #include "engine_rig.h"
 
-enum { MESSAGES = 3 * LIMIT_JOB_READS, TTL_MS = 3600 * 1000 };
+enum { MESSAGES = 3 * COST_STEP / COST_READ, TTL_MS = 3600 * 1000 };
 
 static struct rig rig;
 static int64_t sent_at;

@@ -7,16 +7,14 @@ enum { COUNT = 20, LEASE_MS = 1000 };
 
 static struct rig rig;
 static uint64_t ids[COUNT];
-static int64_t cpu_us;
 
 static bool is_never_cached(void *io_ctx, int handle, int64_t offset, size_t n) {
     (void)io_ctx, (void)handle, (void)offset, (void)n;
     return false;
 }
 
-static int64_t cpu_time_us(void *ctx) {
-    (void)ctx;
-    return cpu_us;
+static int64_t now_us(void) {
+    return 0;
 }
 
 static void begin_with(const char *arguments) {
@@ -31,8 +29,8 @@ static void begin_with(const char *arguments) {
         ids[i] = result.id;
     }
     rig_commit(&rig);
-    log_prefetch_start(rig.log, &(struct prefetch_config){.is_cached = is_never_cached,
-                                                          .cpu_time_us = cpu_time_us});
+    log_prefetch_start(rig.log,
+                       &(struct prefetch_config){.is_cached = is_never_cached, .now_us = now_us});
 }
 
 static void begin(void) {
@@ -128,22 +126,11 @@ static void leases_expire_in_order_once_their_messages_are_cached(void) {
     rig_end(&rig);
 }
 
-static void each_iteration_has_one_budget(void) {
-    begin();
-    CHECK(!engine_budget_is_spent(rig.engine));
-    cpu_us += 10000;
-    CHECK(engine_budget_is_spent(rig.engine));
-    log_prefetch_turn(rig.log, 0);
-    CHECK(!engine_budget_is_spent(rig.engine));
-    rig_end(&rig);
-}
-
 int main(void) {
     RUN(a_claim_reads_ahead_and_requests_each_record_once);
     RUN(slow_and_failing_fetches_end_the_wait);
     RUN(a_one_shot_claim_does_not_read_past_expired_messages);
     RUN(a_length_limit_waits_for_a_consumer_and_then_for_its_own_fetch);
     RUN(leases_expire_in_order_once_their_messages_are_cached);
-    RUN(each_iteration_has_one_budget);
     return check_done();
 }

@@ -90,11 +90,11 @@ static void it_makes_way_in_parts(void) {
     fill(&r);
     vacate(&r, "q");
     uint64_t left = MANY;
-    for (int turns = MANY / LIMIT_TICK_MESSAGES; turns > 0; turns--) {
+    for (int turns = MANY / RECORD_GONE_IDS; turns > 0; turns--) {
         bool is_last = turns == 1;
         for (int i = 0; i < 3; i++)
             CHECK(engine_queue_is_free(r.engine, s("q")) == is_last);
-        left -= LIMIT_TICK_MESSAGES;
+        left -= RECORD_GONE_IDS;
         CHECK_EQ(engine_stats(r.engine).messages, left + 1);
         CHECK(engine_queue_is_free(r.engine, s("another")));
         (void)engine_trim(r.engine, r.now);
@@ -119,7 +119,7 @@ static void a_redrive_brings_it_back_in_parts(void) {
         .kind = JOB_REDRIVE, .queue = s("q"), .stop_if_ppm = STOP_NEVER, .act = nobody};
     uint32_t number;
     CHECK(engine_job_start(r.engine, r.now, &job, &number) == OK);
-    CHECK(engine_stats(r.engine).messages > MANY - 2 * LIMIT_TICK_MESSAGES);
+    CHECK(engine_stats(r.engine).messages > MANY - 2 * RECORD_GONE_IDS);
     while (engine_tick(r.engine, r.now) != TIME_NEVER)
         r.now += 5;
     CHECK_EQ(ready(&r, "q"), 1);

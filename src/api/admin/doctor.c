@@ -40,7 +40,6 @@
 
 enum {
     QUEUES_MOST = 100,   /* in one reply */
-    STEP_US = 1000,      /* then others are served */
     SHARERS_LOOKS = 500, /* queues looked at in a step for those that share a target */
     /* Payloads come along when the key of a letter is read: when one reply has read so many bytes, it
      * looks at no further keys. */
@@ -568,11 +567,11 @@ static bool check_next_queue(struct round *d) {
 
 static bool go_on(struct work *w) {
     struct round *d = (struct round *)w;
-    const int64_t end = clock_monotonic_us() + STEP_US;
+    struct time_budget budget = engine_budget(d->engine);
     if (!d->has_begun)
         begin_findings(d);
     while (d->seeks_sharers || d->checked < d->n) {
-        if (clock_monotonic_us() >= end)
+        if (!budget_take(&budget, COST_READ))
             return false;
         if (d->seeks_sharers)
             find_sharers(d);

@@ -10,6 +10,7 @@
 #include "api/kept.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "engine/storage/prefetch.h"
 #include "http/stream.h"
 #include "model/fingerprint/title.h"
 #include "net/loop.h"
@@ -327,12 +328,8 @@ static bool is_an_alert(struct span payload, struct buf *queue, struct buf *limi
     return is_one;
 }
 
-static void look_at_alerts(struct events *e) {
+static void look_at_alerts(struct events *e, const uint64_t *ids, size_t n) {
     struct engine *engine = e->api->service->engine;
-    uint64_t ids[ALERTS_A_LOOK];
-    size_t n = 0;
-    const struct list list = {.state = -1, .after = e->alert, .limit = ALERTS_A_LOOK};
-    engine_list(engine, span_str(ALERTS_QUEUE), &list, ids, &n);
     for (size_t i = 0; i < n; i++) {
         struct message_view m;
         struct buf queue;
@@ -354,11 +351,17 @@ static void look(struct events *e) {
     int64_t now = service_now(s);
     if (service_position(s) == e->position)
         return;
+    uint64_t alerts[ALERTS_A_LOOK];
+    size_t count = 0;
+    const struct list list = {.state = -1, .after = e->alert, .limit = ALERTS_A_LOOK};
+    engine_list(s->engine, span_str(ALERTS_QUEUE), &list, alerts, &count);
+    if (!engine_prefetch(s->engine, alerts, count, PREFETCH_VIEW))
+        return;
     e->position = service_position(s);
     look_at_audit(e);
     look_at_causes(e, now);
     engine_breakers_turned(e->api->service->engine, &e->breakers, on_breaker, e);
-    look_at_alerts(e);
+    look_at_alerts(e, alerts, count);
     e->looked_at = now;
 }
 

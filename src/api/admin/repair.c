@@ -5,6 +5,7 @@
 #include "base/logging.h"
 #include "engine/storage/damage.h"
 #include "engine/storage/lineage.h"
+#include "engine/storage/prefetch.h"
 #include "log/format.h"
 #include "model/backup.h"
 
@@ -28,7 +29,9 @@ void handle_repair_list(struct call *c) {
     backup_id_put(&w, "log_id", engine_identity(engine).log_id);
     json_name(&w, "messages");
     json_begin(&w, '[');
+    const uint64_t misses = engine_prefetch_misses(engine);
     engine_damaged_messages(engine, put_message, &w);
+    c->comes_again = engine_prefetch_misses(engine) != misses;
     json_end(&w, ']');
     json_end(&w, '}');
 }
@@ -51,6 +54,9 @@ static void restore(struct call *c, uint64_t log_id, struct span bytes, const st
     }
     const struct log_record record = record_view(bytes.p, 0);
     const enum err e = engine_damage_restore(engine, c->now, &record, act);
+    c->comes_again = e == ERR_UNCACHED;
+    if (c->comes_again)
+        return;
     if (e == ERR_CORRUPT) {
         field_error_add(&c->api->errors, "", "record", "bad_encoding", "cannot be decoded");
         (void)call_is_valid(c);

@@ -100,8 +100,8 @@ static bool write_dead(struct export_page *p) {
     p->is_found = p->is_found || engine_letters_some(e, &p->search);
     if (!p->is_found)
         return false;
-    for (const size_t first = p->next; p->next < page->n;) {
-        if ((p->next > first && engine_budget_is_spent(e)) ||
+    for (struct time_budget budget = engine_budget(e); p->next < page->n;) {
+        if (!budget_take(&budget, COST_READ) ||
             !engine_prefetch_next(e, p->ids + p->next, page->n - p->next, PREFETCH_VIEW))
             return false;
         write_letter(p, p->ids[p->next++]);
@@ -115,7 +115,7 @@ static bool write_dead(struct export_page *p) {
 static bool write_sent(struct export_page *p) {
     struct engine *e = p->work.api->service->engine;
     struct trailer *t = &p->trailer;
-    do {
+    for (struct time_budget budget = engine_budget(e); budget_take(&budget, COST_READ);) {
         struct sent_walk walk = {.cursor = t->cursor.after_seq};
         struct message_view m;
         uint64_t id;
@@ -131,7 +131,7 @@ static bool write_sent(struct export_page *p) {
         m.dead_seq = t->cursor.count + 1; /* it has none, and an import orders by it */
         if (write_line(p, &m) || walk.is_done)
             return true;
-    } while (!engine_budget_is_spent(e));
+    }
     return false;
 }
 

@@ -8,6 +8,7 @@
 #include "api/reading.h"
 #include "api/sources/sources.h"
 #include "api/view.h"
+#include "engine/storage/prefetch.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -26,6 +27,19 @@ static void put_job(const struct call *c, struct job_view j, enum job_shown show
     json_begin(w, '{');
     view_job(&j, shown, w);
     json_end(w, '}');
+}
+
+static bool skip_rest(void *ctx, const struct job_view *job) {
+    (void)ctx, (void)job;
+    return false;
+}
+
+/* True if the call has to wait for the masks of the job's filter. */
+static bool awaits_prefetch(struct call *c, uint32_t number) {
+    const uint64_t misses = engine_prefetch_misses(call_engine(c));
+    engine_jobs(call_engine(c), c->now, 0, number + 1, skip_rest, NULL);
+    c->comes_again = engine_prefetch_misses(call_engine(c)) != misses;
+    return c->comes_again;
 }
 
 static void reply_job(struct call *c, uint32_t number) {
@@ -53,6 +67,9 @@ static bool check_queue(struct call *c, struct span name) {
 }
 
 static void start(struct call *c, const struct job_new *job) {
+    c->comes_again = !engine_prefetch_masks(call_engine(c), job->queue);
+    if (c->comes_again)
+        return;
     uint32_t number;
     enum err e = job->is_return ? source_return_start(c, job, &number)
                                 : engine_job_start(call_engine(c), c->now, job, &number);
@@ -75,6 +92,8 @@ static bool reply_known(struct call *c, struct job_new *job) {
     job->idempotency_key = key;
     if (engine_job_find(call_engine(c), c->now, job->kind, key, &number) != OK)
         return false;
+    if (awaits_prefetch(c, number))
+        return true;
     if (call_sees_job(c, number))
         reply_job(c, number);
     else
@@ -217,7 +236,9 @@ static void list(struct call *c, bool is_redrives) {
     json_begin(w, '{');
     json_name(w, is_redrives ? "redrives" : "discards");
     json_begin(w, '[');
+    const uint64_t misses = engine_prefetch_misses(call_engine(c));
     engine_jobs(call_engine(c), c->now, is_redrives ? JOB_REDRIVE : 0, before, put_listed, &page);
+    c->comes_again = engine_prefetch_misses(call_engine(c)) != misses;
     json_end(w, ']');
     view_number(w, "count", page.count);
     json_end(w, '}');
@@ -248,6 +269,8 @@ static bool is_sought(void *ctx, const struct job_view *j) {
 static bool find(struct call *c, bool is_redrive_wanted, struct sought *ret) {
     *ret = (struct sought){.number = (uint32_t)c->id, .is_redrive = is_redrive_wanted};
     /* Not engine_job, which would count what is new since. */
+    if (awaits_prefetch(c, ret->number))
+        return false;
     engine_jobs(call_engine(c), c->now, 0, ret->number + 1, is_sought, ret);
     ret->is_found = ret->is_found && call_sees_job(c, ret->number);
     if (!ret->is_found)
@@ -257,8 +280,11 @@ static bool find(struct call *c, bool is_redrive_wanted, struct sought *ret) {
 
 static void read_one(struct call *c, bool is_redrive_wanted) {
     struct sought s;
-    if (find(c, is_redrive_wanted, &s))
-        reply_job(c, s.number);
+    if (!find(c, is_redrive_wanted, &s))
+        return;
+    const uint64_t misses = engine_prefetch_misses(call_engine(c));
+    reply_job(c, s.number); /* its count of new letters may have to read them */
+    c->comes_again = engine_prefetch_misses(call_engine(c)) != misses;
 }
 
 void handle_redrive_read(struct call *c) {
@@ -277,6 +303,11 @@ static void change(struct call *c, const struct sought *s, const struct job_chan
     if (change->has_state && change->state == JOB_RUNNING && call_queues(c).n > 0 &&
         engine_job(call_engine(c), c->now, s->number, &j) == OK &&
         !call_require_if_named(c, ACTION_ROUTE_TO, j.to))
+        return;
+    c->comes_again = change->has_state && change->state == JOB_CANCELLED &&
+                     engine_job(call_engine(c), c->now, s->number, &j) == OK &&
+                     !engine_prefetch_unsent(call_engine(c), j.queue);
+    if (c->comes_again)
         return;
     enum err e = engine_job_change(call_engine(c), c->now, s->number, change, act);
     if (e == OK)

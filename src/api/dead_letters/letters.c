@@ -149,8 +149,8 @@ static bool write_page(struct work *work) {
         p->has_begun = true;
     }
     struct engine *e = work->api->service->engine;
-    for (const size_t first = p->at; p->at < p->found.n; put_next(p)) {
-        if ((p->at > first && engine_budget_is_spent(e)) ||
+    for (struct time_budget budget = engine_budget(e); p->at < p->found.n; put_next(p)) {
+        if (!budget_take(&budget, COST_READ) ||
             !engine_prefetch_next(e, p->ids + p->at, p->found.n - p->at, PREFETCH_VIEW))
             return false;
     }
@@ -237,6 +237,9 @@ static void import(struct call *c, const struct letters_body *b, bool dry_run) {
     for (size_t i = 0; i < b->count; i++) /* a later redrive may send them there */
         if (!call_require_if_named(c, ACTION_ROUTE_TO, b->items[i].origin))
             return;
+    c->comes_again = !engine_prefetch_import(call_engine(c), b->items, b->count);
+    if (c->comes_again)
+        return;
     enum err e = engine_import(call_engine(c), c->now, b->queue, b->items, b->count, dry_run, &act,
                                c->api->imported);
     if (e == OK)

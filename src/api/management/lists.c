@@ -6,10 +6,10 @@
 #include "base/mem.h"
 #include "engine/routing/listings.h"
 #include "engine/routing/topology_walk.h"
+#include "engine/storage/prefetch.h"
 
 #include <stdlib.h>
 
-enum { STEP_US = 2000 };
 enum { BY_VHOST, BY_QUEUE, BY_EXCHANGE, BY_DESTINATION, BY_NAME, FILTER_COUNT };
 
 struct listing;
@@ -269,9 +269,9 @@ static bool step(struct work *work) {
     struct listing *l = (struct listing *)work;
     if (!management_has_rates(l->service, service_now(l->service)))
         return false;
-    const int64_t end_us = clock_monotonic_us() + STEP_US;
+    struct time_budget budget = engine_budget(l->service->engine);
     while (*l->walks != NULL && !rows_are_too_large(&l->rows)) {
-        if (clock_monotonic_us() >= end_us)
+        if (!budget_take(&budget, COST_READ))
             return false;
         l->cursor = (*l->walks)(l, l->cursor);
         l->walks += l->cursor == 0;

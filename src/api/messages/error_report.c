@@ -2,6 +2,7 @@
 #include "api/access.h"
 #include "api/front.h"
 #include "engine/reports.h"
+#include "engine/storage/prefetch.h"
 #include "service/receipt.h"
 
 #include <inttypes.h>
@@ -97,6 +98,9 @@ static void reply_waiting(struct call *c) {
 }
 
 static void report_by_receipt(struct call *c, const struct request_body *b) {
+    c->comes_again = !engine_prefetch(call_engine(c), &b->delivery.id, 1, PREFETCH_VIEW);
+    if (c->comes_again)
+        return;
     enum err err = engine_attach_error(call_engine(c), c->now, b->delivery, &b->report);
     if (!call_permits(c, ACTION_INSPECT, c->queue)) /* the status is all that a reporter learns */
         err = err == ERR_NO_QUEUE ? ERR_NO_MESSAGE : err == ERR_WRONG_STATE ? ERR_STALE_LEASE : err;

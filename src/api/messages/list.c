@@ -136,7 +136,7 @@ static bool judge(struct listing *l, struct span queue, uint64_t id, bool is_mat
 }
 
 /* Finds the next ones and writes them. False when the page is at its end. */
-static bool write_some(struct listing *l, bool *ret_is_step_over) {
+static bool write_some(struct listing *l, struct time_budget *budget, bool *ret_is_step_over) {
     struct list *list = &l->list;
     const struct span queue = span_of(l->queue, l->queue_bytes);
     uint64_t ids[FOUND_AT_ONCE];
@@ -149,7 +149,7 @@ static bool write_some(struct listing *l, bool *ret_is_step_over) {
     list->limit = limit;
     for (size_t i = 0; i < n; i++) {
         bool is_match;
-        if (!try_match(l, ids + i, n - i, &is_match)) {
+        if (!budget_take(budget, COST_READ) || !try_match(l, ids + i, n - i, &is_match)) {
             rewind_list(l, queue, before, i);
             *ret_is_step_over = true;
             return true;
@@ -189,8 +189,9 @@ static bool go_on(struct work *work) {
         l->has_begun = true;
     }
     bool is_step_over = false;
-    while (write_some(l, &is_step_over)) {
-        if (is_step_over || engine_budget_is_spent(work->api->service->engine))
+    struct time_budget budget = engine_budget(work->api->service->engine);
+    while (write_some(l, &budget, &is_step_over)) {
+        if (is_step_over)
             return false;
     }
     json_end(w, ']');

@@ -5,6 +5,7 @@
 #include "api/parts.h"
 #include "api/view.h"
 #include "base/json_merge.h"
+#include "engine/storage/prefetch.h"
 #include "model/arn.h"
 #include "model/metadata/metadata.h"
 #include "model/policy/pubsub_settings.h"
@@ -66,6 +67,9 @@ void call_refuse_verb(struct call *c, enum err e) {
 
 /* The earlier message may be another producer's, so its content requires ACTION_READ. */
 static void reply_duplicate(struct call *c, uint64_t id) {
+    c->comes_again = !engine_prefetch(call_engine(c), &id, 1, PREFETCH_VIEW);
+    if (c->comes_again)
+        return;
     struct message_view m;
     if (engine_message_in_parts(call_engine(c), (struct span){0}, id, &m, NULL) != OK ||
         call_permits(c, ACTION_READ, m.queue)) {
@@ -107,9 +111,12 @@ enum err call_publish(struct call *c, const struct publish *p) {
     struct engine *engine = call_engine(c);
     struct publish request = *p;
     request.publisher = principal_publisher(c->service, &c->principal);
+    request.may_postpone = true;
     enum err e = engine_publish(engine, c->now, &request, c->api->enqueued);
+    c->comes_again = e == ERR_UNCACHED;
     if (e != ERR_QUEUE_FULL || engine_watched(engine, engine_full_queue(engine)) == NULL)
         return e;
+    request.may_postpone = false;
     service_serve(c->service);
     reply_init(&c->reply, c->reply.body);
     return engine_publish(engine, c->now, &request, c->api->enqueued);

@@ -195,6 +195,7 @@ static void apply_update(struct call *c, const struct update *u) {
                                         .protocols = &protocols,
                                         .is_always_audited = u->declares,
                                         .is_patch = u->is_patch,
+                                        .may_postpone = true,
                                         .sets_retention = u->sets_retention};
     struct span vhost, name;
     scope_split(c->queue, &vhost, &name);
@@ -206,7 +207,9 @@ static void apply_update(struct call *c, const struct update *u) {
         dry_run_reply(c, &plan, u->policy.keep_dead_ms, u->expires_moved);
     else if (e == OK)
         e = write_update(c, u, &config);
-    if (e == ERR_NOT_EMPTY)
+    if (e == ERR_UNCACHED)
+        c->comes_again = true;
+    else if (e == ERR_NOT_EMPTY)
         reply_problem(&c->reply, 409, "the queue is not empty",
                       "its order can be changed only while it holds no message");
     else if (e != OK)

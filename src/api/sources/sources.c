@@ -8,6 +8,7 @@
 #include "api/work.h"
 #include "base/mem.h"
 #include "engine/sources/sources.h"
+#include "engine/storage/prefetch.h"
 #include "sources/auth.h"
 #include "sources/dialects.h"
 #include "sources/request.h"
@@ -168,6 +169,9 @@ void handle_source_withdraw(struct call *c) {
     uint64_t count;
     if (!begin_change(c, &act))
         return;
+    c->comes_again = !engine_prefetch_unsent(call_engine(c), c->queue);
+    if (c->comes_again)
+        return;
     enum err e = engine_source_withdraw(call_engine(c), c->now, c->queue, &act, &count);
     if (e != OK) {
         reply_error(&c->reply, e);
@@ -183,6 +187,9 @@ void handle_source_withdraw(struct call *c) {
 void handle_source_delete(struct call *c) {
     struct act act;
     if (!begin_change(c, &act))
+        return;
+    c->comes_again = !engine_prefetch_unsent(call_engine(c), c->queue);
+    if (c->comes_again)
         return;
     enum err e = engine_source_remove(call_engine(c), c->now, c->queue, &act);
     sources_refresh(c->service->sources);

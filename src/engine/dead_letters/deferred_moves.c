@@ -6,9 +6,6 @@
 #include "engine/storage/prefetch_int.h"
 #include "engine/storage/space.h"
 
-#define STEP_LETTERS 1000
-#define STEP_MOVES 50 /* each is read from disk */
-#define STEP_BYTES (256 * 1024)
 #define RETRY_MS 100
 
 static void emit_move(struct engine *e, uint32_t slot, int64_t now,
@@ -67,12 +64,11 @@ void deferred_moves_add_all(struct engine *e, struct queue *q) {
     queue_plan_upkeep(&e->st, q);
 }
 
-void deferred_moves_resume(struct engine *e, struct queue *q, int64_t now) {
+void deferred_moves_resume(struct engine *e, struct queue *q, int64_t now,
+                           struct time_budget *budget) {
     struct engine_state *st = &e->st;
-    const uint64_t end = log_end(e->log) + STEP_BYTES;
     q->deferred_resume_at = now + 1; /* other timers that are due go first */
-    for (unsigned seen = 0, moves = 0;
-         seen < STEP_LETTERS && moves < STEP_MOVES && log_end(e->log) < end; seen++) {
+    while (budget_take(budget, COST_VISIT)) {
         uint32_t i = set_after(st, q, SET_DEAD, 0, q->deferred_from - 1);
         q->deferred_from = i ? slot_arrival(st, slot_at(st, i)) : 0;
         if (!i) {
@@ -80,13 +76,12 @@ void deferred_moves_resume(struct engine *e, struct queue *q, int64_t now) {
             break;
         }
         bool is_deferred = is_due(e, q, slot_at(st, i));
-        if (is_deferred && !message_prefetch_in_order(e, slot_at(st, i), PREFETCH_ALL))
+        if (is_deferred && !message_may_read(e, slot_at(st, i), PREFETCH_ALL, budget))
             break;
         if (is_deferred && !try_move(e, q, i, now)) {
             q->deferred_resume_at = now + RETRY_MS;
             break;
         }
-        moves += is_deferred;
         q->deferred_from++;
     }
     queue_plan_upkeep(st, q);

@@ -5,6 +5,7 @@
 #include "engine/engine_int.h"
 
 /* Does a bounded number of the queue's deferred moves, in queue order, and schedules the next step. */
-void deferred_moves_resume(struct engine *e, struct queue *q, int64_t now);
+void deferred_moves_resume(struct engine *e, struct queue *q, int64_t now,
+                           struct time_budget *budget);
 /* Moves the queue's existing dead letters to its target, too. A restart cancels what is left of this. */
 void deferred_moves_add_all(struct engine *e, struct queue *q);

@@ -254,25 +254,23 @@ enum err engine_undiscard(struct engine *e, int64_t now, struct span queue, uint
 
 #define UNDONE_A_FRAME 500
 
-/* The next discarded letter of the job within so many looks; 0 = none, or the next call looks further. */
+/* The next discarded letter of the job within the budget; 0 = none, or the next call looks further. */
 static uint32_t next_discarded(struct engine *e, const struct job *j, struct undo *u,
-                               uint32_t *looks) {
+                               struct time_budget *budget) {
     struct engine_state *st = &e->st;
     for (; u->queue <= st->queue_count; u->queue++, u->arrival = 0) {
         const struct queue *q = queue_at(st, u->queue);
         uint32_t i;
-        while (q && !q->dropping && *looks > 0 &&
+        while (q && !q->dropping && budget_take(budget, COST_VISIT) &&
                (i = set_after(st, q, SET_DISCARDED, 0, u->arrival))) {
             const struct slot *s = slot_at(st, i);
             const struct letter *l = slot_letter(st, s);
             u->arrival = slot_arrival(st, s);
-            --*looks;
             if (l && l->job == j->number)
                 return i;
         }
-        if (*looks == 0)
+        if (!budget_take(budget, COST_VISIT))
             return 0;
-        --*looks;
     }
     u->is_done = true;
     return 0;
@@ -285,8 +283,9 @@ enum err engine_undo_discards(struct engine *e, int64_t now, const struct act *a
         return ERR_NO_JOB;
     if (j->image.kind != JOB_DISCARD || !job_has_ended(j))
         return ERR_WRONG_STATE;
+    struct time_budget budget = {0}; /* without a clock, because each step has an audit entry */
     if (u->is_dry_run) {
-        for (uint32_t looks = LIMIT_JOB_LOOKS; next_discarded(e, j, u, &looks);)
+        while (next_discarded(e, j, u, &budget))
             u->undone++;
         return OK;
     }
@@ -303,11 +302,11 @@ enum err engine_undo_discards(struct engine *e, int64_t now, const struct act *a
     size_t bytes = UNDONE_A_FRAME * one + audit_bytes(&entry);
     if (!log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
         return ERR_DISK_FULL;
-    uint32_t looks = LIMIT_JOB_LOOKS, i = next_discarded(e, j, u, &looks);
+    uint32_t i = next_discarded(e, j, u, &budget);
     if (!i)
         return OK;
     log_frame_begin(e->log, bytes);
-    for (; i; i = entry.count < UNDONE_A_FRAME ? next_discarded(e, j, u, &looks) : 0) {
+    for (; i; i = entry.count < UNDONE_A_FRAME ? next_discarded(e, j, u, &budget) : 0) {
         struct record_state r = undiscarded(e, slot_at(&e->st, i), now, &who);
         append_state(e, &r);
         entry.count++;

@@ -8,7 +8,7 @@
 
 #include <assert.h>
 
-enum { STEP_LETTERS = 2000, STEP_READS = 100 };
+enum { BATCH_CANDIDATES_MAX = 2000 };
 
 /* -- the merge ------------------------------------------------------------------------------- */
 
@@ -158,9 +158,18 @@ static size_t begin_walk(struct engine *e, const struct walk *w, struct letter_p
 }
 
 static bool is_used_up(const struct walk *w) {
-    return w->looked_at >= w->looked_most || w->reads >= w->reads_most ||
-           (w->scanned_max > 0 && w->reads + w->scanned >= w->scanned_max) ||
-           w->read_bytes >= LIMIT_WALK_BYTES;
+    return (w->looked_max > 0 && w->looked_at >= w->looked_max) ||
+           (w->reads_max > 0 &&
+            (w->reads + w->scanned >= w->reads_max || w->read_bytes >= LIMIT_WALK_BYTES));
+}
+
+bool walk_may_read(struct engine *e, struct walk *w, const struct slot *s,
+                   enum prefetch_parts parts) {
+    if (parts == PREFETCH_NONE)
+        return true;
+    if (w->budget)
+        (void)budget_take(w->budget, message_read_cost(s));
+    return message_prefetch_in_order(e, s, parts);
 }
 
 /* Moves the merge past the letter at the top. Returns the number of heads that remain. */
@@ -180,8 +189,8 @@ static bool is_fenced(const struct walk *w, const struct letter *l) {
 /* Continues the merge only to fill the batch of the walk's scan. */
 static void list_batch(struct engine *e, const struct walk *w, struct head *heads, size_t n) {
     (void)scan_begin_batch(w->query.scan, e,
-                           w->scanned_max ? w->scanned_max - w->reads - w->scanned : 0);
-    for (size_t i = 0; n > 0 && i < STEP_LETTERS; i++) {
+                           w->reads_max ? w->reads_max - w->reads - w->scanned : 0);
+    for (size_t i = 0; n > 0 && i < BATCH_CANDIDATES_MAX; i++) {
         const struct letter *l = letter_at(&e->st, heads[0].letter);
         if (!is_fenced(w, l) && !letter_add_to_batch(e, w, l))
             return;
@@ -206,10 +215,10 @@ bool letters_walk(struct engine *e, struct walk *w,
         const struct head *h = &heads[0];
         if (oldest_first ? h->place.died_at > high : h->place.died_at < low)
             return true;
-        if (is_used_up(w))
+        if (is_used_up(w) || (w->budget && !budget_take(w->budget, COST_VISIT)))
             return false;
         const struct letter *l = letter_at(&e->st, h->letter);
-        const uint64_t reads = w->reads;
+        const struct slot *s = slot_at(&e->st, l->slot);
         const enum match match = is_fenced(w, l) ? MATCH_NO
                                  : h->is_sure    ? MATCH_YES
                                                  : letter_match(e, w, l);
@@ -218,13 +227,13 @@ bool letters_walk(struct engine *e, struct walk *w,
             return false;
         }
         if (match == MATCH_UNCACHED ||
-            (match == MATCH_YES && w->prefetch && !w->prefetch(ctx, slot_at(&e->st, l->slot))))
+            (match == MATCH_YES && w->parts_read && !walk_may_read(e, w, s, w->parts_read(ctx, s))))
             return false;
         w->looked_at++;
-        const bool goes_on = match == MATCH_NO || f(ctx, slot_at(&e->st, l->slot), l);
+        const bool goes_on = match == MATCH_NO || f(ctx, s, l);
         *ret_next = h->place;
         n = advance(&e->st, heads, n, oldest_first);
-        if (!goes_on || (w->reads > reads && log_budget_is_spent(e->log)))
+        if (!goes_on)
             return n == 0;
     }
     return true;
@@ -247,18 +256,6 @@ static uint64_t letters_count(struct engine *e, const struct walk *w, bool *ret_
     return sum;
 }
 
-/* -- in steps ------------------------------------------------------------------------------------ */
-
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
-void walk_begin_step(struct walk *w) {
-    w->looked_most = w->looked_at + STEP_LETTERS;
-    w->reads_most = w->reads + STEP_READS;
-    w->read_bytes = 0;
-}
-
 /* -- pages ----------------------------------------------------------------------------------- */
 
 static bool add_to_page(void *ctx, const struct slot *s, const struct letter *l) {
@@ -277,9 +274,8 @@ static bool add_to_total(void *ctx, const struct slot *s, const struct letter *l
 
 /* The work for one page is limited: the client continues at the page's cursor. */
 static void find_page(struct engine *e, struct letter_search *s, struct walk *w) {
-    w->looked_most = smaller(STEP_LETTERS, LIMIT_WALK_LETTERS - s->looked_at);
-    w->reads_most = STEP_READS;
-    w->scanned_max = LIMIT_WALK_READS - s->reads;
+    w->looked_max = LIMIT_WALK_LETTERS - s->looked_at;
+    w->reads_max = LIMIT_WALK_READS - s->reads;
     w->read_bytes = s->read_bytes;
     bool is_last = letters_walk(e, w, add_to_page, s, &s->place);
     s->looked_at += w->looked_at;
@@ -307,7 +303,6 @@ static void find_total(struct engine *e, struct letter_search *s, struct walk *w
         s->total = 0;
         w->query.fence = s->query.fence;
     }
-    walk_begin_step(w);
     s->has_total = letters_walk(e, w, add_to_total, s, &s->place);
     s->looked_at += w->looked_at;
 }
@@ -315,7 +310,8 @@ static void find_total(struct engine *e, struct letter_search *s, struct walk *w
 bool engine_letters_some(struct engine *e, struct letter_search *s) {
     const struct letter_query *query = &s->query;
     assert(query->limit > 0 && query->limit <= LIMIT_BATCH);
-    struct walk w = {.query = *query};
+    struct time_budget budget = engine_budget(e);
+    struct walk w = {.query = *query, .budget = &budget};
     if (query->queue.n > 0 && !(w.only = queue_by_name(&e->st, query->queue))) {
         s->page = (struct letter_page){.n = s->page.n, .is_last = true, .is_complete = true};
         s->total = 0;

@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#define STEP_LETTERS 50 /* each is read from disk */
 #define STEP_ROOM (2 * LOG_DEATH_ROOM)
 
 static const struct letter_place before_all = {INT64_MIN, 0};
@@ -110,8 +109,10 @@ bool engine_upgrade_letters(struct engine *e) {
         *u = (struct letter_upgrade){0};
         return false;
     }
-    for (unsigned n = 0; n < STEP_LETTERS; n++) {
-        const struct group *g = u->is_done ? NULL : current_group(e);
+    if (u->is_done)
+        return false;
+    for (struct time_budget budget = engine_budget(e); budget_take(&budget, COST_READ);) {
+        const struct group *g = current_group(e);
         if (!g || is_disk_behind(e) || !log_has_room(e->log, LOG_USE_OPTIONAL, STEP_ROOM))
             return false;
         uint32_t i = letters_above(&e->st, &g->moved, u->after);

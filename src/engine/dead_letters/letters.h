@@ -421,7 +421,7 @@ enum err engine_job_find(struct engine *e, int64_t now, enum job_kind kind, stru
 enum err engine_job(struct engine *e, int64_t now, uint32_t number,
                     struct job_view *ret) MUST_CHECK;
 /* Walks from the newest down, below `before` (0 = from the newest); stops when f says false. Only
- * one kind, or all when `kind` is 0. new_since is not counted. */
+ * one kind, or all when `kind` is 0. new_since is not counted. After a prefetch miss, a job lacks its filter and patch. */
 void engine_jobs(struct engine *e, int64_t now, int kind, uint32_t before,
                  bool (*f)(void *ctx, const struct job_view *job), void *ctx);
 

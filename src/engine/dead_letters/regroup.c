@@ -11,8 +11,6 @@
 
 #include <stdio.h>
 
-enum { STEP_LETTERS = 50, STEP_PAYLOAD_BYTES = 1024 * 1024 };
-
 /* -- one letter -------------------------------------------------------------------------------- */
 
 static struct span version_of(const struct engine_state *st, const struct letter *l) {
@@ -208,12 +206,13 @@ static bool is_job_selecting(const struct engine_state *st) {
     return false;
 }
 
+#define LETTER_COST (4 * COST_READ) /* its stack trace is parsed too */
+
 bool engine_regroup_step(struct engine *e, int64_t now) {
     if (!e->st.may_regroup || !log_allows_format(e->log, GROUP_RULES_FORMAT) ||
         is_job_selecting(&e->st))
         return false;
-    size_t payload_bytes = 0;
-    for (unsigned n = 0; n < STEP_LETTERS && payload_bytes < STEP_PAYLOAD_BYTES; n++) {
+    for (struct time_budget budget = engine_budget(e); budget_take(&budget, LETTER_COST);) {
         const struct group *g = current_cause(e);
         if (g == NULL || is_disk_behind(e) || !log_has_room(e->log, LOG_USE_OPTIONAL, REGROUP_ROOM))
             return false;
@@ -223,7 +222,6 @@ bool engine_regroup_step(struct engine *e, int64_t now) {
             if (!message_prefetch_in_order(e, s, PREFETCH_VIEW))
                 return false;
             e->regroup.after = (struct letter_place){l->died_at, l->dead_seq};
-            payload_bytes += s->payload_bytes;
             letter_regroup(e, now, s, g->image.rules.task);
         } else {
             struct record_group image = g->image;

@@ -242,12 +242,12 @@ static bool count_letter(void *ctx, const struct slot *s, const struct letter *l
 }
 
 bool engine_retention_count(struct engine *e, struct span queue, struct retention_count *c) {
+    struct time_budget budget = engine_budget(e);
     struct walk w = {
         .query = {.oldest_first = true, .has_after = c->looked_at > 0, .after = c->after},
         .only = queue_by_name(&e->st, queue),
         .is_stored_only = !c->with_moved,
-        .looked_most = LIMIT_WALK_LETTERS,
-        .reads_most = 1};
+        .budget = &budget};
     bool is_last =
         !w.only || letters_walk(e, &w, count_letter, &(struct counting){c, w.only}, &c->after);
     c->looked_at += w.looked_at;

@@ -140,8 +140,6 @@ static bool was_absent_from_plan(struct engine *e, struct waiting_walk *w, const
     size_t bytes;
     for (uint64_t at = slot_extra(&e->st, s)->history; at; at = line.previous) {
         read_event(e, at, &e->cause, &line, &bytes);
-        w->walk.reads++;
-        w->walk.read_bytes += bytes;
         if (line.at <= w->shown_at)
             return w->is_confirmed && line.event == EVENT_CLAIMED;
         if (line.event == EVENT_REPLAYED || line.event == EVENT_REDRIVEN)
@@ -157,8 +155,13 @@ static bool is_plain(const struct engine *e, const struct slot *s) {
 }
 
 static enum match match_of(struct engine *e, struct waiting_walk *w, const struct slot *s) {
+    if (w->is_for_plain && !is_plain(e, s))
+        return MATCH_NO;
+    /* Only the history of a message can exclude it from the plan, or give it a cause of its own. */
+    if (slot_extra(&e->st, s)->history && !walk_may_read(e, &w->walk, s, PREFETCH_VIEW))
+        return MATCH_UNCACHED;
     if (w->is_for_plain)
-        return is_plain(e, s) ? MATCH_YES : MATCH_NO;
+        return MATCH_YES;
     return was_absent_from_plan(e, w, s) ? MATCH_NO : waiting_match(e, &w->walk, s);
 }
 
@@ -168,18 +171,17 @@ static uint32_t next_waiting(struct engine *e, struct waiting_walk *w, uint64_t 
     struct walk *k = &w->walk;
     uint64_t ids[FRAME_MESSAGES] = {0};
     uint32_t n = 0;
-    while (n < most && k->looked_at < k->looked_most && k->reads < k->reads_most &&
-           k->read_bytes < LIMIT_WALK_BYTES) {
+    while (n < most) {
         size_t found = list_waiting(e, w->queue, w->after, ids, most - n);
         w->is_over = found == 0;
-        for (size_t i = 0; i < found && !w->is_over && k->reads < k->reads_most &&
-                           k->read_bytes < LIMIT_WALK_BYTES;
-             i++) {
+        for (size_t i = 0; i < found; i++) {
             const struct slot *s = slot_at(&e->st, slot_find(&e->st, ids[i]));
             uint64_t arrival = slot_arrival(&e->st, s);
             w->is_over = arrival > w->fence;
             if (w->is_over)
                 break;
+            if (!budget_take(k->budget, COST_VISIT))
+                return n;
             const enum match match = match_of(e, w, s);
             if (match == MATCH_UNCACHED)
                 return n;
@@ -187,6 +189,9 @@ static uint32_t next_waiting(struct engine *e, struct waiting_walk *w, uint64_t 
             w->after = arrival;
             if (match == MATCH_YES)
                 ret_ids[n++] = ids[i];
+            /* Masking its error may decompress the payload, so the budget is checked after each such change. */
+            if (match == MATCH_YES && slot_extra(&e->st, s)->error && w->queue->extensions)
+                return n;
         }
         if (w->is_over)
             break;
@@ -218,9 +223,6 @@ bool plan_waiting(struct engine *e, struct job_plan *p) {
     if (r->ages_from >= r->created_at)
         w.shown_at = INT64_MAX; /* it shows what is there */
     w.walk = p->walk;
-    walk_begin_step(&w.walk);
-    if (is_all)
-        w.walk.looked_most = JOB_EXAMPLES;
     uint64_t ids[FRAME_MESSAGES] = {0};
     while (!w.is_over) {
         uint64_t looked = w.walk.looked_at;
@@ -228,7 +230,8 @@ bool plan_waiting(struct engine *e, struct job_plan *p) {
         for (uint32_t i = 0; i < n && p->found.n < JOB_EXAMPLES; i++)
             p->found.ids[p->found.n++] = ids[i];
         r->counts.selected += n;
-        if (w.walk.looked_at == looked && !w.is_over)
+        w.is_over |= is_all && p->found.n == JOB_EXAMPLES;
+        if (w.walk.looked_at == looked)
             break; /* the work of a step is used up */
     }
     if (is_all)
@@ -236,7 +239,7 @@ bool plan_waiting(struct engine *e, struct job_plan *p) {
     r->counts.remaining = r->counts.selected;
     r->cursor_seq = w.after;
     p->walk = w.walk;
-    return w.is_over || is_all;
+    return w.is_over;
 }
 
 /* One frame: how far the job has come, and the messages that it changed on the way, all of one cause. */
@@ -282,17 +285,16 @@ static void begin_selection(const struct engine *e, struct record_job *r) {
     r->cursor_seq = 0;
 }
 
-uint32_t change_waiting(struct engine *e, struct job *j, int64_t now) {
+void change_waiting(struct engine *e, struct job *j, int64_t now, struct time_budget *budget) {
     struct record_job r = job_image(j);
     struct waiting_walk w = walk_of(e, &r, job_filter(j));
-    w.walk.looked_most = LIMIT_JOB_LETTERS;
-    w.walk.reads_most = LIMIT_JOB_READS;
+    w.walk.budget = budget;
     w.is_confirmed = j->has_count_max;
     uint64_t ids[FRAME_MESSAGES] = {0};
     uint32_t max = space_step_size(e, FRAME_MESSAGES, job_bytes(&r));
     uint32_t n = w.is_over ? 0 : next_waiting(e, &w, ids, max);
-    if (!w.is_over && w.walk.looked_at == 0) /* the first message is being prefetched */
-        return 1;
+    if (!w.is_over && w.walk.looked_at == 0) /* the first message has to wait */
+        return;
     if (w.is_confirmed && r.counts.selected + n >= j->count_max) {
         n = (uint32_t)(j->count_max - r.counts.selected);
         w.is_over = true;
@@ -308,5 +310,5 @@ uint32_t change_waiting(struct engine *e, struct job *j, int64_t now) {
     if (w.is_over && r.takes_plain)
         begin_selection(e, &r);
     change_some(e, &r, NULL, 0, now);
-    return (uint32_t)w.walk.looked_at + 1;
+    budget_charge(budget, n * COST_CHANGE);
 }

@@ -89,7 +89,8 @@ static void add_failed_version(struct engine *e, struct record_job *r, const str
 static bool refund_next(struct engine *e, const struct job *j) {
     struct record_job r = job_image(j);
     struct letter_place next = {r.cursor_died_at, r.cursor_seq};
-    struct walk w = job_walk_after(e, &r, next);
+    struct time_budget budget = engine_budget(e);
+    struct walk w = job_walk_after(e, &r, next, &budget);
     struct failure_search search = {.job = &r};
     if (letters_walk(e, &w, find_failure, &search, &next) && !search.found)
         return false;

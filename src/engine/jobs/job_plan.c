@@ -5,15 +5,12 @@
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/error_queue.h"
 #include "engine/jobs/pacing.h"
-#include "engine/storage/prefetch_int.h"
 #include "model/dialect/workflow.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-
-#define READS_PER_ENCODING (LIMIT_JOB_READS / 8) /* for a patch through a schema or wrappers */
 
 static void add_destination(struct job_plan *p, uint64_t number) {
     for (size_t i = 0; i < p->destination_count; i++)
@@ -29,7 +26,6 @@ static void check_for_copies(struct job_plan *p, const struct slot *s, const str
     if (*is_sampled)
         return;
     *is_sampled = true;
-    p->walk.reads++;
     p->found.job.warnings.may_have_copies |= error_queue_may_have_copy(p->selection.engine, s);
 }
 
@@ -41,8 +37,6 @@ static void check_for_chord(struct job_plan *p, const struct slot *s, const stru
         return;
     struct record_message m;
     read_message_but(e, s, DEADLINE_PAYLOAD_MAX, &e->message, &m);
-    p->walk.reads++;
-    p->walk.read_bytes += e->message.n;
     const enum celery_kind kind = celery_kind_of(message_headers(e, &m), m.payload);
     *lacks_celery = kind == CELERY_NONE;
     p->found.job.warnings.has_chord_member = kind == CELERY_CHORD_MEMBER;
@@ -61,8 +55,6 @@ static void plan_resend(struct job_plan *p, const struct slot *s, const struct l
         check_for_copies(p, s, l);
     }
     check_for_chord(p, s, l);
-    p->walk.reads += p->resend.was_costly ? READS_PER_ENCODING : p->resend.read_bytes > 0;
-    p->walk.read_bytes += p->resend.read_bytes;
 }
 
 static void add_other_job(struct job_outlook *found, uint32_t job) {
@@ -73,13 +65,12 @@ static void add_other_job(struct job_outlook *found, uint32_t job) {
         found->other_jobs[found->other_job_count++] = job;
 }
 
-static bool prefetch_letter(void *ctx, const struct slot *s) {
+static enum prefetch_parts parts_read(void *ctx, const struct slot *s) {
+    (void)s;
     const struct job_plan *p = ctx;
-    const enum prefetch_parts parts = p->image.patch.n > 0           ? PREFETCH_ALL
-                                      : p->found.n < JOB_EXAMPLES    ? PREFETCH_VIEW
-                                      : p->image.kind == JOB_REDRIVE ? PREFETCH_RECORD
-                                                                     : PREFETCH_NONE;
-    return message_prefetch_in_order(p->selection.engine, s, parts);
+    return p->image.patch.n > 0           ? PREFETCH_ALL
+           : p->image.kind == JOB_REDRIVE ? PREFETCH_RECORD
+                                          : PREFETCH_NONE;
 }
 
 static bool plan_letter(void *ctx, const struct slot *s, const struct letter *l) {
@@ -94,7 +85,6 @@ static bool plan_letter(void *ctx, const struct slot *s, const struct letter *l)
         add_other_job(&p->found, l->job);
     }
     const struct outbound_route *route = &p->selection.route;
-    p->walk.reads += route->is_outbound;
     if (route->is_outbound && !route->refusal)
         (void)send_targets_add(p->selection.engine, &p->targets, s, route);
     if (p->refusal == NULL)
@@ -130,6 +120,16 @@ static void keep_versions(struct job_plan *p) {
     }
 }
 
+/* The caller reads them, and a long plan may have outlasted their stay in the cache. */
+static bool prefetch_examples(struct engine *e, const struct job_plan *p) {
+    for (const struct send_target *t = p->targets.first; t; t = t->next)
+        for (size_t i = 0; i < t->example_count; i++)
+            if (!engine_prefetch(e, &t->examples[i].id, 1, PREFETCH_ALL))
+                return false;
+    return engine_prefetch(e, p->found.ids, p->found.n,
+                           p->image.patch.n > 0 ? PREFETCH_ALL : PREFETCH_VIEW);
+}
+
 /* True when all were looked at. */
 static bool plan_letters(struct engine *e, struct job_plan *p) {
     struct record_job *r = &p->image;
@@ -138,8 +138,7 @@ static bool plan_letters(struct engine *e, struct job_plan *p) {
     w->only = r->queue ? queue_by_number(&e->st, r->queue) : NULL;
     bool is_nothing = r->fence == 0 || (r->queue && (!w->only || w->only->dropping));
     p->selection.engine = e;
-    w->prefetch = prefetch_letter;
-    walk_begin_step(w);
+    w->parts_read = parts_read;
     bool is_complete = is_nothing || letters_walk(e, w, plan_letter, p, &next);
     keep_versions(p);
     w->query.has_after = true;
@@ -176,11 +175,14 @@ void engine_job_plan_use_scan(struct job_plan *p, struct scan *scan) {
 bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
                           struct job_outlook *ret) {
     struct record_job *r = &p->image;
+    struct time_budget budget = engine_budget(e);
+    p->walk.budget = &budget;
     bool is_complete = r->kind == JOB_CANCEL ? plan_waiting(e, p) : plan_letters(e, p);
+    p->walk.budget = NULL;
     *ret = p->found;
     ret->looked_at = p->walk.looked_at;
     ret->job.counts = r->counts;
-    if (!is_complete)
+    if (!is_complete || !prefetch_examples(e, p))
         return false;
     r->selecting = false;
     r->unjudged = p->walk.unjudged;

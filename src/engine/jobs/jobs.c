@@ -176,6 +176,9 @@ struct job_view view_of_job(const struct engine *e, int64_t now, const struct re
     return v;
 }
 
+/* Beyond these, the reply says that its count is incomplete. */
+enum { NEWCOMER_LETTERS_MAX = 5000, NEWCOMER_READS_MAX = 200 };
+
 struct newcomers {
     const struct job *job;
     uint64_t count;
@@ -196,8 +199,8 @@ static void view_newcomers(struct engine *e, struct job *j, struct job_view *v) 
     if (j->image.kind == JOB_CANCEL || j->image.fence == engine_fence(e))
         return;
     struct walk w = {.query = {.filter = job_filter(j)},
-                     .looked_most = LIMIT_JOB_LOOKS,
-                     .reads_most = LIMIT_JOB_READS};
+                     .looked_max = NEWCOMER_LETTERS_MAX,
+                     .reads_max = NEWCOMER_READS_MAX};
     w.only = queue_by_number(&e->st, j->image.queue);
     if (j->image.queue && (!w.only || w.only->dropping))
         return;
@@ -236,7 +239,6 @@ static void view_failed_sample(const struct engine *e, const struct record_job *
 static struct job_view view_job(struct engine *e, int64_t now, const struct job *j) {
     struct record_job image = job_image(j);
     struct job_view v = view_of_job(e, now, &image);
-    mask_job(e, &v);
     const struct queue *full = j->full ? queue_by_number(&e->st, j->full) : NULL;
     if (full && !job_has_ended(j))
         v.warnings.full = span_of(full->name, full->name_bytes);
@@ -258,6 +260,7 @@ enum err engine_job(struct engine *e, int64_t now, uint32_t number, struct job_v
     if (!j)
         return ERR_NO_JOB;
     *ret = view_job(e, now, j);
+    mask_job(e, ret);
     view_newcomers(e, j, ret);
     return OK;
 }
@@ -269,6 +272,9 @@ void engine_jobs(struct engine *e, int64_t now, int kind, uint32_t before,
         if ((before && j->number >= before) || (kind && (int)j->image.kind != kind))
             continue;
         struct job_view v = view_job(e, now, j);
+        if (v.filter.n + v.patch.n > 0 && !engine_prefetch_masks(e, v.queue))
+            v.filter = v.patch = (struct span){0};
+        mask_job(e, &v);
         if (!f(ctx, &v))
             return;
     }
@@ -433,8 +439,9 @@ enum err engine_job_start(struct engine *e, int64_t now, const struct job_new *j
     j->has_count_max = job->has_count_max;
     j->count_max = job->count_max;
     j->due_ns = now * 1000000;
-    uint32_t done;
-    if (!job_due(e, j, now, &done))
+    /* The reply shows the selection of a small job, so the first step does not depend on a clock. */
+    if (!job_due(e, j, now,
+                 &(struct time_budget){.guaranteed = COST_STEP + RECORD_JOB_IDS * COST_VISIT}))
         job_wake(&e->st, j); /* the disk is full: engine_tick tries again */
     *ret_number = r.job;
     return OK;

@@ -5,7 +5,6 @@
 #include "engine/lifecycle/resend.h"
 #include "engine/sources/sources_int.h"
 
-#define LOOKS_PER_LETTER 5 /* so many letters looked at take as long as one that is changed */
 #define PROBE_FORMAT 5
 #define JOB_HOLD_REASON "the sample has finished; the rest waits for an operator to resume the job"
 #define JOB_DISCARDED_REASON "the sample was discarded before any of it was processed"
@@ -42,15 +41,15 @@ struct selection {
     struct outbound_route route; /* of the last letter */
 };
 bool selection_add(struct selection *sel, const struct slot *s, const struct letter *l);
-/* Bounded steps (selection.c, order.c). All return the work done, in letters. */
-uint32_t job_select_some(struct engine *e, struct job *j, int64_t now);
-uint32_t job_load_some(struct engine *e, struct job *j);
+/* Bounded steps (selection.c, order.c). */
+void job_select_some(struct engine *e, struct job *j, int64_t now, struct time_budget *budget);
+void job_load_some(struct engine *e, struct job *j, struct time_budget *budget);
 /* Unloads the job once if its sample has passed with failures, which change the order of the rest. */
 void job_review_order(struct engine *e, struct job *j);
-uint32_t job_reselect_some(struct engine *e, struct job *j);
+void job_reselect_some(struct engine *e, struct job *j, struct time_budget *budget);
 /* One bounded step over the queues that can have the job's letters, from the oldest letter after `place`. */
 struct walk job_walk_after(const struct engine *e, const struct record_job *r,
-                           struct letter_place place);
+                           struct letter_place place, struct time_budget *budget);
 /* A plan between its steps. */
 struct job_plan {
     struct record_job image;
@@ -95,9 +94,8 @@ struct span job_actor(uint32_t number, char text[static 24]);
 uint64_t waiting_fence(const struct engine *e);
 /* A step of finding out what the job would take back. True when all were looked at. */
 bool plan_waiting(struct engine *e, struct job_plan *p);
-/* A step of taking back, or for a redrive of making letters of what is none; returns how many messages were
- * looked at. */
-uint32_t change_waiting(struct engine *e, struct job *j, int64_t now);
+/* A step of taking back, or for a redrive of making letters of what is none. */
+void change_waiting(struct engine *e, struct job *j, int64_t now, struct time_budget *budget);
 
 /* Selection has ended: the default sample becomes a number. */
 void settle_sample(struct record_job *r);

@@ -6,14 +6,12 @@
 #include "engine/jobs/jobs.h"
 #include "engine/jobs/pacing.h"
 #include "engine/jobs/sampler.h"
-#include "engine/storage/prefetch_int.h"
 
 #include <sys/param.h>
 
 struct loading {
     struct engine *engine;
     struct job *job;
-    uint32_t reads;
 };
 
 /* A job that has sampled again would otherwise have stopped. */
@@ -43,7 +41,6 @@ static struct sample_letter position_of(struct loading *loading, const struct sl
     const struct record_job *r = &loading->job->image;
     struct sample_letter p = {.id = s->id};
     if (r->is_outbound && letter_is_collected(e, s)) {
-        loading->reads++;
         p.rank = outbound_rank(e, s, &p.key);
         return p;
     }
@@ -69,7 +66,6 @@ static uint64_t stratum_of(struct loading *loading, const struct slot *s, const 
     struct engine *e = loading->engine;
     if (!loading->job->image.is_outbound)
         return l->group;
-    loading->reads += slot_extra(&e->st, s)->destination == DESTINATION_UNCACHED;
     return hash64(outbound_route(e, s, loading->job->image.to_name, false).topic, l->group);
 }
 
@@ -147,12 +143,15 @@ static void add_letter(struct loading *loading, const struct slot *s, bool is_li
     job_relate_queues(loading->engine, j, s);
 }
 
-static bool prefetch_letter(void *ctx, const struct slot *s) {
+static enum prefetch_parts parts_read(void *ctx, const struct slot *s) {
     const struct loading *loading = ctx;
     const struct job *j = loading->job;
-    const bool is_read = j->image.is_outbound && j->order.pass == PASS_ADD &&
-                         slot_letter(&loading->engine->st, s)->job == j->number;
-    return !is_read || message_prefetch_in_order(loading->engine, s, PREFETCH_RECORD);
+    const bool is_read =
+        j->image.is_outbound &&
+        (j->order.pass == PASS_ADD ||
+         slot_extra(&loading->engine->st, s)->destination == DESTINATION_UNCACHED) &&
+        slot_letter(&loading->engine->st, s)->job == j->number;
+    return is_read ? PREFETCH_RECORD : PREFETCH_NONE;
 }
 
 static bool visit_letter(void *ctx, const struct slot *s, const struct letter *l) {
@@ -170,7 +169,7 @@ static bool visit_letter(void *ctx, const struct slot *s, const struct letter *l
         add_letter(loading, s, was_redriven || is_near_failure(loading, s, l));
     else
         pick_if_wanted(loading, s, l, was_redriven);
-    return loading->reads < LIMIT_JOB_READS;
+    return true;
 }
 
 /* A probe is the first letter of the sample. */
@@ -210,29 +209,25 @@ static void next_pass(struct job *j) {
 }
 
 struct walk job_walk_after(const struct engine *e, const struct record_job *r,
-                           struct letter_place place) {
+                           struct letter_place place, struct time_budget *budget) {
     const struct queue *q = queue_by_number(&e->st, r->queue);
     const bool has_moved_letters = r->when_deployed && (r->to || r->home);
     return (struct walk){.query = {.oldest_first = true, .has_after = true, .after = place},
                          .only = q && !q->dropping && !has_moved_letters ? q : NULL,
-                         .looked_most = LIMIT_JOB_LOOKS,
-                         .reads_most = 1}; /* without a filter, it reads none */
+                         .budget = budget};
 }
 
-uint32_t job_load_some(struct engine *e, struct job *j) {
+void job_load_some(struct engine *e, struct job *j, struct time_budget *budget) {
     struct loading loading = {.engine = e, .job = j};
-    uint64_t looked_at = 0;
     j->is_loaded = j->image.kind == JOB_CANCEL;
-    while (!j->is_loaded && looked_at < LIMIT_JOB_LOOKS) {
-        struct walk w = job_walk_after(e, &j->image, j->loaded_to);
+    while (!j->is_loaded) {
+        struct walk w = job_walk_after(e, &j->image, j->loaded_to, budget);
         w.query.has_after = j->loaded_to.dead_seq > 0;
-        w.prefetch = prefetch_letter;
+        w.parts_read = parts_read;
         const bool is_pass_over = j->order.pass == PASS_NONE ||
                                   letters_walk(e, &w, visit_letter, &loading, &j->loaded_to);
-        looked_at += w.looked_at;
         if (!is_pass_over)
             break;
         next_pass(j);
     }
-    return (uint32_t)(looked_at / LOOKS_PER_LETTER) + loading.reads + 1;
 }

@@ -30,9 +30,6 @@
 #define FRAME_LETTERS 100 /* that change in place, in one frame */
 #define NS_PER_MS 1000000
 #define CATCH_UP_NS 1000000000 /* a job that was held up catches up with its rate for so long */
-#define MOVES_PER_LETTER 5 /* one that is written anew takes as long as so many changed in place */
-#define READ_BYTES_PER_MOVE 1024                   /* for the search for a deadline */
-#define MOVES_PER_ENCODING (LIMIT_JOB_LETTERS / 8) /* for a patch through a schema or wrappers */
 #define SCARCE_OPEN_MAX                                                                            \
     100 /* unfinished messages at which a redrive waits if disk or memory is full */
 #define BUSY_PAUSE_MS 5
@@ -51,10 +48,9 @@ static void plan_next(struct engine *e, struct job *j, int64_t at) {
 
 /* The next letter that still remains in the job; 0 = none, or many have gone that did: the next step goes on
  * behind them. */
-static uint32_t next_letter(struct engine *e, struct job *j) {
+static uint32_t next_letter(struct engine *e, struct job *j, struct time_budget *budget) {
     job_resume_deferred(e, j);
-    for (uint32_t looked = 0; j->order.next < j->order.count && looked < LIMIT_JOB_LOOKS;
-         looked++) {
+    while (j->order.next < j->order.count) {
         uint32_t i = slot_find(&e->st, send_order_peek(&j->order));
         const struct slot *s = i ? slot_at(&e->st, i) : NULL;
         const struct letter *l = s ? slot_letter(&e->st, s) : NULL;
@@ -65,13 +61,17 @@ static uint32_t next_letter(struct engine *e, struct job *j) {
             return admission == ADMIT_NOW ? i : 0;
         j->order.next++;
         job_resume_deferred(e, j);
+        if (!budget_take(budget, COST_VISIT))
+            break;
     }
     return 0;
 }
 
 /* The next letter, unless it has spare copies, whose release takes frames of its own. */
-static const struct slot *next_in_batch(struct engine *e, struct job *j) {
-    const uint32_t i = next_letter(e, j);
+static const struct slot *next_in_batch(struct engine *e, struct job *j,
+                                        struct time_budget *budget) {
+    const uint32_t i = next_letter(e, j, budget);
+    budget_charge(budget, COST_CHANGE);
     return i && !copy_next(&e->st, slot_at(&e->st, i)) ? slot_at(&e->st, i) : NULL;
 }
 
@@ -84,12 +84,13 @@ static uint32_t begin_batch(struct engine *e, const struct job *j, struct span a
     return max;
 }
 
-static uint32_t discard_some(struct engine *e, struct job *j, int64_t now, uint32_t max) {
+static uint32_t discard_some(struct engine *e, struct job *j, int64_t now, uint32_t max,
+                             struct time_budget *budget) {
     char text[24];
     const struct span actor = job_actor(j->number, text);
     uint32_t n = 0;
     max = begin_batch(e, j, actor, max);
-    for (const struct slot *s; n < max && (s = next_in_batch(e, j)); n++, j->order.next++) {
+    for (const struct slot *s; n < max && (s = next_in_batch(e, j, budget)); n++, j->order.next++) {
         struct record_state r = change_of(e, s, now, EVENT_DISCARDED);
         r.event.worker = actor;
         discard_change(e, &r, now, j->image.why, j->image.reason);
@@ -99,10 +100,11 @@ static uint32_t discard_some(struct engine *e, struct job *j, int64_t now, uint3
     return n;
 }
 
-static uint32_t purge_some(struct engine *e, struct job *j, uint32_t max) {
+static uint32_t purge_some(struct engine *e, struct job *j, uint32_t max,
+                           struct time_budget *budget) {
     struct removal removal = {.trigger = ON_PURGE};
     uint32_t n = 0;
-    for (const struct slot *s; n < max && (s = next_in_batch(e, j)); n++, j->order.next++) {
+    for (const struct slot *s; n < max && (s = next_in_batch(e, j, budget)); n++, j->order.next++) {
         if (n > 0 && queue_at(&e->st, s->queue)->number != removal.run.queue)
             break; /* log space was checked for one record */
         removal_add(e, &removal, s);
@@ -113,12 +115,13 @@ static uint32_t purge_some(struct engine *e, struct job *j, uint32_t max) {
 
 /* Purges or discards `s`, which is the next letter, and those that follow it. */
 static uint32_t remove_some(struct engine *e, struct job *j, const struct slot *s, int64_t now,
-                            uint32_t max) {
+                            uint32_t max, struct time_budget *budget) {
     const enum log_use use = job_log_use(&j->image);
     if (!log_has_room(e->log, use, LOG_DEATH_ROOM) ||
         copies_release(e, s, now, use, LOG_DEATH_ROOM) != OK)
         return 0;
-    return j->image.kind == JOB_PURGE ? purge_some(e, j, max) : discard_some(e, j, now, max);
+    return j->image.kind == JOB_PURGE ? purge_some(e, j, max, budget)
+                                      : discard_some(e, j, now, max, budget);
 }
 
 static bool sends_one_by_one(const struct job *j) {
@@ -151,24 +154,19 @@ struct redrive_step {
     struct span actor;
     struct resend_request request;
     struct resend_plan plan;
-    uint64_t remaining_before;
-    uint32_t extra_work; /* in letters that change in place */
+    struct time_budget *budget;
 };
 
 static enum resend_verdict plan_letter(struct engine *e, struct redrive_step *step,
                                        const struct slot *s) {
-    const enum resend_verdict verdict = resend_plan(e, s, step->now, &step->request, &step->plan);
-    if (!step->plan.is_rewritten || s->is_shared) /* otherwise back-pressure limits the reads */
-        step->extra_work += (uint32_t)(step->plan.read_bytes / READ_BYTES_PER_MOVE);
-    step->extra_work += step->plan.was_costly ? MOVES_PER_ENCODING : 0;
-    return verdict;
+    return resend_plan(e, s, step->now, &step->request, &step->plan);
 }
 
 /* False if `s`, which is the next letter, has to wait for the disk or for the next iteration's budget. */
 static bool may_read(struct engine *e, const struct redrive_step *step, const struct slot *s) {
     const struct job *j = step->job;
     const struct send_order *o = &j->order;
-    if (j->image.counts.remaining < step->remaining_before && log_budget_is_spent(e->log))
+    if (!budget_take(step->budget, message_read_cost(s)))
         return false;
     const enum prefetch_parts parts =
         sends_one_by_one(j) || letter_is_moved(e, s) ? PREFETCH_ALL : PREFETCH_RECORD;
@@ -190,7 +188,7 @@ static uint32_t redrive_batch(struct engine *e, struct redrive_step *step, uint3
         ids[n++] = resend_id(&step->plan);
         destination_note_send(j, ids[n - 1], step->now);
         j->order.next++;
-    } while (n < max && step->extra_work < LIMIT_JOB_LETTERS && (next = next_letter(e, j)) &&
+    } while (n < max && (next = next_letter(e, j, step->budget)) &&
              may_read(e, step, slot_at(&e->st, next)) &&
              plan_letter(e, step, slot_at(&e->st, next)) == RESEND_OK && step->plan.is_batchable);
     log_frame_end(e->log);
@@ -226,31 +224,29 @@ static uint32_t redrive_some(struct engine *e, struct redrive_step *step, const 
 }
 
 static uint32_t send_some(struct engine *e, struct job *j, int64_t now, uint32_t most,
-                          uint32_t *ret_extra_work) {
+                          struct time_budget *budget) {
     char actor[24];
     struct redrive_step step = {.job = j,
                                 .now = now,
-                                .remaining_before = j->image.counts.remaining,
+                                .budget = budget,
                                 .actor = job_actor(j->number, actor),
                                 .request = resend_request_of_job(e, &j->image)};
     resend_plan_init(&step.plan);
-    uint32_t sent = 0, tries = 0;
-    while (sent < most && tries + step.extra_work < LIMIT_JOB_LETTERS &&
-           j->image.counts.remaining > 0 && !log_is_behind(e->log, LOG_WRITER_JOB)) {
-        const uint32_t next = next_letter(e, j);
+    uint32_t sent = 0;
+    while (sent < most && budget_take(budget, COST_VISIT) && j->image.counts.remaining > 0 &&
+           !log_is_behind(e->log, LOG_WRITER_JOB)) {
+        const uint32_t next = next_letter(e, j, budget);
         if (!next)
             break;
         const struct slot *s = slot_at(&e->st, next);
         uint64_t remained = j->image.counts.remaining;
         uint32_t n = j->image.kind == JOB_REDRIVE ? redrive_some(e, &step, s, most - sent)
-                                                  : remove_some(e, j, s, now, most - sent);
+                                                  : remove_some(e, j, s, now, most - sent, budget);
         sent += n;
-        tries += n <= 1 ? MOVES_PER_LETTER : n;
         if (n == 0 && j->image.counts.remaining == remained)
             break; /* none was skipped, either */
     }
     resend_plan_release(&step.plan);
-    *ret_extra_work = step.extra_work;
     return sent;
 }
 
@@ -416,7 +412,7 @@ static bool goes_on(struct engine *e, struct job *j, int64_t now) {
 /* How many of `room` letters the rate admits now. */
 static uint32_t quota(struct job *j, int64_t now, uint64_t room) {
     const struct record_job *r = &j->image;
-    const uint64_t n = MIN(room, LIMIT_JOB_LETTERS);
+    const uint64_t n = MIN(room, RECORD_GONE_IDS);
     if (r->rate_milli == 0)
         return (uint32_t)n;
     int64_t now_ns = now * NS_PER_MS;
@@ -428,18 +424,19 @@ static uint32_t quota(struct job *j, int64_t now, uint64_t room) {
     return (uint32_t)(by_rate < n ? by_rate : n);
 }
 
-static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
+static void send_now(struct engine *e, struct job *j, int64_t now, struct time_budget *budget) {
     const struct record_job *r = &j->image;
     if (stops_without_target(e, j, now))
-        return 1;
+        return;
     if (r->is_outbound && !source_definition(e, r->queue_name)) {
         stop(e, j, now, "the queue's source was removed");
-        return 1;
+        return;
     }
     job_review_order(e, j);
-    if (!j->is_loaded) {
+    if (!j->is_loaded ||
+        (r->is_outbound && !lanes_are_ready(e, queue_by_number(&e->st, r->queue)))) {
         plan_next(e, j, now);
-        return 1;
+        return;
     }
     uint64_t remained = r->counts.remaining;
     j->full = 0;
@@ -447,26 +444,23 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
     if (room == 0) {
         if (pacing_needs_polling(e, j))
             plan_next(e, j, now + FULL_PAUSE_MS);
-        return 1;
+        return;
     }
     const uint64_t misses = log_prefetch_misses(e->log);
-    uint32_t extra_work = 0; /* in letters that change in place */
-    uint32_t most = quota(j, now, room), sent = most ? send_some(e, j, now, most, &extra_work) : 0;
+    uint32_t most = quota(j, now, room), sent = most ? send_some(e, j, now, most, budget) : 0;
     if (sent > 0)
         j->window.flight = pacing_awaited(j);
     if (r->rate_milli)
         j->due_ns += (int64_t)sent * interval_ns(r);
     bool is_held_up = most > 0 && remained > 0 && r->counts.remaining == remained;
     int64_t by_rate = j->due_ns / NS_PER_MS + (j->due_ns % NS_PER_MS != 0);
-    if (is_held_up && log_prefetch_misses(e->log) == misses)
+    if (is_held_up && !budget->is_spent && log_prefetch_misses(e->log) == misses)
         plan_next(e, j, now + (j->full || j->sending.stalled ? FULL_PAUSE_MS : BUSY_PAUSE_MS));
     else
         plan_next(e, j, r->rate_milli && by_rate > now ? by_rate : now);
-    return extra_work + (sends_one_by_one(j) ? sent * MOVES_PER_LETTER : sent);
 }
 
-bool job_due(struct engine *e, struct job *j, int64_t now, uint32_t *ret_done) {
-    *ret_done = 1;
+bool job_due(struct engine *e, struct job *j, int64_t now, struct time_budget *budget) {
     timers_clear(&e->st.timers, TIMER_OF_JOB | j->number);
     const bool is_settled = j->image.state == JOB_STOPPED && j->image.counts.open == 0;
     if (j->image.state != JOB_SAMPLING && j->image.state != JOB_RUNNING && !is_settled)
@@ -482,12 +476,12 @@ bool job_due(struct engine *e, struct job *j, int64_t now, uint32_t *ret_done) {
         return true;
     }
     if (j->image.is_reselecting) {
-        *ret_done = job_reselect_some(e, j);
+        job_reselect_some(e, j, budget);
         plan_next(e, j, now);
         return true;
     }
     if (!j->is_loaded) {
-        *ret_done = job_load_some(e, j);
+        job_load_some(e, j, budget);
         /* Before a restart, it may just have sent a letter. */
         const bool pauses = j->due_ns == 0 && j->image.rate_milli;
         j->due_ns = MAX(j->due_ns, now * NS_PER_MS + (pauses ? interval_ns(&j->image) : 0));
@@ -502,12 +496,14 @@ bool job_due(struct engine *e, struct job *j, int64_t now, uint32_t *ret_done) {
     if (!j->image.selecting && !j->image.awaits_deployment)
         pacing_start(j, now);
     if (j->image.selecting) {
-        bool is_of_waiting = j->image.kind == JOB_CANCEL || j->image.takes_plain;
-        *ret_done = is_of_waiting ? change_waiting(e, j, now) : job_select_some(e, j, now);
+        if (j->image.kind == JOB_CANCEL || j->image.takes_plain)
+            change_waiting(e, j, now, budget);
+        else
+            job_select_some(e, j, now, budget);
         if (!job_has_ended(j))
             plan_next(e, j, now); /* behind what was due before */
     } else if (goes_on(e, j, now) && !j->image.awaits_deployment) {
-        *ret_done = send_now(e, j, now);
+        send_now(e, j, now, budget);
     }
     return true;
 }

@@ -7,7 +7,6 @@
 #include "engine/jobs/job_audit.h"
 #include "engine/jobs/pacing.h"
 #include "engine/records/types.h"
-#include "engine/storage/prefetch_int.h"
 
 #include <stdio.h>
 #include <sys/param.h>
@@ -103,18 +102,17 @@ struct taking {
     struct selection selection;
     struct job *job;
     uint64_t *ids;
-    uint32_t n, looked, takeovers;
+    uint32_t n, takeovers;
     bool is_regrouped; /* a cause has received letters since the fence (regroup.h, R4) */
 };
 
-static bool prefetch_letter(void *ctx, const struct slot *s) {
+static enum prefetch_parts parts_read(void *ctx, const struct slot *s) {
     const struct selection *sel = &((const struct taking *)ctx)->selection;
     const bool is_read =
         sel->job->is_return ||
         error_queue_may_restore(sel->engine, s, queue_at(&sel->engine->st, s->queue)) ||
         slot_extra(&sel->engine->st, s)->destination == DESTINATION_UNCACHED;
-    return sel->job->kind != JOB_REDRIVE || !is_read ||
-           message_prefetch_in_order(sel->engine, s, PREFETCH_RECORD);
+    return sel->job->kind == JOB_REDRIVE && is_read ? PREFETCH_RECORD : PREFETCH_NONE;
 }
 
 static bool take_letter(void *ctx, const struct slot *s, const struct letter *l) {
@@ -128,8 +126,7 @@ static bool take_letter(void *ctx, const struct slot *s, const struct letter *l)
         t->takeovers += other_job(t->selection.engine, s, t->job->number) != NULL;
         job_relate_queues(t->selection.engine, t->job, s);
     }
-    t->looked++;
-    return t->looked < LIMIT_JOB_LETTERS && t->takeovers < TAKEOVERS_MAX;
+    return t->n < RECORD_JOB_IDS && t->takeovers < TAKEOVERS_MAX;
 }
 
 static void append_letters(struct engine *e, const struct record_job_letters *r) {
@@ -151,7 +148,7 @@ static void append_takeovers(struct engine *e, const struct taking *t) {
     }
 }
 
-uint32_t job_select_some(struct engine *e, struct job *j, int64_t now) {
+void job_select_some(struct engine *e, struct job *j, int64_t now, struct time_budget *budget) {
     struct record_job r = job_image(j);
     struct walk w = {.query = {.filter = job_filter(j),
                                .oldest_first = true,
@@ -160,16 +157,15 @@ uint32_t job_select_some(struct engine *e, struct job *j, int64_t now) {
                                .fence = r.fence},
                      .only = queue_by_number(&e->st, r.queue),
                      .is_stored_only = r.only_in_use, /* a move task empties one queue */
-                     .looked_most = LIMIT_JOB_LOOKS,
-                     .reads_most = LIMIT_JOB_READS,
-                     .prefetch = prefetch_letter};
+                     .budget = budget,
+                     .parts_read = parts_read};
     struct taking t = {.selection = {.engine = e, .job = &r}, .job = j, .ids = e->ids};
     struct letter_place next = w.query.after;
     /* Nothing had died, or all of it goes with its queue. */
     bool is_nothing = r.fence == 0 || (r.queue && (!w.only || w.only->dropping));
     bool is_last = is_nothing || letters_walk(e, &w, take_letter, &t, &next);
-    if (!is_last && w.looked_at == 0) /* the first letter is being prefetched */
-        return 1;
+    if (!is_last && w.looked_at == 0) /* the first letter has to wait */
+        return;
     r.cursor_died_at = next.died_at;
     r.cursor_seq = next.dead_seq;
     r.selecting = !is_last;
@@ -215,7 +211,7 @@ uint32_t job_select_some(struct engine *e, struct job *j, int64_t now) {
     log_frame_end(e->log);
     if (is_last && (r.is_outbound || r.sample > 0)) /* the order of selection does not apply */
         job_unload(j);
-    return t.looked + 1 + (uint32_t)((w.looked_at + LOOKS_PER_LETTER * w.reads) / LOOKS_PER_LETTER);
+    budget_charge(budget, t.n * COST_CHANGE);
 }
 
 /* -- selecting the letters of a failed sample again ---------------------------------------------- */
@@ -238,10 +234,10 @@ static bool reselect_letter(void *ctx, const struct slot *s, const struct letter
     return sel->count < sel->count_max;
 }
 
-uint32_t job_reselect_some(struct engine *e, struct job *j) {
+void job_reselect_some(struct engine *e, struct job *j, struct time_budget *budget) {
     struct record_job r = job_image(j);
     struct letter_place next = {r.cursor_died_at, r.cursor_seq};
-    struct walk w = job_walk_after(e, &r, next);
+    struct walk w = job_walk_after(e, &r, next, budget);
     const uint64_t failures = r.counts.died_again - r.died_before;
     struct reselection sel = {
         .state = &e->st, .job = &r, .count_max = (uint32_t)MIN(failures, RESELECTIONS_MAX)};
@@ -265,5 +261,5 @@ uint32_t job_reselect_some(struct engine *e, struct job *j) {
         append_state(e, &refund);
     }
     log_frame_end(e->log);
-    return sel.count + 1 + (uint32_t)(w.looked_at / LOOKS_PER_LETTER);
+    budget_charge(budget, sel.count * COST_CHANGE);
 }

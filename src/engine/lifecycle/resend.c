@@ -47,9 +47,9 @@ static uint16_t next_redrive_count(const struct engine *e, const struct slot *s)
 
 /* Reads the letter on first use, but not a large payload. */
 static const struct record_message *stored_letter(struct engine *e, struct resend_plan *p) {
-    if (p->read_bytes == 0) {
+    if (!p->has_stored) {
         read_message_but(e, p->slot, DEADLINE_PAYLOAD_MAX, &p->stored_texts, &p->stored);
-        p->read_bytes = STATE_RECORD_BYTES + (p->stored.payload.p ? p->stored.payload.n : 0);
+        p->has_stored = true;
     }
     return &p->stored;
 }
@@ -173,7 +173,6 @@ static void read_content(struct engine *e, struct resend_plan *p) {
         read_message(e, s, &p->stored_texts, &p->stored);
     else if (p->is_move || p->request.clear_deaths)
         read_message_to_rewrite(e, s, &p->stored_texts, &p->stored);
-    p->read_bytes += m->payload.p ? m->payload.n : 0;
 }
 
 /* Copies the changed texts out of the engine's scratch buffers. */
@@ -268,8 +267,6 @@ static enum resend_verdict plan_patched_copy(struct engine *e, struct resend_pla
                                   .payload = payload};
         verdict = plan_copy(e, p, &edit);
     }
-    p->read_bytes += STATE_RECORD_BYTES + letter.payload.n;
-    p->was_costly = content.was_costly;
     edited_content_release(&content);
     return verdict;
 }
@@ -316,9 +313,8 @@ static void reset(const struct engine *e, struct resend_plan *p, const struct sl
     /* The letter of a failed sample is already the patched copy. */
     p->is_copy = r->edit ||
                  (r->job && r->job->patch.n > 0 && !job_has_tried(r->job, slot_letter(&e->st, s)));
-    p->is_rewritten = p->is_batchable = p->was_costly = false;
+    p->is_rewritten = p->is_batchable = p->has_stored = false;
     p->refusal = NULL;
-    p->read_bytes = 0;
     p->delay_ms = 0;
 }
 
@@ -489,7 +485,7 @@ static struct record_state build_copy(struct engine *e, struct resend_plan *p,
 
 /* A job takes several steps to remove the former messages of a deleted queue. */
 static bool restore_destination(struct engine *e, const struct resend_plan *p) {
-    uint32_t budget = p->request.job ? LIMIT_TICK_MESSAGES : UINT32_MAX;
+    uint32_t budget = p->request.job ? RECORD_GONE_IDS : UINT32_MAX;
     return !p->to->deleted_at || (queue_make_way(e, p->to, &budget) && queue_bring_back(e, p->to) &&
                                   log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM));
 }

@@ -33,8 +33,7 @@ struct resend_plan {
     const char *refusal; /* RESEND_REFUSED: static */
     bool is_rewritten;   /* a message record is written, not only a change of state */
     bool is_batchable;   /* resend_append can write it */
-    bool was_costly;     /* as in struct edited_content */
-    size_t read_bytes;   /* 0 if the letter was not read */
+    bool has_stored;
 
     /* Private */
     struct resend_request request;

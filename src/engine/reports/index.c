@@ -10,9 +10,8 @@
 #include <string.h>
 
 enum {
-    SUCCESS_MS = 60000,   /* for which a message that succeeded at a retry may still get reports */
-    SLOTS_PER_READ = 256, /* that can be examined in memory for the cost of one read */
-    BYTES_PER_READ = 16384,  /* a larger message counts as several */
+    SLOTS_PER_VISIT = 4, /* they are adjacent in memory */
+    SUCCESS_MS = 60000,  /* for which a message that succeeded at a retry may still get reports */
     CLAIMS_BYTES_MIN = 8192, /* before finished claims are removed from the notes */
     CREDIT_MAX = 4096,
 };
@@ -184,8 +183,7 @@ void index_add_alias(struct engine *e, uint64_t id, struct span alias) {
 
 /* -- reading ----------------------------------------------------------------------------------- */
 
-/* Returns its cost in reads. */
-static uint32_t add_message(struct engine *e, int64_t now, const struct slot *s) {
+static void add_message(struct engine *e, int64_t now, const struct slot *s) {
     struct record_message stored;
     read_message_head(e, s, &e->message, &stored);
     struct message_view m = {0};
@@ -200,13 +198,11 @@ static uint32_t add_message(struct engine *e, int64_t now, const struct slot *s)
                                      .is_task = keys.items[i] == keys.task,
                                      .is_payload = keys.items[i] == keys.payload,
                                      .is_shadowed = (keys.shadowed >> i & 1) != 0});
-    return 1 + (uint32_t)(e->message.n / BYTES_PER_READ);
 }
 
-bool index_update(struct engine *e, int64_t now, bool with_claims, uint32_t reads) {
+bool index_update(struct engine *e, int64_t now, bool with_claims, struct time_budget *budget) {
     struct report_index *x = e->reports.index;
-    int64_t budget = (int64_t)reads * SLOTS_PER_READ;
-    for (; budget > 0; budget--) {
+    for (unsigned n = 0; n % SLOTS_PER_VISIT != 0 || budget_take(budget, COST_VISIT); n++) {
         const struct slot *s;
         struct buf *list = x->failed.n > 0 || !with_claims ? &x->failed : &x->claimed;
         const size_t listed = list->n;
@@ -222,12 +218,12 @@ bool index_update(struct engine *e, int64_t now, bool with_claims, uint32_t read
         }
         if (!index_covers(e, s, now))
             continue;
-        if (!message_prefetch_in_order(e, s, PREFETCH_VIEW)) {
+        if (!message_may_read(e, s, PREFETCH_VIEW, budget)) {
             list->n = listed;
             x->scanned -= listed == 0;
             return false;
         }
-        budget -= (int64_t)add_message(e, now, s) * SLOTS_PER_READ;
+        add_message(e, now, s);
     }
     return false;
 }

@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/hash_index.h"
+#include "base/time_budget.h"
 #include "engine/reports.h"
 
 struct slot;
@@ -59,8 +60,8 @@ void index_note_change(struct engine *e, uint64_t id);
 /* Adds an id that the message does not store. */
 void index_add_alias(struct engine *e, uint64_t id, struct span alias);
 
-/* Reads about `reads` noted messages, and lists the reports with their keys as due. True when all are indexed. */
-bool index_update(struct engine *e, int64_t now, bool with_claims, uint32_t reads);
+/* Reads noted messages, and lists the reports with their keys as due. True when all are indexed. */
+bool index_update(struct engine *e, int64_t now, bool with_claims, struct time_budget *budget);
 void index_list_due(struct engine *e, uint64_t identity);
 
 /* Iterates over the entries with a key. Pass NULL to get the first; returns NULL after the last. */

@@ -224,6 +224,15 @@ static bool is_fallback_shared(const struct engine *e, const struct record_repor
     return false;
 }
 
+bool report_prefetch(struct engine *e, const struct record_report *r) {
+    bool is_cached = true;
+    for (size_t i = 0; i < 2 && r->keys[i] != 0; i++)
+        for (const struct index_entry *it = NULL;
+             (it = index_next(e->reports.index, r->keys[i], it));)
+            is_cached &= engine_prefetch(e, &(uint64_t){it->id}, 1, PREFETCH_VIEW);
+    return is_cached;
+}
+
 struct report_match report_match(struct engine *e, const struct record_report *r) {
     const struct report_match m = match_key(e, r, r->keys[0]);
     if (m.count > 0 || r->keys[1] == 0 || is_fallback_shared(e, r))

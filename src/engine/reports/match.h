@@ -18,7 +18,8 @@ struct report_match {
     bool is_collected; /* by a source, so that `attempt` stands for all on the other broker */
 };
 
-/* The index must be up to date. */
+/* The index must be up to date for these. */
+bool report_prefetch(struct engine *e, const struct record_report *r);
 struct report_match report_match(struct engine *e, const struct record_report *r);
 bool event_is_failure(const struct record_event *line);
 /* True for a failure whose texts are no placeholder. */

@@ -18,10 +18,6 @@ enum {
     INDEX_IDLE_MS = 3600 * 1000,
     FULL_DISK_PAUSE_MS = 500,
     BEHIND_PAUSE_MS = 5,
-    REQUEST_READS = 64,
-    STEP_READS = 256,
-    STEP_REPORTS = 128,
-    STEP_REMOVALS = 1000,
 };
 
 void engine_limit_reports(struct engine *e, struct report_limits limits) {
@@ -122,7 +118,7 @@ static const struct waiting_report *oldest_report(const struct engine *e) {
 /* Removes reports while they are over a limit. Returns when to call it again. */
 static int64_t trim_reports(struct engine *e, int64_t now) {
     const struct report_limits *limits = &e->reports.limits;
-    for (unsigned n = 0; n < STEP_REMOVALS; n++) {
+    for (struct time_budget budget = engine_budget(e); budget_take(&budget, COST_CHANGE);) {
         const struct waiting_report *w = oldest_report(e);
         if (w == NULL)
             return TIME_NEVER;
@@ -186,8 +182,8 @@ static struct waiting_report *newest_due(const struct engine *e, struct waiting_
 /* Returns when to call it again. */
 static int64_t match_due(struct engine *e, int64_t now) {
     struct buf *due = &e->reports.index->due;
-    for (unsigned n = 0; due->n > 0; n++) {
-        if (n == STEP_REPORTS)
+    for (struct time_budget budget = engine_budget(e); due->n > 0;) {
+        if (!budget_take(&budget, COST_READ))
             return now;
         uint64_t identity;
         memcpy(&identity, due->p + due->n - sizeof identity, sizeof identity);
@@ -197,6 +193,8 @@ static int64_t match_due(struct engine *e, int64_t now) {
             continue;
         }
         w = newest_due(e, w);
+        if (!report_prefetch(e, &w->image))
+            return now + PREFETCH_RETRY_MS;
         bool is_full;
         const enum report_outcome outcome = try_attach(e, now, &w->image, &is_full);
         if (is_full || (outcome != REPORT_WAITING && !remove_report(e, now, w->identity, outcome)))
@@ -218,10 +216,12 @@ int64_t reports_step(struct engine *e, int64_t now) {
     }
     index_open(e);
     struct report_index *x = e->reports.index;
-    const uint32_t reads = STEP_READS + x->credit;
+    struct time_budget budget = engine_budget(e);
+    budget.guaranteed = (uint64_t)x->credit * (COST_VISIT + COST_READ);
     x->credit = 0;
     const uint64_t misses = log_prefetch_misses(e->log);
-    if (!index_update(e, now, false, reads) || (x->due.n > 0 && !index_update(e, now, true, reads)))
+    if (!index_update(e, now, false, &budget) ||
+        (x->due.n > 0 && !index_update(e, now, true, &budget)))
         return log_prefetch_misses(e->log) == misses ? now : now + PREFETCH_RETRY_MS;
     const int64_t match_at =
         is_disk_behind(e) && x->due.n > 0 ? now + BEHIND_PAUSE_MS : match_due(e, now);
@@ -259,13 +259,15 @@ enum err engine_report_error(struct engine *e, int64_t now, const struct error_r
         return ERR_OLD_NODE;
     e->reports.reported_at = now;
     index_open(e);
-    const bool is_indexed = index_update(e, now, true, REQUEST_READS);
+    /* The budget has no clock, because it decides the reply. */
+    const bool can_match =
+        index_update(e, now, true, &(struct time_budget){0}) && report_prefetch(e, &r);
     bool is_full = false;
-    enum report_outcome outcome = is_indexed ? try_attach(e, now, &r, &is_full) : REPORT_WAITING;
+    enum report_outcome outcome = can_match ? try_attach(e, now, &r, &is_full) : REPORT_WAITING;
     if (is_full)
         return ERR_DISK_FULL;
     if (outcome == REPORT_WAITING) {
-        const enum err err = store(e, now, r, !is_indexed, &outcome);
+        const enum err err = store(e, now, r, !can_match, &outcome);
         if (err != OK)
             return err;
     } else if (report_find(&e->st.reports, report_identity(&r)) != NULL) {

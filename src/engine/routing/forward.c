@@ -13,8 +13,6 @@
 
 #define HOPS_MAX 4
 #define QUEUE_MESSAGES 64 /* before the next queue has its turn */
-#define STEP_MESSAGES 1000
-#define STEP_BYTES (4 * 1024 * 1024)
 #define BEHIND_PAUSE_MS 5
 #define FULL_DISK_PAUSE_MS 500
 
@@ -166,13 +164,8 @@ static enum err forward_one(struct engine *e, const struct queue *q, int64_t now
     return err;
 }
 
-struct step_end {
-    uint64_t position, rule_steps, misses;
-};
-
-static bool is_before(const struct engine *e, struct step_end end) {
-    return log_end(e->log) < end.position && e->published.rule_steps < end.rule_steps &&
-           log_prefetch_misses(e->log) == end.misses;
+static bool may_continue(const struct engine *e, uint64_t misses) {
+    return log_prefetch_misses(e->log) == misses && !is_disk_behind(e);
 }
 
 int64_t forward_step(struct engine *e, int64_t now) {
@@ -181,18 +174,18 @@ int64_t forward_step(struct engine *e, int64_t now) {
         return TIME_NEVER;
     if (now < e->forward_paused_until)
         return e->forward_paused_until;
-    const struct step_end end = {log_end(e->log) + STEP_BYTES,
-                                 e->published.rule_steps + RULE_STEPS_MAX,
-                                 log_prefetch_misses(e->log)};
-    unsigned attempts = 0;
+    const uint64_t misses = log_prefetch_misses(e->log);
+    struct time_budget budget = engine_budget(e);
     size_t visited = 0;
-    while (visited < waiting->count && attempts < STEP_MESSAGES && is_before(e, end) &&
-           !is_disk_behind(e) && now >= e->forward_paused_until) {
+    while (visited < waiting->count && !budget.is_spent && may_continue(e, misses) &&
+           now >= e->forward_paused_until) {
         struct queue *q = queue_by_number(&e->st, waiting->items[visited++]);
         if (!q)
             continue;
         enum err err = OK;
-        for (unsigned i = 0; err == OK && i < QUEUE_MESSAGES && is_before(e, end); i++, attempts++)
+        for (unsigned i = 0; err == OK && i < QUEUE_MESSAGES && may_continue(e, misses) &&
+                             budget_take(&budget, COST_READ);
+             i++)
             err = forward_one(e, q, now);
         q->on_forwarding_list = false;
         if (err != ERR_NO_MESSAGE)
@@ -202,7 +195,7 @@ int64_t forward_step(struct engine *e, int64_t now) {
     }
     waiting->count -= visited;
     memmove(waiting->items, waiting->items + visited, waiting->count * sizeof *waiting->items);
-    if (log_prefetch_misses(e->log) != end.misses)
+    if (log_prefetch_misses(e->log) != misses)
         return now + PREFETCH_RETRY_MS;
     return waiting->count == 0 ? TIME_NEVER : is_disk_behind(e) ? now + BEHIND_PAUSE_MS : now;
 }

@@ -133,7 +133,7 @@ enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
                              const struct act *act) MUST_CHECK;
 /* What it had, but for its letters, has to go before it is used again; a verb that uses it removes all of
  * that at once. Whoever has others to serve asks here first, turn by turn until it is true: a part goes each
- * time, no more for all who ask than LIMIT_TICK_MESSAGES until the next engine_trim. */
+ * time, no more for all who ask than one record holds until the next engine_trim. */
 bool engine_queue_is_free(struct engine *e, struct span queue) MUST_CHECK;
 
 /* -- policies by pattern ----------------------------------------------------------------------- */

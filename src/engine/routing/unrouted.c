@@ -1,6 +1,6 @@
 #include "engine/routing/unrouted.h"
 
-#define REROUTE_MESSAGES 50 /* each is read from the disk */
+#include "engine/storage/prefetch_int.h"
 
 /* Each wait is as long as all before it: a late worker gets its message within twice the time. */
 #define WAIT_MS_LEAST 1000
@@ -41,7 +41,9 @@ static struct queue *queue_of_walk(struct engine_state *st) {
 
 bool reroute(struct engine *e, int64_t now) {
     struct topology *t = &e->st.topology;
-    for (unsigned looked = 0;;) {
+    if (t->reroute_at >= t->unrouted.count && !t->has_new_routes)
+        return true;
+    for (struct time_budget budget = engine_budget(e);;) {
         struct queue *q = queue_of_walk(&e->st);
         if (!q && !t->has_new_routes)
             return true;
@@ -57,12 +59,15 @@ bool reroute(struct engine *e, int64_t now) {
             t->reroute_after = 0;
             continue;
         }
-        if (looked++ == REROUTE_MESSAGES || is_disk_behind(e) ||
+        if (!budget_take(&budget, COST_VISIT) || is_disk_behind(e) ||
             !log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM))
             return false;
         struct slot *s = slot_at(&e->st, i);
+        const bool has_no_route = is_unrouted(s, slot_extra(&e->st, s));
+        if (has_no_route && !message_may_read(e, s, PREFETCH_ALL, &budget))
+            return false;
         t->reroute_after = slot_arrival(&e->st, s);
-        if (is_unrouted(s, slot_extra(&e->st, s)))
+        if (has_no_route)
             expire_message(e, s, now);
     }
 }

@@ -196,8 +196,11 @@ static enum verdict eval_on_disk(struct engine *e, struct look *k, struct walk *
     k->reader = &e->reader;
     const enum verdict verdict = filter_eval(filter, k->ask, k);
     k->view = NULL;
-    w->read_bytes += (v.decoded != NULL ? v.decoded->cost_bytes : 0) +
-                     (e->reader.content.count > 0 ? e->reader.content.cost_bytes : 0);
+    const size_t decoded_bytes = (v.decoded != NULL ? v.decoded->cost_bytes : 0) +
+                                 (e->reader.content.count > 0 ? e->reader.content.cost_bytes : 0);
+    w->read_bytes += decoded_bytes;
+    if (w->budget)
+        budget_charge(w->budget, decoded_bytes / BYTES_PER_COST);
     reader_close(&e->reader);
     return verdict;
 }
@@ -233,7 +236,7 @@ static enum match match_of(struct engine *e, struct look *k, struct walk *w) {
         verdict = filter_eval(filter, ask_scanned, &s);
     if (answer == SCAN_READ_NOW || (verdict == VERDICT_MAYBE && s.is_partial)) {
         const bool is_whole = k->slot->payload_bytes <= LIMIT_PAYLOAD_ESCAPED;
-        if (!message_prefetch_in_order(e, k->slot, is_whole ? PREFETCH_ALL : PREFETCH_VIEW))
+        if (!walk_may_read(e, w, k->slot, is_whole ? PREFETCH_ALL : PREFETCH_VIEW))
             return MATCH_UNCACHED;
         verdict = eval_on_disk(e, k, w);
     } else {

@@ -296,7 +296,7 @@ enum err engine_snapshot_step(struct snapshot_build *b, int64_t now, bool *ret_d
     const struct queue *q = queue_in_use_by_number(&e->st, b->queue);
     const struct queue *snapshot = queue_in_use_by_number(&e->st, b->snapshot);
     enum err err = q && snapshot ? OK : ERR_NO_QUEUE;
-    scan_begin_step(&b->scan);
+    scan_begin_step(e, &b->scan);
     for (const struct slot *s; err == OK && (s = scan_next(e, q, &b->scan));)
         if (slot_is_unfinished(s) && !slot_extra(&e->st, s)->is_outbound)
             err = copy_to_snapshot(b, now, s, snapshot);

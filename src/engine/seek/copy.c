@@ -6,13 +6,14 @@
 
 #define GONE_ONE_BYTES 64 /* the record that removes one message */
 
-void scan_begin_step(struct scan *s) {
-    s->work = 0;
+void scan_begin_step(const struct engine *e, struct scan *s) {
+    s->budget = engine_budget(e);
+    s->count = 0;
     s->bytes = 0;
 }
 
 const struct slot *scan_next(struct engine *e, const struct queue *q, struct scan *s) {
-    if (s->is_done || s->work >= LIMIT_TICK_MESSAGES || s->bytes >= LIMIT_WALK_BYTES)
+    if (s->is_done || s->count >= RECORD_GONE_IDS || s->bytes >= LIMIT_WALK_BYTES)
         return NULL;
     uint64_t id;
     size_t n;
@@ -20,10 +21,10 @@ const struct slot *scan_next(struct engine *e, const struct queue *q, struct sca
                 &(struct list){.state = -1, .limit = 1, .passed = s->passed}, &id, &n);
     const struct slot *slot = n > 0 ? slot_at(&e->st, slot_find(&e->st, id)) : NULL;
     s->is_done = !slot || slot_arrival(&e->st, slot) > s->fence;
-    if (s->is_done || !message_prefetch_in_order(e, slot, PREFETCH_RECORD))
+    if (s->is_done || !message_may_read(e, slot, PREFETCH_RECORD, &s->budget))
         return NULL;
     s->passed = slot_arrival(&e->st, slot);
-    s->work++;
+    s->count++;
     s->bytes += slot_content_bytes(slot);
     return slot;
 }

@@ -39,12 +39,11 @@ struct seek {
 };
 
 struct plan {
-    const struct slot *discards[LIMIT_TICK_MESSAGES], *copies[LIMIT_TICK_MESSAGES];
+    const struct slot *discards[RECORD_GONE_IDS], *copies[RECORD_GONE_IDS];
     uint32_t discard_count, copy_count;
     uint64_t added, added_bytes; /* to the queue's unfinished messages */
     size_t log_bytes;
 };
-static_assert(LIMIT_TICK_MESSAGES <= RECORD_GONE_IDS, "one record holds a step's discards");
 
 /* -- known messages ---------------------------------------------------------------------------- */
 
@@ -147,7 +146,7 @@ static enum err check_route(struct seek *s, const struct queue *q, const struct 
                                       .rule_steps_end = start + RULE_STEPS_MAX};
     route(&e->st, topic, &keys, &e->published);
     const uint64_t steps = e->published.rule_steps - start;
-    s->scan.work += (uint32_t)(topic->from / 16 + steps * LIMIT_TICK_MESSAGES / RULE_STEPS_MAX);
+    budget_charge(&s->scan.budget, steps * COST_STEP / RULE_STEPS_MAX);
     *ret_is_routed = q->routed == e->published.routing;
     return steps > RULE_STEPS_MAX ? ERR_TOO_LARGE : OK;
 }
@@ -167,7 +166,7 @@ static enum err plan_step(struct seek *s, const struct queue *q, const struct qu
                           struct plan *p) {
     struct engine *e = s->engine;
     enum err err = OK;
-    scan_begin_step(&s->scan);
+    scan_begin_step(e, &s->scan);
     for (const struct slot *slot; err == OK && (slot = scan_next(e, source, &s->scan));) {
         struct record_message m;
         read_message_head(e, slot, &e->message, &m);

@@ -6,12 +6,13 @@
 /* Visits a queue's messages in order of arrival, except discarded ones. */
 struct scan {
     uint64_t passed, fence; /* arrivals */
-    uint32_t work;          /* messages of this step */
-    size_t bytes;           /* of their records */
+    uint32_t count;         /* messages of this step, at most RECORD_GONE_IDS */
+    size_t bytes;           /* of their records, which the step may have to copy */
+    struct time_budget budget;
     bool is_done;
 };
 
-void scan_begin_step(struct scan *s);
+void scan_begin_step(const struct engine *e, struct scan *s);
 /* NULL at the end of the step, or of the scan. */
 const struct slot *scan_next(struct engine *e, const struct queue *q, struct scan *s);
 

@@ -5,6 +5,7 @@
 #include "engine/jobs/destinations.h"
 #include "engine/jobs/pacing.h"
 #include "engine/sources/sources_int.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -157,6 +158,20 @@ static bool may_seal(const struct cohort *c) {
     return observed < OBSERVED_MAX;
 }
 
+/* The distance between the members that engine_cohort_view examines. */
+static size_t view_stride(const struct cohort *c) {
+    return howmany(member_count(c) - c->closed, EXAMINED_MAX);
+}
+
+static bool prefetch_view(struct engine *e, const struct cohort *c) {
+    bool is_cached = true;
+    for (size_t i = c->closed; i < member_count(c); i += view_stride(c)) {
+        const struct slot *s = member_slot(e, c, i);
+        is_cached &= s == NULL || message_prefetch(e, s, PREFETCH_ALL);
+    }
+    return is_cached;
+}
+
 uint64_t engine_cohort_next(struct engine *e, int64_t clock_ms, struct span name) {
     struct cohort *next = NULL;
     uint32_t index = 0;
@@ -167,7 +182,7 @@ uint64_t engine_cohort_next(struct engine *e, int64_t clock_ms, struct span name
                 (c->is_sealed || may_seal(c)) && first_open(e, c))
                 next = c;
     }
-    if (next == NULL)
+    if (next == NULL || !prefetch_view(e, next))
         return 0;
     const int64_t interval_ms = (clock_ms - next->created_at) / POLLS_PER_AGE;
     next->poll_at = clock_ms + MIN(MAX(interval_ms, POLL_MIN_MS), POLL_MAX_MS);
@@ -186,7 +201,7 @@ struct cohort_view engine_cohort_view(struct engine *e, uint64_t id) {
     struct cohort_view view = {.sent_ids = buf_span(&c->sent_ids),
                                .needs_evidence = needs_evidence(j),
                                .follows_sample = needs_evidence(j) && j->image.sample_passed};
-    const size_t count = member_count(c), stride = howmany(count - c->closed, EXAMINED_MAX);
+    const size_t count = member_count(c), stride = view_stride(c);
     for (size_t i = c->closed; i < count; i += stride) {
         const struct slot *s = member_slot(e, c, i);
         if (s == NULL)
@@ -353,16 +368,16 @@ static enum err close_member(struct engine *e, struct job *j, struct cohort *c,
 }
 
 static void close_due(struct engine *e, struct job *j, int64_t now, int64_t clock_ms,
-                      uint32_t *budget) {
+                      struct time_budget *budget) {
     const bool may_close = outbound_may_close(source_definition(e, j->image.queue_name), j);
     for (struct cohort **link = &j->sending.cohorts, *c; (c = *link);) {
         const bool is_due = may_close && clock_ms >= c->closes_at;
         const enum trigger trigger =
             c->evidence == EVIDENCE_PROVEN ? ON_NOT_RETURNED : ON_UNVERIFIED;
         const struct slot *s;
-        while ((s = first_open(e, c)) && is_due && *budget > 0 &&
+        while ((s = first_open(e, c)) && is_due && budget_take(budget, COST_CHANGE) &&
                close_member(e, j, c, s, now, trigger) == OK)
-            --*budget;
+            continue;
         if (s)
             link = &c->older;
         else
@@ -398,7 +413,8 @@ static void explain_wait(const struct engine *e, struct job *j, int64_t clock_ms
 }
 
 bool engine_cohorts_close(struct engine *e, int64_t now, int64_t clock_ms, struct span name) {
-    uint32_t index = 0, budget = LIMIT_JOB_LETTERS;
+    uint32_t index = 0;
+    struct time_budget budget = engine_budget(e);
     for (struct job *j; (j = next_job(e, name, &index));) {
         restore(e, j, clock_ms);
         if (j->sending.cohorts == NULL)
@@ -407,7 +423,7 @@ bool engine_cohorts_close(struct engine *e, int64_t now, int64_t clock_ms, struc
         apply_depths(e, j, now, clock_ms);
         explain_wait(e, j, clock_ms);
     }
-    return budget == 0;
+    return budget.is_spent;
 }
 
 bool cohorts_override_timers(const struct job *j) {

@@ -5,6 +5,7 @@
 #include "engine/sources/lanes_int.h"
 
 #include "base/glob.h"
+#include "engine/storage/prefetch_int.h"
 #include "model/metadata/metadata.h"
 #include "model/metadata/value.h"
 
@@ -134,7 +135,8 @@ struct span identity_lost_origin(struct engine *e, const struct queue *q,
 static bool may_be_edited(struct engine *e, const struct queue *q, uint64_t parent_id) {
     for (unsigned n = 0; parent_id && n < ANCESTORS_MAX; n++) {
         const struct slot *parent = find_slot(e, q, parent_id);
-        if (!parent || slot_letter(&e->st, parent)->edited_to)
+        if (!parent || slot_letter(&e->st, parent)->edited_to ||
+            !message_prefetch(e, parent, PREFETCH_RECORD))
             return true;
         struct record_message m;
         read_message_but(e, parent, 0, &e->facts, &m);
@@ -227,7 +229,8 @@ bool record_was_sent(struct engine *e, uint64_t id, struct hash128 record, bool 
     if (!j) /* a replay always sends */
         return false;
     const struct slot *other = find_slot(e, queue_at(&e->st, s->queue), key->image.id);
-    if (other && is_log && are_different_members(e, s, other))
+    if (other && (!message_prefetch(e, other, PREFETCH_RECORD) ||
+                  (is_log && are_different_members(e, s, other))))
         return false;
     if (other && slot_letter(&e->st, other)->job == j->number &&
         key->image.until - RECORD_IDENTITY_MS >= j->image.created_at)
@@ -459,6 +462,41 @@ static const struct slot *find_sibling(struct engine *e, const struct queue *q,
 static struct lineage with_returned(struct lineage lineage, const struct slot *s) {
     *(s && s->is_kept_copy ? &lineage.kept_copy : &lineage.letter) = s;
     return lineage;
+}
+
+static bool prefetch_candidate(struct engine *e, const struct slot *s) {
+    return s == NULL || message_prefetch(e, s, PREFETCH_ALL);
+}
+
+/* The letters that identity_trace and identity_lost_origin may read. */
+static bool prefetch_candidates(struct engine *e, const struct queue *q,
+                                const struct source_item *item) {
+    if (item->reason == REASON_NONE)
+        return true;
+    bool is_cached = prefetch_candidate(e, find_slot(e, q, item->mark.id));
+    if (item->sent_id.n > 0) {
+        is_cached &= prefetch_candidate(
+            e, recall(e, q, stored_id_hash(e, q->number | SENT_ID_SALT, item->sent_id)));
+        is_cached &=
+            prefetch_candidate(e, recall(e, q, key_hash(q->number | RETURN_SALT, item->sent_id)));
+    }
+    const bool has_sent = q->count[STATE_PROCESSING] > q->unsent || q->not_returned > 0;
+    const struct topic_key *key;
+    for (uint64_t i = 0; has_sent && (key = find(e, content_hash(q, item->digest, i))); i++)
+        is_cached &= prefetch_candidate(e, find_slot(e, q, key->image.id));
+    return is_cached;
+}
+
+bool engine_source_prefetch(struct engine *e, struct span name, struct source_intake *in) {
+    const struct queue *q = queue_by_name(&e->st, name);
+    for (; q && in->prefetched < in->count; in->prefetched++) {
+        if (prefetch_candidates(e, q, &in->items[in->prefetched]))
+            continue;
+        for (size_t n = 1; in->prefetched + n < in->count && prefetch_reaches(e, n); n++)
+            (void)prefetch_candidates(e, q, &in->items[in->prefetched + n]);
+        return false;
+    }
+    return true;
 }
 
 struct lineage identity_trace(struct engine *e, const struct queue *q,

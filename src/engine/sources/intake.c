@@ -385,7 +385,8 @@ static bool may_share_letter(const struct lineage *lineage, const struct source_
 }
 
 /* Writes as many of the remaining items, and then positions, as fit one frame. */
-static enum err write_frame(struct frame f, struct source_intake *in, struct plan *plans) {
+static enum err write_frame(struct frame f, struct source_intake *in, struct plan *plans,
+                            struct time_budget *budget) {
     struct engine *e = f.engine;
     f.has_splits = queue_has_splits(e, f.queue);
     const struct act actor = in->skipped_by ? act_cut(in->skipped_by) : (struct act){0};
@@ -395,6 +396,10 @@ static enum err write_frame(struct frame f, struct source_intake *in, struct pla
     for (; end < in->count + in->position_count; end++) {
         if (end > in->done && end < in->count &&
             may_share_letter(&plans[end - 1].lineage, &in->items[end - 1], &in->items[end]))
+            break;
+        /* Only masks and `group_by` open a payload. */
+        if (in->is_budgeted && end < in->count && f.queue->extensions &&
+            !budget_take(budget, COST_READ) && end > in->done)
             break;
         size_t next = end < in->count ? plan_item(&f, &in->items[end], &plans[end]) +
                                             position_bytes(&f, in->items[end].checkpoint)
@@ -440,11 +445,13 @@ enum err engine_source_store(struct engine *e, int64_t now, struct span name,
     enum err err =
         source_need_queue(e, now, name, json_get(source->definition, "live") != NULL, &q);
     struct plan *plans = mem_alloc((intake->count + 1) * sizeof *plans);
-    while (err == OK && intake->done < intake->count + intake->position_count)
+    struct time_budget budget = engine_budget(e);
+    while (err == OK && !budget.is_spent && intake->done < intake->count + intake->position_count)
         err = write_frame(
             (struct frame){.engine = e, .now = now, .name = name, .queue = q, .intake = intake},
-            intake, plans);
+            intake, plans, &budget);
     free(plans);
-    schemas_prefetch(e, name, intake);
+    if (intake->done >= intake->count || err != OK)
+        schemas_prefetch(e, name, intake);
     return err;
 }

@@ -35,10 +35,10 @@ static bool is_selected(const struct engine *e, const struct recall *r, const st
     return r->job ? number == r->job : r->ids || !j || !j->image.is_return;
 }
 
-/* Moves the cursor up to the next selected copy. NULL if there is none, if it is being prefetched, or when the looks are used up. */
+/* Moves the cursor up to the next selected copy. NULL if there is none, if it is being prefetched, or when the budget is spent. */
 static const struct slot *next_selected(struct engine *e, const struct queue *q, struct recall *r,
-                                        uint32_t *looks) {
-    for (; *looks > 0; --*looks) {
+                                        struct time_budget *budget) {
+    while (budget_take(budget, COST_VISIT)) {
         uint32_t i = r->ids == NULL            ? set_after(&e->st, q, SET_SENT, 0, r->cursor)
                      : r->cursor < r->id_count ? slot_find(&e->st, r->ids[r->cursor])
                                                : 0;
@@ -47,7 +47,7 @@ static const struct slot *next_selected(struct engine *e, const struct queue *q,
             break;
         const struct slot *s = i ? slot_at(&e->st, i) : NULL;
         if (s && s->is_kept_copy && s->queue == q->place && is_selected(e, r, s))
-            return r->is_dry_run || message_prefetch_in_order(e, s, PREFETCH_VIEW) ? s : NULL;
+            return r->is_dry_run || message_may_read(e, s, PREFETCH_VIEW, budget) ? s : NULL;
         advance(e, r, s);
     }
     return NULL;
@@ -60,9 +60,9 @@ enum err engine_recall_some(struct engine *e, int64_t now, struct span queue, co
         return ERR_NO_QUEUE;
     if (!log_allows_format(e->log, RECALL_FORMAT))
         return ERR_OLD_NODE;
-    uint32_t looks = LIMIT_JOB_LOOKS;
-    const struct slot *s = next_selected(e, q, r, &looks);
-    for (; s && r->is_dry_run; looks--, s = next_selected(e, q, r, &looks)) {
+    struct time_budget budget = engine_budget(e);
+    const struct slot *s = next_selected(e, q, r, &budget);
+    for (; s && r->is_dry_run; s = next_selected(e, q, r, &budget)) {
         r->recalled++;
         advance(e, r, s);
     }
@@ -85,7 +85,7 @@ enum err engine_recall_some(struct engine *e, int64_t now, struct span queue, co
         advance(e, r, s);
         recall_append(e, &plan);
         count++;
-        if ((s = next_selected(e, q, r, &looks)))
+        if ((s = next_selected(e, q, r, &budget)))
             recall_plan(e, s, now, who.actor, &plan);
     }
     snprintf(result, sizeof result, "sent letters recalled: %" PRIu32, count);

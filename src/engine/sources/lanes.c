@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "engine/jobs/pacing.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <stdlib.h>
 
@@ -93,13 +94,42 @@ static struct source_lanes **link_of(struct engine *e, const struct queue *q) {
     return link;
 }
 
-struct source_lanes *lanes_of(struct engine *e, const struct queue *q) {
+static struct source_lanes *lanes_need(struct engine *e, const struct queue *q) {
     struct source_lanes **link = link_of(e, q);
     if (*link != NULL)
         return *link;
     struct source_lanes *all = *link = mem_alloc(sizeof *all);
     all->queue = q->number;
     TAILQ_INIT(&all->lanes);
+    return all;
+}
+
+static bool prefetch_unsent(struct engine *e, const struct queue *q) {
+    struct source_lanes *all = lanes_need(e, q);
+    for (uint32_t i; (i = set_after(&e->st, q, SET_UNSENT, 0, all->prefetched));) {
+        const struct slot *s = slot_at(&e->st, i);
+        if (!message_prefetch_in_order(e, s, PREFETCH_VIEW))
+            return false;
+        all->prefetched = slot_arrival(&e->st, s);
+    }
+    all->prefetched = 0;
+    return true;
+}
+
+bool engine_prefetch_unsent(struct engine *e, struct span queue) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    return !q || q->unsent == 0 || prefetch_unsent(e, q);
+}
+
+bool lanes_are_ready(struct engine *e, const struct queue *q) {
+    return !q || lanes_need(e, q)->is_loaded || prefetch_unsent(e, q);
+}
+
+struct source_lanes *lanes_of(struct engine *e, const struct queue *q) {
+    struct source_lanes *all = lanes_need(e, q);
+    if (all->is_loaded)
+        return all;
+    all->is_loaded = true;
     const struct buf in_use = e->provenance; /* the caller may hold a route */
     buf_init(&e->provenance, in_use.max);
     struct send_order order = {0};
@@ -167,7 +197,7 @@ static bool is_failing(const struct engine *e, struct source_lanes *all, struct 
 
 const char *engine_lanes_error(struct engine *e, struct span name) {
     const struct queue *q = queue_by_name(&e->st, name);
-    struct source_lanes *all = q ? lanes_of(e, q) : NULL;
+    struct source_lanes *all = q && lanes_are_ready(e, q) ? lanes_of(e, q) : NULL;
     for (struct send_lane *lane = all ? TAILQ_FIRST(&all->lanes) : NULL, *next; lane; lane = next) {
         next = TAILQ_NEXT(lane, link);
         if (is_failing(e, all, lane))

@@ -43,6 +43,7 @@ struct send_round {
     int64_t began_at; /* on the request's clock */
     struct round_letter *letters;
     size_t count, recorded;
+    bool is_ending;
     char *texts;
 };
 
@@ -66,7 +67,7 @@ enum round_start {
 /* Takes letters from the next lane that is ready, and withdraws those that must not be sent. */
 enum round_start engine_round_begin(struct engine *e, int64_t now, struct span name,
                                     const struct round_request *request, struct send_round *ret);
-/* Records the outcomes, and releases the round. After ERR_DISK_FULL, the call is repeated. */
+/* Records the outcomes, and releases the round. After ERR_DISK_FULL or ERR_UNCACHED, the call is repeated. */
 enum err engine_round_end(struct engine *e, int64_t now, int64_t clock_ms, struct span name,
                           struct send_round *round) MUST_CHECK;
 /* For a round that will not be ended. Forget the lanes afterwards. */

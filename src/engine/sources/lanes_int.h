@@ -42,6 +42,8 @@ struct source_lanes {
     uint64_t queue;                         /* number */
     TAILQ_HEAD(lane_list, send_lane) lanes; /* in the order of their turns */
     struct hash_table by_name, by_id;
+    uint64_t prefetched;  /* the arrival up to which unsent letters have been prefetched */
+    bool is_loaded;       /* the lanes have the letters from before the start */
     bool has_withdrawals; /* some may have been postponed */
 };
 

@@ -211,9 +211,7 @@ void engine_write_back_select(struct engine *e, int64_t now, struct span name,
     if (cursor->died_at > now) /* server time has moved back */
         *cursor = (struct letter_place){0};
     struct walk walk = {.query = {.oldest_first = true, .has_after = true, .after = *cursor},
-                        .only = queue_by_name(&e->st, name),
-                        .looked_most = UINT64_MAX,
-                        .reads_most = 1};
+                        .only = queue_by_name(&e->st, name)};
     struct write_back_walk w = {.selection = s, .cursor = cursor, .now = now};
     struct letter_place next;
     if (walk.only)

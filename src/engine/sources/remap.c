@@ -9,9 +9,6 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#define STEP_LETTERS 200
-#define STEP_BYTES ((size_t)512 * 1024)
-
 static bool is_error_changed(const struct message_view *m, const struct source_item *item) {
     return !span_equal(m->error_class, item->error_class) || !span_equal(m->error, item->error) ||
            !span_equal(m->detail, item->detail);
@@ -101,10 +98,9 @@ static enum err rewrite(struct engine *e, const struct slot *s, int64_t now,
 }
 
 static enum err remap_letter(struct engine *e, const struct slot *s, int64_t now,
-                             struct remap_reader reader, struct remap *r, size_t *bytes) {
+                             struct remap_reader reader, struct remap *r) {
     struct message_view m;
     view_stored(e, s, SIZE_MAX, &m);
-    *bytes += m.payload.n + m.envelope.n + m.detail.n;
     const struct source_item *item = m.is_damaged ? NULL : reader.read(reader.ctx, &m);
     if (item == NULL)
         return OK;
@@ -137,15 +133,14 @@ enum err engine_remap_some(struct engine *e, int64_t now, struct span queue, con
     const struct queue *q = queue_in_use(&e->st, queue);
     if (q == NULL)
         return ERR_NO_QUEUE;
-    size_t bytes = 0;
-    for (size_t n = 0; n < STEP_LETTERS && bytes < STEP_BYTES; n++) {
+    for (struct time_budget budget = engine_budget(e);;) {
         uint32_t i = set_after(&e->st, q, SET_DEAD, 0, r->cursor);
         r->is_done = i == 0;
-        if (r->is_done || !message_prefetch_in_order(e, slot_at(&e->st, i), PREFETCH_ALL))
+        if (r->is_done || !message_may_read(e, slot_at(&e->st, i), PREFETCH_ALL, &budget))
             break;
         const struct slot *s = slot_at(&e->st, i);
         uint64_t arrival = slot_arrival(&e->st, s);
-        enum err err = remap_letter(e, s, now, reader, r, &bytes);
+        enum err err = remap_letter(e, s, now, reader, r);
         if (err != OK)
             return err;
         r->cursor = arrival;

@@ -5,6 +5,7 @@
 #include "engine/jobs/pacing.h"
 #include "engine/state/pause_bypass.h"
 #include "engine/storage/damage_int.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -58,6 +59,7 @@ struct selection {
     struct source_lanes *all;
     struct send_round *round;
     bool awaits_commit;
+    uint64_t misses; /* of prefetching, before the current lane */
 
     /* Of the current lane. */
     const struct job *job;
@@ -115,9 +117,24 @@ static void block(const struct selection *sel, const struct lane_letter *l) {
     *tally_of(&sel->taken, l->record) = BLOCKED;
 }
 
+static bool awaits_prefetch(const struct selection *sel) {
+    return log_prefetch_misses(sel->engine->log) != sel->misses;
+}
+
+static bool prefetch_letter(struct engine *e, const struct lane_letter *l,
+                            enum prefetch_parts parts) {
+    if (engine_prefetch(e, &l->id, 1, parts))
+        return true;
+    for (size_t n = 1; prefetch_reaches(e, n) && (l = TAILQ_NEXT(l, link)); n++)
+        (void)engine_prefetch(e, &l->id, 1, parts);
+    return false;
+}
+
 /* False if the letter is damaged. */
 static bool take(struct selection *sel, struct lane_letter *l, const struct slot *s) {
     struct engine *e = sel->engine;
+    if (!prefetch_letter(e, l, PREFETCH_RECORD | PREFETCH_LARGE_PAYLOAD))
+        return true;
     struct record_message stored;
     struct message_view m = {0};
     read_message(e, s, &e->message, &stored);
@@ -129,6 +146,9 @@ static bool take(struct selection *sel, struct lane_letter *l, const struct slot
         .attempt = sel->job && sel->job->image.when_deployed ? (uint32_t)s->deliveries + 1 : 0,
         .may_be_repeat = l->may_be_repeat,
         .record = record_identity(e, s, &m, l->lane->topic, sel->request->is_log)};
+    letter.is_duplicate = record_was_sent(e, l->id, letter.record, sel->request->is_log);
+    if (awaits_prefetch(sel))
+        return true;
     l->key = m.key.n > 0 ? hash64(m.key, 0) | 1 : 0;
     l->record = sel->job ? letter.record.lo : 0; /* each replay is sent */
     if (!may_take(sel, l)) {
@@ -152,14 +172,14 @@ static void select_letters(struct selection *sel, struct send_lane *lane) {
                       (lane->topic.n > 0 && source_allows(sel->source, lane->topic));
     for (struct lane_letter *l = TAILQ_FIRST(&lane->letters), *next;
          l && l->position <= sel->position_max && sel->round->count < lane->round_max &&
-         sel->bytes < ROUND_BYTES_MAX;
+         sel->bytes < ROUND_BYTES_MAX && !awaits_prefetch(sel);
          l = next) {
         next = TAILQ_NEXT(l, link);
         const struct slot *s = lane_letter_slot(e, l);
         if (l->is_in_flight || l->is_withdrawn || (s && l->retry_at > sel->request->clock_ms)) {
             block(sel, l);
         } else if (!s ||
-                   (!is_allowed &&
+                   (!is_allowed && prefetch_letter(e, l, PREFETCH_VIEW) &&
                     outbound_withdraw(e, s, sel->now, true,
                                       span_str("the source no longer allows the topic")) == OK)) {
             lane_letter_remove(sel->all, l);
@@ -173,15 +193,6 @@ static void select_letters(struct selection *sel, struct send_lane *lane) {
     }
 }
 
-static void mark_duplicates(const struct selection *sel) {
-    struct engine *e = sel->engine;
-    for (size_t i = 0; i < sel->round->count; i++) {
-        struct round_letter *r = &sel->round->letters[i];
-        identities_prefetch(e, sel->queue, sel->round, i);
-        r->is_duplicate = record_was_sent(e, r->mark.id, r->record, sel->request->is_log);
-    }
-}
-
 static bool begin_lane(struct selection *sel, struct send_lane *lane) {
     struct send_round *round = sel->round;
     sel->job = job_by_number(&sel->engine->st, lane->job);
@@ -190,15 +201,15 @@ static bool begin_lane(struct selection *sel, struct send_lane *lane) {
         return false;
     sel->taken = tally_new(2 * lane->count);
     round->letters = mem_alloc((MIN(lane->count, lane->round_max) + 1) * sizeof *round->letters);
+    sel->misses = log_prefetch_misses(sel->engine->log);
     select_letters(sel, lane);
     free(sel->taken.entries);
     if (round->count == 0) {
-        if (!sel->awaits_commit)
+        if (!sel->awaits_commit && !awaits_prefetch(sel))
             lane->idle_until = sel->request->clock_ms + IDLE_MS;
         send_round_release(round);
         return false;
     }
-    mark_duplicates(sel);
     round->job = lane->job;
     round->is_return = sel->job && sel->job->image.is_return;
     round->topic = lane->topic;
@@ -219,7 +230,8 @@ enum round_start engine_round_begin(struct engine *e, int64_t now, struct span n
                             .queue = queue_in_use(&e->st, name),
                             .round = ret};
     struct source_view source;
-    if (!sel.queue || !engine_source(e, name, &source) || !engine_outbound_has_room(e))
+    if (!sel.queue || !engine_source(e, name, &source) || !engine_outbound_has_room(e) ||
+        !lanes_are_ready(e, sel.queue))
         return ROUND_NONE;
     sel.source = source_definition(e, name);
     sel.is_source_paused = source.is_paused;
@@ -279,6 +291,9 @@ static enum err record_outcome(struct engine *e, int64_t now, int64_t clock_ms,
                                struct source_lanes *all, const struct round_letter *r) {
     struct lane_letter *l = in_flight(all, r);
     const struct slot *s = l ? lane_letter_slot(e, l) : NULL;
+    if (s && (r->outcome == ROUND_REFUSED || l->is_withdrawn) &&
+        !prefetch_letter(e, l, PREFETCH_VIEW))
+        return ERR_UNCACHED;
     if (s && (r->outcome == ROUND_UNTRIED || r->outcome == ROUND_FAILED)) {
         l->is_in_flight = false;
         all->has_withdrawals |= l->is_withdrawn;
@@ -309,8 +324,9 @@ enum err engine_round_end(struct engine *e, int64_t now, int64_t clock_ms, struc
     struct source_lanes *all = q ? lanes_of(e, q) : NULL;
     struct send_lane *lane = all ? lane_find(all, round->job, round->topic) : NULL;
     if (lane && lane->rounds > 0) { /* otherwise the source was removed meanwhile */
-        if (round->recorded == 0)
+        if (!round->is_ending)
             adapt(all, lane, round, clock_ms);
+        round->is_ending = true;
         for (; round->recorded < round->count; round->recorded++) {
             identities_prefetch(e, q, round, round->recorded);
             enum err err = record_outcome(e, now, clock_ms, all, &round->letters[round->recorded]);

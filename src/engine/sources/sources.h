@@ -72,11 +72,13 @@ struct source_intake {
     const struct act *skipped_by; /* for the audit entry of `source skip`, or NULL */
     bool counts_letters;          /* for engine_source_collected */
     bool is_log;                  /* as in struct connector */
+    bool is_budgeted;             /* engine_source_store may return OK before all is `done` */
     uint64_t (*digest_of)(const void *ctx,
                           const struct message_view *m); /* of a stored letter; may be NULL */
     const void *ctx;
     /* Progress, initially 0: items processed, and those stored as letters and as messages. */
     size_t done, collected, consumed;
+    size_t prefetched;
 };
 
 /* Any one item fits a frame. So does a full batch, unless it has many positions or long histories to rewrite. */
@@ -90,6 +92,8 @@ struct source_limits engine_source_limits(const struct engine *e);
 uint64_t engine_source_collected(const struct engine *e, struct span name);
 /* How many more live records the queue takes, if it may hold `backlog` unfinished messages. */
 uint64_t engine_source_room(const struct engine *e, struct span name, uint64_t backlog);
+/* True once the sent letters that the items may be compared with are cached. */
+bool engine_source_prefetch(struct engine *e, struct span name, struct source_intake *intake);
 /* Writes the items and the positions as one frame. A batch that exceeds a frame takes several, and
  * each then includes the checkpoints of its items. After ERR_DISK_FULL, ERR_MEMORY_FULL or ERR_TOO_MANY_QUEUES,
  * the call can be repeated. ERR_NO_QUEUE if the source is gone. */

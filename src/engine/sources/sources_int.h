@@ -36,6 +36,7 @@ bool identity_is_imported(const struct engine *e, const struct queue *q,
 void identity_append_imported(struct engine *e, int64_t now, const struct queue *q,
                               const struct record_message *m);
 
+/* The next two may read related letters. Their results are void if log_prefetch_misses has grown. */
 /* The same for all letters of one record that go to this topic. All zero if unknown. */
 struct hash128 record_identity(struct engine *e, const struct slot *s, const struct message_view *m,
                                struct span topic, bool is_log);
@@ -72,6 +73,8 @@ struct lineage identity_trace(struct engine *e, const struct queue *q,
 
 /* -- lanes (lanes.c) ---------------------------------------------------------------------------- */
 
+/* False while the letters that were unsent at the start are being prefetched. `q` may be NULL. */
+bool lanes_are_ready(struct engine *e, const struct queue *q);
 /* Call after a message was redriven. Ignores one that goes to workers. */
 void lanes_add(struct engine *e, uint64_t id);
 bool lane_has_room(struct engine *e, const struct job *j, struct span topic);

@@ -1,9 +1,11 @@
 #include "engine/storage/damage_int.h"
 
+#include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "engine/mask_scope.h"
 #include "engine/records/types.h"
+#include "engine/storage/prefetch_int.h"
 #include "engine/storage/shared_payloads.h"
 #include "engine/storage/space.h"
 #include "log/log_damage.h"
@@ -14,8 +16,6 @@
 #define CONTENT_ERROR "the stored message cannot be read from the disk"
 #define HISTORY_ERROR "part of the attempt history cannot be read from the disk"
 #define EVENT_ERROR "this entry is unreadable" /* short enough for LINE_ROOM in story.c */
-
-enum { STEP_SLOTS = 20000, STEP_READS = 64 };
 
 struct damage_state {
     struct buf suspects;  /* ids */
@@ -236,26 +236,27 @@ void damage_set_aside(struct engine *e, uint32_t slot, int64_t now) {
 
 /* Marks the messages that have a record in a damaged range. Events lie between a message's record and its newest event. */
 static void sweep(struct engine *e, struct damage_state *d) {
-    unsigned reads = 0;
-    for (uint32_t end = d->sweep_next + STEP_SLOTS;
-         d->sweep_next <= e->st.slot_count && d->sweep_next < end && reads < STEP_READS;) {
+    for (struct time_budget budget = engine_budget(e); d->sweep_next <= e->st.slot_count;
+         d->sweep_next++) {
+        if (!budget_take(&budget, COST_VISIT))
+            return;
         const struct slot *s = slot_at(&e->st, d->sweep_next);
-        if (slot_find(&e->st, s->id) != d->sweep_next++ || !may_need_setting_aside(e, s))
+        if (slot_find(&e->st, s->id) != d->sweep_next || !may_need_setting_aside(e, s))
             continue;
         const struct shared_payload *p = slot_shared_payload(&e->st, s);
         uint64_t position = slot_position(s), newest = slot_extra(&e->st, s)->history;
         if (log_damage_overlaps(e->log, position, slot_record_bytes(s)) ||
             (p && log_damage_overlaps(e->log, p->position, p->record_bytes))) {
-            reads++;
+            budget_charge(&budget, COST_READ);
             damage_suspect(e, s);
         } else if (newest && log_damage_overlaps(e->log, position, newest - position + 1)) {
-            reads++;
+            if (!message_may_read(e, s, PREFETCH_HISTORY, &budget))
+                return;
             if (!history_is_intact(e, s))
                 damage_suspect(e, s);
         }
     }
-    if (d->sweep_next > e->st.slot_count)
-        d->sweep_next = 0;
+    d->sweep_next = 0;
 }
 
 static void resume_postponed(struct engine *e, struct damage_state *d) {
@@ -281,10 +282,11 @@ static void examine(struct engine *e, struct damage_state *d, uint64_t id, int64
         damage_set_aside(e, slot, now);
 }
 
-bool damage_step(struct engine *e, int64_t now) {
+int64_t damage_step(struct engine *e, int64_t now) {
     uint64_t generation = log_damage_generation(e->log);
-    if (generation == 0 && e->damage == NULL)
-        return false;
+    if ((generation == 0 && e->damage == NULL) || is_disk_behind(e))
+        return TIME_NEVER;
+    const uint64_t misses = log_prefetch_misses(e->log);
     struct damage_state *d = state_of(e);
     resume_postponed(e, d);
     if (d->sweep_next == 0 && d->generation != generation) {
@@ -297,11 +299,18 @@ bool damage_step(struct engine *e, int64_t now) {
         d->grace_until = 0;
     if (d->sweep_next > 0)
         sweep(e, d);
-    for (unsigned n = 0; n < STEP_READS && d->suspects.n > 0; n++) {
-        d->suspects.n -= sizeof(uint64_t);
-        examine(e, d, ids_of(&d->suspects)[d->suspects.n / sizeof(uint64_t)], now);
+    for (struct time_budget budget = engine_budget(e); d->suspects.n > 0;) {
+        const uint64_t id = ids_of(&d->suspects)[d->suspects.n / sizeof id - 1];
+        if (!budget_take(&budget, COST_READ) || !engine_prefetch(e, &id, 1, PREFETCH_ALL))
+            break;
+        d->suspects.n -= sizeof id;
+        examine(e, d, id, now);
     }
-    return d->sweep_next > 0 || d->suspects.n > 0 || d->generation != log_damage_generation(e->log);
+    if (log_prefetch_misses(e->log) != misses)
+        return now + PREFETCH_RETRY_MS;
+    const bool has_more =
+        d->sweep_next > 0 || d->suspects.n > 0 || d->generation != log_damage_generation(e->log);
+    return has_more ? now : TIME_NEVER;
 }
 
 /* -- listing and restoring ------------------------------------------------------------------- */
@@ -345,6 +354,8 @@ void engine_damaged_messages(struct engine *e, void (*f)(void *ctx, const struct
         for (uint32_t k; is_damage_group(g) && (k = letters_above(&e->st, &g->dead, after));) {
             const struct letter *l = letter_at(&e->st, k);
             after = (struct letter_place){l->died_at, l->dead_seq};
+            if (!message_prefetch_in_order(e, slot_at(&e->st, l->slot), PREFETCH_ALL))
+                return;
             const struct damaged_message m = describe(e, slot_at(&e->st, l->slot));
             f(ctx, &m);
         }
@@ -421,6 +432,11 @@ enum err engine_damage_restore(struct engine *e, int64_t now, const struct log_r
     struct any_record r;
     if ((intact->data.n > 0 && intact->data.p == NULL) || decode_record(intact, ids, &r) != OK)
         return ERR_CORRUPT;
+    const struct shared_payload *shared =
+        r.type == RECORD_PAYLOAD ? payload_by_number(&e->st.payloads, r.number) : NULL;
+    if ((shared && !log_prefetch(e->log, shared->position, shared->record_bytes)) ||
+        (r.type == RECORD_MESSAGE && !engine_prefetch(e, &r.message.id, 1, PREFETCH_ALL)))
+        return ERR_UNCACHED;
     const struct act who = act_cut(act);
     return r.type == RECORD_PAYLOAD ? restore_payload(e, now, &r, &who)
                                     : restore_message(e, now, &r.message, &who);

@@ -19,7 +19,7 @@ struct damaged_message {
     uint64_t shared_payload; /* its number, if that is the unreadable record */
 };
 
-/* Visits the messages that are set aside. It reads each of them; `f` must not call the engine. */
+/* Visits the messages that are set aside. It reads each of them, and stops at an uncached one; `f` must not call the engine. */
 void engine_damaged_messages(struct engine *e, void (*f)(void *ctx, const struct damaged_message *),
                              void *ctx);
 /* Their number, from memory. */
@@ -33,6 +33,6 @@ void engine_set_repair_grace(struct engine *e, int64_t grace_ms);
 
 /* Replaces unreadable content with that of a verified record from another copy of the log: a RECORD_MESSAGE with the same id,
  * or a RECORD_PAYLOAD with the same number. The message keeps its state, and the repair is audited.
- * ERR_NO_MESSAGE if the record repairs nothing; ERR_CORRUPT, ERR_DISK_FULL. */
+ * ERR_NO_MESSAGE if the record repairs nothing; ERR_CORRUPT, ERR_DISK_FULL, ERR_UNCACHED. */
 enum err engine_damage_restore(struct engine *e, int64_t now, const struct log_record *intact,
                                const struct act *act) MUST_CHECK;

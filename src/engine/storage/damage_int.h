@@ -41,8 +41,8 @@ void damage_suspect_again(struct engine *e, const struct slot *s);
 void damage_suspect_sharers(struct engine *e, uint64_t number);
 /* Makes a dead letter of a message, in a frame of its own. The caller has checked for LOG_DEATH_ROOM. */
 void damage_set_aside(struct engine *e, uint32_t slot, int64_t now);
-/* Finds the messages that newly reported damage affects, and sets suspects aside: a bounded step. True if there is more. */
-bool damage_step(struct engine *e, int64_t now);
+/* Finds the messages that newly reported damage affects, and sets suspects aside: a bounded step. Returns when to call it again. */
+int64_t damage_step(struct engine *e, int64_t now);
 /* True if compaction should wait before it rewrites data that it has read (engine_set_repair_grace). */
 bool damage_awaits_repair(struct engine *e);
 void damage_release(struct engine *e);

@@ -19,8 +19,6 @@ enum {
     SUCCEEDED_PERCENT = 70,
     DISCARDED_PERCENT = 90,
     KEPT_COPY_PERCENT = 95,
-    STEP_MESSAGES = 4 * LIMIT_TICK_MESSAGES,
-    QUEUE_VISIT_COST = 16, /* in messages */
 };
 
 static_assert(sizeof(struct slot) + sizeof(struct extra) + sizeof(struct letter) +
@@ -72,7 +70,7 @@ static uint32_t evict_batch(struct engine *e, const struct queue *q, enum set se
     const struct engine_state *st = &e->st;
     struct removal removal = {.trigger = ON_RECLAIM};
     uint32_t n = 0;
-    for (uint32_t i = set_first(st, q, set); i && n < LIMIT_TICK_MESSAGES; n++) {
+    for (uint32_t i = set_first(st, q, set); i && n < RECORD_GONE_IDS; n++) {
         const struct slot *s = slot_at(st, i);
         removal_add(e, &removal, s);
         i = set_after(st, q, set, slot_line(s), slot_arrival(st, s));
@@ -96,7 +94,11 @@ static uint32_t evict_from(struct engine *e, const struct queue *q) {
 /* Visits the queues in turn, and rests after a whole round during which the log has not changed. */
 bool engine_evict(struct engine *e) {
     struct memory_limit *m = &e->memory;
-    for (uint32_t work = 0; work < STEP_MESSAGES; work += QUEUE_VISIT_COST) {
+    if (!is_above(e, SUCCEEDED_PERCENT))
+        return false;
+    struct time_budget budget = engine_budget(e);
+    budget.guaranteed = 4 * COST_STEP; /* to keep up with the consumers */
+    while (budget_take(&budget, COST_CHANGE)) {
         if (!is_above(e, SUCCEEDED_PERCENT))
             return false;
         if (m->sweep_position != log_end(e->log)) {
@@ -109,7 +111,7 @@ bool engine_evict(struct engine *e) {
         m->sweep_left--;
         m->sweep_queue = m->sweep_queue % e->st.queue_count + 1;
         const struct queue *q = queue_at(&e->st, m->sweep_queue);
-        work += q != NULL ? evict_from(e, q) : 0;
+        budget_charge(&budget, q != NULL ? evict_from(e, q) * COST_CHANGE : 0);
     }
     return true;
 }

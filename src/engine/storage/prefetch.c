@@ -53,6 +53,15 @@ bool message_prefetch_in_order(struct engine *e, const struct slot *s, enum pref
     return false;
 }
 
+uint64_t message_read_cost(const struct slot *s) {
+    return COST_READ + s->payload_bytes / BYTES_PER_COST;
+}
+
+bool message_may_read(struct engine *e, const struct slot *s, enum prefetch_parts parts,
+                      struct time_budget *budget) {
+    return budget_take(budget, message_read_cost(s)) && message_prefetch_in_order(e, s, parts);
+}
+
 static bool prefetch_id(struct engine *e, uint64_t id, enum prefetch_parts parts) {
     const uint32_t i = id ? slot_find(&e->st, id) : 0;
     return !i || message_prefetch(e, slot_at(&e->st, i), parts);
@@ -79,6 +88,6 @@ uint64_t engine_prefetch_misses(const struct engine *e) {
     return log_prefetch_misses(e->log);
 }
 
-bool engine_budget_is_spent(struct engine *e) {
-    return log_budget_is_spent(e->log);
+struct time_budget engine_budget(const struct engine *e) {
+    return (struct time_budget){.pool = log_budget_pool(e->log)};
 }

@@ -2,9 +2,12 @@
  * does nothing, and tries again in a later loop iteration. Loop thread. */
 #pragma once
 
+#include "base/time_budget.h"
 #include "engine/messages.h"
 
 #define PREFETCH_RETRY_MS 1
+
+struct letter_new;
 
 enum prefetch_parts {
     PREFETCH_NONE = 0,
@@ -28,6 +31,17 @@ bool engine_prefetch_key_state(struct engine *e, struct span queue, struct span 
 /* The same for the next bytes of a payload from engine_message_in_parts. */
 bool engine_prefetch_part(const struct log_part *payload, size_t bytes);
 
-/* log_prefetch_misses and log_budget_is_spent. */
+/* For the stored messages that engine_import compares with these. */
+bool engine_prefetch_import(struct engine *e, const struct letter_new *items, size_t count);
+/* Continues engine_key_park where it stopped at an uncached message. `budget` is zeroed before the first call. */
+bool engine_prefetch_parked(struct engine *e, int64_t now, struct span queue,
+                            struct time_budget *budget);
+/* For masking the filter of a job or an audit entry of this queue. */
+bool engine_prefetch_masks(struct engine *e, struct span queue);
+/* For the unsent letters of the queue's source, before they are withdrawn. */
+bool engine_prefetch_unsent(struct engine *e, struct span queue);
+
+/* See log_prefetch_misses. */
 uint64_t engine_prefetch_misses(const struct engine *e);
-bool engine_budget_is_spent(struct engine *e);
+/* For one step of bulk work. */
+struct time_budget engine_budget(const struct engine *e);

@@ -4,12 +4,10 @@
 #include "engine/guard.h"
 #include "engine/records/types.h"
 #include "engine/state/retention_hold.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <sys/param.h>
 
-#define STEP_OBJECTS 4000
-#define READ_COST 40 /* of reading a message, in objects */
-#define BYTES_PER_OBJECT 256
 #define DISK_PAUSE_MS 5
 #define SPACE_PAUSE_MS 10000
 #define MINUTE_MS 60000
@@ -22,7 +20,8 @@ struct step {
     int64_t now;
     int64_t reset_at; /* replaces the timestamps that are later than `now`; 0 = there are none */
     int64_t key_window_ms; /* the longest of all topics; 0 = not computed yet */
-    int64_t budget;
+    struct time_budget budget;
+    bool is_interrupted; /* the next step repeats the current object */
 };
 
 /* Returns how far the timestamp moved back. */
@@ -80,13 +79,17 @@ static bool correct_message_times(const struct step *t, const struct slot *s,
 /* Writes the message again as compaction does, with corrected times. */
 static void correct_message(struct step *t, const struct slot *s) {
     struct engine *e = t->engine;
+    t->is_interrupted = !message_may_read(e, s, PREFETCH_RECORD, &t->budget);
+    if (t->is_interrupted)
+        return;
     struct record_message m;
     read_message_but(e, s, 0, &e->message, &m);
-    t->budget -= READ_COST;
     if (!correct_message_times(t, s, &m))
         return;
+    t->is_interrupted = !message_prefetch_in_order(e, s, PREFETCH_ALL);
+    if (t->is_interrupted)
+        return;
     read_message_to_rewrite(e, s, &e->message, &m);
-    t->budget -= (int64_t)(slot_record_bytes(s) / BYTES_PER_OBJECT);
     (void)correct_message_times(t, s, &m);
     m.how = MESSAGE_CARRIED;
     m.queue = queue_at(t->st, s->queue)->number;
@@ -123,7 +126,7 @@ static bool review_message(struct step *t, uint32_t index) {
     const struct slot *s = slot_at(t->st, index + 1);
     if (t->reset_at && (int64_t)s->updated_at > t->now)
         correct_message(t, s);
-    if (s->extra)
+    if (s->extra && !t->is_interrupted)
         plan_message(t, index + 1);
     return true;
 }
@@ -231,8 +234,8 @@ static bool recount_deaths(struct step *t, const struct group *g) {
         r->recount = (struct record_group){.group = g->number};
         r->counted = (struct letter_place){t->now - GROUP_HOURS * (int64_t)HOUR_MS, 0};
     }
-    for (const struct letter *l; (l = next_letter(t->st, g, r->counted)); t->budget--) {
-        if (t->budget <= 0)
+    for (const struct letter *l; (l = next_letter(t->st, g, r->counted));) {
+        if (!budget_take(&t->budget, COST_VISIT))
             return false;
         r->counted = (struct letter_place){l->died_at, l->dead_seq};
         group_count_death(&r->recount, l->died_at > t->now ? t->reset_at : l->died_at,
@@ -255,10 +258,9 @@ static bool review_group(struct step *t, uint32_t index) {
     /* A death during the jump has pushed the earlier ones out of the rings. */
     if (r.group.minute_at > t->now / MINUTE_MS) {
         struct time_review *review = &t->engine->clock.review;
-        if (!recount_deaths(t, g)) {
-            review->index = index; /* the next step continues with this cause */
+        t->is_interrupted = !recount_deaths(t, g);
+        if (t->is_interrupted)
             return true;
-        }
         memcpy(r.group.minutes, review->recount.minutes, sizeof r.group.minutes);
         r.group.minute_at = review->recount.minute_at;
         if (r.group.hour_at > t->now / HOUR_MS) {
@@ -308,15 +310,19 @@ int64_t review_step(struct engine *e, int64_t now) {
                      .st = &e->st,
                      .now = now,
                      .reset_at = MIN(e->st.identity.clock.reset_at, now),
-                     .budget = STEP_OBJECTS};
-    for (; r->phase <= PHASE_COUNT; t.budget--) {
-        if (t.budget <= 0)
+                     .budget = engine_budget(e)};
+    while (r->phase <= PHASE_COUNT) {
+        if (!budget_take(&t.budget, COST_VISIT))
             return now;
         if (t.reset_at && is_disk_behind(e))
             return now + DISK_PAUSE_MS;
-        if (!PHASES[r->phase - 1](&t, r->index++)) {
+        if (!PHASES[r->phase - 1](&t, r->index)) {
             r->phase++;
             r->index = 0;
+        } else if (t.is_interrupted) {
+            return t.budget.is_spent ? now : now + PREFETCH_RETRY_MS;
+        } else {
+            r->index++;
         }
     }
     if (!r->lacked_space) {

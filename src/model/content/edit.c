@@ -118,8 +118,6 @@ static enum err apply_patch(struct span patch, const struct edit_source *s,
     const struct message_view *m = s->original;
     const bool has_payload = patch_changes_payload(patch);
     const struct decoded_payload *p = has_payload ? record_of(m) : NULL;
-    c->was_costly =
-        has_payload && (p != NULL || s->record_schema.n > 0 || content_may_be_wrapped(m->payload));
     enum err err = check_editable(p, c);
     if (err != OK)
         return err;

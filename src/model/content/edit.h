@@ -22,8 +22,6 @@ struct edit_source {
 struct edited_content {
     struct buf headers, payload;
     bool is_new_payload; /* it has no part of the original */
-    bool
-        was_costly; /* a patch needed a schema or wrappers, whose work is not in proportion to the payload */
     /* After a failure: */
     const char *field; /* the member of the request */
     char error[352];   /* contains no masked data */
