@@ -5,6 +5,7 @@
 #include "api/messages/story.h"
 #include "api/parameters.h"
 #include "api/parts.h"
+#include "api/reading.h"
 #include "api/view.h"
 #include "api/work.h"
 
@@ -246,6 +247,8 @@ static void import(struct call *c, const struct letters_body *b, bool dry_run) {
         reply_imported(c, b);
     else if (e == ERR_INVALID)
         reply_taken(c, b);
+    else if (e == ERR_UNCACHED)
+        c->comes_again = true;
     else
         reply_error(&c->reply, e);
 }
@@ -265,5 +268,5 @@ void handle_dead_import(struct call *c) {
     if (call_body_is_good(c, letters_body_read(body, json, limits->payload_bytes_most, errors)))
         import(c, body, dry_run);
     letters_body_free(body);
-    json_free(json);
+    call_release_body(c, json);
 }

@@ -5,6 +5,7 @@
 #include "engine/engine_int.h"
 #include "engine/sources/sources_int.h"
 #include "engine/storage/memory.h"
+#include "engine/storage/prefetch_int.h"
 
 #include "base/le.h"
 #include "engine/masking.h"
@@ -110,6 +111,30 @@ static enum imported look_everywhere(struct engine *e, const struct queue *q,
         is_taken |= items[i].id == l->id;
     }
     return is_taken ? IMPORT_RENUMBERED : IMPORT_NEW;
+}
+
+static void prefetch_content(struct engine *e, uint64_t id) {
+    (void)engine_prefetch(e, &id, 1, PREFETCH_RECORD | PREFETCH_LARGE_PAYLOAD);
+}
+
+/* True if the stored messages that the items will be compared with can be read now. */
+static bool prefetch_candidates(struct engine *e, const struct letter_new *items, size_t n) {
+    const uint64_t misses = log_prefetch_misses(e->log);
+    for (const struct letter_new *l = items; l < items + n; l++) {
+        prefetch_content(e, l->id);
+        prefetch_content(e, l->origin_id);
+        const uint64_t keys[] = {first_id(l), first_id(l) | RENUMBERED_BY_SEEK,
+                                 l->publish_id | RENUMBERED_BY_SEEK};
+        for (size_t k = 0; k < sizeof keys / sizeof *keys; k++) {
+            uint32_t next = 0;
+            for (uint64_t id;
+                 (id = renumbered_next(&e->st.renumbered, keys[k], l->created_at, &next));)
+                prefetch_content(e, id);
+        }
+        if (log_prefetch_misses(e->log) != misses && !log_prefetch_has_room(e->log))
+            break;
+    }
+    return log_prefetch_misses(e->log) == misses;
 }
 
 /* -- one letter ------------------------------------------------------------------------------ */
@@ -388,6 +413,8 @@ enum err engine_import(struct engine *e, int64_t now, struct span queue,
                        const struct letter_new *items, size_t n, bool dry_run,
                        const struct act *act, enum imported *ret_results) {
     assert(n > 0 && n <= LIMIT_BATCH);
+    if (!prefetch_candidates(e, items, n))
+        return ERR_UNCACHED;
     struct queue *q = queue_by_name(&e->st, queue);
     uint64_t count = 0;
     bool is_taken = false, has_pending = false;

@@ -121,7 +121,7 @@ enum imported { IMPORT_NEW, IMPORT_KNOWN, IMPORT_ID_TAKEN, IMPORT_RENUMBERED };
  * One that may be renumbered is IMPORT_KNOWN when this server has it in any queue by any id, and never
  * IMPORT_ID_TAKEN but IMPORT_RENUMBERED: it lands under a new id.
  * ret_results: n. `dry_run`: only says what would be done. ERR_TOO_MANY_QUEUES, ERR_TOO_LARGE,
- * ERR_DISK_FULL, ERR_QUEUE_FULL. */
+ * ERR_DISK_FULL, ERR_QUEUE_FULL, ERR_UNCACHED. */
 enum err engine_import(struct engine *e, int64_t now, struct span queue,
                        const struct letter_new *items, size_t n, bool dry_run,
                        const struct act *act, enum imported *ret_results) MUST_CHECK;
