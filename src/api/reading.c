@@ -4,6 +4,7 @@
 #include "api/topology/topics.h"
 
 #include "base/mem.h"
+#include "engine/storage/prefetch.h"
 
 #include <stddef.h>
 #include <stdlib.h>
@@ -60,9 +61,17 @@ static void read_body(struct loop_aside *a) {
         r->verdict = enqueue_body_read(&r->enqueue, r->json, &r->limits, &r->errors);
 }
 
+static struct reading *reading_of(struct later *l) {
+    return (struct reading *)(void *)((char *)l - offsetof(struct reading, later));
+}
+
 static void on_closed(struct later *l) {
-    struct reading *r = (struct reading *)(void *)((char *)l - offsetof(struct reading, later));
-    r->connection = NULL;
+    reading_of(l)->connection = NULL;
+}
+
+static void on_retry(struct loop_timer *t) {
+    struct reading *r = (struct reading *)(void *)((char *)t - offsetof(struct reading, retry));
+    r->done(r);
 }
 
 static void on_read(struct loop_aside *a) {
@@ -83,6 +92,7 @@ bool reading_begin(struct api *api, struct connection *k, const struct request *
     r->connection = k;
     r->kept = kept;
     r->done = done;
+    loop_timer_init(api->service->loop, &r->retry, on_retry);
 
     struct match m = route_find(request->method, request->path);
     r->is_enqueue =
@@ -96,14 +106,14 @@ bool reading_begin(struct api *api, struct connection *k, const struct request *
     return true;
 }
 
-static void read_nothing(struct loop_aside *a) {
-    (void)a;
+static void on_closed_before_retry(struct later *l) {
+    reading_free(reading_of(l));
 }
 
 void reading_come_again(struct reading *r) {
+    r->later.closed = on_closed_before_retry;
     connection_set_later(r->connection, &r->later);
-    r->aside.work = read_nothing;
-    loop_aside(r->api->service->loop, &r->aside);
+    loop_timer_start(&r->retry, PREFETCH_RETRY_MS);
 }
 
 void call_release_body(struct call *c, struct json *json) {
@@ -114,6 +124,7 @@ void call_release_body(struct call *c, struct json *json) {
 }
 
 void reading_free(struct reading *r) {
+    loop_timer_close(&r->retry);
     json_free(r->json);
     enqueue_body_release(&r->enqueue);
     kept_request_release(&r->kept);

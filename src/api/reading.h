@@ -8,6 +8,7 @@ struct reading {
     struct loop_aside aside; /* first: see reading.c */
     void (*done)(struct reading *r);
     struct later later;
+    struct loop_timer retry;
     struct api *api;
     struct connection *connection; /* NULL when it is gone */
     struct kept_request kept;
@@ -27,7 +28,7 @@ struct reading {
  * read: also when the connection is gone by then. */
 bool reading_begin(struct api *api, struct connection *k, const struct request *request,
                    void (*done)(struct reading *r));
-/* `done` is called once more, in another turn. */
+/* `done` is called once more, in another turn. If the connection closes first, `r` is freed instead. */
 void reading_come_again(struct reading *r);
 void reading_free(struct reading *r);
 
