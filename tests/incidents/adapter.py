@@ -57,6 +57,14 @@ class Adapter(abc.ABC):
         """Called before the consumer starts. A lease must outlast the slow orders of the crash incident."""
         self.drill.configure(lease_seconds=5)
 
+    def use_single_process(self):
+        """Makes the next consumer run its handlers in its main process. Returns False if it does so already."""
+        return False
+
+    def reject_retried(self):
+        """Makes the next consumer reject a message after publishing its retry, as Symfony does. Returns False if it cannot."""
+        return False
+
     def limit_time(self, seconds):
         """Limits the time of an attempt. Called before the consumer starts."""
         done = self.drill.cli("queues", self.queue, "--set", f"{ATTEMPT_TIME_LIMIT}={seconds}", check=False)

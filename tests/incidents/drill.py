@@ -110,6 +110,9 @@ class Drill:
     def configure(self, queue=None, **policy):
         self.cli("queues", queue or self.adapter.queue, *(f"--set={name}={json.dumps(value)}" for name, value in policy.items()))
 
+    def discard_all(self):
+        self.cli("discard", self.adapter.queue, "--all", "--why", "fixed", "--yes")
+
     def dead(self):
         """Returns the sorted order ids of the dead letters, with any duplicates."""
         letters = self.cli("dead", "--queue", self.adapter.queue, "--all", "--payload").rows

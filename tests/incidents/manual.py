@@ -36,7 +36,7 @@ RETRY_REJECTED = "[`retry_rejected`](../guides/retries.md#rejected-messages)"
 CONSUMER_SETUP = {
     "python": ("None", {2: TIME_LIMIT}),
     "typescript": ("None", {2: TIME_LIMIT}),
-    "celery": ("The hook, and the prefork pool", {2: "Celery's `--time-limit`", 3: RETRY_REJECTED}),
+    "celery": ("The hook", {2: "Celery's `--time-limit`, and the prefork pool", 3: RETRY_REJECTED}),
     "pika": ("The hook, and `x-delivery-limit`", {2: "`consumer-timeout`, reconnecting, and spare threads", 3: RETRY_REJECTED}),
     "boto3": ("The hook, and a redrive policy", {2: "`VisibilityTimeout`, and spare threads"}),
     "pubsub": ("The hook, and a dead-letter policy", {2: f"{TIME_LIMIT}, and spare threads"}),

@@ -30,8 +30,8 @@ def expect_only_dead(drill, culprit):
     drill.expect("only-culprit-dead", dead == [culprit], f"the culprit is {culprit}, and the dead letters are {dead}")
 
 
-def crash(drill):
-    """One message kills a worker that runs eight at once. It alone is dead, and its cause says that the worker died."""
+def stage_crash(drill):
+    """Returns the poison message."""
     ledger = drill.ledger
     poison, *neighbors = batch = drill.create(8)
 
@@ -58,15 +58,24 @@ def crash(drill):
     def title():
         return drill.get("/groups?sort=count")["groups"][0]["title"]
 
-    drill.adapter.prepare_for_crashes()
     ledger.switch(behavior)
     drill.deploy("1")
     drill.publish(batch)
-    drill.require("the consumer crashes", lambda: ledger.crashed)
+    drill.require("the consumer crashes", lambda: poison in ledger.attempted())
     drill.wait(supervise)
     expect_only_dead(drill, poison)
     drill.expect("cause-names-crash", drill.wait(lambda: WORKER_DIED.search(title()), 10), title())  # a hook may report late
-    drill.audit({poison})
+    return poison
+
+
+def crash(drill):
+    """One message kills a worker that runs eight at once. It alone is dead, and its cause says that the worker died."""
+    drill.adapter.prepare_for_crashes()
+    poison, discarded = stage_crash(drill), set()
+    if drill.adapter.use_single_process():
+        drill.discard_all()
+        poison, discarded = stage_crash(drill), {poison}
+    drill.audit({poison}, discarded)
 
 
 def hang(drill):
@@ -285,9 +294,16 @@ def ordering(drill):
     drill.expect_processed("worker-continues", drill.send(10))
     expect_applied(events[:1])
     ledger.switch(healthy)
+    if rejects_retried := drill.adapter.reject_retried():
+        drill.deploy("2")
+        failures = {events[1]: TIMEOUT}
+        ledger.switch(lambda order, _version: failures.pop(order["id"], OK))
     redrive = Redrive(drill, {events[1]})
     drill.expect_processed("unattended", set(events))
     expect_applied(events)
+    if rejects_retried:
+        expect_only_dead(drill, events[1])
+        drill.discard_all()
     redrive.audit()
 
 

@@ -25,5 +25,9 @@ class Consumer(Adapter):
     def prepare_for_crashes(self):
         """Celery replaces a pool process by itself."""
 
+    def use_single_process(self):
+        self.options = ["--pool=threads", "--without-mingle"]
+        return True
+
     def limit_time(self, seconds):
         self.options = [f"--time-limit={seconds}"]

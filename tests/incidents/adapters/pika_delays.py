@@ -5,6 +5,8 @@ import pika
 
 from incidents.adapter import Adapter
 
+PARKING_LOT, WEEK_MS = "orders.parked", 7 * 86_400_000
+
 
 def route_to(queue):
     return {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue}
@@ -17,7 +19,10 @@ class Consumer(Adapter):
         self.variables["AMQP_URL"] = self.drill.amqp_url
         connection = pika.BlockingConnection(pika.URLParameters(self.drill.amqp_url + "?heartbeat=0"))
         self.channel = self.drill.stack.enter_context(connection).channel()
-        self.channel.queue_declare(self.dead_letter_queue, durable=True)
+        self.channel.queue_declare(PARKING_LOT, durable=True)
+        self.channel.basic_publish("", PARKING_LOT, "an operator's test")
+        self.channel.basic_ack(self.channel.basic_get(PARKING_LOT)[0].delivery_tag)
+        self.channel.queue_declare(self.dead_letter_queue, durable=True, arguments={**route_to(PARKING_LOT), "x-message-ttl": WEEK_MS})
         self.channel.queue_declare(self.queue, durable=True,
                                    arguments={**route_to(self.dead_letter_queue), "x-queue-type": "quorum", "x-delivery-limit": 2})
         for step in 1, 2:
@@ -39,6 +44,10 @@ class Consumer(Adapter):
 
     def prepare_for_crashes(self):
         """The deliveries end with the connection."""
+
+    def reject_retried(self):
+        self.variables["REJECT_RETRIED"] = "1"
+        return True
 
     def limit_time(self, seconds):
         self.drill.cli("policy", "put", "time-limit", "^orders$", json.dumps({"consumer-timeout": seconds * 1000}))

@@ -13,11 +13,13 @@ pool = concurrent.futures.ThreadPoolExecutor(8)
 
 def process(channel, method, properties, body):
     def retry_or_reject():
-        retries = properties.headers.get("retries", 0) + 1
-        if retries > 2:
+        retries = properties.headers["retries"] = properties.headers.get("retries", 0) + 1
+        if "REJECT_RETRIED" in os.environ:
+            channel.basic_publish("", "orders.retry.1", body, properties)
+            channel.basic_reject(method.delivery_tag, requeue=False)
+        elif retries > 2:
             channel.basic_reject(method.delivery_tag, requeue=False)
         else:
-            properties.headers["retries"] = retries
             channel.basic_publish("", f"orders.retry.{retries}", body, properties)
             channel.basic_ack(method.delivery_tag)
 

@@ -12,8 +12,8 @@ class CurrencyError(Exception):
     pass
 
 
-class ShippingError(Exception):
-    pass
+class ShippingError(MemoryError):
+    """Celery treats this kind of exception as fatal for the worker."""
 
 
 def convert(order):
