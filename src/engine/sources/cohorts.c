@@ -432,8 +432,9 @@ bool cohorts_override_timers(const struct job *j) {
 
 bool sample_lacks_evidence(const struct job *j, char ret_reason[static SAMPLE_REASON_MAX]) {
     const char *obstacle = j->sending.sample_obstacle;
-    /* A letter that returned is evidence itself. */
-    if (!is_sampling(j) || (j->sending.has_evidence && !obstacle) || j->image.counts.succeeded == 0)
+    /* A letter that returned is evidence itself, unlike an unverified one that was recalled. */
+    const bool have_all_returned = j->image.counts.succeeded + j->image.counts.unverified == 0;
+    if (!is_sampling(j) || (j->sending.has_evidence && !obstacle) || have_all_returned)
         return false;
     snprintf(
         ret_reason, SAMPLE_REASON_MAX, NO_EVIDENCE "%s",
