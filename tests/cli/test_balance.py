@@ -2,6 +2,7 @@
 import json
 
 import pytest
+from deadtools import Terminal
 
 TERMS_IN = ("accepted", "moved_in")
 TERMS_OUT = ("pending", "processing", "parked", "dead", "succeeded_total", "discarded_total", "moved_out")
@@ -63,3 +64,8 @@ def test_many_pages(own_server):
 def test_a_list_that_goes_round(fake):
     f = fake(lambda *_: (200, {"queues": [queue()] * 1000, "count": 1000}))
     assert "does not advance" in f.cli.fails(1, "balance", "-q")
+
+
+def test_a_terminal_gets_the_clearer_heading(cli):
+    cli.policy(owner="ann")
+    Terminal(cli, "balance", cli.queue).until("BALANCED")
