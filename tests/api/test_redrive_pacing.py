@@ -78,6 +78,14 @@ def test_the_window_doubles_and_a_relapse_stops_the_job(scene):
     assert scene.job("state", "window", "remaining") == ("stopped", 10, 420)
 
 
+def test_after_too_many_failures_the_job_visibly_waits_for_its_open_letters(scene):
+    scene.letters(500)
+    scene.redrive()
+    scene.work()
+    scene.work("Boom", count=15)
+    assert scene.job("sent", "waiting_for") == (30, "the consumers have not finished the letters that were sent")
+
+
 def test_the_stop_reason_gets_the_final_figures(scene):
     scene.letters(200)
     scene.redrive()

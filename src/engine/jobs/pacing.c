@@ -322,8 +322,11 @@ void pacing_view(struct engine *e, int64_t now, const struct job *j, struct job_
     if (is_running && ms >= 0)
         v->estimated_ms = MAX(ms, time_at_rate_ms(r->counts.remaining, r->rate_milli));
 
+    const struct failure_share share = job_failure_share(e, j);
+    const bool awaits_resample = is_running && share.total >= LIMIT_STOP_OUTCOMES &&
+                                 job_exceeds_stop_if(r, share.failed, share.total);
     const bool is_blocked =
-        r->counts.remaining == 0 || j->sending.stalled > 0 ||
+        r->counts.remaining == 0 || j->sending.stalled > 0 || awaits_resample ||
         (is_running ? v->window > 0 && r->counts.open >= v->window : job_sample_unsent(r) == 0);
     if (v->state == JOB_WAITING || (r->is_outbound && r->counts.open > 0)) {
         const char *error = v->unsent > 0 ? engine_lanes_error(e, r->queue_name) : NULL;
