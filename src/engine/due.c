@@ -237,7 +237,7 @@ static bool hand_back(struct engine *e, const struct slot *s, int64_t now) {
 }
 
 /* A deleted queue: its messages go a bounded number at a time, then the queue itself. */
-uint32_t queue_empty_some(struct engine *e, struct queue *q, uint32_t most) {
+uint32_t queue_empty_some(struct engine *e, struct queue *q, uint32_t most, bool may_postpone) {
     struct engine_state *st = &e->st;
     uint32_t n = 0;
     for (enum set set = 0; set < SET_COUNT && n == 0; set++) {
@@ -252,7 +252,8 @@ uint32_t queue_empty_some(struct engine *e, struct queue *q, uint32_t most) {
                 removal_add(e, &removal, s);
                 n++;
             } else if (s->is_resent) {
-                if (!hand_back(e, s, MAX(q->deleted_at, (int64_t)s->updated_at)))
+                if ((may_postpone && !last_death_prefetch(e, s)) ||
+                    !hand_back(e, s, MAX(q->deleted_at, (int64_t)s->updated_at)))
                     break;
                 n = MIN(n + HAND_BACK_WORK, most);
             }
@@ -271,9 +272,10 @@ static bool queue_due(struct engine *e, struct queue *q, int64_t now, struct tim
     if (!log_has_room(e->log, LOG_USE_REMOVE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
         return false;
     if (queue_is_emptying(q)) {
-        const uint32_t done = queue_empty_some(e, q, RECORD_GONE_IDS);
+        const uint64_t misses = log_prefetch_misses(e->log);
+        const uint32_t done = queue_empty_some(e, q, RECORD_GONE_IDS, true);
         budget_charge(budget, done * COST_CHANGE);
-        return done > 0;
+        return done > 0 || log_prefetch_misses(e->log) != misses;
     }
     if (queue_expires_at(&e->st, q) <= now)
         return archive_expire(e, q, now);

@@ -413,12 +413,13 @@ enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
 }
 
 bool queue_make_way(struct engine *e, struct queue *q, uint32_t *budget) {
+    const bool may_postpone = *budget != UINT32_MAX;
     while (q->deleted_at && !q->dropping && queue_rest(q) > 0) {
         if (*budget == 0 ||
             !log_has_room(e->log, LOG_USE_REMOVE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
             return false;
         uint32_t most = *budget < RECORD_GONE_IDS ? *budget : RECORD_GONE_IDS;
-        const uint32_t done = queue_empty_some(e, q, most);
+        const uint32_t done = queue_empty_some(e, q, most, may_postpone);
         if (done == 0)
             return false;
         *budget -= done;
@@ -442,10 +443,14 @@ bool queue_bring_back(struct engine *e, struct queue *q) {
 
 bool engine_queue_is_free(struct engine *e, struct span queue) {
     struct queue *q = queue_by_name(&e->st, queue);
+    if (!q || !q->deleted_at)
+        return true;
+    const uint64_t misses = engine_prefetch_misses(e);
     uint32_t budget = RECORD_GONE_IDS - e->made_way;
-    bool is_free = !q || queue_make_way(e, q, &budget);
+    bool is_free = queue_make_way(e, q, &budget);
     e->made_way = RECORD_GONE_IDS - budget;
-    return is_free || budget > 0; /* no room on the disk: the verb says so */
+    /* If the disk is full, the operation reports it. */
+    return is_free || (budget > 0 && engine_prefetch_misses(e) == misses);
 }
 
 bool goes_with_queue(const struct queue *q, bool is_moved) {

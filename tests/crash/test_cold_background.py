@@ -6,6 +6,7 @@ import pytest
 from lib.client import Client
 from lib.cold import COUNT, ColdServer, reject, restart_cold
 from lib.false_clock import FalseClock
+from lib.management import Management
 from lib.observe import eventually, metric
 from lib.storage import backup, flip, locate, server_env
 from lib.server import run
@@ -169,3 +170,14 @@ def test_checkpoints_and_new_segments(start, tmp_path):
         cold.fill("new")
     eventually((cold.server.data / "checkpoint").exists)
     assert cold.blocking_reads() == 0
+
+
+@pytest.mark.parametrize("job", [{}, {"patch": [{"op": "set", "path": "payload.n", "value": 0}]}])
+def test_a_deleted_queue_takes_back_its_resent_letters(cold, job):
+    queue = cold.fill("q", fails=True)
+    number = cold.client.post("/redrives", {"queue": "q", "all": True, **job}).json["id"]
+    eventually(lambda: queue.counts()["pending"] == COUNT)
+    restart_cold(cold)
+    Management(cold.server)("DELETE", "queues/%2F/q")
+    eventually(lambda: cold.client.get(f"/redrives/{number}").json["state"] == "done")
+    cold.assert_read_in_background()

@@ -3,6 +3,7 @@
 #include "engine/dead_letters/error_report.h"
 #include "engine/dead_letters/group_versions.h"
 #include "engine/masking.h"
+#include "engine/storage/prefetch_int.h"
 
 #include <assert.h>
 
@@ -92,6 +93,17 @@ static void mask_inherited(struct engine *e, const struct slot *replaced, struct
         texts[i]->p = texts[i]->n > 0 ? kept.p + at : NULL;
     buf_release(&e->cause);
     e->cause = kept;
+}
+
+bool last_death_prefetch(struct engine *e, const struct slot *s) {
+    for (unsigned n = 0; s && n < PARENTS_MAX; n++, s = parent_of(e, s)) {
+        if (!message_prefetch_in_order(e, s, PREFETCH_VIEW))
+            return false;
+        const struct letter *l = slot_letter(&e->st, s);
+        if (l && l->died_at)
+            break;
+    }
+    return true;
 }
 
 /* An edited copy never died, so it takes the death of the letter that it replaced. */

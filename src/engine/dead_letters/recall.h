@@ -29,3 +29,6 @@ void recall_append(struct engine *e, struct recall_plan *p);
  * ERR_DISK_FULL. */
 enum err letter_withdraw(struct engine *e, const struct slot *s, int64_t now, enum trigger trigger,
                          struct span error_class, struct span error) MUST_CHECK;
+
+/* True if the message can be withdrawn or recalled without waiting for the disk. */
+bool last_death_prefetch(struct engine *e, const struct slot *s);

@@ -47,7 +47,10 @@ static const struct slot *next_selected(struct engine *e, const struct queue *q,
             break;
         const struct slot *s = i ? slot_at(&e->st, i) : NULL;
         if (s && s->is_kept_copy && s->queue == q->place && is_selected(e, r, s))
-            return r->is_dry_run || message_may_read(e, s, PREFETCH_VIEW, budget) ? s : NULL;
+            return r->is_dry_run ||
+                           (budget_take(budget, message_read_cost(s)) && last_death_prefetch(e, s))
+                       ? s
+                       : NULL;
         advance(e, r, s);
     }
     return NULL;

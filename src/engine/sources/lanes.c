@@ -2,8 +2,8 @@
 #include "engine/sources/lanes_int.h"
 
 #include "base/mem.h"
+#include "engine/dead_letters/recall.h"
 #include "engine/jobs/pacing.h"
-#include "engine/storage/prefetch_int.h"
 
 #include <stdlib.h>
 
@@ -108,7 +108,7 @@ static bool prefetch_unsent(struct engine *e, const struct queue *q) {
     struct source_lanes *all = lanes_need(e, q);
     for (uint32_t i; (i = set_after(&e->st, q, SET_UNSENT, 0, all->prefetched));) {
         const struct slot *s = slot_at(&e->st, i);
-        if (!message_prefetch_in_order(e, s, PREFETCH_VIEW))
+        if (!last_death_prefetch(e, s))
             return false;
         all->prefetched = slot_arrival(&e->st, s);
     }

@@ -2,6 +2,7 @@
 #include "engine/sources/lanes_int.h"
 
 #include "base/mem.h"
+#include "engine/dead_letters/recall.h"
 #include "engine/jobs/pacing.h"
 #include "engine/state/pause_bypass.h"
 #include "engine/storage/damage_int.h"
@@ -121,8 +122,8 @@ static bool awaits_prefetch(const struct selection *sel) {
     return log_prefetch_misses(sel->engine->log) != sel->misses;
 }
 
-static bool prefetch_letter(struct engine *e, const struct lane_letter *l,
-                            enum prefetch_parts parts) {
+static bool prefetch_letter(struct engine *e, const struct lane_letter *l) {
+    const enum prefetch_parts parts = PREFETCH_RECORD | PREFETCH_LARGE_PAYLOAD;
     if (engine_prefetch(e, &l->id, 1, parts))
         return true;
     for (size_t n = 1; prefetch_reaches(e, n) && (l = TAILQ_NEXT(l, link)); n++)
@@ -133,7 +134,7 @@ static bool prefetch_letter(struct engine *e, const struct lane_letter *l,
 /* False if the letter is damaged. */
 static bool take(struct selection *sel, struct lane_letter *l, const struct slot *s) {
     struct engine *e = sel->engine;
-    if (!prefetch_letter(e, l, PREFETCH_RECORD | PREFETCH_LARGE_PAYLOAD))
+    if (!prefetch_letter(e, l))
         return true;
     struct record_message stored;
     struct message_view m = {0};
@@ -179,7 +180,7 @@ static void select_letters(struct selection *sel, struct send_lane *lane) {
         if (l->is_in_flight || l->is_withdrawn || (s && l->retry_at > sel->request->clock_ms)) {
             block(sel, l);
         } else if (!s ||
-                   (!is_allowed && prefetch_letter(e, l, PREFETCH_VIEW) &&
+                   (!is_allowed && last_death_prefetch(e, s) &&
                     outbound_withdraw(e, s, sel->now, true,
                                       span_str("the source no longer allows the topic")) == OK)) {
             lane_letter_remove(sel->all, l);
@@ -291,8 +292,7 @@ static enum err record_outcome(struct engine *e, int64_t now, int64_t clock_ms,
                                struct source_lanes *all, const struct round_letter *r) {
     struct lane_letter *l = in_flight(all, r);
     const struct slot *s = l ? lane_letter_slot(e, l) : NULL;
-    if (s && (r->outcome == ROUND_REFUSED || l->is_withdrawn) &&
-        !prefetch_letter(e, l, PREFETCH_VIEW))
+    if (s && (r->outcome == ROUND_REFUSED || l->is_withdrawn) && !last_death_prefetch(e, s))
         return ERR_UNCACHED;
     if (s && (r->outcome == ROUND_UNTRIED || r->outcome == ROUND_FAILED)) {
         l->is_in_flight = false;
