@@ -8,6 +8,7 @@
 
 #include "engine/masking.h"
 #include "engine/search/match.h"
+#include "engine/storage/prefetch_int.h"
 #include "model/fingerprint/fingerprint.h"
 
 #include <assert.h>
@@ -158,7 +159,7 @@ static enum match match_of(struct engine *e, struct waiting_walk *w, const struc
     if (w->is_for_plain && !is_plain(e, s))
         return MATCH_NO;
     /* Only the history of a message can exclude it from the plan, or give it a cause of its own. */
-    if (slot_extra(&e->st, s)->history && !walk_may_read(e, &w->walk, s, PREFETCH_VIEW))
+    if (slot_extra(&e->st, s)->history && !message_prefetch_in_order(e, s, PREFETCH_VIEW))
         return MATCH_UNCACHED;
     if (w->is_for_plain)
         return MATCH_YES;
@@ -189,9 +190,12 @@ static uint32_t next_waiting(struct engine *e, struct waiting_walk *w, uint64_t 
             w->after = arrival;
             if (match == MATCH_YES)
                 ret_ids[n++] = ids[i];
-            /* Masking its error may decompress the payload, so the budget is checked after each such change. */
-            if (match == MATCH_YES && slot_extra(&e->st, s)->error && w->queue->extensions)
+            /* Masking its error may decompress the payload, so a timed step changes one such message at a time. */
+            if (match == MATCH_YES && k->budget->pool && slot_extra(&e->st, s)->error &&
+                w->queue->extensions) {
+                (void)budget_take(k->budget, COST_READ);
                 return n;
+            }
         }
         if (w->is_over)
             break;

@@ -2,6 +2,8 @@
 
 #include "engine/storage/prefetch_int.h"
 
+#define ROUTING_COST (3 * COST_READ) /* with the copies that it writes */
+
 /* Each wait is as long as all before it: a late worker gets its message within twice the time. */
 #define WAIT_MS_LEAST 1000
 #define WAIT_MS_MOST ((int64_t)3600 * 1000)
@@ -67,7 +69,9 @@ bool reroute(struct engine *e, int64_t now) {
         if (has_no_route && !message_may_read(e, s, PREFETCH_ALL, &budget))
             return false;
         t->reroute_after = slot_arrival(&e->st, s);
-        if (has_no_route)
+        if (has_no_route) {
             expire_message(e, s, now);
+            budget_charge(&budget, ROUTING_COST);
+        }
     }
 }
