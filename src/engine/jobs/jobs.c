@@ -323,7 +323,7 @@ enum err job_image_of_new(const struct engine *e, int64_t now, const struct job_
         .bypass_pause = job->bypass_pause,
         .without_evidence = job->without_evidence,
         .is_return = job->is_return,
-        .is_adaptive = job->is_adaptive,
+        .is_adaptive = job->is_adaptive && log_allows_format(e->log, 5),
         .when_deployed = job->when_deployed,
         .awaits_deployment = job->when_deployed,
         .quiet_seconds = job->quiet_seconds,
@@ -400,8 +400,6 @@ static enum log_use start_use(const struct engine *e, const struct record_job *r
 
 /* The record format that a node must read to take over the job. */
 static unsigned format_of_job(const struct record_job *r) {
-    if (r->is_adaptive)
-        return 5;
     struct filter *f = r->filter.n > 0
                            ? filter_parse_kept(r->filter, job_filter_scope(r->kind), r->ages_from)
                            : NULL;

@@ -55,6 +55,7 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
       hold,
       rate: Number(rate) || null,
       stop_if: STOP_IF,
+      adaptive: true,
       bypass_pause: bypass ? true : undefined,
       without_evidence: unproven ? true : undefined,
       when_deployed: deployed ? true : undefined,

@@ -81,6 +81,7 @@ export function RedriveCausesDialog(props: Props) {
       hold: remaining > Number(sample) && then === 'wait',
       rate: Number(rate) || null,
       stop_if: STOP_IF,
+      adaptive: true,
       when_deployed: deployed ? true : undefined,
     });
     const failures: string[] = [];
