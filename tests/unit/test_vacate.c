@@ -2,6 +2,7 @@
 #include "topology_rig.h"
 
 #include "base/clock.h"
+#include "log/record.h"
 
 #define MANY 3000 /* more than a turn removes */
 

@@ -238,9 +238,6 @@ static void import(struct call *c, const struct letters_body *b, bool dry_run) {
     for (size_t i = 0; i < b->count; i++) /* a later redrive may send them there */
         if (!call_require_if_named(c, ACTION_ROUTE_TO, b->items[i].origin))
             return;
-    c->comes_again = !engine_prefetch_import(call_engine(c), b->items, b->count);
-    if (c->comes_again)
-        return;
     enum err e = engine_import(call_engine(c), c->now, b->queue, b->items, b->count, dry_run, &act,
                                c->api->imported);
     if (e == OK)

@@ -5,7 +5,6 @@
 #include "engine/engine_int.h"
 #include "engine/sources/sources_int.h"
 #include "engine/storage/memory.h"
-#include "engine/storage/prefetch_int.h"
 
 #include "base/le.h"
 #include "engine/masking.h"
@@ -73,23 +72,6 @@ static bool was_restored(struct engine *e, const struct queue *q, uint64_t publi
             return true;
     }
     return false;
-}
-
-bool engine_prefetch_import(struct engine *e, const struct letter_new *items, size_t count) {
-    bool is_cached = true;
-    for (const struct letter_new *l = items;
-         l < items + count && (is_cached || log_prefetch_has_room(e->log)); l++) {
-        is_cached &= engine_prefetch(e, (uint64_t[]){l->id, l->origin_id}, 2, PREFETCH_ALL);
-        const uint64_t keys[] = {first_id(l), first_id(l) | RENUMBERED_BY_SEEK,
-                                 l->publish_id | RENUMBERED_BY_SEEK};
-        for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
-            uint32_t next = 0;
-            for (uint64_t id;
-                 (id = renumbered_next(&e->st.renumbered, keys[i], l->created_at, &next));)
-                is_cached &= engine_prefetch(e, &id, 1, PREFETCH_ALL);
-        }
-    }
-    return is_cached;
 }
 
 /* One that may get another id. It is known wherever it is, and by whatever id. */

@@ -7,8 +7,6 @@
 
 #define PREFETCH_RETRY_MS 1
 
-struct letter_new;
-
 enum prefetch_parts {
     PREFETCH_NONE = 0,
     PREFETCH_RECORD = 1, /* with a payload of up to LIMIT_PAYLOAD_AT_ONCE */
@@ -31,8 +29,6 @@ bool engine_prefetch_key_state(struct engine *e, struct span queue, struct span 
 /* The same for the next bytes of a payload from engine_message_in_parts. */
 bool engine_prefetch_part(const struct log_part *payload, size_t bytes);
 
-/* For the stored messages that engine_import compares with these. */
-bool engine_prefetch_import(struct engine *e, const struct letter_new *items, size_t count);
 /* Continues engine_key_park where it stopped at an uncached message. `budget` is zeroed before the first call. */
 bool engine_prefetch_parked(struct engine *e, int64_t now, struct span queue,
                             struct time_budget *budget);
