@@ -99,10 +99,11 @@ static void emit_letter(struct engine *e, struct record_state *r, uint32_t slot,
     log_frame_end(e->log);
 }
 
-/* True if a newer message has inherited the position of `s` in its key. */
+/* True if a newer message has inherited the position of `s` in a queue that parks. In a session, equal ranks are only equal times. */
 static bool shares_position(const struct engine_state *st, const struct slot *s) {
     const struct line_place *p = slot_line_place(st, s);
-    return p && !s->by_hand && p->behind && line_place_at(st, p->behind)->rank == p->rank;
+    return p && queue_at(st, s->queue)->effective.base.order == ORDER_PARK && p->behind &&
+           line_place_at(st, p->behind)->rank == p->rank;
 }
 
 /* `is_at_limit`: a limit of the queue ends the message, and no consumer reported a new error. A letter that stays in its dead-letter
