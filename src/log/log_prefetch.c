@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/time_budget.h"
+#include "log/log_cache.h"
 #include "log/log_int.h"
 
 #include <stdlib.h>
@@ -169,13 +170,15 @@ void log_prefetch_turn(struct log *log, int64_t now_ms) {
         return;
     budget_pool_renew(&p->budget_pool);
     collect_finished(p);
+    /* Under a heavy load, log_cache_trim evicts data within one period. */
+    p->horizon = MAX(p->horizon, log->trim_next * LOG_RANGE_BYTES);
     if (now_ms < p->period_end_ms)
         return;
     if (!p->has_fetched)
         forget_ranges(p);
     p->has_fetched = false;
     p->period_end_ms = now_ms + PERIOD_MS;
-    p->horizon = p->next_horizon;
+    p->horizon = MAX(p->horizon, p->next_horizon);
     p->next_horizon = log->durable;
 }
 

@@ -1,10 +1,12 @@
 /* The log removes finished messages from the page cache, and nothing that would be expensive to read back. */
 #define RIG_SEGMENT_BYTES (3 * 1024 * 1024) /* so that ranges span segments */
 
+#include "base/clock.h"
 #include "base/le.h"
 #include "engine/upkeep.h"
 #include "log/log_cache.h"
 #include "log/log_int.h"
+#include "log/log_prefetch.h"
 #include "topology_rig.h"
 
 enum { RANGES = 16, MESSAGES = 32, PAYLOAD_BYTES = 16 * 1024, LARGE_BYTES = 2 * 1024 * 1024 };
@@ -112,6 +114,16 @@ static void pending_messages_and_dead_letters_stay(void) {
 
 static void a_few_messages_do_not_keep_a_range(void) {
     leave_unfinished(16, LOG_RANGE_BYTES);
+}
+
+static void evicted_data_needs_a_prefetch_however_new_it_is(void) {
+    begin();
+    log_prefetch_start(rig.log, &(struct prefetch_config){.now_us = clock_monotonic_us});
+    cycle_until(RANGES, MESSAGES);
+    log_prefetch_turn(rig.log, 0);
+    CHECK(uncached_ranges() > 1);
+    CHECK_EQ(log_prefetch_horizon(rig.log), uncached_ranges() * LOG_RANGE_BYTES);
+    rig_end(&rig);
 }
 
 /* Range 4 begins in the middle of segment 5, and only the payload reaches into it. */
@@ -248,6 +260,7 @@ int main(void) {
     RUN(finished_messages_leave_the_cache_once);
     RUN(pending_messages_and_dead_letters_stay);
     RUN(a_few_messages_do_not_keep_a_range);
+    RUN(evicted_data_needs_a_prefetch_however_new_it_is);
     RUN(a_payload_keeps_every_range_that_it_touches);
     RUN(a_backlog_stays_until_it_is_consumed);
     RUN(transient_writes_end_when_a_backlog_grows);
