@@ -196,9 +196,8 @@ static int64_t next_walk(const struct queue *q, int64_t now) {
 }
 
 /* Succeeded messages whose retention is over: while there are too many, the oldest by creation; then,
- * when a walk is due, whoever succeeded too long ago. Looks at no more than `most`, returns how many
- * it looked at. */
-static uint32_t trim_succeeded(struct engine *e, struct queue *q, int64_t now, uint32_t most) {
+ * when a walk is due, whoever succeeded too long ago. Returns the number examined, at most RECORD_GONE_IDS. */
+static uint32_t trim_succeeded(struct engine *e, struct queue *q, int64_t now) {
     struct engine_state *st = &e->st;
     const struct policy *p = &q->effective.base;
     uint64_t count = q->count[STATE_SUCCEEDED] - q->not_returned;
@@ -207,10 +206,12 @@ static uint32_t trim_succeeded(struct engine *e, struct queue *q, int64_t now, u
     if (walks && q->trim_after == 0)
         q->trim_next_at = TIME_NEVER;
     struct removal removal = {.trigger = ON_RETENTION};
-    uint32_t looked = 0;
-    uint32_t i = set_after(st, q, SET_SUCCEEDED, 0, walks ? q->trim_after : 0);
-    for (; i && looked < most && (walks || looked < over); looked++) {
-        const struct slot *s = slot_at(st, i);
+    uint32_t slots[RECORD_GONE_IDS];
+    const uint32_t max = walks ? RECORD_GONE_IDS : (uint32_t)MIN(over, RECORD_GONE_IDS);
+    const uint32_t looked =
+        set_list_after(st, q, SET_SUCCEEDED, walks ? q->trim_after : 0, max, slots);
+    for (uint32_t i = 0; i < looked; i++) {
+        const struct slot *s = slot_at(st, slots[i]);
         int64_t over_at = retention_is_held(st, (int64_t)s->updated_at)
                               ? TIME_NEVER
                               : (int64_t)s->updated_at + p->keep_succeeded_ms;
@@ -220,10 +221,9 @@ static uint32_t trim_succeeded(struct engine *e, struct queue *q, int64_t now, u
             q->trim_next_at = over_at;
         if (walks)
             q->trim_after = slot_arrival(st, s);
-        i = set_after(st, q, SET_SUCCEEDED, 0, slot_arrival(st, s));
     }
     removal_finish(e, &removal);
-    if (walks && !i) {
+    if (walks && !set_after(st, q, SET_SUCCEEDED, 0, q->trim_after)) {
         q->trim_at = q->sets[SET_SUCCEEDED] ? next_walk(q, now) : TIME_NEVER;
         q->trim_after = 0;
     }
@@ -289,7 +289,7 @@ static bool queue_due(struct engine *e, struct queue *q, int64_t now, struct tim
     keys_forget_until(&e->st, q, now);
     breaker_due(e, q, now);
     rate_due(e, q, now);
-    uint32_t n = trim_succeeded(e, q, now, RECORD_GONE_IDS);
+    uint32_t n = trim_succeeded(e, q, now);
     if (n < RECORD_GONE_IDS)
         n += retention_step(e, q, now, RECORD_GONE_IDS - n);
     queue_plan_upkeep(&e->st, q);

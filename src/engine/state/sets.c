@@ -89,6 +89,27 @@ uint32_t set_before(const struct engine_state *st, const struct queue *q, enum s
     return treap_before(&slots, st, q->sets[set], &k);
 }
 
+static uint32_t list_subtree(const struct engine_state *st, uint32_t i, uint64_t after,
+                             uint32_t max, uint32_t *ret_slots) {
+    uint32_t n = 0;
+    while (i && n < max) {
+        const struct slot *s = slot_at(st, i);
+        if (slot_arrival(st, s) > after) {
+            n += list_subtree(st, s->left, after, max - n, ret_slots + n);
+            if (n < max)
+                ret_slots[n++] = i;
+        }
+        i = s->right;
+    }
+    return n;
+}
+
+uint32_t set_list_after(const struct engine_state *st, const struct queue *q, enum set set,
+                        uint64_t arrival, uint32_t max, uint32_t *ret_slots) {
+    assert(set != SET_READY);
+    return list_subtree(st, q->sets[set], arrival, max, ret_slots);
+}
+
 uint32_t set_sample(const struct engine_state *st, const struct queue *q, enum set set,
                     uint64_t random_bits) {
     uint32_t i = q->sets[set];

@@ -48,6 +48,7 @@
 #include "engine/state/report_table.h"
 #include "engine/state/seen.h"
 #include "engine/state/send_order.h"
+#include "engine/state/sets.h"
 #include "engine/state/source_table.h"
 #include "engine/state/token_table.h"
 #include "engine/state/topology_table.h"
@@ -174,35 +175,6 @@ struct letter {
     uint16_t redrive_count;
     uint8_t version, job_part : 2, is_spare : 1; /* letter_copies.h */
     uint8_t is_in_fan_out : 1;                   /* fan_outs.h */
-};
-
-/* Those that are ready stand in lanes, each by (priority, id). From which one the next is taken, says
- * claim.c; from which ones the length of a queue may take, length.c. */
-enum lane {
-    LANE_NEW,
-    LANE_RETURNED,
-    LANE_STAYS,
-    LANE_RETRY,
-    LANE_MANY,   /* of a fair queue: there were many of its key, */
-    LANE_MOST,   /* or very many. Retries, too */
-    LANE_BEHIND, /* sent again by a job */
-    LANE_COUNT,
-};
-
-enum set {
-    SET_READY,   /* pending, by (lane, priority, id) */
-    SET_WAITING, /* pending, for a time or deferred */
-    SET_PROCESSING,
-    SET_SUCCEEDED,
-    SET_KEPT, /* succeeded, for its idempotency key */
-    SET_DEAD,
-    SET_PARKED,
-    SET_DISCARDED,
-    SET_HELD,       /* pending, behind the head of its key */
-    SET_UNSENT,     /* outbound, and not yet confirmed by the broker */
-    SET_DEAD_ASIDE, /* dead and not claimable: leased, deferred or replaced by an edited copy */
-    SET_SENT,       /* kept copies: succeeded and outbound (engine/sources/kept.h) */
-    SET_COUNT,
 };
 
 /* A known idempotency key. */
@@ -516,28 +488,6 @@ struct message_image slot_image(const struct engine_state *st, const struct slot
 bool slot_is_fresh(const struct engine_state *st, const struct slot *s); /* its first claim */
 /* In processing: its extension, and its success, which leaves nothing but the slot. */
 bool slot_has_no_story(const struct engine_state *st, const struct slot *s);
-
-/* -- ordered sets (sets.c): treaps through the slots' own links ------------------------------ */
-
-void set_add(struct engine_state *st, struct queue *q, enum set set, uint32_t i);
-void set_remove(struct engine_state *st, struct queue *q, enum set set, uint32_t i);
-uint32_t set_first(const struct engine_state *st, const struct queue *q, enum set set);
-/* Where it stands among those of its queue, within its line: its id, or where it came in later. */
-uint64_t slot_arrival(const struct engine_state *st, const struct slot *s);
-/* The first one whose key is above that of (line, arrival); the line counts in SET_READY only. */
-uint32_t set_after(const struct engine_state *st, const struct queue *q, enum set set,
-                   unsigned line, uint64_t arrival);
-/* The last one whose key is below that. */
-uint32_t set_before(const struct engine_state *st, const struct queue *q, enum set set,
-                    unsigned line, uint64_t arrival);
-/* The leaf that `random_bits` lead to, 0 = the set is empty. Not uniformly distributed. */
-uint32_t set_sample(const struct engine_state *st, const struct queue *q, enum set set,
-                    uint64_t random_bits);
-/* In SET_READY: one for each lane and priority, falling. */
-#define LANE_LINES (PRIORITY_MOST + 1)
-#define LINES (LANE_COUNT * LANE_LINES)
-enum lane slot_lane(const struct slot *s);
-unsigned slot_line(const struct slot *s);
 
 /* -- where a slot belongs (place.c): counts, sets and timers following its image ------------- */
 
