@@ -44,8 +44,8 @@ def test_newer_dead_letters_survive_a_rollback(release, tmp_path):
     with Server(data, test_clock=False, amqp="127.0.0.1:0") as new:
         Client(new).queue("welcome").claim(lease_seconds=3600)
         payloads = make_letters(new)
-        option = "" if release.name == "22a81d51" else f"--release {release.name}"  # 0.4 reads the current export format
-        output = runbook.run("Roll back", page=PAGE, env=server_env(new), cwd=tmp_path, replace={"--release 0.3": option})
+        option = f"--release {release.name}"
+        output = runbook.run("Roll back", page=PAGE, env=server_env(new), cwd=tmp_path, replace={"--release 0.4": option})
         assert ("cannot store: 1" in output) == (release.name in ("0d395d0", "5a42c74"))
     # tests/package runs this block with systemd and apt.
     runbook.run("Roll back", page=PAGE, block=1, replace={"sudo systemctl": ":", "sudo apt": ":", "sudo mv": "mv", "/var/lib": tmp_path})

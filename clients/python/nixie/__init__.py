@@ -6,5 +6,5 @@ from ._message import Message
 from ._reporter import Reporter
 from ._worker import Worker
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
 __all__ = ["ApiError", "Client", "Duplicate", "Message", "NixieError", "PermanentError", "Reporter", "UnavailableError", "Worker", "hooks"]
