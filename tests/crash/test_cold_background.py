@@ -181,3 +181,4 @@ def test_a_deleted_queue_takes_back_its_resent_letters(cold, job):
     Management(cold.server)("DELETE", "queues/%2F/q")
     eventually(lambda: cold.client.get(f"/redrives/{number}").json["state"] == "done")
     cold.assert_read_in_background()
+    assert cold.client.get(f"/redrives/{number}").json["discarded"] == 0

@@ -5,6 +5,7 @@ import gzip
 import pytest
 
 from lib.client import Client
+from lib.cold import ColdServer
 from lib.observe import eventually
 from lib.preload import preload
 
@@ -43,3 +44,11 @@ def test_an_iteration_decompresses_few_payloads(start, tmp_path, state, method, 
 
     eventually(lambda: sum(streams()) >= COUNT, 20)
     assert max(streams()) <= STREAMS_MAX
+
+
+def test_a_source_stores_a_batch_in_steps(start, tmp_path):
+    log = tmp_path / "streams"
+    cold = ColdServer(start, tmp_path, env={**preload("count_inflate"), "COUNT_INFLATE_LOG": str(log)})
+    cold.client.queue("orders").put(group_by="payload.n")
+    cold.collect(start(amqp="127.0.0.1:0", test_clock=False), COUNT, base64.b64decode(PAYLOAD))
+    assert max(map(int, log.read_text().split())) <= STREAMS_MAX

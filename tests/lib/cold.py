@@ -64,14 +64,14 @@ class ColdServer:
         while before != (before := self.bytes_read()):
             time.sleep(0.03)
 
-    def collect(self, broker, count):
+    def collect(self, broker, count, payload=None):
         """Adds the source `orders`, with letters that failed in the queue `work` of `broker`, which is a second server."""
         with pika.BlockingConnection(pika.ConnectionParameters(broker.host, broker.amqp_port)) as connection:
             channel = connection.channel()
             channel.queue_declare("dlq", durable=True)
             channel.queue_declare("work", durable=True, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dlq"})
             for n in range(count):
-                channel.basic_publish("", "work", f"{n} {'x' * 9000}")
+                channel.basic_publish("", "work", payload or f"{n} {'x' * 9000}")
         reject(broker, count)
         source = SourceClient(self.server, url=f"amqp://127.0.0.1:{broker.amqp_port}", dead=["dlq"], allow=["work"], observe_seconds=1)
         source.add("?probe=false")
