@@ -7,15 +7,32 @@
 
 enum { VISIBILITY_MOST = 43200 };
 
-/* The receipt handle of an entry, or of the request; false: the call failed. */
-static bool read_handle(struct call *c, const struct json *in, struct handle *ret,
-                        struct span *ret_text) {
-    if (!member_needed(c, in, "ReceiptHandle", ret_text))
-        return false;
-    return (handle_read(*ret_text, ret) && ret->queue == handle_of_queue(c->queue_name)) ||
-           call_fail(c, FAULT_RECEIPT_HANDLE_IS_INVALID,
-                     "The input receipt handle \"%.*s\" is not a valid receipt handle.",
-                     SPAN_ARGS(*ret_text));
+/* An entry of a batch, or the request. */
+struct entry {
+    const struct json *in;
+    struct span receipt;
+    struct handle handle; /* its id is 0 if the receipt is missing or invalid */
+};
+
+/* Sets comes_again if the message is not cached. An invalid receipt is reported later, in the order of the other checks. */
+static struct entry prepare(struct call *c, const struct json *in, enum settle_action action) {
+    const struct json *receipt = member(in, "ReceiptHandle");
+    struct handle h;
+    if (!json_is(receipt, JSON_STRING) || !handle_read(json_string(receipt), &h) ||
+        h.queue != handle_of_queue(c->queue_name))
+        return (struct entry){.in = in};
+    c->comes_again |= !engine_prefetch_settle(c->service->engine, h.id, action);
+    return (struct entry){in, json_string(receipt), h};
+}
+
+/* False: the call failed. */
+static bool check_receipt(struct call *c, const struct entry *entry) {
+    struct span text;
+    if (entry->handle.id == 0 && member_needed(c, entry->in, "ReceiptHandle", &text))
+        call_fail(c, FAULT_RECEIPT_HANDLE_IS_INVALID,
+                  "The input receipt handle \"%.*s\" is not a valid receipt handle.",
+                  SPAN_ARGS(text));
+    return entry->handle.id != 0;
 }
 
 /* What came of one; false: the call failed. */
@@ -30,28 +47,12 @@ static enum state state_of(struct call *c, const struct handle *h) {
     return state;
 }
 
-/* False if the request must be repeated. An invalid entry is reported later. */
-static bool prefetch(struct call *c, const struct json *in, bool is_deletion) {
-    struct engine *e = c->service->engine;
-    const struct json *text = member(in, "ReceiptHandle");
-    struct handle h;
-    if (!json_is(text, JSON_STRING) || !handle_read(json_string(text), &h))
-        return true;
-    if (is_deletion && state_of(c, &h) != STATE_PROCESSING) /* for engine_late_success */
-        c->comes_again |= !engine_prefetch(e, &h.id, 1, PREFETCH_VIEW);
-    else
-        c->comes_again |=
-            !engine_prefetch_settle(e, h.id, is_deletion ? SETTLE_SUCCEED : SETTLE_FAIL);
-    return !c->comes_again;
-}
-
 /* A message that was not deleted in time may be, as long as it is there: whoever worked on it has done so. In a FIFO
  * queue others may work on it and on those behind it by then. */
-static void delete_one(struct call *c, const struct json *in) {
-    struct handle h;
-    struct span text;
+static void delete_one(struct call *c, const struct entry *entry) {
+    const struct handle h = entry->handle;
     enum err result;
-    if (!read_handle(c, in, &h, &text))
+    if (!check_receipt(c, entry))
         return;
     const struct settle item = {.action = SETTLE_SUCCEED,
                                 .id = h.id,
@@ -70,30 +71,30 @@ static void delete_one(struct call *c, const struct json *in) {
         call_fail(c, FAULT_INVALID_PARAMETER,
                   "Value %.*s for parameter ReceiptHandle is invalid. Reason: The receipt handle "
                   "has expired.",
-                  SPAN_ARGS(text));
+                  SPAN_ARGS(entry->receipt));
 }
 
 void delete_message(struct call *c) {
-    if (prefetch(c, c->in, true))
-        delete_one(c, c->in);
+    const struct entry entry = prepare(c, c->in, SETTLE_SUCCEED);
+    if (!c->comes_again)
+        delete_one(c, &entry);
 }
 
 static bool is_beyond_limit(const struct call *c, const struct handle *h, int64_t visibility_s) {
     return c->now + visibility_s * 1000 > h->received_at + INT64_C(1000) * VISIBILITY_MOST;
 }
 
-static void change_one(struct call *c, const struct json *in) {
-    struct handle h;
-    struct span text;
+static void change_one(struct call *c, const struct entry *entry) {
+    const struct handle h = entry->handle;
     int64_t visibility_s;
-    if (member(in, "VisibilityTimeout") == NULL) {
+    if (member(entry->in, "VisibilityTimeout") == NULL) {
         call_fail(c, FAULT_MISSING_PARAMETER, "The request must contain the parameter %s.",
                   "VisibilityTimeout");
         return;
     }
-    if (!member_number(c, in, "VisibilityTimeout", 0, VISIBILITY_MOST, 0,
+    if (!member_number(c, entry->in, "VisibilityTimeout", 0, VISIBILITY_MOST, 0,
                        "Must be between 0 and 43200.", &visibility_s) ||
-        !read_handle(c, in, &h, &text))
+        !check_receipt(c, entry))
         return;
     if (visibility_s > 0 && is_beyond_limit(c, &h, visibility_s)) {
         call_fail(c, FAULT_INVALID_PARAMETER,
@@ -121,27 +122,29 @@ static void change_one(struct call *c, const struct json *in) {
         call_fail(c, FAULT_INVALID_PARAMETER,
                   "Value %.*s for parameter ReceiptHandle is invalid. Reason: Message does not "
                   "exist or is not available for visibility timeout change.",
-                  SPAN_ARGS(text));
+                  SPAN_ARGS(entry->receipt));
     else if (visibility_s > 0)
         call_fail(c, FAULT_MESSAGE_NOT_INFLIGHT, NULL);
 }
 
 void change_message_visibility(struct call *c) {
-    if (prefetch(c, c->in, false))
-        change_one(c, c->in);
+    const struct entry entry = prepare(c, c->in, SETTLE_FAIL);
+    if (!c->comes_again)
+        change_one(c, &entry);
 }
 
 /* -- many -------------------------------------------------------------------------------------- */
 
-static void each(struct call *c, const char *request, const char *result,
-                 void (*one)(struct call *c, const struct json *in)) {
+static void each(struct call *c, const char *request, const char *result, enum settle_action action,
+                 void (*one)(struct call *c, const struct entry *entry)) {
+    struct entry entries[BATCH_MAX];
     struct batch b;
     const bool is_valid = batch_read(c, &b, request);
     for (size_t i = 0; is_valid && i < b.n; i++)
-        (void)prefetch(c, b.entries[i].in, one == delete_one);
+        entries[i] = prepare(c, b.entries[i].in, action);
     if (is_valid && !c->comes_again) {
         for (size_t i = 0; i < b.n; i++) {
-            one(c, b.entries[i].in);
+            one(c, &entries[i]);
             if (c->fault != FAULT_NONE)
                 batch_note(c, &b, i);
         }
@@ -151,10 +154,11 @@ static void each(struct call *c, const char *request, const char *result,
 }
 
 void delete_message_batch(struct call *c) {
-    each(c, "DeleteMessageBatchRequestEntry", "DeleteMessageBatchResultEntry", delete_one);
+    each(c, "DeleteMessageBatchRequestEntry", "DeleteMessageBatchResultEntry", SETTLE_SUCCEED,
+         delete_one);
 }
 
 void change_message_visibility_batch(struct call *c) {
     each(c, "ChangeMessageVisibilityBatchRequestEntry", "ChangeMessageVisibilityBatchResultEntry",
-         change_one);
+         SETTLE_FAIL, change_one);
 }

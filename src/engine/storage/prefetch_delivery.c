@@ -96,6 +96,9 @@ static enum prefetch_parts parts_to_settle(const struct engine *e, const struct 
         return moves_letters(q, REASON_REJECTED) || moves_letters(q, REASON_DELIVERY_LIMIT)
                    ? PREFETCH_ALL
                    : PREFETCH_VIEW;
+    /* engine_late_success reads a message that has died or moved. */
+    if (s->state != STATE_PROCESSING || slot_extra(&e->st, s)->reason != REASON_NONE)
+        return PREFETCH_VIEW;
     if (q->effective.retries_rejected && (s->has_successor || slot_extra(&e->st, s)->error))
         return PREFETCH_VIEW;
     return s->was_extended ? PREFETCH_HISTORY : PREFETCH_NONE;
