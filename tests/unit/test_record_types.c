@@ -113,10 +113,12 @@ static void every_type_has_a_complete_row_and_a_sample(void) {
             continue;
         CHECK(k->format > 0 && k->apply && !k->fields != !k->decode);
         CHECK_EQ(k->live_position != NULL, k->role != RECORD_ROLE_CHANGE);
-        CHECK_EQ(k->images != NULL, k->role == RECORD_ROLE_IMAGE);
-        CHECK(k->role != RECORD_ROLE_CHANGE || (!k->relocate && !k->is_repaired));
-        CHECK(k->role == RECORD_ROLE_IMAGE ? k->fields && !record_data_is_optional(type)
-                                           : !k->range);
+        /* Compaction lists messages and key states itself. */
+        CHECK_EQ(k->images != NULL, k->role != RECORD_ROLE_CHANGE && type != RECORD_MESSAGE &&
+                                        type != RECORD_KEY_STATE);
+        CHECK(k->role != RECORD_ROLE_CHANGE || (!k->relocate && !k->is_repaired && !k->range));
+        CHECK(k->role != RECORD_ROLE_IMAGE || (k->fields && !record_data_is_optional(type)));
+        CHECK(k->role != RECORD_ROLE_INDEXED || k->range);
         /* Salvage cannot copy these by itself, and a plain copy needs a list of fields. */
         CHECK(k->role != RECORD_ROLE_INDEXED || (k->is_repaired && (k->fields || k->relocate)));
         bool has_sample = false;
