@@ -15,7 +15,7 @@ struct out;
 struct column {
     const char *title;
     const char *piped_title; /* a former title, which scripts may read; NULL: the same */
-    const char *member; /* "status"; of a member: "counts.ready" */
+    const char *member;      /* "status"; of a member: "counts.ready" */
     void (*cell)(struct out *o, const struct json *item);
     enum colour (*colour)(struct span text); /* of a cell; NULL: none */
     bool is_right;

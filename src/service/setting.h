@@ -15,7 +15,8 @@ enum setting_trait {
     SETTING_PASSWORD = 8, /* it is USER:PASSWORD: the user is shown */
     SETTING_NOT_IN_FILE = 16,
     SETTING_OPTION_ONLY = 32, /* neither in a file nor in the environment */
-    SETTING_GRANT = 64,       /* empty if a comment may have cut it short, which could admit other people */
+    SETTING_GRANT =
+        64, /* empty if a comment may have cut it short, which could admit other people */
 };
 
 struct setting {

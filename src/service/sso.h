@@ -22,7 +22,7 @@ struct sso {
     unsigned proxy_count, grant_count;
     struct buf secret;
     const char *user_header, *groups_header, *groups_separator;
-    bool has_grant_setting; /* it may be empty (SETTING_GRANT) */
+    bool has_grant_setting;   /* it may be empty (SETTING_GRANT) */
     const char *sign_out_url; /* may be NULL */
     /* Changes with the settings. A set of grants is meaningful only under the version that it came from. */
     uint64_t version;

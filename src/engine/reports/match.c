@@ -228,8 +228,10 @@ bool report_prefetch(struct engine *e, const struct record_report *r) {
     bool is_cached = true;
     for (size_t i = 0; i < 2 && r->keys[i] != 0; i++)
         for (const struct index_entry *it = NULL;
-             (it = index_next(e->reports.index, r->keys[i], it));)
-            is_cached &= engine_prefetch(e, &(uint64_t){it->id}, 1, PREFETCH_VIEW);
+             (it = index_next(e->reports.index, r->keys[i], it));) {
+            const uint64_t id = it->id;
+            is_cached &= engine_prefetch(e, &id, 1, PREFETCH_VIEW);
+        }
     return is_cached;
 }
 

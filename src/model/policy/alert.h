@@ -60,8 +60,8 @@ struct alert {
     char routing_key[ALERT_ROUTING_KEY_BYTES + 1]; /* PagerDuty's; otherwise empty */
     char url[ALERT_URL_MAX + 1];                   /* http:// or https://, of visible ASCII */
     uint8_t secret[ALERT_SECRET_MAX];
-    size_t secret_bytes; /* 0 = what is sent is not signed */
-    int64_t repeat_ms;   /* what holds on is told again after so long */
+    size_t secret_bytes;   /* 0 = what is sent is not signed */
+    int64_t repeat_ms;     /* what holds on is told again after so long */
     bool shares_incidents; /* PagerDuty: with other queues that report the same error */
     /* of its kind; else 0 */
     int64_t after_ms, within_ms, records;
