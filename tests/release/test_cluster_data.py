@@ -5,8 +5,9 @@ import uuid
 import pytest
 from cluster.conftest import broker, kafka_cache  # noqa: F401
 
-from lib.client import at
+from lib.client import Client, at
 from lib.cluster import wait_until
+from lib.failover import check_failover
 from lib.kafka_admin import Topic
 from lib.server import Server, run
 
@@ -104,3 +105,14 @@ def test_the_newest_release_takes_over_from_an_upgraded_leader(program, topic, t
             wait_until_leading(old)
             actual = snapshot(old)
             assert actual.keys() == expected.keys() and list(differences(actual, expected)) == []
+
+
+@pytest.mark.parametrize("release", ["22a81d51"], indirect=True)  # the last release that resigns without a reason
+def test_a_rolling_upgrade_raises_no_failover_alert(program, topic, tmp_path):
+    with Released(program, tmp_path / "a", *flags(topic, "a"), test_clock=False) as old:
+        wait_until_leading(old)
+        with Server(tmp_path / "b", *flags(topic, "b"), "--election-timeout", "5m", test_clock=False) as new:
+            wait_until(lambda: "hands over" in old.stderr() or Client(old).post("/cluster/lead", {"node": "b"}).status == 202,
+                       "the old node hands over")
+            wait_until_leading(new)
+            check_failover(new, "resigned", alerts=False)
