@@ -518,11 +518,11 @@ bool cluster_resign(struct cluster *c, const char *successor) {
         c->resign_reason = successor[0] != '\0' ? FAILOVER_OPERATOR : FAILOVER_SHUTDOWN;
     if (successor[0] == '\0')
         successor = closest(n);
-    if (successor == NULL)
-        return true; /* there is nobody else */
-    log_info("cluster: node %s hands over to %s, with %u connections open", n->report.name,
-             successor, fronts_connections(c->fronts));
-    node_resign(n, successor, c->resign_reason);
+    if (successor != NULL)
+        log_info("cluster: node %s hands over to %s, with %u connections open", n->report.name,
+                 successor, fronts_connections(c->fronts));
+    /* Without a successor, this tells the next leader that the stop was planned. */
+    node_resign(n, successor != NULL ? successor : "", c->resign_reason);
     c->resigned_ms = now;
     return false;
 }

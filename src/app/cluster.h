@@ -56,7 +56,7 @@ const char *cluster_lead_requester(const struct cluster *c);
 
 /* Sets the reason of a hand-over that no operator has asked for. */
 void cluster_set_resign_reason(struct cluster *c, enum failover_reason reason);
-/* Has another node lead: the one of that name, or, when it is empty, the one that is closest. To be called again until it is
+/* Has another node lead: the one of that name, or, when it is empty, the closest, if any. To be called again until it is
  * true: it leads no more, or nobody took over in time. What was appended is on disk. */
 bool cluster_resign(struct cluster *c, const char *successor);
 

@@ -42,13 +42,11 @@ static enum failover_reason claim_reason(const struct node *n) {
                                                                               : FAILOVER_TIMEOUT;
 }
 
-/* A longer timeout is pointless if no other node was leading. */
+/* A longer timeout is pointless unless another node may still be leading. */
 static int64_t election_timeout_ms(const struct node *n) {
-    if (n->election_timeout_ms <= NODE_PATIENCE_MS)
-        return NODE_PATIENCE_MS;
-    const enum failover_reason reason = claim_reason(n);
-    return reason == FAILOVER_INITIAL || reason == FAILOVER_RESTART ? NODE_PATIENCE_MS
-                                                                    : n->election_timeout_ms;
+    return n->election_timeout_ms > NODE_PATIENCE_MS && claim_reason(n) == FAILOVER_TIMEOUT
+               ? n->election_timeout_ms
+               : NODE_PATIENCE_MS;
 }
 
 /* N2: of those that wait, one is first. One without room lets the others go before it. */

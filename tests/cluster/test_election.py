@@ -1,5 +1,6 @@
 """The setting election-timeout, and the reasons of failovers."""
 import re
+import uuid
 
 import pytest
 import requests
@@ -11,7 +12,7 @@ from lib.server import run
 
 @pytest.fixture
 def pair(broker, tmp_path):
-    cluster = Cluster(tmp_path, broker, tmp_path.name, nodes=2)
+    cluster = Cluster(tmp_path, broker, uuid.uuid4().hex, nodes=2)
     cluster.init()
     yield cluster
     cluster.stop()
@@ -51,6 +52,16 @@ def test_each_failover_has_its_reason(pair):
     pair.wait_for_answer(through=second)
     first.stop()
     check_failover(pair.wait_for_leader(other_than=first), "shutdown", alerts=False)
+
+
+@pytest.mark.parametrize("has_successor", [True, False])
+def test_a_long_timeout_does_not_apply_after_a_planned_stop(pair, has_successor):
+    pair.nodes = pair.nodes[:1 + has_successor]
+    leader, *standbys = leader_and_standby(pair.start())
+    for node in *standbys, leader:  # the leader has not yet noticed that its successor is gone
+        node.stop()
+    pair.nodes.append(pair.new_node("c", "--election-timeout", "5m").spawn())
+    check_failover(pair.wait_for_leader(other_than=leader), "shutdown", alerts=False)
 
 
 @pytest.mark.parametrize("value", ["1.9", "301", "soon"])
