@@ -1,4 +1,4 @@
-"""The time until all letters of a healthy redrive are processed, with the default sample and without one."""
+"""The time until all letters of a healthy redrive are processed, with an adaptive sample and without any."""
 import concurrent.futures
 import functools
 import json
@@ -41,7 +41,7 @@ def point_redrive(settings: Any, table: Table) -> None:
     letters = settings.scaled(100_000)
     for workers, batch in [(1, 1000), (4, 100)]:
         run = functools.partial(redrive_seconds, settings, letters, workers, batch)
-        sampled, unsampled = pairs(settings, run, functools.partial(run, sample=0))
+        sampled, unsampled = pairs(settings, functools.partial(run, adaptive=True), functools.partial(run, sample=0))
         ratios = [a / b for a, b in zip(sampled, unsampled, strict=True)]
         table.add("", f"{count(letters)} letters, {workers} x {batch} per claim; peer: no sample", f"{statistics.median(sampled):.2f} s",
                   f"{statistics.median(unsampled):.2f} s", spread(ratios), f"<= {RATIO_MAX} x", statistics.median(ratios) <= RATIO_MAX)
