@@ -49,6 +49,7 @@ struct guard_and_tally {
     struct probe_search probe_search;
     struct throttle throttle;
     int64_t succeeded_at, retry_timed_out_at; /* the last such calls of a push queue */
+    bool is_front_failing; /* the breaker reopened without a success after its probes */
     /* The message that has been failing for longest, as far as that is known; it may have ended. */
     uint64_t failing;
     int64_t failing_since;
@@ -227,6 +228,8 @@ uint32_t push_select_message(const struct engine *e, struct queue *q, uint32_t h
         return first_new;
     if (t->is_stalled || q->breaker == BREAKER_HALF_OPEN)
         return breaker_select_probe(e, q, head);
+    if (first_new && both_of(q)->is_front_failing) /* the newest of that priority */
+        return set_before(st, q, SET_READY, slot_line(slot_at(st, first_new)) + 1, 0);
     const struct slot *s = slot_at(st, head);
     if (!first_new || !s->returned || !slot_extra(st, s)->first_failed_at)
         return head;
@@ -374,13 +377,18 @@ void breaker_note(struct engine *e, struct queue *q, int64_t now, bool is_good, 
     unsigned i = bucket(now, p->window_ms, g->outcome_at, g->succeeded, g->failed);
     g->succeeded[i] += is_good;
     g->failed[i] += !is_good;
+    const bool has_just_recovered =
+        both_of(q)->succeeded_at >= q->breaker_at && now - q->breaker_at < p->window_ms;
+    both_of(q)->is_front_failing &= has_just_recovered;
     if (is_good)
         return;
     uint64_t succeeded, failed;
     sum(now, p->window_ms, g->outcome_at, g->succeeded, g->failed, &succeeded, &failed);
     if (succeeded + failed >= p->outcomes_min &&
-        failed * MILLION >= (uint64_t)p->share_ppm * (succeeded + failed))
+        failed * MILLION >= (uint64_t)p->share_ppm * (succeeded + failed)) {
+        both_of(q)->is_front_failing |= has_just_recovered && succeeded == 0;
         breaker_open(e, q, now, cause);
+    }
 }
 
 void breaker_due(struct engine *e, struct queue *q, int64_t now) {

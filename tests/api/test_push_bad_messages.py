@@ -1,4 +1,4 @@
-"""A minority of messages that fail or hang does not stop the delivery to a working endpoint."""
+"""Messages that fail or hang do not stop the delivery to a working endpoint."""
 import pytest
 
 from lib.client import T0, Client, at
@@ -61,3 +61,38 @@ def test_new_messages_overtake_retries_after_one_has_timed_out(queue, endpoint):
     queue.enqueue("new")
     queue.client.post(queue.path + "/resume", {})
     assert [endpoint.take().body for _ in range(2)] == [b"slow", b"new"]
+
+
+def may_deliver(queue):
+    view = queue.client.get(queue.path).json
+    return (view["breaker"] or {}).get("state") != "open" and view["counts"]["ready"] + view["counts"]["processing"] > 0
+
+
+def await_outcome(queue, message_id):
+    eventually(lambda: queue.client.get(f"{queue.path}/messages/{message_id}").json["status"] != "processing")
+
+
+def run_rounds(endpoint, queue, count, is_accepted):
+    """A round lasts until the breaker opens. Returns the accepted payloads."""
+    queue.put(push={"url": endpoint.url, "timeout_seconds": 600}, max_processing=1, breaker={"min_outcomes": 4})
+    ids = queue.batch([{"payload": str(n)} for n in range(count)])["ids"]
+    accepted = []
+    for round_number in range(5):
+        move_clock(queue, 31 * round_number)
+        while may_deliver(queue):
+            call = endpoint.take()
+            n = int(call.body)
+            if is_accepted(round_number, n):
+                accepted.append(n)
+            call.respond(200 if n in accepted else 500)
+            await_outcome(queue, ids[n])
+    return accepted
+
+
+def test_newer_messages_pass_a_long_run_of_bad_ones(queue, endpoint):
+    assert sorted(run_rounds(endpoint, queue, 220, lambda _, n: n >= 200)) == list(range(200, 220))
+
+
+def test_the_backlog_of_an_outage_stays_in_order(queue, endpoint):
+    accepted = run_rounds(endpoint, queue, 30, lambda round_number, _: round_number >= 2)
+    assert [n for n in accepted if 10 <= n < 20] == list(range(10, 20))
