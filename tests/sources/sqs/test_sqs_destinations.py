@@ -85,7 +85,10 @@ def test_a_request_that_hangs_does_not_hold_back_its_round(nixie, broker, proxy)
     proxy.hooks["SendMessageBatch"] = send
     broker.put(broker.dlq, numbered(50))
     nixie.collect(50)
+    nixie.call("POST", "/sources/orders/pause")  # until all letters can go in one round
     nixie.redrive(topic=broker.work)
+    nixie.wait(unsent=50)
+    nixie.call("POST", "/sources/orders/resume")
     try:
         nixie.wait(sent=40, error="SendMessageBatch: SQS did not reply in time")
     finally:
