@@ -22,8 +22,7 @@ def test_commands_print_the_documented_output(page, server_env, tmp_path):
     (build / "nixie").symlink_to(pathlib.Path(NIXIE).resolve())
     env = environment({**server_env, **TERMINAL, "PATH": f"{build}:/usr/bin:/bin"})
 
-    # The pages show the heading that a terminal gets.
-    follow(page, lambda commands: output("sh", "-ec", commands, cwd=tmp_path, env=env).replace("HOLDS", "BALANCED"))
+    follow(page, lambda commands: output("sh", "-ec", commands, cwd=tmp_path, env=env))
 
 
 def test_example_worker_reports_success_and_failure(server_env):
