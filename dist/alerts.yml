@@ -126,7 +126,7 @@ groups:
           summary: '{{ or $labels.node $labels.instance }}: the disk does not finish writes'
           runbook_url: 'docs/runbook.md#nixiediskhung'
       - alert: NixieDiskFillsUp
-        expr: 'predict_linear((nixie_log_capacity_bytes - nixie_log_retained_bytes)[1h:1m], 4 * 3600) < 0'
+        expr: 'predict_linear((nixie_log_capacity_bytes - (nixie_log_retained_bytes or nixie_log_bytes))[1h:1m], 4 * 3600) < 0'
         for: 15m
         labels:
           severity: warning
