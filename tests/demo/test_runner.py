@@ -1,6 +1,7 @@
 """The scheduling and the measurements of scripts/test."""
 import runpy
 import sys
+import threading
 import time
 
 import pytest
@@ -41,6 +42,22 @@ def test_a_full_run_has_every_layer_of_the_gate(runner, monkeypatch):
     supersets = {"stored_data": "release", "build_quick_drills": "drills"}
     gate = {supersets.get(name, name.removeprefix("quick_")) for name in events_of(runner, monkeypatch, "gate")}
     assert gate < full
+
+
+def test_broker_layers_run_one_after_another(runner, monkeypatch):
+    events = events_of(runner, monkeypatch, "cluster", "drills", "sources")
+    assert events[::2] == events[1::2] == ["build_drills", "cluster", "drills", "sources"]
+
+
+def test_another_layer_runs_beside_a_broker_layer(runner):
+    both_started = threading.Barrier(2, timeout=20)
+
+    def run_layer(layer):
+        both_started.wait()
+        return runner["Result"](passed=1)
+
+    runner["run_layer"] = run_layer
+    assert sum(total.passed for total in runner["run_layers"]([runner["cluster"], runner["api"]])) == 2
 
 
 def test_a_failed_build_ends_the_run(runner, monkeypatch):
