@@ -245,3 +245,18 @@ def test_a_copy_that_dies_on_arrival_counts(shop):
     assert len(finish(shop.api.queue("a"))) == 1
     shop.restart()
     assert shop.outcome() == (0, 0, 1)
+
+
+@pytest.mark.parametrize("destination, outcome", [("errors", (0, 0, 1)), ("next-stage", (0, 1, 0))])
+def test_a_letter_that_keeps_its_old_failure_headers_can_fail_again(shop, destination, outcome):
+    headers = {"NServiceBus.FailedQ": "work"}
+    errors = shop.api.queue("errors")
+    errors.put(error_queue=True)
+    shop.work.enqueue(headers=headers)
+    shop.work.fail(shop.work.claim(), permanent=True)
+    shop.job = shop.jobs.read_sent(shop.jobs.redrive(queue="work"))
+    message = shop.work.claim()
+    assert message["headers"] == headers
+    shop.api.queue(destination).enqueue(headers=headers)
+    shop.work.succeed(message)
+    assert shop.outcome() == outcome

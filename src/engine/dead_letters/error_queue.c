@@ -287,7 +287,7 @@ static const struct slot *find_original(struct arriving *a, const struct publish
         (e->st.resent_in_flight == 0 && !e->republish.has_had_retry_rejected))
         return marked;
     struct attempt_marks copy = attempt_marks_read(&a->failure.message);
-    copy.is_failure = true;
+    copy.is_failure = copy.is_in_error_queue = true;
     const struct slot *s = republish_take_original(e, publisher, &copy);
     if (s != NULL && !s->is_resent) {
         struct predecessor p = predecessor_of(e, SUCCESSOR_FAILURE_COPY, s, NULL, 0);

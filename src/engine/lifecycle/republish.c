@@ -108,6 +108,7 @@ static bool read_noted(struct engine *e, struct republish_index *x, enum prefetc
         read_message(e, s, &x->message, &m);
         entry->marks = attempt_marks_read(&(struct message_new){
             .payload = m.payload, .headers = m.headers, .key = m.key, .envelope = m.envelope});
+        entry->marks.is_in_error_queue = queue_at(&e->st, s->queue)->effective.is_error_queue;
         hash_index_add(&x->by_content, x->indexed);
     }
     return true;

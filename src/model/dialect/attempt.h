@@ -8,9 +8,10 @@ struct attempt_marks {
     uint64_t content; /* a hash of the key and of the application's message, or of its task id */
     uint64_t ids;     /* a hash of ids that a copy may keep or replace */
     uint64_t retries; /* the sum of the headers that count attempts */
-    bool has_retry_stamp; /* Symfony's or Dramatiq's, whose count is not read */
-    bool is_audit;        /* NServiceBus has processed it */
-    bool is_failure;      /* it has a framework's headers for an error queue */
+    bool has_retry_stamp;   /* Symfony's or Dramatiq's, whose count is not read */
+    bool is_audit;          /* NServiceBus has processed it */
+    bool is_failure;        /* it has a framework's headers for an error queue */
+    bool is_in_error_queue; /* set by the caller */
 };
 
 /* A quick check: if it is false, the message has neither `retries` nor a stamp. */
@@ -26,10 +27,12 @@ static inline bool attempt_is_marked(const struct attempt_marks *m) {
     return m->retries > 0 || m->has_retry_stamp || m->is_failure;
 }
 
-/* Equal content is not enough: an audit copy, the next stage of a pipeline and the next run of a periodic job have it too. */
+/* Equal content is not enough: an audit copy, the next stage of a pipeline and the next run of a periodic job have it too.
+ * Failure headers that the original has as well may be left over, so they count only on the way into an error queue. */
 static inline bool attempt_follows(const struct attempt_marks *copy,
                                    const struct attempt_marks *original) {
     return copy->content == original->content &&
            (copy->retries > original->retries || copy->has_retry_stamp ||
-            (copy->is_failure && !original->is_failure));
+            (copy->is_failure && !original->is_failure) ||
+            (copy->is_in_error_queue && !original->is_in_error_queue));
 }
