@@ -7,8 +7,11 @@ from lib.client import Client
 
 
 class Consumer(Adapter):
-    def set_up(self):
+    def create_queue(self):
         self.drill.create_queue(self.queue, lease_seconds=5, backoff={"cap_seconds": 1})
+
+    def set_up(self):
+        self.create_queue()
         self.client = self.drill.stack.enter_context(contextlib.closing(Client(self.drill.server)))
 
     def command(self):

@@ -10,6 +10,7 @@ STOP_SECONDS = 30
 
 class SourceAdapter(Adapter):
     is_attached = True
+    observe_options = ("--observe", OBSERVE_SECONDS)
     restart_seconds = 4 * OBSERVE_SECONDS  # includes the time that Nixie allows a broker's statistics to catch up
     patience_seconds = 6 * OBSERVE_SECONDS
 
@@ -20,7 +21,7 @@ class SourceAdapter(Adapter):
         self.server_flags = ("--secrets-dir", self.secrets)
 
     def add_source(self, url, *options):
-        self.drill.cli("source", "add", self.queue, url, "--allow", f"{self.queue}*", "--observe", OBSERVE_SECONDS, "--yes", *options)
+        self.drill.cli("source", "add", self.queue, url, "--allow", f"{self.queue}*", *self.observe_options, "--yes", *options)
 
     @contextlib.contextmanager
     def running(self, folder, variables):
