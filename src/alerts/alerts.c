@@ -304,12 +304,11 @@ static void note_cause_event(void *ctx, struct span queue, int64_t at) {
         w->cause_event_at = MAX(w->cause_event_at, at);
 }
 
-/* Runs in every turn, so that a queue under the default stores its cursors together with its first cause. */
-static void scan_causes(struct alerts *a, int64_t now) {
+void alerts_scan_causes(struct alerts *a) {
     const uint64_t events = engine_cause_event_count(a->service->engine);
-    if (events == a->cause_events || a->count + a->defaults->count == 0)
+    if (events == a->cause_events || a->defaults_since == 0 || a->count + a->defaults->count == 0)
         return;
-    const int64_t since = MIN(a->scanned_at, now);
+    const int64_t now = service_now(a->service), since = MIN(a->scanned_at, now);
     const size_t known = a->count;
     a->cause_events = events;
     a->scanned_at = now;
@@ -344,8 +343,7 @@ void alerts_turn(struct alerts *a, int64_t now) {
         a->look_at = now + LOOK_MS;
         look_around(a, now);
     }
-    if (a->defaults_since != 0)
-        scan_causes(a, now);
+    alerts_scan_causes(a);
     if (looks) {
         digest_schedule_advance(&a->digests, now);
         announce(a, ALERT_NEW_GROUP, now);

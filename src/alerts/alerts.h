@@ -35,6 +35,9 @@ void alerts_free(struct alerts *a); /* breaks off what is being sent; NULL is fi
 
 /* Raises the alerts that are due and collects finished calls. Call before each dispatcher_turn. */
 void alerts_turn(struct alerts *a, int64_t now);
+/* Stores the cursors of the queues under the default that have their first cause. Call before each batch of the log: after a crash,
+ * a cause without a cursor would not be announced. */
+void alerts_scan_causes(struct alerts *a);
 /* The server drains: nothing more is begun, and what is being sent is given back. */
 void alerts_drain(struct alerts *a);
 

@@ -136,6 +136,12 @@ static void on_serving_turn(struct serve *v) {
     v->service.has_now = v->service.is_time_reset = false;
 }
 
+static void before_batch(struct commits *c) {
+    const struct serve *v = (struct serve *)(void *)((char *)c - offsetof(struct serve, commits));
+    if (v->is_serving && !v->is_resigning)
+        alerts_scan_causes(v->service.alerts);
+}
+
 /* The turn that follows does the work. The timer can fire just before the wall clock reaches its time, and must then start again. */
 static void on_due(struct loop_timer *t) {
     struct serve *v = (struct serve *)(void *)((char *)t - offsetof(struct serve, due));
@@ -504,6 +510,7 @@ static void init(struct serve *v) {
     loop_on_turn(v->service.loop, on_turn, v);
     v->service.failures = failures_new();
     commits_init(&v->commits, v->service.loop, &v->service.barrier);
+    v->commits.before_batch = before_batch;
     loop_timer_init(v->service.loop, &v->due, on_due);
     loop_timer_init(v->service.loop, &v->housekeeping, on_housekeeping);
     loop_timer_init(v->service.loop, &v->drain, on_drain);
@@ -516,6 +523,7 @@ static void release(struct serve *v) {
     if (v->service.consumers != NULL)
         conn_observe_closes(v->service.loop, NULL, NULL);
     fronts_stop(&v->fronts);
+    v->commits.before_batch = NULL;
     alerts_free(v->service.alerts);
     dispatcher_free(v->service.dispatcher);
     consumers_free(v->service.consumers);

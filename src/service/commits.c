@@ -25,7 +25,11 @@
 #define SPLIT_CLIENTS_MIN 16
 
 static void push(struct commits *c) {
-    if (c->is_out || !log_thread_push(c->thread))
+    if (c->is_out)
+        return;
+    if (c->before_batch != NULL)
+        c->before_batch(c);
+    if (!log_thread_push(c->thread))
         return;
     c->is_out = true;
     c->out_us = clock_monotonic_us();

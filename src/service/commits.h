@@ -28,6 +28,8 @@ struct commits {
     struct log_thread *thread;
     struct loop *loop;
     struct barrier *barrier;
+    /* May append records to the batch that is about to start. Optional; set it after commits_init. */
+    void (*before_batch)(struct commits *c);
     struct loop_timer lazy;
     struct loop_timer look; /* for room on the disk: others fill it, and make some */
     bool is_lazy;           /* the timer runs */

@@ -1,11 +1,14 @@
 """Every new cause is announced within a minute, an outage pages once, and muted or outdated failures raise nothing."""
 import json
+import time
 
 import pytest
 from test_alert_formats import actions, advance, alert, delivered, endpoint, fail, raised, restart, serve, take, texts  # noqa: F401
 
 from lib.client import Client, at
+from lib.hung_disk import HungDisk
 from lib.observe import eventually
+from lib.raw import Raw, request
 
 # ruff: noqa: F811
 
@@ -42,6 +45,27 @@ def test_a_kill_directly_after_the_first_failure_of_a_queue(start, endpoint):
     fail(client.queue("orders"))
     client.server.restart(kill=True)
     assert take(endpoint)["queue"] == "orders"
+
+
+def test_a_kill_after_a_commit_in_the_middle_of_a_loop_iteration(start, endpoint, tmp_path):
+    disk = HungDisk(tmp_path)
+    server = start("--alerts-private", *default(alert(endpoint, "json", "new_group")), env=disk.env)
+    client = Client(server)
+    advance(client, 0)
+    queue = client.queue("orders")
+    queue.enqueue("x" * 10_000, max_retries=1)  # larger than the read cache
+    message = queue.claim()
+    restart(client, 0)  # empties the write buffers
+    with Raw(server) as raw:
+        disk.hang("pread64")
+        raw.send(request("POST", f"/queues/orders/messages/{message['id']}/fail", b'{"error_class": "First", "error": "no"}'))
+        time.sleep(1.1)  # the periodic commit becomes due while the request reads its message
+        disk.hang("fdatasync")  # the log ends with the next batch
+        eventually(lambda: any(b"First" in segment.read_bytes() for segment in server.data.glob("s*-*")))
+        server.kill()
+    disk.recover()
+    restart(client, 1)
+    assert announced(client) == [["First"]]
 
 
 def test_a_cause_whose_letters_failed_before_they_arrived(serve, endpoint):
