@@ -1,4 +1,6 @@
 """The retention of a dead-letter queue removes the letters that it stores."""
+import random
+
 import pytest
 
 from lib.guards import ids
@@ -101,3 +103,46 @@ def test_a_letter_stays_if_the_exchange_of_its_dlq_leads_nowhere(world, orders, 
     assert orders.info()["soonest_expiry"] is None
     world.wait(60)
     assert [(m["id"], m["status"]) for m in orders.letters()] == [(letter, "dead")]
+
+
+def set_ttl(world, queue, seconds):
+    queue.put(protocols={"servicebus": {}}, max_retries=100)
+    policy = {"pattern": f"^{queue.name}$", "apply-to": "queues", "definition": {"message-ttl": seconds * 1000}}
+    world.client.put(f"/policies/{queue.name}", policy)
+
+
+@pytest.mark.parametrize("oldest", ["without a TTL", "with a longer TTL", "restored"])
+def test_an_older_letter_does_not_hide_an_expiry(world, orders, dlq, oldest):
+    if oldest != "without a TTL":
+        set_ttl(world, dlq, 90)
+    first = fail_one(orders)
+    if oldest == "restored":
+        orders.discard(first)
+        dlq.undiscard(first)
+    set_ttl(world, dlq, 60)
+    fail_one(orders)
+    assert orders.info()["soonest_expiry"] == dlq.info()["soonest_expiry"] == world.time(60)
+    world.wait(60)
+    assert ids(orders.letters()) == [first]
+
+
+def test_the_soonest_expiry_is_the_minimum_of_all_letters(world, orders, dlq):
+    rng = random.Random(1)
+    letters = []
+    for step in range(200):
+        match rng.choice(["fail"] * 5 + ["discard", "restore", "inspect", "wait"]) if letters else "fail":
+            case "fail":
+                set_ttl(world, dlq, rng.randrange(10, 90))
+                fail_one(orders)
+            case "discard":
+                orders.discard(rng.choice(letters)["id"])
+            case "restore":
+                dlq.undiscard(orders.discard(rng.choice(letters)["id"])["id"])
+            case "inspect":
+                dlq.release(dlq.claim())
+            case "wait":
+                world.wait(8)
+        if step == 100:
+            world.restart()
+        letters = orders.letters()
+        assert orders.info()["soonest_expiry"] == min(filter(None, (m["death"]["expires_at"] for m in letters)), default=None)

@@ -81,12 +81,13 @@ static uint32_t next_pending(const struct engine_state *st, const struct group *
 
 void retention_view(const struct engine_state *st, const struct queue *q, const struct group *g,
                     struct queue_view *v) {
-    const uint32_t oldest[] = {letters_first(st, &g->dead), letters_first(st, &g->moved),
-                               next_pending(st, g, BEFORE_ALL)};
-    for (size_t i = 0; i < sizeof oldest / sizeof *oldest; i++) {
-        if (oldest[i] == 0)
+    const uint32_t candidates[] = {letters_first(st, &g->dead), letters_first(st, &g->moved),
+                                   next_pending(st, g, BEFORE_ALL),
+                                   moved_letters_first_to_expire(st, g)};
+    for (size_t i = 0; i < sizeof candidates / sizeof *candidates; i++) {
+        if (candidates[i] == 0)
             continue;
-        const struct letter *l = letter_at(st, oldest[i]);
+        const struct letter *l = letter_at(st, candidates[i]);
         v->soonest_expiry = earlier(v->soonest_expiry, letter_expiry(st, l));
         if (retention_end(q, slot_at(st, l->slot), l) != 0)
             v->oldest_retained_at = earlier(v->oldest_retained_at, l->died_at);

@@ -70,3 +70,58 @@ uint32_t letters_below(const struct engine_state *st, const struct letter_set *s
                        struct letter_place p) {
     return treap_before(&letters, st, set->root, &p);
 }
+
+/* -- pending letters --------------------------------------------------------------------------- */
+
+/* The oldest letter need not expire first: a queue's TTL can change, and an undo clears a letter's. So each node of `moved` stores the
+ * first letter to expire in its subtree, or 0, in the `next` of its extra. */
+
+static struct extra *extra_of(const struct engine_state *st, uint32_t letter) {
+    return extra_at(st, slot_at(st, letter_at(st, letter)->slot)->extra);
+}
+
+static uint32_t first_to_expire(const struct engine_state *st, uint32_t subtree) {
+    return subtree != 0 ? extra_of(st, subtree)->next : 0;
+}
+
+static uint32_t sooner_of(const struct engine_state *st, uint32_t a, uint32_t b) {
+    if (a == 0 || b == 0)
+        return a != 0 ? a : b;
+    return extra_of(st, a)->expires_at <= extra_of(st, b)->expires_at ? a : b;
+}
+
+/* Adding or removing a letter changes only the subtrees on the paths to its two neighbours. */
+static void update_expiry(struct engine_state *st, uint32_t node, struct letter_place changed) {
+    if (node == 0)
+        return;
+    const struct letter *l = letter_at(st, node);
+    if (!comes_first(place_of(l), changed))
+        update_expiry(st, l->left, changed);
+    if (!comes_first(changed, place_of(l)))
+        update_expiry(st, l->right, changed);
+    const uint32_t below =
+        sooner_of(st, first_to_expire(st, l->left), first_to_expire(st, l->right));
+    struct extra *x = extra_of(st, node);
+    x->next = sooner_of(st, below, x->expires_at != 0 ? node : 0);
+}
+
+void moved_letters_add(struct engine_state *st, struct group *g, uint32_t i) {
+    const bool has_ttl =
+        extra_of(st, i)->expires_at != 0 || first_to_expire(st, g->moved.root) != 0;
+    extra_of(st, i)->next = 0;
+    letters_add(st, &g->moved, i);
+    if (has_ttl)
+        update_expiry(st, g->moved.root, place_of(letter_at(st, i)));
+}
+
+void moved_letters_remove(struct engine_state *st, struct group *g, uint32_t i) {
+    const bool had_ttl = first_to_expire(st, g->moved.root) != 0;
+    extra_of(st, i)->next = 0;
+    letters_remove(st, &g->moved, i);
+    if (had_ttl)
+        update_expiry(st, g->moved.root, place_of(letter_at(st, i)));
+}
+
+uint32_t moved_letters_first_to_expire(const struct engine_state *st, const struct group *g) {
+    return first_to_expire(st, g->moved.root);
+}

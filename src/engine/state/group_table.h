@@ -13,6 +13,10 @@ struct record_group;
 
 void letters_add(struct engine_state *st, struct letter_set *set, uint32_t i);
 void letters_remove(struct engine_state *st, struct letter_set *set, uint32_t i);
+/* The same for `g->moved`, which also tracks the letter whose TTL ends first (0 = none). */
+void moved_letters_add(struct engine_state *st, struct group *g, uint32_t i);
+void moved_letters_remove(struct engine_state *st, struct group *g, uint32_t i);
+uint32_t moved_letters_first_to_expire(const struct engine_state *st, const struct group *g);
 uint32_t letters_first(const struct engine_state *st, const struct letter_set *set);
 uint32_t letters_last(const struct engine_state *st, const struct letter_set *set);
 /* The nearest above, or below, a place; 0 = none. */

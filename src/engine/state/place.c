@@ -104,10 +104,6 @@ bool slot_has_deferred_move(const struct engine_state *st, const struct slot *s)
     return s->state == STATE_DEAD && slot_extra(st, s)->next_at && !s->aside;
 }
 
-static struct letter_set *set_of_letter(struct group *g, const struct slot *s) {
-    return s->state == STATE_DEAD ? &g->dead : &g->moved;
-}
-
 /* A letter is counted by its cause group, a dead one by its reason, too; one that was sent again, or that a
  * worker has, is open in its group until its outcome is known. */
 static void enter_group(struct engine_state *st, struct queue *q, const struct slot *s) {
@@ -123,9 +119,9 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
         assert(g);
         g->count++;
         g->count_by[extra_at(st, s->extra)->reason]++;
-        letters_add(st, set_of_letter(g, s), extra_at(st, s->extra)->letter);
     }
     if (s->state == STATE_DEAD) {
+        letters_add(st, &g->dead, extra_at(st, s->extra)->letter);
         q->dead_by[extra_at(st, s->extra)->reason]++;
         st->letter_arrivals += !s->aside;
         if (slot_has_deferred_move(st, s) &&
@@ -134,6 +130,7 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
         queue_plan_dead(q, l->died_at);
         queue_plan_upkeep(st, q);
     } else if (slot_is_moved_letter(s, l)) {
+        moved_letters_add(st, g, extra_at(st, s->extra)->letter);
         q->moved_letters++;
         queue_plan_dead(q, l->died_at);
         queue_plan_upkeep(st, q);
@@ -160,12 +157,13 @@ static void leave_group(struct engine_state *st, struct queue *q, const struct s
         assert(g);
         g->count--;
         g->count_by[extra_at(st, s->extra)->reason]--;
-        letters_remove(st, set_of_letter(g, s), extra_at(st, s->extra)->letter);
     }
     if (s->state == STATE_DEAD) {
+        letters_remove(st, &g->dead, extra_at(st, s->extra)->letter);
         q->dead_by[extra_at(st, s->extra)->reason]--;
         extra_at(st, s->extra)->next = 0; /* its lease */
     } else if (slot_is_moved_letter(s, l)) {
+        moved_letters_remove(st, g, extra_at(st, s->extra)->letter);
         q->moved_letters--;
     } else if (g && l->is_spare) {
         g->spares--;

@@ -105,7 +105,8 @@ struct extra {
     uint32_t timer;  /* place in the heap */
     uint32_t letter; /* 0 = none */
     uint32_t line;   /* its place in the line of its key, or its crowd; 0 = none */
-    uint32_t next;   /* of the free ones; processing: see holders.h; dead: see letter_lease.h */
+    /* Free: the next free one. Processing: holders.h. Dead: letter_lease.h. A pending letter: group_letters.c. */
+    uint32_t next;
     uint8_t retry_count, reason;
     uint8_t destination; /* see destination_cache_add */
     bool is_retry : 1;

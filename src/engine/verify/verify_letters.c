@@ -1,10 +1,12 @@
 #include "engine/verify/verify.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 bool complain(const struct complaint *c, const char *format, ...) {
     va_list args;
@@ -86,6 +88,25 @@ static bool verify_order(const struct engine *e, const struct group *g,
                                        (unsigned long long)set->count, (unsigned long long)n);
 }
 
+/* TIME_NEVER for no letter, or one without a TTL. */
+static int64_t ttl_end(const struct engine_state *st, uint32_t letter) {
+    const int64_t at =
+        letter ? slot_extra(st, slot_at(st, letter_at(st, letter)->slot))->expires_at : 0;
+    return at != 0 ? at : TIME_NEVER;
+}
+
+static bool verify_expiry(const struct engine_state *st, const struct group *g,
+                          const struct complaint *c) {
+    int64_t soonest = TIME_NEVER;
+    for (uint32_t i = letters_first(st, &g->moved); i;) {
+        const struct letter *l = letter_at(st, i);
+        soonest = MIN(soonest, ttl_end(st, i));
+        i = letters_above(st, &g->moved, (struct letter_place){l->died_at, l->dead_seq});
+    }
+    return soonest == ttl_end(st, moved_letters_first_to_expire(st, g)) ||
+           complain(c, "group %u has the wrong soonest expiry", g->number);
+}
+
 static bool verify_groups(const struct engine *e, const struct recount *r,
                           const struct complaint *c) {
     for (uint32_t i = 1; i <= e->st.group_count; i++) {
@@ -96,7 +117,8 @@ static bool verify_groups(const struct engine *e, const struct recount *r,
             return complain(c, "group %u is counted wrong", g->number);
         if (g->dead.count + g->moved.count != g->count)
             return complain(c, "group %u counts letters that it does not hold", g->number);
-        if (!verify_order(e, g, &g->dead, c) || !verify_order(e, g, &g->moved, c))
+        if (!verify_order(e, g, &g->dead, c) || !verify_order(e, g, &g->moved, c) ||
+            !verify_expiry(&e->st, g, c))
             return false;
     }
     return true;
