@@ -115,6 +115,6 @@ def test_a_token_reaches_only_its_queues(start, tmp_path):
     assert selected(cli.ok(*redrive("--yes", "--no-wait"))) == [("shop.a", 1), ("shop.b", 1)]
 
 
-@pytest.mark.parametrize("args", [["orders", "error:Timeout"], ["error:Timeout", "--all"]])
+@pytest.mark.parametrize("args", [["orders", "error:Timeout"], ["error:Timeout", "--all"], ["--all"], []])
 def test_only_a_filter_is_accepted(fake, args):
     assert "takes only a filter" in fake(lambda *_: None).cli.fails(2, "redrive", "--all-queues", *args)

@@ -133,7 +133,7 @@ static int read_subject(const struct cli *cli, char **args) {
     if (!given.all_queues)
         return subject_read(&bulk.subject, cli, args[0], args + 1);
     int code = subject_read(&bulk.subject, cli, NULL, args);
-    if (code < 0 && (bulk.subject.queue != NULL || bulk.is_all))
+    if (code < 0 && (args[0] == NULL || bulk.subject.queue != NULL || bulk.is_all))
         return cli_usage_error(
             cli, "--all-queues takes only a filter, such as error:Timeout or 'queue:*'");
     return code;
@@ -168,10 +168,12 @@ static int redrive_ids(struct cli *cli, char **args) {
 }
 
 static int run_redrive(struct cli *cli, char **args) {
-    if (!given.all_queues && is_id_argument(args[1]))
-        return redrive_ids(cli, args);
-    if (!given.all_queues && !bulk.is_all && args[1] == NULL && is_id_argument(args[0]))
-        return cli_usage_error(cli, "too few arguments: QUEUE is missing");
+    if (!given.all_queues) {
+        if (args[0] == NULL || (!bulk.is_all && args[1] == NULL && is_id_argument(args[0])))
+            return cli_usage_error(cli, "too few arguments: QUEUE is missing");
+        if (is_id_argument(args[1]))
+            return redrive_ids(cli, args);
+    }
     buf_init(&given.patch, TEXT_BYTES_MAX);
     int code = read_subject(cli, args);
     if (code < 0)
@@ -203,7 +205,6 @@ const struct command redrive_command = {
         "  nixie redrive --all-queues error:ConnectionRefused --rate 50\n"
         "  nixie redrive emails --all --to emails-slow --dry-run\n"
         "  nixie redrive emails payload.country:UK --set payload.country=GB\n",
-    .args_min = 1,
     .args_max = -1,
     .takes_queue = true,
     .options = options,
