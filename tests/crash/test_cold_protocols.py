@@ -460,6 +460,21 @@ def republish(s, variant):
     assert s.queue.counts()["pending"] + subscription.queue.counts()["pending"] == COUNT + 1
 
 
+@case("error_queue")
+def republish_with_old_failure_headers(s, variant):
+    text, headers = variant + TEXTS[0], {"NServiceBus.FailedQ": s.name}
+    errors = s.queue.client.queue(f"{s.name}.errors")
+    errors.put(error_queue=True)
+    s.queue.put(lease_seconds=300)
+    s.queue.enqueue(text, headers=headers)
+    s.queue.client.queue("padding").enqueue("x" * 200_000)  # separates the history from the message
+    s.queue.replay(s.queue.fail(s.queue.claim(), permanent=True)["id"])
+    s.queue.claim()
+    yield
+    errors.enqueue(text, headers=headers)
+    assert errors.counts()["pending"] == 1
+
+
 @pytest.fixture(scope="module")
 def prepared(tmp_path_factory):
     folder = tmp_path_factory.mktemp("cold")

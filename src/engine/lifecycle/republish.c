@@ -116,9 +116,10 @@ static bool read_noted(struct engine *e, struct republish_index *x, enum prefetc
 
 bool republish_prefetch(struct engine *e, const struct message_new *m) {
     struct republish_index *x = &e->republish;
-    const struct attempt_marks copy = attempt_marks_read(m);
+    struct attempt_marks copy = attempt_marks_read(m);
     if (!attempt_is_marked(&copy))
         return true;
+    copy.is_in_error_queue = copy.is_failure; /* one of its destinations may be */
     bool is_cached = read_noted(e, x, PREFETCH_RECORD | PREFETCH_LARGE_PAYLOAD);
     for (uint32_t i = hash_index_first(&x->by_content, copy.content), n = 0;
          i && is_cached && n < CANDIDATES_MAX; i = x->entries[i].next, n++) {
