@@ -414,7 +414,7 @@ static void check_expiry(struct check *c, const struct doctor_state *s) {
     put_span(&c->fact, left_ms);
     fix_command(c, "dead",
                 " 'expires:<1d'; redrive or export them, or raise "
-                "retention.dead_seconds (in a dead-letter queue, also its time to live)");
+                "retention.dead_seconds (a longer time to live protects only later letters)");
     tell(c, "D09", SEVERITY_CRITICAL);
 }
 
