@@ -1,6 +1,7 @@
 """A message that kills a worker with several connections, or hangs it, is the only dead letter."""
 import re
 import socket
+import time
 
 import pytest
 
@@ -10,8 +11,10 @@ from lib.servicebus_operations import SESSION_FILTER
 from lib.sqs import Failure
 from matrix.adapters import Amqp, PubSub, ServiceBus, Sqs
 from matrix.cell import Node
+from matrix.streams import Amqp091, Amqp1
 
 LEASE = 10
+CLOSING_SECONDS = 0.5  # well below the time for which the server distrusts the other connections of a crashed worker
 
 
 class PlainAmqp1(ServiceBus):
@@ -73,6 +76,40 @@ def test_a_worker_with_a_connection_for_each_thread(node, kind):
     assert [m["payload"] for m in node.call("GET", "/dead")["letters"]] == ["poison"]
     assert counts(node)["succeeded"] == 2
     assert "the worker died" in node.call("GET", "/groups")["groups"][0]["title"]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_the_next_last_attempt_waits_until_a_dead_worker_has_closed_all_connections(node, kind):
+    create(node, ["poison", "a"], max_deliveries=2)
+    threads = [kind(node), kind(node)]
+    assert all(thread.receive("jobs") for thread in threads)
+    crash(node, threads)
+    first, second = kind(node), kind(node)
+    assert first.receive("jobs").body == "poison" and not second.receive("jobs")
+    crashed_at = time.monotonic()
+    first.close()
+    eventually(lambda: second.receive("jobs"))
+    assert time.monotonic() - crashed_at > CLOSING_SECONDS
+    second.close()
+
+
+@pytest.mark.parametrize("stream", [Amqp091, Amqp1])
+def test_an_idle_consumer_gets_a_last_attempt_once_it_has_survived_the_crash(node, stream):
+    create(node, ["a"], max_deliveries=2)
+    worker = RawAmqp(node)
+    assert worker.receive("jobs")
+    idle = [stream(node, "jobs", 1) for _ in range(3)]
+
+    def received():
+        return [body for consumer in idle for body, _ in consumer.receive()]
+
+    assert received() == []
+    crashed_at = time.monotonic()
+    worker.close()
+    eventually(lambda: received() == ["a"])
+    assert time.monotonic() - crashed_at > CLOSING_SECONDS
+    for consumer in idle:
+        consumer.close()
 
 
 def test_the_sessions_of_a_worker(node):

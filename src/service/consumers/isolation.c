@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "model/key_lock.h"
+#include "net/loop.h"
 #include "service/service.h"
 
 #include <stdlib.h>
@@ -13,6 +14,7 @@ enum {
     PATIENCE_MS = 30 * 1000, /* I3 */
     STALE_MS =
         15 * 60 * 1000, /* the maximum of each wait, except between a named process's suspects */
+    CLOSING_MS = 1000,  /* I5 */
     EXEMPTION_FACTOR = 10,
     IDLE_HOLDERS_MAX = 4096,
     /* Lower numbers are those of workers, whose claims have no origin or bypass this module. */
@@ -40,6 +42,8 @@ struct process {
         int64_t since;
     } wait;
     int64_t exempt_until;
+    uint32_t losses;       /* connections that closed with messages in flight */
+    int64_t closing_until; /* by loop_now: sockets close in real time, also under a test clock */
 };
 
 struct peer {
@@ -51,6 +55,7 @@ struct peer {
 struct holder {
     struct hash_link link; /* first */
     uint32_t index, worker;
+    uint32_t losses_before; /* of its process, when it joined */
     struct load load;
     struct process *process; /* NULL after its connection has closed */
     struct peer *peer;       /* NULL for a named process */
@@ -65,6 +70,7 @@ struct isolation {
     uint32_t count, cap, idle_count;
     TAILQ_HEAD(holder_tailq, holder) idle, unused;
     bool has_changed;
+    int64_t closing_until; /* the latest of any process; 0 once its end was reported */
 };
 
 /* -- holders ---------------------------------------------------------------------------------- */
@@ -98,6 +104,8 @@ static void holder_detach(struct isolation *all, struct holder *h) {
         TAILQ_INSERT_TAIL(&all->unused, h, in_list);
     } else {
         p->load.in_flight -= h->load.in_flight;
+        p->losses++;
+        p->closing_until = all->closing_until = loop_now(all->service->loop) + CLOSING_MS;
         all->has_changed = true;
     }
     if (p->suspect.holder == h)
@@ -148,12 +156,18 @@ static struct holder *holder_of(struct isolation *all, struct worker_origin orig
     h->worker = worker;
     h->process = find_or_add(&all->processes, origin.process, sizeof *h->process);
     h->process->holder_count++;
+    h->losses_before = h->process->losses;
     h->process->is_named = origin.connection == 0;
     if (origin.connection != 0) {
         h->peer = find_or_add(&all->peers, origin.connection, sizeof *h->peer);
         LIST_INSERT_HEAD(&h->peer->holders, h, in_peer);
     }
     return h;
+}
+
+void isolation_note_consumer(struct isolation *all, struct worker_origin origin, uint32_t worker) {
+    if (origin.connection != 0)
+        (void)holder_of(all, origin, worker);
 }
 
 void isolation_note_disconnect(struct isolation *all, struct span peer) {
@@ -239,10 +253,13 @@ static bool may_take_any(const struct process *p, int64_t now, uint64_t scope) {
            !is_within(now, p->wait.since, PATIENCE_MS);
 }
 
-static bool may_take_suspect(const struct process *p, int64_t now) {
+static bool may_take_suspect(const struct isolation *all, const struct holder *h, int64_t now) {
+    const struct process *p = h->process;
     if (p->suspect.holder != NULL && (p->is_named || is_within(now, p->suspect.since, STALE_MS)))
         return false;
-    return p->load.in_flight == 0 ||
+    const bool may_be_closing =
+        h->losses_before != p->losses && loop_now(all->service->loop) < p->closing_until;
+    return (p->load.in_flight == 0 && !may_be_closing) ||
            (p->wait.scope != 0 && !is_within(now, p->wait.since, PATIENCE_MS));
 }
 
@@ -271,7 +288,7 @@ enum err isolation_claim(struct isolation *all, struct worker_origin origin, str
     }
     bool is_isolated = false;
     own.ret_alone = &is_isolated;
-    own.refuses_suspects = !may_take_suspect(p, now);
+    own.refuses_suspects = !may_take_suspect(all, h, now);
     own.is_busy |= own.refuses_suspects && p->is_named; /* holds across a restart of the server */
     own.skips_isolated = p->is_named && p->suspect.holder != NULL;
     const enum err e = engine_claim(engine, now, queue, &own, ret_ids, ret_n);
@@ -305,6 +322,10 @@ enum err isolation_claim(struct isolation *all, struct worker_origin origin, str
 }
 
 bool isolation_take_change(struct isolation *all) {
+    if (all->closing_until != 0 && all->closing_until <= loop_now(all->service->loop)) {
+        all->closing_until = 0;
+        all->has_changed = true;
+    }
     const bool has_changed = all->has_changed;
     all->has_changed = false;
     return has_changed;

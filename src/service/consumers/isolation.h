@@ -7,6 +7,8 @@
  *    suspects and, after a crash, further messages of its own queue or key.
  * I4 A named process is presumed dead when a lease expires. Other clients also let leases expire to report failures, so their
  *    connection must have closed. The messages of a closed connection are not in flight in any process.
+ * I5 The connections of a dead process close one by one. After one has closed with messages in flight, those that were open at that
+ *    time get no suspect for a second.
  *
  * See docs/design/delivery.md#isolation-per-worker. */
 #pragma once
@@ -27,7 +29,9 @@ enum err isolation_claim(struct isolation *all, struct worker_origin origin, str
                          const struct claim *claim, uint64_t *ret_ids, size_t *ret_n,
                          bool *ret_is_held_back) MUST_CHECK;
 
+/* Registers a consumer that may stay idle without a claim (I5). */
+void isolation_note_consumer(struct isolation *all, struct worker_origin origin, uint32_t worker);
 void isolation_note_disconnect(struct isolation *all, struct span peer);
 
-/* True if an event since the last call may let a held-back claim proceed. The passing of time is not reported. */
+/* True if an event since the last call may let a held-back claim proceed. Of the timed waits, only the end of I5 is reported. */
 bool isolation_take_change(struct isolation *all);

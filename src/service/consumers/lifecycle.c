@@ -426,6 +426,7 @@ enum err consumer_attach(struct consumers *all, struct consumer *c, struct span 
     if (who != NULL)
         join_workers(c, who);
     c->origin = workers_origin(&s->workers, c->claim.holder);
+    isolation_note_consumer(c->all->isolation, c->origin, c->claim.holder);
     if (c->kind != CONSUMER_STREAM) { /* engine_watch has scheduled the queue if it has messages */
         consumer_move(c, &q->polls);
         return OK;
