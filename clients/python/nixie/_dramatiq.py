@@ -13,7 +13,7 @@ class ReportErrors(Middleware):  # type: ignore[misc]
     def before_worker_boot(self, broker: Any, _worker: Any) -> None:
         nodes = getattr(broker, "parameters", [])  # pika's
         for node in nodes if isinstance(nodes, list) else [nodes]:
-            node.client_properties = self._reporter._amqp_properties() | (node.client_properties or {})
+            node.client_properties = self._reporter._amqp_properties(node.client_properties)
             self._reporter = self._reporter._renamed(node.client_properties["connection_name"])
 
     def before_nack(self, _broker: Any, message: Any) -> None:

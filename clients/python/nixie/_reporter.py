@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from ._client import Client
 from ._errors import ApiError, describe
-from ._identity import worker_name, worker_version
+from ._identity import PROCESS_PROPERTY, process_id, worker_name, worker_version
 from ._transport import encode, queue_path
 
 log = logging.getLogger("nixie")
@@ -98,9 +98,11 @@ class Reporter:
         """Attaches the exception to the message with this protocol ID or task ID, before or after it is dead-lettered."""
         self._report(error, lambda: (queue, {"message_id": message_id}))
 
-    def _amqp_properties(self) -> dict[str, Any]:
+    def _amqp_properties(self, overrides: Mapping[str, Any] | None = None) -> dict[str, Any]:
+        """`overrides` may be inherited from a parent process, so they cannot replace the process ID."""
         version = worker_version(self._version)
-        return {"connection_name": worker_name(self._worker)} | ({"x-nixie-version": version} if version else {})
+        defaults = {"connection_name": worker_name(self._worker)} | ({"x-nixie-version": version} if version else {})
+        return {**defaults, **(overrides or {}), PROCESS_PROPERTY: process_id()}
 
     def _renamed(self, worker: str) -> "Reporter":
         renamed = copy.copy(self)

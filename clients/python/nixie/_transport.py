@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from urllib.parse import quote, urlsplit
 
 from ._errors import ApiError, NixieError, UnavailableError
+from ._identity import process_id
 
 DEFAULT_SERVER = "http://127.0.0.1:8072"
 CONNECT_SECONDS_MAX = 5.0
@@ -182,7 +183,7 @@ class Transport:
 
     def _send(self, index: int, connection: http.client.HTTPConnection, method: str, path: str, body: bytes,
               timeout: float) -> tuple[http.client.HTTPResponse, bytes]:
-        headers = {"Content-Type": "application/json"}
+        headers = {"Content-Type": "application/json", "Nixie-Process": process_id()}
         if self._token:
             headers["Authorization"] = f"Bearer {self._token}"
         try:

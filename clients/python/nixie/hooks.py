@@ -55,7 +55,10 @@ def pika(queue: str, properties: Any, body: bytes | None = None, *, reporter: Re
 
 
 def amqp_properties(*, reporter: Reporter | None = None) -> dict[str, Any]:
-    """Returns AMQP client properties that give a connection's deliveries the same worker name and version as the reports."""
+    """Returns AMQP client properties that give a connection's deliveries the same worker name and version as the reports.
+
+    They also identify the calling process, so call it after any fork.
+    """
     return (reporter or _shared)._amqp_properties()
 
 

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { NixieError } from './errors.js';
 import type { ConnectionOptions } from './options.js';
-import { milliseconds } from './process.js';
+import { milliseconds, processId } from './process.js';
 import { Semaphore } from './semaphore.js';
 
 const REQUESTS_MAX = 128; // in flight; each needs its own socket
@@ -196,7 +196,7 @@ export class Connection {
       const request = (url.protocol === 'https:' ? https : http).request(url, {
         method,
         path: url.pathname.replace(/\/$/, '') + path,
-        headers: { 'content-type': 'application/json', ...this.#authorization },
+        headers: { 'content-type': 'application/json', 'nixie-process': processId, ...this.#authorization },
         agent,
       });
       let finished = false;

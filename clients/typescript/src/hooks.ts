@@ -1,6 +1,6 @@
 // Hooks for consumers of other protocols. The parameter types name only the members that a hook reads, so no framework is imported.
 import { createHash } from 'node:crypto';
-import { checkHandler } from './process.js';
+import { checkHandler, processId } from './process.js';
 import { Reporter } from './reporter.js';
 
 const shared = new Reporter();
@@ -81,10 +81,10 @@ export function reportAmqp(queue: string, message: AmqpMessage | null, error: un
   return reporter.report(queue, id, error, text(headers?.['x-nixie-lease']));
 }
 
-/** Returns AMQP client properties that give a connection's deliveries the same worker name and version as the reports. */
+/** Returns AMQP client properties that identify this process, with the same worker name and version as the reports. */
 export function amqpProperties(reporter = shared): Record<string, string> {
   const { name, version } = reporter.identity;
-  return { connection_name: name, ...(version && { 'x-nixie-version': version }) };
+  return { connection_name: name, 'x-nixie-process': processId, ...(version && { 'x-nixie-version': version }) };
 }
 
 /**

@@ -1,10 +1,20 @@
 // Defaults and checks for the options that clients, workers and reporters share.
+import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import { isGeneratorFunction } from 'node:util/types';
+import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 import { truncate } from './failure.js';
 import type { ProcessOptions } from './options.js';
 
 const NAME_MAX_BYTES = 128;
+const PROCESS_ID_KEY = 'nixie.processId';
+
+/**
+ * A random ID that tells the server which deliveries a crash of this process loses together. Environment data is shared by all copies of
+ * this module and inherited by worker threads, but not by child processes.
+ */
+export const processId = (getEnvironmentData(PROCESS_ID_KEY) as string | undefined) ?? randomBytes(16).toString('hex');
+setEnvironmentData(PROCESS_ID_KEY, processId);
 
 export function identityOf(options: ProcessOptions): { name: string; version: string | undefined } {
   const version = options.version ?? process.env.NIXIE_WORKER_VERSION;

@@ -108,6 +108,7 @@ static void start_talk(struct work *w, struct talk *x, unsigned count, int64_t w
     x->tells_stop = w->stops > 0 && !w->is_stop_unknown;
     remote_begin_queue(&x->remote, w->queue);
     buf_add_str(&x->remote.path, "/settle");
+    remote_header(&x->remote, "Nixie-Process: ", w->process_id);
     json_writer_init(&writer, &x->remote.body);
     json_begin(&writer, '{');
     json_name(&writer, "items");

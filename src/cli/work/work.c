@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/number.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/text.h"
@@ -15,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/random.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -307,6 +309,15 @@ static const char *default_worker(char *ret, size_t size) {
     return ret;
 }
 
+static bool generate_process_id(struct work *w) {
+    uint8_t bytes[WORK_PROCESS_ID_DIGITS / 2];
+    if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
+        return false;
+    for (size_t i = 0; i < sizeof bytes; i++)
+        number_put_hex(bytes[i], 2, w->process_id + 2 * i);
+    return true;
+}
+
 /* So that no pipe of ours becomes a child's 0, 1 or 2 by accident. */
 static void open_standard_fds(void) {
     int fd = open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -465,6 +476,10 @@ static int run_work(struct cli *cli, char **args) {
         code = cli_usage_error(cli, "%s: no such program, or it may not be executed", args[1]);
     if (code >= 0)
         return code;
+    if (!generate_process_id(&work)) {
+        cli_error(cli, "getrandom: %s", strerror(errno));
+        return CLI_FAILED;
+    }
     work.cli = cli;
     work.queue = args[0];
     work.command = args + 1;

@@ -43,6 +43,7 @@ enum {
     WORK_SPAWN_HOLD_MS = 5000, /* no claims after a child could not be started */
     WORK_ITEM_HOLD_MS = 1000,  /* after the server could not take one item */
     WORK_LEASE_TOKEN_BYTES_MAX = 255,
+    WORK_PROCESS_ID_DIGITS = 32,
     WORK_RETRY_NOW_MAX = 100,
     WORK_RETRY_NOW_DELAY_MAX_MS = 3600 * 1000,
 };
@@ -116,6 +117,7 @@ struct work {
     int64_t task_count, lease_s, kill_after_s, grace_s, retry_now, retry_now_delay_ms;
     bool is_once, is_until_empty;
 
+    char process_id[WORK_PROCESS_ID_DIGITS + 1]; /* random; sent as Nixie-Process */
     struct task *tasks;
     int64_t next_task; /* where the next settling begins */
     struct talk poll, settle;
