@@ -33,6 +33,7 @@ static struct worker_who worker_identity(const struct session *s, struct span qu
                                .name = worker_name(s),
                                .version = span_str(s->version != NULL ? s->version : ""),
                                .address = span_str(conn_peer(s->conn)),
+                               .process = span_str(s->process != NULL ? s->process : ""),
                                .client = span_str(s->client != NULL ? s->client : "")};
 }
 

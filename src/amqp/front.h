@@ -87,6 +87,7 @@ struct session {
     char *client;              /* the library that it uses, as it says; owned */
     bool is_told;              /* the log, why it failed */
     char *version;             /* of the worker, or NULL; owned */
+    char *process;             /* the random id of its process, or NULL; owned */
     bool has_no_ack_timeout, has_crash_limit;
     /* what the client said it can do */
     bool can_cancel_notify, can_blocked, can_auth_close;

@@ -134,6 +134,9 @@ static void read_properties(struct session *s, const amqp_table_t *t) {
     const amqp_field_value_t *version = find(t, "x-nixie-version", AMQP_FIELD_KIND_UTF8);
     if (version != NULL && method_is_string(version->value.bytes))
         s->version = text_of(span_cut_utf8(method_span(version->value.bytes), LIMIT_WORKER));
+    const amqp_field_value_t *process = find(t, "x-nixie-process", AMQP_FIELD_KIND_UTF8);
+    if (process != NULL && method_is_string(process->value.bytes))
+        s->process = text_of(span_cut_utf8(method_span(process->value.bytes), LIMIT_WORKER));
     s->has_no_ack_timeout = says_yes(t, "x-nixie-no-ack-timeout");
     s->has_crash_limit = says_yes(t, "x-nixie-crash-limit");
     const amqp_field_value_t *can = find(t, "capabilities", AMQP_FIELD_KIND_TABLE);

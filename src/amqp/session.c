@@ -634,6 +634,7 @@ static void on_closed(struct conn *c, enum close_reason reason) {
     free(s->name);
     free(s->client);
     free(s->version);
+    free(s->process);
     free(s);
 }
 

@@ -217,25 +217,32 @@ static uint32_t first_ready(const struct engine *e, const struct queue *q, int64
     return is_older ? lower : first;
 }
 
-/* The first ready message that is not isolated, or `fallback` if a bounded search finds none. */
-static uint32_t first_not_isolated(const struct engine_state *st, const struct queue *q,
-                                   uint32_t fallback) {
-    enum { EXAMINED_MAX = 256 };
-    uint32_t i = set_first(st, q, SET_READY);
-    for (unsigned n = 0; i && n < EXAMINED_MAX; n++) {
-        const struct slot *s = slot_at(st, i);
-        if (!slot_extra(st, s)->is_alone)
-            return i;
-        i = set_after(st, q, SET_READY, slot_line(s), slot_arrival(st, s));
+/* As first_ready, for a claim that skips isolated messages. That state is brief, so no lane or priority gets a share. */
+static uint32_t first_not_isolated(struct engine_state *st, struct queue *q, int64_t now,
+                                   const struct key_lock *lock, uint32_t last) {
+    if (lock || q->paused_at)
+        return 0;
+    if (q->effective.base.order == ORDER_BATCH) {
+        const uint32_t next = last ? line_next(st, last) : 0;
+        return next && !slot_extra(st, slot_at(st, next))->is_alone ? next
+                                                                    : line_turn_not_isolated(st, q);
     }
-    return fallback;
+    const enum lane last_equal = budget_is_spent(q, now) ? LANE_STAYS : LANE_RETRY;
+    uint32_t first = 0;
+    for (enum lane lane = LANE_NEW; lane <= last_equal; lane++)
+        first = nearer(st, first, lane_first_not_isolated(st, q, lane));
+    static const enum lane later[] = {LANE_MANY, LANE_MOST, LANE_RETRY, LANE_BEHIND};
+    for (size_t k = 0; !first && k < sizeof later / sizeof later[0]; k++)
+        first = lane_first_not_isolated(st, q, later[k]);
+    return first;
 }
 
 struct claim_cursor {
-    uint32_t last;    /* the slot whose key's batch continues, or 0 */
-    uint32_t reads;   /* of keys that may be parked; counts down */
-    uint64_t horizon; /* messages before this position need a prefetch */
-    bool is_uncached; /* the claim has ended at such a message */
+    uint32_t last;               /* the slot whose key's batch continues, or 0 */
+    uint32_t reads;              /* of keys that may be parked; counts down */
+    uint64_t horizon;            /* messages before this position need a prefetch */
+    bool is_uncached;            /* the claim has ended at such a message */
+    enum isolated_action action; /* of the last isolated message */
 };
 
 static size_t record_bytes_max(const struct claim *claim) {
@@ -262,21 +269,40 @@ static bool begin_one_shot(struct engine *e, struct queue *q, int64_t now,
                      cursor);
 }
 
+/* 0 = none. */
+static uint32_t next_candidate(struct engine *e, struct queue *q, int64_t now,
+                               const struct claim *claim, const struct claim_cursor *cursor) {
+    const bool skips = cursor->action == ISOLATED_SKIP;
+    const uint32_t head = skips ? first_not_isolated(&e->st, q, now, claim->lock, cursor->last)
+                                : first_ready(e, q, now, claim->lock, cursor->last);
+    const bool may_reorder = q->breaker == BREAKER_HALF_OPEN || q->effective.is_push;
+    /* A held message continues its key's batch. */
+    if (!may_reorder || !head || q->paused_at || slot_at(&e->st, head)->held)
+        return head;
+    const uint32_t i =
+        q->effective.is_push ? push_select_message(e, q, head) : breaker_select_probe(e, q, head);
+    return skips && slot_extra(&e->st, slot_at(&e->st, i))->is_alone ? head : i;
+}
+
+static bool is_admitted(const struct engine *e, const struct slot *s, const struct claim *claim,
+                        struct claim_cursor *cursor) {
+    if (!slot_extra(&e->st, s)->is_alone || !claim->admit)
+        return true;
+    const struct isolated_message m = {.isolated_at = (int64_t)s->updated_at,
+                                       .time_limit_ms =
+                                           queue_at(&e->st, s->queue)->effective.attempt_max_ms,
+                                       .lost_worker = s->lost_worker};
+    cursor->action = claim->admit(claim->admit_ctx, m);
+    return cursor->action == ISOLATED_DELIVER;
+}
+
 /* The next one that may go: those that may not any more die on the way, and those whose key is parked are held where
  * nobody had looked yet, which is read. 0 = none, no room to let them die, or an uncached message. */
 static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now,
                            const struct claim *claim, struct claim_cursor *cursor) {
-    const bool skips_isolated =
-        claim->skips_isolated && !q->paused_at && q->effective.base.order != ORDER_BATCH;
     uint32_t i;
-    while ((i = first_ready(e, q, now, claim->lock, cursor->last)) &&
+    while (cursor->action != ISOLATED_STOP && (i = next_candidate(e, q, now, claim, cursor)) &&
            log_has_room(e->log, LOG_USE_CLAIM, LOG_DEATH_ROOM)) {
-        bool may_reorder = q->breaker == BREAKER_HALF_OPEN || q->effective.is_push;
-        /* A held message continues its key's batch. */
-        if (may_reorder && !q->paused_at && !slot_at(&e->st, i)->held)
-            i = q->effective.is_push ? push_select_message(e, q, i) : breaker_select_probe(e, q, i);
-        if (skips_isolated && slot_extra(&e->st, slot_at(&e->st, i))->is_alone)
-            i = first_not_isolated(&e->st, q, i);
         struct slot *s = slot_at(&e->st, i);
         if (slot_position(s) < cursor->horizon && !is_cached(e, q, claim, i, 1, cursor))
             return 0;
@@ -294,7 +320,7 @@ static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now,
                 return 0; /* it still blocks its key */
         } else if (is_at_delivery_limit(e, q, s)) {
             die_of_deliveries(e, s, now);
-        } else {
+        } else if (is_admitted(e, s, claim, cursor)) {
             return i;
         }
     }
@@ -326,6 +352,13 @@ static bool has_room_for_history(const struct engine *e, const struct slot *s) {
     return bytes == 0 || log_has_room(e->log, LOG_USE_CLAIM, LOG_DEATH_ROOM + bytes);
 }
 
+/* After next_ready has found nothing: true if only the disk can be the reason. */
+static bool is_out_of_room(const struct queue *q, const struct claim *claim,
+                           const struct claim_cursor *cursor) {
+    return q->ready > 0 && cursor->reads > 0 && !q->paused_at && !claim->lock &&
+           cursor->action == ISOLATED_DELIVER;
+}
+
 enum err engine_claim(struct engine *e, int64_t now, struct span queue, const struct claim *claim,
                       uint64_t *ret_ids, size_t *ret_n) {
     assert(claim->count > 0 && claim->count <= LIMIT_BATCH);
@@ -353,16 +386,12 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
         if (!i) {
             if (n == 0 && cursor.is_uncached)
                 return ERR_UNCACHED;
-            if (n == 0 && q->ready > 0 && cursor.reads > 0 && !q->paused_at && !claim->lock)
+            if (n == 0 && is_out_of_room(q, claim, &cursor))
                 return ERR_DISK_FULL;
             break;
         }
         struct slot *s = slot_at(&e->st, i);
         bool is_alone = slot_extra(&e->st, s)->is_alone;
-        if (is_alone && n == 0 && claim->ret_alone)
-            *claim->ret_alone = true;
-        if (is_alone && (claim->is_busy || (claim->refuses_suspects && s->lost_worker)))
-            break;
         if (n > 0 && (is_alone || bytes + s->payload_bytes > claim->bytes_max ||
                       record_bytes + slot_content_bytes(s) > record_bytes_max(claim) ||
                       !has_room_for_history(e, s)))
@@ -402,5 +431,5 @@ struct claim_info engine_claim_info(const struct engine *e, uint64_t id) {
     return (struct claim_info){.lease = letter.token ? letter.token : (uint32_t)s->deliveries,
                                .payload_bytes = s->payload_bytes,
                                .lease_until = letter.token ? letter.until : x->next_at,
-                               .is_suspect = x->is_alone && s->lost_worker};
+                               .is_isolated = x->is_alone};
 }

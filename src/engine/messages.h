@@ -31,6 +31,19 @@ enum err engine_key_find(struct engine *e, int64_t now, struct span queue, struc
 
 /* -- consuming ------------------------------------------------------------------------------- */
 
+/* A message on its last attempt after a crash or a timeout. It is always the only one of its claim. */
+struct isolated_message {
+    int64_t isolated_at;
+    int64_t time_limit_ms; /* of its queue's attempts; 0 = none */
+    bool lost_worker;      /* its last worker seems to have died; false after a restart */
+};
+
+enum isolated_action {
+    ISOLATED_DELIVER,
+    ISOLATED_SKIP, /* the claim goes on without any isolated message */
+    ISOLATED_STOP,
+};
+
 struct claim {
     size_t count;     /* 1..LIMIT_BATCH */
     int64_t lease_ms; /* 0 = the queue's; CLAIM_HELD: no time, it ends with the connection */
@@ -40,17 +53,14 @@ struct claim {
         record_bytes_max; /* the same limit for whole records, with their metadata; 0 = the default */
     struct span worker, worker_version;
     uint32_t holder;       /* as the caller counts (engine_follow_claims); 0 = nobody is told */
-    bool is_busy;          /* the worker holds other messages: it gets none that has to go alone */
-    bool refuses_suspects; /* the same, but only if the message's last worker died */
     bool knows_time_limit; /* so the worker gets ATTEMPT_GRACE_MS to report a timeout itself */
-    bool skips_isolated;   /* takes the messages behind isolated ones instead of waiting */
     bool is_one_per_key;   /* takes no batch of a key, even with `order: batch` */
     bool is_push;          /* must match the queue's policy, else ERR_PUSH_QUEUE */
     bool is_one_shot;      /* waits for its whole batch instead of ending at an uncached message */
     const struct key_lock *lock; /* or NULL: takes only its key, and replaces lease_ms */
-    /* Set when the message given goes alone, or one that waits for a worker that is not busy is next; or
-     * NULL. */
-    bool *ret_alone;
+    /* Called when an isolated message is next, which may still not be delivered. NULL admits all. It must not call the engine. */
+    enum isolated_action (*admit)(void *ctx, struct isolated_message m);
+    void *admit_ctx;
 };
 
 #define CLAIM_HELD                                                                                 \
@@ -65,7 +75,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
 struct claim_info {
     uint32_t lease, payload_bytes;
     int64_t lease_until; /* 0 = none */
-    bool is_suspect;     /* it is isolated because its last worker died */
+    bool is_isolated;
 };
 /* Describes a message that exists, such as one that engine_claim has just returned, without reading the
  * log. */

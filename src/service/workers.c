@@ -131,15 +131,18 @@ static bool is_same(const struct worker_who *a, const struct worker_who *b) {
            span_equal(a->name, b->name) && (a->name.n > 0 || span_equal(a->address, b->address));
 }
 
-/* Without a name for the process, all consumers of a queue on one host may be its threads. */
 static struct worker_origin origin_of(const struct worker_who *who) {
+    struct worker_origin origin = {.is_named = who->is_named};
     if (who->address.n == 0)
-        return (struct worker_origin){0};
-    const uint64_t host = hash64(host_of(who->address), who->names_process);
-    if (who->names_process)
-        return (struct worker_origin){.process = hash64(who->name, host)};
-    return (struct worker_origin){.process = hash64(who->queue, host),
-                                  .connection = hash64(who->address, 0)};
+        return origin;
+    if (!who->is_named)
+        origin.connection = hash64(who->address, 0);
+    if (who->process.n > 0)
+        origin.process = origin.scope = hash64(who->process, 0);
+    else
+        origin.scope = hash64(who->is_named ? who->name : who->queue,
+                              hash64(host_of(who->address), who->is_named));
+    return origin;
 }
 
 struct worker_origin workers_origin(const struct workers *all, uint32_t number) {

@@ -25,13 +25,16 @@ struct worker_who {
     struct span address;       /* where it connects from: "10.0.0.5:5555" */
     /* of one who stays: the program or library that it is, and its tag there */
     struct span client, tag;
-    bool names_process; /* `name` is the same for all connections and queues of its process */
+    struct span process; /* the random id of its process; not kept */
+    bool is_named; /* it is an HTTP worker with a name or an id, on any number of connections */
 };
 
-/* Hashes that identify the source of a claim (consumers/isolation.h). */
+/* Hashes that identify the source of a claim (consumers/processes.h). */
 struct worker_origin {
-    uint64_t process;    /* 0 = the server itself, or unknown */
-    uint64_t connection; /* of the peer's address; 0 if the process has a name */
+    uint64_t process;    /* 0 = unknown */
+    uint64_t scope;      /* 0 = the server itself */
+    uint64_t connection; /* of the peer's address; 0 with `is_named` */
+    bool is_named;
 };
 
 struct worker {

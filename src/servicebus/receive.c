@@ -155,8 +155,6 @@ static void on_flow(struct sb_link *l) {
     consumer_wake(&l->consumer);
     if (l->amqp->is_draining)
         drain(l);
-    if (l->amqp->credit == 0)
-        consumer_stop_awaiting(&l->consumer);
 }
 
 static void forget_unsettled(void *ctx, const struct delivery *d) {

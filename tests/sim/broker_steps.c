@@ -339,12 +339,18 @@ static void step_send(struct world *w) {
 
 /* -- consuming -------------------------------------------------------------------------------------------- */
 
+static enum isolated_action stop_at_isolated(void *ctx, struct isolated_message m) {
+    (void)ctx;
+    (void)m;
+    return ISOLATED_STOP;
+}
+
 static void step_take(struct world *w) {
     struct broker_op *op = broker_op(w, BROKER_CLAIM, some_queue(w));
     op->claim.count = dice(w, 2) ? 1 : 1 + dice(w, BROKER_BATCH);
     op->claim.lease_ms = dice(w, 3) ? CLAIM_HELD : dice(w, 2) ? 0 : 100 + (int64_t)dice(w, 3000);
     op->claim.bytes_max = dice(w, 4) ? SIZE_MAX : dice(w, 2000);
-    op->claim.is_busy = luck(w, 3);
+    op->claim.admit = luck(w, 3) ? stop_at_isolated : NULL;
     broker_run(w, op);
 }
 

@@ -231,7 +231,7 @@ static enum err claim(struct broker_run *r) {
         if (r->op->full && r->ret->n == r->op->n)
             break; /* it had no room for more */
         bool is_first = r->ret->n == 0;
-        if (x && x->is_alone && c->is_busy)
+        if (x && x->is_alone && c->admit)
             break;
         if (!x || (!is_first && (x->is_alone || bytes + x->bytes > c->bytes_max)))
             break;

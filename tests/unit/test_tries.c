@@ -10,14 +10,25 @@ static void begin(struct rig *r, int messages) {
         CHECK_EQ(publish(r, "", "q"), 1);
 }
 
+static enum isolated_action deliver(void *is_alone, struct isolated_message m) {
+    (void)m;
+    *(bool *)is_alone = true;
+    return ISOLATED_DELIVER;
+}
+
+static enum isolated_action stop(void *is_alone, struct isolated_message m) {
+    (void)deliver(is_alone, m);
+    return ISOLATED_STOP;
+}
+
 /* Claims up to n of them for a worker; how many there were. */
 static size_t take(struct rig *r, size_t n, bool is_busy, uint64_t *ret_ids, bool *ret_alone) {
     *ret_alone = false;
     const struct claim claim = {.count = n,
                                 .bytes_max = SIZE_MAX,
                                 .lease_ms = CLAIM_HELD,
-                                .is_busy = is_busy,
-                                .ret_alone = ret_alone};
+                                .admit = is_busy ? stop : deliver,
+                                .admit_ctx = ret_alone};
     size_t got;
     CHECK(engine_claim(r->engine, r->now, s("q"), &claim, ret_ids, &got) == OK);
     return got;

@@ -90,10 +90,12 @@ void claim_prepare(struct call *c) {
 }
 
 static uint32_t worker_of(struct call *c, const struct claim *claim) {
+    const struct span process = request_header(c->request, "Nixie-Process");
     const struct worker_who who = {.protocol = "http",
                                    .queue = c->queue,
                                    .name = claim->worker,
-                                   .names_process = claim->worker.n > 0,
+                                   .process = process,
+                                   .is_named = claim->worker.n > 0 || process.n > 0,
                                    .version = claim->worker_version,
                                    .address = span_str(connection_peer(c->connection))};
     return workers_ask(&c->service->workers, c->now, &who);

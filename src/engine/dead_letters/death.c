@@ -259,6 +259,7 @@ static struct decision decide(const struct engine *e, struct slot *s, struct att
     attempt.deliveries = tries_of(&e->st, s);
     attempt.is_batched |= x->in_company;
     attempt.is_isolated = x->is_alone;
+    attempt.had_suspects = attempt.is_worker_lost && holder_flags(&e->st, s) & HOLDER_HAD_SUSPECTS;
     const struct decision d = outcome_decide(&q->effective, &attempt);
     if (d.action != DECISION_DEAD_LETTER)
         message_transition(e, r, ON_RETURN);

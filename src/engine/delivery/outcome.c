@@ -38,6 +38,11 @@ static struct decision free_retry(const struct attempt *a) {
 }
 
 static struct decision apply_limits(const struct effective_policy *p, const struct attempt *a) {
+    if (a->had_suspects)
+        return (struct decision){.action = DECISION_FREE_RETRY,
+                                 .retry_count = a->retry_count,
+                                 .is_isolated = true,
+                                 .is_exempt = true};
     const uint32_t limit = retry_limit(p, a);
     unsigned count = a->retry_count + 1U;
     if (limit == RETRIES_UNLIMITED && count > RETRY_COUNT_SATURATED)
@@ -85,7 +90,7 @@ static struct decision decide_return(const struct effective_policy *p, const str
                          .is_isolated = a->is_isolated,
                          .is_outage_sign = a->outcome != OUTCOME_NEVER_ATTEMPTED};
     const bool has_limit = p->base.deliveries_max || p->returns_max >= 0;
-    if (a->outcome == OUTCOME_NEVER_ATTEMPTED || a->breaker != BREAKER_CLOSED) {
+    if (a->outcome == OUTCOME_NEVER_ATTEMPTED || a->breaker != BREAKER_CLOSED || a->had_suspects) {
         d.action = DECISION_FREE_RETRY;
         d.is_exempt = true;
     } else if (a->is_crash && !has_limit) {

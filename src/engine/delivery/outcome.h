@@ -28,6 +28,7 @@ struct attempt {
     bool is_crash;   /* its worker died, and had asked for the crash limit */
     bool is_timeout; /* it may only have waited for a hung neighbor, such as for its lock */
     bool is_isolated;
+    bool had_suspects; /* it was isolated, but its worker died with another such message */
 };
 
 struct decision {

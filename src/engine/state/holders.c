@@ -27,7 +27,7 @@ void holder_follow(struct engine_state *st, const struct slot *s, enum event eve
 unsigned holder_flags(const struct engine_state *st, const struct slot *s) {
     const uint32_t holder = s->state == STATE_PROCESSING ? slot_extra(st, s)->next : 0;
     return holder && st->holders.query
-               ? st->holders.query(st->holders.ctx, holder, (int64_t)s->updated_at)
+               ? st->holders.query(st->holders.ctx, holder, s->id, (int64_t)s->updated_at)
                : 0;
 }
 

@@ -13,11 +13,12 @@ typedef void claim_told(void *ctx, uint32_t holder, uint64_t id, enum event even
                         int64_t until, uint32_t bytes);
 
 enum holder_flag {
-    HOLDER_IS_LOST = 1,    /* nothing shows that its process is still alive */
-    HOLDER_HAD_OTHERS = 2, /* it has had other messages in flight since `since` */
+    HOLDER_IS_LOST = 1,      /* nothing shows that its process is still alive */
+    HOLDER_HAD_OTHERS = 2,   /* it has had other messages in flight since `since` */
+    HOLDER_HAD_SUSPECTS = 4, /* another isolated message may have killed its process */
 };
-/* Returns enum holder_flag bits, for a holder that has left a message unsettled. */
-typedef unsigned holder_query(void *ctx, uint32_t holder, int64_t since);
+/* Returns enum holder_flag bits, for a holder that has left message `id` unsettled. */
+typedef unsigned holder_query(void *ctx, uint32_t holder, uint64_t id, int64_t since);
 
 struct holders {
     claim_told *told;    /* NULL: nobody is told */

@@ -159,6 +159,20 @@ uint32_t line_turn(const struct engine_state *st, const struct queue *q) {
     return q->first_turn ? place_at(st, st->lines[q->first_turn].first)->slot : 0;
 }
 
+uint32_t line_turn_not_isolated(struct engine_state *st, struct queue *q) {
+    const uint32_t last = q->last_turn;
+    for (unsigned n = 0; q->first_turn && n < SKIPPED_SLOTS_MAX; n++) {
+        const uint32_t line = q->first_turn, head = line_turn(st, q);
+        if (!slot_extra(st, slot_at(st, head))->is_alone)
+            return head;
+        turn_leave(st, line);
+        turn_join(st, line);
+        if (line == last)
+            break;
+    }
+    return 0;
+}
+
 /* -- standing in line ------------------------------------------------------------------------ */
 
 /* By rank; an original that goes after all is before its copy, of the same rank, whoever came first. */

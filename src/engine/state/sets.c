@@ -3,6 +3,8 @@
 #include "engine/state/state.h"
 #include "engine/state/treap.h"
 
+#include <sys/param.h>
+
 enum lane slot_lane(const struct slot *s) {
     return s->behind                ? LANE_BEHIND
            : s->crowd >= CROWD_MANY ? LANE_MANY + (s->crowd - CROWD_MANY)
@@ -23,6 +25,10 @@ uint64_t slot_arrival(const struct engine_state *st, const struct slot *s) {
 
 static uint64_t key_of(enum set set, unsigned line, uint64_t arrival) {
     return set == SET_READY ? (uint64_t)line << 53 | arrival : arrival;
+}
+
+static enum lane lane_of_key(uint64_t key) {
+    return (enum lane)((key >> 53) / LANE_LINES);
 }
 
 struct set_key {
@@ -61,6 +67,8 @@ static const struct treap_kind slots = {at, links, number, is_before, is_behind}
 
 void set_add(struct engine_state *st, struct queue *q, enum set set, uint32_t i) {
     const struct set_key k = {set, key(st, slot_at(st, i), set)};
+    if (set == SET_READY && k.key <= q->isolated_until[lane_of_key(k.key)])
+        q->isolated_until[lane_of_key(k.key)] = k.key - 1;
     treap_add_near_end(&slots, st, &q->sets[set], &q->last[set], i, &k);
 }
 
@@ -87,6 +95,20 @@ uint32_t set_before(const struct engine_state *st, const struct queue *q, enum s
                     unsigned line, uint64_t arrival) {
     const struct set_key k = {set, key_of(set, line, arrival)};
     return treap_before(&slots, st, q->sets[set], &k);
+}
+
+uint32_t lane_first_not_isolated(const struct engine_state *st, struct queue *q, enum lane lane) {
+    const uint64_t start = key_of(SET_READY, lane * LANE_LINES, 0);
+    for (unsigned n = 0; q->ready_in[lane] > 0 && n < SKIPPED_SLOTS_MAX; n++) {
+        const struct set_key k = {SET_READY, MAX(start, q->isolated_until[lane])};
+        const uint32_t i = treap_behind(&slots, st, q->sets[SET_READY], &k);
+        if (!i || slot_lane(slot_at(st, i)) != lane)
+            break;
+        if (!slot_extra(st, slot_at(st, i))->is_alone)
+            return i;
+        q->isolated_until[lane] = key(st, slot_at(st, i), SET_READY);
+    }
+    return 0;
 }
 
 static uint32_t list_subtree(const struct engine_state *st, uint32_t i, uint64_t after,

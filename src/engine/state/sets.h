@@ -58,3 +58,8 @@ uint32_t set_sample(const struct engine_state *st, const struct queue *q, enum s
 #define LINES (LANE_COUNT * LANE_LINES)
 enum lane slot_lane(const struct slot *s);
 unsigned slot_line(const struct slot *s);
+
+#define SKIPPED_SLOTS_MAX 1024 /* in one search */
+/* The first ready message of the lane that is not isolated, or 0. The queue remembers up to which key all are isolated, so a search
+ * that stops at its limit is continued by the next one. */
+uint32_t lane_first_not_isolated(const struct engine_state *st, struct queue *q, enum lane lane);

@@ -311,6 +311,7 @@ struct queue {
     int64_t claimed_at;             /* since the start */
     uint64_t count[STATE_COUNT];
     uint64_t ready, ready_in[LANE_COUNT];
+    uint64_t isolated_until[LANE_COUNT]; /* see lane_first_not_isolated; not durable */
     unsigned passed;             /* messages handed out since one of those was; not durable */
     uint64_t bytes[STATE_COUNT]; /* of payloads */
     uint64_t ready_bytes;        /* the same, of those that are ready */
@@ -531,6 +532,8 @@ uint32_t line_next(const struct engine_state *st, uint32_t slot);
 /* The slot after or before this one in its line, or 0. */
 uint32_t line_neighbor(const struct engine_state *st, const struct slot *s, bool is_after);
 uint32_t line_turn(const struct engine_state *st, const struct queue *q);
+/* The same, after lines with an isolated head have lost their turn. 0 also if SKIPPED_SLOTS_MAX of them did. */
+uint32_t line_turn_not_isolated(struct engine_state *st, struct queue *q);
 void line_set(struct engine_state *st, uint32_t slot, uint64_t key, uint64_t rank);
 void line_clear(struct engine_state *st, uint32_t slot); /* it leaves its key for good */
 struct line_place *slot_line_place(const struct engine_state *st,

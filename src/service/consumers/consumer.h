@@ -55,13 +55,11 @@ enum consumer_mode {
 
 TAILQ_HEAD(consumer_tailq, consumer);
 
-/* Consumers that fail together, such as those of one connection. An isolated message is the only one that its group has
- * in flight. */
+/* Consumers that fail together, such as those of one connection. Without a process id, the group stands for its process. */
 struct consumer_group {
     struct consumer_tailq members; /* the least recently served first */
     uint32_t in_flight;
-    bool holds_isolated;
-    struct consumer *awaiting; /* waits for an isolated message, so the others get nothing */
+    uint64_t process; /* its hash as a process; 0 until it is needed */
     LIST_HEAD(consumer_owned_list, consumer_queue) owned; /* its exclusive queues */
 };
 
@@ -117,8 +115,6 @@ void consumer_settled(struct consumer *c);
 void consumers_withdraw(struct consumers *all, struct span queue, uint64_t id);
 /* The same for a stream, during `deliver`. The message takes no credit, and is not settled as delivered. */
 void consumer_withdraw(struct consumer *c, uint64_t id);
-/* Lets the rest of its group receive again, if they were held back for it. Call it when a client withdraws its credit. */
-void consumer_stop_awaiting(struct consumer *c);
 
 /* CONSUME_KEY: locks the key and calls `locked`. Errors are those of engine_key_lock. If `key` is NULL it takes the next
  * free one; after ERR_NO_MESSAGE the consumer waits for it. The front end unlocks c->lock. */

@@ -28,10 +28,10 @@ struct consumer_queue {
     bool has_exclusive, is_auto_delete;
 
     /* Turns (scheduler.c). */
-    struct consumer_list streams, polls, deferred, key_waiters;
+    struct consumer_list streams, polls, key_waiters;
     TAILQ_ENTRY(consumer_queue) in_due;
     bool is_due, was_poll;
-    bool is_awaited; /* a consumer may be waiting for an isolated message of this queue */
+    bool has_held_back; /* some of its consumers may be in `held_back` */
 
     /* Single active consumer. */
     struct consumer *active;
@@ -67,6 +67,7 @@ struct consumers {
     struct isolation *isolation;
     struct consumer_list held_back; /* by the isolation of their processes */
     int64_t held_back_at;
+    uint64_t groups_seen; /* numbers their processes */
 
     int64_t ack_timeout_ms; /* the default; 0 = none */
     int64_t expiry_at;      /* no queue expires earlier */
@@ -93,5 +94,8 @@ void queues_follow_changes(struct consumers *all);
 
 /* Moves it to the end of its priority in a list. With NULL, it is in no list until it is woken. */
 void consumer_move(struct consumer *c, struct consumer_list *to);
+/* The worker's origin, with `group` as its process unless it has sent an id. `group` may be NULL. */
+struct worker_origin consumers_origin(struct consumers *all, uint32_t worker,
+                                      struct consumer_group *group);
 /* Ends a poll whose time is up, after a last offer if its queue is due. False, and it stays, while its messages are being prefetched. */
 bool consumer_expire(struct consumer *c);

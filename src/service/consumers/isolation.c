@@ -1,324 +1,368 @@
-/* Processes, connections and holders are identified by their hashes alone. A collision would only merge two of them. */
 #include "service/consumers/isolation.h"
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "model/key_lock.h"
 #include "net/loop.h"
+#include "service/consumers/processes.h"
 #include "service/service.h"
 
 #include <stdlib.h>
-#include <sys/queue.h>
+#include <sys/param.h>
 
 enum {
-    PATIENCE_MS = 30 * 1000, /* I3 */
-    STALE_MS =
-        15 * 60 * 1000, /* the maximum of each wait, except between a named process's suspects */
-    CLOSING_MS = 1000,  /* I5 */
-    EXEMPTION_FACTOR = 10,
-    IDLE_HOLDERS_MAX = 4096,
-    /* Lower numbers are those of workers, whose claims have no origin or bypass this module. */
-    FIRST_HOLDER = LIMIT_WORKERS + 1,
+    APART_MS = 30 * 1000,       /* I1 */
+    WAIT_MS = 10 * 1000,        /* I4 */
+    WAIT_PERIOD_MS = 60 * 1000, /* I4 */
+    SURVIVORS = 8,              /* I5 */
+    DOUBLINGS_MAX = 5,          /* I6 */
+    CLOSING_MS = 1000,          /* I8 */
+    SUSPICION_KEPT_MS = 60 * 60 * 1000,
 };
 
-struct load {
-    uint32_t in_flight;
-    int64_t expired_at; /* the last expiry of a lease */
+/* The state of a queue that has had suspects lately. */
+struct suspicion {
+    struct hash_link link; /* first; the hash of the queue's name */
+    TAILQ_ENTRY(suspicion) in_order;
+    int64_t used_at;
+    int64_t batch_at;   /* `survivors` clears the suspects that were isolated until then */
+    uint32_t survivors; /* in a row */
+    unsigned doublings;
+    uint64_t latest_id; /* of the suspect that was delivered last */
+    uint64_t waiter;    /* the hash of the process that waits, unless its window has ended; or 0 */
+    bool is_draining;   /* the waiter does not have its suspect yet */
 };
 
-struct process {
-    struct hash_link link; /* first */
-    uint32_t holder_count;
-    bool is_named;
-    struct load load;
-    struct {
-        const struct holder *holder; /* NULL = none */
-        uint64_t id;
-        uint64_t scope; /* its queue or locked key if its last worker died, otherwise 0 */
-        int64_t since;
-    } suspect;
-    struct {
-        uint64_t scope; /* the queue or locked key whose next message is a suspect; 0 = none */
-        int64_t since;
-    } wait;
-    int64_t exempt_until;
-    uint32_t losses;       /* connections that closed with messages in flight */
-    int64_t closing_until; /* by loop_now: sockets close in real time, also under a test clock */
-};
-
-struct peer {
-    struct hash_link link; /* first */
-    LIST_HEAD(holder_list, holder) holders;
-};
-
-/* The claims of one worker from one origin. It is in `idle` while it is attached to its process and has no messages. */
-struct holder {
-    struct hash_link link; /* first */
-    uint32_t index, worker;
-    uint32_t losses_before; /* of its process, when it joined */
-    struct load load;
-    struct process *process; /* NULL after its connection has closed */
-    struct peer *peer;       /* NULL for a named process */
-    LIST_ENTRY(holder) in_peer;
-    TAILQ_ENTRY(holder) in_list; /* `idle` or `unused` */
+/* A suspect in flight. */
+struct suspect {
+    struct hash_link link; /* first; the hash is the message's id */
+    uint64_t queue;
+    int64_t delivered_at;
+    unsigned doublings;                  /* of its queue, at its delivery */
+    uint32_t shared_before, lost_before; /* the counters of its scope, before its delivery */
 };
 
 struct isolation {
     struct service *service;
-    struct hash_table processes, peers, holders;
-    struct holder **by_index;
-    uint32_t count, cap, idle_count;
-    TAILQ_HEAD(holder_tailq, holder) idle, unused;
+    struct processes processes;
+    struct hash_table suspicions, suspects;
+    TAILQ_HEAD(suspicion_tailq, suspicion) in_order; /* the least recently used first */
     bool has_changed;
-    int64_t closing_until; /* the latest of any process; 0 once its end was reported */
+    int64_t closing_until; /* the latest end of I8; 0 once it was reported */
 };
-
-/* -- holders ---------------------------------------------------------------------------------- */
-
-static void *find_or_add(struct hash_table *t, uint64_t hash, size_t bytes) {
-    struct hash_link *link = hash_table_first(t, hash);
-    if (link == NULL) {
-        link = mem_alloc(bytes);
-        hash_table_add(t, link, hash);
-    }
-    return link;
-}
-
-static void enter_idle(struct isolation *all, struct holder *h) {
-    TAILQ_INSERT_TAIL(&all->idle, h, in_list);
-    all->idle_count++;
-}
-
-static void leave_idle(struct isolation *all, struct holder *h) {
-    TAILQ_REMOVE(&all->idle, h, in_list);
-    all->idle_count--;
-}
-
-/* Its number stays valid until its last message has left. */
-static void holder_detach(struct isolation *all, struct holder *h) {
-    struct process *p = h->process;
-    hash_table_remove(&all->holders, &h->link);
-    h->process = NULL;
-    if (h->load.in_flight == 0) {
-        leave_idle(all, h);
-        TAILQ_INSERT_TAIL(&all->unused, h, in_list);
-    } else {
-        p->load.in_flight -= h->load.in_flight;
-        p->losses++;
-        p->closing_until = all->closing_until = loop_now(all->service->loop) + CLOSING_MS;
-        all->has_changed = true;
-    }
-    if (p->suspect.holder == h)
-        p->suspect.holder = NULL;
-    if (--p->holder_count == 0) {
-        hash_table_remove(&all->processes, &p->link);
-        free(p);
-    }
-    if (h->peer == NULL)
-        return;
-    LIST_REMOVE(h, in_peer);
-    if (LIST_EMPTY(&h->peer->holders)) {
-        hash_table_remove(&all->peers, &h->peer->link);
-        free(h->peer);
-    }
-}
-
-static struct holder *holder_alloc(struct isolation *all) {
-    if (all->idle_count >= IDLE_HOLDERS_MAX)
-        holder_detach(all, TAILQ_FIRST(&all->idle));
-    struct holder *h = TAILQ_FIRST(&all->unused);
-    if (h != NULL) {
-        TAILQ_REMOVE(&all->unused, h, in_list);
-        *h = (struct holder){.index = h->index};
-        return h;
-    }
-    if (all->count == all->cap) {
-        all->cap = all->cap == 0 ? 64 : 2 * all->cap;
-        all->by_index = mem_grow(all->by_index, all->cap * sizeof(struct holder *));
-    }
-    h = mem_alloc(sizeof *h);
-    h->index = all->count++;
-    all->by_index[h->index] = h;
-    return h;
-}
-
-static struct holder *holder_of(struct isolation *all, struct worker_origin origin,
-                                uint32_t worker) {
-    const uint64_t hash = origin.process + origin.connection + worker;
-    struct holder *h = (struct holder *)hash_table_first(&all->holders, hash);
-    while (h != NULL && h->worker != worker)
-        h = (struct holder *)hash_table_next(&h->link);
-    if (h != NULL)
-        return h;
-    h = holder_alloc(all);
-    hash_table_add(&all->holders, &h->link, hash);
-    enter_idle(all, h);
-    h->worker = worker;
-    h->process = find_or_add(&all->processes, origin.process, sizeof *h->process);
-    h->process->holder_count++;
-    h->losses_before = h->process->losses;
-    h->process->is_named = origin.connection == 0;
-    if (origin.connection != 0) {
-        h->peer = find_or_add(&all->peers, origin.connection, sizeof *h->peer);
-        LIST_INSERT_HEAD(&h->peer->holders, h, in_peer);
-    }
-    return h;
-}
-
-void isolation_note_consumer(struct isolation *all, struct worker_origin origin, uint32_t worker) {
-    if (origin.connection != 0)
-        (void)holder_of(all, origin, worker);
-}
-
-void isolation_note_disconnect(struct isolation *all, struct span peer) {
-    const uint64_t hash = hash64(peer, 0);
-    for (struct peer *p; (p = (struct peer *)hash_table_first(&all->peers, hash)) != NULL;)
-        holder_detach(all, LIST_FIRST(&p->holders));
-}
-
-/* -- the engine's callbacks ------------------------------------------------------------------- */
-
-static void load_remove(struct load *l, enum event event, int64_t at) {
-    l->in_flight--;
-    if (event == EVENT_LEASE_EXPIRED)
-        l->expired_at = at;
-}
-
-static void end_delivery(struct isolation *all, struct holder *h, uint64_t id, enum event event,
-                         int64_t at) {
-    struct process *p = h->process;
-    load_remove(&h->load, event, at);
-    if (p == NULL) {
-        if (h->load.in_flight == 0)
-            TAILQ_INSERT_TAIL(&all->unused, h, in_list);
-        return;
-    }
-    if (h->load.in_flight == 0)
-        enter_idle(all, h);
-    load_remove(&p->load, event, at);
-    all->has_changed |= p->wait.scope != 0 && p->load.in_flight == 0;
-    if (p->suspect.holder != h || p->suspect.id != id)
-        return;
-    p->suspect.holder = NULL;
-    all->has_changed = true;
-    /* The process survived, so it reports failures by silence. Each further suspect could stall it for a whole lease. */
-    if (event == EVENT_LEASE_EXPIRED && !p->is_named)
-        p->exempt_until = at + EXEMPTION_FACTOR * (at - p->suspect.since);
-}
-
-static void on_event(void *ctx, uint32_t number, uint64_t id, enum event event, int64_t at,
-                     int64_t until, uint32_t bytes) {
-    struct isolation *all = ctx;
-    if (number >= FIRST_HOLDER) {
-        struct holder *h = all->by_index[number - FIRST_HOLDER];
-        number = h->worker;
-        if (event == EVENT_CLAIMED) {
-            if (h->load.in_flight++ == 0)
-                leave_idle(all, h);
-            h->process->load.in_flight++;
-        } else if (event != EVENT_NONE) {
-            end_delivery(all, h, id, event, at);
-        }
-    }
-    workers_note_event(&all->service->workers, number, id, event, at, until, bytes);
-}
-
-static unsigned on_query(void *ctx, uint32_t number, int64_t since) {
-    const struct isolation *all = ctx;
-    if (number < FIRST_HOLDER)
-        return 0;
-    const struct holder *h = all->by_index[number - FIRST_HOLDER];
-    const bool is_named = h->process != NULL && h->process->is_named;
-    const struct load *l = is_named ? &h->process->load : &h->load;
-    return (is_named || h->process == NULL ? HOLDER_IS_LOST : 0U) |
-           (l->in_flight > 1 || l->expired_at > since ? HOLDER_HAD_OTHERS : 0U);
-}
-
-/* -- claims ----------------------------------------------------------------------------------- */
 
 /* False also if the clock was set back. */
 static bool is_within(int64_t now, int64_t since, int64_t ms) {
     return since <= now && now < since + ms;
 }
 
-static uint64_t scope_of(struct span queue, const struct claim *claim) {
-    return hash64(queue, claim->lock != NULL ? claim->lock->hash : 0) | 1;
+/* -- queues ----------------------------------------------------------------------------------- */
+
+static struct suspicion *suspicion_find(const struct isolation *all, uint64_t queue) {
+    return (struct suspicion *)hash_table_first(&all->suspicions, queue);
 }
 
-static bool may_take_any(const struct process *p, int64_t now, uint64_t scope) {
-    if (p->suspect.holder != NULL &&
-        is_within(now, p->suspect.since, p->suspect.scope == scope ? STALE_MS : PATIENCE_MS))
+static void suspicion_free(struct isolation *all, struct suspicion *s) {
+    TAILQ_REMOVE(&all->in_order, s, in_order);
+    hash_table_remove(&all->suspicions, &s->link);
+    free(s);
+}
+
+/* Finds or adds the state of a queue, and forgets those that were not used for SUSPICION_KEPT_MS. */
+static struct suspicion *suspicion_use(struct isolation *all, uint64_t queue, int64_t now) {
+    struct suspicion *s = TAILQ_FIRST(&all->in_order);
+    while (s != NULL && now - s->used_at >= SUSPICION_KEPT_MS) {
+        struct suspicion *next = TAILQ_NEXT(s, in_order);
+        suspicion_free(all, s);
+        s = next;
+    }
+    s = suspicion_find(all, queue);
+    if (s != NULL) {
+        TAILQ_REMOVE(&all->in_order, s, in_order);
+    } else {
+        s = mem_alloc(sizeof *s);
+        hash_table_add(&all->suspicions, &s->link, queue);
+    }
+    TAILQ_INSERT_TAIL(&all->in_order, s, in_order);
+    s->used_at = now;
+    return s;
+}
+
+static struct suspect *suspect_find(const struct isolation *all, uint64_t id) {
+    return (struct suspect *)hash_table_first(&all->suspects, id);
+}
+
+/* -- waits (I2 to I4) ------------------------------------------------------------------------- */
+
+static bool may_wait(const struct process *p, int64_t now) {
+    return is_within(now, p->window_at, WAIT_MS) || !is_within(now, p->window_at, WAIT_PERIOD_MS);
+}
+
+/* May be NULL. */
+static const struct process *waiter_of(const struct isolation *all, const struct suspicion *s,
+                                       int64_t now) {
+    const struct process *p = s->waiter != 0 ? processes_find(&all->processes, s->waiter) : NULL;
+    if (p == NULL || p->awaited_queue != s->link.hash)
+        return NULL;
+    return is_within(now, p->window_at, WAIT_MS) ? p : NULL;
+}
+
+/* The state of the queue for which the process waits, or NULL. */
+static struct suspicion *awaited_by(const struct isolation *all, const struct process *p,
+                                    int64_t now) {
+    struct suspicion *s = p->awaited_queue != 0 ? suspicion_find(all, p->awaited_queue) : NULL;
+    return s != NULL && waiter_of(all, s, now) == p ? s : NULL;
+}
+
+static void wait_begin(struct suspicion *s, struct process *p, int64_t now, bool is_draining) {
+    if (!is_within(now, p->window_at, WAIT_MS))
+        p->window_at = now;
+    p->awaited_queue = s->link.hash;
+    s->waiter = p->link.hash;
+    s->is_draining = is_draining;
+}
+
+static void wait_end(struct isolation *all, struct suspicion *s) {
+    all->has_changed |= s->waiter != 0;
+    s->waiter = 0;
+    s->is_draining = false;
+}
+
+/* -- the decision ----------------------------------------------------------------------------- */
+
+enum verdict {
+    VERDICT_NONE,    /* the claim has met no suspect */
+    VERDICT_CLEARED, /* I5 */
+    VERDICT_BESIDE,  /* delivered beside healthy messages */
+    VERDICT_ALONE,   /* delivered to an idle process, which waits for its end */
+    VERDICT_DRAIN,   /* the process waits until it is idle */
+    VERDICT_SKIP,
+};
+
+/* One claim. The last three members describe the last suspect that it met. */
+struct request {
+    struct isolation *all;
+    struct holder *holder;
+    struct span queue;
+    int64_t now;
+    bool keeps_order;
+    enum verdict verdict;
+    struct suspicion *suspicion;
+    struct isolated_message message;
+};
+
+static uint64_t queue_hash(struct span queue) {
+    return hash64(queue, 0) | 1;
+}
+
+static bool may_be_closing(const struct isolation *all, const struct holder *h) {
+    return h->disconnects_before != h->scope->disconnects &&
+           loop_now(all->service->loop) < h->scope->disconnect_at + CLOSING_MS;
+}
+
+static enum verdict decide(const struct request *r) {
+    const struct suspicion *s = r->suspicion;
+    const struct holder *h = r->holder;
+    if (may_be_closing(r->all, h))
+        return VERDICT_SKIP;
+    if (s->survivors >= (uint32_t)SURVIVORS << s->doublings &&
+        r->message.isolated_at <= s->batch_at)
+        return VERDICT_CLEARED;
+    if (h->scope->live_suspects > 0 &&
+        is_within(r->now, h->scope->reserved_at, h->scope->reserved_ms))
+        return VERDICT_SKIP;
+
+    const struct process *waiter = waiter_of(r->all, s, r->now);
+    if (!h->is_known || !may_wait(h->process, r->now))
+        return waiter != NULL ? VERDICT_SKIP : VERDICT_BESIDE;
+    if (h->process->load.in_flight == 0 && (waiter == NULL || s->is_draining))
+        return VERDICT_ALONE;
+    if (waiter != NULL)
+        return waiter == h->process ? VERDICT_DRAIN : VERDICT_SKIP;
+    /* If one process has drained in vain, no other one tries it for the same suspect. */
+    return s->is_draining ? VERDICT_BESIDE : VERDICT_DRAIN;
+}
+
+static enum isolated_action admit(void *ctx, struct isolated_message m) {
+    struct request *r = ctx;
+    const struct holder *h = r->holder;
+    r->verdict = VERDICT_NONE;
+    if (!m.lost_worker && !h->is_known && !h->is_named) /* I7: probably an ordinary failure */
+        return ISOLATED_DELIVER;
+    r->suspicion = suspicion_use(r->all, queue_hash(r->queue), r->now);
+    r->message = m;
+    r->verdict = decide(r);
+    if (r->verdict == VERDICT_SKIP)
+        return r->keeps_order ? ISOLATED_STOP : ISOLATED_SKIP;
+    return r->verdict == VERDICT_DRAIN ? ISOLATED_STOP : ISOLATED_DELIVER;
+}
+
+/* -- suspects in flight ----------------------------------------------------------------------- */
+
+/* Long jobs would be cleared only after hours, so a suspect that outlasts a wait counts as a survivor too. */
+static void update_batch(const struct request *r) {
+    struct suspicion *s = r->suspicion;
+    const struct suspect *latest = suspect_find(r->all, s->latest_id);
+    if (r->message.isolated_at > s->batch_at) {
+        s->batch_at = r->now;
+        s->survivors = 0;
+    } else if (latest != NULL && !is_within(r->now, latest->delivered_at, WAIT_MS)) {
+        s->survivors++;
+    }
+}
+
+static void suspect_begin(const struct request *r, uint64_t id) {
+    struct suspicion *s = r->suspicion;
+    struct process *scope = r->holder->scope;
+    update_batch(r);
+    struct suspect *suspect = mem_alloc(sizeof *suspect);
+    *suspect = (struct suspect){.queue = s->link.hash,
+                                .delivered_at = r->now,
+                                .doublings = s->doublings,
+                                .shared_before = scope->shared_suspects,
+                                .lost_before = scope->lost_suspects};
+    hash_table_add(&r->all->suspects, &suspect->link, id);
+    scope->shared_suspects += scope->live_suspects > 0;
+    scope->suspects++;
+    scope->live_suspects++;
+    r->holder->suspects++;
+    if (r->verdict != VERDICT_CLEARED) {
+        scope->reserved_at = r->now;
+        scope->reserved_ms = MAX((int64_t)APART_MS << s->doublings,
+                                 r->message.lost_worker ? 0 : r->message.time_limit_ms);
+    }
+    s->latest_id = id;
+    wait_end(r->all, s);
+    if (r->verdict == VERDICT_ALONE)
+        wait_begin(s, r->holder->process, r->now, false);
+}
+
+/* I6: it has run beside another suspect, and not all others have survived. */
+static bool is_lost_with_others(const struct suspect *suspect, const struct process *scope) {
+    if (suspect->doublings == DOUBLINGS_MAX || scope->shared_suspects == suspect->shared_before)
         return false;
-    return p->wait.scope == 0 || p->wait.scope == scope ||
-           !is_within(now, p->wait.since, PATIENCE_MS);
+    return scope->suspects > 1 || scope->lost_suspects != suspect->lost_before;
 }
 
-static bool may_take_suspect(const struct isolation *all, const struct holder *h, int64_t now) {
-    const struct process *p = h->process;
-    if (p->suspect.holder != NULL && (p->is_named || is_within(now, p->suspect.since, STALE_MS)))
+static bool is_lost(const struct holder *h, enum event event) {
+    if (event == EVENT_SUCCEEDED || event == EVENT_DISCARDED)
         return false;
-    const bool may_be_closing =
-        h->losses_before != p->losses && loop_now(all->service->loop) < p->closing_until;
-    return (p->load.in_flight == 0 && !may_be_closing) ||
-           (p->wait.scope != 0 && !is_within(now, p->wait.since, PATIENCE_MS));
+    return h->process == NULL || (h->is_named && event == EVENT_LEASE_EXPIRED);
 }
 
-enum err isolation_claim(struct isolation *all, struct worker_origin origin, struct span queue,
+static void suspect_end(struct isolation *all, struct holder *h, struct suspect *suspect,
+                        enum event event, int64_t at) {
+    struct suspicion *s = suspicion_use(all, suspect->queue, at);
+    if (is_lost(h, event)) {
+        if (is_lost_with_others(suspect, h->scope))
+            s->doublings = MAX(s->doublings, suspect->doublings + 1);
+        s->survivors = 0;
+        h->scope->lost_suspects++;
+    } else if (event != EVENT_RELEASED) {
+        s->survivors++;
+    }
+    if (!s->is_draining && s->latest_id == suspect->link.hash)
+        wait_end(all, s);
+    h->suspects--;
+    h->scope->suspects--;
+    h->scope->live_suspects -= h->process != NULL;
+    hash_table_remove(&all->suspects, &suspect->link);
+    free(suspect);
+    all->has_changed = true;
+}
+
+/* -- the engine's callbacks ------------------------------------------------------------------- */
+
+static void end_delivery(struct isolation *all, struct holder *h, uint64_t id, enum event event,
+                         int64_t at) {
+    struct suspect *suspect = h->suspects > 0 ? suspect_find(all, id) : NULL;
+    if (suspect != NULL)
+        suspect_end(all, h, suspect, event, at);
+    if (h->process != NULL && h->process->load.in_flight == 1)
+        all->has_changed |= awaited_by(all, h->process, at) != NULL;
+    processes_note_end(&all->processes, h, event, at);
+}
+
+static void on_event(void *ctx, uint32_t number, uint64_t id, enum event event, int64_t at,
+                     int64_t until, uint32_t bytes) {
+    struct isolation *all = ctx;
+    struct holder *h = processes_holder_of(&all->processes, number);
+    if (h != NULL) {
+        number = h->worker;
+        if (event == EVENT_CLAIMED)
+            processes_note_claim(&all->processes, h);
+        else if (event != EVENT_NONE)
+            end_delivery(all, h, id, event, at);
+    }
+    workers_note_event(&all->service->workers, number, id, event, at, until, bytes);
+}
+
+static unsigned on_query(void *ctx, uint32_t number, uint64_t id, int64_t since) {
+    const struct isolation *all = ctx;
+    const struct holder *h = processes_holder_of(&all->processes, number);
+    if (h == NULL)
+        return 0;
+    const struct load *l = h->is_named ? &h->scope->load : &h->load;
+    const struct suspect *suspect = h->suspects > 0 ? suspect_find(all, id) : NULL;
+    unsigned flags = 0;
+    if (h->is_named || h->process == NULL)
+        flags |= HOLDER_IS_LOST;
+    if (l->in_flight > 1 || l->expired_at > since)
+        flags |= HOLDER_HAD_OTHERS;
+    if (suspect != NULL && is_lost_with_others(suspect, h->scope))
+        flags |= HOLDER_HAD_SUSPECTS;
+    return flags;
+}
+
+/* -- the interface ---------------------------------------------------------------------------- */
+
+enum err isolation_claim(struct isolation *all, const struct claimant *claimant, struct span queue,
                          const struct claim *claim, uint64_t *ret_ids, size_t *ret_n,
                          bool *ret_is_held_back) {
     struct engine *engine = all->service->engine;
     const int64_t now = service_now(all->service);
     *ret_is_held_back = false;
-    if (origin.process == 0)
+    if (claimant->origin.scope == 0 || claim->holder == 0)
         return engine_claim(engine, now, queue, claim, ret_ids, ret_n);
-    struct holder *h = holder_of(all, origin, claim->holder);
-    struct process *p = h->process;
-    struct claim own = *claim;
-    own.holder = FIRST_HOLDER + h->index;
-    if (now < p->exempt_until)
-        return engine_claim(engine, now, queue, &own, ret_ids, ret_n);
-
-    if (!is_within(now, p->wait.since, STALE_MS))
-        p->wait.scope = 0;
-    const bool is_isolating = p->wait.scope != 0 || p->suspect.holder != NULL;
-    if (is_isolating && !may_take_any(p, now, scope_of(queue, claim))) {
+    struct holder *h = processes_holder(&all->processes, claimant->origin, claim->holder);
+    const struct suspicion *awaited = awaited_by(all, h->process, now);
+    if (awaited != NULL && (!awaited->is_draining || awaited->link.hash != queue_hash(queue))) {
         *ret_n = 0;
         *ret_is_held_back = true;
         return OK;
     }
-    bool is_isolated = false;
-    own.ret_alone = &is_isolated;
-    own.refuses_suspects = !may_take_suspect(all, h, now);
-    own.is_busy |= own.refuses_suspects && p->is_named; /* holds across a restart of the server */
-    own.skips_isolated = p->is_named && p->suspect.holder != NULL;
-    const enum err e = engine_claim(engine, now, queue, &own, ret_ids, ret_n);
-    if (e == ERR_UNCACHED)
-        return e;
-    if (claim->ret_alone != NULL)
-        *claim->ret_alone = is_isolated;
 
-    const bool is_suspect =
-        is_isolated && *ret_n > 0 && engine_claim_info(engine, ret_ids[0]).is_suspect;
-    if (is_isolated && *ret_n == 0) {
-        *ret_is_held_back = !claim->is_busy; /* otherwise it waits for its own group first */
-        if (*ret_is_held_back && p->wait.scope == 0 && !own.skips_isolated) {
-            p->wait.scope = scope_of(queue, claim);
-            p->wait.since = now;
-        }
-    } else if (is_suspect || (is_isolated && p->is_named)) {
-        p->suspect.holder = h;
-        p->suspect.id = ret_ids[0];
-        p->suspect.scope = is_suspect ? scope_of(queue, claim) : 0;
-        p->suspect.since = now;
-        /* After a wait that was in vain, the next suspect does not wait again. */
-        if (p->load.in_flight == 1)
-            p->wait.scope = 0;
-        all->has_changed = true;
-    } else if (is_isolating && p->wait.scope == scope_of(queue, claim)) {
-        p->wait.scope = 0;
-        all->has_changed = true;
-    }
-    return e;
+    struct request r = {
+        .all = all, .holder = h, .queue = queue, .now = now, .keeps_order = claimant->keeps_order};
+    struct claim own = *claim;
+    own.holder = h->number;
+    own.admit = admit;
+    own.admit_ctx = &r;
+    const enum err e = engine_claim(engine, now, queue, &own, ret_ids, ret_n);
+    if (e != OK || (r.verdict == VERDICT_NONE && awaited == NULL))
+        return e;
+
+    *ret_is_held_back = *ret_n == 0 && (r.verdict == VERDICT_DRAIN || r.verdict == VERDICT_SKIP);
+    if (*ret_n == 0 && r.verdict == VERDICT_DRAIN)
+        wait_begin(r.suspicion, h->process, now, true);
+    else if (*ret_n > 0 && r.verdict != VERDICT_NONE &&
+             engine_claim_info(engine, ret_ids[0]).is_isolated)
+        suspect_begin(&r, ret_ids[0]);
+    else if (awaited != NULL) /* its suspect has gone, or is no longer next */
+        wait_end(all, suspicion_use(all, queue_hash(queue), now));
+    return OK;
+}
+
+void isolation_note_consumer(struct isolation *all, struct worker_origin origin, uint32_t worker) {
+    if (origin.connection != 0)
+        (void)processes_holder(&all->processes, origin, worker);
+}
+
+void isolation_note_disconnect(struct isolation *all, struct span peer) {
+    const int64_t loop_ms = loop_now(all->service->loop);
+    if (!processes_note_disconnect(&all->processes, peer, loop_ms))
+        return;
+    all->closing_until = loop_ms + CLOSING_MS;
+    all->has_changed = true;
 }
 
 bool isolation_take_change(struct isolation *all) {
@@ -334,24 +378,27 @@ bool isolation_take_change(struct isolation *all) {
 struct isolation *isolation_new(struct service *s) {
     struct isolation *all = mem_alloc(sizeof *all);
     all->service = s;
-    TAILQ_INIT(&all->idle);
-    TAILQ_INIT(&all->unused);
+    processes_init(&all->processes);
+    TAILQ_INIT(&all->in_order);
     engine_follow_claims(s->engine,
                          (struct holders){.told = on_event, .query = on_query, .ctx = all});
     return all;
 }
 
+static void free_all(struct hash_table *t) {
+    for (uint32_t i = 0; i < t->bucket_count; i++) {
+        for (struct hash_link *l = t->buckets[i], *next; l != NULL; l = next) {
+            next = l->next;
+            free(l);
+        }
+    }
+    hash_table_release(t);
+}
+
 void isolation_free(struct isolation *all) {
     engine_follow_claims(all->service->engine, (struct holders){0});
-    for (uint32_t i = 0; i < all->count; i++) {
-        if (all->by_index[i]->process != NULL)
-            holder_detach(all, all->by_index[i]);
-    }
-    for (uint32_t i = 0; i < all->count; i++)
-        free(all->by_index[i]);
-    free(all->by_index);
-    hash_table_release(&all->processes);
-    hash_table_release(&all->peers);
-    hash_table_release(&all->holders);
+    processes_release(&all->processes);
+    free_all(&all->suspicions);
+    free_all(&all->suspects);
     free(all);
 }

@@ -1,14 +1,18 @@
-/* Isolation per worker process. A crash ends all attempts of a process, whichever claims, connections and queues they came from.
- * So a *suspect*, a message that has its last attempt after a crash, must be the only one in its process. Not durable. Loop thread.
+/* Decides which worker gets a *suspect*: a message whose last attempt follows a crash or a timeout, and which the engine therefore
+ * delivers in a claim of its own. processes.h defines known processes and scopes. Not durable. Loop thread.
  *
- * I1 A process gets a suspect only when it has nothing in flight, and then gets nothing else.
- * I2 While it waits for a suspect, it gets nothing from its other queues and keys.
- * I3 I1 and I2 delay other messages only briefly, because jobs may be long. Beyond that, a suspect excludes only other
- *    suspects and, after a crash, further messages of its own queue or key.
- * I4 A named process is presumed dead when a lease expires. Other clients also let leases expire to report failures, so their
- *    connection must have closed. The messages of a closed connection are not in flight in any process.
- * I5 The connections of a dead process close one by one. After one has closed with messages in flight, those that were open at that
- *    time get no suspect for a second.
+ * I1 A scope has one suspect in flight at a time, unless that one has run for APART_MS or, after a timeout, for the time limit.
+ *    Its claims skip the other suspects.
+ * I2 A known process waits for a suspect: it gets nothing until it is idle, and nothing beside the suspect. No other worker does.
+ * I3 At most one process waits for the suspects of a queue. Meanwhile, the queue's other claims skip them.
+ * I4 A process waits only within one window of WAIT_MS in each WAIT_PERIOD_MS.
+ * I5 The suspects of a queue are *cleared*, and exempt from I1 to I3, once SURVIVORS of them in a row have not been lost.
+ * I6 If suspects of one scope are lost together, the limit of I1 or I5 was too low. Their attempts do not count, and both limits of the
+ *    queue double. After DOUBLINGS_MAX times the attempts count, so that poison always dies.
+ * I7 A named worker is presumed dead when a lease expires. Other clients also let leases expire to report failures, so their
+ *    connection must have closed.
+ * I8 The connections of a dead process close one by one. After one has closed with messages in flight, those of its scope that were
+ *    open at that time get no suspect for CLOSING_MS.
  *
  * See docs/design/delivery.md#isolation-per-worker. */
 #pragma once
@@ -23,15 +27,20 @@ struct service;
 struct isolation *isolation_new(struct service *s);
 void isolation_free(struct isolation *all);
 
+struct claimant {
+    struct worker_origin origin;
+    bool keeps_order; /* it stops at a suspect instead of skipping it */
+};
+
 /* engine_claim under the rules above. `claim->holder` is a worker's number. *ret_is_held_back is always set: true if the claim is
  * empty because of these rules. */
-enum err isolation_claim(struct isolation *all, struct worker_origin origin, struct span queue,
+enum err isolation_claim(struct isolation *all, const struct claimant *claimant, struct span queue,
                          const struct claim *claim, uint64_t *ret_ids, size_t *ret_n,
                          bool *ret_is_held_back) MUST_CHECK;
 
-/* Registers a consumer that may stay idle without a claim (I5). */
+/* Registers a consumer that may stay idle without a claim (I8). */
 void isolation_note_consumer(struct isolation *all, struct worker_origin origin, uint32_t worker);
 void isolation_note_disconnect(struct isolation *all, struct span peer);
 
-/* True if an event since the last call may let a held-back claim proceed. Of the timed waits, only the end of I5 is reported. */
+/* True if an event since the last call may let a held-back claim proceed. Of the time limits, only that of I8 is reported. */
 bool isolation_take_change(struct isolation *all);

@@ -49,7 +49,6 @@ static struct consumer_queue *queue_ref(struct consumers *all, struct span name)
         TAILQ_INIT(&q->consumers);
         TAILQ_INIT(&q->streams.items);
         TAILQ_INIT(&q->polls.items);
-        TAILQ_INIT(&q->deferred.items);
         TAILQ_INIT(&q->key_waiters.items);
         hash_table_add(&all->queues, &q->by_name, hash64(name, 0));
     }
@@ -312,8 +311,6 @@ void queue_elect(struct consumer_queue *q) {
     q->is_preempted = is_outranked && active->credit.used > 0;
     if (active == NULL || (is_outranked && !q->is_preempted))
         q->active = best;
-    if (active != NULL && q->active != active)
-        consumer_stop_awaiting(active);
     if (q->active != NULL && !q->is_preempted)
         consumer_wake(q->active);
 }
@@ -425,7 +422,7 @@ enum err consumer_attach(struct consumers *all, struct consumer *c, struct span 
     join_group(c);
     if (who != NULL)
         join_workers(c, who);
-    c->origin = workers_origin(&s->workers, c->claim.holder);
+    c->origin = consumers_origin(all, c->claim.holder, c->kind != CONSUMER_POLL ? c->group : NULL);
     isolation_note_consumer(c->all->isolation, c->origin, c->claim.holder);
     if (c->kind != CONSUMER_STREAM) { /* engine_watch has scheduled the queue if it has messages */
         consumer_move(c, &q->polls);
@@ -449,8 +446,7 @@ static struct consumer_queue *detach(struct consumer *c) {
     c->source = NULL;
     TAILQ_REMOVE(&q->consumers, c, in_queue);
     TAILQ_REMOVE(&c->group->members, c, in_group);
-    consumer_stop_awaiting(c);
-    /* The ends of its leases are no longer reported, so the group must not wait for them. */
+    /* The ends of its leases are no longer reported. */
     while (!c->reports_settlements && c->credit.used > 0)
         consumer_settled(c);
     if (c->worker != NULL)

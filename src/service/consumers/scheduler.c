@@ -1,15 +1,15 @@
-/* Turns, credit and isolation.
+/* Turns and credit.
  *
  * S1 A CONSUME_READY consumer that may have room is in a list of its queue. It leaves when it is found without room, and
  *    consumer_wake puts it back. So a delivery costs the same however many consumers are full.
  * S2 A queue that may have a message for such a consumer is in the `due` list.
  * S3 Streams take turns by priority. Polls and the dispatcher take turns in a second list, and the two lists alternate.
- * S4 A consumer that must settle its messages before it can take an isolated one is `deferred` until the queue's next step.
- * S5 In the other modes, each consumer sees different messages, so it is scheduled on its own.
- * S6 A consumer whose process may not take the next message (isolation.h) is `held_back` until the isolation changes, or for
- *    HELD_BACK_MS. */
+ * S4 In the other modes, each consumer sees different messages, so it is scheduled on its own.
+ * S5 A consumer that gets nothing because of a suspect (isolation.h) is `held_back` until its queue's next step, until the isolation
+ *    changes, or for HELD_BACK_MS. */
 #include "service/consumers/internal.h"
 
+#include "base/hash.h"
 #include "engine/dead_letters/letter_leases.h"
 #include "engine/lookup.h"
 
@@ -49,9 +49,16 @@ static struct consumer_list *turns_of(const struct consumer *c) {
     return c->kind == CONSUMER_STREAM ? &q->streams : &q->polls;
 }
 
-static void restore_deferred(struct consumer_queue *q) {
-    for (struct consumer *c; (c = first_of(&q->deferred)) != NULL;)
-        consumer_move(c, turns_of(c));
+/* The queue may have a new message that is no suspect. */
+static void restore_held_back(struct consumer_queue *q) {
+    if (!q->has_held_back)
+        return;
+    q->has_held_back = false;
+    for (struct consumer *c = TAILQ_FIRST(&q->all->held_back.items), *next; c != NULL; c = next) {
+        next = TAILQ_NEXT(c, in_list);
+        if (queue_of(c->source) == q && c->mode == CONSUME_READY)
+            consumer_move(c, turns_of(c));
+    }
 }
 
 /* Without `is_busy`, the queue waits for the next loop iteration but does not cause one. */
@@ -111,7 +118,7 @@ static void collect_wakes(struct consumers *all) {
         wake_list(&all->held_back);
 }
 
-/* -- credit and isolation --------------------------------------------------------------------- */
+/* -- credit ----------------------------------------------------------------------------------- */
 
 void consumer_group_init(struct consumer_group *g) {
     *g = (struct consumer_group){0};
@@ -131,10 +138,7 @@ void consumer_group_wake(struct consumer_group *g) {
 }
 
 void consumer_group_settled(struct consumer_group *g) {
-    if (--g->in_flight == 0 && (g->holds_isolated || g->awaiting != NULL)) {
-        g->holds_isolated = false;
-        consumer_group_wake(g);
-    }
+    g->in_flight--;
 }
 
 void consumer_settled(struct consumer *c) {
@@ -145,22 +149,26 @@ void consumer_settled(struct consumer *c) {
     consumer_wake(c);
 }
 
-void consumer_stop_awaiting(struct consumer *c) {
-    if (c->group == NULL || c->group->awaiting != c)
-        return;
-    c->group->awaiting = NULL;
-    consumer_group_wake(c->group);
+struct worker_origin consumers_origin(struct consumers *all, uint32_t worker,
+                                      struct consumer_group *group) {
+    struct worker_origin origin = workers_origin(&all->service->workers, worker);
+    if (group == NULL || origin.process != 0)
+        return origin;
+    if (group->process == 0)
+        group->process = hash64(span_str("group"), ++all->groups_seen);
+    origin.process = group->process;
+    if (origin.scope == 0)
+        origin.scope = group->process;
+    return origin;
 }
 
-static void use_credit(struct consumer *c, uint32_t n, bool is_isolated) {
-    struct consumer_group *g = c->group;
+static void use_credit(struct consumer *c, uint32_t n) {
     if (c->is_presettled || !(c->reports_settlements || c->worker != NULL))
         return;
     c->credit.used += n;
     if (c->shared_credit != NULL)
         c->shared_credit->used += n;
-    g->in_flight += n;
-    g->holds_isolated = is_isolated;
+    c->group->in_flight += n;
 }
 
 static uint64_t bytes_in_flight(const struct consumer *c) {
@@ -175,9 +183,7 @@ bool consumer_is_active(const struct consumer *c) {
 
 static struct room room_of(struct consumer *c, bool is_urgent) {
     const struct consumer_queue *q = queue_of(c->source);
-    const struct consumer_group *g = c->group;
-    if (g->holds_isolated || (g->awaiting != NULL && g->awaiting != c) || !consumer_is_active(c) ||
-        (q->is_preempted && q->active == c) ||
+    if (!consumer_is_active(c) || (q->is_preempted && q->active == c) ||
         (c->bytes_max > 0 && bytes_in_flight(c) >= c->bytes_max))
         return (struct room){0};
     struct room room = c->ops->room(c, is_urgent);
@@ -256,9 +262,8 @@ static void settle_delivered(struct consumer *c, const uint64_t *ids, size_t n) 
 enum offer {
     OFFER_TAKEN,
     OFFER_EMPTY,
-    OFFER_DEFERRED, /* the next message is isolated, and the group has others in flight */
-    OFFER_RETRY,    /* the disk is full, or the next message is being prefetched */
-    OFFER_REFUSED,  /* a poll has ended; other consumers wait for a change of the policy */
+    OFFER_RETRY,   /* the disk is full, or the next message is being prefetched */
+    OFFER_REFUSED, /* a poll has ended; other consumers wait for a change of the policy */
     OFFER_HELD_BACK,
 };
 
@@ -277,7 +282,14 @@ static enum offer hold_back(struct consumer *c) {
     if (all->held_back.count == 0)
         all->held_back_at = service_now(all->service);
     consumer_move(c, &all->held_back);
+    queue_of(c->source)->has_held_back = true;
     return OFFER_HELD_BACK;
+}
+
+/* Clients choose a single active or an exclusive consumer to get their messages in order. */
+static struct claimant claimant_of(const struct consumer *c) {
+    const bool is_only_stream = queue_of(c->source)->is_single_active || c->is_exclusive;
+    return (struct claimant){c->origin, c->kind == CONSUMER_STREAM && is_only_stream};
 }
 
 /* Claims and delivers what fits into the room, and charges the budget. A poll is freed after OFFER_TAKEN or OFFER_REFUSED. */
@@ -293,39 +305,30 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
             c->ops->deliver(c, ids, n);
         return is_uncached ? OFFER_RETRY : n == 0 && is_done ? OFFER_EMPTY : OFFER_TAKEN;
     }
-    bool is_isolated = false, is_held_back = false;
+    bool is_held_back = false;
+    const struct claimant claimant = claimant_of(c);
     struct claim claim = c->claim;
     claim.count = room.messages;
     claim.bytes_max = room.bytes;
-    claim.is_busy = g->in_flight > 0;
-    claim.ret_alone = &is_isolated;
     enum err e = c->mode == CONSUME_LETTERS
                      ? engine_claim_letters(s->engine, service_now(s), c->queue, &claim, ids, &n)
-                     : isolation_claim(c->all->isolation, c->origin, c->queue, &claim, ids, &n,
+                     : isolation_claim(c->all->isolation, &claimant, c->queue, &claim, ids, &n,
                                        &is_held_back);
     if (e == ERR_UNCACHED)
         return OFFER_RETRY;
     if (is_held_back)
         return hold_back(c);
-    if (is_isolated && n == 0) {
-        g->awaiting = c;
-        queue_of(c->source)->is_awaited = true;
-        return OFFER_DEFERRED;
-    }
-    consumer_stop_awaiting(c);
     if (e != OK || n == 0)
         return e != OK ? offer_failed(c, e) : OFFER_EMPTY;
 
     *budget -= (int64_t)(n * MESSAGE_COST + (MAX(bytes_in_flight(c), bytes_before) - bytes_before));
-    use_credit(c, (uint32_t)n, is_isolated);
+    use_credit(c, (uint32_t)n);
     if (TAILQ_NEXT(c, in_group) != NULL) {
         TAILQ_REMOVE(&g->members, c, in_group);
         TAILQ_INSERT_TAIL(&g->members, c, in_group);
     }
     if (c->list != NULL && TAILQ_NEXT(c, in_list) != NULL)
         consumer_move(c, c->list);
-    if (is_isolated)
-        restore_deferred(queue_of(c->source));
     bool is_presettled = c->is_presettled;
     c->ops->deliver(c, ids, n);
     if (is_presettled)
@@ -441,15 +444,6 @@ static struct consumer *next_turn(struct consumer_queue *q, struct step *step,
     }
 }
 
-/* The isolated message that they waited for has gone elsewhere. */
-static void release_awaiting(struct consumer_queue *q) {
-    if (!q->is_awaited)
-        return;
-    q->is_awaited = false;
-    for (struct consumer *c = TAILQ_FIRST(&q->consumers); c != NULL; c = TAILQ_NEXT(c, in_queue))
-        consumer_stop_awaiting(c);
-}
-
 static void take_turns(struct consumer_queue *q, struct watch_view view) {
     struct step step = {.share = LIMIT_BATCH, .is_urgent = view.is_over};
     if (q->round_robin_count > 0)
@@ -463,12 +457,8 @@ static void take_turns(struct consumer_queue *q, struct watch_view view) {
         enum offer result = offer(c, room, &budget);
         if (result == OFFER_RETRY)
             schedule(q, false);
-        if (result == OFFER_EMPTY)
-            release_awaiting(q);
         if (result == OFFER_EMPTY || result == OFFER_RETRY || q->handle == NULL)
             return;
-        if (result == OFFER_DEFERRED)
-            consumer_move(c, &q->deferred);
         if (result != OFFER_TAKEN)
             continue;
         q->was_poll = is_poll;
@@ -492,7 +482,7 @@ static void serve_queue(struct consumer_queue *q) {
         return;
     if (q->is_preempted)
         queue_elect(q);
-    restore_deferred(q);
+    restore_held_back(q);
     struct consumer *c;
     for (c = TAILQ_FIRST(&q->consumers); view.is_over && c != NULL; c = TAILQ_NEXT(c, in_queue)) {
         if (c->mode == CONSUME_READY && c->list == NULL) /* it may have room for urgent messages */
@@ -555,23 +545,14 @@ int64_t consumers_due_at(struct consumers *all, int64_t now) {
 
 enum err consumers_fetch(struct consumers *all, struct span queue, const struct claim *claim,
                          struct consumer_group *group, uint64_t *ret_ids, size_t *ret_n) {
-    const struct worker_origin origin = workers_origin(&all->service->workers, claim->holder);
+    const struct claimant claimant = {.origin = consumers_origin(all, claim->holder, group)};
     bool is_held_back;
     struct claim whole = *claim;
     whole.is_one_shot = true;
-    if (group == NULL)
-        return isolation_claim(all->isolation, origin, queue, &whole, ret_ids, ret_n,
-                               &is_held_back);
-    *ret_n = 0;
-    if (group->holds_isolated)
-        return OK;
-    bool is_isolated = false;
-    whole.is_busy = group->in_flight > 0;
-    whole.ret_alone = &is_isolated;
     enum err e =
-        isolation_claim(all->isolation, origin, queue, &whole, ret_ids, ret_n, &is_held_back);
-    group->in_flight += (uint32_t)*ret_n;
-    group->holds_isolated = is_isolated && *ret_n > 0;
+        isolation_claim(all->isolation, &claimant, queue, &whole, ret_ids, ret_n, &is_held_back);
+    if (group != NULL)
+        group->in_flight += (uint32_t)*ret_n;
     return e;
 }
 
