@@ -54,8 +54,8 @@ class Adapter(abc.ABC):
         return self.queue
 
     def prepare_for_crashes(self):
-        """Called before the consumer starts. A lease must outlast the slow orders of the crash incident."""
-        self.drill.configure(lease_seconds=5)
+        """Called before the consumer starts."""
+        self.drill.configure(lease_seconds=self.drill.lease_seconds)
 
     def use_single_process(self):
         """Makes the next consumer run its handlers in its main process. Returns False if it does so already."""

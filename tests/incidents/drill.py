@@ -18,6 +18,9 @@ SET_UP_PATIENCE_SECONDS = 120
 
 
 class Drill:
+    size = 1  # workers
+    lease_seconds = 5  # also the time limit; it outlasts the slow orders of the crash incident
+
     def __init__(self, adapter_class, folder, stack, has_false_clock):
         self.folder, self.stack = folder, stack
         self.worker, self.starts = None, 0
@@ -70,13 +73,15 @@ class Drill:
         self.consumer.close()
         self.worker = None
 
+    def variables(self, version):
+        return {"LEDGER_URL": self.ledger.url, "NIXIE_SERVER": self.url, "NIXIE_WORKER_VERSION": version}
+
     def start_consumer(self, version):
         self.stop_consumer()
         self.starts += 1
         folder = self.folder / f"consumer{self.starts}"
         folder.mkdir()
-        variables = {"LEDGER_URL": self.ledger.url, "NIXIE_SERVER": self.url, "NIXIE_WORKER_VERSION": version}
-        self.worker = self.consumer.enter_context(self.adapter.running(folder, variables))
+        self.worker = self.consumer.enter_context(self.adapter.running(folder, self.variables(version)))
 
     def deploy(self, version):
         """Replaces the consumer, and waits until the new one has processed an order. The first call starts the traffic."""
@@ -95,6 +100,16 @@ class Drill:
     def has_crashed(self):
         """True if the consumer's main process was told to crash."""
         return str(self.worker.process.pid) in self.ledger.crashed
+
+    def restart_crashed(self, version):
+        """Acts as the supervisor. Returns True if the only worker had crashed."""
+        if not self.has_crashed():
+            return False
+        # Restarting after all leases and backoffs have ended makes the lost messages available together again.
+        counts = self.status()["counts"]
+        if counts["processing"] == 0 and counts["ready"] == counts["pending"]:
+            self.start_consumer(version)
+        return True
 
     # The operator
 
@@ -182,6 +197,9 @@ class Drill:
     def expect_processed(self, expectation, ids):
         self.expect(expectation, self.wait(lambda: ids <= self.ledger.applied()),
                     f"{len(ids - self.ledger.applied())} of {len(ids)} orders were not processed")
+
+    def expect_no_pause(self):
+        """A fleet has kept processing orders since the ledger's last switch. A single worker may pause, if only to restart."""
 
     def audit(self, dead, expired=frozenset()):
         """Ends every drill: exactly these orders are dead, all others were processed, and Nixie's counts agree."""

@@ -3,10 +3,11 @@ import collections
 import contextlib
 import socketserver
 import threading
+import time
 import urllib.parse
 
 OK, CRASH, TIMEOUT, CURRENCY, SHIPPING = "ok", "crash", "timeout", "currency", "shipping"
-Attempt = collections.namedtuple("Attempt", "id version pid outcome")
+Attempt = collections.namedtuple("Attempt", "id version pid outcome at")
 
 
 def healthy(_order, _version):
@@ -21,7 +22,7 @@ class Ledger(socketserver.ThreadingTCPServer):
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server_address[1]}"
-        self.behavior = healthy
+        self.behavior, self.switched_at = healthy, time.monotonic()
         self.orders, self.attempts, self.running, self.errors = {}, [], [], []
         self.crashed = set()  # process ids
         self.changed = threading.Condition()
@@ -45,7 +46,7 @@ class Ledger(socketserver.ThreadingTCPServer):
                 outcome = CRASH
                 self.crashed.add(pid)
             self.running.remove(order_id)
-            self.attempts.append(Attempt(order_id, version, pid, outcome))
+            self.attempts.append(Attempt(order_id, version, pid, outcome, time.monotonic()))
             self.changed.notify_all()
         return outcome
 
@@ -55,7 +56,7 @@ class Ledger(socketserver.ThreadingTCPServer):
 
     def switch(self, behavior):
         with self.changed:
-            self.behavior = behavior
+            self.behavior, self.switched_at = behavior, time.monotonic()
             self.changed.notify_all()
 
     def wait_for_switch(self):

@@ -33,10 +33,10 @@ def expect_only_dead(drill, culprit):
 def stage_crash(drill):
     """Returns the poison message."""
     ledger = drill.ledger
-    poison, *neighbors = batch = drill.create(8)
+    poison, *neighbors = batch = drill.create(8 * drill.size)
 
     def behavior(order, _version):
-        # The eight wait for each other. The timeouts let a message proceed that is delivered in isolation.
+        # They wait for each other. The timeouts let a message proceed that is delivered in isolation.
         if order["id"] == poison:
             ledger.wait(lambda: set(neighbors) <= {*ledger.running, *ledger.applied()}, 2)
             return CRASH
@@ -47,13 +47,7 @@ def stage_crash(drill):
         return OK
 
     def supervise():
-        # Restarting after all leases and backoffs have ended makes the eight messages available together again.
-        if drill.has_crashed():
-            counts = drill.status()["counts"]
-            if counts["processing"] == 0 and counts["ready"] == counts["pending"]:
-                drill.start_consumer("1")
-            return False
-        return drill.dead_count() >= len(set(batch) - ledger.applied())
+        return not drill.restart_crashed("1") and drill.dead_count() >= len(set(batch) - ledger.applied())
 
     def title():
         return drill.get("/groups?sort=count")["groups"][0]["title"]
@@ -63,6 +57,7 @@ def stage_crash(drill):
     drill.publish(batch)
     drill.require("the consumer crashes", lambda: poison in ledger.attempted())
     drill.wait(supervise)
+    drill.expect_no_pause()
     expect_only_dead(drill, poison)
     drill.expect("cause-names-crash", drill.wait(lambda: WORKER_DIED.search(title()), 10), title())  # a hook may report late
     return poison
@@ -88,14 +83,15 @@ def hang(drill):
             ledger.wait(lambda: False)
         return OK
 
-    drill.adapter.limit_time(5)
+    drill.adapter.limit_time(drill.lease_seconds)
     ledger.switch(behavior)
     drill.deploy("1")
     drill.publish(batch)
     drill.require("the handler hangs", lambda: hung in ledger.running)
-    drill.wait(drill.dead_count)
+    drill.wait(drill.dead_count, 6 * drill.lease_seconds)  # a hung attempt is no progress
     expect_only_dead(drill, hung)
     drill.expect_processed("worker-continues", drill.send(20))
+    drill.expect_no_pause()
     drill.audit({hung})
 
 
@@ -140,6 +136,7 @@ def outage(drill):
     has_resumed = drill.wait(lambda: len(orders - ledger.applied()) <= drill.dead_count())
     expect_few_dead()
     drill.expect("unattended", has_resumed, f"{len(orders - ledger.applied())} orders were not processed")
+    drill.expect_no_pause()
     drill.audit(orders - ledger.applied())
 
 

@@ -23,3 +23,11 @@ def test_released_programs_work(release, language, library, tmp_path):
     for path in (tree / suite).glob("*.py"):
         path.write_text(released_source(release, f"{suite}/{path.name}", current_programs))
     assert_pass(tree, [suite], workers=2)
+
+
+@pytest.mark.parametrize("release", releases_since("22a81d51"), indirect=True)
+def test_the_crash_drill_passes_with_the_released_libraries(release, tmp_path):
+    """They send no process id."""
+    tests = [f"tests/incidents/test_{kind}[{language}-01]" for kind in ("drills.py::test_drill", "fleet.py::test_fleet")
+             for language in ("python", "typescript")]
+    assert_pass(make_tree(release, tmp_path, clients=release / "clients"), tests, workers=2)

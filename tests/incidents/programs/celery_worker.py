@@ -3,7 +3,7 @@ import sys
 
 import celery
 import nixie
-from shop import handle
+from shop import CONTAINER, handle
 
 app = celery.Celery("tasks", broker=os.environ["AMQP_URL"])
 nixie.hooks.celery(app)
@@ -15,4 +15,4 @@ def bill(order):
     handle(order)
 
 
-app.worker_main(["worker", "--concurrency=8", *sys.argv[1:]])
+app.worker_main(["worker", "--concurrency=8", f"--hostname={CONTAINER}celery@%h", *sys.argv[1:]])  # Celery needs unique node names

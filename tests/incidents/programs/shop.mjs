@@ -15,9 +15,13 @@ function ship(order) {
 }
 
 export async function handle(order) {
-  const url = `${process.env.LEDGER_URL}/attempt?id=${order.id}&version=${process.env.NIXIE_WORKER_VERSION}&pid=${process.pid}`;
+  const pid = `${process.env.CONTAINER ?? ''}${process.pid}`;
+  const url = `${process.env.LEDGER_URL}/attempt?id=${order.id}&version=${process.env.NIXIE_WORKER_VERSION}&pid=${pid}`;
   const outcome = await text(await new Promise((resolve, reject) => get(url, resolve).on('error', reject)));
-  if (outcome === 'crash') process.kill(process.pid, 'SIGKILL');
+  if (outcome === 'crash') {
+    process.kill(process.pid, 'SIGKILL');
+    process.exit(137); // process 1 cannot signal itself
+  }
   if (outcome === 'timeout') throw new TimeoutError('the payment service did not respond');
   if (outcome === 'currency') convert(order);
   if (outcome === 'shipping') ship(order);
