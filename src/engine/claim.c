@@ -217,16 +217,17 @@ static uint32_t first_ready(const struct engine *e, const struct queue *q, int64
     return is_older ? lower : first;
 }
 
-/* As first_ready, for a claim that skips isolated messages. That state is brief, so no lane or priority gets a share. */
+static bool is_isolated(const struct engine_state *st, uint32_t i) {
+    return slot_extra(st, slot_at(st, i))->is_alone;
+}
+
+/* Replaces the result of first_ready if that is isolated, and the claim skips such messages. */
 static uint32_t first_not_isolated(struct engine_state *st, struct queue *q, int64_t now,
-                                   const struct key_lock *lock, uint32_t last) {
+                                   const struct key_lock *lock) {
     if (lock || q->paused_at)
         return 0;
-    if (q->effective.base.order == ORDER_BATCH) {
-        const uint32_t next = last ? line_next(st, last) : 0;
-        return next && !slot_extra(st, slot_at(st, next))->is_alone ? next
-                                                                    : line_turn_not_isolated(st, q);
-    }
+    if (q->effective.base.order == ORDER_BATCH)
+        return line_turn_not_isolated(st, q);
     const enum lane last_equal = budget_is_spent(q, now) ? LANE_STAYS : LANE_RETRY;
     uint32_t first = 0;
     for (enum lane lane = LANE_NEW; lane <= last_equal; lane++)
@@ -273,15 +274,16 @@ static bool begin_one_shot(struct engine *e, struct queue *q, int64_t now,
 static uint32_t next_candidate(struct engine *e, struct queue *q, int64_t now,
                                const struct claim *claim, const struct claim_cursor *cursor) {
     const bool skips = cursor->action == ISOLATED_SKIP;
-    const uint32_t head = skips ? first_not_isolated(&e->st, q, now, claim->lock, cursor->last)
-                                : first_ready(e, q, now, claim->lock, cursor->last);
+    uint32_t head = first_ready(e, q, now, claim->lock, cursor->last);
+    if (skips && head && is_isolated(&e->st, head))
+        head = first_not_isolated(&e->st, q, now, claim->lock);
     const bool may_reorder = q->breaker == BREAKER_HALF_OPEN || q->effective.is_push;
     /* A held message continues its key's batch. */
     if (!may_reorder || !head || q->paused_at || slot_at(&e->st, head)->held)
         return head;
     const uint32_t i =
         q->effective.is_push ? push_select_message(e, q, head) : breaker_select_probe(e, q, head);
-    return skips && slot_extra(&e->st, slot_at(&e->st, i))->is_alone ? head : i;
+    return skips && is_isolated(&e->st, i) ? head : i;
 }
 
 static bool is_admitted(const struct engine *e, const struct slot *s, const struct claim *claim,
@@ -332,8 +334,7 @@ static bool has_second(struct engine *e, struct queue *q, int64_t now, const str
                        uint32_t first) {
     return claim->count > 1 &&
            (q->ready > 1 || (!claim->is_one_per_key && line_next(&e->st, first))) &&
-           breaker_allows(q, 2) > 1 && limits_allow(q, now, 2) > 1 &&
-           !slot_extra(&e->st, slot_at(&e->st, first))->is_alone;
+           breaker_allows(q, 2) > 1 && limits_allow(q, now, 2) > 1 && !is_isolated(&e->st, first);
 }
 
 static int64_t lease_of(const struct queue *q, int64_t now, const struct claim *claim) {

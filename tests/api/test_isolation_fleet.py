@@ -138,6 +138,16 @@ def test_healthy_messages_pass_any_number_of_suspects(world, policy, fields):
     assert worker.claim(queue) + worker.claim(queue) + worker.claim(queue) == [*urgent, healthy[1]]
 
 
+def test_a_busy_key_keeps_its_share_while_suspects_are_skipped(world):
+    queue, suspects = lost_batch(world, 2, fair=True)
+    worker = Worker(has_id=False)
+    assert worker.claim(queue) == suspects[:1]
+    deferred = fill(queue, 20, key="busy")[10:]
+    fill(queue, 50)
+    world.wait(2)
+    assert set(worker.claim(queue, 30)) & set(deferred)
+
+
 @pytest.mark.parametrize("order", ["block", "batch"])
 def test_other_keys_pass_a_suspect_and_its_own_key_does_not(world, order):
     queue = world.queue(max_retries=2, order=order, **POLICY)
