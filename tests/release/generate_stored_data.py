@@ -23,7 +23,7 @@ from lib.sqs import Raw
 from . import test_source_data
 from .checkpoints import SMALL_SEGMENTS, write_checkpoint
 from .conftest import Released, build
-from .stored_data import NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, archive, history_answers, queue_answers, source_answers
+from .stored_data import NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, archive, history_answers, queue_answers, source_answers
 from .test_protocol_data import fill_over_pubsub, fill_over_servicebus, fill_tokens
 from .test_sqs_data import SOURCES, fill_over_sqs
 from .test_storage import ERROR, Plain, fill_over_amqp, fill_over_http
@@ -113,31 +113,107 @@ def fill_with_format_4(client):
     client.ask("POST", "/redrives", {"queue": "deployments", "all": True, "when_deployed": True})
 
 
-def write_queues(commit, program, folder):
+def fill_with_retention(client):
+    """The retention of dead letters on a queue and on a DLQ, beside the other optional parts of a queue's record."""
+    retention = {"retention": {"dead_seconds": 86400}}
+    client.ask("PUT", "/queues/retained.dead", retention | {"alerts": [{"kind": "new_group", "url": "https://alerts.example/hook"}]})
+    client.ask("PUT", "/queues/retained", {"dead_target": {"queue": "retained.dead"}})
+    client.kill("retained", "x")
+    client.ask("POST", "/queues/retained.dead/alerts/snooze", {"seconds": 3600})
+    client.enqueue("retained", "waits")
+    client.ask("PATCH", "/queues/retained", retention | {"ttl_seconds": 86400})
+
+
+def fill_with_temporary_queues(server):
+    """Deleted queues that remain for their dead letters."""
+    with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", server.amqp_port)) as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        for queue, flags in {"transient": {}, "exclusive": {"exclusive": True}, "auto": {"durable": True, "auto_delete": True}}.items():
+            channel.queue_declare(queue, **flags)
+            channel.basic_publish("", queue, b"x")
+            channel.basic_reject(channel.basic_get(queue)[0].delivery_tag, requeue=False)
+            channel.queue_delete(queue)
+
+
+def fill_with_outcomes(client):
+    """Redrives, with and without a DLQ, whose letters meet each end that a worker or an operator can give them."""
+    client.ask("PUT", "/queues/moved.dead", {})
+    for queue, policy in {"kept": {}, "moved": {"dead_target": {"queue": "moved.dead"}}}.items():
+        client.ask("PUT", f"/queues/{queue}", policy)
+        for _ in range(6):
+            client.kill(queue, "x")
+        client.ask("POST", "/redrives", {"queue": queue, "all": True, "sample": 0})
+        succeeded, dead, retried, released, held = (client.claim(queue, lease_seconds=3600) for _ in range(5))
+        client.settle(succeeded, "succeed")
+        client.settle(dead, "fail", permanent=True, **ERROR)
+        client.settle(retried, "fail", retry_after_seconds=3600, **ERROR)
+        client.settle(released, "release")
+        client.settle(held, "extend", lease_seconds=7200)
+    client.ask("DELETE", "/queues/moved?discard=true")
+
+
+def fill_with_versions(client, queue, count):
+    for version in range(count):
+        client.enqueue(queue, "x")
+        client.settle(client.claim(queue, worker_version=f"2.{version}"), "fail", permanent=True, **ERROR)
+
+
+def fill_with_format_5(client):
+    """The options of release 0.5, a cause that has dropped a version, a probing job, and a resent letter that fans out."""
+    client.ask("PUT", "/queues/options", {"retry_rejected": True, "max_attempt_seconds": 600, "alerts": [
+        {"kind": "new_group", "format": "pagerduty", "url": "https://alerts.example/hook", "routing_key": "k" * 32, "share_incidents": True}]})
+    fill_with_versions(client, "releases", 18)
+    client.ask("POST", "/redrives", {"queue": "releases", "all": True, "when_deployed": True})
+    for _ in range(3):
+        client.kill("adaptive", "x")
+    client.ask("POST", "/redrives", {"queue": "adaptive", "all": True, "adaptive": True, "sample": 1})
+    client.ask("PUT", "/topics/spread", {})
+    for queue in ("spread.a", "spread.b"):
+        client.ask("PUT", f"/queues/{queue}", {})
+        client.ask("PUT", f"/topics/spread/subscriptions/{queue}", {})
+    client.kill("fanned", "x")
+    client.ask("PUT", "/queues/forwarder", {"forward_to": "spread"})
+    client.ask("POST", "/redrives", {"queue": "fanned", "all": True, "sample": 0, "to": "forwarder"})
+
+
+def fill(commit, server, client):
+    """Uses the features of a release, and no later ones. Returns what is needed to read the data."""
     answers = {"project": None}
+    fill_and_compact(commit, server, client)
+    fill_over_http(client)
+    fill_over_amqp(server.amqp_port)
+    fill_with_removals(server, client)
+    fill_with_repairs(client)
+    fill_with_batches(client)
+    if commit in SINCE_0_2:
+        client.ask("POST", "/queues/ordered/park", {"key": "customer 2", "reason": "audit"})
+        for queue, kind in SOURCES.items():
+            fill_over_sqs(Raw(server, "json"), queue, kind)
+    if commit in SINCE_0_3:
+        project = PubSubBroker(server)
+        answers |= {"project": project.project, "tokens": fill_tokens(client)}
+        fill_over_pubsub(project)
+        fill_over_servicebus(server)
+        fan_out(client, "shared", window_seconds=3600)
+    if commit in SINCE_0_4:
+        fill_with_format_4(client)
+        fill_with_retention(client)
+        fill_with_temporary_queues(server)
+        fill_with_outcomes(client)
+        fill_with_versions(client, "versions", 16)
+    if commit in SINCE_0_5:
+        fill_with_format_5(client)
+    client.now = NOW
+    client.ask("GET", "/queues")
+    return answers
+
+
+def write_queues(commit, program, folder):
     flags = OFFLINE if commit in SINCE_0_3 else SMALL_SEGMENTS
     with Released(program, folder / "data", *flags, amqp="127.0.0.1:0") as server:
         client = Plain(server, now=at(0))
-        fill_and_compact(commit, server, client)
-        fill_over_http(client)
-        fill_over_amqp(server.amqp_port)
-        fill_with_removals(server, client)
-        fill_with_repairs(client)
-        fill_with_batches(client)
-        if commit in SINCE_0_2:
-            client.ask("POST", "/queues/ordered/park", {"key": "customer 2", "reason": "audit"})
-            for queue, kind in SOURCES.items():
-                fill_over_sqs(Raw(server, "json"), queue, kind)
-        if commit in SINCE_0_3:
-            project = PubSubBroker(server)
-            answers |= {"project": project.project, "tokens": fill_tokens(client)}
-            fill_over_pubsub(project)
-            fill_over_servicebus(server)
-            fan_out(client, "shared", window_seconds=3600)
-        if commit in SINCE_0_4:
-            fill_with_format_4(client)
-        client.now = NOW
-        client.ask("GET", "/queues")
+        answers = fill(commit, server, client)
         if commit in SINCE_0_3:
             write_checkpoint(server, client)
         else:

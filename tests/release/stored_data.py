@@ -15,7 +15,7 @@ from .checkpoints import SMALL_SEGMENTS
 from .conftest import releases_since
 from .test_storage import Plain, picture
 
-SINCE_0_2, SINCE_0_3, SINCE_0_4 = map(releases_since, ["5a42c74", "d9e4408e", "22a81d51"])
+SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5 = map(releases_since, ["5a42c74", "d9e4408e", "22a81d51", "2b1f3a20"])
 NOW = at(120)
 # The data names a webhook and a broker, which must not be contacted.
 OFFLINE = (*SMALL_SEGMENTS, "--outbound", "off")
@@ -35,7 +35,8 @@ def queue_answers(commit, server, project):
         del answers["/audit?limit=1000"]  # the next snapshot has these entries by number
         answers |= test_sqs_data.snapshot(client, Raw(server, "json"))
         answers["audit"] = {str(number): entry for number, entry in answers["audit"].items()}
-        answers["parked"] = {queue: client.ask("GET", f"/queues/{encode(queue)}/parked") for queue in answers["queues"]}
+        in_use = [name for name, queue in answers["queues"].items() if not queue.get("deleted_at")]
+        answers["parked"] = {queue: client.ask("GET", f"/queues/{encode(queue)}/parked") for queue in in_use}
     return answers
 
 
