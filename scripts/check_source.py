@@ -45,7 +45,7 @@ MAY_INCLUDE = {
     "replica": {"base", "credentials", "engine/checkpoint/checkpoint.h", "engine/upkeep.h", "log/log.h", "log/log_health.h", "log/log_tail.h",
                 "log/log_repair.h", "log/record.h"},
     "backup": {"base", "model", "log", "engine/storage/damage.h", "engine/storage/lineage.h", "engine/upkeep.h", "api/view.h",
-               "api/messages/story.h"} | VERBS,
+               "api/messages/story.h", "engine/records/decode.h"} | VERBS,
     "outbound": {"base", "net/loop.h", "wire/atom/xml.h"},
     "alerts": {"sources/sources.h", "base", "model", "net", "outbound", "service/dispatcher.h", "service/service.h"} | VERBS,
     "sources": PROTOCOL | {"amqp1", "credentials", "engine/routing/route.h", "outbound/answer.h", "outbound/proxy.h",

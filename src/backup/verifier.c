@@ -3,34 +3,49 @@
 #include "backup/files.h"
 #include "base/mem.h"
 #include "engine/queues.h"
+#include "engine/records/decode.h"
 #include "engine/storage/damage.h"
 #include "engine/storage/lineage.h"
 #include "engine/upkeep.h"
-#include "log/record_fields.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+static bool is_backup_entry(const struct any_record *r) {
+    return r->type == RECORD_AUDIT && r->audit.action == AUDIT_BACKUP;
+}
+
+/* Collects the facts that need no replay. */
+static void note_record(struct verifier *v, const struct any_record *r) {
+    if (r->type == RECORD_CLEANED)
+        v->compacted = r->number;
+    if (is_backup_entry(r) || (r->type == RECORD_AUDIT && r->audit.action == AUDIT_RESTORE))
+        v->has_ancestor |= r->audit.target == v->ancestor_id;
+    const uint64_t damaged_at = r->type == RECORD_MESSAGE   ? r->message.damaged_at
+                                : r->type == RECORD_PAYLOAD ? r->damaged_at
+                                                            : 0;
+    if (damaged_at != 0)
+        buf_add(&v->damaged_segments, &(uint64_t){damaged_at / v->stream.segment_bytes},
+                sizeof(uint64_t));
+}
+
 static enum err replay_record(void *ctx, const struct log_record *r) {
     struct verifier *v = ctx;
+    uint64_t ids[RECORD_GONE_IDS];
     struct any_record decoded;
-    enum err e = OK;
-    if (r->type == RECORD_CLEANED)
-        e = record_cleaned_get(r->meta, &v->compacted);
-    else if (r->type == RECORD_AUDIT)
-        e = record_decode(audit_fields, r->meta, r->data, &decoded);
-    if (e != OK)
-        return e;
-    const struct audit_entry entry =
-        r->type == RECORD_AUDIT ? decoded.audit : (struct audit_entry){0};
-    if (entry.action == AUDIT_BACKUP || entry.action == AUDIT_RESTORE)
-        v->has_ancestor |= entry.target == v->ancestor_id;
-    if (r->type != RECORD_ENGINE && entry.action != AUDIT_BACKUP)
+    const bool is_known = v->stream.newer_version == 0 && decode_record(r, ids, &decoded) == OK;
+    if (is_known)
+        note_record(v, &decoded);
+    else
+        v->unknown_records[r->type]++;
+    if (!is_known || (r->type != RECORD_ENGINE && !is_backup_entry(&decoded)))
         v->last_change = r->position;
+    if (!is_known && v->unreplayed_from == 0)
+        v->unreplayed_from = r->position;
     const struct log_reader engine = engine_reader(v->engine);
-    return engine.record(engine.ctx, r);
+    return v->unreplayed_from == 0 ? engine.record(engine.ctx, r) : OK;
 }
 
 struct verifier *verifier_new(const struct backup *b) {
@@ -39,6 +54,7 @@ struct verifier *verifier_new(const struct backup *b) {
     v->reader = (struct log_reader){.ctx = v, .record = replay_record};
     frame_stream_init(&v->stream, b->segment_bytes, b->first_segment, &v->reader);
     v->stream.tolerates_damage = true;
+    buf_init(&v->damaged_segments, SIZE_MAX);
     return v;
 }
 
@@ -46,6 +62,7 @@ void verifier_free(struct verifier *v) {
     if (v == NULL)
         return;
     frame_stream_release(&v->stream);
+    buf_release(&v->damaged_segments);
     engine_free(v->engine);
     free(v);
 }
@@ -86,12 +103,39 @@ bool verifier_end_segment(struct verifier *v) {
     return v->stream.pending.n == 0 || fail_at_position(v, "the last frame is damaged");
 }
 
-bool verifier_finish(struct verifier *v, struct backup *b) {
+void verifier_describe_unreplayed(const struct verifier *v, struct buf *out) {
     const struct frame_stream *s = &v->stream;
-    if (s->position != backup_end(b) || s->is_in_padding)
-        return fail_at_position(v, "the last frame is damaged");
-    if (b->id != 0 && b->id != s->anchor.sum)
-        return fail(v, "the segments do not match " BACKUP_FILE);
+    char name[BACKUP_NAME_BYTES];
+    backup_segment_name(name, v->unreplayed_from / s->segment_bytes);
+    buf_printf(out,
+               "the replay ended in file %s, offset %" PRIu64 ", because this version cannot read ",
+               name, v->unreplayed_from % s->segment_bytes);
+    if (s->newer_version != 0) {
+        buf_printf(out, "log format %" PRIu32, s->newer_version);
+        return;
+    }
+    const char *separator = "";
+    for (unsigned type = 0; type <= UINT8_MAX; type++) {
+        const uint64_t count = v->unknown_records[type];
+        if (count == 0)
+            continue;
+        buf_printf(out, "%s%" PRIu64 " record%s of type %u", separator, count,
+                   count == 1 ? "" : "s", type);
+        separator = ", ";
+    }
+}
+
+static bool fail_as_newer(struct verifier *v) {
+    struct buf detail = {.max = SIZE_MAX};
+    verifier_describe_unreplayed(v, &detail);
+    snprintf(v->error, sizeof v->error,
+             "the backup was written by a newer version of nixie, and needs that version: %.*s",
+             (int)detail.n, (const char *)detail.p);
+    buf_release(&detail);
+    return false;
+}
+
+static bool finish_replay(struct verifier *v, struct backup *b) {
     if (b->first_segment > v->compacted + 1)
         return fail(v, "the oldest segment is missing");
     if (!engine_is_whole(v->engine))
@@ -101,6 +145,22 @@ bool verifier_finish(struct verifier *v, struct backup *b) {
     const struct log_identity identity = engine_identity(v->engine);
     b->log_id = identity.log_id;
     b->generation = identity.generation;
+    return true;
+}
+
+bool verifier_finish(struct verifier *v, struct backup *b) {
+    const struct frame_stream *s = &v->stream;
+    if (s->position != backup_end(b) || s->is_in_padding)
+        return fail_at_position(v, "the last frame is damaged");
+    if (b->id != 0 && b->id != s->anchor.sum)
+        return fail(v, "the segments do not match " BACKUP_FILE);
+    if (s->newer_version != 0 && v->unreplayed_from == 0) /* that segment has no records yet */
+        v->unreplayed_from = s->position;
+    if (v->unreplayed_from != 0 && !v->accepts_newer)
+        return fail_as_newer(v);
+    if (v->unreplayed_from == 0 && !finish_replay(v, b))
+        return false;
+    b->unreplayed_from = v->unreplayed_from;
     b->id = s->anchor.sum;
     b->anchor = s->anchor.position;
     return true;
@@ -113,23 +173,32 @@ bool verifier_read_all(struct verifier *v, int dir, struct backup *b) {
     return verifier_finish(v, b);
 }
 
-bool verifier_continues(const struct verifier *v, const struct backup *previous,
-                        const struct verifier *contents) {
+bool verifier_continues(const struct verifier *v, const struct backup *next,
+                        const struct backup *previous, const struct verifier *contents) {
     if (v->has_ancestor)
         return true;
     /* The backup was audited and the entry is too recent to have expired: this log never had it. */
-    if (previous->audit_entry != 0 && engine_stats(v->engine).audit_first <= previous->audit_entry)
+    if (backup_is_verified(next) && previous->audit_entry != 0 &&
+        engine_stats(v->engine).audit_first <= previous->audit_entry)
         return false;
-    const struct log_identity identity = engine_identity(v->engine);
-    if (identity.generation != previous->generation)
+    if (next->generation != previous->generation)
         return false;
     if (previous->log_id != 0)
-        return identity.log_id == previous->log_id;
+        return next->log_id == previous->log_id;
     return engine_stats(contents->engine).queues == 0 ||
            engines_share_queue(contents->engine, v->engine);
 }
 
 bool verifier_needs_for_repair(const struct verifier *v, const struct backup *old,
                                const struct backup *next) {
-    return engine_has_damage_between(v->engine, old->at, next->at);
+    if (v->unreplayed_from == 0)
+        return engine_has_damage_between(v->engine, old->at, next->at);
+    /* The time of the damage is unknown without the state. The last backup that has the segment may still have it intact. */
+    for (size_t at = 0; at < v->damaged_segments.n; at += sizeof(uint64_t)) {
+        uint64_t segment;
+        memcpy(&segment, v->damaged_segments.p + at, sizeof segment);
+        if (old->first_segment <= segment && segment < next->first_segment)
+            return true;
+    }
+    return false;
 }

@@ -1,6 +1,9 @@
 /* Proves that a backup restores, by checking every frame and replaying it into an engine. Used by
  * `nixie backup` while it copies and by `nixie restore`. Needs as much memory as a server with the
- * same messages. Functions that return false have set `error`. One thread. */
+ * same messages. Functions that return false have set `error`. One thread.
+ *
+ * A record that has valid checksums but cannot be decoded comes from a newer release. Later records may depend on it, so the replay
+ * ends there, and only the checksums of the rest are checked. */
 #pragma once
 
 #include "log/frame_stream.h"
@@ -10,10 +13,14 @@ struct verifier {
     struct frame_stream stream;
     struct log_reader reader;
     struct engine *engine;
-    uint64_t compacted;   /* the newest segment that the log says was compacted */
-    uint64_t last_change; /* position of the last record that does not merely record a backup */
-    uint64_t ancestor_id; /* set by the caller: a backup to look for in the audit log */
-    bool has_ancestor;    /* the log was backed up to it, or restored from it */
+    uint64_t compacted;       /* the newest segment that the log says was compacted */
+    uint64_t last_change;     /* position of the last record that does not merely record a backup */
+    uint64_t ancestor_id;     /* set by the caller: a backup to look for in the audit log */
+    bool has_ancestor;        /* the log was backed up to it, or restored from it */
+    bool accepts_newer;       /* set by the caller: an incomplete replay is no error */
+    uint64_t unreplayed_from; /* the position at which the replay ended; 0 = it has not */
+    uint64_t unknown_records[UINT8_MAX + 1]; /* by type */
+    struct buf damaged_segments; /* uint64_t numbers: where messages lost their content */
     char error[256];
 };
 
@@ -32,10 +39,13 @@ bool verifier_finish(struct verifier *v, struct backup *b) MUST_CHECK;
 /* Adds all segments of `b` from `dir`, and finishes. */
 bool verifier_read_all(struct verifier *v, int dir, struct backup *b) MUST_CHECK;
 
-/* True when the verified log is a later state of the backup `previous`, although the two have no
- * segment in common. `contents` is `previous` replayed; it may be NULL if that has a log id. */
-bool verifier_continues(const struct verifier *v, const struct backup *previous,
-                        const struct verifier *contents);
+/* Appends where the replay ended, and what this program does not know. */
+void verifier_describe_unreplayed(const struct verifier *v, struct buf *out);
+
+/* True when `next`, which `v` has finished, is a later state of the backup `previous`, although the two
+ * have no segment in common. `contents` is `previous` replayed; it may be NULL if that has a log id. */
+bool verifier_continues(const struct verifier *v, const struct backup *next,
+                        const struct backup *previous, const struct verifier *contents);
 /* True if `old`, which `next` followed, is the last backup from before the damage to a message that is still set aside in the
  * verified log. */
 bool verifier_needs_for_repair(const struct verifier *v, const struct backup *old,

@@ -23,16 +23,21 @@ bool segment_header_sum_holds(const uint8_t *p) {
     return le_get64(p + 56) == hash64(span_of(p, 56), 0);
 }
 
-enum err segment_header_get(const uint8_t *p, uint64_t *ret_number, uint64_t *ret_segment_bytes) {
-    if (memcmp(p, segment_magic, sizeof segment_magic) != 0)
+enum err segment_header_get_any(const uint8_t *p, uint32_t *ret_version, uint64_t *ret_number,
+                                uint64_t *ret_segment_bytes) {
+    if (memcmp(p, segment_magic, sizeof segment_magic) != 0 || !segment_header_sum_holds(p))
         return ERR_CORRUPT;
-    if (le_get32(p + 8) > LOG_FORMAT_VERSION)
-        return ERR_VERSION;
-    if (!segment_header_sum_holds(p))
-        return ERR_CORRUPT;
+    *ret_version = le_get32(p + 8);
     *ret_number = le_get64(p + 16);
     *ret_segment_bytes = le_get64(p + 24);
     return OK;
+}
+
+enum err segment_header_get(const uint8_t *p, uint64_t *ret_number, uint64_t *ret_segment_bytes) {
+    uint32_t version;
+    if (memcmp(p, segment_magic, sizeof segment_magic) == 0 && le_get32(p + 8) > LOG_FORMAT_VERSION)
+        return ERR_VERSION;
+    return segment_header_get_any(p, &version, ret_number, ret_segment_bytes);
 }
 
 uint64_t segment_header_flags(const uint8_t *p) {

@@ -60,6 +60,10 @@ void segment_header_put(uint8_t *p, uint64_t number, uint64_t segment_bytes);
 enum err segment_header_get(const uint8_t *p, uint64_t *ret_number,
                             uint64_t *ret_segment_bytes) MUST_CHECK;
 
+/* The same for any format version. ERR_CORRUPT. */
+enum err segment_header_get_any(const uint8_t *p, uint32_t *ret_version, uint64_t *ret_number,
+                                uint64_t *ret_segment_bytes) MUST_CHECK;
+
 /* Distinguishes a newer format from a damaged version field. */
 bool segment_header_sum_holds(const uint8_t *p);
 

@@ -15,17 +15,19 @@ void frame_stream_release(struct frame_stream *s) {
 }
 
 /* The parse functions set *ret_used only when enough bytes have arrived. */
-static enum err parse_segment_header(const struct frame_stream *s, struct span in,
-                                     size_t *ret_used) {
+static enum err parse_segment_header(struct frame_stream *s, struct span in, size_t *ret_used) {
     uint64_t number, segment_bytes;
+    uint32_t version;
     if (in.n < SEGMENT_HEADER_BYTES)
         return OK;
-    enum err e = segment_header_get(in.p, &number, &segment_bytes);
+    enum err e = segment_header_get_any(in.p, &version, &number, &segment_bytes);
     if (e != OK)
         return e;
     if (number != s->position / s->segment_bytes || segment_bytes != s->segment_bytes ||
         segment_bytes < LOG_SEGMENT_BYTES_MIN)
         return ERR_CORRUPT;
+    if (version > LOG_FORMAT_VERSION)
+        s->newer_version = version;
     *ret_used = SEGMENT_HEADER_BYTES;
     return OK;
 }

@@ -18,6 +18,8 @@ struct frame_stream {
     bool is_in_padding;              /* between an end frame and the next segment */
     struct frame_anchor anchor; /* the last frame that has records or is the first of its segment */
     uint64_t frames, records;
+    uint32_t
+        newer_version; /* of a segment whose records this program must not interpret; 0 = none */
     bool tolerates_damage; /* as in struct log_config; set it after frame_stream_init */
     struct damaged_records damaged;
 };
@@ -26,6 +28,6 @@ void frame_stream_init(struct frame_stream *s, uint64_t segment_bytes, uint64_t 
                        const struct log_reader *reader);
 void frame_stream_release(struct frame_stream *s);
 
-/* ERR_CORRUPT, ERR_VERSION or the reader's error. After an error, s->position is the start of the
+/* ERR_CORRUPT or the reader's error. After an error, s->position is the start of the
  * bad header or frame, and no more bytes may be added. */
 enum err frame_stream_add(struct frame_stream *s, struct span bytes) MUST_CHECK;

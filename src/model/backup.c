@@ -70,7 +70,8 @@ bool backup_read(const struct json *v, struct backup *ret) {
                    read_number(v, "last_segment_bytes", b.segment_bytes, &b.last_segment_bytes) &&
                    read_number(v, "at_ms", INT64_MAX, &at) && b.first_segment > 0 &&
                    b.last_segment_bytes > 0;
-    if (!is_good || !read_lineage(v, &b))
+    if (!is_good || !read_lineage(v, &b) ||
+        !read_optional_number(v, "unreplayed_from", &b.unreplayed_from))
         return false;
     b.at = (int64_t)at;
     *ret = b;
@@ -96,6 +97,8 @@ void backup_write(const struct backup *b, struct buf *out) {
     backup_id_put(&w, "backup_id", b->id);
     member_put_number(&w, "anchor", b->anchor);
     member_put_number(&w, "audit_entry", b->audit_entry);
+    if (!backup_is_verified(b))
+        member_put_number(&w, "unreplayed_from", b->unreplayed_from);
     json_end(&w, '}');
     buf_add_byte(out, '\n');
 }

@@ -20,6 +20,8 @@ struct backup {
     uint64_t log_id, generation; /* see model/log_identity.h */
     uint64_t id, anchor;         /* checksum and position of its last frame with records */
     uint64_t audit_entry;        /* number of the entry with which the server recorded it */
+    /* The position from which only checksums were checked, because the log is of a newer release. 0 = it is verified. */
+    uint64_t unreplayed_from;
 };
 
 /* False: that is none, or makes no sense. */
@@ -31,6 +33,9 @@ void backup_write(const struct backup *b, struct buf *out);
 bool backup_id_parse(struct span text, uint64_t *ret);
 void backup_id_put(struct json_writer *w, const char *name, uint64_t id);
 
+static inline bool backup_is_verified(const struct backup *b) {
+    return b->unreplayed_from == 0;
+}
 /* True if both describe the result of the same run. */
 bool backup_is_same(const struct backup *a, const struct backup *b);
 uint64_t backup_end(const struct backup *b); /* the log position at which it ends */

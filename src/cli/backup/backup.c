@@ -25,8 +25,8 @@ static void print_summary(const struct source *s, const char *target) {
     add_megabytes(s->received, &text);
     buf_add_str(&text, " copied, ");
     add_megabytes(backup_bytes(&s->log), &text);
-    cli_note(s->cli, "%s: all writes acknowledged before %.*s in all)", target, (int)text.n,
-             (const char *)text.p);
+    cli_note(s->cli, "%s: all writes acknowledged before %.*s in all)%s", target, (int)text.n,
+             (const char *)text.p, backup_is_verified(&s->log) ? "" : ", not verified");
     buf_release(&text);
 }
 
@@ -68,8 +68,10 @@ const struct command backup_command = {
     .summary = "Create a verified backup of a running server",
     .usage = "DIR|- [options]",
     .help =
-        "Exits 0 only if the result can be restored. Backups into the same folder are incremental, and a failed\n"
-        "or interrupted run leaves the previous backup intact. - writes a tar archive to standard output.\n"
+        "Exits 0 only if the result can be restored. If a newer server has records that this command cannot replay,\n"
+        "it checks only their checksums, warns, and keeps the last verified backup too.\n"
+        "Backups into the same folder are incremental, and a failed or interrupted run leaves the previous\n"
+        "backup intact. - writes a tar archive to standard output.\n"
         "nixie restore creates a data directory from a backup, and nixie export --from extracts one queue.\n",
     .examples = "  nixie backup /backup/nixie --keep 48\n"
                 "  nixie backup /backup/nixie --list\n"

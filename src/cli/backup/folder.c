@@ -4,10 +4,11 @@
  * B2 A segment is written under a temporary name, and renamed once it is verified and synced.
  * B3 A segment of the previous backup is replaced only if the server has that backup's last frame;
  *    the new file then starts with the bytes of the old one.
- * B4 The manifest is replaced only if the new backup is verified and continues the previous one.
+ * B4 The manifest is replaced only if the new backup passed the verifier and continues the previous one.
  * B5 A segment is deleted only if a durable manifest omits it.
  * B6 An old generation is deleted only after a new one is durable.
- * B7 The last backup from before a message was damaged stays while that message is set aside. */
+ * B7 The last backup from before a message was damaged stays while that message is set aside.
+ * B8 The last verified backup stays while the later ones, of a newer server, are unverified. */
 #include "cli/backup/targets.h"
 
 #include "backup/files.h"
@@ -245,10 +246,13 @@ static int check_generation(const struct folder *f, int e) {
     return CLI_FAILED;
 }
 
-static void report_kept_for_repair(const struct folder *f, size_t index) {
-    cli_error(f->source->cli,
-              "warning: the server has damaged messages, so %s/%s is kept for `nixie repair`",
-              f->path, f->generations.items[index].name);
+/* The reasons to keep a backup whatever --keep says: B7 and B8. */
+#define FOR_REPAIR "for `nixie repair`, because the server has damaged messages"
+#define AS_LAST_VERIFIED "as the last verified one"
+
+static void report_kept(const struct folder *f, size_t index, const char *reason) {
+    cli_error(f->source->cli, "warning: the backup %s/%s is kept %s", f->path,
+              f->generations.items[index].name, reason);
 }
 
 /* The previous backup is not a generation yet if its run had no --keep, or was interrupted. */
@@ -256,8 +260,14 @@ static int preserve_previous(struct folder *f) {
     const struct source *s = f->source;
     struct generations *g = &f->generations;
     struct backup newest;
-    if (f->previous.last_segment == 0 ||
-        (f->keep < 2 && !verifier_needs_for_repair(s->verifier, &f->previous, &s->log)) ||
+    if (f->previous.last_segment == 0)
+        return -1;
+    const char *reason = NULL;
+    if (verifier_needs_for_repair(s->verifier, &f->previous, &s->log))
+        reason = FOR_REPAIR;
+    else if (backup_is_verified(&f->previous) && !backup_is_verified(&s->log))
+        reason = AS_LAST_VERIFIED;
+    if ((f->keep < 2 && reason == NULL) ||
         (g->count > 0 && generations_manifest(g, g->count - 1, &newest) == 0 &&
          backup_is_same(&newest, &f->previous)))
         return -1;
@@ -267,10 +277,9 @@ static int preserve_previous(struct folder *f) {
     else if (f->keep > 0)
         return check_generation(f, e);
     else if (e < 0) /* without hard links, a failure would prevent all further backups */
-        cli_error(s->cli, "warning: cannot keep the previous backup for `nixie repair`: %s",
-                  strerror(-e));
+        cli_error(s->cli, "warning: cannot keep the previous backup %s: %s", reason, strerror(-e));
     else
-        report_kept_for_repair(f, g->count - 1);
+        report_kept(f, g->count - 1, reason);
     return -1;
 }
 
@@ -281,12 +290,25 @@ static bool is_needed_for_repair(const struct folder *f, size_t index) {
            verifier_needs_for_repair(f->source->verifier, &old, &next);
 }
 
+/* Its number; 0 if there is none. */
+static uint64_t last_verified_generation(const struct generations *g) {
+    struct backup b;
+    for (size_t i = g->count; i > 0; i--)
+        if (generations_manifest(g, i - 1, &b) == 0 && backup_is_verified(&b))
+            return g->items[i - 1].number;
+    return 0;
+}
+
 static int rotate_generations(struct folder *f) {
     struct generations *g = &f->generations;
     int e = generations_add(g, &f->source->log);
+    const uint64_t last_verified = last_verified_generation(g);
     for (size_t i = 0; e == 0 && i + f->keep < g->count;) {
+        const char *reason = g->items[i].number == last_verified ? AS_LAST_VERIFIED : NULL;
         if (is_needed_for_repair(f, i))
-            report_kept_for_repair(f, i++);
+            reason = FOR_REPAIR;
+        if (reason != NULL)
+            report_kept(f, i++, reason);
         else
             e = generations_remove(g, i);
     }
@@ -312,13 +334,15 @@ static int copy_snapshot(void *ctx) {
 
 static int commit(struct folder *f) {
     struct source *s = f->source;
-    if (!f->is_same_history && !verifier_continues(s->verifier, &f->previous, f->contents)) {
+    if (!f->is_same_history &&
+        !verifier_continues(s->verifier, &s->log, &f->previous, f->contents)) {
         prune(f, 0, f->newest_segment);
         return refuse_other_log(f);
     }
     int code = preserve_previous(f);
     if (f->is_unchanged) {
         f->previous.at = s->log.at;
+        f->previous.unreplayed_from = s->log.unreplayed_from;
         s->log = f->previous;
     }
     if (code < 0)

@@ -19,7 +19,10 @@ static const struct column columns[] = {
     {.title = "PATH", .member = "path", .is_name = true},
 };
 
-static void print_backup(struct out *o, const char *path, const struct backup *b) {
+static void print_backup(const struct cli *cli, struct out *o, const char *path,
+                         const struct backup *b) {
+    if (!backup_is_verified(b))
+        cli_error(cli, "warning: %s is not verified: its server was newer than the command", path);
     char at[TIME_TEXT_SIZE];
     struct buf text;
     struct json_writer w;
@@ -31,6 +34,8 @@ static void print_backup(struct out *o, const char *path, const struct backup *b
     member_put_number(&w, "at_ms", (uint64_t)b->at);
     member_put_number(&w, "bytes", backup_bytes(b));
     member_put_text(&w, "path", span_str(path));
+    json_name(&w, "verified");
+    json_put_bool(&w, backup_is_verified(b));
     json_end(&w, '}');
     struct json *item = json_parse(buf_span(&text), &(struct json_error){0});
     out_item(o, item);
@@ -57,13 +62,13 @@ static int print_all(const struct cli *cli, const char *folder, const struct gen
         if (e < 0)
             code = fail(cli, path, -e);
         else
-            print_backup(&o, path, &newest);
+            print_backup(cli, &o, path, &newest);
     }
     int e = backup_manifest_read(g->dir, BACKUP_FILE, &current);
     if (e < 0)
         code = fail(cli, folder, -e);
     else if (!backup_is_same(&current, &newest))
-        print_backup(&o, folder, &current);
+        print_backup(cli, &o, folder, &current);
     return out_finish_list(&o, code);
 }
 

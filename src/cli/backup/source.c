@@ -19,8 +19,20 @@ void source_release(struct source *s) {
     verifier_free(s->verifier);
 }
 
-/* Returns -1: the backup is usable. */
-static int warn_of_damage(const struct source *s) {
+static void warn_if_unverified(const struct source *s) {
+    if (backup_is_verified(&s->log))
+        return;
+    struct buf detail = {.max = SIZE_MAX};
+    verifier_describe_unreplayed(s->verifier, &detail);
+    cli_error(
+        s->cli,
+        "warning: the server is newer than this command, so the copy is not verified. Its checksums "
+        "hold, but %.*s. Restore it with the server's version, and upgrade this command",
+        (int)detail.n, (const char *)detail.p);
+    buf_release(&detail);
+}
+
+static void warn_of_damage(const struct source *s) {
     const struct damaged_records *d = &s->verifier->stream.damaged;
     if (d->count > 0)
         cli_error(s->cli,
@@ -29,7 +41,6 @@ static int warn_of_damage(const struct source *s) {
                   "in file segment-%016" PRIu64 ", offset %" PRIu64
                   "; see docs/operations/damaged-data.md",
                   d->count, d->first[0].segment, d->first[0].offset);
-    return -1;
 }
 
 static int report_damage(struct source *s) {
@@ -193,6 +204,7 @@ static int copy_snapshot(struct source *s, int (*copy)(void *ctx), void *ctx) {
     for (unsigned attempt = 1; code < 0; attempt++) {
         verifier_free(s->verifier);
         s->verifier = verifier_new(&s->log);
+        s->verifier->accepts_newer = true;
         code = copy(ctx);
         if (code != SOURCE_COMPACTED)
             break;
@@ -243,10 +255,16 @@ int source_copy(struct source *s, int (*copy)(void *ctx), void *ctx) {
         remote_run(begin_pin(s), "DELETE", 0);
     if (code >= 0)
         return code;
-    return verifier_finish(s->verifier, &s->log) ? warn_of_damage(s) : report_damage(s);
+    if (!verifier_finish(s->verifier, &s->log))
+        return report_damage(s);
+    warn_of_damage(s);
+    warn_if_unverified(s);
+    return -1;
 }
 
 uint64_t source_record(struct source *s) {
+    if (!backup_is_verified(&s->log))
+        return 0;
     struct remote *r = s->cli->remote;
     remote_begin(r);
     buf_add_str(&r->path, "/backup");

@@ -30,7 +30,7 @@ void source_release(struct source *s);
 
 /* Takes a snapshot and calls `copy`, which passes all of its segments through the verifier. The server pins
  * them meanwhile. With an earlier release, which cannot, a few newer snapshots are tried after SOURCE_COMPACTED.
- * On success s->log is known to restore. */
+ * On success s->log is known to restore, unless the server is newer (backup_is_verified). */
 int source_copy(struct source *s, int (*copy)(void *ctx), void *ctx);
 
 /* Call before each segment: renews the pin, and releases the segments before `number`. */
@@ -43,6 +43,6 @@ int source_fetch(struct source *s, uint64_t number, uint64_t from, struct sink s
 /* Whether the snapshot has a frame with this checksum at this position. */
 int source_has_frame(struct source *s, uint64_t position, uint64_t sum, bool *ret);
 
-/* Reports a stored backup to the server. Returns the number of its audit entry, or 0 if it was not
- * recorded, which does not affect the backup. */
+/* Reports a stored backup to the server if it is verified. Returns the number of its audit entry,
+ * or 0 if it was not recorded, which does not affect the backup. */
 uint64_t source_record(struct source *s);

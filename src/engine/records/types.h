@@ -3,7 +3,7 @@
 #pragma once
 
 #include "engine/engine_int.h"
-#include "log/record_fields.h"
+#include "engine/records/decode.h"
 
 enum record_role {
     /* Changes or removes objects. Compaction drops it, because their images include its effect. */
@@ -58,9 +58,6 @@ struct index_range record_range(const struct engine_state *st, unsigned type);
 void record_visit_images(const struct engine_state *st, unsigned type,
                          const struct image_visitor *v);
 
-/* Decodes a record of any type. *ret points into `r` and `ids`. ERR_CORRUPT. */
-enum err decode_record(const struct log_record *r, uint64_t ids[static RECORD_GONE_IDS],
-                       struct any_record *ret) MUST_CHECK;
 /* Decodes a record and applies it. ERR_CORRUPT. */
 enum err apply_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;
 
