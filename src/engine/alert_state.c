@@ -2,25 +2,35 @@
 
 #include "base/clock.h"
 #include "engine/engine_int.h"
+#include "engine/state/retention_start.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
 
+static enum err write_if_changed(struct engine *e, const struct queue *q,
+                                 const struct record_queue *r) {
+    if (span_equal(q->alert_state, r->alert_state))
+        return OK;
+    if (!log_allows_format(e->log, 4))
+        return ERR_OLD_NODE;
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(r)))
+        return ERR_DISK_FULL;
+    emit_queue(e, r);
+    return OK;
+}
+
 enum err engine_queue_set_alert_state(struct engine *e, struct span queue, struct span state) {
     const struct queue *q = queue_by_name(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;
-    if (span_equal(q->alert_state, state))
-        return OK;
-    if (!log_allows_format(e->log, 4))
-        return ERR_OLD_NODE;
     struct record_queue r = queue_image(q);
+    struct buf storage = {.max = SIZE_MAX};
     r.alert_state = state;
-    if (!log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(&r)))
-        return ERR_DISK_FULL;
-    emit_queue(e, &r);
-    return OK;
+    retention_start_set(&r, q->retention_start, &storage);
+    const enum err err = write_if_changed(e, q, &r);
+    buf_release(&storage);
+    return err;
 }
 
 void engine_audit_snooze(struct engine *e, int64_t now, struct span queue, int64_t seconds,

@@ -146,6 +146,7 @@ core_sources += files(
   'state/place.c',
   'state/queue_table.c',
   'state/renumbered.c',
+  'state/retention_start.c',
   'state/runs.c',
   'state/seen.c',
   'state/send_order.c',

@@ -3,6 +3,7 @@
 #include "engine/guard.h"
 #include "engine/seek/archive_masks.h"
 #include "engine/sources/sources.h"
+#include "engine/state/retention_start.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_extensions.h"
 
@@ -24,11 +25,9 @@ static uint64_t unfinished(const struct queue *q) {
            q->count[STATE_DEAD];
 }
 
-/* The `retention_start` of a retention that is being set. */
-static struct letter_place new_retention_start(const struct engine *e, const struct policy *p) {
-    return p && p->keep_dead_ms && log_allows_format(e->log, LIFECYCLE_FORMAT)
-               ? RETENTION_COVERS_ALL
-               : (struct letter_place){0};
+/* For a retention that is being set. Without that, it has no start yet. */
+static bool retention_covers_all(const struct engine *e, const struct policy *p) {
+    return p && p->keep_dead_ms && log_allows_format(e->log, LIFECYCLE_FORMAT);
 }
 
 struct record_queue new_queue(const struct engine *e, int64_t now, struct span name,
@@ -41,7 +40,7 @@ struct record_queue new_queue(const struct engine *e, int64_t now, struct span n
         .name = name,
         .policy = policy ? *policy : policy_default(),
         .texts = texts ? *texts : none,
-        .retention_start = new_retention_start(e, policy),
+        .alert_state = span_str(retention_covers_all(e, policy) ? RETENTION_COVERS_ALL_JSON : ""),
         .amqp = {.settings = queue_settings_none()},
     };
 }
@@ -158,7 +157,7 @@ enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
 struct update {
     struct queue *queue; /* NULL if it is new */
     struct record_queue image;
-    struct buf extensions; /* storage for the image */
+    struct buf extensions, alert_state; /* storage for the image */
     enum queue_change change;
     bool changes_policy;
     const char *audit_result; /* NULL: no entry, as for a protocol's modification time */
@@ -200,24 +199,31 @@ static enum err plan_policy(struct engine *e, const struct queue_config *config,
             return ERR_TOO_LARGE;
     }
     if (config->sets_retention || policy->keep_dead_ms != q->effective.base.keep_dead_ms)
-        r->retention_start = new_retention_start(e, policy);
+        retention_start_set(
+            r, retention_covers_all(e, policy) ? RETENTION_COVERS_ALL : (struct letter_place){0},
+            &u->alert_state);
     u->changes_policy = !policy_equal(policy, &q->effective.base) ||
                         !policy_texts_equal(&r->texts, &q->effective.texts);
     if (u->changes_policy) {
         if (policy->breaker.is_on)
             r->breaker_until = MIN(r->breaker_until, r->breaker_at + policy->breaker.open_ms);
         u->audit_result = describe_policy(e, q, r);
-    } else if (r->retention_start.died_at != q->retention_start.died_at) {
+    } else if (retention_start_get(r).died_at != q->retention_start.died_at) {
         u->audit_result = "retention applied to all stored letters";
     }
     return OK;
 }
 
-/* Writes nothing. The caller releases u->extensions, also after an error. */
+static void update_release(struct update *u) {
+    buf_release(&u->extensions);
+    buf_release(&u->alert_state);
+}
+
+/* Writes nothing. The caller releases `u`, also after an error. */
 static enum err plan_update(struct engine *e, int64_t now, struct span name,
                             const struct queue_config *config, struct update *u) {
     struct queue *q = queue_by_name(&e->st, name);
-    *u = (struct update){.queue = q, .extensions.max = SIZE_MAX};
+    *u = (struct update){.queue = q, .extensions.max = SIZE_MAX, .alert_state.max = SIZE_MAX};
     enum err err = check_config(e, q, name, config);
     if (err != OK)
         return err;
@@ -264,8 +270,8 @@ enum err engine_queue_plan(struct engine *e, int64_t now, struct span queue,
     struct update u;
     const enum err err = plan_update(e, now, queue, config, &u);
     if (err == OK)
-        *ret = (struct queue_plan){u.change, u.image.retention_start};
-    buf_release(&u.extensions);
+        *ret = (struct queue_plan){u.change, retention_start_get(&u.image)};
+    update_release(&u);
     return err;
 }
 
@@ -290,7 +296,7 @@ static enum err restore_and_write(struct engine *e, int64_t now, struct span nam
     enum err err = plan_update(e, now, name, &config, &u);
     if (err == OK)
         err = write_update(e, now, &u, act);
-    buf_release(&u.extensions);
+    update_release(&u);
     return err;
 }
 
@@ -308,7 +314,7 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
     if (err == OK)
         err = u.queue && u.queue->deleted_at ? restore_and_write(e, now, queue, *config, &u, act)
                                              : write_update(e, now, &u, act);
-    buf_release(&u.extensions);
+    update_release(&u);
     if (err == OK && config->moves_dead_letters)
         deferred_moves_add_all(e, queue_by_name(&e->st, queue));
     return err == OK && hides_more ? mask_stored_causes(e, queue_by_name(&e->st, queue)) : err;

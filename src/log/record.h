@@ -86,7 +86,7 @@ struct record_queue_gone {
 struct record_queue_amqp {
     bool is_declared; /* else only the totals count */
     bool durable, exclusive, auto_delete;
-    /* Format 5: it was deleted while non-durable, exclusive or auto-delete, and not declared since. */
+    /* It was deleted while non-durable, exclusive or auto-delete, and not declared since. */
     bool was_temporary;
     enum queue_type type;
     struct queue_settings settings; /* of its arguments; its texts are among the queue's spans */
@@ -117,9 +117,10 @@ struct record_queue {
     struct record_queue_amqp amqp;
     int64_t
         deleted_at; /* it only holds its dead letters; 0 = it is in use. Not in the oldest logs */
-    struct span extras;                  /* what front ends keep with it: a JSON object, or empty */
-    struct span alert_state;             /* format 4: a JSON object (alerts/state.h), or empty */
-    struct letter_place retention_start; /* format 5 (engine/dead_letters/retention.h) */
+    struct span extras; /* what front ends keep with it: a JSON object, or empty */
+    /* Format 4: a JSON object (alerts/state.h, engine/state/retention_start.h), or empty. */
+    struct span alert_state;
+    struct letter_place legacy_retention_start; /* format 5; only release 0.5 writes it */
 };
 #define QUEUE_AMQP_SPANS 3
 /* The other four are breaker_cause, extras, extensions and alert_state. */

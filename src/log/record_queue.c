@@ -70,8 +70,12 @@ static void code_policy(struct codec *c, struct policy *p) {
 /* Without its texts. */
 static void code_amqp(struct codec *c, struct record_queue_amqp *a) {
     struct queue_settings *s = &a->settings;
-    CODE_FLAGS(c, &a->is_declared, &a->durable, &a->exclusive, &a->auto_delete,
-               &s->single_active_consumer, &s->has_dlx, &s->has_dlrk, &a->was_temporary);
+    /* Without a declaration, the bit of `durable` holds `was_temporary`. Release 0.5 used the last bit, which 0.4 refuses. */
+    bool shared_bit = a->is_declared ? a->durable : a->was_temporary, legacy_bit = false;
+    CODE_FLAGS(c, &a->is_declared, &shared_bit, &a->exclusive, &a->auto_delete,
+               &s->single_active_consumer, &s->has_dlx, &s->has_dlrk, &legacy_bit);
+    a->durable = a->is_declared && shared_bit;
+    a->was_temporary = !a->is_declared && (shared_bit || legacy_bit);
     CODE_BYTE(c, a->type, QUEUE_QUORUM);
     int overflow = s->overflow + 1;
     CODE_BYTE(c, overflow, LENGTH_REJECT_PUBLISH_DLX + 1);
@@ -89,7 +93,7 @@ static void code_amqp(struct codec *c, struct record_queue_amqp *a) {
 /* Each part is present only if it or a later one is needed. */
 static void code_queue_additions(struct codec *c, struct record_queue *q) {
     struct backlog_change *change = &q->backlog_change;
-    bool has_retention_start = q->retention_start.dead_seq != 0;
+    bool has_retention_start = q->legacy_retention_start.dead_seq != 0;
     bool needs_alert_state = q->alert_state.n > 0 || has_retention_start;
     bool needs_extensions = q->texts.extensions.n > 0 || change->is_pending || needs_alert_state;
     bool needs_extras = q->extras.n > 0 || needs_extensions;
@@ -120,8 +124,8 @@ static void code_queue_additions(struct codec *c, struct record_queue *q) {
     code_data(c, &q->alert_state, 4);
     if (!code_has_more(c, has_retention_start))
         return;
-    CODE(c, q->retention_start.died_at, 8);
-    CODE(c, q->retention_start.dead_seq, 8);
+    CODE(c, q->legacy_retention_start.died_at, 8);
+    CODE(c, q->legacy_retention_start.dead_seq, 8);
 }
 
 void queue_fields(struct codec *c, struct any_record *r) {

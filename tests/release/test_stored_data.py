@@ -5,14 +5,16 @@ import subprocess
 import pytest
 
 from lib.access import SERVER_TOKEN
-from lib.client import Client
+from lib.client import Client, at
 from lib.observe import eventually
+from lib.segments import records_of
 from lib.server import Server
 from lib.storage import SMALL, compact_past, restore
 
 from . import test_protocol_data, test_source_data
 from .checkpoints import checked_server
 from .conftest import RELEASES
+from .generate_stored_data import fill
 from .stored_data import NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, archive, history_answers, queue_answers, source_answers
 from .test_storage import ERROR, Plain, differences
 
@@ -70,6 +72,19 @@ def test_data_directory_after_compaction(commit, answers, tmp_path):
         server.kill()
     with opened(tmp_path / "data") as server:
         assert_same_queues(commit, server, answers)
+
+
+@pytest.mark.parametrize("commit", RELEASES[-1:])
+def test_the_same_workload_needs_no_new_record_type_or_field(commit, answers, tmp_path):
+    """Fields are appended, so a new one makes a record's metadata longer. test_backup_job.py asks the released program itself."""
+    with Server(tmp_path / "new", *OFFLINE, amqp="127.0.0.1:0") as server:
+        fill(commit, server, Plain(server, now=at(0)))
+        server.restart(kill=True)
+        Plain(server, now=NOW).kill("latest", "after the restart")
+    released = {(record.type, len(record.meta)) for record in records_of(tmp_path / "data")}
+    longest = dict(sorted(released))
+    current = {(record.type, len(record.meta)) for record in records_of(server.data)}
+    assert len(current) > 30 and {(kind, size) for kind, size in current if size > longest.get(kind, -1)} == set()
 
 
 @pytest.mark.parametrize("commit", SINCE_0_2)

@@ -111,6 +111,7 @@ unit_tests = [
   'record_types',
   'redact',
   'record_identity',
+  'queue_record',
   'cohorts',
   'redrive_to_broker',
   'relay',

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "engine/dead_letters/copies.h"
 #include "engine/state/retention_hold.h"
+#include "engine/state/retention_start.h"
 
 /* The interval at which letters that consumers have returned are noticed. */
 #define RECHECK_MS 10000
@@ -219,10 +220,15 @@ void retention_record_starts(struct engine *e, int64_t now) {
         if (!q->effective.base.keep_dead_ms || q->retention_start.dead_seq != 0 || q->dropping)
             continue;
         struct record_queue r = queue_image(q);
-        r.retention_start = (struct letter_place){now, e->st.next_dead_seq};
-        if (is_disk_behind(e) || !log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(&r)))
+        struct buf storage = {.max = SIZE_MAX};
+        retention_start_set(&r, (struct letter_place){now, e->st.next_dead_seq}, &storage);
+        const bool fits =
+            !is_disk_behind(e) && log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(&r));
+        if (fits)
+            emit_queue(e, &r);
+        buf_release(&storage);
+        if (!fits)
             return;
-        emit_queue(e, &r);
     }
     e->has_retention_starts = true;
 }

@@ -15,8 +15,6 @@ struct queue;
 struct queue_view;
 struct slot;
 
-#define RETENTION_COVERS_ALL ((struct letter_place){INT64_MIN, 1})
-
 /* Counts the letters of a queue that a new retention would discard. The progress starts zeroed. */
 struct retention_count {
     int64_t died_until;

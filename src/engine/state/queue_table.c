@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "engine/state/retention_start.h"
 #include "model/policy/policy_extensions.h"
 
 #include <assert.h>
@@ -106,11 +107,16 @@ void queue_set_name(struct engine_state *st, struct queue *q, struct span name) 
 
 void queue_take_texts(struct queue *q, const struct record_queue *r) {
     struct span spans[QUEUE_SPANS];
-    record_queue_spans(r, spans);
+    struct record_queue current = *r;
+    struct buf storage = {.max = SIZE_MAX};
+    if (r->legacy_retention_start.dead_seq != 0)
+        retention_start_set(&current, retention_start_get(r), &storage);
+    record_queue_spans(&current, spans);
     bool has_new_rules = !span_equal(q->effective.texts.rules, r->texts.rules);
     bool has_new_extensions = !span_equal(q->effective.texts.extensions, r->texts.extensions);
     char *memory =
         spans_bytes(spans, QUEUE_SPANS) || q->texts_memory ? spans_keep(spans, QUEUE_SPANS) : NULL;
+    buf_release(&storage);
     free(q->texts_memory); /* r may point into the old ones */
     q->texts_memory = memory;
     q->effective.texts = policy_texts_of(spans);
@@ -257,7 +263,6 @@ struct record_queue queue_image(const struct queue *q) {
         .name = span_of(q->name, q->name_bytes),
         .policy = q->effective.base,
         .backlog_change = q->backlog_change,
-        .retention_start = q->retention_start,
         .ledger = q->ledger,
         .deliveries = q->deliveries,
         .failures = q->failures,

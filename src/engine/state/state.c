@@ -1,6 +1,7 @@
 #include "engine/state/state.h"
 
 #include "base/mem.h"
+#include "engine/state/retention_start.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -275,12 +276,13 @@ static void apply_retention(struct queue *q, const struct record_queue *r) {
         q->trim_at = INT64_MIN; /* what is kept is measured anew */
         q->trim_after = 0;
     }
+    const struct letter_place start = retention_start_get(r);
     if (q->effective.base.keep_dead_ms != r->policy.keep_dead_ms ||
-        q->retention_start.died_at != r->retention_start.died_at) {
+        q->retention_start.died_at != start.died_at) {
         q->dead_trim_at = INT64_MIN;
         q->dead_trim_group = 0;
     }
-    q->retention_start = r->retention_start;
+    q->retention_start = start;
 }
 
 void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t position,

@@ -4,6 +4,7 @@
 #include "engine/guard.h"
 #include "engine/records/types.h"
 #include "engine/state/retention_hold.h"
+#include "engine/state/retention_start.h"
 #include "engine/storage/prefetch_int.h"
 
 #include <sys/param.h>
@@ -184,10 +185,15 @@ static void correct_queue(const struct step *t, struct queue *q) {
     const int64_t breaker_ms = correct(t, &r.queue.breaker_at);
     shift_deadline(t, &r.queue.breaker_until, breaker_ms);
     const int64_t other_ms = correct(t, &r.queue.created_at) + correct(t, &r.queue.paused_at) +
-                             correct(t, &r.queue.deleted_at) +
-                             correct(t, &r.queue.retention_start.died_at);
-    if (breaker_ms || other_ms)
+                             correct(t, &r.queue.deleted_at);
+    struct letter_place start = q->retention_start;
+    struct buf storage = {.max = SIZE_MAX};
+    const int64_t start_ms = correct(t, &start.died_at);
+    if (start_ms)
+        retention_start_set(&r.queue, start, &storage);
+    if (breaker_ms || other_ms || start_ms)
         rewrite(t, &r);
+    buf_release(&storage);
 
     q->claimed_at = MIN(q->claimed_at, t->now);
     for (int i = 0; q->claimers && i < CLAIMERS; i++)
