@@ -7,12 +7,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -29,6 +32,7 @@ struct log_dir {
     int lock_fd;
     struct stat lock_stat;
     bool is_for_looking;
+    long file_system; /* its magic number; 0 = unknown */
     _Atomic uint64_t progress;
     char lock_path[];
 };
@@ -57,6 +61,8 @@ int log_dir_look(const char *path, struct log_dir **ret_dir) {
     dir->lock_fd = -1;
     dir->lock_stat = (struct stat){0};
     dir->is_for_looking = true;
+    struct statfs disk;
+    dir->file_system = fstatfs(fd, &disk) == 0 ? disk.f_type : 0;
     *ret_dir = dir;
     return 0;
 }
@@ -128,14 +134,42 @@ static int posix_read(void *ctx, int handle, int64_t offset, void *p, size_t n) 
     return 0;
 }
 
+/* The mapping is never accessed, so it loads nothing. False also if the kernel cannot tell. */
+static bool is_resident(int handle, int64_t offset, size_t n) {
+    const size_t page = (size_t)getpagesize(), skip = (size_t)offset % page;
+    const size_t pages = howmany(skip + n, page);
+    uint8_t *map = mmap(NULL, pages * page, PROT_READ, MAP_SHARED, handle, offset - (int64_t)skip);
+    if (map == MAP_FAILED)
+        return false;
+    uint8_t states[256];
+    bool is_all = true;
+    for (size_t done = 0; is_all && done < pages; done += sizeof states) {
+        const size_t count = MIN(pages - done, sizeof states);
+        is_all = mincore(map + done * page, count * page, states) == 0;
+        for (size_t i = 0; is_all && i < count; i++)
+            is_all = states[i] & 1;
+    }
+    munmap(map, pages * page);
+    return is_all;
+}
+
+/* mincore is not used everywhere: it does not see the cache of ZFS, and a systemd unit that allows only @system-service would be killed. */
+static bool is_cached_without_nowait(const struct log_dir *dir, int handle, int64_t offset,
+                                     size_t n) {
+    if (dir->file_system == OVERLAYFS_SUPER_MAGIC)
+        return is_resident(handle, offset, n);
+    return dir->file_system == TMPFS_MAGIC;
+}
+
 bool log_io_posix_is_cached(void *io_ctx, int handle, int64_t offset, size_t n) {
-    (void)io_ctx;
     static uint8_t scratch[32 * 1024]; /* never read */
     for (size_t done = 0; done < n;) {
         const struct iovec piece = {scratch, MIN(n - done, sizeof scratch)};
         ssize_t got = preadv2(handle, &piece, 1, offset + (int64_t)done, RWF_NOWAIT);
+        if (got < 0 && errno != EAGAIN)
+            return is_cached_without_nowait(io_ctx, handle, offset, n);
         if (got <= 0)
-            return got < 0 && errno != EAGAIN;
+            return false;
         done += (size_t)got;
     }
     return true;

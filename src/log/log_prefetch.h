@@ -23,7 +23,7 @@ struct prefetch_config {
     void *ctx;
 };
 
-/* `is_cached` for log_io_posix. True if the file system cannot tell. */
+/* `is_cached` for log_io_posix. False if the file system cannot tell. */
 bool log_io_posix_is_cached(void *io_ctx, int handle, int64_t offset, size_t n);
 
 void log_prefetch_start(struct log *log, const struct prefetch_config *config);

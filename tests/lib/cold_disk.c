@@ -1,7 +1,7 @@
 /* A preloaded library that imitates a network volume. A read of uncached data takes COLD_DISK_US microseconds, and all threads share
  * 125 MB/s. Each such read by the main thread, which runs the event loop, appends a line to the file COLD_DISK_LOG, as does each of
  * its calls that sync, rename or remove a file. The line has the callers' addresses, for addr2line. The kernel's read-ahead is disabled,
- * because it would load data at no cost. */
+ * because it would load data at no cost. With COLD_DISK_LACKS_NOWAIT, RWF_NOWAIT is refused, as on overlayfs. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -96,6 +96,10 @@ ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off64_t at, int
     (void)count;
     if (!(flags & RWF_NOWAIT))
         return pread64(fd, parts->iov_base, parts->iov_len, at);
+    if (getenv("COLD_DISK_LACKS_NOWAIT") != NULL) {
+        errno = EOPNOTSUPP;
+        return -1;
+    }
     if (uncached_bytes(fd, at, parts->iov_len) == 0)
         return syscall(SYS_pread64, fd, parts->iov_base, parts->iov_len, at);
     errno = EAGAIN;

@@ -85,6 +85,7 @@ unit_tests = [
   'log_part',
   'log_pressure',
   'log_removed',
+  'log_residency',
   'log_reuse',
   'log_shared',
   'log_small',

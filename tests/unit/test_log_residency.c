@@ -1,0 +1,66 @@
+/* The page cache probe on file systems without RWF_NOWAIT. */
+#include "check.h"
+#include "log/log_io.h"
+#include "log/log_prefetch.h"
+
+#include <errno.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <sys/statfs.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+enum { MIB = 1024 * 1024, WRITTEN_BYTES = 2 * MIB };
+
+static long file_system;
+static int handle; /* written pages, and then a hole */
+
+/* These two replace the C library's. */
+ssize_t preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags) {
+    (void)fd, (void)parts, (void)count, (void)offset, (void)flags;
+    errno = EOPNOTSUPP;
+    return -1;
+}
+
+int fstatfs(int fd, struct statfs *ret) {
+    (void)fd;
+    *ret = (struct statfs){.f_type = file_system};
+    return 0;
+}
+
+static bool is_cached_on(long magic, int64_t offset, size_t n) {
+    struct log_dir *dir = NULL;
+    file_system = magic;
+    CHECK(log_dir_look(".", &dir) == 0);
+    const bool is_cached = log_io_posix_is_cached(dir, handle, offset, n);
+    log_dir_free(dir);
+    return is_cached;
+}
+
+static void overlayfs_has_the_written_pages_and_not_the_hole(void) {
+    for (int i = 0; i < 2; i++) { /* a probe loads nothing */
+        CHECK(is_cached_on(OVERLAYFS_SUPER_MAGIC, 0, WRITTEN_BYTES));
+        CHECK(is_cached_on(OVERLAYFS_SUPER_MAGIC, WRITTEN_BYTES - 10, 10));
+        CHECK(!is_cached_on(OVERLAYFS_SUPER_MAGIC, WRITTEN_BYTES - 10, 11));
+        CHECK(!is_cached_on(OVERLAYFS_SUPER_MAGIC, 0, WRITTEN_BYTES + MIB));
+    }
+}
+
+static void tmpfs_has_everything_and_others_have_nothing(void) {
+    CHECK(is_cached_on(TMPFS_MAGIC, WRITTEN_BYTES, 1));
+    CHECK(!is_cached_on(NFS_SUPER_MAGIC, 0, 1));
+}
+
+int main(void) {
+    static const uint8_t bytes[WRITTEN_BYTES];
+    FILE *file = tmpfile();
+    if (file == NULL)
+        return 1;
+    handle = fileno(file);
+    if (ftruncate(handle, 8 * MIB) != 0 || write(handle, bytes, sizeof bytes) != sizeof bytes)
+        return 1;
+    RUN(overlayfs_has_the_written_pages_and_not_the_hole);
+    RUN(tmpfs_has_everything_and_others_have_nothing);
+    fclose(file);
+    return check_done();
+}
