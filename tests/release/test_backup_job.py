@@ -11,7 +11,7 @@ from cluster.conftest import broker, kafka_cache  # noqa: F401
 from lib.client import at
 from lib.kafka_client import shared_broker
 from lib.server import NIXIE, Server, environment
-from lib.source_client import SourceClient
+from lib.source_client import SourceClient, wait_for
 from lib.storage import SMALL, compact_past
 
 from . import test_source_data
@@ -72,7 +72,14 @@ def test_a_source(release, back_up, tmp_path):
     with shared_broker() as kafka, Server(tmp_path / "data", *SMALL_SEGMENTS, test_clock=False) as server:
         work, dlt = kafka.create_topic(), kafka.create_topic()
         source = SourceClient(server, url=kafka.url, dead=[dlt], allow=[work], options={"refresh-ms": "500"})
-        ids, _ = test_source_data.fill(source, kafka, work, dlt)
+        kafka.produce(dlt, [test_source_data.failed(work, number) for number in range(len(test_source_data.STATUSES))])
+        source.add(observe_seconds=3600)  # without a consumer, the end of the observation would need format 5
+        ids = [letter["id"] for letter in source.letters(len(test_source_data.STATUSES))]
+        source.redrive(all=False, filter="key:sent")
+        wait_for(lambda: source.call("GET", f"/queues/orders/messages/{ids[2]}")["status"] == "sent" and source.status()["unsent"] == 0)
+        source.call("POST", "/sources/orders/pause")
+        source.redrive(all=False, filter="key:sending")
+        wait_for(lambda: source.status()["unsent"] == 2)
         expected = test_source_data.snapshot(source, ids)
         with Server(back_up(server), *SMALL_SEGMENTS, test_clock=False) as copy:
             assert list(differences(expected, test_source_data.snapshot(SourceClient(copy), ids))) == []
