@@ -11,6 +11,7 @@
 struct route_search {
     struct engine *engine;
     const struct record_message *message;
+    bool had_failed;
     unsigned hops_left;
 };
 
@@ -36,6 +37,23 @@ static bool is_work_queue(const struct queue *q, const struct record_message *m)
            (queue_is_worked_on(q) && trail_includes(trail_since_redrive(m->trail), q->number));
 }
 
+static bool is_dead_target_of_work(const struct engine_state *st, const struct queue *q) {
+    struct queue_place place = {.target = span_of(q->name, q->name_bytes)};
+    for (const struct queue *source; (source = queue_behind(st, &place)) != NULL;) {
+        if (queue_is_worked_on(source))
+            return true;
+        place = queue_place_of(source, true);
+    }
+    return false;
+}
+
+/* A message that has not failed is a dead letter only in a DLQ. In any other queue that is in use, a discard would remove active work. */
+static bool ends_in_work(const struct route_search *search, const struct queue *q) {
+    return is_work_queue(q, search->message) ||
+           (!search->had_failed && q->ledger.accepted > 0 && queue_is_worked_on(q) &&
+            !is_dead_target_of_work(&search->engine->st, q));
+}
+
 /* `v`: the envelope with which the message enters `q`. */
 static bool expiry_leads_to_work(struct route_search *search, const struct queue *q,
                                  struct envelope v) {
@@ -55,7 +73,7 @@ static bool expiry_leads_to_work(struct route_search *search, const struct queue
     bool is_found = false;
     for (size_t i = 0; !is_found && i < (target ? 1 : routes.n); i++) {
         const struct queue *next = target ? target : routes.queues[i];
-        is_found = is_work_queue(next, m) ||
+        is_found = ends_in_work(search, next) ||
                    (next->effective.ttl_max_ms >= 0 && expiry_leads_to_work(search, next, v));
     }
     routes_release(&routes);
@@ -71,5 +89,5 @@ bool queue_is_delay(struct engine *e, const struct queue *q, const struct record
     struct envelope v;
     const enum err err = envelope_unpack(m->envelope, &v);
     assert(err == OK);
-    return expiry_leads_to_work(&(struct route_search){e, m, HOPS_MAX}, q, v);
+    return expiry_leads_to_work(&(struct route_search){e, m, had_failed, HOPS_MAX}, q, v);
 }
