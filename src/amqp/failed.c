@@ -1,4 +1,4 @@
-/* What failed over AMQP, for the server's own log (service/failures.h). */
+/* The text of AMQP errors, and their entries in the server's own log (service/failures.h). */
 #include "amqp/front.h"
 
 #include "net/loop.h"
@@ -25,6 +25,15 @@ static size_t name_of_method(uint32_t method, char *out, size_t size) {
         }
     }
     return n;
+}
+
+void session_mend_text(char *text) {
+    if (span_is_utf8(span_str(text)))
+        return;
+    for (; *text != 0; text++) {
+        if (*text & 0x80)
+            *text = '?';
+    }
 }
 
 void session_tell_failed(const struct session *s, struct span user, enum code code, uint32_t method,

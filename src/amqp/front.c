@@ -76,9 +76,10 @@ void amqp_drain(struct amqp *a) {
     a->is_draining = true;
     while (publishings_go_on(a))
         continue; /* they were taken */
-    /* None is freed here: they close when their last words were sent. */
-    for (struct session *s = a->sessions; s != NULL; s = s->next)
+    for (struct session *s = a->sessions, *next; s != NULL; s = next) {
+        next = s->next;
         session_drain(s);
+    }
 }
 
 unsigned amqp_inflight(const struct amqp *a) {

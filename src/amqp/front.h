@@ -118,6 +118,7 @@ struct session {
     bool is_paused;              /* not read: stalled, congested or blocked */
     bool is_starved;             /* somebody was told that it is congested */
     bool is_done;                /* closes when all is sent */
+    bool awaits_disconnect;      /* but after close-ok, its client closes the socket first */
     bool is_wound_up;            /* has given back what it had */
     bool is_asked_to_end;        /* and then says so */
     bool was_closed;             /* by its client, in order */
@@ -192,7 +193,7 @@ void session_wind_up(struct session *s);
 void session_end_failed(struct amqp *a);
 /* Flushes those that were written to. Of those that end so many in a turn. */
 void session_flush_dirty(struct amqp *a);
-void session_drain(struct session *s);
+void session_drain(struct session *s); /* may free it */
 
 /* -- the handshake (handshake.c), users (auth.c) ----------------------------------------------------- */
 

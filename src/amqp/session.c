@@ -4,7 +4,8 @@
  *       \                       \--an error: connection.close--> CLOSING --close-ok--> done
  *        \--an error------------------------------------------/     \--LIMIT_AMQP_GRACE_MS--> gone
  *
- * "done" closes when all output was sent; the peer or the socket may be gone at any time.
+ * "done" closes when all output was sent; the peer or the socket may be gone at any time. After our close-ok, the client has
+ * LIMIT_AMQP_GRACE_MS to close the socket first: some clients take its end for an error while they process that frame.
  *
  * Invariants, beside those of front.h:
  * S1 A session is freed in closed() only, and nothing that a frame's handler calls closes it at once:
@@ -62,11 +63,14 @@ static void make_clean(struct session *s) {
     s->link_dirty = NULL;
 }
 
+static bool holds_output(const struct session *s) {
+    return byte_queue_size(&s->held) > 0 || s->bodies != NULL;
+}
+
 static struct buf *out_of(struct session *s, bool after_commit) {
     make_dirty(s);
     s->held_is_new |= after_commit;
-    bool is_held = after_commit || byte_queue_size(&s->held) > 0 || s->bodies != NULL;
-    return is_held ? &s->held.back : conn_out(s->conn);
+    return after_commit || holds_output(s) ? &s->held.back : conn_out(s->conn);
 }
 
 struct buf *session_out(struct session *s, bool after_commit) {
@@ -134,7 +138,7 @@ static void send_ready(struct session *s) {
         make_dirty(s); /* else drained() comes */
         loop_again(service->loop);
     }
-    if (s->is_done && byte_queue_size(&s->held) == 0 && s->bodies == NULL)
+    if (s->is_done && !s->awaits_disconnect && !holds_output(s))
         conn_close_after_flush(s->conn, CLOSE_DONE);
 }
 
@@ -363,15 +367,6 @@ static void unlink_failed(struct session *s) {
     s->link_failed = NULL;
 }
 
-void session_mend_text(char *text) {
-    if (span_is_utf8(span_str(text)))
-        return;
-    for (; *text != 0; text++) {
-        if (*text & 0x80)
-            *text = '?';
-    }
-}
-
 void session_fail(struct session *s, enum code code, uint32_t method, const char *format, ...) {
     if (s->phase == CLOSING)
         return;
@@ -407,6 +402,12 @@ static void tell_closed(struct session *s) {
     s->is_asked_to_end = false;
     method_write(out_of(s, true), 0, AMQP_CONNECTION_CLOSE_OK_METHOD, NULL);
     session_finish(s, CLOSE_DONE);
+    s->awaits_disconnect = !conn_is_ended(s->conn) && !s->amqp->is_draining;
+}
+
+static void stop_awaiting_disconnect(struct session *s) {
+    s->awaits_disconnect = false;
+    make_dirty(s);
 }
 
 /* The client's connection.close: first everything is given back (session_end_failed), then it is told. */
@@ -585,6 +586,8 @@ static void on_readable(struct conn *c) {
 
 static void on_ended(struct conn *c) {
     struct session *s = conn_user(c);
+    if (s->awaits_disconnect)
+        stop_awaiting_disconnect(s);
     /* What it sent before it left still counts, unless that may take for ever. */
     if (is_blocked(s))
         session_finish(s, CLOSE_PEER);
@@ -604,7 +607,11 @@ static void on_drained(struct conn *c) {
 }
 
 static void on_expired(struct conn *c) {
-    conn_close(c, CLOSE_TIMEOUT);
+    struct session *s = conn_user(c);
+    if (s->awaits_disconnect && !holds_output(s))
+        conn_close_after_flush(c, CLOSE_TIMEOUT);
+    else
+        conn_close(c, CLOSE_TIMEOUT);
 }
 
 static void on_closed(struct conn *c, enum close_reason reason) {
@@ -675,5 +682,9 @@ void session_drain(struct session *s) {
                      "broker forced connection closure with reason 'shutdown'");
     } else if (s->phase != CLOSING) {
         session_finish(s, CLOSE_SHUTDOWN);
+    } else if (s->awaits_disconnect && unsent_bytes(s) == 0) {
+        conn_close(s->conn, CLOSE_SHUTDOWN);
+    } else if (s->awaits_disconnect) {
+        stop_awaiting_disconnect(s);
     }
 }

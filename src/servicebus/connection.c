@@ -116,7 +116,7 @@ static void flush(struct sb_connection *c) {
         service_wait(s, &c->commit);
     }
     send_durable(c);
-    if (output_bytes(c) == 0 && c->amqp.phase == AMQP1_CLOSED)
+    if (output_bytes(c) == 0 && c->amqp.phase == AMQP1_CLOSED && !c->awaits_disconnect)
         conn_close_after_flush(c->conn, CLOSE_DONE);
     else
         resume(c);
@@ -143,8 +143,16 @@ void sb_connections_flush(struct servicebus *sb) {
 
 void sb_connection_close(struct sb_connection *c, const char *condition, const char *description) {
     amqp1_close(&c->amqp, condition, description);
+    c->awaits_disconnect = false;
     sb_connection_touch(c);
     loop_again(c->sb->service->loop);
+}
+
+void sb_connection_drain(struct sb_connection *c) {
+    if (c->awaits_disconnect && unsent_bytes(c) == 0)
+        conn_close(c->conn, CLOSE_SHUTDOWN);
+    else
+        sb_connection_close(c, "amqp:connection:forced", "the server is shutting down");
 }
 
 /* -- authentication -------------------------------------------------------------------------- */
@@ -249,7 +257,10 @@ static void receive(struct sb_connection *c) {
     sb_connection_touch(c);
     bool is_closed = c->amqp.phase == AMQP1_CLOSED;
     conn_consume(c->conn, is_closed ? offered : offered - in.n);
-    if (is_closed && was_open && !c->amqp.is_closed_by_peer) {
+    if (is_closed && was_open && c->amqp.is_closed_by_peer) {
+        c->awaits_disconnect = true;
+        conn_set_deadline(c->conn, LIMIT_AMQP_GRACE_MS);
+    } else if (is_closed && was_open) {
         struct sb_error error;
         sb_fail(&error, SB_DECODE_ERROR, "%s", c->amqp.description);
         sb_connection_log_failure(c, "connection", &error);
@@ -333,6 +344,7 @@ static void on_decay(struct loop_timer *t) {
         loop_timer_start(t, WINDOW_DECAY_MS);
 }
 
+/* If it only awaits the disconnect, its close frame is already written. */
 static void on_expired(struct conn *conn) {
     sb_connection_close(conn_user(conn), "amqp:unauthorized-access",
                         "the client did not authenticate in time");

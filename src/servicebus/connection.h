@@ -23,6 +23,7 @@ struct sb_connection {
     /* Private to connection.c. */
     LIST_ENTRY(sb_connection) in_all, in_dirty;
     bool is_dirty, is_paused, is_postponed, is_starved, has_deadline, was_authenticated;
+    bool awaits_disconnect; /* the client sent the first close frame, and closes the socket */
     struct barrier_waiter commit, stall;
     size_t durable_bytes; /* the front of the output that waits only for the socket */
     size_t waiting_bytes; /* the front of the output that `commit` waits for */
@@ -51,6 +52,8 @@ void sb_connection_postpone(struct sb_connection *c);
 void sb_connection_retry_flow(struct sb_connection *c);
 /* Closes it after the pending output. Links are freed later, so callers may go on using them. */
 void sb_connection_close(struct sb_connection *c, const char *condition, const char *description);
+/* For a shutdown. May free it. */
+void sb_connection_drain(struct sb_connection *c);
 /* Call it when its grants changed. */
 void sb_connection_reauthorize(struct sb_connection *c);
 /* Reports a failed request to the server's log. */

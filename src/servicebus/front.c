@@ -83,9 +83,10 @@ static bool is_busy(const void *self) {
 static void drain(void *self) {
     struct servicebus *sb = self;
     sb->is_draining = true;
-    for (struct sb_connection *c = LIST_FIRST(&sb->connections); c != NULL;
-         c = LIST_NEXT(c, in_all))
-        sb_connection_close(c, "amqp:connection:forced", "the server is shutting down");
+    for (struct sb_connection *c = LIST_FIRST(&sb->connections), *next; c != NULL; c = next) {
+        next = LIST_NEXT(c, in_all);
+        sb_connection_drain(c);
+    }
 }
 
 static unsigned inflight(const void *self) {
