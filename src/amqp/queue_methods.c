@@ -4,6 +4,7 @@
 
 #include "base/be.h"
 #include "base/mem.h"
+#include "model/rabbitmq/stream_probe.h"
 #include "model/scope.h"
 
 #include <stdio.h>
@@ -177,6 +178,16 @@ static struct json *read_arguments(struct channel *c, const struct place *q,
     return arguments;
 }
 
+/* An earlier release may have created an ordinary queue of that name. */
+static bool is_stream_probe(const struct amqp *a, const struct place *q,
+                            const struct json *arguments) {
+    const struct json *type = json_get(arguments, "x-queue-type");
+    struct queue_amqp_view existing;
+    return is_stream_probe_name(q->scoped) && json_is(type, JSON_STRING) &&
+           span_equal_str(json_string(type), "stream") &&
+           engine_queue_amqp(a->service->engine, q->scoped, &existing) != OK;
+}
+
 static bool declare_active(struct channel *c, const amqp_queue_declare_t *m,
                            const struct place *q) {
     struct amqp *a = c->session->amqp;
@@ -193,7 +204,7 @@ static bool declare_active(struct channel *c, const amqp_queue_declare_t *m,
     };
     if (!span_equal_str(buf_span(&a->json), "{}"))
         want.arguments = buf_span(&a->json);
-    bool ok = declare_so(c, q, &want, arguments, &m->arguments);
+    bool ok = is_stream_probe(a, q, arguments) || declare_so(c, q, &want, arguments, &m->arguments);
     json_free(arguments);
     return ok;
 }

@@ -174,7 +174,9 @@ enum err emit_audit_entry(struct engine *e, enum log_use use,
 enum err emit_state_audited(struct engine *e, enum log_use use, const struct record_state *r,
                             const struct audit_entry *entry) MUST_CHECK;
 
-/* Makes the queue when it is missing. ERR_TOO_MANY_QUEUES, ERR_DISK_FULL. */
+/* Whether a queue of that name may be created. ERR_TOO_MANY_QUEUES; ERR_INVALID for a reserved name. */
+enum err check_new_queue(const struct engine *e, struct span name) MUST_CHECK;
+/* Makes the queue when it is missing. The errors of check_new_queue, and ERR_DISK_FULL. */
 enum err need_queue(struct engine *e, int64_t now, struct span name, enum log_use use,
                     struct queue **ret) MUST_CHECK;
 struct record_queue new_queue(const struct engine *e, int64_t now, struct span name,

@@ -15,6 +15,7 @@
 #include "model/mask.h"
 #include "model/policy/policy_report.h"
 #include "model/policy/protocol_settings.h"
+#include "model/rabbitmq/stream_probe.h"
 
 #include <assert.h>
 #include <sys/param.h>
@@ -51,10 +52,17 @@ size_t queue_room(const struct queue *q) {
     return queue_bytes(&r);
 }
 
+enum err check_new_queue(const struct engine *e, struct span name) {
+    if (is_stream_probe_name(name))
+        return ERR_INVALID;
+    return e->st.live_queues < LIMIT_QUEUES ? OK : ERR_TOO_MANY_QUEUES;
+}
+
 static enum err make_queue(struct engine *e, int64_t now, struct span name, enum log_use use,
                            struct queue **ret) {
-    if (e->st.live_queues >= LIMIT_QUEUES)
-        return ERR_TOO_MANY_QUEUES;
+    const enum err err = check_new_queue(e, name);
+    if (err != OK)
+        return err;
     if (!log_has_room(e->log, use, LOG_STATE_ROOM))
         return ERR_DISK_FULL;
     struct record_queue r = new_queue(e, now, name, NULL, NULL);
@@ -179,8 +187,8 @@ static enum err check_config(const struct engine *e, const struct queue *q, stru
         return ERR_OLD_NODE;
     if (texts && !log_allows_format(e->log, 5) && alerts_need_format_5(texts->alerts))
         return ERR_OLD_NODE;
-    if (!q && e->st.live_queues >= LIMIT_QUEUES)
-        return ERR_TOO_MANY_QUEUES;
+    if (!q && (err = check_new_queue(e, name)) != OK)
+        return err;
     if (!q)
         return log_has_room(e->log, LOG_USE_ACCEPT, LOG_STATE_ROOM) ? OK : ERR_DISK_FULL;
     const bool changes_order = config->policy && config->policy->order != q->effective.base.order;

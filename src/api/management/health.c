@@ -25,6 +25,7 @@ void write_server(struct json_writer *w, const struct service *s) {
     view_str(w, "management_version", RABBITMQ_VERSION);
     view_str(w, "cluster_name", NODE_NAME);
     view_str(w, "node", NODE_NAME);
+    view_flag(w, "disable_stats", false);
     json_name(w, "listeners");
     json_begin(w, '[');
     for (size_t i = 0; i < SERVICE_LISTENERS && s->listeners[i].port != 0; i++) {
@@ -53,6 +54,23 @@ void management_cluster_name(struct management_call *m) {
     json_begin(&m->out, '{');
     view_str(&m->out, "name", NODE_NAME);
     json_end(&m->out, '}');
+}
+
+static void write_feature_flag(struct json_writer *w, const char *name, const char *description) {
+    json_begin(w, '{');
+    view_str(w, "name", name);
+    view_str(w, "desc", description);
+    view_str(w, "state", "enabled");
+    view_str(w, "stability", "required");
+    json_end(w, '}');
+}
+
+void management_feature_flags(struct management_call *m) {
+    json_begin(&m->out, '[');
+    write_feature_flag(&m->out, "quorum_queue", "Quorum queues");
+    write_feature_flag(&m->out, "stream_queue",
+                       "Listed for clients that require the flag. Nixie does not support streams");
+    json_end(&m->out, ']');
 }
 
 /* rabbitmqadmin 2 requires all of these members. Those without an equivalent are 0 or empty. */

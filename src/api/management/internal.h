@@ -103,5 +103,6 @@ management_handler management_queue_put, management_queue_delete, management_exc
 management_handler management_publish, management_get, management_purge;
 /* health.c */
 management_handler management_whoami, management_nodes, management_node, management_cluster_name,
-    management_check_quorum, management_check_serving, management_check_alarms,
-    management_check_port, management_check_protocol, management_check_certificate;
+    management_feature_flags, management_check_quorum, management_check_serving,
+    management_check_alarms, management_check_port, management_check_protocol,
+    management_check_certificate;

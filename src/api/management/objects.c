@@ -83,6 +83,16 @@ void write_message_stats(struct json_writer *w, const struct queue_totals *t) {
     json_end(w, '}');
 }
 
+static void write_policy(struct json_writer *w, const struct queue_amqp_view *amqp) {
+    view_text_or_null(w, "policy", amqp->policy);
+    json_name(w, "effective_policy_definition");
+    json_put_raw(w, amqp->definition.n > 0 ? amqp->definition : span_str("{}"));
+    if (amqp->effective.delivery_limit >= 0)
+        view_number(w, "delivery_limit", (uint64_t)amqp->effective.delivery_limit);
+    else if (amqp->type == QUEUE_QUORUM)
+        view_str(w, "delivery_limit", "unlimited");
+}
+
 void write_queue(struct json_writer *w, const struct queue_view *q,
                  const struct queue_amqp_view *amqp, const struct queue_totals *t) {
     write_name(w, q->name);
@@ -91,7 +101,7 @@ void write_queue(struct json_writer *w, const struct queue_view *q,
     view_flag(w, "auto_delete", amqp->auto_delete);
     view_flag(w, "exclusive", amqp->exclusive);
     write_arguments(w, amqp->arguments);
-    view_text_or_null(w, "policy", amqp->policy);
+    write_policy(w, amqp);
     view_str(w, "node", NODE_NAME);
     view_str(w, "state", "running");
     view_number(w, "consumers", t->consumers);

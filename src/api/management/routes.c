@@ -28,6 +28,7 @@ static const struct management_route {
     {METHOD_GET, "nodes", management_nodes, ACTION_MONITOR, FILTERED},
     {METHOD_GET, "nodes/{name}", management_node, ACTION_MONITOR, FILTERED},
     {METHOD_GET, "cluster-name", management_cluster_name, ACTION_INSPECT, FILTERED},
+    {METHOD_GET, "feature-flags", management_feature_flags, ACTION_INSPECT, FILTERED},
     {METHOD_GET, "queues", management_queues, ACTION_INSPECT, FILTERED},
     {METHOD_GET, "queues/detailed", management_queues, ACTION_INSPECT, FILTERED},
     {METHOD_GET, "queues/{vhost}", management_queues, ACTION_INSPECT, FILTERED},

@@ -225,6 +225,8 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
     route(&e->st, x, &keys, r);
     if (r->rule_steps > b->rule_steps_end)
         return ERR_TOO_LARGE;
+    if (r->names_stream)
+        return ERR_INVALID;
     size_t planned = b->count;
     if (!p->is_partial && b->count + r->n > LIMIT_PUBLISH_COPIES)
         return ERR_TOO_LARGE;

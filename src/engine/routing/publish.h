@@ -76,7 +76,7 @@ struct publish {
 /* Stores one copy of each message in each of its queues, and those that routing rules add: all in one frame, or none. `ret` has an entry for
  * each message, and is undefined after an error. A message that matches no binding is dropped.
  * ERR_QUEUE_FULL, ERR_TOO_LARGE (for one frame, or for RULE_STEPS_MAX), ERR_DISK_FULL, ERR_MEMORY_FULL, ERR_TOO_MANY_QUEUES,
- * ERR_NO_EXCHANGE, ERR_REFUSED (an internal topic), ERR_OLD_NODE (an idempotency key for a topic). */
+ * ERR_NO_EXCHANGE, ERR_REFUSED (an internal topic), ERR_OLD_NODE (an idempotency key for a topic), ERR_INVALID (a reserved queue name). */
 enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
                         struct enqueued *ret) MUST_CHECK;
 

@@ -5,6 +5,7 @@
 #include "engine/routing/rule_message.h"
 #include "model/metadata/envelope.h"
 #include "model/predicate/binding_filter.h"
+#include "model/rabbitmq/stream_probe.h"
 #include "model/scope.h"
 
 #include <stdlib.h>
@@ -256,6 +257,8 @@ static size_t follow_default(const struct engine_state *st, struct routes *r, st
             scope_name(vhost, m->keys[k], &r->name) ? queue_in_use(st, buf_span(&r->name)) : NULL;
         if (q)
             add_queue(r, q);
+        else
+            r->names_stream |= span_equal_str(m->keys[k], STREAM_PROBE_NAME);
         found += q != NULL;
     }
     return found;
@@ -310,7 +313,7 @@ static uint32_t next_routing(struct engine_state *st) {
 void route(struct engine_state *st, struct exchange *x, const struct message_keys *m,
            struct routes *r) {
     r->n = r->exchange_count = r->rule_copy_count = 0;
-    r->has_fields = r->has_filters = false;
+    r->has_fields = r->has_filters = r->names_stream = false;
     r->routing = next_routing(st);
     r->name.max = r->header_list.max = SIZE_MAX;
     add_exchange(r, x);

@@ -42,6 +42,7 @@ struct routes {
     struct message_fields fields; /* valid if there are rule copies */
     uint64_t rule_steps;          /* of all routings so far */
     bool has_filters;             /* the result depends on a filter or a rule */
+    bool names_stream;            /* a key of the default exchange is STREAM_PROBE_NAME */
     /* -- while it is looked for */
     bool has_fields;
     struct buf header_list, attributes;

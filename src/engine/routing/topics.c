@@ -213,10 +213,11 @@ enum err engine_subscribe(struct engine *e, int64_t now, const struct subscripti
 }
 
 /* Empties a deleted queue of that name (`old`, or NULL), except for its dead letters. */
-static enum err prepare_queue(struct engine *e, struct queue *old, const struct policy *policy) {
+static enum err prepare_queue(struct engine *e, struct span name, struct queue *old,
+                              const struct policy *policy) {
     uint32_t unlimited = UINT32_MAX;
     if (!old)
-        return e->st.live_queues < LIMIT_QUEUES ? OK : ERR_TOO_MANY_QUEUES;
+        return check_new_queue(e, name);
     if (!old->deleted_at)
         return ERR_IN_USE;
     if (policy->order != old->effective.base.order &&
@@ -263,7 +264,8 @@ enum err engine_subscription_create(struct engine *e, int64_t now,
         return ERR_TOO_MANY_BINDINGS;
     if (!log_allows_format(e->log, 3))
         return ERR_OLD_NODE;
-    enum err err = prepare_queue(e, queue_by_name(&e->st, binding->destination), config->policy);
+    enum err err = prepare_queue(e, binding->destination,
+                                 queue_by_name(&e->st, binding->destination), config->policy);
     if (err != OK)
         return err;
     const struct queue *old = queue_by_name(&e->st, binding->destination);

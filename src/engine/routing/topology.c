@@ -372,6 +372,7 @@ enum err engine_queue_amqp(const struct engine *e, struct span queue, struct que
                                     .arguments = d.arguments,
                                     .effective = queue_merged_settings(q),
                                     .policy = p ? p->image.policy.name : (struct span){0},
+                                    .definition = p ? p->image.policy.definition : (struct span){0},
                                     .expired = d.expired,
                                     .max_length = d.max_length,
                                     .unrouted = q->unrouted};
@@ -390,8 +391,9 @@ enum err engine_queue_declare(struct engine *e, int64_t now, const struct queue_
         return ERR_NO_VHOST;
     if (d->arguments.n + d->settings.dlx.n + d->settings.dlrk.n > LIMIT_ARGUMENTS)
         return ERR_TOO_LARGE;
-    if (!q && e->st.live_queues >= LIMIT_QUEUES)
-        return ERR_TOO_MANY_QUEUES;
+    const enum err err = q ? OK : check_new_queue(e, d->name);
+    if (err != OK)
+        return err;
     if (was_deleted && !queue_bring_back(e, q))
         return ERR_DISK_FULL;
     struct record_queue r = q ? queue_image(q) : new_queue(e, now, d->name, NULL, NULL);

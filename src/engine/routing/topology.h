@@ -95,6 +95,7 @@ struct queue_amqp_view {
     struct span arguments;           /* JSON, or empty */
     struct queue_settings effective; /* with those of the policy that matches */
     struct span policy;              /* its name, or empty */
+    struct span definition;          /* of that policy: JSON, or empty */
     uint64_t expired, max_length;    /* messages discarded for it, since ever */
     uint64_t unrouted;               /* pending until the dead-letter exchange leads somewhere */
 };
