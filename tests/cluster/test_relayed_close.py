@@ -3,9 +3,10 @@ import select
 import socket
 
 from lib.amqp_raw import AmqpRaw, close
+from lib.cluster import Cluster
 
 
-def test_the_client_closes_the_socket_on_every_node(cluster):
+def test_the_client_closes_the_socket_on_every_node(broker, tmp_path):
     def stays_open(node):
         client = AmqpRaw(node, timeout=30).login()
         client.send(close()).method(10, 51)
@@ -15,5 +16,10 @@ def test_the_client_closes_the_socket_on_every_node(cluster):
         client.is_gone()
         return is_open
 
-    for node in cluster.nodes:
-        assert any(stays_open(node) for _ in range(5))  # a stalled test may outlast the server's patience
+    cluster = Cluster(tmp_path, broker, "close", nodes=2)
+    cluster.init()
+    try:
+        for node in cluster.start().nodes:
+            assert any(stays_open(node) for _ in range(5))  # a stalled test may outlast the server's patience
+    finally:
+        cluster.stop()
