@@ -5,7 +5,10 @@ parent. Its `task_failure` signal lacks the request and comes after the settleme
 and its `on_timeout`, which is all that the gevent and eventlet pools call.
 
 Retries are not reported: Celery acknowledges the message and publishes a new one with the same task ID.
+
+Each delivery runs its task and is settled by that run alone. A task ID does not identify an attempt, so redeliveries are not matched.
 """
+import hashlib
 import inspect
 import logging
 import traceback
@@ -14,34 +17,37 @@ from functools import partial
 from typing import Any
 
 from celery import bootsteps, signals, states  # type: ignore[import]
-from celery.app.annotations import resolve_all  # type: ignore[import]
 from celery.exceptions import Reject, TaskPredicate, TimeLimitExceeded, WorkerLostError  # type: ignore[import]
+from kombu.compression import compress  # type: ignore[import]
 
 from ._celery_chords import prepare_rerun
-from ._celery_pool import settle_fatal_errors
-from ._celery_redelivery import RedeliveryGuard
+from ._celery_pool import disable_solo_heartbeats, keep_running_jobs, reconnect_after_ack_timeout, settle_fatal_errors
+from ._celery_settings import acks_on, override_settings, override_tasks
 from ._reporter import Reporter
 
 log = logging.getLogger("nixie")
 
-LATE_ACK_OPTIONS = {"acks_late": True, "acks_on_failure_or_timeout": False}
 LATE_ACK_PROPERTIES = "x-nixie-no-ack-timeout", "x-nixie-crash-limit"
+REPORT_ID = "nixie_report_id"  # in the properties of a request, which reach the pool process
 
 
 def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: bool, reopen_chords: bool) -> None:
     if dead_letters:
-        acknowledge_late(app)
+        override_settings(app)
 
     class Hook(bootsteps.Step):  # type: ignore[misc]
         def __init__(self, consumer: Any, **_: Any) -> None:
             """Runs before the pool forks, so that all processes report under the name of the worker's connection."""
             nonlocal reporter
             properties: dict[str, Any] = dict.fromkeys(LATE_ACK_PROPERTIES, dead_letters)
-            properties |= reporter._amqp_properties(app.conf.broker_transport_options.get("client_properties"))
+            properties |= reporter._amqp_properties((app.conf.broker_transport_options or {}).get("client_properties"))
             reporter = reporter._renamed(properties["connection_name"])
             set_client_properties(consumer, properties)
             if dead_letters:
-                RedeliveryGuard(consumer, properties["x-nixie-no-ack-timeout"]).install()
+                override_tasks(app)
+                keep_running_jobs(consumer)
+                disable_solo_heartbeats(consumer)
+                reconnect_after_ack_timeout(consumer, is_time_limit=properties["x-nixie-no-ack-timeout"])
 
     def is_expected(task: Any, error_type: type) -> bool:
         throws: Any = task.throws if isinstance(task.throws, type) else tuple(task.throws or ())
@@ -52,8 +58,9 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
             prepare_rerun(task, reopen_chords)
 
     def report(task_id: str, request: Mapping[str, Any], error: BaseException, **overrides: str) -> None:
+        message_id = (request.get("properties") or {}).get(REPORT_ID, task_id)
         for queue in possible_queues(app, request):
-            reporter._report(error, partial(locate, queue, task_id), **overrides)
+            reporter._report(error, partial(locate, queue, message_id), **overrides)
 
     def on_postrun(task_id: str, task: Any, state: str | None, retval: Any, **_: Any) -> None:
         if task.app is app and not task.request.is_eager and state in (states.FAILURE, states.REJECTED):
@@ -66,7 +73,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
             return
         try:
             report(request.id, request.request_dict, error, detail=task_trace(request.task, error))
-            if dead_letters and isinstance(error, TimeLimitExceeded) and not acks_on_timeout(request.task):
+            if dead_letters and isinstance(error, TimeLimitExceeded) and not acks_on(request.task, "timeout"):
                 request.reject(requeue=False)  # recent versions would requeue it without a limit
         except Exception:
             log.exception("cannot report the failure of task %s", request.id)
@@ -90,6 +97,8 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
             request.on_failure, request.on_timeout = on_failure, on_timeout
             if dead_letters and request.task.acks_late:
                 settle_fatal_errors(request)
+            if not {"id", "task"} <= request.message.headers.keys():
+                request.request_dict["properties"] = {**request.message.properties, REPORT_ID: protocol_1_id(request.message)}
 
     app.steps["consumer"].add(Hook)
     # Celery logs and ignores the exceptions of receivers.
@@ -98,8 +107,18 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
     signals.task_received.connect(on_received, weak=False, dispatch_uid=f"nixie-{id(app)}")
 
 
-def locate(queue: str, task_id: str) -> tuple[str, dict[str, object]]:
-    return queue, {"message_id": task_id}
+def locate(queue: str, message_id: str) -> tuple[str, dict[str, object]]:
+    return queue, {"message_id": message_id}
+
+
+def protocol_1_id(message: Any) -> str:
+    """Task protocol 1 has the task ID only in the body, where Nixie does not look. A digest identifies a message without any ID."""
+    if message_id := message.delivery_info.get("sqs_message", {}).get("MessageId") or message.properties.get("message_id"):
+        return str(message_id)
+    body = message.body.encode(message.content_encoding or "utf-8") if isinstance(message.body, str) else message.body
+    if method := message.headers.get("compression"):  # kombu has discarded the original bytes
+        body, _ = compress(body, method)
+    return "sha256:" + hashlib.sha256(body).hexdigest()
 
 
 def task_trace(task: Any, error: BaseException) -> str:
@@ -108,18 +127,6 @@ def task_trace(task: Any, error: BaseException) -> str:
     file, line = (code.co_filename, code.co_firstlineno) if code else ("", 0)
     exception = "".join(traceback.format_exception_only(type(error), error))
     return f'Traceback (most recent call last):\n  File "{file}", line {line}, in {task.name}\n{exception}'
-
-
-def acknowledge_late(app: Any) -> None:
-    """A task that is already bound has copied the settings into its class, after the options of its own."""
-    app.conf.update({f"task_{name}": value for name, value in LATE_ACK_OPTIONS.items()})
-    for task in app.tasks.values() if app.finalized else ():
-        annotated = {name for annotation in resolve_all(app.annotations, task) for name in annotation}
-        for name in *LATE_ACK_OPTIONS, "acks_on_failure", "acks_on_timeout":
-            attributes: list[str] = next((list(vars(base)) for base in type(task).__mro__ if name in vars(base)), [])
-            if "__bound__" in attributes and attributes.index(name) > attributes.index("__bound__") and name not in annotated:
-                value = app.conf.get(f"task_{name}")
-                setattr(type(task), name, task.acks_on_failure_or_timeout if value is None else value)
 
 
 def set_client_properties(consumer: Any, properties: Mapping[str, Any]) -> None:
@@ -131,10 +138,6 @@ def set_client_properties(consumer: Any, properties: Mapping[str, Any]) -> None:
         return ensure_connected(connection)
 
     consumer.ensure_connected = connect
-
-
-def acks_on_timeout(task: Any) -> bool:
-    return bool(getattr(task, "acks_on_timeout", task.acks_on_failure_or_timeout))
 
 
 def unwrap(error: Any) -> Any:

@@ -1,14 +1,35 @@
-"""Keeps one hung or failed task from holding up the healthy ones in Celery's pool."""
+"""Keeps a lost connection, or one hung or failed task, from holding up the healthy ones in Celery's pool."""
 import contextlib
 import logging
 import re
 import time
 from typing import Any
 
+from amqp.exceptions import PreconditionFailed, RecoverableConnectionError  # type: ignore[import]
 from billiard.einfo import ExceptionInfo  # type: ignore[import]
+from celery.concurrency import solo  # type: ignore[import]
 from celery.worker import state  # type: ignore[import]
 
+from ._celery_settings import acks_on
+
 log = logging.getLogger("nixie")
+
+
+def reconnect_after_ack_timeout(consumer: Any, *, is_time_limit: bool) -> None:
+    """Celery would exit when the broker closes the channel of an overdue delivery."""
+    original_loop = consumer.loop
+
+    def loop(*args: Any, **kwargs: Any) -> Any:
+        try:
+            return original_loop(*args, **kwargs)
+        except PreconditionFailed as error:
+            if "delivery acknowledgement" not in str(error):
+                raise
+            if is_time_limit:
+                kill_overdue_tasks(consumer.pool, str(error))
+            raise RecoverableConnectionError(str(error)) from error
+
+    consumer.loop = loop
 
 
 def kill_overdue_tasks(pool: Any, close_reason: str) -> None:
@@ -32,7 +53,7 @@ def settle_fatal_errors(request: Any) -> None:
         try:
             original_on_failure(*args, **kwargs)
         except MemoryError:
-            if getattr(request.task, "acks_on_failure", request.task.acks_on_failure_or_timeout):
+            if acks_on(request.task, "failure"):
                 request.acknowledge()
             else:
                 request.reject(requeue=False)
@@ -47,9 +68,29 @@ def settle_fatal_errors(request: Any) -> None:
     request.on_success, request.on_failure = on_success, on_failure
 
 
-def restore_busy_processes(pool: Any) -> None:
-    """After a lost connection, the prefork pool of older versions assumes that all its processes are idle."""
-    processes: Any = getattr(pool, "_pool", None)
-    if hasattr(processes, "_busy_workers"):
-        pids = {request.worker_pid for request in state.active_requests.copy()}
-        processes._busy_workers.update(process.inqW_fd for process in processes._pool if process.pid in pids)
+def keep_running_jobs(consumer: Any) -> None:
+    """After a lost connection, the prefork pool before 5.7 takes all its processes for idle, and queues new tasks behind long ones.
+    From 5.3 to 5.6.2 it also drops their jobs, whose requests then count as active forever."""
+    original_on_close = consumer.on_close
+
+    def on_close() -> None:
+        pool: Any = getattr(consumer.pool, "_pool", None)
+        jobs = dict(pool._cache) if hasattr(pool, "_busy_workers") else {}
+        original_on_close()
+        for key, job in jobs.items():
+            if job.accepted() and not job.ready():
+                pool._cache[key] = job
+                pool._busy_workers.update(process.inqW_fd for process in pool._pool if process.pid in job.worker_pids())
+
+    consumer.on_close = on_close
+
+
+def disable_solo_heartbeats(consumer: Any) -> None:
+    """The solo pool sends no heartbeats during a task. A long task would lose its connection, and be redelivered, after every run."""
+    def check_connection() -> None:
+        if not consumer.connection.connected:  # Celery ignores an error of its first read, which can come after a whole task
+            raise RecoverableConnectionError("the broker has closed the connection")
+
+    if isinstance(consumer.pool, solo.TaskPool) and consumer.hub:
+        consumer.amqheartbeat = 0
+        consumer.hub.on_tick.add(check_connection)

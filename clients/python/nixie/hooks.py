@@ -111,9 +111,9 @@ def celery(app: Any, *, dead_letters: bool = True, reporter: Reporter | None = N
            reopen_chords: bool = False) -> None:
     """Reports the failed and rejected tasks of a Celery app. Call it before the worker starts, at the latest in `celeryd_init`.
 
-    With `dead_letters`, it also changes the app's settings so that a task is acknowledged only when it succeeds. A task may then run twice.
-    With `ack_throws`, an exception of a task's `throws` leaves no dead letter. With `reopen_chords` and the Redis result backend, redriven
-    members complete a chord that has already failed.
+    With `dead_letters`, it also overrides the app's settings so that a task is acknowledged only when it succeeds. A task then runs again
+    after a lost connection. With `ack_throws`, an exception of a task's `throws` leaves no dead letter. With `reopen_chords` and the Redis
+    result backend, redriven members complete a chord that has already failed.
     """
     from ._celery import install
 
