@@ -40,7 +40,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
             """Runs before the pool forks, so that all processes report under the name of the worker's connection."""
             nonlocal reporter
             properties: dict[str, Any] = dict.fromkeys(LATE_ACK_PROPERTIES, dead_letters)
-            properties |= reporter._amqp_properties((app.conf.broker_transport_options or {}).get("client_properties"))
+            properties |= reporter._amqp_properties(app.conf.broker_transport_options.get("client_properties"))
             reporter = reporter._renamed(properties["connection_name"])
             set_client_properties(consumer, properties)
             if dead_letters:

@@ -3,6 +3,7 @@ import contextlib
 import logging
 import re
 import time
+import weakref
 from typing import Any
 
 from amqp.exceptions import PreconditionFailed, RecoverableConnectionError  # type: ignore[import]
@@ -16,32 +17,41 @@ log = logging.getLogger("nixie")
 
 
 def reconnect_after_ack_timeout(consumer: Any, *, is_time_limit: bool) -> None:
-    """Celery would exit when the broker closes the channel of an overdue delivery."""
+    """Celery would exit when the broker closes the channel of an overdue delivery.
+
+    With `is_time_limit`, the connection has waived all timeouts but the queue's time limit. The tasks that were running have lost their
+    deliveries, so the broker will not object to them again: each is killed when it reaches the limit.
+    """
     original_loop = consumer.loop
+    deadlines: weakref.WeakKeyDictionary[Any, float] = weakref.WeakKeyDictionary()
+
+    def enforce_deadlines() -> None:
+        for request, deadline in list(deadlines.items()):
+            if deadline > time.time():
+                consumer.timer.call_after(deadline - time.time(), enforce_deadline, (request,))
+            else:
+                enforce_deadline(request)
+
+    def enforce_deadline(request: Any) -> None:
+        if deadlines.pop(request, None) and request in state.active_requests:
+            log.warning("task %s has exceeded the queue's time limit", request.id)
+            with contextlib.suppress(NotImplementedError):  # threads cannot be killed
+                request.cancel(consumer.pool, "KILL")
 
     def loop(*args: Any, **kwargs: Any) -> Any:
+        enforce_deadlines()  # reconnecting clears the timers
         try:
             return original_loop(*args, **kwargs)
         except PreconditionFailed as error:
             if "delivery acknowledgement" not in str(error):
                 raise
-            if is_time_limit:
-                kill_overdue_tasks(consumer.pool, str(error))
+            if is_time_limit and (match := re.search(r"(\d+) ms\b.*max_attempt_seconds", str(error))):
+                deadlines.update({request: request.time_start + int(match[1]) / 1000
+                                  for request in state.active_requests.copy() if request.time_start and not request.acknowledged})
+                enforce_deadlines()
             raise RecoverableConnectionError(str(error)) from error
 
     consumer.loop = loop
-
-
-def kill_overdue_tasks(pool: Any, close_reason: str) -> None:
-    """Nixie states the queue's time limit when it closes a channel. The connection must have waived all other timeouts."""
-    if not (match := re.search(r"(\d+) ms\b.*max_attempt_seconds", close_reason)):
-        return
-    limit_seconds = int(match[1]) / 1000
-    for request in state.active_requests.copy():
-        if not request.acknowledged and request.time_start and time.time() - request.time_start >= limit_seconds:
-            log.warning("task %s has exceeded the queue's time limit", request.id)
-            with contextlib.suppress(NotImplementedError):  # threads cannot be killed
-                request.cancel(pool, "KILL")
 
 
 def settle_fatal_errors(request: Any) -> None:

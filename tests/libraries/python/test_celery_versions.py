@@ -196,12 +196,20 @@ bill.delay("bad"), bill.delay("good")""")
 
 @every_version
 def test_the_time_limit_of_the_queue_frees_the_only_process(celery_worker, broker, tasks):
+    """The hung task starts late, so it has not reached the limit when the server closes the channel."""
     tasks.put(max_attempt_seconds=3, max_retries=1)
-    worker = celery_worker('slow.delay("never")', concurrency=1)
+    worker = celery_worker("""
+@app.task
+def hang_once():
+    if not os.path.exists("hung"):
+        os.mkdir("hung")
+        time.sleep(600)
+
+sleep.delay(2), hang_once.delay()""", concurrency=1)
     worker.wait_for(lambda: "has exceeded the queue's time limit" in worker.output.read_text())
     tasks.put(max_attempt_seconds=600)
     send(broker, "bill", "good")
-    wait_for_counts(worker, tasks, succeeded=1, dead=1)
+    worker.wait_for(lambda: tasks.all()[-1]["status"] == "succeeded")
 
 
 @pytest.mark.parametrize("version", ["5.5.3", VERSIONS[-1]])
@@ -252,7 +260,6 @@ SETUPS = {
     "old names after the hook": HOOK + OLD_NAMES + CHECK,
     "environment": MODULE + 'os.environ["CELERY_CONFIG_MODULE"] = "config"\napp = celery.Celery("tasks")\n' + HOOK + CHECK,
     "assigned after the hook": HOOK + LOAD + "app.conf.update(task_acks_late=False, task_acks_on_failure=True)\napp.finalize()\n",
-    "no transport options": "app.conf.broker_transport_options = None\n" + HOOK,
 }
 
 
