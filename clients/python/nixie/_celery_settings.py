@@ -1,4 +1,4 @@
-"""Makes a Celery app acknowledge a task only when it succeeds, however and whenever the app is configured."""
+"""Makes a Celery app acknowledge a task only when it succeeds, whatever the style of its configuration."""
 import logging
 from typing import Any
 
@@ -11,28 +11,35 @@ OPTIONS = {"acks_late": True, "acks_on_failure_or_timeout": False, "acks_on_fail
 
 
 def override_settings(app: Any) -> None:
-    """Waits until the app loads its configuration: Celery refuses to load a mix of new and old setting names."""
-    app.on_after_configure.connect(lambda source, **_: write_settings(source), weak=False)
+    """Replaces the earlier settings and any that the app loads. A later assignment to `app.conf` is deliberate, and stays.
+
+    It waits until the app loads its configuration, because Celery refuses to load a mix of new and old setting names.
+    """
+    def write_settings(source: Any, **_: Any) -> None:
+        for name, value in OPTIONS.items():
+            key = f"task_{name}"
+            if app._preconf.get(key, value) == value:
+                source[key] = value
+                if source[key] != value:
+                    source[source._to_keys(key)[0]] = value  # the name with the namespace's prefix takes precedence
+
+    for name in OPTIONS:
+        app._preconf.pop(f"task_{name}", None)
+    app.on_after_configure.connect(write_settings, weak=False)
     if app.configured:
         write_settings(app.conf)
 
 
-def write_settings(conf: Any) -> None:
-    """Uses the name that Celery looks up first, which has the namespace's prefix."""
-    conf.update({conf._to_keys(f"task_{name}")[0]: value for name, value in OPTIONS.items()})
-
-
 def override_tasks(app: Any) -> None:
-    """Call it when the worker starts. The app may have changed the settings again, and its tasks have copied them."""
-    write_settings(app.conf)
+    """Call it when the worker starts. A task that was bound before the hook has copied the earlier settings."""
     for task in app.tasks.values():
         annotated = {name for annotation in resolve_all(app.annotations, task) for name in annotation}
-        for name, value in OPTIONS.items():
+        for name in OPTIONS:
             if is_copied_from_settings(task, name) and name not in annotated:
+                value = app.conf.get(f"task_{name}")
                 setattr(type(task), name, task.acks_on_failure_or_timeout if value is None else value)
     if exempt := sorted(name for name, task in app.tasks.items() if not task.acks_late or acks_on(task, "failure")):
-        log.warning("these tasks leave no dead letter, because their options or task_annotations set acks_late or acks_on_failure*: %s",
-                    ", ".join(exempt))
+        log.warning("these tasks leave no dead letter, because of their acks_late or acks_on_failure* settings: %s", ", ".join(exempt))
 
 
 def is_copied_from_settings(task: Any, name: str) -> bool:

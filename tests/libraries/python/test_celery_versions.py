@@ -259,7 +259,7 @@ SETUPS = {
     "old names": OLD_NAMES + HOOK + CHECK,
     "old names after the hook": HOOK + OLD_NAMES + CHECK,
     "environment": MODULE + 'os.environ["CELERY_CONFIG_MODULE"] = "config"\napp = celery.Celery("tasks")\n' + HOOK + CHECK,
-    "assigned after the hook": HOOK + LOAD + "app.conf.update(task_acks_late=False, task_acks_on_failure=True)\napp.finalize()\n",
+    "assigned before the hook": "app.conf.update(task_acks_late=False, task_acks_on_failure=True)\n" + HOOK + CHECK,
 }
 
 
@@ -269,6 +269,14 @@ def test_the_hook_overrides_the_settings(celery_worker, tasks, setup):
     worker = celery_worker('bill.delay("bad"), bill.delay("good")', SETUPS[setup], pool="solo")
     hooks.expect(worker, tasks, SHOP_CAUSE)
     assert "leave no dead letter" not in worker.output.read_text()
+
+
+@pytest.mark.parametrize("load", ["", LOAD])
+@pytest.mark.parametrize("version", [VERSIONS[0], VERSIONS[-1]])
+def test_an_assignment_after_the_hook_takes_precedence_and_is_logged(celery_worker, tasks, load):
+    worker = celery_worker('bill.delay("bad")', HOOK + load + "app.conf.task_acks_late = False\n", pool="solo")
+    wait_for_counts(worker, tasks, succeeded=1)
+    assert "leave no dead letter" in worker.output.read_text()
 
 
 @every_version
