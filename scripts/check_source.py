@@ -238,11 +238,12 @@ def only_the_consumer_service_claims():
 
 
 def only_the_transition_table_changes_messages():
-    """States, removals and outcomes in jobs are decided in engine/lifecycle/transition.c. Apply, checkpoints and salvage only copy them."""
+    """Phases, removals and outcomes in jobs are decided in engine/lifecycle/transition.c. Apply, checkpoints and salvage only copy them."""
     may_use = {
         r"(image\.|image->)state =(?!=)": ("dead_letters/groups.c", "dead_letters/regroup.c", "reports/late_error.c"),  # of causes
         r"(\.|->)state =(?!=)[^;,]*\bSTATE_(?!WAITING)\w+": ("sources/sent_view.c",),
         r"(\.|->)(job_part|job_was|job_outcome) =(?!=)": ("read.c", "sources/sent_view.c"),  # these fill views
+        r"(letter\.(dead_seq|redrive_count|is_outbound)|image(\.|->)is_unroutable) *([-+]{2}|[-+|]?=(?!=))": (),
         r"\b(emit|append)_gone\(e": ("records/append.c",),
         r"counts\.(succeeded|died_again|open) *([-+]{2}|[-+]?=(?!=))": (),
     }

@@ -263,9 +263,9 @@ bool is_disk_behind(const struct engine *e);
 
 /* Its envelope tells no death any more; false when it told none. */
 bool forget_deaths(struct engine *e, struct record_message *m);
-/* Makes of a change of a dead letter its discard. */
-void discard_change(const struct engine *e, struct record_state *r, int64_t now,
-                    enum discard_reason why, struct span text);
+/* Makes a change a discard, with ON_DISCARD or ON_CANCEL. */
+void discard_change(const struct engine *e, struct record_state *r, enum trigger trigger,
+                    int64_t now, enum discard_reason why, struct span text);
 
 /* Decodes the event of a state, run or history record, and its size as a record of its own. */
 enum err event_of_record(const struct log_record *r, struct record_event *ret,

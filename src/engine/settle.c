@@ -15,9 +15,7 @@
 static void emit_success(struct engine *e, const struct slot *s, int64_t now, struct span detail) {
     struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
     r.event.detail = detail;
-    message_transition(e, &r, ON_ACK);
-    if (s->is_resent && s->has_successor)
-        r.image.letter.redrive_count = 0; /* the queue counts no successful redrive */
+    message_transition(e, &r, s->is_resent && s->has_successor ? ON_ACK_REPLACED : ON_ACK);
     emit_state(e, &r);
 }
 

@@ -160,6 +160,8 @@ struct message_image {
     bool is_retry;
     uint32_t deliveries;
     uint16_t untried; /* of them, since it was last sent again: they count for no limit */
+    /* Not stored: the phase that a transition has chosen (engine/lifecycle/transition.h); 0 = none */
+    uint8_t next_phase;
     int64_t updated_at;
     /* pending: claimable from; processing: end of lease; discarded: gone from; dead: when its move to a
      * dead-letter target was deferred; 0 = none */

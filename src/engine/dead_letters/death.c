@@ -35,15 +35,12 @@ static enum trigger trigger_of(const struct queue *q, enum message_phase phase, 
 }
 
 /* Completes the image of a message that has just died. */
-static void set_dead(const struct engine *e, struct message_image *m, int64_t now,
-                     enum reason reason) {
+static void set_dead(struct message_image *m, int64_t now, enum reason reason) {
     assert(m->state == STATE_DEAD);
     m->reason = reason;
     m->is_retry = m->is_alone = m->in_company = false;
     m->next_at = 0;
-    m->has_letter = true;
     m->letter.died_at = now;
-    m->letter.dead_seq = e->st.next_dead_seq;
 }
 
 /* The text of a rejection without an error is not part of the cause. */
@@ -84,7 +81,7 @@ static void emit_letter(struct engine *e, struct record_state *r, uint32_t slot,
                         const struct failure_facts *facts, struct target *t) {
     const struct slot *s = slot_at(&e->st, slot);
     const struct queue *q = queue_at(&e->st, s->queue);
-    set_dead(e, &r->image, now, facts->reason);
+    set_dead(&r->image, now, facts->reason);
     r->image.next_at = t->is_deferred ? now : 0;
     struct group_choice choice;
     group_choose_for(e, now, q, facts, (struct group_subject){.slot = s, .died_at = now},
@@ -136,9 +133,9 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
     } else {
         end_note(q, false, r->image.deliveries);
         message_transition(e, r, trigger);
-        r->image.is_unroutable = t.is_unroutable;
+        image_set_unroutable(&r->image, t.is_unroutable);
         if (is_at_limit && t.count == 0 && !t.is_deferred && letter_keeps_cause(e, s)) {
-            set_dead(e, &r->image, now, r->image.reason);
+            set_dead(&r->image, now, r->image.reason);
             emit_state(e, r);
         } else {
             emit_letter(e, r, slot, now, &facts, &t);
@@ -152,8 +149,8 @@ void arrival_plan(struct engine *e, int64_t now, const struct queue *q, struct r
                   size_t room, struct arrival *ret) {
     const struct failure_facts facts = {.queue = span_of(q->name, q->name_bytes),
                                         .reason = REASON_MAX_LENGTH};
-    image_transition(&m->image, ON_FAILURE);
-    set_dead(e, &m->image, now, facts.reason);
+    image_transition(e, &m->image, ON_FAILURE);
+    set_dead(&m->image, now, facts.reason);
     m->image.is_ordered = false;
     struct target *t = &ret->target;
     target_begin(t);
@@ -163,7 +160,7 @@ void arrival_plan(struct engine *e, int64_t now, const struct queue *q, struct r
         t->count = 0;
         t->is_unroutable = t->by_exchange;
     }
-    m->image.is_unroutable = t->is_unroutable;
+    image_set_unroutable(&m->image, t->is_unroutable);
     m->image.next_at = t->is_deferred ? now : 0;
     group_choose(e, now, q, &facts, (struct span){0}, target_keeps_letter(e, q, now, t),
                  &ret->choice);
@@ -205,7 +202,7 @@ void append_unroutable(struct engine *e, uint32_t slot, int64_t now, struct span
         r.image.first_failed_at = now;
     const struct failure_facts facts = facts_of(e, s, &r.event, REASON_UNROUTABLE);
     message_transition(e, &r, ON_FAILURE);
-    set_dead(e, &r.image, now, facts.reason);
+    set_dead(&r.image, now, facts.reason);
     if (may_move && (q->effective.dead_topic.is_set || q->effective.texts.target.n > 0))
         r.image.next_at = now; /* a deferred move */
     end_note(q, false, r.image.deliveries);

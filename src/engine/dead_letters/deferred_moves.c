@@ -21,7 +21,7 @@ static void emit_move(struct engine *e, uint32_t slot, int64_t now,
 static void cancel_move(struct engine *e, const struct slot *s, int64_t now, bool is_unroutable) {
     struct record_state r = change_of(e, s, now, EVENT_NONE);
     r.image.next_at = 0;
-    r.image.is_unroutable = is_unroutable;
+    image_set_unroutable(&r.image, is_unroutable);
     if (is_unroutable && queue_at(&e->st, s->queue)->effective.dead_topic.waits_for_route)
         (void)wait_for_route(e, s, now, r.image.reason, &r);
     emit_state(e, &r);

@@ -169,7 +169,7 @@ static uint16_t count_redrives(const struct arriving *a, const struct queue *ori
     return current > marked ? current : marked;
 }
 
-/* Makes `image` that of a letter that `stored_in` holds and owns, and appends its cause group. Returns the masked facts. */
+/* Completes the `image` of a letter that `stored_in` holds and owns, and appends its cause group. Returns the masked facts. */
 static struct failure_facts append_cause(const struct arriving *a, const struct queue *stored_in,
                                          bool stays, struct message_image *image) {
     struct engine *e = a->engine;
@@ -188,10 +188,8 @@ static struct failure_facts append_cause(const struct arriving *a, const struct 
     group_append(e, &choice);
     image->reason = facts.reason;
     image->first_failed_at = a->now;
-    image->has_letter = true;
     image->letter.died_at = a->now;
-    image->letter.dead_seq = e->st.next_dead_seq;
-    image->letter.redrive_count = a->redrive_count;
+    image_inherit_redrives(image, a->redrive_count);
     image->letter.group = choice.group;
     image->letter.version = choice.version;
     return facts;
@@ -205,6 +203,7 @@ static void set_error(const struct republished *r, struct record_event *ev) {
 
 /* Without an origin, the error queue owns the letter. */
 static void append_own_letter(struct arriving *a) {
+    image_transition(a->engine, &a->record.image, ON_ADOPT);
     (void)append_cause(a, a->queue, true, &a->record.image);
     append_message(a->engine, &a->record);
     struct record_history line = {

@@ -144,6 +144,22 @@ static const struct letter_attempt *fatal_failure(const struct letter_new *l) {
     return newest;
 }
 
+/* Makes the live image `m` that of the exported letter. */
+static void make_letter(const struct engine *e, const struct letter_new *l,
+                        const struct group_choice *choice, enum trigger trigger,
+                        struct message_image *m) {
+    m->reason = l->reason;
+    m->deliveries = l->deliveries;
+    m->first_failed_at = l->first_failed_at;
+    m->letter = (struct letter_image){.died_at = l->died_at,
+                                      .edited_to = l->edited_to,
+                                      .group = choice->group,
+                                      .version = choice->version};
+    image_transition(e, m, trigger);
+    image_inherit_redrives(m, l->redrive_count < REDRIVE_COUNT_MOST ? (uint16_t)l->redrive_count
+                                                                    : REDRIVE_COUNT_MOST);
+}
+
 static struct record_message message_of(const struct engine *e, const struct queue *q,
                                         const struct letter_new *l, uint64_t id,
                                         const struct group_choice *choice) {
@@ -153,23 +169,11 @@ static struct record_message message_of(const struct engine *e, const struct que
         .origin_id = id == l->id ? l->origin_id : first_id(l),
         .queue = q->number,
         .how = MESSAGE_IMPORTED,
-        .image = {.reason = l->reason,
-                  .retry_count = l->retry_count,
+        .image = {.retry_count = l->retry_count,
                   .max_retries = l->max_retries,
                   .priority = l->priority,
-                  .deliveries = l->deliveries,
                   .updated_at = l->died_at,
-                  .expires_at = l->ttl_ms ? l->created_at + l->ttl_ms : 0,
-                  .first_failed_at = l->first_failed_at,
-                  .has_letter = true,
-                  .letter = {.died_at = l->died_at,
-                             .dead_seq = e->st.next_dead_seq,
-                             .edited_to = l->edited_to,
-                             .group = choice->group,
-                             .version = choice->version,
-                             .redrive_count = l->redrive_count < REDRIVE_COUNT_MOST
-                                                  ? (uint16_t)l->redrive_count
-                                                  : REDRIVE_COUNT_MOST}},
+                  .expires_at = l->ttl_ms ? l->created_at + l->ttl_ms : 0},
         .created_at = l->created_at,
         .ttl_ms = l->ttl_ms,
         .parent_id = l->parent_id,
@@ -180,7 +184,7 @@ static struct record_message message_of(const struct engine *e, const struct que
         .envelope = l->envelope,
         .provenance = l->provenance,
     };
-    image_transition(&m.image, ON_FAILURE);
+    make_letter(e, l, choice, ON_FAILURE, &m.image);
     return m;
 }
 
@@ -301,11 +305,8 @@ static void restore_death(struct engine *e, int64_t now, const struct queue *q,
         log_allows_format(e->log, SOURCE_FORMAT) ? queue_by_name(&e->st, l->source) : NULL;
     struct group_choice choice;
     append_cause(e, now, q, source, l, &choice);
-    m->image.has_letter = true;
-    m->image.letter = message_of(e, q, l, m->id, &choice).image.letter;
-    m->image.letter.deliveries_before = m->image.deliveries = l->deliveries;
-    m->image.reason = l->reason;
-    m->image.first_failed_at = l->first_failed_at;
+    make_letter(e, l, &choice, ON_ADOPT, &m->image);
+    m->image.letter.deliveries_before = l->deliveries;
     if (source)
         m->source = (struct source_image){.queue = source->number,
                                           .ttl_ms = l->ttl_ms,

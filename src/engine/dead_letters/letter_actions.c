@@ -188,11 +188,11 @@ enum err engine_edit_content(struct engine *e, const struct message_view *letter
 
 /* -- ending it ------------------------------------------------------------------------------- */
 
-void discard_change(const struct engine *e, struct record_state *r, int64_t now,
-                    enum discard_reason why, struct span text) {
+void discard_change(const struct engine *e, struct record_state *r, enum trigger trigger,
+                    int64_t now, enum discard_reason why, struct span text) {
     r->image.is_retry |= r->image.state == STATE_PENDING; /* then undoing it makes it that again */
     r->image.is_alone = false;
-    message_transition(e, r, ON_DISCARD);
+    message_transition(e, r, trigger);
     r->image.next_at = now + LIMIT_UNDISCARD_MS;
     r->event.error_class = span_str(discard_reason_name(why));
     r->event.error = text;
@@ -208,7 +208,7 @@ enum err engine_discard(struct engine *e, int64_t now, struct span queue, uint64
     struct act who = act_cut(act);
     struct record_state r = change_of(e, s, now, EVENT_DISCARDED);
     sign(&r.event, &who);
-    discard_change(e, &r, now, why, who.reason);
+    discard_change(e, &r, ON_DISCARD, now, why, who.reason);
     struct audit_entry entry =
         letter_entry(e, queue, s, now, AUDIT_DISCARD, &who, discard_reason_name(why));
     err = copies_release(e, s, now, LOG_USE_SETTLE, LOG_DEATH_ROOM);
@@ -229,7 +229,6 @@ static struct record_state undiscarded(struct engine *e, const struct slot *s, i
         r.image.expires_at = 0; /* its time there may be over */
     if (retention_has_ended(&e->st, s, r.image.state, now))
         r.image.letter.died_at = now;
-    r.image.letter.dead_seq = e->st.next_dead_seq;
     return r;
 }
 

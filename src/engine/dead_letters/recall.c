@@ -175,16 +175,14 @@ static void plan_change(struct engine *e, const struct slot *s, enum trigger tri
     message_transition(e, &p->change, trigger);
     image->next_at = 0;
     image->is_retry = owner->place != s->queue; /* for letter_is_moved */
-    image->is_alone = image->in_company = image->is_unroutable = false;
+    image->is_alone = image->in_company = false;
     image->reason = d.reason;
     image->first_failed_at = image->first_failed_at ? image->first_failed_at : d.at;
     /* Retention counts from the death, and must not remove the letter as soon as it is recalled. */
     int64_t keep_ms = queue_at(&e->st, s->queue)->effective.base.keep_dead_ms;
     image->letter.died_at = keep_ms == 0 || now - d.at < keep_ms / 2 ? d.at : now;
-    image->letter.dead_seq = e->st.next_dead_seq;
     image->letter.group = p->choice.group;
     image->letter.version = p->choice.version;
-    image->letter.is_outbound = false;
 
     p->error = (struct record_history){.id = s->id};
     if (d.failure.event != EVENT_NONE && !slot_extra(&e->st, s)->error) {
@@ -220,7 +218,6 @@ enum err letter_withdraw(struct engine *e, const struct slot *s, int64_t now, en
     plan.change.event.error_class = error_class;
     plan.change.event.error = error;
     plan_change(e, s, trigger, &plan);
-    plan.change.image.letter.redrive_count--;
     if (!log_has_room(e->log, LOG_USE_SETTLE, plan.bytes))
         return ERR_DISK_FULL;
     log_frame_begin(e->log, plan.bytes);

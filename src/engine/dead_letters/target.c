@@ -293,10 +293,9 @@ static bool may_be_routed(const struct engine *e, const struct slot *s) {
     return g != NULL && (g->image.rules.split_from != 0 || g->image.rules.is_merge_target);
 }
 
-/* Makes `m` a copy of the dead letter, in a group of `to`. */
+/* Puts `m`, which is a copy of the dead letter, into a group of `to`. */
 static void join_group(struct engine *e, int64_t now, const struct move *move,
                        const struct queue *to, struct message_image *m) {
-    m->letter.dead_seq = move->dead_seq;
     if (move->source.n > 0 && (move->keeps_cause || may_be_routed(e, move->slot))) {
         group_append_inherited(e, now, to, slot_letter(&e->st, move->slot), m);
         return;
@@ -361,6 +360,7 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
         successor_join_job(e, &p, &copy);
         if (stays_letter(e, move, q, &copy)) {
             message_derive_letter(e, &p, move->source, &copy);
+            image_inherit_dead_seq(&copy.image, move->dead_seq);
             join_group(e, now, move, q, &copy.image);
         } else if (!from->effective.dead_topic.is_own) {
             copy.created_at = now; /* an ordinary message that an AMQP exchange routed */
@@ -413,10 +413,12 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
                         .keeps_cause = t->is_resumed || letter_keeps_cause(e, s)};
     move.ends_retry_delay = ends_retry_delay(t);
     struct record_state moved = change_of(e, s, m->image.updated_at, EVENT_DEAD_LETTERED);
-    message_transition(e, &moved, ON_MOVE);
     m->image = moved.image;
     enter_target(e, to, now, t, m);
-    bool is_letter = stays_letter(e, &move, to, m);
+    const bool is_letter = stays_letter(e, &move, to, m);
+    moved.image = m->image;
+    message_transition(e, &moved, is_letter ? ON_MOVE_TO_DLQ : ON_MOVE);
+    m->image = moved.image;
     if (!is_letter) /* it is being retried, so a redrive of the source must not send a copy */
         move.source = (struct span){0};
     if (t->shares_payload)
@@ -426,7 +428,6 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
         m->image.arrival = e->st.next_id;
     m->image.next_at = 0;
     m->image.is_retry = m->image.is_alone = m->image.in_company = false;
-    m->image.is_unroutable = false;
     m->image.retry_count = 0;
     m->image.max_retries = to->effective.base.max_retries;
     if (!m->image.has_letter) { /* it never died: what it was handed out for is remembered there */
@@ -434,7 +435,6 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
         m->image.letter.version = VERSION_NONE;
     }
     m->image.letter.group = 0;
-    m->image.letter.dead_seq = 0;
     if (is_letter)
         join_group(e, now, &move, to, &m->image);
     follow_key_hold(e, &move, to, m);

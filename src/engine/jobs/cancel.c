@@ -36,12 +36,9 @@ static void choose_group(struct engine *e, int64_t now, const struct slot *s,
         ret->image.first_seen = ret->image.last_seen = now;
 }
 
-static void make_letter(const struct engine *e, int64_t now, const struct group_choice *cause,
-                        struct message_image *m) {
+static void set_cause(struct message_image *m, int64_t now, const struct group_choice *cause) {
     m->reason = REASON_MANUAL;
-    m->has_letter = true;
     m->letter.died_at = now;
-    m->letter.dead_seq = e->st.next_dead_seq;
     m->letter.group = cause->group;
     m->letter.version = cause->version;
 }
@@ -49,7 +46,8 @@ static void make_letter(const struct engine *e, int64_t now, const struct group_
 static struct record_state letter_of(const struct engine *e, const struct slot *s, int64_t now,
                                      const struct group_choice *cause) {
     struct record_state r = change_of(e, s, now, EVENT_NONE);
-    make_letter(e, now, cause, &r.image);
+    message_transition(e, &r, ON_ADOPT);
+    set_cause(&r.image, now, cause);
     return r;
 }
 
@@ -60,8 +58,8 @@ static struct record_state change_by(const struct engine *e, const struct slot *
     struct record_state r = change_of(e, s, now, EVENT_DISCARDED);
     if (job && r.job_was == JOB_PART_NONE) /* else it is counted in the one that had sent it */
         r.image.letter.job = job;
-    discard_change(e, &r, now, why, who->reason);
-    make_letter(e, now, cause, &r.image);
+    discard_change(e, &r, ON_CANCEL, now, why, who->reason);
+    set_cause(&r.image, now, cause);
     r.image.is_retry = false;
     r.event.worker = who->actor;
     return r;
@@ -152,7 +150,7 @@ static bool was_absent_from_plan(struct engine *e, struct waiting_walk *w, const
 static bool is_plain(const struct engine *e, const struct slot *s) {
     const struct letter *l = slot_letter(&e->st, s);
     return !slot_is_letter(s, l) && !(l && l->job_part == JOB_PART_OPEN) &&
-           !is_unrouted(s, slot_extra(&e->st, s));
+           trigger_is_possible(ON_ADOPT, slot_phase(&e->st, s));
 }
 
 static enum match match_of(struct engine *e, struct waiting_walk *w, const struct slot *s) {

@@ -98,7 +98,7 @@ static bool refund_next(struct engine *e, const struct job *j) {
     if (search.found) {
         struct record_state refund =
             change_of(e, search.found, (int64_t)search.found->updated_at, EVENT_NONE);
-        refund.image.letter.redrive_count--;
+        message_transition(e, &refund, ON_REFUND);
         append_state(e, &refund);
         add_failed_version(e, &r, search.found);
         next = (struct letter_place){refund.image.letter.died_at, refund.image.letter.dead_seq};

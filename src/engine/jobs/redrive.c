@@ -93,7 +93,7 @@ static uint32_t discard_some(struct engine *e, struct job *j, int64_t now, uint3
     for (const struct slot *s; n < max && (s = next_in_batch(e, j, budget)); n++, j->order.next++) {
         struct record_state r = change_of(e, s, now, EVENT_DISCARDED);
         r.event.worker = actor;
-        discard_change(e, &r, now, j->image.why, j->image.reason);
+        discard_change(e, &r, ON_DISCARD, now, j->image.why, j->image.reason);
         append_state(e, &r);
     }
     log_frame_end(e->log);

@@ -257,7 +257,6 @@ void job_reselect_some(struct engine *e, struct job *j, struct time_budget *budg
         const struct slot *s = slot_at(&e->st, slot_find(&e->st, sel.ids[i]));
         struct record_state refund = change_of(e, s, (int64_t)s->updated_at, EVENT_NONE);
         message_transition(e, &refund, ON_RESELECT);
-        refund.image.letter.redrive_count--;
         append_state(e, &refund);
     }
     log_frame_end(e->log);

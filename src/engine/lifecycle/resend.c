@@ -377,7 +377,6 @@ static void enter_other_queue(const struct engine *e, struct resend_plan *p) {
     message_enter(e, p->to, p->now, request, m);
     if (m->source.queue && slot_source(&e->st, p->slot).n == 0) /* a copy that failed on its own */
         m->failed_id = 0;
-    m->image.letter.is_outbound = false;
     m->image.max_retries = saved.max_retries;
     m->image.expires_at = expiry(p, m->ttl_ms);
     if (m->image.is_ordered && saved.order_rank && saved.queue == p->to->number) {
@@ -401,9 +400,7 @@ static struct record_state build_change(struct engine *e, const struct resend_pl
     r.image.next_at = 0;
     r.image.crowd = CROWD_NONE;
     r.image.untried = 0;
-    r.image.letter.dead_seq = 0;
     r.image.letter.deliveries_before = r.image.deliveries;
-    r.image.letter.redrive_count = next_redrive_count(e, s);
     if (!p->is_move)
         enter_same_queue(e, p, &r.image);
     return r;

@@ -111,10 +111,15 @@ static struct letter_image *need_letter(struct message_image *m) {
 static void derive_redrive(const struct predecessor *p, struct message_image *m) {
     const struct inheritance *row = &INHERITANCE[p->kind];
     const struct letter_image *l = &p->image.letter;
+    uint16_t count = 0;
     if (row->redrive_count == COUNT_NEXT)
-        need_letter(m)->redrive_count = redrive_count_after(l->redrive_count);
-    else if (row->redrive_count == COUNT_SAME && l->redrive_count > 0 && !l->dead_seq)
-        need_letter(m)->redrive_count = l->redrive_count;
+        count = redrive_count_after(l->redrive_count);
+    else if (row->redrive_count == COUNT_SAME && !l->dead_seq)
+        count = l->redrive_count;
+    if (count == 0)
+        return;
+    (void)need_letter(m);
+    image_inherit_redrives(m, count);
 }
 
 static bool keeps_position(const struct engine *e, const struct predecessor *p) {
@@ -198,10 +203,10 @@ void message_derive_letter(const struct engine *e, const struct predecessor *p, 
     m->image.first_failed_at = dead->first_failed_at;
     m->image.deliveries = is_fan_out ? dead->deliveries : dead->letter.deliveries_before;
     *need_letter(&m->image) = (struct letter_image){.died_at = dead->letter.died_at,
-                                                    .dead_seq = dead->letter.dead_seq,
                                                     .deliveries_before = m->image.deliveries,
-                                                    .redrive_count = dead->letter.redrive_count,
                                                     .version = VERSION_NONE};
+    image_inherit_redrives(&m->image, dead->letter.redrive_count);
+    image_inherit_dead_seq(&m->image, dead->letter.dead_seq);
 }
 
 static void append_error(struct engine *e, uint64_t error, uint64_t id) {

@@ -1,31 +1,44 @@
 #include "engine/engine_int.h"
+#include "engine/lifecycle/successor.h"
 
 #include <assert.h>
 
+/* What a transition does besides setting the fields that its next phase implies. */
+enum effect {
+    CLAIMED = 1 << 0,      /* a consumer holds the message */
+    NEW_DEAD_SEQ = 1 << 1, /* it is a new letter for fences and cursors */
+    ADD_REDRIVE = 1 << 2,
+    REFUND_REDRIVE = 1 << 3,
+    CLEAR_REDRIVES = 1 << 4,
+};
+
 struct transition {
-    enum { IMPOSSIBLE, KEEPS_STATE, CHANGES_STATE, REMOVES } action;
-    enum state state;
+    enum { IMPOSSIBLE, CHANGES, REMOVES } action;
+    enum message_phase next;
+    unsigned effects;
     enum gone_cause cause;
     enum job_outcome outcome; /* if the message is selected by a job, or open in one */
 };
 
 /* clang-format off */
-#define STAY(job)        {.action = KEEPS_STATE, .outcome = JOB_OUTCOME_##job}
-#define TO(next, job)    {.action = CHANGES_STATE, .state = STATE_##next, .outcome = JOB_OUTCOME_##job}
-#define REMOVE(why)      {.action = REMOVES, .cause = GONE_##why, .outcome = JOB_OUTCOME_DISCARDED}
+#define TO(phase, job, how) {.action = CHANGES, .next = PHASE_##phase, .outcome = JOB_OUTCOME_##job, .effects = (how)}
+#define REMOVE(why)         {.action = REMOVES, .cause = GONE_##why, .outcome = JOB_OUTCOME_DISCARDED}
 /* The ledger has counted a finished message, so every removal is the same. */
-#define FINISHED(why)    [ON_RETENTION] = REMOVE(why), [ON_RECLAIM] = REMOVE(why), [ON_CLEAR] = REMOVE(why), \
-                         [ON_QUEUE_DROPPED] = REMOVE(why)
+#define FINISHED(why)       [ON_RETENTION] = REMOVE(why), [ON_RECLAIM] = REMOVE(why), [ON_CLEAR] = REMOVE(why), \
+                            [ON_QUEUE_DROPPED] = REMOVE(why)
 
+/* A message that was ever resent keeps that protection: for it, a next phase of LIVE means RESENT. */
 static const struct transition TRANSITIONS[MESSAGE_PHASE_COUNT][TRIGGER_COUNT] = {
     [PHASE_LIVE] = {
-        [ON_CLAIM]            = TO(PROCESSING, NONE),
-        [ON_RETURN]           = TO(PENDING, NONE),
-        [ON_ACK]              = TO(SUCCEEDED, NONE),
-        [ON_FAILURE]          = TO(DEAD, NONE),
-        [ON_NO_ROUTE]         = TO(PENDING, NONE),
-        [ON_MOVE]             = TO(PENDING, NONE),
-        [ON_DISCARD]          = TO(DISCARDED, NONE),
+        [ON_CLAIM]            = TO(LIVE,      NONE,       CLAIMED),
+        [ON_RETURN]           = TO(LIVE,      NONE,       0),
+        [ON_ACK]              = TO(SUCCEEDED, NONE,       0),
+        [ON_FAILURE]          = TO(DEAD,      NONE,       NEW_DEAD_SEQ),
+        [ON_NO_ROUTE]         = TO(UNROUTED,  NONE,       0),
+        [ON_MOVE]             = TO(LIVE,      NONE,       0),
+        [ON_MOVE_TO_DLQ]      = TO(IN_DLQ,    NONE,       NEW_DEAD_SEQ),
+        [ON_ADOPT]            = TO(IN_DLQ,    NONE,       NEW_DEAD_SEQ),
+        [ON_CANCEL]           = TO(DISCARDED, NONE,       NEW_DEAD_SEQ),
         [ON_DROP_EXPIRED]     = REMOVE(EXPIRED),
         [ON_DROP_OVERFLOW]    = REMOVE(MAX_LENGTH),
         [ON_CLEAR]            = REMOVE(CLEARED),
@@ -34,65 +47,77 @@ static const struct transition TRANSITIONS[MESSAGE_PHASE_COUNT][TRIGGER_COUNT] =
     },
     /* Only a consumer's acknowledgement or an explicit removal ends the server's responsibility. */
     [PHASE_RESENT] = {
-        [ON_CLAIM]            = TO(PROCESSING, NONE),
-        [ON_RETURN]           = TO(PENDING, NONE),
-        [ON_ACK]              = TO(SUCCEEDED, SUCCEEDED),
-        [ON_FAILURE]          = TO(DEAD, DIED_AGAIN),
-        [ON_NO_ROUTE]         = TO(PENDING, NONE),
-        [ON_MOVE]             = TO(PENDING, NONE),
-        [ON_SUCCESSOR]        = STAY(PASSED_ON),
-        [ON_DEAD_SUCCESSOR]   = STAY(DIED_AGAIN),
-        [ON_DISCARD]          = TO(DISCARDED, DISCARDED),
-        [ON_OUTBOUND]         = TO(PROCESSING, NONE),
-        [ON_DROP_EXPIRED]     = TO(DEAD, DIED_AGAIN),
-        [ON_DROP_OVERFLOW]    = TO(DEAD, DIED_AGAIN),
+        [ON_CLAIM]            = TO(RESENT,    NONE,       CLAIMED),
+        [ON_RETURN]           = TO(RESENT,    NONE,       0),
+        [ON_ACK]              = TO(SUCCEEDED, SUCCEEDED,  0),
+        [ON_ACK_REPLACED]     = TO(SUCCEEDED, SUCCEEDED,  CLEAR_REDRIVES),
+        [ON_FAILURE]          = TO(DEAD,      DIED_AGAIN, NEW_DEAD_SEQ),
+        [ON_NO_ROUTE]         = TO(UNROUTED,  NONE,       0),
+        [ON_MOVE]             = TO(RESENT,    NONE,       0),
+        [ON_MOVE_TO_DLQ]      = TO(IN_DLQ,    DIED_AGAIN, NEW_DEAD_SEQ),
+        [ON_ADOPT]            = TO(IN_DLQ,    DIED_AGAIN, NEW_DEAD_SEQ),
+        [ON_SUCCESSOR]        = TO(RESENT,    PASSED_ON,  CLAIMED),
+        [ON_DEAD_SUCCESSOR]   = TO(RESENT,    DIED_AGAIN, CLAIMED),
+        [ON_CANCEL]           = TO(DISCARDED, DISCARDED,  NEW_DEAD_SEQ),
+        [ON_OUTBOUND]         = TO(UNSENT,    NONE,       0),
+        [ON_DROP_EXPIRED]     = TO(DEAD,      DIED_AGAIN, NEW_DEAD_SEQ),
+        [ON_DROP_OVERFLOW]    = TO(DEAD,      DIED_AGAIN, NEW_DEAD_SEQ),
         [ON_CLEAR]            = REMOVE(CLEARED),
-        [ON_QUEUE_VACATED]    = TO(DEAD, WITHDRAWN),
+        [ON_QUEUE_VACATED]    = TO(DEAD,      WITHDRAWN,  NEW_DEAD_SEQ | REFUND_REDRIVE),
         [ON_QUEUE_DROPPED]    = REMOVE(QUEUE_DELETED),
     },
     [PHASE_UNROUTED] = {
-        [ON_FAILURE]          = TO(DEAD, DIED_AGAIN),
-        [ON_NO_ROUTE]         = STAY(NONE),
-        [ON_MOVE]             = STAY(DIED_AGAIN),
-        [ON_DISCARD]          = TO(DISCARDED, DISCARDED),
-        [ON_DROP_EXPIRED]     = TO(DEAD, DIED_AGAIN),
-        [ON_DROP_OVERFLOW]    = TO(DEAD, DIED_AGAIN),
+        [ON_FAILURE]          = TO(DEAD,      DIED_AGAIN, NEW_DEAD_SEQ),
+        [ON_NO_ROUTE]         = TO(UNROUTED,  NONE,       0),
+        [ON_MOVE]             = TO(LIVE,      DIED_AGAIN, 0),
+        [ON_MOVE_TO_DLQ]      = TO(IN_DLQ,    DIED_AGAIN, NEW_DEAD_SEQ),
+        [ON_CANCEL]           = TO(DISCARDED, DISCARDED,  NEW_DEAD_SEQ),
+        [ON_DROP_EXPIRED]     = TO(DEAD,      DIED_AGAIN, NEW_DEAD_SEQ),
+        [ON_DROP_OVERFLOW]    = TO(DEAD,      DIED_AGAIN, NEW_DEAD_SEQ),
         [ON_CLEAR]            = REMOVE(CLEARED),
-        [ON_QUEUE_VACATED]    = STAY(NONE),
+        [ON_QUEUE_VACATED]    = TO(UNROUTED,  NONE,       0),
         [ON_QUEUE_DROPPED]    = REMOVE(QUEUE_DELETED),
     },
     [PHASE_DEAD] = {
-        [ON_CLAIM]            = STAY(TAKEN),
-        [ON_ACK]              = TO(SUCCEEDED, TAKEN),
-        [ON_FAILURE]          = STAY(TAKEN), /* its record is damaged */
-        [ON_NO_ROUTE]         = TO(PENDING, TAKEN),
-        [ON_MOVE]             = TO(PENDING, TAKEN),
-        [ON_REPLAY]           = TO(PENDING, REPLAYED),
-        [ON_REDRIVE]          = TO(PENDING, SENT),
-        [ON_RESELECT]         = STAY(RESELECTED),
-        [ON_EDIT]             = STAY(EDITED),
-        [ON_PATCH]            = STAY(COPY_SENT),
-        [ON_DISCARD]          = TO(DISCARDED, DISCARDED),
+        [ON_CLAIM]            = TO(DEAD,      TAKEN,      0),
+        [ON_ACK]              = TO(SUCCEEDED, TAKEN,      0),
+        [ON_FAILURE]          = TO(DEAD,      TAKEN,      NEW_DEAD_SEQ), /* its record is damaged */
+        [ON_NO_ROUTE]         = TO(UNROUTED,  TAKEN,      0),
+        [ON_MOVE]             = TO(LIVE,      TAKEN,      0),
+        [ON_MOVE_TO_DLQ]      = TO(IN_DLQ,    TAKEN,      0),
+        [ON_REPLAY]           = TO(RESENT,    REPLAYED,   ADD_REDRIVE),
+        [ON_REDRIVE]          = TO(RESENT,    SENT,       ADD_REDRIVE),
+        [ON_RESELECT]         = TO(DEAD,      RESELECTED, REFUND_REDRIVE),
+        [ON_REFUND]           = TO(DEAD,      NONE,       REFUND_REDRIVE),
+        [ON_RENUMBER]         = TO(DEAD,      NONE,       NEW_DEAD_SEQ),
+        [ON_EDIT]             = TO(DEAD,      EDITED,     0),
+        [ON_PATCH]            = TO(DEAD,      COPY_SENT,  0),
+        [ON_DISCARD]          = TO(DISCARDED, DISCARDED,  0),
         [ON_RETENTION]        = REMOVE(RETENTION),
         [ON_PURGE]            = REMOVE(PURGED),
         [ON_CLEAR]            = REMOVE(CLEARED),
-        [ON_QUEUE_VACATED]    = STAY(NONE),
+        [ON_QUEUE_VACATED]    = TO(DEAD,      NONE,       0),
         [ON_QUEUE_DROPPED]    = REMOVE(QUEUE_DELETED),
     },
     [PHASE_IN_DLQ] = {
-        [ON_CLAIM]            = TO(PROCESSING, TAKEN),
-        [ON_RETURN]           = TO(PENDING, NONE),
-        [ON_ACK]              = TO(SUCCEEDED, TAKEN),
-        [ON_FAILURE]          = TO(DEAD, TAKEN),
-        [ON_NO_ROUTE]         = TO(PENDING, TAKEN),
-        [ON_MOVE]             = TO(PENDING, TAKEN),
-        [ON_REPLAY]           = TO(PENDING, REPLAYED),
-        [ON_REDRIVE]          = TO(PENDING, SENT),
-        [ON_RESELECT]         = STAY(RESELECTED),
-        [ON_EDIT]             = TO(DEAD, EDITED),
-        [ON_PATCH]            = TO(DEAD, COPY_SENT),
-        [ON_DISCARD]          = TO(DISCARDED, DISCARDED),
-        [ON_WITHDRAW]         = TO(DEAD, NONE),
+        [ON_CLAIM]            = TO(IN_DLQ,    TAKEN,      CLAIMED),
+        [ON_RETURN]           = TO(IN_DLQ,    NONE,       0),
+        [ON_ACK]              = TO(SUCCEEDED, TAKEN,      0),
+        [ON_FAILURE]          = TO(DEAD,      TAKEN,      NEW_DEAD_SEQ),
+        [ON_NO_ROUTE]         = TO(UNROUTED,  TAKEN,      0),
+        [ON_MOVE]             = TO(LIVE,      TAKEN,      0),
+        [ON_MOVE_TO_DLQ]      = TO(IN_DLQ,    TAKEN,      0),
+        [ON_ADOPT]            = TO(IN_DLQ,    NONE,       NEW_DEAD_SEQ), /* a spare or released copy */
+        [ON_REPLAY]           = TO(RESENT,    REPLAYED,   ADD_REDRIVE),
+        [ON_REDRIVE]          = TO(RESENT,    SENT,       ADD_REDRIVE),
+        [ON_RESELECT]         = TO(IN_DLQ,    RESELECTED, REFUND_REDRIVE),
+        [ON_REFUND]           = TO(IN_DLQ,    NONE,       REFUND_REDRIVE),
+        [ON_RENUMBER]         = TO(IN_DLQ,    NONE,       NEW_DEAD_SEQ),
+        [ON_EDIT]             = TO(DEAD,      EDITED,     0),
+        [ON_PATCH]            = TO(DEAD,      COPY_SENT,  0),
+        [ON_DISCARD]          = TO(DISCARDED, DISCARDED,  0),
+        [ON_CANCEL]           = TO(DISCARDED, DISCARDED,  NEW_DEAD_SEQ),
+        [ON_WITHDRAW]         = TO(DEAD,      NONE,       0),
         [ON_DROP_EXPIRED]     = REMOVE(EXPIRED),
         [ON_DROP_OVERFLOW]    = REMOVE(MAX_LENGTH),
         [ON_RETENTION]        = REMOVE(RETENTION),
@@ -102,25 +127,26 @@ static const struct transition TRANSITIONS[MESSAGE_PHASE_COUNT][TRIGGER_COUNT] =
         [ON_QUEUE_DROPPED]    = REMOVE(QUEUE_DELETED),
     },
     [PHASE_UNSENT] = {
-        [ON_FAILURE]          = TO(DEAD, DIED_AGAIN), /* it returned ahead of its confirmation */
-        [ON_WITHDRAW]         = TO(DEAD, WITHDRAWN),
-        [ON_NOT_RETURNED]     = TO(SUCCEEDED, SUCCEEDED), /* `source return` expects no consumer */
+        [ON_FAILURE]          = TO(DEAD,      DIED_AGAIN, NEW_DEAD_SEQ), /* it returned ahead of its confirmation */
+        [ON_WITHDRAW]         = TO(DEAD,      WITHDRAWN,  NEW_DEAD_SEQ | REFUND_REDRIVE),
+        [ON_CONFIRM]          = TO(OBSERVED,  NONE,       0),
+        [ON_NOT_RETURNED]     = TO(KEPT,      SUCCEEDED,  0), /* `source return` expects no consumer */
         [ON_CLEAR]            = REMOVE(CLEARED),
-        [ON_QUEUE_VACATED]    = TO(DEAD, WITHDRAWN),
+        [ON_QUEUE_VACATED]    = TO(DEAD,      WITHDRAWN,  NEW_DEAD_SEQ | REFUND_REDRIVE),
         [ON_QUEUE_DROPPED]    = REMOVE(QUEUE_DELETED),
     },
     /* A job that sends to a broker shows its successes as "not returned". */
     [PHASE_OBSERVED] = {
-        [ON_FAILURE]          = TO(DEAD, DIED_AGAIN),
-        [ON_NOT_RETURNED]     = TO(SUCCEEDED, SUCCEEDED),
-        [ON_UNVERIFIED]       = TO(SUCCEEDED, UNVERIFIED),
+        [ON_FAILURE]          = TO(DEAD,      DIED_AGAIN, NEW_DEAD_SEQ),
+        [ON_NOT_RETURNED]     = TO(KEPT,      SUCCEEDED,  0),
+        [ON_UNVERIFIED]       = TO(KEPT,      UNVERIFIED, 0),
         [ON_CLEAR]            = REMOVE(CLEARED),
         [ON_QUEUE_VACATED]    = REMOVE(QUEUE_DELETED),
         [ON_QUEUE_DROPPED]    = REMOVE(QUEUE_DELETED),
     },
     [PHASE_KEPT] = {
-        [ON_FAILURE]          = STAY(RETURNED_LATE), /* the failure is a new letter */
-        [ON_WITHDRAW]         = TO(DEAD, NONE),
+        [ON_FAILURE]          = TO(KEPT,      RETURNED_LATE, 0), /* the failure is a new letter */
+        [ON_WITHDRAW]         = TO(DEAD,      NONE,       NEW_DEAD_SEQ),
         [ON_QUEUE_VACATED]    = REMOVE(KEPT_LONG_ENOUGH),
         FINISHED(KEPT_LONG_ENOUGH),
     },
@@ -129,18 +155,38 @@ static const struct transition TRANSITIONS[MESSAGE_PHASE_COUNT][TRIGGER_COUNT] =
         FINISHED(KEPT_LONG_ENOUGH),
     },
     [PHASE_DISCARDED] = {
-        [ON_UNDISCARD]        = TO(DEAD, NONE),
-        [ON_UNDISCARD_TO_DLQ] = TO(PENDING, NONE),
-        [ON_QUEUE_VACATED]    = STAY(NONE),
+        [ON_UNDISCARD]        = TO(DEAD,      NONE,       NEW_DEAD_SEQ),
+        [ON_UNDISCARD_TO_DLQ] = TO(IN_DLQ,    NONE,       NEW_DEAD_SEQ),
+        [ON_QUEUE_VACATED]    = TO(DISCARDED, NONE,       0),
         FINISHED(DISCARDED),
     },
 };
+
+/* The fields from which image_phase derives each phase. */
+static const struct phase_fields {
+    enum state state;
+    bool is_outbound, keeps_dead_seq;
+} PHASE_FIELDS[MESSAGE_PHASE_COUNT] = {
+    [PHASE_LIVE]      = {STATE_PENDING},
+    [PHASE_RESENT]    = {STATE_PENDING},
+    [PHASE_UNROUTED]  = {STATE_PENDING},
+    [PHASE_IN_DLQ]    = {STATE_PENDING,    .keeps_dead_seq = true},
+    [PHASE_UNSENT]    = {STATE_PROCESSING, .is_outbound = true},
+    [PHASE_OBSERVED]  = {STATE_PROCESSING, .is_outbound = true},
+    [PHASE_KEPT]      = {STATE_SUCCEEDED,  .is_outbound = true},
+    [PHASE_DEAD]      = {STATE_DEAD,       .keeps_dead_seq = true},
+    [PHASE_SUCCEEDED] = {STATE_SUCCEEDED,  .keeps_dead_seq = true},
+    [PHASE_DISCARDED] = {STATE_DISCARDED,  .keeps_dead_seq = true},
+};
 /* clang-format on */
 
+bool trigger_is_possible(enum trigger trigger, enum message_phase phase) {
+    return TRANSITIONS[phase][trigger].action != IMPOSSIBLE;
+}
+
 static const struct transition *find(enum message_phase phase, enum trigger trigger) {
-    const struct transition *t = &TRANSITIONS[phase][trigger];
-    assert(t->action != IMPOSSIBLE);
-    return t;
+    assert(trigger_is_possible(trigger, phase));
+    return &TRANSITIONS[phase][trigger];
 }
 
 /* -- jobs -------------------------------------------------------------------------------------- */
@@ -209,26 +255,80 @@ struct record_state change_of(const struct engine *e, const struct slot *s, int6
     return r;
 }
 
-static void set_state(struct message_image *m, const struct transition *t) {
-    assert(t->action != REMOVES);
-    if (t->action == CHANGES_STATE)
-        m->state = t->state;
-    if (m->state == STATE_SUCCEEDED) {
+static void apply_effects(const struct engine *e, struct message_image *m, unsigned effects) {
+    struct letter_image *l = &m->letter;
+    if (effects & CLAIMED)
+        m->state = STATE_PROCESSING;
+    if (effects & NEW_DEAD_SEQ) {
+        m->has_letter = true;
+        l->dead_seq = e->st.next_dead_seq;
+    }
+    if (effects & ADD_REDRIVE)
+        l->redrive_count = redrive_count_after(l->redrive_count);
+    if (effects & REFUND_REDRIVE) {
+        assert(l->redrive_count > 0);
+        l->redrive_count--;
+    }
+    if (effects & CLEAR_REDRIVES)
+        l->redrive_count = 0;
+}
+
+static void enter_phase(const struct engine *e, struct message_image *m,
+                        const struct transition *t) {
+    assert(t->action == CHANGES);
+    const enum message_phase next =
+        t->next == PHASE_LIVE && m->letter.redrive_count > 0 ? PHASE_RESENT : t->next;
+    const struct phase_fields *fields = &PHASE_FIELDS[next];
+    m->next_phase = (uint8_t)next;
+    m->state = fields->state;
+    m->letter.is_outbound = fields->is_outbound;
+    if (!fields->keeps_dead_seq)
+        m->letter.dead_seq = 0;
+    if (next == PHASE_UNROUTED)
+        m->is_unroutable = true;
+    else if (!phase_keeps_unroutable(next))
+        m->is_unroutable = false;
+    if (next == PHASE_UNSENT || m->state == STATE_SUCCEEDED)
         m->next_at = 0;
+    if (m->state == STATE_SUCCEEDED) {
         m->letter.group = 0; /* it is no longer open in its cause */
         m->is_alone = m->in_company = false;
     }
+    apply_effects(e, m, t->effects);
 }
 
-void image_transition(struct message_image *m, enum trigger trigger) {
+void image_transition(const struct engine *e, struct message_image *m, enum trigger trigger) {
     const struct transition *t = find(image_phase(m), trigger);
     assert(t->outcome == JOB_OUTCOME_NONE || m->letter.job_part == JOB_PART_NONE);
-    set_state(m, t);
+    enter_phase(e, m, t);
+}
+
+void image_inherit_redrives(struct message_image *m, uint16_t redrive_count) {
+    assert(m->has_letter);
+    m->letter.redrive_count = redrive_count;
+}
+
+void image_inherit_dead_seq(struct message_image *m, uint64_t dead_seq) {
+    assert(m->has_letter && m->state == STATE_PENDING && m->letter.job_part == JOB_PART_NONE);
+    m->letter.dead_seq = dead_seq;
+}
+
+void image_set_unroutable(struct message_image *m, bool is_unroutable) {
+    assert(m->state == STATE_DEAD);
+    m->is_unroutable = is_unroutable;
+}
+
+bool change_has_expected_phase(const struct engine *e, const struct record_state *r) {
+    const enum message_phase expected =
+        r->image.next_phase != PHASE_NONE
+            ? (enum message_phase)r->image.next_phase
+            : slot_phase(&e->st, slot_at(&e->st, slot_find(&e->st, r->id)));
+    return image_phase(&r->image) == expected;
 }
 
 void message_transition(const struct engine *e, struct record_state *r, enum trigger trigger) {
     const struct transition *t = find(image_phase(&r->image), trigger);
-    set_state(&r->image, t);
+    enter_phase(e, &r->image, t);
     if (t->outcome == JOB_OUTCOME_RESELECTED) {
         r->image.letter.job_part = JOB_PART_REMAINING;
         r->job_outcome = t->outcome;

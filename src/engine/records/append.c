@@ -120,6 +120,7 @@ size_t message_bytes(const struct record_message *r) {
 }
 
 void append_message(struct engine *e, const struct record_message *r) {
+    assert(r->image.next_phase == PHASE_NONE || r->image.next_phase == image_phase(&r->image));
     if (r->damaged_at) {
         assert(r->payload.n == 0);
         damage_require_format(e);
@@ -150,6 +151,7 @@ size_t state_bytes(const struct record_state *r) {
 }
 
 void append_state(struct engine *e, const struct record_state *r) {
+    assert(change_has_expected_phase(e, r));
     struct record_state fitted;
     if (r->event.event == EVENT_FAILED) {
         fitted = *r;

@@ -215,7 +215,7 @@ static void move_copy(struct engine *e, const struct slot *s, const struct move 
     if (c.is_written)
         c.image.moved_in_seq = e->st.next_dead_seq; /* R4 of regroup.h */
     else if (may_join_plan)
-        r.image.letter.dead_seq = e->st.next_dead_seq;
+        message_transition(e, &r, ON_RENUMBER);
     if (q != m->home)
         join_cause(e, m, &c);
     else

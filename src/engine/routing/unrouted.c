@@ -19,8 +19,6 @@ bool wait_for_route(const struct engine *e, const struct slot *s, int64_t now, e
         r->event.event = EVENT_NONE; /* its story has it already */
     message_transition(e, r, ON_NO_ROUTE);
     r->image.reason = reason;
-    r->image.is_unroutable = true;
-    r->image.letter.dead_seq = 0; /* if it came as a letter, it is none while it waits */
     r->image.is_retry = r->image.is_alone = r->image.in_company = false;
     r->image.next_at = r->image.expires_at = now + ms; /* it dies again, and is ready for nobody */
     return true;

@@ -211,23 +211,20 @@ static uint64_t append_letter(const struct frame *f, const struct source_item *i
     struct engine *e = f->engine;
     int64_t died_at = time_of_death(f, item);
     uint32_t group = append_cause(f, item, p);
-    struct record_message m = {.id = e->st.next_id,
-                               .queue = f->queue->number,
-                               .created_at = died_at,
-                               .parent_id = p->lineage.parent_id,
-                               .image = {.reason = item->reason,
-                                         .retry_count = item->attempts,
-                                         .max_retries = f->queue->effective.base.max_retries,
-                                         .deliveries = item->attempts,
-                                         .updated_at = f->now,
-                                         .first_failed_at = died_at,
-                                         .has_letter = true,
-                                         .letter = {.died_at = died_at,
-                                                    .dead_seq = e->st.next_dead_seq,
-                                                    .group = group,
-                                                    .redrive_count = p->lineage.redrive_count,
-                                                    .version = VERSION_NONE}}};
-    image_transition(&m.image, ON_FAILURE);
+    struct record_message m = {
+        .id = e->st.next_id,
+        .queue = f->queue->number,
+        .created_at = died_at,
+        .parent_id = p->lineage.parent_id,
+        .image = {.reason = item->reason,
+                  .retry_count = item->attempts,
+                  .max_retries = f->queue->effective.base.max_retries,
+                  .deliveries = item->attempts,
+                  .updated_at = f->now,
+                  .first_failed_at = died_at,
+                  .letter = {.died_at = died_at, .group = group, .version = VERSION_NONE}}};
+    image_transition(e, &m.image, ON_FAILURE);
+    image_inherit_redrives(&m.image, p->lineage.redrive_count);
     set_content(&m, item);
     append_message(e, &m);
     const struct record_history line = {.id = m.id,

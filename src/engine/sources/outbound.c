@@ -161,8 +161,7 @@ void outbound_edit_origin(struct engine *e, struct record_message *copy, const s
 void outbound_divert(struct engine *e, const struct slot *s, struct message_image *image) {
     if (!source_of(e, s) || !destination_of(e, s).is_outbound)
         return;
-    image_transition(image, ON_OUTBOUND);
-    image->letter.is_outbound = true;
+    image_transition(e, image, ON_OUTBOUND);
     image->is_ordered = false;
     image->expires_at = 0;
     /* For the case that it is withdrawn or recalled. */
@@ -229,9 +228,7 @@ struct record_state outbound_death(const struct engine *e, const struct slot *s,
     r.image.letter.deliveries_before = r.image.deliveries;
     r.image.deliveries += r.image.deliveries < LIMIT_DELIVERIES;
     r.image.letter.died_at = now;
-    r.image.letter.dead_seq = e->st.next_dead_seq;
     r.image.letter.version = VERSION_NONE;
-    r.image.letter.is_outbound = false;
     r.event.attempt = r.image.deliveries;
     r.event.error_class = facts->error_class;
     r.event.error = facts->error;
@@ -271,16 +268,10 @@ enum err outbound_withdraw(struct engine *e, const struct slot *s, int64_t now, 
     return OK;
 }
 
-static struct record_state not_returned(struct engine *e, const struct slot *s, int64_t now,
-                                        enum trigger trigger) {
-    struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
-    message_transition(e, &r, trigger);
-    return r;
-}
-
 static void emit_not_returned(struct engine *e, const struct slot *s, int64_t now,
                               enum trigger trigger) {
-    struct record_state r = not_returned(e, s, now, trigger);
+    struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
+    message_transition(e, &r, trigger);
     emit_state(e, &r);
 }
 
@@ -317,8 +308,8 @@ enum err outbound_confirm(struct engine *e, const struct slot *s, int64_t now, i
         return ERR_DISK_FULL;
     const struct job *j = outbound_job(e, s);
     const bool is_return = j && j->image.is_return; /* no consumer is expected to take it */
-    struct record_state r =
-        is_return ? not_returned(e, s, now, ON_NOT_RETURNED) : change_of(e, s, now, EVENT_NONE);
+    struct record_state r = change_of(e, s, now, is_return ? EVENT_SUCCEEDED : EVENT_NONE);
+    message_transition(e, &r, is_return ? ON_NOT_RETURNED : ON_CONFIRM);
     if (!is_return)
         r.image.next_at = now + sent->observe_ms;
     cohort_add(e, s, clock_ms, sent->text);

@@ -10,11 +10,11 @@ enum message_phase image_phase(const struct message_image *m) {
         return PHASE_DISCARDED;
     if (m->state == STATE_PROCESSING && l->is_outbound)
         return m->next_at ? PHASE_OBSERVED : PHASE_UNSENT;
+    if (l->dead_seq)
+        return PHASE_IN_DLQ;
     if (m->state == STATE_PENDING && m->is_unroutable && m->reason != REASON_NONE)
         return PHASE_UNROUTED;
-    if (l->job_part == JOB_PART_OPEN || (l->redrive_count > 0 && !l->dead_seq))
-        return PHASE_RESENT;
-    return l->dead_seq ? PHASE_IN_DLQ : PHASE_LIVE;
+    return l->job_part == JOB_PART_OPEN || l->redrive_count > 0 ? PHASE_RESENT : PHASE_LIVE;
 }
 
 enum message_phase slot_phase(const struct engine_state *st, const struct slot *s) {

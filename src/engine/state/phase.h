@@ -8,6 +8,7 @@ struct engine_state;
 struct slot;
 
 enum message_phase {
+    PHASE_NONE,
     /* Pending or processing: */
     PHASE_LIVE,
     PHASE_IN_DLQ,   /* a dead letter, or a copy of one, that its queue's consumers may receive */
@@ -23,6 +24,11 @@ enum message_phase {
     PHASE_DISCARDED,
     MESSAGE_PHASE_COUNT,
 };
+
+/* Up to release 0.5, `is_unroutable` could stay set in the other phases, where it has no meaning. */
+static inline bool phase_keeps_unroutable(enum message_phase phase) {
+    return phase == PHASE_UNROUTED || phase == PHASE_DEAD || phase == PHASE_DISCARDED;
+}
 
 enum message_phase image_phase(const struct message_image *m);
 enum message_phase slot_phase(const struct engine_state *st, const struct slot *s);

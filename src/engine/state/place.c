@@ -295,9 +295,8 @@ static void leave_set(struct engine_state *st, struct queue *q, uint32_t i) {
         timers_clear(&st->timers, i);
 }
 
-/* What was sent again after it died so may bear the mark, but has no reason. */
 bool is_unrouted(const struct slot *s, const struct extra *x) {
-    return s->state == STATE_PENDING && x->is_unroutable && x->reason != REASON_NONE;
+    return s->state == STATE_PENDING && x->is_unroutable;
 }
 
 void slot_attach(struct engine_state *st, uint32_t i) {

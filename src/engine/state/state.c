@@ -423,7 +423,7 @@ void slot_take_image(struct engine_state *st, uint32_t i, const struct message_i
     x->is_alone = m->is_alone;
     x->in_company = m->in_company;
     x->is_excused = m->is_excused;
-    x->is_unroutable = m->is_unroutable;
+    x->is_unroutable = m->is_unroutable && phase_keeps_unroutable(image_phase(m));
     x->is_deferred = m->is_deferred;
     x->arrival = m->arrival;
     if (m->has_letter)

@@ -68,7 +68,7 @@ static bool correct_message_times(const struct step *t, const struct slot *s,
 
     /* The TTL may have begun before the jump. No more than all of it can be left. */
     const int64_t due_at = image->state == STATE_PENDING ? image->next_at : 0;
-    const int64_t ttl_ms = image->is_unroutable && image->reason ? 0 : m->ttl_ms;
+    const int64_t ttl_ms = image->is_unroutable ? 0 : m->ttl_ms;
     const bool expires_late =
         (ttl_ms || image->is_unroutable) && image->expires_at > MAX(due_at, t->now) + ttl_ms;
     if (expires_late)
