@@ -7,6 +7,7 @@
  *
  * A letter goes in one frame: it is either still dead and remaining, or on its way and open. */
 #include "base/clock.h"
+#include "base/logging.h"
 #include "base/number.h"
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/letter_source.h"
@@ -46,6 +47,52 @@ static void plan_next(struct engine *e, struct job *j, int64_t at) {
 
 /* -- sending --------------------------------------------------------------------------------- */
 
+static bool is_remaining(const struct job *j, const struct letter *l) {
+    return l && l->job == j->number && l->job_part == JOB_PART_REMAINING;
+}
+
+/* False if the transition table has no cell for what the job does to the message. */
+static bool can_change(const struct engine *e, const struct job *j, const struct slot *s) {
+    const enum trigger trigger = j->image.kind == JOB_PURGE     ? ON_PURGE
+                                 : j->image.kind == JOB_DISCARD ? ON_DISCARD
+                                 : j->image.patch.n > 0         ? ON_PATCH
+                                                                : ON_REDRIVE;
+    return trigger_is_possible(trigger, slot_phase(&e->st, s));
+}
+
+static void skip_impossible(struct engine *e, struct job *j, const struct slot *s, int64_t now) {
+    char text[80];
+    snprintf(text, sizeof text, "skipped message %" PRIu64 ", which is no longer a dead letter",
+             (uint64_t)s->id);
+    struct any_record skip = {RECORD_JOB_SKIP, .job_skip = {j->number, s->id, SKIP_UNSENDABLE}};
+    struct audit_entry entry =
+        job_entry(&j->image, now, AUDIT_JOB_CHANGED, &(struct act){.actor = j->image.actor});
+    entry.result = span_str(text);
+    entry.related = buf_span(&j->related);
+    const size_t bytes = record_bytes(&skip) + audit_bytes(&entry);
+    if (!log_has_room(e->log, LOG_USE_SETTLE, bytes))
+        return;
+    log_warn("job %" PRIu32 " %s", j->number, text);
+    log_frame_begin(e->log, bytes);
+    append_audit(e, &entry);
+    append_record(e, &skip);
+    log_frame_end(e->log);
+}
+
+/* For a job that has remaining letters, but none in its order. After a restart, the order lacks a message that is no dead letter, so
+ * this looks at all messages, a bounded number at a time. */
+static void sweep_impossible(struct engine *e, struct job *j, int64_t now,
+                             struct time_budget *budget) {
+    while (j->swept_slots < e->st.slot_count) {
+        if (!budget_take(budget, COST_VISIT))
+            return;
+        const struct slot *s = slot_at(&e->st, ++j->swept_slots);
+        if (is_remaining(j, slot_letter(&e->st, s)) && !can_change(e, j, s))
+            skip_impossible(e, j, s, now);
+    }
+    j->swept_slots = 0;
+}
+
 /* The next letter that still remains in the job; 0 = none, or many have gone that did: the next step goes on
  * behind them. */
 static uint32_t next_letter(struct engine *e, struct job *j, struct time_budget *budget) {
@@ -53,8 +100,7 @@ static uint32_t next_letter(struct engine *e, struct job *j, struct time_budget 
     while (j->order.next < j->order.count) {
         uint32_t i = slot_find(&e->st, send_order_peek(&j->order));
         const struct slot *s = i ? slot_at(&e->st, i) : NULL;
-        const struct letter *l = s ? slot_letter(&e->st, s) : NULL;
-        bool remains = l && l->job == j->number && l->job_part == JOB_PART_REMAINING &&
+        bool remains = s && is_remaining(j, slot_letter(&e->st, s)) && can_change(e, j, s) &&
                        !goes_with_queue(queue_at(&e->st, s->queue), s->state != STATE_DEAD);
         enum admission admission = remains ? job_admit(e, j, s) : ADMIT_DEFERRED;
         if (admission != ADMIT_DEFERRED)
@@ -236,6 +282,8 @@ static uint32_t send_some(struct engine *e, struct job *j, int64_t now, uint32_t
     while (sent < most && budget_take(budget, COST_VISIT) && j->image.counts.remaining > 0 &&
            !log_is_behind(e->log, LOG_WRITER_JOB)) {
         const uint32_t next = next_letter(e, j, budget);
+        if (!next && j->order.next == j->order.count && j->sending.deferred_count == 0)
+            sweep_impossible(e, j, now, budget);
         if (!next)
             break;
         const struct slot *s = slot_at(&e->st, next);

@@ -227,8 +227,10 @@ struct job {
     /* -- not durable: found again after a restart */
     bool has_count_max; /* as in struct job_new; lost in a restart */
     uint64_t count_max;
-    struct buf related;   /* engine/jobs/job_audit.h */
-    uint64_t *sample_ids; /* pause_bypass.h */
+    uint64_t shown_position; /* of a cancel job: the end of the log at `ages_from`; 0 = unknown */
+    uint32_t swept_slots;    /* in the search for letters that the job cannot change */
+    struct buf related;      /* engine/jobs/job_audit.h */
+    uint64_t *sample_ids;    /* pause_bypass.h */
     unsigned sample_count;
     struct send_order order;       /* of the selected letters */
     bool is_loaded;                /* `order` is complete as far as selection went */
