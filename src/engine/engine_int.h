@@ -52,6 +52,11 @@ struct engine {
         uint64_t key; /* of the cause in progress, or 0 */
         struct letter_place after;
     } regroup;
+    struct cancel_plan_mark {
+        int64_t at;
+        uint64_t fence;
+        uint64_t position; /* the end of the log at the first plan with that time and fence */
+    } cancel_plan;         /* the latest (jobs/cancel.c) */
     struct report_work reports;
     struct republish_index republish;
     struct damage_state *damage;   /* engine/storage/damage.c; NULL until damage is found */

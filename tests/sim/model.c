@@ -122,7 +122,8 @@ void model_remove(struct model *m, size_t i) {
 
 void tell(struct model *m, struct model_message *x, int64_t now, struct model_line line) {
     struct model_story *s = &m->stories[x->story];
-    x->sent_at = x->sent_at < now ? x->sent_at : now;
+    const bool enters_queue = line.event == EVENT_DEAD_LETTERED || line.event == EVENT_UNDISCARDED;
+    x->sent_at = x->sent_at < now && !enters_queue ? x->sent_at : now;
     line.attempt = x->deliveries;
     line.at = now;
     line.next_at = x->state == STATE_PENDING || x->state == STATE_PROCESSING ? x->next_at : 0;

@@ -76,7 +76,7 @@ void cancels_go_on(struct run *r) {
     }
 }
 
-/* Only what came back while it went over the queue may still be there. */
+/* Only what came back while it went over the queue, or entered it in its first millisecond, may still be there. */
 void cancels_end_tick(struct run *r) {
     struct model *m = r->m;
     for (size_t i = 0; i < m->job_count; i++) {
@@ -85,7 +85,8 @@ void cancels_end_tick(struct run *r) {
             continue;
         j->selecting = remember(r, view_of(r, j).is_selecting);
         for (size_t k = 0; k < m->message_count && !j->selecting; k++)
-            if (is_meant(m, j, &m->messages[k]) && m->messages[k].updated_at < r->op->now)
+            if (is_meant(m, j, &m->messages[k]) && m->messages[k].updated_at < r->op->now &&
+                m->messages[k].sent_at != j->ages_from)
                 object(r, "job %u did not take back message %llu", j->number,
                        (unsigned long long)m->messages[k].id);
     }

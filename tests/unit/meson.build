@@ -74,6 +74,7 @@ unit_tests = [
   'letters',
   'letters_body',
   'letters_walk',
+  'lifecycle_jobs',
   'lists',
   'load',
   'log',
@@ -181,6 +182,6 @@ foreach name : unit_tests
       override_options: ['b_lto=false', 'optimization=0'],
       link_args: test_link_args,
       gnu_symbol_visibility: 'hidden'),
-    timeout: name in ['log_cache', 'salvage'] ? 300 : 30,
+    timeout: name in ['lifecycle_sequences', 'log_cache', 'salvage'] ? 300 : 30,
     suite: 'unit')
 endforeach

@@ -121,27 +121,53 @@ enum err engine_hurry(struct engine *e, int64_t now, struct span queue, uint64_t
 struct waiting_walk {
     struct walk walk;
     const struct queue *queue;
-    uint64_t after, fence; /* arrivals */
-    int64_t shown_at;      /* the plan */
-    bool is_for_plain;     /* what is no letter, and no job has sent */
-    bool is_confirmed;     /* a plan's count was confirmed: exclude the messages in flight then */
+    uint64_t after, fence;   /* arrivals */
+    int64_t shown_at;        /* the plan */
+    uint64_t shown_position; /* as in struct job */
+    bool is_for_plain;       /* what is no letter, and no job has sent */
+    bool is_confirmed;       /* a plan's count was confirmed: exclude the messages in flight then */
     bool is_over;
 };
 
-/* Messages keep their position when they are redriven or return from a worker, so the fence does not
- * show that they were missing from the plan. Their attempt history does. */
+/* 0 if a later plan or a restart has replaced it. */
+static uint64_t plan_position(const struct engine *e, const struct record_job *r) {
+    const struct cancel_plan_mark *mark = &e->cancel_plan;
+    return r->ages_from == mark->at && r->fence == mark->fence ? mark->position : 0;
+}
+
+void cancel_note_plan(struct engine *e, const struct record_job *r) {
+    if (plan_position(e, r) == 0)
+        e->cancel_plan = (struct cancel_plan_mark){r->ages_from, r->fence, log_end(e->log)};
+}
+
+void cancel_note_start(const struct engine *e, struct job *j, bool has_plan) {
+    j->shown_position = has_plan ? plan_position(e, &j->image) : log_end(e->log);
+}
+
+static bool enters_queue(enum event event) {
+    return event == EVENT_REPLAYED || event == EVENT_REDRIVEN || event == EVENT_DEAD_LETTERED ||
+           event == EVENT_UNDISCARDED;
+}
+
+/* After a restart or compaction, an event in the plan's millisecond counts as later, so that its message stays. */
+static bool precedes_plan(const struct waiting_walk *w, int64_t at, uint64_t position) {
+    return at < w->shown_at || (at == w->shown_at && position < w->shown_position);
+}
+
+/* Messages keep their position when they are redriven, moved or restored, or return from a worker, so the
+ * fence does not show that they were missing from the plan. Their attempt history does. */
 static bool was_absent_from_plan(struct engine *e, struct waiting_walk *w, const struct slot *s) {
-    const struct letter *l = slot_letter(&e->st, s);
-    bool may_have_returned = w->is_confirmed || (l && l->redrive_count > 0);
-    if (!may_have_returned || (int64_t)s->updated_at <= w->shown_at)
+    if ((int64_t)s->updated_at < w->shown_at)
         return false;
     struct record_event line = {0};
     size_t bytes;
     for (uint64_t at = slot_extra(&e->st, s)->history; at; at = line.previous) {
         read_event(e, at, &e->cause, &line, &bytes);
-        if (line.at <= w->shown_at)
-            return w->is_confirmed && line.event == EVENT_CLAIMED;
-        if (line.event == EVENT_REPLAYED || line.event == EVENT_REDRIVEN)
+        if (w->is_confirmed && line.event == EVENT_CLAIMED && line.at <= w->shown_at)
+            return true;
+        if (precedes_plan(w, line.at, at))
+            return false;
+        if (enters_queue(line.event))
             return true;
     }
     return false;
@@ -224,6 +250,7 @@ bool plan_waiting(struct engine *e, struct job_plan *p) {
     bool is_all = !p->filter && r->fence == waiting_fence(e) && r->ages_from >= r->created_at;
     if (r->ages_from >= r->created_at)
         w.shown_at = INT64_MAX; /* it shows what is there */
+    w.shown_position = plan_position(e, r);
     w.walk = p->walk;
     uint64_t ids[FRAME_MESSAGES] = {0};
     while (!w.is_over) {
@@ -292,6 +319,7 @@ void change_waiting(struct engine *e, struct job *j, int64_t now, struct time_bu
     struct waiting_walk w = walk_of(e, &r, job_filter(j));
     w.walk.budget = budget;
     w.is_confirmed = j->has_count_max;
+    w.shown_position = j->shown_position;
     uint64_t ids[FRAME_MESSAGES] = {0};
     uint32_t max = space_step_size(e, FRAME_MESSAGES, job_bytes(&r));
     uint32_t n = w.is_over ? 0 : next_waiting(e, &w, ids, max);

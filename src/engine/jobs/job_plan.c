@@ -152,6 +152,8 @@ enum err engine_job_plan_begin(struct engine *e, int64_t now, const struct job_n
     enum err err = job_image_of_new(e, now, job, &r);
     if (err != OK)
         return err;
+    if (r.kind == JOB_CANCEL && r.ages_from == now)
+        cancel_note_plan(e, &r);
     struct job_plan *p = mem_alloc(sizeof *p);
     p->image = r;
     p->image.job = 0; /* a job that starts between two steps gets the next number */

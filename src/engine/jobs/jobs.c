@@ -437,6 +437,7 @@ enum err engine_job_start(struct engine *e, int64_t now, const struct job_new *j
     j->has_count_max = job->has_count_max;
     j->count_max = job->count_max;
     j->due_ns = now * 1000000;
+    cancel_note_start(e, j, job->ages_from != 0);
     /* The reply shows the selection of a small job, so the first step does not depend on a clock. */
     if (!job_due(e, j, now,
                  &(struct time_budget){.guaranteed = COST_STEP + RECORD_JOB_IDS * COST_VISIT}))
