@@ -22,6 +22,7 @@ unit_tests = [
   'clean',
   'clean_pace',
   'evacuation',
+  'evacuation_keys',
   'clock',
   'clock_guard',
   'commits',

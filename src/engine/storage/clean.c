@@ -62,6 +62,7 @@ static bool end_segment(struct engine *e) {
     struct any_record r = {RECORD_CLEANED, .number = log_oldest(e->log)};
     if (!log_has_room(e->log, LOG_USE_CLEAN, record_bytes(&r)))
         return false;
+    assert(!evacuation_missed_record(e));
     emit_record(e, &r);
     log_clean_drop(e->log);
     e->cleaning = false;

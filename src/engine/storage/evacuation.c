@@ -17,8 +17,9 @@ enum {
     EXTENTS_PER_SEGMENT = 64,
     EXTENTS_MAX = 32 * 1024,
     SWEEPS_PER_PASS = 16,
-    READ_AHEAD_ENTRIES = 4096, /* most of them may need no read */
-    LISTED_IMAGE_BYTES = 64,   /* an estimate */
+    READ_AHEAD_ENTRIES = 4096,  /* most of them may need no read */
+    CHECKED_OBJECTS_MAX = 4096, /* of each type, before a segment is dropped */
+    LISTED_IMAGE_BYTES = 64,    /* an estimate */
     /* The cost of a visit, in bytes of compaction: */
     SLOT_COST = 4,
     OBJECT_COST = 32,
@@ -274,4 +275,49 @@ void evacuation_release(struct engine *e) {
     free(v->extents);
     free(v);
     e->evacuation = NULL;
+}
+
+/* -- checking the result --------------------------------------------------------------------- */
+
+struct check {
+    const struct engine_state *state;
+    unsigned type;
+    uint64_t segment_end;
+    size_t objects_left;
+    bool has_found;
+};
+
+static void check_position(struct check *c, uint64_t position) {
+    c->has_found |= position != 0 && position < c->segment_end;
+}
+
+static void check_image(void *ctx, struct any_record *image) {
+    struct check *c = ctx;
+    check_position(c, record_kind(c->type)->live_position(c->state, image));
+}
+
+static void check_object(struct check *c, uint64_t index) {
+    c->objects_left--;
+    if (c->type == RECORD_MESSAGE) {
+        check_position(c, slot_position(slot_at(c->state, (uint32_t)index)));
+    } else if (c->type == RECORD_KEY_STATE) {
+        const struct queue *q = queue_at(c->state, (uint32_t)index);
+        for (const struct key_entry *k = NULL;
+             q && c->objects_left > 0 && (k = key_entry_next(q, k)); c->objects_left--)
+            check_position(c, k->position);
+    } else {
+        record_kind(c->type)->images(c->state, index, &(struct image_visitor){check_image, c});
+    }
+}
+
+bool evacuation_missed_record(const struct engine *e) {
+    struct check c = {.state = &e->st, .segment_end = log_oldest_end(e->log)};
+    const uint64_t offset = log_oldest(e->log) * CHECKED_OBJECTS_MAX;
+    for (c.type = 0; c.type < RECORD_TYPE_END; c.type++) {
+        const struct index_range range = record_range(&e->st, c.type);
+        c.objects_left = CHECKED_OBJECTS_MAX;
+        for (uint64_t i = 0; i < range.count && c.objects_left > 0; i++)
+            check_object(&c, range.first + (offset + i) % range.count);
+    }
+    return c.has_found;
 }

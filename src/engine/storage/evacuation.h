@@ -18,4 +18,8 @@ void evacuation_pop(struct engine *e);
 /* Once evacuation_peek finds no record: true if the oldest segment is empty, and false if the list ended within it. */
 bool evacuation_finish(struct engine *e);
 
+/* Looks for a live record in the oldest segment without using the list. It examines a bounded number of objects of each type, and
+ * other ones for each segment, so in a large state it is a sample. */
+bool evacuation_missed_record(const struct engine *e);
+
 void evacuation_release(struct engine *e);
