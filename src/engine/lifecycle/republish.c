@@ -46,9 +46,9 @@ static bool matters(const struct engine *e, const struct slot *s) {
 static const struct slot *slot_of(const struct engine *e, const struct in_flight *entry) {
     const uint32_t i = entry->id ? slot_find(&e->st, entry->id) : 0;
     const struct slot *s = i ? slot_at(&e->st, i) : NULL;
-    return s && s->state == STATE_PROCESSING && s->deliveries == entry->delivery && matters(e, s)
-               ? s
-               : NULL;
+    /* A letter that goes to a broker is in processing too, with the count of its last delivery. */
+    const bool is_held = s && s->state == STATE_PROCESSING && !slot_extra(&e->st, s)->is_outbound;
+    return is_held && s->deliveries == entry->delivery && matters(e, s) ? s : NULL;
 }
 
 /* Removes stale entries, and leaves room for as many new ones as remain. */
