@@ -76,6 +76,7 @@ unit_tests = [
   'letters_body',
   'letters_walk',
   'lifecycle_jobs',
+  'lifecycle_sequences',
   'lifecycle_successors',
   'lists',
   'load',
