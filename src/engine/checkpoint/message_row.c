@@ -122,7 +122,7 @@ static struct message_image get_image(const uint64_t *c) {
         .arrival = c[COLUMN_ARRIVAL],
         .crowd = (enum crowd)c[COLUMN_CROWD],
         .has_letter = has_flag(c, HAS_LETTER),
-        .letter = get_letter(c),
+        .letter = has_flag(c, HAS_LETTER) ? get_letter(c) : (struct letter_image){0},
     };
 }
 
