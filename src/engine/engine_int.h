@@ -52,6 +52,11 @@ struct engine {
         uint64_t key; /* of the cause in progress, or 0 */
         struct letter_place after;
     } regroup;
+    struct cancel_plan_mark {
+        int64_t at;
+        uint64_t fence;
+        uint64_t position; /* the end of the log at the first plan with that time and fence */
+    } cancel_plan;         /* the latest (jobs/cancel.c) */
     struct report_work reports;
     struct republish_index republish;
     struct damage_state *damage;   /* engine/storage/damage.c; NULL until damage is found */
@@ -265,9 +270,9 @@ bool is_disk_behind(const struct engine *e);
 
 /* Its envelope tells no death any more; false when it told none. */
 bool forget_deaths(struct engine *e, struct record_message *m);
-/* Makes of a change of a dead letter its discard. */
-void discard_change(const struct engine *e, struct record_state *r, int64_t now,
-                    enum discard_reason why, struct span text);
+/* Makes a change a discard, with ON_DISCARD or ON_CANCEL. */
+void discard_change(const struct engine *e, struct record_state *r, enum trigger trigger,
+                    int64_t now, enum discard_reason why, struct span text);
 
 /* Decodes the event of a state, run or history record, and its size as a record of its own. */
 enum err event_of_record(const struct log_record *r, struct record_event *ret,

@@ -22,6 +22,7 @@ unit_tests = [
   'clean',
   'clean_pace',
   'evacuation',
+  'evacuation_keys',
   'clock',
   'clock_guard',
   'commits',
@@ -74,6 +75,9 @@ unit_tests = [
   'letters',
   'letters_body',
   'letters_walk',
+  'lifecycle_jobs',
+  'lifecycle_sequences',
+  'lifecycle_successors',
   'lists',
   'load',
   'log',
@@ -183,6 +187,6 @@ foreach name : unit_tests
       override_options: ['b_lto=false', 'optimization=0'],
       link_args: test_link_args,
       gnu_symbol_visibility: 'hidden'),
-    timeout: name in ['log_cache', 'salvage'] ? 300 : 30,
+    timeout: name in ['lifecycle_sequences', 'log_cache', 'salvage'] ? 300 : 30,
     suite: 'unit')
 endforeach
