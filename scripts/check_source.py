@@ -26,6 +26,7 @@ VERBS = {"engine/dead_letters/letter_leases.h", "engine/key_locks.h", "engine/lo
          "engine/time/clock_guard.h", "engine/alert_state.h", "engine/dead_letters/group_list.h", "engine/storage/prefetch.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/connections.h", "service/consumers/consumer.h", "service/consumers/long_poll.h", "service/consumers/settler.h",
+                    "service/consumers/reply_limit.h",
                     "service/http_call.h", "service/service.h", "service/setting.h", "service/settings.h", "service/principal.h",
                     "service/topic_access.h"}
 MAY_INCLUDE = {

@@ -3,6 +3,7 @@
 #include "engine/queues.h"
 
 #include "base/mem.h"
+#include "service/consumers/reply_limit.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -50,6 +51,7 @@ static bool send_message(struct handout h, struct delivery_source *source, uint6
     h.message = &m;
     h.tag = ++h.channel->delivery_tag;
     handout_write(session_out(s, true), &h);
+    session_charge(s);
     *ret = (struct delivery){.tag = h.tag, .id = id, .lease = m.deliveries, .source = source};
     return true;
 }
@@ -118,6 +120,7 @@ enum err amqp_consumer_new(struct channel *c, struct span queue,
     k->base.claim =
         (struct claim){.lease_ms = CLAIM_HELD, .worker = who.name, .worker_version = who.version};
     k->base.group = &s->group;
+    k->base.account = conn_account(s->conn);
     k->base.credit.limit = c->prefetch;
     k->base.shared_credit = &c->credit;
     k->base.is_round_robin = k->base.reports_settlements = true;
@@ -174,6 +177,25 @@ static void send_empty(struct channel *c) {
     channel_send(c, true, AMQP_BASIC_GET_EMPTY_METHOD, &empty);
 }
 
+static void on_memory(struct reply_waiter *w) {
+    struct session *s = (struct session *)(void *)((char *)w - offsetof(struct session, memory));
+    loop_timer_start(&s->retry, 0);
+}
+
+/* Postpones the frame, unless it has waited long enough: the acknowledgements behind it wait too. */
+static bool await_memory(struct session *s) {
+    int64_t now = loop_now(s->amqp->service->loop);
+    if (s->memory_deadline == 0)
+        s->memory_deadline = now + REPLY_DELAY_MS;
+    if (now >= s->memory_deadline)
+        return false;
+    session_postpone(s);
+    loop_timer_start(&s->retry, s->memory_deadline - now);
+    s->memory.wake = on_memory;
+    reply_wait(conn_account(s->conn), &s->memory);
+    return true;
+}
+
 enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bool is_quorum) {
     struct service *s = c->session->amqp->service;
     const struct worker_who who = worker_identity(c->session, queue->scoped);
@@ -184,8 +206,12 @@ enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bo
                                 .holder = workers_ask(&s->workers, service_now(s), &who)};
     uint64_t id;
     size_t n = 0;
-    enum err e = consumers_fetch(s->consumers, queue->scoped, &claim, &c->session->group, &id, &n);
-    if (e != OK)
+    enum err e = consumers_fetch_within(s->consumers, conn_account(c->session->conn), queue->scoped,
+                                        &claim, &c->session->group, &id, &n);
+    if (e == ERR_MEMORY_FULL && await_memory(c->session))
+        return OK;
+    c->session->memory_deadline = 0;
+    if (e != OK && e != ERR_MEMORY_FULL)
         return e;
     if (n == 0) {
         send_empty(c);

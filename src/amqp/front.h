@@ -112,6 +112,8 @@ struct session {
     unsigned body_count;
     struct barrier_waiter commit;
     struct barrier_waiter stall; /* reading waits until less is unsynced */
+    struct reply_waiter memory;  /* of a postponed basic.get */
+    int64_t memory_deadline;     /* loop_now at which that gives up; 0 = none */
     struct loop_timer retry;     /* runs while is_postponed or awaits_body */
     bool awaits_body;            /* the next piece of a large body is being prefetched */
     bool is_postponed;           /* its next frame waits for a prefetch */
@@ -152,6 +154,10 @@ void session_wait_for_room(struct channel *c);
 /* From the handler of a method that has changed nothing, because its data is being prefetched. The frame is handled again later, before
  * any other. */
 void session_postpone(struct session *s);
+/* Charges the connection's reply account for the held output. */
+static inline void session_charge(struct session *s) {
+    conn_set_held(s->conn, byte_queue_footprint(&s->held), false);
+}
 /* It is read again when nothing else is in the way: is_settling is over, or `leaving`. */
 void session_settled(struct session *s);
 

@@ -123,6 +123,7 @@ static void send_ready(struct session *s) {
         service_wait(service, &s->commit);
     }
     send_free(s);
+    session_charge(s);
     if (conn_out(s->conn)->n > 0) {
         s->sent_at = loop_now(service->loop);
         conn_flush(s->conn);
@@ -266,6 +267,7 @@ void session_postpone(struct session *s) {
 static void on_retry(struct loop_timer *t) {
     struct session *s = (struct session *)(void *)((char *)t - offsetof(struct session, retry));
     s->is_postponed = s->awaits_body = false;
+    reply_wait_cancel(&s->memory);
     session_flush(s);
 }
 

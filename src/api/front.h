@@ -81,6 +81,8 @@ struct call {
     bool skips_commit;  /* the reply is only advice: it does not wait for pending writes */
     bool waits;         /* something replies later (call_answer) */
     bool comes_again;   /* nothing was done: the same request is to come in another turn */
+    bool is_read;       /* it only shows messages, so it can be repeated if its reply must wait */
+    bool needs_memory;  /* nothing was done, because its reply is too large for now */
 };
 
 /* The engine, which is only reached through here. */

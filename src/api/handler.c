@@ -117,6 +117,19 @@ void call_answer(struct connection *k, struct reply *r) {
 
 /* -- requests -------------------------------------------------------------------------------- */
 
+/* Drops a reply for which there is no memory, if its request can be repeated. A request whose body was kept cannot stall, and
+ * retries on its timer. */
+static bool awaits_memory(struct caller *caller, const struct call *call) {
+    if (!call->needs_memory && (!call->is_read || call->waits || call->reply.stream != NULL))
+        return false;
+    if (call->reading != NULL)
+        return call->needs_memory;
+    if (http_call_admit_reply(&caller->http, call->needs_memory ? SIZE_MAX : call->reply.body->n))
+        return call->needs_memory;
+    parts_forget(caller->api);
+    return true;
+}
+
 static enum outcome dispatch(struct caller *caller, struct call *call) {
     struct api *api = caller->api;
     call->api = api;
@@ -129,7 +142,7 @@ static enum outcome dispatch(struct caller *caller, struct call *call) {
     caller->is_management = call->is_management;
     caller->principal = call->principal;
     caller->skips_commit = call->skips_commit;
-    if (call->comes_again)
+    if (call->comes_again || awaits_memory(caller, call))
         return OUTCOME_AGAIN;
     caller->redrive_check.has_begun = false;
     if (!call->waits && call->reply.status >= 400)
@@ -169,7 +182,7 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
     const struct engine *e = caller->api->service->engine;
     const uint64_t misses = engine_prefetch_misses(e);
     enum outcome outcome = dispatch(caller, &call);
-    if (outcome == OUTCOME_AGAIN && engine_prefetch_misses(e) != misses)
+    if (call.comes_again && engine_prefetch_misses(e) != misses)
         http_call_retry_later(&caller->http);
     *reply = call.reply;
     api_trim(caller->api);

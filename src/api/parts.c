@@ -23,12 +23,13 @@ struct filling {
     struct loop_aside aside; /* first: see fill */
     struct later later;
     struct barrier_waiter commit;
+    struct reply_waiter memory;
     struct api *api;
     struct connection *connection; /* NULL: it is gone */
     struct reply reply;
     struct buf text, whole;
     struct parts parts;
-    bool is_aside, is_damaged;
+    bool is_admitted, is_aside, is_damaged;
 };
 
 /* -- what a reply lacks ---------------------------------------------------------------------- */
@@ -152,6 +153,7 @@ static void fill(struct loop_aside *a) {
 }
 
 static void filling_free(struct filling *f) {
+    reply_wait_cancel(&f->memory);
     parts_release(&f->parts);
     buf_release(&f->text);
     buf_release(&f->whole);
@@ -181,14 +183,32 @@ static void on_closed(struct later *l) {
     filling_free(f);
 }
 
-static void begin(struct filling *f) {
-    parts_open(f->api, &f->parts);
+/* A delivery was admitted before its claim. A waiting reply is not charged, or waiters could block each other. */
+static void admit(struct filling *f) {
+    struct connection *k = f->connection;
+    size_t bytes = f->text.n + f->parts.bytes;
+    f->is_admitted =
+        connection_is_delivering(k) || reply_admit(connection_account(k), bytes, &f->memory);
+    connection_charge(k, f->is_admitted ? bytes : 0);
+}
+
+static void start_if_ready(struct filling *f) {
+    if (!f->is_admitted || f->commit.link != NULL)
+        return;
     f->is_aside = true;
     loop_aside(f->api->service->loop, &f->aside);
 }
 
+static void on_memory(struct reply_waiter *w) {
+    struct filling *f = (struct filling *)(void *)((char *)w - offsetof(struct filling, memory));
+    admit(f);
+    start_if_ready(f);
+}
+
 static void on_commit(struct barrier_waiter *w) {
-    begin((struct filling *)(void *)((char *)w - offsetof(struct filling, commit)));
+    struct filling *f = (struct filling *)(void *)((char *)w - offsetof(struct filling, commit));
+    parts_open(f->api, &f->parts);
+    start_if_ready(f);
 }
 
 void parts_fill(struct api *api, struct connection *k, const struct reply *r) {
@@ -197,6 +217,7 @@ void parts_fill(struct api *api, struct connection *k, const struct reply *r) {
     f->aside = (struct loop_aside){.work = fill, .done = on_filled};
     f->later = (struct later){.closed = on_closed};
     f->commit.done = on_commit;
+    f->memory.wake = on_memory;
     f->api = api;
     f->connection = k;
     f->reply = *r;
@@ -207,8 +228,9 @@ void parts_fill(struct api *api, struct connection *k, const struct reply *r) {
     f->parts = api->parts;
     api->parts = (struct parts){0};
     connection_set_later(k, &f->later);
+    admit(f);
     if (!service_is_committed(s, service_position(s)))
         service_wait(s, &f->commit);
     else
-        begin(f);
+        on_commit(&f->commit);
 }

@@ -8,6 +8,7 @@
 #include "engine/search/scan.h"
 
 #include <stddef.h>
+#include <sys/param.h>
 
 /* A timer of no time would fire again in the same turn. */
 enum { NEXT_TURN_MS = 1 };
@@ -37,6 +38,8 @@ static bool step(struct work *w) {
     w->has_written |= service_position(w->api->service) != position;
     w->parts = w->api->parts;
     w->api->parts = (struct parts){0};
+    if (!is_done)
+        connection_charge(w->connection, w->body.n);
     return is_done;
 }
 
@@ -168,6 +171,7 @@ static void attach(struct call *c, struct work *w) {
 
 void work_begin(struct call *c, struct work *w) {
     w->api = c->api;
+    w->connection = c->connection;
     w->principal = c->principal;
     w->now = c->now;
     buf_init(&w->body, c->reply.body->max);
@@ -188,6 +192,10 @@ void work_begin(struct call *c, struct work *w) {
         w->scan_id = (uint64_t)c->api->started_at * 1000 + ++c->api->scans_started;
     loop_timer_init(c->service->loop, &w->timer, on_timer);
     attach(c, w);
+}
+
+size_t work_page_bytes(const struct work *w, size_t bytes_max) {
+    return MIN(bytes_max, reply_page_bytes(connection_account(w->connection)));
 }
 
 struct span work_queues(const struct work *w) {

@@ -42,6 +42,8 @@ struct work {
 void work_begin(struct call *c, struct work *w);
 /* For the work's search, whose batches then run on the background thread between the steps. */
 struct scan *work_scan(struct work *w);
+/* The size at which its page ends: `bytes_max`, or less while reply memory is short. */
+size_t work_page_bytes(const struct work *w, size_t bytes_max);
 /* The caller's queue patterns, valid for one step. */
 struct span work_queues(const struct work *w);
 /* Frees all suspended scans. */

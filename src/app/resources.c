@@ -4,7 +4,9 @@
 #include "base/logging.h"
 #include "engine/storage/memory.h"
 #include "model/doctor/doctor_resources.h"
+#include "net/conn.h"
 
+#include <sys/param.h>
 #include <sys/resource.h>
 
 enum {
@@ -17,6 +19,30 @@ void resources_limit_memory(struct service *s, int64_t bytes_max) {
     int64_t bodies = bytes_max > 0 && bytes_max / 4 < LIMIT_BODIES ? bytes_max / 4 : LIMIT_BODIES;
     budget_set_max(&s->bodies, (size_t)bodies);
     engine_limit_memory(s->engine, bytes_max > 0 ? (uint64_t)(bytes_max - bodies) : 0);
+    resources_limit_replies(s, bytes_max);
+}
+
+/* Replies get what the state and the bodies leave. They always get some, or a full server could not be drained. */
+void resources_limit_replies(struct service *s, int64_t bytes_max) {
+    int64_t used = (int64_t)(engine_memory(s->engine).used_bytes + s->bodies.bytes);
+    int64_t bytes = MAX(MIN(bytes_max - used, bytes_max / 2), (int64_t)s->bodies.bytes_max / 2);
+    static const size_t quarters[REPLY_CLASSES] = {[REPLY_DELIVERY] = 3, [REPLY_OTHER] = 1};
+    struct reply_budget *budgets = conn_reply_budgets(s->loop);
+    for (unsigned i = 0; i < REPLY_CLASSES; i++) {
+        budgets[i].bytes_max = bytes_max > 0 ? (size_t)bytes / 4 * quarters[i] : SIZE_MAX;
+        budgets[i].stall_ms = s->limits.request_timeout_ms;
+        reply_budget_tick(&budgets[i]);
+    }
+    /* The large message that a consumer waits for may have left its queue. */
+    reply_budget_wake_all(&budgets[REPLY_DELIVERY]);
+}
+
+void resources_wake_replies(struct service *s) {
+    struct reply_budget *budgets = conn_reply_budgets(s->loop);
+    for (unsigned i = 0; i < REPLY_CLASSES; i++) {
+        if (budgets[i].waiting > 0 && reply_budget_wake(&budgets[i]))
+            loop_again(s->loop);
+    }
 }
 
 void resources_raise_descriptors(unsigned connections) {

@@ -4,8 +4,12 @@
 
 #include "service/service.h"
 
-/* Divides memory-max (0: no limit) between request bodies and the engine. */
+/* Divides memory-max (0: no limit) between request bodies, the engine and replies. */
 void resources_limit_memory(struct service *s, int64_t bytes_max);
+/* Adapts the reply budget to the memory that is in use. Call it once a second. */
+void resources_limit_replies(struct service *s, int64_t bytes_max);
+/* Once in each loop iteration, after output was sent. */
+void resources_wake_replies(struct service *s);
 /* Raises the limit on file descriptors as far as allowed, and warns if that is too low. */
 void resources_raise_descriptors(unsigned connections);
 

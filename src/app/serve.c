@@ -116,6 +116,7 @@ static void on_serving_turn(struct serve *v) {
     consumers_work(v->service.consumers);
     serve(&v->service);
     int64_t fronts_due = fronts_turn(&v->fronts, now);
+    resources_wake_replies(&v->service);
     alerts_turn(v->service.alerts, now);
     /* engine_begin releases all claims without a lease, so the dispatcher waits for it. */
     int64_t dispatch_due = v->has_begun ? dispatcher_turn(v->service.dispatcher, now) : TIME_NEVER;
@@ -188,6 +189,7 @@ static void on_housekeeping(struct loop_timer *t) {
         look_at_nodes(v, full);
     if (v->is_serving && !v->is_resigning)
         clock_watch_turn(&v->clock, &v->service, v->config->clock_grace_ms);
+    resources_limit_replies(&v->service, v->config->memory_bytes_max);
     resources_watch(&v->watch, &v->service);
     failures_turn(v->service.failures, loop_now(v->service.loop));
     if (v->is_serving && log_end(v->service.log) == v->end_seen)

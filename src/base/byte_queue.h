@@ -25,6 +25,11 @@ static inline size_t byte_queue_size(const struct byte_queue *q) {
     return q->front.n - q->start + q->back.n;
 }
 
+/* The same, plus the consumed bytes that cannot be freed yet. */
+static inline size_t byte_queue_footprint(const struct byte_queue *q) {
+    return (q->start < q->front.n ? q->front.n : 0) + q->back.n;
+}
+
 /* Removes and returns up to `max` of the oldest bytes; at least one, unless the queue is empty. They stay valid
  * until the next call of byte_queue_take or byte_queue_trim. */
 static inline struct span byte_queue_take(struct byte_queue *q, size_t max) {

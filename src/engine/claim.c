@@ -371,6 +371,8 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
             damage_set_aside(e, i, now);
             continue;
         }
+        if (n == 0 && claim->first_bytes_max && slot_content_bytes(s) > claim->first_bytes_max)
+            return ERR_MEMORY_FULL;
         if (n == 0 && claim->is_one_shot && !begin_one_shot(e, q, now, claim, i, &cursor))
             return ERR_UNCACHED;
         if (n == 0)

@@ -222,6 +222,8 @@ enum err engine_claim_deferred(struct engine *e, int64_t now, struct span queue,
     }
     if (claim->count > 1 && bytes > claim->bytes_max)
         return ERR_TOO_LARGE;
+    if (claim->first_bytes_max && bytes > claim->first_bytes_max)
+        return ERR_MEMORY_FULL;
     if (!log_has_room(e->log, LOG_USE_CLAIM, claim->count * LOG_STATE_ROOM))
         return ERR_DISK_FULL;
     int64_t lease_ms = claim->lock           ? claim->lock->until - now

@@ -38,6 +38,8 @@ struct claim {
     size_t bytes_max;
     size_t
         record_bytes_max; /* the same limit for whole records, with their metadata; 0 = the default */
+    /* ERR_MEMORY_FULL if the first record is larger, or all records of an indivisible claim; 0 = no limit */
+    size_t first_bytes_max;
     struct span worker, worker_version;
     uint32_t holder;       /* as the caller counts (engine_follow_claims); 0 = nobody is told */
     bool is_busy;          /* the worker holds other messages: it gets none that has to go alone */

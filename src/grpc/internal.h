@@ -43,7 +43,8 @@ struct grpc_stream {
     struct byte_queue out;
     uint64_t sent, released;
     struct send_window window;
-    int64_t output_since; /* the last progress of a finished stream */
+    struct reply_account account; /* for `out` */
+    int64_t output_since;         /* the last progress of a finished stream */
     bool has_responded, is_deferred, is_finished, is_blocked;
     TAILQ_ENTRY(grpc_stream) blocked_link;
     enum grpc_code code;

@@ -261,6 +261,7 @@ static int on_begin_headers(nghttp2_session *h2, const nghttp2_frame *frame, voi
     s->id = frame->hd.stream_id;
     deframer_reset(&s->deframer);
     byte_queue_init(&s->out, SIZE_MAX);
+    s->account.budget = &conn_reply_budgets(conn_loop(session->conn))[REPLY_DELIVERY];
     buf_init(&s->status, SIZE_MAX);
     LIST_INSERT_HEAD(&session->streams, s, link);
     session->stream_count++;

@@ -104,6 +104,7 @@ static int send_data(nghttp2_session *h2, nghttp2_frame *frame, const uint8_t *h
     session->unsent_bytes -= n;
     s->output_since = grpc_session_now(session);
     trim_output(s);
+    reply_account_set(&s->account, byte_queue_footprint(&s->out));
     return 0;
 }
 
@@ -134,7 +135,12 @@ uint8_t *grpc_stream_append(struct grpc_stream *s, size_t bytes) {
     be_put32(p + 1, (uint32_t)bytes);
     s->out.back.n += total;
     s->session->unsent_bytes += total;
+    reply_account_set(&s->account, byte_queue_footprint(&s->out));
     return p + GRPC_PREFIX_BYTES;
+}
+
+struct reply_account *grpc_stream_account(struct grpc_stream *s) {
+    return &s->account;
 }
 
 uint64_t grpc_stream_position(const struct grpc_stream *s) {
@@ -239,10 +245,16 @@ void grpc_response_check_timeout(struct grpc_stream *s) {
         send_window_decay(budget_of(s), &s->window, unsent_bytes(s));
         trim_output(s);
     }
-    if (!s->is_finished || now - s->output_since < session->server->http->limits.idle_timeout_ms)
+    /* If the socket is what holds the output back, the connection's own account decides. */
+    bool lacks_window = s->released > s->sent && conn_out_pending(session->conn) == 0;
+    bool must_yield = reply_account_must_close(&s->account, lacks_window ? s->sent + 1 : 0, now);
+    if (!must_yield &&
+        (!s->is_finished || now - s->output_since < session->server->http->limits.idle_timeout_ms))
         return;
     s->output_since = now;
-    nghttp2_submit_rst_stream(session->h2, NGHTTP2_FLAG_NONE, s->id, NGHTTP2_CANCEL);
+    /* Clients report a refused stream as UNAVAILABLE, and open another. */
+    nghttp2_submit_rst_stream(session->h2, NGHTTP2_FLAG_NONE, s->id,
+                              must_yield ? NGHTTP2_REFUSED_STREAM : NGHTTP2_CANCEL);
     grpc_session_schedule(session);
 }
 
@@ -251,6 +263,7 @@ void grpc_response_release(struct grpc_stream *s) {
     s->session->unsent_bytes -= unsent_bytes(s);
     if (s->window.bytes > 0)
         send_window_release(budget_of(s), &s->window);
+    reply_account_release(&s->account);
     byte_queue_release(&s->out);
     buf_release(&s->status);
 }

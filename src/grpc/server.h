@@ -77,6 +77,8 @@ uint64_t grpc_stream_position(const struct grpc_stream *s);
 void grpc_stream_release(struct grpc_stream *s, uint64_t position);
 /* After false, the `writable` callback follows. */
 bool grpc_stream_is_writable(struct grpc_stream *s);
+/* It is charged for the stream's unsent responses. */
+struct reply_account *grpc_stream_account(struct grpc_stream *s);
 /* Releases everything, and sends the status after it. `details` is an encoded google.rpc.Status, or empty. The handler hears no more
  * of the stream, and must not use it again. */
 void grpc_stream_finish(struct grpc_stream *s, enum grpc_code code, struct span text,

@@ -110,6 +110,22 @@ void connection_set_later(struct connection *k, struct later *l) {
     k->later = l;
 }
 
+struct reply_account *connection_account(struct connection *k) {
+    return conn_account(k->conn);
+}
+
+void connection_begin_delivery(struct connection *k) {
+    conn_set_reply_class(k->conn, REPLY_DELIVERY);
+}
+
+bool connection_is_delivering(const struct connection *k) {
+    return conn_reply_class(k->conn) == REPLY_DELIVERY;
+}
+
+void connection_charge(struct connection *k, size_t bytes) {
+    conn_set_held(k->conn, bytes, false);
+}
+
 static void close_after_flush(struct connection *k, enum close_reason reason) {
     k->phase = PHASE_CLOSING;
     conn_close_after_flush(k->conn, reason);
@@ -188,6 +204,7 @@ static void end_reply(struct connection *k) {
 
 /* The reply may go: it is in conn_out, or held. */
 static void send_reply(struct connection *k) {
+    connection_charge(k, 0);
     if (k->held.n > 0) {
         conn_send_after(k->conn, &k->held);
         buf_release(&k->held);
@@ -231,6 +248,7 @@ static void reply(struct connection *k, const struct reply *r) {
     }
     if (r->is_held) {
         k->phase = PHASE_HELD;
+        connection_charge(k, k->held.n + k->body.n);
         h->inflight++;
     } else {
         send_reply(k);
@@ -336,6 +354,7 @@ static bool answer(struct connection *k, const struct request *request) {
     };
     reply_init(&r, &h->body);
     choose_handler(k, request);
+    conn_set_reply_class(k->conn, REPLY_OTHER);
     enum outcome outcome = handler_of(k)->handle(connection_user(k), request, &r);
     k->options.now = h->handler->now(h->self);
 
@@ -430,8 +449,7 @@ static bool is_stalled(struct connection *k) {
 /* Works on what has come in. */
 static void connection_run(struct connection *k) {
     for (int i = 0; i < REQUESTS_PER_TURN; i++) {
-        if (k->phase != PHASE_READING || waits_for_memory(k) ||
-            conn_out_pending(k->conn) > CONN_OUT_HIGH)
+        if (k->phase != PHASE_READING || waits_for_memory(k) || !conn_has_room(k->conn))
             return;
         struct span in = next_input(k);
         if (in.n == 0) {

@@ -105,6 +105,13 @@ bool connection_is_tls(const struct connection *k);
 const char *connection_peer(const struct connection *k); /* "127.0.0.1:5555" */
 bool connection_is_local(const struct connection *k);    /* as conn_is_local */
 
+/* The account for the reply to the current request. Its class is REPLY_OTHER until connection_begin_delivery. */
+struct reply_account *connection_account(struct connection *k);
+void connection_begin_delivery(struct connection *k);
+bool connection_is_delivering(const struct connection *k);
+/* Charges it for a reply that the handler still holds, until connection_answer. */
+void connection_charge(struct connection *k, size_t bytes);
+
 /* What replies to a request in a later turn, by connection_answer. */
 struct later {
     void (*closed)(struct later *l); /* the connection is going: there is nobody to reply to */

@@ -3,7 +3,7 @@
 #include <stddef.h>
 
 bool stream_has_room(const struct stream *s) {
-    return conn_out_pending(s->conn) <= STREAM_HIGH;
+    return conn_has_room(s->conn);
 }
 
 void stream_add_piece(struct buf *out, struct span piece, bool is_chunked) {

@@ -454,6 +454,7 @@ static void start_closing(struct conn *c) {
     c->closing = true;
     c->unread = (struct span){0};
     unschedule(c);
+    reply_account_release(&c->account);
     listener_on_closing(c->listener);
     uv_close((uv_handle_t *)&c->tcp, on_closed);
 }
@@ -480,6 +481,7 @@ void conn_accept(struct listener *listener, int fd, const char *peer) {
     c->loop = listener_loop(listener);
     c->may_be_forwarded = listener_relay_key(listener) != NULL;
     buf_init(&c->out, CONN_OUT_MAX);
+    c->account.budget = &c->loop->replies[REPLY_DELIVERY];
     memcpy(c->peer, peer, strnlen(peer, sizeof c->peer - 1));
     uv_tcp_init(&c->loop->uv, &c->tcp);
     c->tcp.data = c;
@@ -567,6 +569,10 @@ void conn_set_deadline(struct conn *c, int64_t after_ms) {
 void conn_sweep(struct conn *c, int64_t now) {
     if (c->closing)
         return;
+    if (conn_must_yield_memory(c, now)) {
+        conn_close(c, CLOSE_LIMIT);
+        return;
+    }
     if (c->deadline != 0 && c->deadline <= now) {
         c->deadline = 0;
         if (c->finishing)

@@ -12,6 +12,7 @@
 
 #include "base/bytes.h"
 #include "net/loop.h"
+#include "net/reply_budget.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -104,6 +105,18 @@ void conn_end_out(struct conn *c);
 /* How much output may wait while input is offered still: CONN_OUT_HIGH, or more. */
 void conn_set_out_hold(struct conn *c, size_t n);
 size_t conn_out_pending(const struct conn *c); /* appended but not yet taken by the socket */
+/* False if more than CONN_OUT_HIGH is pending, or anything while reply memory is short. drained() follows. */
+bool conn_has_room(struct conn *c);
+
+/* -- reply memory ---------------------------------------------------------------------------- */
+/* The budgets of all the loop's connections, by enum reply_class. */
+struct reply_budget *conn_reply_budgets(struct loop *loop);
+/* It is charged for the connection's output, and lasts until closed() returns. Its class is REPLY_DELIVERY at first. */
+struct reply_account *conn_account(struct conn *c);
+void conn_set_reply_class(struct conn *c, enum reply_class class);
+enum reply_class conn_reply_class(const struct conn *c);
+/* Charges it also for the output that the protocol still holds. `awaits_peer`: the peer's flow control holds some back. */
+void conn_set_held(struct conn *c, size_t bytes, bool awaits_peer);
 
 /* -- life ------------------------------------------------------------------------------------ */
 /* 0 = none. Cheap to call for every request: deadlines are looked at once a second, so expired()

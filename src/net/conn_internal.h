@@ -76,6 +76,9 @@ struct conn {
     size_t out_hold;
     size_t out_start; /* with TLS: up to here it is encrypted and sent */
     struct sending *sending;
+    struct reply_account account;
+    size_t held_bytes; /* by the protocol */
+    bool awaits_peer;  /* some of them */
     struct tls *tls;
     size_t lingered_bytes;
 
@@ -107,6 +110,8 @@ enum close_reason conn_reason_of(int uv_error);
 /* Sends all of b, which is empty afterwards: what the socket does not take now has moved to
  * c->sending. */
 void conn_send(struct conn *c, struct buf *b);
+/* Once a second. True if the peer does not read, and its output's memory is needed for others. */
+bool conn_must_yield_memory(struct conn *c, int64_t now);
 /* With TLS, the closing alert follows the output. False: not all was sent yet. */
 bool conn_say_last(struct conn *c);
 /* Sends our end, behind that. False: the socket is broken. */

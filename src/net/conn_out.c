@@ -1,10 +1,13 @@
 /* A connection's output. The common reply is one write call on a socket with room; only what does
  * not fit goes through libuv's queue, in memory handed over to it. */
+#include "base/logging.h"
 #include "base/mem.h"
 #include "net/conn.h"
 #include "net/conn_internal.h"
 
+#include <linux/sockios.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 enum {
@@ -30,6 +33,15 @@ void conn_set_out_hold(struct conn *c, size_t n) {
     c->out_hold = n > CONN_OUT_HIGH ? n : CONN_OUT_HIGH;
 }
 
+bool conn_has_room(struct conn *c) {
+    size_t pending = conn_out_pending(c);
+    if (pending == 0 || (pending <= CONN_OUT_HIGH && !reply_is_under_pressure(&c->account)))
+        return true;
+    c->over_high = true;
+    c->over_hold |= c->out_hold == CONN_OUT_HIGH;
+    return false;
+}
+
 static void empty(struct buf *b) {
     if (b->cap > CONN_KEEP_BYTES)
         buf_release(b);
@@ -45,6 +57,58 @@ static void fail(struct conn *c, int uv_error) {
     if (!c->finishing)
         c->reason = conn_reason_of(uv_error);
     conn_schedule(c);
+}
+
+/* -- reply memory ---------------------------------------------------------------------------- */
+
+struct reply_budget *conn_reply_budgets(struct loop *loop) {
+    return loop->replies;
+}
+
+struct reply_account *conn_account(struct conn *c) {
+    return &c->account;
+}
+
+enum reply_class conn_reply_class(const struct conn *c) {
+    return (enum reply_class)(c->account.budget - c->loop->replies);
+}
+
+void conn_set_reply_class(struct conn *c, enum reply_class class) {
+    if (c->account.budget != &c->loop->replies[class])
+        reply_account_move(&c->account, &c->loop->replies[class]);
+}
+
+/* A buffer counts whole until its last byte is sent. */
+static void charge(struct conn *c) {
+    if (!c->closing)
+        reply_account_set(&c->account, c->held_bytes + c->out.n +
+                                           (c->sending != NULL ? c->sending->bytes.n : 0));
+}
+
+void conn_set_held(struct conn *c, size_t bytes, bool awaits_peer) {
+    c->awaits_peer = awaits_peer;
+    if (bytes == c->held_bytes)
+        return;
+    c->held_bytes = bytes;
+    charge(c);
+}
+
+/* The kernel takes more only when a third of its buffer is free, so a slow reader shows only in that buffer. */
+static size_t kernel_pending(const struct conn *c) {
+    uv_os_fd_t fd;
+    int bytes;
+    bool ok = uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 && ioctl(fd, SIOCOUTQ, &bytes) == 0;
+    return ok ? (size_t)bytes : 0;
+}
+
+bool conn_must_yield_memory(struct conn *c, int64_t now) {
+    size_t unread = c->sending != NULL ? conn_out_pending(c) + kernel_pending(c) : 0;
+    if (!reply_account_must_close(&c->account, unread + (c->awaits_peer ? c->held_bytes : 0), now))
+        return false;
+    log_warn("closing a connection that does not read peer=%s unsent_bytes=%zu: other replies are "
+             "waiting for memory (memory-max)",
+             c->peer, c->account.bytes);
+    return true;
 }
 
 /* -- the slow way ---------------------------------------------------------------------------- */
@@ -196,10 +260,12 @@ static void flush_tls(struct conn *c) {
 }
 
 static void note_pending(struct conn *c) {
-    if (conn_out_pending(c) > CONN_OUT_HIGH)
+    size_t pending = conn_out_pending(c);
+    if (pending > CONN_OUT_HIGH)
         c->over_high = true;
-    if (conn_out_pending(c) > c->out_hold)
+    if (pending > c->out_hold)
         c->over_hold = true;
+    charge(c);
 }
 
 /* True if new output may go to the socket without passing through c->out. */

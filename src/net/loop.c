@@ -90,6 +90,8 @@ struct loop *loop_new(void) {
     l->wake.data = l;
     uv_prepare_start(&l->turn, on_prepare);
 
+    for (unsigned i = 0; i < REPLY_CLASSES; i++)
+        reply_budget_init(&l->replies[i]);
     l->read_buf = mem_alloc(LOOP_READ_BYTES);
     buf_init(&l->plain, LOOP_READ_BYTES);
     buf_init(&l->wire, WIRE_BYTES_MAX);

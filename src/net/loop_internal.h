@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "net/loop.h"
+#include "net/reply_budget.h"
 
 #include <uv.h>
 
@@ -38,6 +39,8 @@ struct loop {
     /* Connections to be looked at before the loop waits; see conn_schedule. */
     struct conn *ready;
     unsigned ends; /* of connections, in this turn */
+
+    struct reply_budget replies[REPLY_CLASSES];
 
     /* Each is in use only within one callback from libuv, never across two. */
     uint8_t *read_buf; /* LOOP_READ_BYTES: what came from a socket */

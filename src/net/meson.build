@@ -8,6 +8,7 @@ core_sources += files(
   'listener.c',
   'loop.c',
   'relay.c',
+  'reply_budget.c',
   'send_window.c',
   'tls.c',
 )

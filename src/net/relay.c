@@ -216,7 +216,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b) {
     if (n > 0) {
         p->moved += (uint64_t)n;
         conn_write(p->client, span_of(b->base, (size_t)n));
-        if (conn_out_pending(p->client) > CONN_OUT_HIGH)
+        if (!conn_has_room(p->client))
             uv_read_stop(stream); /* until drained() */
     } else if (n == UV_EOF) {
         p->leader_ended = true;

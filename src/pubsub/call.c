@@ -373,6 +373,11 @@ bool rpc_is_writable(struct rpc *r) {
            (c->stream == NULL || grpc_stream_is_writable(c->stream));
 }
 
+struct reply_account *rpc_delivery_account(struct rpc *r) {
+    struct rpc_call *c = CALL_OF(r, rpc);
+    return c->client != NULL ? c->transport->delivery_account(c) : NULL;
+}
+
 void rpc_call_wake_writer(struct rpc_call *c) {
     if (!c->is_ended && c->hooks != NULL)
         invoke(c, c->hooks->writable);

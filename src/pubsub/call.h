@@ -106,3 +106,5 @@ int64_t rpc_remaining_ms(const struct rpc *r);
 void rpc_send(struct rpc *r, const void *response);
 /* False while the client or the disk is behind. The `writable` hook follows. */
 bool rpc_is_writable(struct rpc *r);
+/* The account for the messages that the call delivers; NULL if its client is gone. */
+struct reply_account *rpc_delivery_account(struct rpc *r);

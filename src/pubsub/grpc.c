@@ -31,7 +31,12 @@ static void finish(struct rpc_call *c) {
     buf_release(&details);
 }
 
-static const struct rpc_transport transport = {.write = write_response, .finish = finish};
+static struct reply_account *delivery_account(struct rpc_call *c) {
+    return grpc_stream_account(c->stream);
+}
+
+static const struct rpc_transport transport = {
+    .write = write_response, .finish = finish, .delivery_account = delivery_account};
 
 static bool is_ready(void *self) {
     struct rpc_server *s = self;

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "pubsub/deliveries.h"
 #include "service/consumers/long_poll.h"
+#include "service/consumers/reply_limit.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -70,6 +71,7 @@ static void wait_for_messages(struct rpc *c, struct span queue, const struct cla
     int64_t wait_ms = MIN(WAIT_MS, left_ms - MIN(left_ms / 4, DEADLINE_MARGIN_MS));
     struct pull *p = mem_alloc(sizeof *p);
     p->call = c;
+    p->poll.consumer.account = rpc_delivery_account(c);
     if (rpc_check(c, long_poll_start(&p->poll, c->service, &ops, queue, claim, wait_ms)))
         rpc_defer(c, &call_hooks, p);
     else
@@ -100,8 +102,9 @@ void pubsub_pull(struct rpc *c) {
     enum err e = deliveries_refusal(&s);
     const bool may_wait = !r->return_immediately && !service->draining;
     if (e == OK)
-        e = consumers_fetch(service->consumers, queue, &claim, NULL, ids, &n);
-    if (e != OK && e != ERR_UNCACHED)
+        e = consumers_fetch_within(service->consumers, rpc_delivery_account(c), queue, &claim, NULL,
+                                   ids, &n);
+    if (e != OK && e != ERR_UNCACHED && e != ERR_MEMORY_FULL)
         deliveries_fail(c, queue, e);
     else if (n == 0 && may_wait)
         wait_for_messages(c, queue, &claim);

@@ -87,6 +87,7 @@ static void put_error(struct reply *r, enum grpc_code code, struct span text, st
 static bool write_response(struct rpc_call *c, const void *response) {
     struct rest_client *client = c->client;
     pb_to_json(response, client->json_flags, &client->body);
+    connection_charge(client->connection, client->body.n);
     return true;
 }
 
@@ -106,7 +107,14 @@ static void finish(struct rpc_call *c) {
     buf_release(&body);
 }
 
-static const struct rpc_transport transport = {.write = write_response, .finish = finish};
+static struct reply_account *delivery_account(struct rpc_call *c) {
+    const struct rest_client *client = c->client;
+    connection_begin_delivery(client->connection);
+    return connection_account(client->connection);
+}
+
+static const struct rpc_transport transport = {
+    .write = write_response, .finish = finish, .delivery_account = delivery_account};
 
 /* -- requests -------------------------------------------------------------------------------- */
 

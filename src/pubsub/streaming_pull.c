@@ -160,6 +160,7 @@ static struct pull_stream *stream_new(struct rpc *c,
     s->subscription = *subscription;
     s->answers_keepalives = r->protocol_version >= 1;
     s->consumer.ops = &ops;
+    s->consumer.account = rpc_delivery_account(c);
     s->consumer.claim.record_bytes_max = DELIVERIES_RECORD_BYTES_MAX;
     if (r->max_outstanding_messages > 0 && r->max_outstanding_messages <= UINT32_MAX)
         s->consumer.credit.limit = (uint32_t)r->max_outstanding_messages;

@@ -20,6 +20,7 @@ struct rpc_transport {
     bool (*write)(struct rpc_call *c, const void *response);
     /* Sends what was written, and the call's status. */
     void (*finish)(struct rpc_call *c);
+    struct reply_account *(*delivery_account)(struct rpc_call *c);
 };
 
 struct rpc_request {

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "engine/queues.h"
 #include "engine/storage/lineage.h"
+#include "net/conn.h"
 #include "net/loop.h"
 #include "outbound/answer.h"
 #include "push/request.h"
@@ -20,6 +21,7 @@
 enum {
     CALLS_DEFAULT = 8,
     SERVER_CALLS_MAX = 4096,
+    SERVER_BYTES_MIN = 16 * 1024 * 1024,
     SERVER_BYTES_MAX = 256 * 1024 * 1024,
     TESTS_MAX = 16,
     WAIT_LOGGED_MS = 60000,
@@ -425,12 +427,19 @@ static bool add_if_push(void *ctx, const struct queue_view *q) {
     return true;
 }
 
+/* Follows memory-max, but is not charged to the reply budget: hanging endpoints must not slow down consumers. */
+static struct dispatch_window pool_max(const struct service *s) {
+    size_t bytes = conn_reply_budgets(s->loop)[REPLY_DELIVERY].bytes_max / 2;
+    return (struct dispatch_window){SERVER_CALLS_MAX,
+                                    MAX(MIN(bytes, SERVER_BYTES_MAX), SERVER_BYTES_MIN)};
+}
+
 static void *start(struct service *s, const void *settings) {
     struct push *p = mem_alloc(sizeof *p);
     p->service = s;
     p->settings = settings;
     p->client = webhook_client_new(s->loop);
-    p->pool.max = (struct dispatch_window){SERVER_CALLS_MAX, SERVER_BYTES_MAX};
+    p->pool.max = pool_max(s);
     buf_init(&p->detail, SIZE_MAX);
     engine_queues_in(s->engine, &(struct queue_range){0}, add_if_push, p);
     s->push = p;
@@ -462,6 +471,7 @@ static int64_t turn(void *self, int64_t now) {
     webhook_client_poll(p->client);
     if (now >= p->sweep_at || p->service->is_time_reset) {
         p->sweep_at = now + SWEEP_MS;
+        p->pool.max = pool_max(p->service);
         sweep(p);
     }
     return TIME_NEVER;

@@ -5,6 +5,7 @@ core_sources += files(
   'consumers/isolation.c',
   'consumers/lifecycle.c',
   'consumers/long_poll.c',
+  'consumers/reply_limit.c',
   'consumers/scheduler.c',
   'consumers/settler.c',
   'consumers/unsettled.c',

@@ -32,7 +32,13 @@ enum {
 
 /* -- output ---------------------------------------------------------------------------------- */
 
+static void charge(struct sb_connection *c) {
+    size_t without_credit = c->amqp.backlog_bytes + c->node_reply_bytes;
+    conn_set_held(c->conn, byte_queue_footprint(&c->amqp.out) + without_credit, without_credit > 0);
+}
+
 void sb_connection_touch(struct sb_connection *c) {
+    charge(c);
     if (!c->is_dirty)
         LIST_INSERT_HEAD(&c->sb->dirty, c, in_dirty);
     c->is_dirty = true;
@@ -98,6 +104,7 @@ static void send_durable(struct sb_connection *c) {
         c->waiting_bytes -= MIN(c->waiting_bytes, piece.n);
     }
     byte_queue_trim(&c->amqp.out, OUTPUT_KEEP_BYTES + 4 * c->window.bytes);
+    charge(c);
 }
 
 static void flush(struct sb_connection *c) {
@@ -286,10 +293,19 @@ static void on_stall(struct barrier_waiter *w) {
     resume(CONNECTION_OF(w, stall));
 }
 
+bool sb_connection_admit_reply(struct sb_connection *c, size_t bytes) {
+    return reply_admit(conn_account(c->conn), bytes, &c->memory);
+}
+
+static void on_memory(struct reply_waiter *w) {
+    loop_timer_start(&CONNECTION_OF(w, memory)->retry, 0);
+}
+
 void sb_connection_postpone(struct sb_connection *c) {
     amqp1_postpone(&c->amqp);
     c->is_postponed = c->is_paused = true;
-    loop_timer_start(&c->retry, PREFETCH_RETRY_MS);
+    if (c->memory.account == NULL)
+        loop_timer_start(&c->retry, PREFETCH_RETRY_MS);
 }
 
 void sb_connection_retry_flow(struct sb_connection *c) {
@@ -299,6 +315,7 @@ void sb_connection_retry_flow(struct sb_connection *c) {
 static void on_retry(struct loop_timer *t) {
     struct sb_connection *c = CONNECTION_OF(t, retry);
     c->is_postponed = false;
+    reply_wait_cancel(&c->memory);
     sb_links_wake(c);
     resume(c);
 }
@@ -387,6 +404,7 @@ static bool on_opened(struct conn *conn, void *listener_ctx) {
     c->access.is_local = conn_is_local(conn);
     c->commit.done = on_commit;
     c->stall.done = on_stall;
+    c->memory.wake = on_memory;
     c->reservation = (struct reservation){
         .budget = &s->bodies, .class = BUDGET_LARGE, .granted = on_reserved, .ctx = c};
     loop_timer_init(s->loop, &c->tick, on_tick);

@@ -17,6 +17,7 @@ struct sb_connection {
     LIST_HEAD(sb_link_list, sb_link) links;
     LIST_HEAD(sb_transaction_list, sb_transaction) transactions;
     struct send_window window;
+    size_t node_reply_bytes;     /* replies of its nodes that wait for link credit */
     struct consumer_group group; /* its plain receivers */
     bool has_lost_several;       /* it broke while they held more than one message */
 
@@ -30,7 +31,8 @@ struct sb_connection {
     uint64_t seen_position;
     struct reservation reservation; /* for incomplete messages */
     int64_t partial_since;
-    struct buf properties; /* of the server's open frame */
+    struct reply_waiter memory; /* of a postponed request */
+    struct buf properties;      /* of the server's open frame */
     struct loop_timer tick;
     struct loop_timer retry;       /* runs while a frame or a drain waits for a prefetch */
     struct loop_timer decay;       /* runs while there is a send window */
@@ -45,6 +47,8 @@ void sb_connection_touch(struct sb_connection *c);
 bool sb_connection_is_congested(struct sb_connection *c);
 /* True if it ended without the peer's close frame or a shutdown, so its process may have died. */
 bool sb_connection_is_broken(const struct sb_connection *c);
+/* True if a reply of this size may be built now. Otherwise the caller postpones its frame, until there may be memory. */
+bool sb_connection_admit_reply(struct sb_connection *c, size_t bytes);
 /* As amqp1_postpone. Reading pauses while the frame's data is being prefetched. */
 void sb_connection_postpone(struct sb_connection *c);
 /* Its links get `flow` again after a pause for a prefetch. */

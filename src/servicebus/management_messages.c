@@ -160,21 +160,27 @@ static void add_message(struct sb_link *l, uint64_t id, enum listing listing, st
         sb_complete_later(l, &lock);
 }
 
+static size_t peek_bytes_max(const struct sb_link *l) {
+    size_t bytes = reply_page_bytes(conn_account(l->connection->conn));
+    return bytes < PEEK_BYTES_MAX ? bytes : PEEK_BYTES_MAX;
+}
+
 static void reply_messages(struct sb_link *l, const uint64_t *ids, size_t n, enum listing listing,
                            struct sb_reply *reply) {
+    const size_t page_bytes = peek_bytes_max(l);
     size_t map = sb_reply_begin(reply, "messages"), list = amqp1_begin_list(reply->body);
-    for (size_t i = 0; i < n && (listing != LIST_PEEKED || reply->body->n < PEEK_BYTES_MAX); i++)
+    for (size_t i = 0; i < n && (listing != LIST_PEEKED || reply->body->n < page_bytes); i++)
         add_message(l, ids[i], listing, reply->body);
     amqp1_end(reply->body, list);
     amqp1_end(reply->body, map);
     settler_flush(l->sb->service->settler);
 }
 
-static bool fills_page(const struct engine *e, const uint64_t *ids, size_t n) {
+static size_t page_payload_bytes(const struct sb_link *l, const uint64_t *ids, size_t n) {
     size_t bytes = 0;
-    for (size_t i = 0; i < n; i++)
-        bytes += engine_claim_info(e, ids[i]).payload_bytes;
-    return bytes >= PEEK_BYTES_MAX;
+    for (size_t i = 0, bytes_max = peek_bytes_max(l); i < n && bytes < bytes_max; i++)
+        bytes += engine_claim_info(l->sb->service->engine, ids[i]).payload_bytes;
+    return bytes;
 }
 
 bool sb_peek(const struct sb_request *r, struct sb_reply *reply) {
@@ -193,8 +199,9 @@ bool sb_peek(const struct sb_request *r, struct sb_reply *reply) {
     bool is_done = l->entity.is_transfer;
     for (unsigned step = 0; !is_done && !p.is_uncached && n == 0 && step < PEEK_STEPS_MAX; step++)
         is_done = engine_peek(l->sb->service->engine, l->entity.name, &p, ids, &n);
-    if (!sb_check_cached(&reply->error,
-                         !p.is_uncached || fills_page(l->sb->service->engine, ids, n)))
+    const size_t bytes = page_payload_bytes(l, ids, n);
+    if (!sb_check_cached(&reply->error, !p.is_uncached || bytes >= peek_bytes_max(l)) ||
+        !sb_check_cached(&reply->error, sb_connection_admit_reply(l->connection, bytes)))
         return false;
     if (n == 0 && !is_done)
         return sb_fail(&reply->error, SB_ARGUMENT_OUT_OF_RANGE,
@@ -243,10 +250,13 @@ bool sb_receive_deferred(const struct sb_request *r, struct sb_reply *reply) {
         return false;
     if (session != NULL)
         claim.lock = sb_session_lock(session);
+    claim.first_bytes_max = reply_bytes_max(conn_account(l->connection->conn));
     enum err e = l->entity.is_transfer
                      ? ERR_NO_MESSAGE
                      : consumers_fetch_deferred(s->consumers, l->entity.name, &claim,
                                                 l->entity.is_dead_letter, sequences, ids);
+    if (e == ERR_MEMORY_FULL && !sb_connection_admit_reply(l->connection, SIZE_MAX))
+        return sb_check_cached(error, false);
     if (e == ERR_NO_MESSAGE)
         return sb_fail(error, SB_MESSAGE_NOT_FOUND,
                        "A sequence number does not belong to an unlocked deferred message.");

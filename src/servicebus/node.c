@@ -29,6 +29,7 @@ bool sb_node_attach(struct sb_link *l, const struct amqp1_attach *attach, struct
 }
 
 void sb_node_release(struct sb_link *l) {
+    l->connection->node_reply_bytes -= l->replies.n;
     buf_release(&l->reply_address);
     buf_release(&l->replies);
 }
@@ -42,6 +43,7 @@ void sb_node_flow(struct sb_link *l) {
                                 .is_settled = true, .tag = span_str("r"), .message = reply});
         at += 4 + reply.n;
     }
+    l->connection->node_reply_bytes -= at;
     if (at > 0)
         buf_consume(&l->replies, at);
     if (l->replies.n == 0) {
@@ -140,6 +142,7 @@ bool sb_node_request(const struct sb_node *node, struct sb_link *l, const struct
     be_add32(out, 0);
     write_reply(node, &fields[AMQP1_MESSAGE_ID], &reply, is_good, out);
     be_put32(out->p + start, (uint32_t)(out->n - start - 4));
+    l->connection->node_reply_bytes += out->n - start;
     sb_node_flow(replies);
     return true;
 }

@@ -273,6 +273,7 @@ static enum err attach_consumer(struct sb_link *l) {
     if (l->entity.is_transfer) /* it is always empty: a failed forward is an ordinary dead letter */
         return OK;
     l->consumer.ops = &ops;
+    l->consumer.account = conn_account(l->connection->conn);
     l->consumer.claim.worker = who.name;
     l->consumer.is_presettled = l->sends_settled;
     bool is_worker = !l->entity.is_dead_letter && !is_browser(l);

@@ -13,6 +13,7 @@
 #include "engine/storage/prefetch.h"
 #include "net/loop.h"
 #include "service/consumers/long_poll.h"
+#include "service/consumers/reply_limit.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -24,7 +25,7 @@ enum { MESSAGES_MOST = 10, VISIBILITY_MOST = 43200 };
 
 struct receive {
     struct claim claim;
-    int64_t wait_s;
+    int64_t wait_ms;
     bool is_never_hidden;          /* VisibilityTimeout 0 */
     const struct json *system;     /* names of system attributes */
     const struct json *attributes; /* and of the others */
@@ -209,18 +210,21 @@ static void answer_messages(struct call *c, const struct receive *r, const uint6
 }
 
 /* Returns true if the call has messages or an error. As at Amazon, a long poll does not fail when too many are in flight. */
-static bool take(struct call *c, const struct receive *r) {
+static bool take(struct call *c, struct receive *r) {
     uint64_t ids[MESSAGES_MOST];
     struct claim claim = r->claim;
     size_t n = 0;
     claim.count = allowed_count(c, r);
     if (claim.count == 0)
-        return r->wait_s == 0 &&
+        return r->wait_ms == 0 &&
                !call_fail(c, FAULT_OVER_LIMIT,
                           "The maximum number of in flight messages of a queue, %llu, is reached.",
                           (unsigned long long)c->sqs->settings->inflight_max);
-    if (!call_check(c,
-                    consumers_fetch(c->service->consumers, c->queue_name, &claim, NULL, ids, &n)))
+    enum err e = consumers_fetch_within(c->service->consumers, connection_account(c->connection),
+                                        c->queue_name, &claim, NULL, ids, &n);
+    if (e == ERR_MEMORY_FULL && r->wait_ms == 0)
+        r->wait_ms = REPLY_DELAY_MS;
+    if (e != ERR_MEMORY_FULL && !call_check(c, e))
         return true;
     if (n > 0)
         answer_messages(c, r, ids, n);
@@ -340,8 +344,8 @@ static void wait(struct call *c, const struct receive *r) {
     struct waiter *w = mem_alloc(sizeof *w);
     static const struct consumer_ops ops = {
         .room = on_room, .deliver = on_deliver, .ended = on_ended};
-    if (!call_check(
-            c, long_poll_start(&w->poll, s, &ops, c->queue_name, &r->claim, r->wait_s * 1000))) {
+    w->poll.consumer.account = connection_account(c->connection);
+    if (!call_check(c, long_poll_start(&w->poll, s, &ops, c->queue_name, &r->claim, r->wait_ms))) {
         free(w);
         return;
     }
@@ -370,13 +374,14 @@ static bool read_request(struct call *c, struct receive *r) {
     if (!member_number(c, c->in, "MaxNumberOfMessages", 1, MESSAGES_MOST, 1,
                        "Must be between 1 and 10, if provided.", &count) ||
         !member_number(c, c->in, "WaitTimeSeconds", 0, LIMIT_WAIT_SECONDS, wait_s,
-                       "Must be >= 0 and <= 20, if provided.", &r->wait_s) ||
+                       "Must be >= 0 and <= 20, if provided.", &wait_s) ||
         !member_number(c, c->in, "VisibilityTimeout", 0, VISIBILITY_MOST, visibility_s,
                        "Must be >= 0 and <= 43200, if provided.", &visibility_s) ||
         !member_list(c, c->in, "AttributeNames", &old) ||
         !member_list(c, c->in, "MessageSystemAttributeNames", &r->system) ||
         !member_list(c, c->in, "MessageAttributeNames", &r->attributes))
         return false;
+    r->wait_ms = wait_s * 1000;
     r->is_never_hidden = visibility_s == 0;
     r->claim.count = (size_t)count;
     r->claim.lease_ms = visibility_s > 0 ? visibility_s * 1000 : 0;
@@ -403,6 +408,7 @@ void receive_message(struct call *c) {
         consumers_serve_queue(c->service->consumers, c->queue_name);
         view_again(c);
     }
-    if (!repeat(c, &r) && !take(c, &r) && r.wait_s > 0 && !c->service->draining)
+    connection_begin_delivery(c->connection);
+    if (!repeat(c, &r) && !take(c, &r) && r.wait_ms > 0 && !c->service->draining)
         wait(c, &r);
 }

@@ -114,6 +114,7 @@ unit_tests = [
   'cohorts',
   'redrive_to_broker',
   'relay',
+  'reply_budget',
   'report',
   'request',
   'response',

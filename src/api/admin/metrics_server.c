@@ -147,6 +147,26 @@ static void put_memory(struct buf *out, const struct service *s) {
             "Connections waiting for request body memory.", s->bodies.waiting);
 }
 
+static void put_replies(struct buf *out, const struct service *s) {
+    const struct reply_budget *budgets = conn_reply_budgets(s->loop);
+    uint64_t used = 0, max = 0, waiting = 0, disconnects = 0;
+    for (const struct reply_budget *b = budgets; b < budgets + REPLY_CLASSES; b++) {
+        used += b->bytes;
+        max += b->bytes_max < SIZE_MAX ? b->bytes_max : 0;
+        waiting += b->waiting;
+        disconnects += b->disconnects;
+    }
+    put_one(out, "nixie_reply_budget_used_bytes", "gauge",
+            "Memory of replies that are not sent yet.", used);
+    put_one(out, "nixie_reply_budget_bytes", "gauge",
+            "The budget for replies; 0 if there is no limit.", max);
+    put_one(out, "nixie_reply_budget_waiting", "gauge",
+            "Consumers and requests waiting for reply memory.", waiting);
+    put_one(out, "nixie_reply_budget_disconnects_total", "counter",
+            "Clients disconnected for not reading while other replies waited for memory.",
+            disconnects);
+}
+
 /* Of this process; 0 where the system does not tell. */
 static uint64_t resident_bytes(void) {
     FILE *f = fopen("/proc/self/statm", "re");
@@ -219,6 +239,7 @@ void metrics_put_server(const struct call *c, const struct engine_stats *stats, 
             "When the TLS certificate expires, since the epoch; 0 without TLS.",
             (uint64_t)(c->service->certificate_expires_at / 1000));
     put_memory(out, c->service);
+    put_replies(out, c->service);
     error_reports_put_metrics(c->service->engine, out);
     put_http(out, c->api);
     put_fronts(out, c->service);

@@ -81,7 +81,7 @@ static bool write_line(struct export_page *p, const struct message_view *m) {
     cursor->count++;
     if (m->dead_seq > cursor->seq_max)
         cursor->seq_max = m->dead_seq;
-    return w.out->n + parts_bytes(api) >= PAGE_BYTES;
+    return w.out->n + parts_bytes(api) >= work_page_bytes(&p->work, PAGE_BYTES);
 }
 
 /* Skips a letter that was removed, or that died again, after the search found it. */

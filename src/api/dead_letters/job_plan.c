@@ -80,7 +80,8 @@ static void put_examples(struct planning *p, const struct job_outlook *outlook,
     bool is_patched = p->body.job.patch.n > 0;
     json_name(w, "examples");
     json_begin(w, '[');
-    for (size_t i = 0; i < outlook->n && w->out->n + parts_bytes(api) <= LIMIT_REPLY; i++) {
+    const size_t bytes_max = work_page_bytes(&p->work, LIMIT_REPLY);
+    for (size_t i = 0; i < outlook->n && w->out->n + parts_bytes(api) <= bytes_max; i++) {
         struct message_view m;
         enum err e = is_patched
                          ? engine_letter(api->service->engine, outlook->ids[i], &m)

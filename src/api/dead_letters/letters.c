@@ -120,7 +120,8 @@ static void put_next(struct page *p) {
     else
         view_message(&m, flags, p->work.now, &p->w);
     p->count++;
-    if (p->at < p->found.n && p->w.out->n + parts_bytes(api) > LIMIT_REPLY) {
+    if (p->at < p->found.n &&
+        p->w.out->n + parts_bytes(api) > work_page_bytes(&p->work, LIMIT_REPLY)) {
         p->found.n = p->at;
         p->found.next = place;
         p->found.is_last = false;

@@ -2,13 +2,14 @@
 #include "api/management/internal.h"
 #include "api/management/properties.h"
 #include "api/work.h"
-#include "service/consumers/consumer.h"
+#include "service/consumers/reply_limit.h"
 
 #include "base/mem.h"
 #include "engine/masking.h"
 #include "engine/storage/prefetch.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* -- publish ---------------------------------------------------------------------------------- */
 
@@ -87,16 +88,22 @@ static void write_message(struct json_writer *w, struct get *g, const struct mes
 static enum err peek(struct management_call *m, struct get *g) {
     struct call *c = m->call;
     struct engine *e = call_engine(c);
+    const struct reply_account *account = connection_account(c->connection);
+    const size_t page_bytes = reply_page_bytes(account);
+    const size_t bytes_max = MIN(page_bytes, LIMIT_REPLY);
     size_t n = 0, bytes = 0;
     engine_list(e, m->queue,
                 &(struct list){.state = STATE_PENDING, .kind = PENDING_READY, .limit = g->count},
                 c->api->ids, &n);
-    for (size_t i = 0, payloads = 0; i < n && payloads < LIMIT_REPLY; i++) {
+    for (size_t i = 0, payloads = 0; i < n && payloads < bytes_max; i++) {
         if (!engine_prefetch_next(e, c->api->ids + i, n - i, PREFETCH_ALL))
             return ERR_UNCACHED;
-        payloads += engine_claim_info(e, c->api->ids[i]).payload_bytes;
+        size_t payload = engine_claim_info(e, c->api->ids[i]).payload_bytes;
+        if (MIN(payload, g->truncate_bytes) > reply_bytes_max(account))
+            return ERR_MEMORY_FULL;
+        payloads += payload;
     }
-    for (size_t i = 0; i < n && bytes < LIMIT_REPLY; i++) {
+    for (size_t i = 0; i < n && bytes < bytes_max && m->out.out->n < page_bytes; i++) {
         struct message_view message;
         if (engine_message(e, m->queue, c->api->ids[i], &message) != OK)
             continue;
@@ -115,7 +122,8 @@ static enum err consume(struct management_call *m, struct get *g) {
                                 .bytes_max = LIMIT_REPLY,
                                 .worker = span_cut_utf8(m->act.actor, LIMIT_WORKER)};
     size_t n = 0;
-    enum err err = consumers_fetch(c->service->consumers, m->queue, &claim, NULL, c->api->ids, &n);
+    enum err err = consumers_fetch_within(c->service->consumers, connection_account(c->connection),
+                                          m->queue, &claim, NULL, c->api->ids, &n);
     if (err != OK || n == 0)
         return err;
     struct settle *items = mem_alloc(n * sizeof *items);
@@ -158,7 +166,8 @@ void management_get(struct management_call *m) {
     json_begin(&m->out, '[');
     enum err e = is_peek ? peek(m, &g) : consume(m, &g);
     m->call->comes_again = e == ERR_UNCACHED;
-    if (m->call->comes_again)
+    m->call->needs_memory = e == ERR_MEMORY_FULL;
+    if (m->call->comes_again || m->call->needs_memory)
         return;
     json_end(&m->out, ']');
     management_finish(m, e, 200);

@@ -3,7 +3,7 @@
 #include "api/parts.h"
 #include "api/reading.h"
 #include "api/view.h"
-#include "service/consumers/consumer.h"
+#include "service/consumers/reply_limit.h"
 
 #include <assert.h>
 
@@ -105,7 +105,14 @@ void claim_or_wait(struct call *c, struct claim_body *body, enum claim_shape sha
     c->is_stateful = true; /* the claim must be on disk before the reply leaves */
     body->claim.knows_time_limit = true;
     body->claim.holder = worker_of(c, &body->claim);
-    enum err e = consumers_fetch(c->service->consumers, c->queue, &body->claim, NULL, api->ids, &n);
+    connection_begin_delivery(c->connection);
+    enum err e = consumers_fetch_within(c->service->consumers, connection_account(c->connection),
+                                        c->queue, &body->claim, NULL, api->ids, &n);
+    if (e == ERR_MEMORY_FULL) {
+        e = OK;
+        if (body->wait_ms == 0 && shape != CLAIM_AFTER_SETTLE) /* its results must not wait */
+            body->wait_ms = REPLY_DELAY_MS;
+    }
     if (e == ERR_UNCACHED || (e == OK && n == 0 && body->wait_ms > 0)) {
         e = waiter_add(c, body, shape, buf_span(c->reply.body));
         if (e == OK)

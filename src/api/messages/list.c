@@ -85,7 +85,8 @@ static bool write_message(struct listing *l, struct span queue, uint64_t id) {
     assert(e == OK); /* it was found a moment ago */
     l->bytes += m.payload.n + m.headers.n + m.envelope.n + m.key.n +
                 (m.decoded != NULL ? m.decoded->text.n : 0);
-    if (l->count > 0 && l->bytes > LIMIT_REPLY)
+    if (l->count > 0 && (l->bytes > work_page_bytes(&l->work, LIMIT_REPLY) ||
+                         l->w.out->n > work_page_bytes(&l->work, SIZE_MAX)))
         return false;
     engine_message_holder(l->work.api->service->engine, &m);
     view_message(&m, flags, l->work.now, &l->w);

@@ -51,6 +51,7 @@ enum err waiter_add(struct call *c, const struct claim_body *claim, enum claim_s
     struct claim kept = claim->claim;
     kept.worker = copy(w->worker, kept.worker);
     kept.worker_version = copy(w->worker_version, kept.worker_version);
+    w->poll.consumer.account = connection_account(c->connection);
     enum err e = long_poll_start(&w->poll, c->service, &ops, c->queue, &kept, claim->wait_ms);
     if (e != OK) {
         free(w);

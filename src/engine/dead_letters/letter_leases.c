@@ -53,6 +53,8 @@ enum err engine_claim_letters(struct engine *e, int64_t now, struct span queue,
         if (!message_is_intact(e, s))
             continue;
         bytes += slot_content_bytes(s);
+        if (n == 0 && claim->first_bytes_max && bytes > claim->first_bytes_max)
+            return ERR_MEMORY_FULL;
         if (n > 0 && bytes > claim->bytes_max)
             break;
         if (!log_has_room(e->log, LOG_USE_REMOVE, LOG_STATE_ROOM)) {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "engine/key_locks.h"
+#include "net/reply_budget.h"
 #include "service/consumers/credit.h"
 #include "service/consumers/unsettled.h"
 #include "service/workers.h"
@@ -73,8 +74,9 @@ struct consumer {
     struct claim claim;           /* the lease, the worker's name and other options of its claims */
     struct consumer_group *group; /* NULL: a group of its own */
     struct credit credit;
-    struct credit *shared_credit; /* a second limit, shared with other members of its group */
-    uint64_t bytes_max;           /* of the payloads in flight; 0 = unlimited */
+    struct credit *shared_credit;  /* a second limit, shared with other members of its group */
+    uint64_t bytes_max;            /* of the payloads in flight; 0 = unlimited */
+    struct reply_account *account; /* of its transport; NULL: deliveries need no reply memory */
     int32_t priority;
     bool is_exclusive;
     bool is_presettled;       /* a message succeeds when it is delivered, and uses no credit */
@@ -94,6 +96,7 @@ struct consumer {
     struct consumer_group own_group;
     struct worker_origin origin;
     uint64_t browse_from;
+    struct reply_waiter memory;
 };
 
 /* -- consumers -------------------------------------------------------------------------------- */

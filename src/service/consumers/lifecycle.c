@@ -446,6 +446,7 @@ static struct consumer_queue *detach(struct consumer *c) {
     struct service *s = c->all->service;
     struct consumer_queue *q = queue_of(c->source);
     consumer_move(c, NULL);
+    reply_wait_cancel(&c->memory);
     c->source = NULL;
     TAILQ_REMOVE(&q->consumers, c, in_queue);
     TAILQ_REMOVE(&c->group->members, c, in_group);

@@ -12,6 +12,7 @@
 
 #include "engine/dead_letters/letter_leases.h"
 #include "engine/lookup.h"
+#include "service/consumers/reply_limit.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -195,16 +196,16 @@ static struct room room_of(struct consumer *c, bool is_urgent) {
 /* -- one delivery ----------------------------------------------------------------------------- */
 
 /* Returns false if it stopped to bound the work, or at an uncached message. */
-static bool browse(struct consumer *c, struct room room, uint64_t *ids, size_t *ret_n,
+static bool browse(struct consumer *c, const struct claim *limit, uint64_t *ids, size_t *ret_n,
                    bool *ret_is_uncached) {
     struct engine *e = c->all->service->engine;
-    for (size_t count = room.messages;;) {
+    for (size_t count = limit->count;;) {
         struct peek peek = {
             .from = c->browse_from, .count = count, .is_letters = c->mode == BROWSE_LETTERS};
         *ret_n = 0;
         bool is_done = engine_peek(e, c->queue, &peek, ids, ret_n);
         count = 0;
-        for (size_t bytes = 0; count < *ret_n && bytes < room.bytes; count++)
+        for (size_t bytes = 0; count < *ret_n && bytes < limit->bytes_max; count++)
             bytes += engine_claim_info(e, ids[count]).payload_bytes;
         if (count ==
             *ret_n) { /* otherwise it peeks again, to stop after the last message that fits */
@@ -256,11 +257,17 @@ static void settle_delivered(struct consumer *c, const uint64_t *ids, size_t n) 
 enum offer {
     OFFER_TAKEN,
     OFFER_EMPTY,
+    OFFER_DELAYED,  /* it waits for reply memory (reply_limit.h) */
     OFFER_DEFERRED, /* the next message is isolated, and the group has others in flight */
     OFFER_RETRY,    /* the disk is full, or the next message is being prefetched */
     OFFER_REFUSED,  /* a poll has ended; other consumers wait for a change of the policy */
     OFFER_HELD_BACK,
 };
+
+static enum offer delay(struct consumer *c) {
+    consumer_await_memory(c);
+    return OFFER_DELAYED;
+}
 
 static enum offer offer_failed(struct consumer *c, enum err e) {
     if (c->kind == CONSUMER_POLL)
@@ -286,23 +293,33 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
     struct consumer_group *g = c->group;
     uint64_t ids[LIMIT_BATCH], bytes_before = bytes_in_flight(c);
     size_t n = 0;
+    struct claim claim = c->claim;
+    claim.count = room.messages;
+    claim.bytes_max = room.bytes;
+    if (!reply_limit_claim(c->account, &claim))
+        return delay(c);
     if (is_browser(c)) {
-        bool is_uncached, is_done = browse(c, room, ids, &n, &is_uncached);
+        const uint64_t from = c->browse_from;
+        bool is_uncached, is_done = browse(c, &claim, ids, &n, &is_uncached);
+        if (n > 0 && claim.first_bytes_max > 0 &&
+            engine_claim_info(s->engine, ids[n - 1]).payload_bytes > claim.first_bytes_max) {
+            c->browse_from = from;
+            return delay(c);
+        }
         *budget -= is_done ? (int64_t)n * MESSAGE_COST : STEP_BUDGET;
         if (n > 0)
             c->ops->deliver(c, ids, n);
         return is_uncached ? OFFER_RETRY : n == 0 && is_done ? OFFER_EMPTY : OFFER_TAKEN;
     }
     bool is_isolated = false, is_held_back = false;
-    struct claim claim = c->claim;
-    claim.count = room.messages;
-    claim.bytes_max = room.bytes;
     claim.is_busy = g->in_flight > 0;
     claim.ret_alone = &is_isolated;
     enum err e = c->mode == CONSUME_LETTERS
                      ? engine_claim_letters(s->engine, service_now(s), c->queue, &claim, ids, &n)
                      : isolation_claim(c->all->isolation, c->origin, c->queue, &claim, ids, &n,
                                        &is_held_back);
+    if (e == ERR_MEMORY_FULL)
+        return delay(c);
     if (e == ERR_UNCACHED)
         return OFFER_RETRY;
     if (is_held_back)
@@ -338,6 +355,8 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
 /* Puts a consumer that has room where the end of its wait finds it. */
 static void wait_after(struct consumer *c, enum offer result) {
     struct consumers *all = c->all;
+    if (result == OFFER_DELAYED)
+        return;
     if (c->mode == CONSUME_READY) {
         if (c->list == NULL)
             consumer_move(c, turns_of(c));

@@ -1,0 +1,42 @@
+#include "service/consumers/reply_limit.h"
+
+#include "base/limits.h"
+#include "service/consumers/internal.h"
+
+#include <sys/param.h>
+
+enum { MESSAGE_OVERHEAD_BYTES = 512 }; /* about what a reply adds to each stored message */
+
+bool reply_limit_claim(const struct reply_account *a, struct claim *claim) {
+    size_t bytes = a != NULL ? reply_batch_bytes(a) : SIZE_MAX;
+    if (bytes >= LIMIT_REPLY)
+        return true;
+    claim->count = MIN(claim->count, bytes / MESSAGE_OVERHEAD_BYTES + 1);
+    claim->bytes_max = MIN(claim->bytes_max, bytes);
+    if (claim->record_bytes_max == 0 || claim->record_bytes_max > bytes)
+        claim->record_bytes_max = bytes;
+    claim->first_bytes_max = reply_bytes_max(a);
+    return bytes > 0;
+}
+
+static void on_memory(struct reply_waiter *w) {
+    consumer_wake((struct consumer *)(void *)((char *)w - offsetof(struct consumer, memory)));
+}
+
+void consumer_await_memory(struct consumer *c) {
+    consumer_move(c, NULL);
+    c->memory.wake = on_memory;
+    reply_wait(c->account, &c->memory);
+}
+
+enum err consumers_fetch_within(struct consumers *all, struct reply_account *a, struct span queue,
+                                const struct claim *claim, struct consumer_group *group,
+                                uint64_t *ret_ids, size_t *ret_n) {
+    struct claim limited = *claim;
+    enum err e = reply_limit_claim(a, &limited)
+                     ? consumers_fetch(all, queue, &limited, group, ret_ids, ret_n)
+                     : ERR_MEMORY_FULL;
+    if (e == ERR_MEMORY_FULL)
+        reply_wait(a, NULL);
+    return e;
+}
