@@ -66,8 +66,8 @@
 #define LIMIT_DELIVERIES ((1U << 22) - 1) /* a message's counter stays there */
 
 /* -- the server ------------------------------------------------------------------------------ */
-#define LIMIT_CONNECTIONS 4096         /* default; over it 503 and close */
-#define LIMIT_INFLIGHT 8192            /* default; over it 503 with Retry-After */
+#define LIMIT_CONNECTIONS 4096 /* default; over it 503 and close, except for health checks */
+#define LIMIT_INFLIGHT 8192    /* default; over it 503 with Retry-After */
 #define LIMIT_REQUEST_TIMEOUT_MS 30000 /* a request arrives whole by then, else 408 and close */
 #define LIMIT_IDLE_TIMEOUT_MS 75000    /* an idle connection is closed */
 #define LIMIT_IMPORTS 4                /* of definitions, at work at once; 503 */

@@ -18,9 +18,9 @@
  * H4 After conn_close the connection is gone (closed() was called inside): every path from there
  *    returns without looking at it.
  * H5 A request that has buffered more than LIMIT_BODY_UNRESERVED has a reservation until its memory is freed.
- *    While the reservation waits, the connection is READING but paused. */
-#include "http/server.h"
-#include "http/stream.h"
+ *    While the reservation waits, the connection is READING but paused.
+ * H6 A connection that arrives at a limit (conn_is_probe_only) gets one reply: to a health check, or else 503. */
+#include "http/internal.h"
 
 #include "base/limits.h"
 #include "base/mem.h"
@@ -30,53 +30,14 @@
 
 enum {
     REQUESTS_PER_TURN = 16, /* of one connection, then the others */
-    REFUSED_MAX = 64, /* connections over the limit that are still told so; more are just closed */
+    PROBE_WAIT_MS = 2000,   /* for the request of a connection over the limit */
     HTTP2_PREFACE_BYTES = 24,
     COPIED_MAX = 64 * 1024,   /* a larger body is not copied behind its head */
     KEEP_BYTES = 1024 * 1024, /* a buffer that grew larger is freed after its request */
 };
 
-enum phase {
-    PHASE_READING,
-    PHASE_HELD,
-    PHASE_WAITING,
-    PHASE_STREAMING,
-    PHASE_STALLED,
-    PHASE_CLOSING
-};
-
-struct connection {
-    struct conn *conn;
-    struct http_server *server;
-    void *user; /* the handler's */
-    void *guests
-        [HTTP_GUESTS]; /* the same of the server's guests; NULL: none of their requests came */
-    unsigned guest;    /* who has the request at work, or had the last one; 0: the handler */
-    struct connection *next, **link; /* the server's */
-    struct request_parser *parser;
-    struct reservation *reservation; /* H5; NULL: none */
-    enum budget_class body_class;
-    enum phase phase;
-    bool
-        /* the first byte of a request has come: the request's deadline runs, not the idle one */
-        has_begun;
-    bool has_replied;
-    bool is_refused;              /* over the limit of connections */
-    struct reply_options options; /* of the reply to come */
-    struct later *later;
-    struct stream *stream; /* of the reply that is held back or being sent */
-    bool is_beginning;     /* its first more() runs: the connection stays until that returns */
-    struct buf held;
-    struct buf body; /* of the reply that waits, when it is large: behind its head */
-};
-
 void *connection_user(const struct connection *k) {
     return k->guest == 0 ? k->user : k->guests[k->guest - 1];
-}
-
-static const struct http_handler *handler_of(const struct connection *k) {
-    const struct http_server *h = k->server;
-    return k->guest == 0 ? h->handler : h->guests[k->guest - 1].handler;
 }
 
 /* Finds whose request it is. */
@@ -124,11 +85,6 @@ bool connection_is_delivering(const struct connection *k) {
 
 void connection_charge(struct connection *k, size_t bytes) {
     conn_set_held(k->conn, bytes, false);
-}
-
-static void close_after_flush(struct connection *k, enum close_reason reason) {
-    k->phase = PHASE_CLOSING;
-    conn_close_after_flush(k->conn, reason);
 }
 
 /* -- the body budget ------------------------------------------------------------------------- */
@@ -446,6 +402,34 @@ static bool is_stalled(struct connection *k) {
     return k->phase == PHASE_STALLED;
 }
 
+static void refuse_over_limit(struct connection *k) {
+    struct reply r;
+    begin_refusal(k, &r, 503, "too many connections", "the connection limit is reached");
+    r.retry_after_s = 1;
+    refuse(k, &r, CLOSE_LIMIT);
+}
+
+static bool is_probe(const struct request *r) {
+    static const char *const paths[] = {"/healthz", "/readyz", "/metrics", NULL};
+    return span_is_one_of(r->path, paths) ||
+           span_starts_with_nocase(r->path, "/api/health/checks/");
+}
+
+/* H6 */
+static void run_probe(struct connection *k, struct span in) {
+    struct request request;
+    struct request_failure failure;
+    enum parsed parsed =
+        is_get_or_head(in) ? request_parse(k->parser, in, &request, &failure) : PARSED_FAILED;
+    if (parsed == PARSED_WHOLE && is_probe(&request)) {
+        request.keep_alive = false;
+        if (!answer(k, &request) && !is_stalled(k))
+            conn_resume(k->conn);
+    } else if (parsed != PARSED_MORE || conn_is_ended(k->conn)) {
+        refuse_over_limit(k);
+    }
+}
+
 /* Works on what has come in. */
 static void connection_run(struct connection *k) {
     for (int i = 0; i < REQUESTS_PER_TURN; i++) {
@@ -455,6 +439,10 @@ static void connection_run(struct connection *k) {
         if (in.n == 0) {
             if (conn_is_ended(k->conn))
                 close_after_flush(k, CLOSE_PEER);
+            return;
+        }
+        if (conn_is_probe_only(k->conn)) {
+            run_probe(k, in);
             return;
         }
         if (!is_get_or_head(in) && is_stalled(k))
@@ -488,17 +476,11 @@ static void connection_run(struct connection *k) {
 
 /* -- what the connection tells --------------------------------------------------------------- */
 
-static void refuse_over_limit(struct connection *k) {
-    struct reply r;
-    begin_refusal(k, &r, 503, "too many connections", "the connection limit is reached");
-    r.retry_after_s = 1;
-    refuse(k, &r, CLOSE_LIMIT);
-}
-
 static bool on_opened(struct conn *c, void *listener_ctx) {
     struct http_server *h = listener_ctx;
     bool is_over = h->connection_count - h->refused_count >= h->limits.connections_max;
-    if (h->is_draining || (is_over && h->refused_count >= REFUSED_MAX))
+    bool is_probe_only = is_over || conn_is_probe_only(c);
+    if (h->is_draining || (is_probe_only && !conn_use_reserve(c)))
         return false;
 
     struct connection *k = mem_alloc(sizeof *k);
@@ -515,21 +497,18 @@ static bool on_opened(struct conn *c, void *listener_ctx) {
     h->refused_count += is_over ? 1 : 0;
     conn_set_user(c, k);
 
-    if (is_over) {
-        refuse_over_limit(k);
-        return true;
-    }
     k->user = h->handler->opened(h->self, k);
     k->parser = request_parser_new(h->limits.body_bytes_max, &h->handler->wants);
     conn_set_in_max(c, request_bytes_max(h->limits.body_bytes_max));
-    conn_set_deadline(c, h->limits.idle_timeout_ms);
+    conn_set_deadline(c, is_probe_only ? PROBE_WAIT_MS : h->limits.idle_timeout_ms);
     return true;
 }
 
 static void on_closed(struct conn *c, enum close_reason reason);
 
 static bool is_http2(const struct connection *k) {
-    if (k->has_replied || k->phase != PHASE_READING || k->server->http2.adopt == NULL)
+    if (k->has_replied || k->phase != PHASE_READING || k->server->http2.adopt == NULL ||
+        conn_is_probe_only(k->conn))
         return false;
     struct span in = conn_in(k->conn);
     return in.n >= 4 && memcmp(in.p, "PRI ", 4) == 0;
@@ -581,6 +560,10 @@ static void on_expired(struct conn *c) {
         conn_set_deadline(c, k->server->limits.request_timeout_ms);
     if (k->phase != PHASE_READING)
         return; /* it is ours that takes long */
+    if (k->is_refused) {
+        refuse_over_limit(k);
+        return;
+    }
     if (!k->has_begun) {
         conn_close(c, CLOSE_TIMEOUT);
         return;
@@ -606,8 +589,7 @@ static void on_closed(struct conn *c, enum close_reason reason) {
         k->later->closed(k->later);
     if (k->stream != NULL)
         k->stream->closed(k->stream);
-    if (!k->is_refused)
-        h->handler->closed(k->user);
+    h->handler->closed(k->user);
     for (unsigned i = 0; i < h->guest_count; i++) {
         if (k->guests[i] != NULL)
             h->guests[i].handler->closed(k->guests[i]);
@@ -627,6 +609,7 @@ static void on_closed(struct conn *c, enum close_reason reason) {
 
 const struct protocol http_protocol = {
     .name = "http",
+    .answers_probes = true,
     .opened = on_opened,
     .readable = on_readable,
     .ended = on_ended,
@@ -634,60 +617,3 @@ const struct protocol http_protocol = {
     .expired = on_expired,
     .closed = on_closed,
 };
-
-/* -- the server ------------------------------------------------------------------------------ */
-
-void http_server_init(struct http_server *h, const struct http_handler *handler, void *self,
-                      const struct http_limits *limits) {
-    *h = (struct http_server){.handler = handler, .self = self, .limits = *limits};
-    buf_init(&h->body, HTTP_REPLY_MAX);
-}
-
-void http_server_share(struct http_server *h, const struct http_guest *guest) {
-    assert(h->guest_count < HTTP_GUESTS && h->connections == NULL);
-    h->guests[h->guest_count++] = *guest;
-}
-
-void http_server_release(struct http_server *h) {
-    buf_release(&h->body);
-}
-
-void http_server_drain(struct http_server *h) {
-    h->is_draining = true;
-    struct connection *following;
-    for (struct connection *k = h->connections; k != NULL; k = following) {
-        following = k->next;
-        if (k->phase == PHASE_WAITING && k->later->drain != NULL)
-            k->later->drain(k->later);
-        else if (k->phase == PHASE_STREAMING && k->stream->drain != NULL)
-            k->stream->drain(k->stream);
-        else if (k->phase == PHASE_STREAMING)
-            k->options.keeps_alive = false;
-        else if (k->phase == PHASE_HELD)
-            k->options.keeps_alive = false;
-        else if (k->phase == PHASE_READING && !k->has_begun && conn_out_pending(k->conn) > 0)
-            close_after_flush(k, CLOSE_SHUTDOWN);
-        else if (k->phase == PHASE_READING && !k->has_begun)
-            conn_close(k->conn, CLOSE_SHUTDOWN);
-    }
-}
-
-void http_server_reauthorize(struct http_server *h) {
-    for (struct connection *k = h->connections, *following; k != NULL; k = following) {
-        following = k->next;
-        if (k->later == NULL && k->stream == NULL)
-            continue;
-        struct reply r;
-        reply_init(&r, &h->body);
-        if (handler_of(k)->is_still_authorized(connection_user(k), &r))
-            continue;
-        if (k->later == NULL) {
-            conn_close(k->conn, CLOSE_DONE);
-            continue;
-        }
-        k->later->closed(k->later);
-        k->later = NULL;
-        r.closes = true;
-        connection_answer(k, &r);
-    }
-}

@@ -4,5 +4,6 @@ core_sources += files(
   'query.c',
   'request.c',
   'response.c',
+  'server.c',
   'stream.c',
 )

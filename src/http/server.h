@@ -77,7 +77,7 @@ struct http_server {
     bool is_draining;
     struct connection *connections; /* all of them */
     unsigned connection_count;
-    unsigned refused_count;   /* of them: over the limit, on their way out */
+    unsigned refused_count;   /* of them: over the limit, for one reply */
     unsigned inflight;        /* whole requests that are not answered */
     uint64_t reply_counts[6]; /* by hundreds of the status */
     struct date_text date;

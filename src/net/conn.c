@@ -292,6 +292,7 @@ static bool receive_forwarded(struct conn *c, struct span *raw) {
     if (n < missing)
         return false;
     bool is_authentic = forwarded_apply(c->forwarded, listener_relay_key(c->listener), c->peer);
+    c->is_probe_only |= c->forwarded->magic[3] == FORWARDED_PROBE_ONLY;
     free(c->forwarded);
     c->forwarded = NULL;
     c->may_be_forwarded = false;
@@ -307,6 +308,10 @@ static void receive(struct conn *c, struct span raw) {
     c->active = true;
     if (c->may_be_forwarded && !receive_forwarded(c, &raw))
         return;
+    if (c->is_in_reserve) {
+        c->has_input = true;
+        c->heard_at = loop_now(c->loop);
+    }
     if (c->finishing && !is_finishing_handshake(c)) {
         c->lingered_bytes += raw.n;
         if (c->lingered_bytes > CONN_LINGER_BYTES)
@@ -455,6 +460,7 @@ static void start_closing(struct conn *c) {
     c->unread = (struct span){0};
     unschedule(c);
     reply_account_release(&c->account);
+    probe_reserve_leave(c);
     listener_on_closing(c->listener);
     uv_close((uv_handle_t *)&c->tcp, on_closed);
 }
@@ -475,9 +481,10 @@ static void open_protocol(struct conn *c, const struct listener_config *config) 
         start_closing(c);
 }
 
-void conn_accept(struct listener *listener, int fd, const char *peer) {
+void conn_accept(struct listener *listener, int fd, const char *peer, bool is_probe_only) {
     struct conn *c = mem_alloc(sizeof *c);
     c->listener = listener;
+    c->is_probe_only = is_probe_only;
     c->loop = listener_loop(listener);
     c->may_be_forwarded = listener_relay_key(listener) != NULL;
     buf_init(&c->out, CONN_OUT_MAX);

@@ -39,6 +39,8 @@ const char *close_reason_text(enum close_reason r);
 /* A protocol. Its own state of a connection hangs at `conn_user`. */
 struct protocol {
     const char *name;
+    bool
+        answers_probes; /* opened() is called also when descriptors are short: see conn_is_probe_only */
     /* A connection came in; sets user data and deadline. False refuses: the connection is closed
      * and closed() is not called. With TLS it comes before the handshake, so that the deadline
      * bounds that too. */
@@ -105,7 +107,8 @@ void conn_end_out(struct conn *c);
 /* How much output may wait while input is offered still: CONN_OUT_HIGH, or more. */
 void conn_set_out_hold(struct conn *c, size_t n);
 size_t conn_out_pending(const struct conn *c); /* appended but not yet taken by the socket */
-/* False if more than CONN_OUT_HIGH is pending, or anything while reply memory is short. drained() follows. */
+/* False if more than CONN_OUT_HIGH is pending, or anything while reply memory is short. drained() follows, and input is
+ * held back until then unless conn_set_out_hold has raised the limit. */
 bool conn_has_room(struct conn *c);
 
 /* -- reply memory ---------------------------------------------------------------------------- */
@@ -131,6 +134,12 @@ void conn_close_after_flush(struct conn *c, enum close_reason reason);
 /* From readable(): gives the connection and its unread input to another protocol. The current one gets closed()
  * before this returns, and must not have sent anything. */
 void conn_hand_over(struct conn *c, const struct protocol *protocol, void *ctx);
+/* From opened(), at a limit: admits the connection to a small reserve for health checks, where it may be closed in favor of a
+ * newer one. May close another connection. False if there is no room. */
+bool conn_use_reserve(struct conn *c);
+/* True if it may be used only for a health check: it is in the reserve here or on a relay, or descriptors are short. In the last
+ * case, opened() must use the reserve or refuse. */
+bool conn_is_probe_only(const struct conn *c);
 bool conn_is_tls(const struct conn *c);
 const char *conn_peer(const struct conn *c); /* "127.0.0.1:5555", for the log */
 

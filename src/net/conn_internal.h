@@ -82,6 +82,11 @@ struct conn {
     struct tls *tls;
     size_t lingered_bytes;
 
+    bool is_probe_only, is_in_reserve;
+    bool has_input;   /* this and the next two only in the reserve */
+    int64_t heard_at; /* loop_now() of its last input, or when it connected */
+    LIST_ENTRY(conn) in_probes;
+
     struct forwarded *forwarded; /* while it is being received */
     size_t forwarded_bytes;
     char peer[FORWARDED_ADDRESS_BYTES];
@@ -91,7 +96,7 @@ struct conn {
 /* -- conn.c ---------------------------------------------------------------------------------- */
 
 /* Takes over fd (closed on failure) and calls opened(). */
-void conn_accept(struct listener *listener, int fd, const char *peer);
+void conn_accept(struct listener *listener, int fd, const char *peer, bool is_probe_only);
 /* Moves a plain connection to another protocol, as if it had just been accepted. Nothing was consumed or sent
  * yet. The previous protocol gets no further callback. */
 void conn_transfer(struct conn *c, const struct listener_config *config);
@@ -118,6 +123,14 @@ bool conn_say_last(struct conn *c);
 bool conn_shut(struct conn *c);
 /* The last bytes of a TLS session, as far as the socket takes them at once. */
 void conn_send_tls_end(struct conn *c);
+
+/* -- probe_reserve.c ------------------------------------------------------------------------- */
+
+/* Its size under this limit on file descriptors. */
+unsigned probe_reserve_slots(uint64_t descriptors_max);
+/* True if conn_use_reserve would succeed for its next connection. */
+bool probe_reserve_has_room(const struct listener *l);
+void probe_reserve_leave(struct conn *c); /* if it is in it */
 
 /* -- listener.c ------------------------------------------------------------------------------ */
 

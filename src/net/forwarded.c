@@ -9,12 +9,20 @@ static struct span signed_part(const struct forwarded *h) {
     return span_of(h, offsetof(struct forwarded, tag));
 }
 
-void forwarded_init(struct forwarded *h, const char *key, const char *client) {
+static void init(struct forwarded *h, char kind, const char *key, const char *client) {
     char tag[sizeof h->tag + 1];
-    *h = (struct forwarded){.magic = {0, 'N', 'X', 1}};
+    *h = (struct forwarded){.magic = {0, 'N', 'X', kind}};
     memcpy(h->address, client, strnlen(client, sizeof h->address - 1));
     crypto_tag(key, signed_part(h), sizeof h->tag, tag);
     memcpy(h->tag, tag, sizeof h->tag);
+}
+
+void forwarded_init(struct forwarded *h, const char *key, const char *client) {
+    init(h, FORWARDED_CLIENT, key, client);
+}
+
+void forwarded_init_probe(struct forwarded *h, const char *key, const char *client) {
+    init(h, FORWARDED_PROBE_ONLY, key, client);
 }
 
 bool forwarded_apply(const struct forwarded *h, const char *key,

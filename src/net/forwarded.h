@@ -9,6 +9,9 @@
 #define FORWARDED_KEY_DIGITS 32
 #define FORWARDED_ADDRESS_BYTES 56
 
+/* The last byte of the magic. Leaders of 0.5 and earlier ignore it. */
+enum { FORWARDED_CLIENT = 1, FORWARDED_PROBE_ONLY = 2 };
+
 struct forwarded {
     char magic[4];
     char address[FORWARDED_ADDRESS_BYTES]; /* padded with NULs */
@@ -16,6 +19,8 @@ struct forwarded {
 };
 
 void forwarded_init(struct forwarded *h, const char *key, const char *client);
+/* The same for a client that arrived at the standby's connection limit. */
+void forwarded_init_probe(struct forwarded *h, const char *key, const char *client);
 
 /* Replaces the socket's address in `peer` with the client's. Returns false if the header is not authentic.
  * A loopback client of another machine keeps that machine's address, so a header never confers the rights of a

@@ -1,7 +1,7 @@
 /* Listening sockets. They are polled and accepted here rather than by libuv, so that a system that
  * runs out of descriptors is a pause: the connections wait in the kernel's queue, where libuv would
  * drop them. Of its own descriptors the process keeps some back for files: the newest connection is
- * closed instead. */
+ * closed instead, unless it is a health check. */
 #include "base/logging.h"
 #include "base/mem.h"
 #include "net/conn.h"
@@ -24,6 +24,7 @@ enum {
     BACKLOG = 4096,
     ACCEPT_BATCH = 128, /* in one turn, so that a storm of connections does not starve the others */
     SWEEP_MS = 1000,
+    RESERVE_RETRY_MS = 2,
     WARN_EVERY_MS = 60000,
     KEPT_BACK = 64,    /* descriptors that connections leave to files; of few, a quarter */
     SHED = 16,         /* connections closed at once when files have used half of those */
@@ -37,12 +38,11 @@ struct listener {
     const char *relay_key;
     int fd;
     uv_poll_t poll;
-    uv_timer_t sweep;
+    uv_timer_t sweep, resume;
     unsigned refs; /* the owner, the open handles, and each connection until it is freed */
     unsigned open_count;
     struct conn *conns; /* also those that are closing, see C2 */
     bool stopped;
-    bool pausing; /* accepting, until the next sweep */
     int64_t warned_at;
 };
 
@@ -156,9 +156,20 @@ bool listener_is_reached_by(const struct listener *l, int fd) {
     return is_everywhere && is_this_machine && strcmp(to + to_n, l->address + n) == 0;
 }
 
-static void pause_accepting(struct listener *l, int error) {
-    l->pausing = true;
+static void on_acceptable(uv_poll_t *handle, int status, int events);
+
+static void on_resume(uv_timer_t *handle) {
+    struct listener *l = handle->data;
+    if (!l->stopped)
+        uv_poll_start(&l->poll, UV_READABLE, on_acceptable);
+}
+
+static void pause_accepting(struct listener *l, uint64_t ms) {
     uv_poll_stop(&l->poll);
+    uv_timer_start(&l->resume, on_resume, ms, 0);
+}
+
+static void warn_of_accept_error(struct listener *l, int error) {
     int64_t now = loop_now(l->loop);
     if (l->warned_at == 0 || now - l->warned_at >= WARN_EVERY_MS) {
         l->warned_at = now;
@@ -167,14 +178,19 @@ static void pause_accepting(struct listener *l, int error) {
     }
 }
 
-/* Descriptors come lowest number first: with this one taken, are fewer than all those kept back (or a
- * part of them) left? */
-static bool is_short_of_descriptors(int newest, int part) {
+/* Descriptors come lowest number first, so a number shows how many are left. */
+struct descriptor_marks {
+    rlim_t probes_only; /* from here on, they are kept for health checks and files */
+    rlim_t shed;        /* files have used half of theirs */
+};
+
+static struct descriptor_marks descriptor_marks(void) {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return false;
-    rlim_t kept = limit.rlim_cur / 4 < KEPT_BACK ? limit.rlim_cur / 4 : KEPT_BACK;
-    return (rlim_t)newest >= limit.rlim_cur - kept / (rlim_t)part;
+        return (struct descriptor_marks){RLIM_INFINITY, RLIM_INFINITY};
+    rlim_t max = limit.rlim_cur, files = max / 4 < KEPT_BACK ? max / 4 : KEPT_BACK;
+    rlim_t probes = 2 * (rlim_t)probe_reserve_slots(max); /* a relay needs two for each */
+    return (struct descriptor_marks){.probes_only = max - files - probes, .shed = max - files / 2};
 }
 
 static void warn_of_descriptors(struct listener *l) {
@@ -192,7 +208,7 @@ static void shed_connections(struct listener *l) {
     int lowest_free = fcntl(l->fd, F_DUPFD_CLOEXEC, 0);
     if (lowest_free >= 0)
         close(lowest_free);
-    if (lowest_free >= 0 && !is_short_of_descriptors(lowest_free, 2))
+    if (lowest_free >= 0 && (rlim_t)lowest_free < descriptor_marks().shed)
         return;
     int n = 0;
     for (struct conn *c = l->conns; c != NULL && n < SHED; c = c->next) {
@@ -206,6 +222,11 @@ static void shed_connections(struct listener *l) {
 
 /* False when there is nothing more to accept now. */
 static bool accept_one(struct listener *l) {
+    const bool answers_probes = l->config.protocol->answers_probes;
+    if (answers_probes && !probe_reserve_has_room(l)) {
+        pause_accepting(l, RESERVE_RETRY_MS);
+        return false;
+    }
     union address from = {0};
     socklen_t from_bytes = sizeof from;
     int fd = accept4(l->fd, &from.any, &from_bytes, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -213,19 +234,22 @@ static bool accept_one(struct listener *l) {
         if (errno == EAGAIN || errno == EWOULDBLOCK)
             return false;
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-            pause_accepting(l, errno);
+            warn_of_accept_error(l, errno);
+            pause_accepting(l, SWEEP_MS);
             return false;
         }
         return true; /* the trouble of one connection, or of its network; see accept(2) */
     }
-    if (is_short_of_descriptors(fd, 1)) {
-        close(fd);
+    const bool is_short = (rlim_t)fd >= descriptor_marks().probes_only;
+    if (is_short)
         warn_of_descriptors(l);
+    if (is_short && !answers_probes) {
+        close(fd);
         return true;
     }
     char peer[ADDRESS_SIZE];
     format_address(&from, peer);
-    conn_accept(l, fd, peer);
+    conn_accept(l, fd, peer, is_short);
     return true;
 }
 
@@ -245,10 +269,6 @@ static void on_sweep(uv_timer_t *handle) {
         conn_sweep(c, now);
     if (!l->stopped)
         shed_connections(l);
-    if (l->pausing && !l->stopped) {
-        l->pausing = false;
-        uv_poll_start(&l->poll, UV_READABLE, on_acceptable);
-    }
 }
 
 /* -- life ------------------------------------------------------------------------------------ */
@@ -337,8 +357,9 @@ struct listener *listener_new(struct loop *loop, const struct listener_config *c
     failed = uv_poll_init_socket(&loop->uv, &l->poll, fd);
     assert(failed == 0); /* a socket can be polled */
     uv_timer_init(&loop->uv, &l->sweep);
-    l->poll.data = l->sweep.data = l;
-    l->refs = 3;
+    uv_timer_init(&loop->uv, &l->resume);
+    l->poll.data = l->sweep.data = l->resume.data = l;
+    l->refs = 4;
     uv_poll_start(&l->poll, UV_READABLE, on_acceptable);
     uv_timer_start(&l->sweep, on_sweep, SWEEP_MS, SWEEP_MS);
     return l;
@@ -384,5 +405,6 @@ void listener_free(struct listener *l) {
     listener_stop(l);
     listener_each(l, shut_down, NULL);
     uv_close((uv_handle_t *)&l->sweep, on_handle_closed);
+    uv_close((uv_handle_t *)&l->resume, on_handle_closed);
     unref(l);
 }

@@ -41,6 +41,8 @@ struct loop {
     unsigned ends; /* of connections, in this turn */
 
     struct reply_budget replies[REPLY_CLASSES];
+    LIST_HEAD(conn_list, conn) probes; /* probe_reserve.c */
+    unsigned probe_count;
 
     /* Each is in use only within one callback from libuv, never across two. */
     uint8_t *read_buf; /* LOOP_READ_BYTES: what came from a socket */

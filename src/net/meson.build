@@ -7,6 +7,7 @@ core_sources += files(
   'forwarded.c',
   'listener.c',
   'loop.c',
+  'probe_reserve.c',
   'relay.c',
   'reply_budget.c',
   'send_window.c',

@@ -37,6 +37,7 @@ struct passage {
     int64_t until;       /* it waits */
     enum { WAITING, CONNECTING, VERIFYING, OPEN, CLOSING } state;
     unsigned attempt;           /* the destination's */
+    bool is_probe_only;         /* over the limit: the leader answers only a health check */
     bool is_shut;               /* the leader gets no more */
     bool leader_ended;          /* it sends no more */
     uint64_t moved, moved_seen; /* bytes, to notice a standstill */
@@ -51,6 +52,7 @@ struct relay {
     struct destination leader;
     struct passage *passages;
     unsigned count, connections_max;
+    unsigned probe_count; /* among `count` */
     unsigned connecting;
     unsigned attempt_seen; /* reached another server than this one */
     int64_t wait_ms;
@@ -67,6 +69,7 @@ static void start(struct passage *p);
 static void free_passage(struct passage *p) {
     if (p->relay != NULL) {
         p->relay->count--;
+        p->relay->probe_count -= p->is_probe_only;
         *p->link = p->next;
         if (p->next != NULL)
             p->next->link = p->link;
@@ -269,7 +272,10 @@ static bool send_client_address(struct passage *p) {
     if (p->relay->key[0] == '\0')
         return true;
     struct forwarded header;
-    forwarded_init(&header, p->relay->key, conn_peer(p->client));
+    if (p->is_probe_only)
+        forwarded_init_probe(&header, p->relay->key, conn_peer(p->client));
+    else
+        forwarded_init(&header, p->relay->key, conn_peer(p->client));
     uv_buf_t all = {.base = (char *)&header, .len = sizeof header};
     return uv_try_write((uv_stream_t *)&p->leader, &all, 1) == (int)sizeof header;
 }
@@ -406,7 +412,9 @@ static void on_expired(struct conn *c) {
 
 static bool on_opened(struct conn *c, void *ctx) {
     struct relay *r = ctx;
-    if (r->count >= r->connections_max)
+    bool is_over = r->count - r->probe_count >= r->connections_max || conn_is_probe_only(c);
+    bool has_probes = r->fallback.protocol != NULL && r->fallback.protocol->answers_probes;
+    if (is_over && !(has_probes && conn_use_reserve(c)))
         return false;
     struct passage *p = mem_alloc(sizeof *p);
     p->relay = r;
@@ -418,6 +426,8 @@ static bool on_opened(struct conn *c, void *ctx) {
     p->link = &r->passages;
     r->passages = p;
     r->count++;
+    p->is_probe_only = is_over;
+    r->probe_count += is_over;
     conn_set_user(c, p);
     conn_set_in_max(c, LOOP_READ_BYTES);
     conn_set_out_hold(c, CONN_OUT_MAX); /* the ways do not wait for each other */
@@ -442,6 +452,7 @@ static void on_closed(struct conn *c, enum close_reason reason) {
 
 const struct protocol relay_protocol = {
     .name = "relay",
+    .answers_probes = true,
     .opened = on_opened,
     .readable = on_readable,
     .ended = on_ended,
@@ -490,12 +501,19 @@ void relay_set_fallback(struct relay *r, const struct listener_config *config) {
     r->fallback = *config;
 }
 
-void relay_transfer_waiting(struct relay *r, const struct listener_config *config) {
+static void transfer_waiting(struct relay *r, const struct listener_config *config,
+                             bool is_probe_only) {
     for (struct passage *p = r->passages, *next; p != NULL; p = next) {
         next = p->next;
-        if (p->client != NULL && p->state != OPEN)
+        if (p->client != NULL && p->state != OPEN && p->is_probe_only == is_probe_only)
             transfer(p, config);
     }
+}
+
+/* Probes go first: another client may displace one from the reserve, which would free its passage during the walk. */
+void relay_transfer_waiting(struct relay *r, const struct listener_config *config) {
+    transfer_waiting(r, config, true);
+    transfer_waiting(r, config, false);
 }
 
 void relay_stop_waiting(struct relay *r) {

@@ -12,7 +12,7 @@ struct relay;
 /* How long a connection waits for a leader that can be reached. */
 #define RELAY_WAIT_MS 10000
 
-/* Of more connections than the maximum the newest are closed. Nobody leads yet. */
+/* Connections over the maximum are closed, or passed on for a health check if the fallback's protocol has those. Nobody leads yet. */
 struct relay *relay_new(struct loop *l, unsigned connections_max, int64_t wait_ms);
 /* Ends its connections; what came from the leader is still sent to them. The listener has another
  * protocol by then, or is stopped. */
