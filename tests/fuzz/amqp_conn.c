@@ -58,6 +58,15 @@ void conn_write(struct conn *c, struct span bytes) {
 size_t conn_out_pending(const struct conn *c) {
     return c->out.n;
 }
+struct reply_account *conn_account(struct conn *c) {
+    static struct reply_budget unlimited = {.bytes_max = SIZE_MAX};
+    c->account.budget = &unlimited;
+    return &c->account;
+}
+void conn_set_held(struct conn *c, size_t bytes, bool awaits_peer) {
+    (void)awaits_peer;
+    reply_account_set(conn_account(c), bytes);
+}
 void conn_set_deadline(struct conn *c, int64_t after_ms) {
     (void)c;
     (void)after_ms;
@@ -65,6 +74,7 @@ void conn_set_deadline(struct conn *c, int64_t after_ms) {
 void conn_close(struct conn *c, enum close_reason reason) {
     assert(c->is_open);
     c->is_open = false;
+    reply_account_release(conn_account(c));
     amqp_protocol.closed(c, reason);
 }
 void conn_close_after_flush(struct conn *c, enum close_reason reason) {

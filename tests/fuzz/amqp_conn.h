@@ -8,6 +8,7 @@
 struct conn {
     struct buf in, out;
     void *user;
+    struct reply_account account;
     bool is_open, is_finishing, is_paused, wants_run, is_over, is_ended;
     bool reads; /* the client takes what comes */
     /* the client's side */

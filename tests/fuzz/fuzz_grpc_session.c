@@ -31,6 +31,7 @@ static struct conn {
     bool is_open, is_finishing, is_paused, is_stalled;
 } conn;
 static int64_t now;
+static struct reply_budget replies = {.bytes_max = SIZE_MAX};
 
 void *conn_user(const struct conn *c) {
     return c->user;
@@ -84,6 +85,10 @@ struct buf *conn_out(struct conn *c) {
 size_t conn_out_pending(const struct conn *c) {
     return c->out.n;
 }
+struct reply_budget *conn_reply_budgets(struct loop *loop) {
+    (void)loop;
+    return &replies;
+}
 void conn_flush(struct conn *c) {
     size_t at = 0;
     while (at < c->out.n)
@@ -96,6 +101,7 @@ void conn_close(struct conn *c, enum close_reason reason) {
     assert(c->is_open);
     c->is_open = false;
     c->protocol->closed(c, reason);
+    assert(replies.bytes == 0);
 }
 void conn_close_after_flush(struct conn *c, enum close_reason reason) {
     (void)reason;

@@ -193,7 +193,8 @@ static void connect_client(void) {
                                                     .message = on_message,
                                                     .outcome = on_outcome,
                                                     .detached = on_detached};
-    static struct conn idle_socket;
+    static struct reply_budget unlimited = {.bytes_max = SIZE_MAX};
+    static struct conn idle_socket = {.account.budget = &unlimited};
     static const struct sb_settings without_keys;
     server = (struct sb_connection){.sb = servicebus_front.start(&service, &without_keys),
                                     .conn = &idle_socket,
