@@ -10,6 +10,7 @@
 #include <sys/resource.h>
 
 enum {
+    REPLY_BYTES_MIN = 2 * 1024 * 1024, /* enough for a whole batch of small messages */
     DAY_MS = 86400000,
     OTHER_DESCRIPTORS = 128, /* segments, listeners */
     RECOVERED_PERCENT = 95, /* below 100, so that a server at its limit does not log every second */
@@ -25,7 +26,8 @@ void resources_limit_memory(struct service *s, int64_t bytes_max) {
 /* Replies get what the state and the bodies leave. They always get some, or a full server could not be drained. */
 void resources_limit_replies(struct service *s, int64_t bytes_max) {
     int64_t used = (int64_t)(engine_memory(s->engine).used_bytes + s->bodies.bytes);
-    int64_t bytes = MAX(MIN(bytes_max - used, bytes_max / 2), (int64_t)s->bodies.bytes_max / 2);
+    int64_t bytes_min = MAX((int64_t)s->bodies.bytes_max / 2, REPLY_BYTES_MIN);
+    int64_t bytes = MAX(MIN(bytes_max - used, bytes_max / 2), bytes_min);
     static const size_t quarters[REPLY_CLASSES] = {[REPLY_DELIVERY] = 3, [REPLY_OTHER] = 1};
     struct reply_budget *budgets = conn_reply_budgets(s->loop);
     for (unsigned i = 0; i < REPLY_CLASSES; i++) {

@@ -5,12 +5,12 @@ import socket
 
 import pytest
 
+from cluster.test_standbys import certificate, join, request, status  # noqa: F401
 from lib.cluster import wait_until
-from test_standbys import certificate, join, request, status  # noqa: F401
 
 
 @pytest.mark.parametrize("limit", ["connections", "descriptors"])
-def test_health_checks_pass_a_full_standby(join, tmp_path, limit):  # noqa: F811
+def test_probes_pass(join, tmp_path, limit):  # noqa: F811
     flags, tls = certificate(tmp_path)
     flags += ["--idle-timeout", 600, "--connections-max", 5 if limit == "connections" else 4096]
     leader, standby = join(*flags, tls=tls), join(*flags, tls=tls)

@@ -175,12 +175,12 @@ def test_batches_are_whole_without_memory_pressure(open_scene):
     assert len(scene.large.claim_many(100)) == 100
 
 
-def test_a_full_server_is_drained_in_large_batches(open_scene):
-    scene = open_scene()
+def test_a_full_server_is_drained_in_whole_batches(open_scene):
+    scene = open_scene(memory_max="8M")
     while not metric(scene.http, "nixie_memory_full"):
         scene.fill(count=1000, size=100)
-    eventually(lambda: scene.replies("bytes") <= MIB)
-    assert len(scene.large.claim_many(1000)) > 500
+    eventually(lambda: scene.replies("bytes") == 2 * MIB)
+    assert len(scene.large.claim_many(1000)) == 1000
 
 
 def test_push_deliveries_follow_memory_max(open_scene):
