@@ -76,8 +76,16 @@ struct conn {
     size_t out_hold;
     size_t out_start; /* with TLS: up to here it is encrypted and sent */
     struct sending *sending;
+    struct reply_account account;
+    size_t held_bytes; /* by the protocol */
+    bool awaits_peer;  /* some of them */
     struct tls *tls;
     size_t lingered_bytes;
+
+    bool is_probe_only, is_in_reserve;
+    bool has_input;   /* this and the next two only in the reserve */
+    int64_t heard_at; /* loop_now() of its last input, or when it connected */
+    LIST_ENTRY(conn) in_probes;
 
     struct forwarded *forwarded; /* while it is being received */
     size_t forwarded_bytes;
@@ -88,7 +96,7 @@ struct conn {
 /* -- conn.c ---------------------------------------------------------------------------------- */
 
 /* Takes over fd (closed on failure) and calls opened(). */
-void conn_accept(struct listener *listener, int fd, const char *peer);
+void conn_accept(struct listener *listener, int fd, const char *peer, bool is_probe_only);
 /* Moves a plain connection to another protocol, as if it had just been accepted. Nothing was consumed or sent
  * yet. The previous protocol gets no further callback. */
 void conn_transfer(struct conn *c, const struct listener_config *config);
@@ -107,12 +115,22 @@ enum close_reason conn_reason_of(int uv_error);
 /* Sends all of b, which is empty afterwards: what the socket does not take now has moved to
  * c->sending. */
 void conn_send(struct conn *c, struct buf *b);
+/* Once a second. True if the peer does not read, and its output's memory is needed for others. */
+bool conn_must_yield_memory(struct conn *c, int64_t now);
 /* With TLS, the closing alert follows the output. False: not all was sent yet. */
 bool conn_say_last(struct conn *c);
 /* Sends our end, behind that. False: the socket is broken. */
 bool conn_shut(struct conn *c);
 /* The last bytes of a TLS session, as far as the socket takes them at once. */
 void conn_send_tls_end(struct conn *c);
+
+/* -- probe_reserve.c ------------------------------------------------------------------------- */
+
+/* Its size under this limit on file descriptors. */
+unsigned probe_reserve_slots(uint64_t descriptors_max);
+/* True if conn_use_reserve would succeed for its next connection. */
+bool probe_reserve_has_room(const struct listener *l);
+void probe_reserve_leave(struct conn *c); /* if it is in it */
 
 /* -- listener.c ------------------------------------------------------------------------------ */
 

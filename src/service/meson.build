@@ -6,6 +6,7 @@ core_sources += files(
   'consumers/lifecycle.c',
   'consumers/long_poll.c',
   'consumers/processes.c',
+  'consumers/reply_limit.c',
   'consumers/scheduler.c',
   'consumers/settler.c',
   'consumers/unsettled.c',
