@@ -175,6 +175,15 @@ def test_batches_are_whole_without_memory_pressure(open_scene):
     assert len(scene.large.claim_many(100)) == 100
 
 
+def test_a_list_of_ordinary_messages_is_whole_under_memory_pressure(open_scene):
+    scene = open_scene(memory_max="24M")
+    scene.fill()
+    scene.stall(stalled.http_list, 1)
+    eventually(lambda: scene.replies("used_bytes") > 1.5 * MIB)
+    scene.http.queue("small").batch([{"payload": "x" * 1000}] * 1000)
+    assert scene.http.get("/queues/small/messages?limit=1000").json["count"] == 1000
+
+
 def test_a_full_server_is_drained_in_whole_batches(open_scene):
     scene = open_scene(memory_max="8M")
     while not metric(scene.http, "nixie_memory_full"):

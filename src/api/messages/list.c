@@ -13,8 +13,11 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum { FOUND_AT_ONCE = 10 };
+/* This list has no cursor, so scripts take a short page for the end. A lack of memory never shortens one of ordinary messages. */
+enum { PAGE_BYTES_MIN = 2 * 1024 * 1024 };
 
 struct listing {
     struct work work;
@@ -85,8 +88,8 @@ static bool write_message(struct listing *l, struct span queue, uint64_t id) {
     assert(e == OK); /* it was found a moment ago */
     l->bytes += m.payload.n + m.headers.n + m.envelope.n + m.key.n +
                 (m.decoded != NULL ? m.decoded->text.n : 0);
-    if (l->count > 0 && (l->bytes > work_page_bytes(&l->work, LIMIT_REPLY) ||
-                         l->w.out->n > work_page_bytes(&l->work, SIZE_MAX)))
+    const size_t page_bytes = MAX(work_page_bytes(&l->work, SIZE_MAX), (size_t)PAGE_BYTES_MIN);
+    if (l->count > 0 && (l->bytes > MIN(page_bytes, LIMIT_REPLY) || l->w.out->n > page_bytes))
         return false;
     engine_message_holder(l->work.api->service->engine, &m);
     view_message(&m, flags, l->work.now, &l->w);
