@@ -281,9 +281,11 @@ static void engine_round_trip(void) {
 
 static struct record_queue_amqp any_amqp(void) {
     static uint8_t arguments[LIMIT_ARGUMENTS], dlx[255], dlrk[255];
+    const bool is_declared = any_bool();
     return (struct record_queue_amqp){
-        .is_declared = any_bool(),
-        .durable = any_bool(),
+        .is_declared = is_declared,
+        .durable = is_declared && any_bool(),
+        .was_temporary = !is_declared && any_bool(),
         .exclusive = any_bool(),
         .auto_delete = any_bool(),
         .type = (enum queue_type)rng_below(&rng, QUEUE_QUORUM + 1),
@@ -308,7 +310,8 @@ static struct record_queue_amqp any_amqp(void) {
 static bool amqp_equal(const struct record_queue_amqp *a, const struct record_queue_amqp *b) {
     const struct queue_settings *s = &a->settings, *t = &b->settings;
     return a->is_declared == b->is_declared && a->durable == b->durable &&
-           a->exclusive == b->exclusive && a->auto_delete == b->auto_delete && a->type == b->type &&
+           a->was_temporary == b->was_temporary && a->exclusive == b->exclusive &&
+           a->auto_delete == b->auto_delete && a->type == b->type &&
            s->message_ttl_ms == t->message_ttl_ms && s->expires_ms == t->expires_ms &&
            s->max_length == t->max_length && s->max_length_bytes == t->max_length_bytes &&
            s->delivery_limit == t->delivery_limit && s->max_priority == t->max_priority &&
