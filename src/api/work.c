@@ -20,6 +20,7 @@ enum { SCANNED_PER_STEP = COST_STEP / COST_READ };
 
 static void end(struct work *w) {
     w->has_ended = true;
+    reply_wait_cancel(&w->memory);
     if (w->is_aside)
         return;
     scan_free(w->scan);
@@ -27,6 +28,17 @@ static void end(struct work *w) {
     buf_release(&w->body);
     parts_release(&w->parts);
     w->release(w);
+}
+
+static bool awaits_memory(const struct work *w) {
+    return w->memory.account != NULL;
+}
+
+/* A waiting page is not charged, or waiters could block each other. */
+static size_t charge_of(const struct work *w) {
+    if (w->has_page)
+        return MAX(w->body.n, (size_t)LIMIT_REPLY);
+    return awaits_memory(w) ? 0 : w->body.n;
 }
 
 /* The next step; the reply at work is its own meanwhile. */
@@ -39,7 +51,7 @@ static bool step(struct work *w) {
     w->parts = w->api->parts;
     w->api->parts = (struct parts){0};
     if (!is_done)
-        connection_charge(w->connection, w->body.n);
+        connection_charge(w->connection, charge_of(w));
     return is_done;
 }
 
@@ -108,7 +120,8 @@ static void on_scanned(struct loop_aside *a) {
 static void schedule_step(struct work *w) {
     const size_t pending = scan_pending(w->scan);
     if (pending == 0 && w->background == NULL) {
-        loop_timer_start(&w->timer, NEXT_TURN_MS);
+        if (!awaits_memory(w))
+            loop_timer_start(&w->timer, NEXT_TURN_MS);
         return;
     }
     loop_timer_stop(&w->timer);
@@ -196,6 +209,22 @@ void work_begin(struct call *c, struct work *w) {
 
 size_t work_page_bytes(const struct work *w, size_t bytes_max) {
     return MIN(bytes_max, reply_page_bytes(connection_account(w->connection)));
+}
+
+static void on_memory(struct reply_waiter *waiter) {
+    struct work *w = (struct work *)(void *)((char *)waiter - offsetof(struct work, memory));
+    if (!w->is_aside)
+        loop_timer_start(&w->timer, NEXT_TURN_MS);
+}
+
+bool work_reserve_page(struct work *w, size_t bytes) {
+    if (w->has_page || bytes <= REPLY_SMALL_BYTES)
+        return true;
+    w->memory.wake = on_memory;
+    w->has_page = reply_admit(connection_account(w->connection), bytes, &w->memory);
+    if (w->has_page)
+        reply_wait_cancel(&w->memory);
+    return w->has_page;
 }
 
 struct span work_queues(const struct work *w) {

@@ -9,6 +9,7 @@
 #include "api/front.h"
 
 #include "net/loop.h"
+#include "net/reply_budget.h"
 
 /* First in what the owner allocates for it. */
 struct work {
@@ -30,6 +31,8 @@ struct work {
     bool has_written;         /* a step appended to the log, so back-pressure applies */
     unsigned slice_steps;
     int64_t slice_ends_us;
+    bool has_page; /* reserved by work_reserve_page */
+    struct reply_waiter memory;
     struct buf body;
     struct parts parts; /* that it lacks, between the steps */
     struct api *api;
@@ -44,6 +47,9 @@ void work_begin(struct call *c, struct work *w);
 struct scan *work_scan(struct work *w);
 /* The size at which its page ends: `bytes_max`, or less while reply memory is short. */
 size_t work_page_bytes(const struct work *w, size_t bytes_max);
+/* For a page that must not shrink, before it grows to `bytes`. Unless that is small, the largest page is reserved until the work
+ * ends. After false the step must end; the next one runs when there may be memory. */
+bool work_reserve_page(struct work *w, size_t bytes);
 /* The caller's queue patterns, valid for one step. */
 struct span work_queues(const struct work *w);
 /* Frees all suspended scans. */

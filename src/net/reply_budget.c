@@ -37,6 +37,16 @@ size_t reply_bytes_max(const struct reply_account *a) {
     return is_exhausted(a) ? REPLY_SMALL_BYTES : SIZE_MAX;
 }
 
+static size_t three_quarters(const struct reply_budget *b) {
+    return b->bytes_max / 4 * 3;
+}
+
+size_t reply_prefetch_bytes_max(const struct reply_account *a) {
+    if (a->budget->bytes - a->bytes <= REPLY_SMALL_BYTES)
+        return SIZE_MAX; /* or a message above the limit would never be prefetched */
+    return MAX(left_of(a, three_quarters(a->budget)), REPLY_SMALL_BYTES);
+}
+
 static void enqueue(struct reply_account *a, struct reply_waiter *w, bool is_large) {
     struct reply_budget *b = a->budget;
     if (is_large)
@@ -44,6 +54,7 @@ static void enqueue(struct reply_account *a, struct reply_waiter *w, bool is_lar
     if (w == NULL)
         return;
     w->is_large = is_large;
+    w->prefetch_bytes = 0;
     if (w->account != NULL)
         return;
     w->account = a;
@@ -61,6 +72,12 @@ bool reply_admit(struct reply_account *a, size_t bytes, struct reply_waiter *w) 
 
 void reply_wait(struct reply_account *a, struct reply_waiter *w) {
     enqueue(a, w, reply_batch_bytes(a) > 0);
+}
+
+void reply_wait_to_prefetch(struct reply_account *a, struct reply_waiter *w) {
+    enqueue(a, w, false);
+    if (reply_batch_bytes(a) > 0)
+        w->prefetch_bytes = reply_prefetch_bytes_max(a);
 }
 
 void reply_wait_cancel(struct reply_waiter *w) {
@@ -96,7 +113,7 @@ bool reply_account_must_close(struct reply_account *a, uint64_t position, int64_
         a->stalled_since = now;
         return false;
     }
-    bool must_close = b->contended_ticks > 0 && reply_is_under_pressure(a) &&
+    bool must_close = b->contended_ticks > 0 && b->bytes > three_quarters(b) &&
                       now - a->stalled_since >= b->stall_ms;
     b->disconnects += must_close;
     return must_close;
@@ -115,6 +132,8 @@ static void wake(struct reply_waiter *w) {
 }
 
 static bool can_continue(const struct reply_waiter *w) {
+    if (w->prefetch_bytes > 0)
+        return reply_prefetch_bytes_max(w->account) > w->prefetch_bytes;
     return w->is_large ? !is_exhausted(w->account) : reply_batch_bytes(w->account) > 0;
 }
 

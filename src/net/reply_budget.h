@@ -5,8 +5,11 @@
  *
  * R1 Batches and pages fill only the first half of the budget. Beyond it they shrink, down to one message.
  * R2 While the other accounts exhaust the budget, only replies of up to REPLY_SMALL_BYTES are built. Larger ones wait.
- * R3 A budget is thus exceeded by at most one message, plus a small reply for each account.
- * R4 While a reply waits under R2, the clients that have read nothing for `stall_ms` are disconnected.
+ * R3 A budget is thus exceeded by at most one message or one page that must not shrink, plus a small reply for each account.
+ * R4 While a reply waits under R2, the clients that have read nothing for `stall_ms` are disconnected, until a quarter of
+ *    the budget is free.
+ * R5 A larger message for a consumer that already holds one must fit into three quarters of the budget. Such a consumer may be too
+ *    busy to read, and must neither exhaust the budget nor have others disconnected.
  *
  * See docs/design/storage.md#replies. */
 #pragma once
@@ -34,6 +37,7 @@ struct reply_waiter {
     void (*wake)(struct reply_waiter *w);
     struct reply_account *account; /* NULL unless it waits */
     bool is_large;                 /* it waits under R2, not for its own account's output */
+    size_t prefetch_bytes;         /* it waits under R5 for more than this; otherwise 0 */
     TAILQ_ENTRY(reply_waiter) in_budget;
     LIST_ENTRY(reply_waiter) in_account;
 };
@@ -69,12 +73,16 @@ size_t reply_page_bytes(const struct reply_account *a);
 size_t reply_batch_bytes(const struct reply_account *a);
 /* The size of the largest message or reply that may be built now: REPLY_SMALL_BYTES or SIZE_MAX. */
 size_t reply_bytes_max(const struct reply_account *a);
+/* The same under R5. */
+size_t reply_prefetch_bytes_max(const struct reply_account *a);
 
 /* True if a reply of this size may be built now. Otherwise `w` is woken once, when that may have changed. A waiter that
  * already waits keeps its place. */
 bool reply_admit(struct reply_account *a, size_t bytes, struct reply_waiter *w);
 /* Waits likewise after reply_batch_bytes was 0, or a message exceeded reply_bytes_max. With NULL, only R4 applies. */
 void reply_wait(struct reply_account *a, struct reply_waiter *w);
+/* The same for reply_prefetch_bytes_max. */
+void reply_wait_to_prefetch(struct reply_account *a, struct reply_waiter *w);
 /* Does nothing unless it waits. */
 void reply_wait_cancel(struct reply_waiter *w);
 

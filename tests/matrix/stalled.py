@@ -57,7 +57,7 @@ def http_settle_with_claim(server, queue):
 
 
 def http_list(server, queue):
-    return over_http(server, "GET", f"/queues/{queue}/messages")
+    return over_http(server, "GET", f"/queues/{queue}/messages?limit=2")
 
 
 def http_message(server, queue):

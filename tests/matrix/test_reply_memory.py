@@ -3,6 +3,7 @@ import contextlib
 import functools
 import socket
 import ssl
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -175,13 +176,34 @@ def test_batches_are_whole_without_memory_pressure(open_scene):
     assert len(scene.large.claim_many(100)) == 100
 
 
-def test_a_list_of_ordinary_messages_is_whole_under_memory_pressure(open_scene):
-    scene = open_scene(memory_max="24M")
+def test_a_page_of_the_message_list_waits_instead_of_shrinking(open_scene):
+    scene = open_scene()
     scene.fill()
-    scene.stall(stalled.http_list, 1)
-    eventually(lambda: scene.replies("used_bytes") > 1.5 * MIB)
-    scene.http.queue("small").batch([{"payload": "x" * 1000}] * 1000)
-    assert scene.http.get("/queues/small/messages?limit=1000").json["count"] == 1000
+    scene.http.queue("medium").batch([{"payload": "x" * 20_000}] * 150)
+    scene.stall(stalled.http_message, 1)
+    eventually(lambda: scene.replies("used_bytes") > OTHERS)
+    with ThreadPoolExecutor() as pool, contextlib.closing(Client(scene.server)) as client:
+        page = pool.submit(client.get, "/queues/medium/messages?limit=150")
+        eventually(lambda: scene.replies("waiting") == 1)
+        scene.hang_up(scene.clients)
+        assert page.result().json["count"] == 150
+
+
+def test_busy_consumers_neither_exhaust_the_budget_nor_are_disconnected(open_scene):
+    """Each reads one message, and then none of those that it has prefetched."""
+    scene = open_scene(stall_seconds=1)
+    queues = [scene.http.queue(f"busy{n}") for n in range(CLIENTS)]
+    for queue in queues:
+        queue.enqueue("x" * SIZE)
+        with stalled.narrow_sockets():
+            scene.clients.append(stalled.amqp_consume(scene.server, queue.name))
+        eventually(scene.clients[-1][1])
+    for queue in queues:
+        queue.batch([{"payload": "x" * SIZE}] * 2)
+    eventually(lambda: scene.replies("waiting") >= CLIENTS - 1)
+    other = scene.http.queue("other")
+    other.enqueue("x" * SIZE)
+    assert other.claim() and scene.replies("used_bytes") < DELIVERIES and scene.replies("disconnects_total") == 0
 
 
 def test_a_full_server_is_drained_in_whole_batches(open_scene):

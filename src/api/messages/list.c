@@ -16,8 +16,6 @@
 #include <sys/param.h>
 
 enum { FOUND_AT_ONCE = 10 };
-/* This list has no cursor, so scripts take a short page for the end. A lack of memory never shortens one of ordinary messages. */
-enum { PAGE_BYTES_MIN = 2 * 1024 * 1024 };
 
 struct listing {
     struct work work;
@@ -88,8 +86,7 @@ static bool write_message(struct listing *l, struct span queue, uint64_t id) {
     assert(e == OK); /* it was found a moment ago */
     l->bytes += m.payload.n + m.headers.n + m.envelope.n + m.key.n +
                 (m.decoded != NULL ? m.decoded->text.n : 0);
-    const size_t page_bytes = MAX(work_page_bytes(&l->work, SIZE_MAX), (size_t)PAGE_BYTES_MIN);
-    if (l->count > 0 && (l->bytes > MIN(page_bytes, LIMIT_REPLY) || l->w.out->n > page_bytes))
+    if (l->count > 0 && l->bytes > LIMIT_REPLY)
         return false;
     engine_message_holder(l->work.api->service->engine, &m);
     view_message(&m, flags, l->work.now, &l->w);
@@ -97,14 +94,23 @@ static bool write_message(struct listing *l, struct span queue, uint64_t id) {
     return true;
 }
 
-/* Evaluates the filter on ids[0]. False if that, or writing the message, has to wait for a prefetch. */
+/* Scripts take a short page of this list for its end, so the page waits for reply memory instead of shrinking. */
+static bool has_memory_for(struct listing *l, uint64_t id) {
+    const size_t payload = engine_claim_info(l->work.api->service->engine, id).payload_bytes;
+    return work_reserve_page(
+        &l->work, l->w.out->n + (l->preview_bytes ? MIN(payload, l->preview_bytes) : payload));
+}
+
+/* Evaluates the filter on ids[0]. False if that, or writing the message, has to wait for a prefetch or for memory. */
 static bool try_match(struct listing *l, const uint64_t *ids, size_t count, bool *ret_is_match) {
     struct engine *e = l->work.api->service->engine;
     const uint64_t misses = engine_prefetch_misses(e);
     struct message_search search = l->search;
     const bool is_match = engine_message_matches(e, ids[0], &search);
-    if (engine_prefetch_misses(e) != misses ||
-        (is_match && l->skip == 0 && !engine_prefetch_next(e, ids, count, PREFETCH_VIEW)))
+    if (engine_prefetch_misses(e) != misses)
+        return false;
+    if (is_match && l->skip == 0 &&
+        !(has_memory_for(l, ids[0]) && engine_prefetch_next(e, ids, count, PREFETCH_VIEW)))
         return false;
     l->search = search;
     *ret_is_match = is_match;

@@ -4,8 +4,8 @@
 
 #include "service/consumers/consumer.h"
 
-/* Reduces a claim to what the account, if any, allows. False if nothing may be added to the account's output now. */
-bool reply_limit_claim(const struct reply_account *a, struct claim *claim);
+/* Reduces a claim to what the consumer's account, if any, allows. False if nothing may be added to its output now. */
+bool consumer_limit_claim(const struct consumer *c, struct claim *claim);
 
 /* Takes the consumer out of its turns until there may be memory for its delivery. */
 void consumer_await_memory(struct consumer *c);

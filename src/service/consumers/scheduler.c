@@ -308,7 +308,7 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
     struct claim claim = c->claim;
     claim.count = room.messages;
     claim.bytes_max = room.bytes;
-    if (!reply_limit_claim(c->account, &claim))
+    if (!consumer_limit_claim(c, &claim))
         return delay(c);
     if (is_browser(c)) {
         const uint64_t from = c->browse_from;
