@@ -21,7 +21,7 @@ from celery.exceptions import Reject, TaskPredicate, TimeLimitExceeded, WorkerLo
 from kombu.compression import compress  # type: ignore[import]
 
 from ._celery_chords import prepare_rerun
-from ._celery_pool import disable_solo_heartbeats, keep_running_jobs, reconnect_after_ack_timeout, settle_fatal_errors
+from ._celery_pool import disable_solo_heartbeats, keep_running_jobs, reconnect_after_ack_timeout, restore_prefetch_in_loop, settle_fatal_errors
 from ._celery_settings import acks_on, override_settings, override_tasks
 from ._reporter import Reporter
 
@@ -47,6 +47,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
                 override_tasks(app)
                 keep_running_jobs(consumer)
                 disable_solo_heartbeats(consumer)
+                restore_prefetch_in_loop(consumer)
                 reconnect_after_ack_timeout(consumer, is_time_limit=properties["x-nixie-no-ack-timeout"])
 
     def is_expected(task: Any, error_type: type) -> bool:

@@ -8,7 +8,7 @@ from typing import Any
 
 from amqp.exceptions import PreconditionFailed, RecoverableConnectionError  # type: ignore[import]
 from billiard.einfo import ExceptionInfo  # type: ignore[import]
-from celery.concurrency import solo  # type: ignore[import]
+from celery.concurrency import solo, thread  # type: ignore[import]
 from celery.worker import state  # type: ignore[import]
 
 from ._celery_settings import acks_on
@@ -104,3 +104,11 @@ def disable_solo_heartbeats(consumer: Any) -> None:
     if isinstance(consumer.pool, solo.TaskPool) and consumer.hub:
         consumer.amqheartbeat = 0
         consumer.hub.on_tick.add(check_connection)
+
+
+def restore_prefetch_in_loop(consumer: Any) -> None:
+    """Since 5.3, each settlement after a reconnection raises the prefetch count again. The thread pool would do that in the task's thread,
+    whose use of the socket races with the event loop and can stall the worker."""
+    restore = getattr(consumer, "_restore_prefetch_count_after_connection_restart", None)
+    if restore and isinstance(consumer.pool, thread.TaskPool):
+        consumer._restore_prefetch_count_after_connection_restart = lambda *args: consumer.call_soon(restore, *args)
