@@ -26,9 +26,10 @@ static void note_record(struct verifier *v, const struct any_record *r) {
     const uint64_t damaged_at = r->type == RECORD_MESSAGE   ? r->message.damaged_at
                                 : r->type == RECORD_PAYLOAD ? r->damaged_at
                                                             : 0;
-    if (damaged_at != 0)
-        buf_add(&v->damaged_segments, &(uint64_t){damaged_at / v->stream.segment_bytes},
-                sizeof(uint64_t));
+    if (damaged_at == 0)
+        return;
+    const uint64_t segment = damaged_at / v->stream.segment_bytes;
+    buf_add(&v->damaged_segments, &segment, sizeof segment);
 }
 
 static enum err replay_record(void *ctx, const struct log_record *r) {

@@ -504,6 +504,7 @@ void relay_set_fallback(struct relay *r, const struct listener_config *config) {
 static void transfer_waiting(struct relay *r, const struct listener_config *config,
                              bool is_probe_only) {
     for (struct passage *p = r->passages, *next; p != NULL; p = next) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see free_passage change the head */
         next = p->next;
         if (p->client != NULL && p->state != OPEN && p->is_probe_only == is_probe_only)
             transfer(p, config);

@@ -13,8 +13,10 @@ static bool may_write(const struct publisher *p, struct span queue) {
 static void publish_retry(const char *queue) {
     const struct message_new m = {
         .payload = s("order"), .headers = s("{\"retries\":1}"), .delay_ms = 3600000, .ttl_ms = -1};
-    const struct publish p = {
-        .queue = s(queue), .messages = &m, .count = 1, .publisher = {may_write, queue}};
+    const struct publish p = {.queue = s(queue),
+                              .messages = &m,
+                              .count = 1,
+                              .publisher = {.may_write = may_write, .context = queue}};
     CHECK(engine_publish(rig.engine, rig.now, &p, &(struct enqueued){0}) == OK);
 }
 

@@ -57,8 +57,7 @@ int main(void) {
     if (file == NULL)
         return 1;
     handle = fileno(file);
-    if (ftruncate(handle, 8 * MIB) != 0 || write(handle, bytes, sizeof bytes) != sizeof bytes)
-        return 1;
+    CHECK(ftruncate(handle, 8 * MIB) == 0 && write(handle, bytes, sizeof bytes) == sizeof bytes);
     RUN(overlayfs_has_the_written_pages_and_not_the_hole);
     RUN(tmpfs_has_everything_and_others_have_nothing);
     fclose(file);

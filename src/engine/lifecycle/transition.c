@@ -167,9 +167,9 @@ static const struct phase_fields {
     enum state state;
     bool is_outbound, keeps_dead_seq;
 } PHASE_FIELDS[MESSAGE_PHASE_COUNT] = {
-    [PHASE_LIVE]      = {STATE_PENDING},
-    [PHASE_RESENT]    = {STATE_PENDING},
-    [PHASE_UNROUTED]  = {STATE_PENDING},
+    [PHASE_LIVE]      = {STATE_PENDING,    .keeps_dead_seq = false},
+    [PHASE_RESENT]    = {STATE_PENDING,    .keeps_dead_seq = false},
+    [PHASE_UNROUTED]  = {STATE_PENDING,    .keeps_dead_seq = false},
     [PHASE_IN_DLQ]    = {STATE_PENDING,    .keeps_dead_seq = true},
     [PHASE_UNSENT]    = {STATE_PROCESSING, .is_outbound = true},
     [PHASE_OBSERVED]  = {STATE_PROCESSING, .is_outbound = true},

@@ -40,6 +40,8 @@ void retention_start_set(struct record_queue *r, struct letter_place start, stru
         json_end(&w, '}');
     }
     json_end(&w, '}');
-    r->alert_state = span_equal_str(buf_span(storage), "{}") ? (struct span){0} : buf_span(storage);
+    if (span_equal_str(buf_span(storage), "{}"))
+        buf_clear(storage);
+    r->alert_state = buf_span(storage);
     r->legacy_retention_start = (struct letter_place){0};
 }
