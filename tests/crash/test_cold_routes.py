@@ -108,7 +108,7 @@ REQUESTS = [
              exchanges exchanges/v exchanges/v/a exchanges/v/a/bindings/source exchanges/v/b/bindings/destination bindings bindings/v
              bindings/v/e/a/q/q bindings/v/e/a/q/q/k bindings/v/e/a/e/b bindings/v/e/a/e/b/k connections connections/$connection
              vhosts/v/connections consumers consumers/v vhosts vhosts/v policies policies/v policies/v/p definitions definitions/v
-             aliveness-test/v healthchecks/node""", "/api/"),
+             aliveness-test/v healthchecks/node feature-flags""", "/api/"),
     *gets("""alarms local-alarms virtual-hosts is-in-service ready-to-serve-clients node-is-quorum-critical port-listener/$port
              protocol-listener/amqp certificate-expiration/1/days""", "/api/health/checks/"),
     *((204, f"DELETE /api/{path}") for path in "bindings/v/e/a/q/q/k bindings/v/e/a/e/b/k exchanges/v/a policies/v/p queues/v/q vhosts/v".split()),
