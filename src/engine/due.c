@@ -84,11 +84,8 @@ static void fail_expired(struct engine *e, struct slot *s, int64_t now) {
         .error_class = span_str("lease_expired"),
         .error = span_str("the lease ran out before the message was settled"),
     };
-    /* Healthy messages may run beside an isolated one, which therefore gets the benefit of the doubt too, but only once. */
-    const bool may_be_spared = x->is_alone
-                                   ? f.is_worker_lost && tries_of(&e->st, s) <= x->retry_count + 1U
-                                   : f.is_worker_lost || is_timeout;
-    f.had_neighbors = may_be_spared && holder & HOLDER_HAD_OTHERS;
+    f.had_neighbors =
+        (f.is_worker_lost || is_timeout) && holder & HOLDER_HAD_OTHERS && !x->is_alone;
     char text[64];
     if (is_timeout) {
         snprintf(text, sizeof text, "the attempt exceeded the time limit of %d s",

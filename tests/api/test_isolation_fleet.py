@@ -182,7 +182,7 @@ def test_the_suspicion_of_a_batch_ends_as_its_members_succeed(world, has_id):
 def test_long_jobs_end_the_suspicion_too(world):
     queue, suspects = lost_batch(world, 20)
     worker, running = Worker(has_id=False), []
-    for _ in range(SURVIVORS + 1):
+    for _ in range(3):
         running += worker.claim_all(queue, **LONG)
         world.wait(APART)
     assert running == suspects
@@ -226,12 +226,12 @@ def test_a_suspect_is_guilty_if_the_one_beside_it_succeeded(world):
     assert [queue.read(m)["status"] for m in (poison, innocent)] == ["dead", "succeeded"]
 
 
-@pytest.mark.parametrize("limit, deliveries", [("max_retries", 3), ("max_deliveries", 2)])
-def test_a_suspect_that_is_lost_beside_healthy_messages_is_spared_once(world, limit, deliveries):
+@pytest.mark.parametrize("limit", ["max_retries", "max_deliveries"])
+def test_a_suspect_that_is_lost_beside_healthy_messages_is_spared_twice(world, limit):
     queue, [suspect] = lost_batch(world, 1, limit)
     while queue.read(suspect)["status"] == "pending":
         worker = Worker(has_id=False)
         busy(world, worker)
         assert worker.claim(queue) == [suspect]
         world.wait(LEASE)
-    assert queue.read(suspect)["deliveries"] == deliveries
+    assert queue.read(suspect)["deliveries"] == 4

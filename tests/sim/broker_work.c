@@ -262,6 +262,8 @@ static bool is_over_limit(struct broker *b, const struct broker_queue *q,
 static void give_back(struct broker_run *r, struct broker_message *x, bool tells,
                       enum tried tried) {
     struct broker_queue *q = broker_queue_of(r->b, x->queue);
+    if (tried == MAY_BE_POISON && x->is_alone) /* it is spared twice */
+        tried = x->untried < 2 ? WAS_BUFFERED : WAS_TRIED;
     if (tried == WAS_TRIED && is_over_limit(r->b, q, x, 0)) {
         broker_die(r, x, REASON_DELIVERY_LIMIT, tells);
         return;

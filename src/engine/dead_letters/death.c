@@ -256,7 +256,10 @@ static struct decision decide(const struct engine *e, struct slot *s, struct att
     attempt.deliveries = tries_of(&e->st, s);
     attempt.is_batched |= x->in_company;
     attempt.is_isolated = x->is_alone;
-    attempt.had_suspects = attempt.is_worker_lost && holder_flags(&e->st, s) & HOLDER_HAD_SUSPECTS;
+    attempt.exempt_deliveries = s->untried;
+    const unsigned holder = attempt.is_worker_lost ? holder_flags(&e->st, s) : 0;
+    attempt.had_neighbors = holder & HOLDER_HAD_OTHERS;
+    attempt.had_suspects = holder & HOLDER_HAD_SUSPECTS;
     const struct decision d = outcome_decide(&q->effective, &attempt);
     if (d.action != DECISION_DEAD_LETTER)
         message_transition(e, r, ON_RETURN);

@@ -5,6 +5,7 @@
 #define RETRIES_UNLIMITED UINT32_MAX
 #define RETRY_COUNT_SATURATED (LIMIT_POLICY_RETRIES - 2)
 #define CRASH_DELIVERIES_MAX 5 /* in a queue without a delivery limit */
+#define SPARED_MAX 2
 
 /* max_retries cannot exceed LIMIT_POLICY_RETRIES. At that value it yields to a higher max_deliveries. */
 static uint32_t retry_limit(const struct effective_policy *p, const struct attempt *a) {
@@ -37,8 +38,16 @@ static struct decision free_retry(const struct attempt *a) {
                              .is_exempt = is_outage};
 }
 
+/* Healthy messages may run beside an isolated one, and any of them may be poison that is not yet suspected. The limit lets poison
+ * die even if it is never alone. service/consumers/isolation.h bounds `had_suspects`. */
+static bool is_spared(const struct attempt *a) {
+    const bool had_neighbors = a->had_neighbors || a->outcome == OUTCOME_CONSUMER_LOST;
+    return a->is_isolated &&
+           (a->had_suspects || (had_neighbors && a->exempt_deliveries < SPARED_MAX));
+}
+
 static struct decision apply_limits(const struct effective_policy *p, const struct attempt *a) {
-    if (a->had_suspects)
+    if (is_spared(a))
         return (struct decision){.action = DECISION_FREE_RETRY,
                                  .retry_count = a->retry_count,
                                  .is_isolated = true,
@@ -90,14 +99,14 @@ static struct decision decide_return(const struct effective_policy *p, const str
                          .is_isolated = a->is_isolated,
                          .is_outage_sign = a->outcome != OUTCOME_NEVER_ATTEMPTED};
     const bool has_limit = p->base.deliveries_max || p->returns_max >= 0;
-    if (a->outcome == OUTCOME_NEVER_ATTEMPTED || a->breaker != BREAKER_CLOSED || a->had_suspects) {
+    if (a->outcome == OUTCOME_NEVER_ATTEMPTED || a->breaker != BREAKER_CLOSED || is_spared(a)) {
         d.action = DECISION_FREE_RETRY;
         d.is_exempt = true;
     } else if (a->is_crash && !has_limit) {
         if (a->is_isolated && a->deliveries >= CRASH_DELIVERIES_MAX)
             return dead_letter(REASON_DELIVERY_LIMIT, a->retry_count);
         d.is_isolated |= a->deliveries + 1 >= CRASH_DELIVERIES_MAX;
-    } else if (a->outcome == OUTCOME_CONSUMER_LOST) {
+    } else if (a->outcome == OUTCOME_CONSUMER_LOST && !a->is_isolated) {
         d.is_isolated = is_last_delivery(p, a->deliveries + 1, true);
     } else if (exceeds_returns(p, a->deliveries)) {
         return dead_letter(REASON_DELIVERY_LIMIT, a->retry_count);

@@ -23,12 +23,15 @@ struct attempt {
     /* Of the message: */
     uint8_t retry_count, max_retries;
     uint32_t deliveries; /* that count against the limits, including this one */
-    bool is_batched;     /* it was claimed together with others, or shared their worker */
+    uint32_t exempt_deliveries;
+    bool is_batched; /* it was claimed together with others, or shared their worker */
     bool is_worker_lost;
     bool is_crash;   /* its worker died, and had asked for the crash limit */
     bool is_timeout; /* it may only have waited for a hung neighbor, such as for its lock */
     bool is_isolated;
-    bool had_suspects; /* it was isolated, but its worker died with another such message */
+    /* If it was isolated and its worker died: */
+    bool had_neighbors; /* other messages were lost with it */
+    bool had_suspects;  /* and one of them was isolated too */
 };
 
 struct decision {

@@ -15,7 +15,6 @@ enum {
     WAIT_PERIOD_MS = 60 * 1000, /* I4 */
     SURVIVORS = 8,              /* I5 */
     DOUBLINGS_MAX = 5,          /* I6 */
-    CLOSING_MS = 1000,          /* I8 */
     SUSPICION_KEPT_MS = 60 * 60 * 1000,
 };
 
@@ -85,6 +84,10 @@ static struct suspicion *suspicion_use(struct isolation *all, uint64_t queue, in
     TAILQ_INSERT_TAIL(&all->in_order, s, in_order);
     s->used_at = now;
     return s;
+}
+
+static uint32_t survivors_needed(const struct suspicion *s) {
+    return (uint32_t)SURVIVORS << s->doublings;
 }
 
 static struct suspect *suspect_find(const struct isolation *all, uint64_t id) {
@@ -164,8 +167,7 @@ static enum verdict decide(const struct request *r) {
     const struct holder *h = r->holder;
     if (may_be_closing(r->all, h))
         return VERDICT_SKIP;
-    if (s->survivors >= (uint32_t)SURVIVORS << s->doublings &&
-        r->message.isolated_at <= s->batch_at)
+    if (s->survivors >= survivors_needed(s) && r->message.isolated_at <= s->batch_at)
         return VERDICT_CLEARED;
     if (h->scope->live_suspects > 0 &&
         is_within(r->now, h->scope->reserved_at, h->scope->reserved_ms))
@@ -198,7 +200,7 @@ static enum isolated_action admit(void *ctx, struct isolated_message m) {
 
 /* -- suspects in flight ----------------------------------------------------------------------- */
 
-/* Long jobs would be cleared only after hours, so a suspect that outlasts a wait counts as a survivor too. */
+/* Long jobs would be cleared only after hours, so two suspects that outlast a wait suffice. */
 static void update_batch(const struct request *r) {
     struct suspicion *s = r->suspicion;
     const struct suspect *latest = suspect_find(r->all, s->latest_id);
@@ -206,7 +208,7 @@ static void update_batch(const struct request *r) {
         s->batch_at = r->now;
         s->survivors = 0;
     } else if (latest != NULL && !is_within(r->now, latest->delivered_at, WAIT_MS)) {
-        s->survivors++;
+        s->survivors += survivors_needed(s) / 2;
     }
 }
 
@@ -308,6 +310,10 @@ static unsigned on_query(void *ctx, uint32_t number, uint64_t id, int64_t since)
         flags |= HOLDER_IS_LOST;
     if (l->in_flight > 1 || l->expired_at > since)
         flags |= HOLDER_HAD_OTHERS;
+    /* A client without keep-alive closes each connection at once, which says nothing about its process. */
+    if (suspect != NULL && h->has_closed_with_others &&
+        h->closed_at >= suspect->delivered_at + CLOSING_MS)
+        flags |= HOLDER_HAD_OTHERS;
     if (suspect != NULL && is_lost_with_others(suspect, h->scope))
         flags |= HOLDER_HAD_SUSPECTS;
     return flags;
@@ -359,7 +365,7 @@ void isolation_note_consumer(struct isolation *all, struct worker_origin origin,
 
 void isolation_note_disconnect(struct isolation *all, struct span peer) {
     const int64_t loop_ms = loop_now(all->service->loop);
-    if (!processes_note_disconnect(&all->processes, peer, loop_ms))
+    if (!processes_note_disconnect(&all->processes, peer, service_now(all->service), loop_ms))
         return;
     all->closing_until = loop_ms + CLOSING_MS;
     all->has_changed = true;

@@ -6,7 +6,8 @@
  * I2 A known process waits for a suspect: it gets nothing until it is idle, and nothing beside the suspect. No other worker does.
  * I3 At most one process waits for the suspects of a queue. Meanwhile, the queue's other claims skip them.
  * I4 A process waits only within one window of WAIT_MS in each WAIT_PERIOD_MS.
- * I5 The suspects of a queue are *cleared*, and exempt from I1 to I3, once SURVIVORS of them in a row have not been lost.
+ * I5 The suspects of a queue are *cleared*, and exempt from I1 to I3, once SURVIVORS of them in a row have not been lost,
+ *    or two have run for WAIT_MS.
  * I6 If suspects of one scope are lost together, the limit of I1 or I5 was too low. Their attempts do not count, and both limits of the
  *    queue double. After DOUBLINGS_MAX times the attempts count, so that poison always dies.
  * I7 A named worker is presumed dead when a lease expires. Other clients also let leases expire to report failures, so their

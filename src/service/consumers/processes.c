@@ -56,6 +56,8 @@ static void leave_idle(struct processes *all, struct holder *h) {
 }
 
 static void holder_retire(struct processes *all, struct holder *h) {
+    if (h->scope->disconnected == h)
+        h->scope->disconnected = NULL;
     process_unref(all, h->scope);
     h->scope = NULL;
     TAILQ_INSERT_TAIL(&all->unused, h, in_list);
@@ -154,15 +156,26 @@ void processes_note_end(struct processes *all, struct holder *h, enum event even
         holder_retire(all, h);
 }
 
-bool processes_note_disconnect(struct processes *all, struct span peer, int64_t loop_ms) {
+static void note_loss(struct holder *h, int64_t now, int64_t loop_ms) {
+    struct process *scope = h->scope;
+    h->closed_at = now;
+    h->has_closed_with_others =
+        scope->disconnects > 0 && loop_ms < scope->disconnect_at + CLOSING_MS;
+    if (h->has_closed_with_others && scope->disconnected != NULL)
+        scope->disconnected->has_closed_with_others = true;
+    scope->disconnects++;
+    scope->disconnect_at = loop_ms;
+    scope->disconnected = h;
+}
+
+bool processes_note_disconnect(struct processes *all, struct span peer, int64_t now,
+                               int64_t loop_ms) {
     const uint64_t hash = hash64(peer, 0);
     bool was_in_use = false;
     for (struct peer *p; (p = (struct peer *)hash_table_first(&all->peers, hash)) != NULL;) {
         struct holder *h = LIST_FIRST(&p->holders);
-        if (h->load.in_flight > 0) {
-            h->scope->disconnects++;
-            h->scope->disconnect_at = loop_ms;
-        }
+        if (h->load.in_flight > 0)
+            note_loss(h, now, loop_ms);
         was_in_use |= h->load.in_flight > 0 || h->process->awaited_queue != 0;
         holder_detach(all, h);
     }

@@ -12,6 +12,9 @@
 
 #include <sys/queue.h>
 
+/* The connections of a dead process close one by one, within this time. */
+#define CLOSING_MS 1000
+
 struct load {
     uint32_t in_flight;
     int64_t expired_at; /* the last expiry of a lease */
@@ -24,6 +27,7 @@ struct process {
     struct load load;
     uint32_t disconnects;  /* with messages in flight */
     int64_t disconnect_at; /* by loop_now: sockets close in real time, also under a test clock */
+    struct holder *disconnected; /* then; NULL once its messages have left */
 
     /* The rest belongs to isolation.c. Of a known process: */
     uint64_t awaited_queue; /* of its latest wait, or 0 */
@@ -46,6 +50,8 @@ struct holder {
     struct load load;
     uint32_t suspects;           /* part of `load` */
     uint32_t disconnects_before; /* of its scope, when it joined */
+    int64_t closed_at;
+    bool has_closed_with_others; /* connections of its scope that had messages too */
 
     /* Private. */
     struct peer *peer; /* NULL if no connection is followed */
@@ -76,4 +82,5 @@ void processes_note_claim(struct processes *all, struct holder *h);
 /* A closed holder becomes invalid with its last message. */
 void processes_note_end(struct processes *all, struct holder *h, enum event event, int64_t at);
 /* `loop_ms` is loop_now. Returns true if the connection had messages in flight, or its process had waited. */
-bool processes_note_disconnect(struct processes *all, struct span peer, int64_t loop_ms);
+bool processes_note_disconnect(struct processes *all, struct span peer, int64_t now,
+                               int64_t loop_ms);
