@@ -20,6 +20,7 @@ NOT_RERUN = {
     "demo": "a demo ships with its server; only the example workers are rerun",
     "desk": "the web console ships with its server",
     "docs": "the manual ships with its server",
+    "incidents": "the drills ship with their server; test_libraries.py runs the crash drill with the released libraries",
     "package": "it tests the build of today's tree",
     "release": "this folder",
 }
