@@ -259,6 +259,9 @@ static void suspect_end(struct isolation *all, struct holder *h, struct suspect 
             s->doublings = MAX(s->doublings, suspect->doublings + 1);
         s->survivors = 0;
         h->scope->lost_suspects++;
+    } else if (event == EVENT_LEASE_EXPIRED && !h->is_known) {
+        /* I7: its worker reports failures by silence, so each further suspect would take a whole lease. */
+        s->survivors = MAX(s->survivors, survivors_needed(s));
     } else if (event != EVENT_RELEASED) {
         s->survivors++;
     }
