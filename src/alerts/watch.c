@@ -319,6 +319,12 @@ static bool is_endpoint_gone(const struct queue_view *q) {
     return span_equal_str(q->pause_reason, PUSH_GONE_REASON);
 }
 
+/* Delivery has stopped or slowed down by itself, which no dead letter will report. */
+static bool is_holding_back(const struct queue_view *q) {
+    return q->breaker != BREAKER_CLOSED || is_endpoint_gone(q) ||
+           slowdown_is_by_protect(&q->slowdown);
+}
+
 /* The default covers both a queue and its dead-letter queue, but only the letters' owner reports them. */
 static bool has_old_letter(const struct watch *w, const struct engine *e, const struct alert *a,
                            const struct queue_view *q, int64_t now) {
@@ -343,7 +349,7 @@ static bool may_hold(const struct watch *w, const struct engine *e, const struct
     case ALERT_SOONEST_EXPIRY:
         return q->soonest_expiry != 0 && q->soonest_expiry - now <= a->within_ms;
     case ALERT_BREAKER_OPENED:
-        return q->breaker != BREAKER_CLOSED || q->breaker_opened > t->opened || is_endpoint_gone(q);
+        return is_holding_back(q) || q->breaker_opened > t->opened;
     case ALERT_NEW_GROUP:
     case ALERT_REGRESSED_GROUP:
     case ALERT_REDRIVE_STOPPED:
@@ -356,6 +362,20 @@ static bool may_hold(const struct watch *w, const struct engine *e, const struct
     }
     assert(false && "no such kind");
     return false;
+}
+
+static void say_held_back(struct buf *out, const struct queue_view *q) {
+    if (is_endpoint_gone(q)) {
+        buf_add_str(out, ": paused because " PUSH_GONE_REASON);
+        return;
+    }
+    if (!slowdown_is_by_protect(&q->slowdown))
+        buf_printf(out, ": the circuit breaker opened and is now %s",
+                   breaker_state_name(q->breaker));
+    if (q->slowdown.kind != SLOWDOWN_NONE) {
+        buf_add_str(out, ": ");
+        slowdown_describe(&q->slowdown, out);
+    }
 }
 
 static void say(struct buf *out, const struct watch *w, const struct alert *a,
@@ -390,11 +410,7 @@ static void say(struct buf *out, const struct watch *w, const struct alert *a,
         buf_printf(out, ": retention discards a dead letter in %" PRId64 " seconds", left_s);
         break;
     case ALERT_BREAKER_OPENED:
-        if (is_endpoint_gone(q))
-            buf_add_str(out, ": paused because " PUSH_GONE_REASON);
-        else
-            buf_printf(out, ": the circuit breaker opened and is now %s",
-                       breaker_state_name(q->breaker));
+        say_held_back(out, q);
         break;
     case ALERT_REDRIVE_STOPPED:
         buf_printf(out, ": dead-letter jobs that stopped automatically: %zu", causes);
@@ -435,7 +451,9 @@ static void write_body(struct watch *w, const struct alert *a, const struct queu
     member_put_number(out, "deaths_a_minute", deaths_a_minute(w));
     if (a->kind == ALERT_BREAKER_OPENED) {
         member_put_text(out, "breaker", span_str(breaker_state_name(q->breaker)));
-        member_put_text(out, "breaker_cause", q->breaker_cause);
+        member_put_text(out, "breaker_cause",
+                        slowdown_is_by_protect(&q->slowdown) ? q->slowdown.error
+                                                             : q->breaker_cause);
     }
     if (alert_is_about_source(a->kind))
         source_alert_put_status(w->source, out);
@@ -517,7 +535,7 @@ bool watch_persists(const struct watch *w, struct engine *e, size_t i, const str
     if (alert_is_about_source(a->kind))
         return source_alert_is_due(a, &t, w->source, now) || t.met_since != 0;
     if (a->kind == ALERT_BREAKER_OPENED)
-        return q->breaker != BREAKER_CLOSED || is_endpoint_gone(q);
+        return is_holding_back(q);
     const bool is_about_queue = a->kind != ALERT_REDRIVE_STOPPED && !alert_is_about_causes(a->kind);
     if (is_about_queue && !may_hold(w, e, a, &t, q, now))
         return false;

@@ -370,6 +370,20 @@ void view_breaker(const struct queue_view *q, struct json_writer *w) {
     json_end(w, '}');
 }
 
+static void put_slowdown(struct json_writer *w, const struct slowdown *s) {
+    if (s->kind == SLOWDOWN_NONE)
+        return;
+    struct buf summary = {.max = SIZE_MAX};
+    slowdown_describe(s, &summary);
+    json_name(w, "slowdown");
+    json_begin(w, '{');
+    view_str(w, "kind", slowdown_kind_name(s->kind));
+    view_time(w, "since", s->since);
+    view_text(w, "summary", buf_span(&summary));
+    json_end(w, '}');
+    buf_release(&summary);
+}
+
 static void put_counts(struct json_writer *w, const struct queue_view *q) {
     json_name(w, "counts");
     json_begin(w, '{');
@@ -464,6 +478,9 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
         view_text(w, "cause", q->throttle.cause);
         json_end(w, '}');
     }
+    if (q->effective->protects)
+        view_flag(w, "protected", true);
+    put_slowdown(w, &q->slowdown);
     view_time_or_null(w, "alerts_snoozed_until", more->snoozed_until);
     view_default_alerts(more->default_alerts, w);
     view_number(w, "consumers", q->waiting);

@@ -25,6 +25,7 @@ enum {
     SET_TLS_CERT,
     SET_TLS_KEY,
     SET_INSECURE,
+    SET_PROTECT,
     SET_ALERTS_DEFAULT,
     SET_ALERTS_PRIVATE,
     SET_OUTBOUND,
@@ -102,6 +103,10 @@ static const struct setting own_rows[] = {
      .id = SET_INSECURE,
      .traits = SETTING_LIVE,
      .help = "allow a non-loopback HTTP address without a token"},
+    {.name = "protect",
+     .id = SET_PROTECT,
+     .traits = SETTING_LIVE,
+     .help = "protect all queues whose policy does not set protect"},
     {.name = "alerts-default",
      .value = "JSON",
      .id = SET_ALERTS_DEFAULT,
@@ -394,6 +399,8 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
     case SET_ALERTS_DEFAULT:
         c->alerts.defaults = span_str(text);
         return true;
+    case SET_PROTECT:
+        return value_switch(text, &c->protects, t);
     case SET_ALERTS_PRIVATE:
         return value_switch(text, &c->alerts.allows_private, t);
     case SET_OUTBOUND:

@@ -24,7 +24,7 @@ struct config {
     const char *secrets_dir;
     struct alerts_settings alerts;
     struct proxy proxy;
-    bool insecure, outbound, test_clock, is_check;
+    bool insecure, outbound, protects, test_clock, is_check;
     enum log_level log_level;
     enum log_format log_format;
     struct service_limits limits;

@@ -5,6 +5,7 @@
 #include "app/preflight.h"
 #include "base/notify.h"
 #include "base/secrets.h"
+#include "engine/queues.h"
 #include "engine/upkeep.h"
 #include "net/tls.h"
 
@@ -67,6 +68,7 @@ void serve_on_reloaded(struct reload *r) {
         log_limit(v->service.log, v->config->data_bytes_max);
     if (v->is_serving) {
         engine_keep_succeeded(v->service.engine, v->config->succeeded_percent);
+        engine_protect_by_default(v->service.engine, v->config->protects);
         engine_limit_reports(v->service.engine, v->config->reports);
         resources_limit_memory(&v->service, v->config->memory_bytes_max);
         alerts_configure(v->service.alerts, &v->config->alerts);

@@ -59,6 +59,10 @@ static uint64_t hash_alerts_private(const struct config *c) {
     return c->alerts.allows_private;
 }
 
+static uint64_t hash_protect(const struct config *c) {
+    return c->protects;
+}
+
 static uint64_t hash_outbound(const struct config *c) {
     return c->outbound;
 }
@@ -111,6 +115,7 @@ static const struct {
     {"trust-loopback", hash_trust_loopback},
     {"sso-user-grant", NULL},
     {"sso-groups-separator", NULL},
+    {"protect", hash_protect},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

@@ -1,4 +1,5 @@
 #include "engine/delivery/attempt_time.h"
+#include "engine/delivery/selection.h"
 #include "engine/guard.h"
 #include "engine/key_locks.h"
 #include "engine/park.h"
@@ -87,19 +88,19 @@ void hand_out(struct engine *e, struct slot *s, int64_t now, int64_t lease_ms,
 }
 
 /* Remembers that workers of this version ask for work: a redrive is warned of those that failed its
- * letters. The one that was away for longest makes way. */
-static void note_claimer(struct queue *q, int64_t now, struct span version) {
+ * letters. The one that was away for longest makes way. Returns its index plus 1, or 0. */
+static unsigned note_claimer(struct queue *q, int64_t now, struct span version) {
     q->claimed_at = now;
     if (version.n == 0)
-        return;
+        return 0;
     if (!q->claimers)
         q->claimers = mem_alloc(CLAIMERS * sizeof *q->claimers);
     struct claimer *oldest = &q->claimers[0];
-    for (int i = 0; i < CLAIMERS; i++) {
+    for (unsigned i = 0; i < CLAIMERS; i++) {
         struct claimer *c = &q->claimers[i];
         if (c->at && span_equal(span_of(c->version, c->bytes), version)) {
             c->at = now;
-            return;
+            return i + 1;
         }
         if (c->at < oldest->at)
             oldest = c;
@@ -107,6 +108,7 @@ static void note_claimer(struct queue *q, int64_t now, struct span version) {
     oldest->first_at = oldest->at = now;
     oldest->bytes = (uint8_t)version.n;
     memcpy(oldest->version, version.p, version.n);
+    return (unsigned)(oldest - q->claimers) + 1;
 }
 
 /* Nothing ready stands in a lane before this one. */
@@ -239,11 +241,13 @@ static uint32_t first_not_isolated(struct engine_state *st, struct queue *q, int
 }
 
 struct claim_cursor {
-    uint32_t last;               /* the slot whose key's batch continues, or 0 */
-    uint32_t reads;              /* of keys that may be parked; counts down */
-    uint64_t horizon;            /* messages before this position need a prefetch */
-    bool is_uncached;            /* the claim has ended at such a message */
-    enum isolated_action action; /* of the last isolated message */
+    uint32_t last;                      /* the slot whose key's batch continues, or 0 */
+    uint32_t reads;                     /* of keys that may be parked; counts down */
+    uint64_t horizon;                   /* messages before this position need a prefetch */
+    bool is_uncached;                   /* the claim has ended at such a message */
+    enum isolated_action action;        /* of the last isolated message */
+    const struct work_request *request; /* NULL if the claim is not tracked */
+    bool is_held_back;                  /* by the queue's protection */
 };
 
 static size_t record_bytes_max(const struct claim *claim) {
@@ -272,18 +276,24 @@ static bool begin_one_shot(struct engine *e, struct queue *q, int64_t now,
 
 /* 0 = none. */
 static uint32_t next_candidate(struct engine *e, struct queue *q, int64_t now,
-                               const struct claim *claim, const struct claim_cursor *cursor) {
+                               const struct claim *claim, struct claim_cursor *cursor) {
     const bool skips = cursor->action == ISOLATED_SKIP;
     uint32_t head = first_ready(e, q, now, claim->lock, cursor->last);
     if (skips && head && is_isolated(&e->st, head))
         head = first_not_isolated(&e->st, q, now, claim->lock);
-    const bool may_reorder = q->breaker == BREAKER_HALF_OPEN || q->effective.is_push;
-    /* A held message continues its key's batch. */
-    if (!may_reorder || !head || q->paused_at || slot_at(&e->st, head)->held)
+    const bool is_probe = q->breaker == BREAKER_HALF_OPEN;
+    if (!head || !(cursor->request || is_probe))
         return head;
-    const uint32_t i =
-        q->effective.is_push ? push_select_message(e, q, head) : breaker_select_probe(e, q, head);
-    return skips && is_isolated(&e->st, i) ? head : i;
+    /* A held message continues its key's batch. */
+    const bool may_reorder =
+        !q->paused_at && !slot_at(&e->st, head)->held && (is_probe || !claim->keeps_order);
+    uint32_t i = head;
+    if (cursor->request)
+        i = selection_choose(e, q, cursor->request, head, may_reorder);
+    else if (may_reorder)
+        i = probe_select(e, q, head);
+    cursor->is_held_back = i == 0;
+    return i && skips && is_isolated(&e->st, i) ? head : i;
 }
 
 static bool is_admitted(const struct engine *e, const struct slot *s, const struct claim *claim,
@@ -357,7 +367,39 @@ static bool has_room_for_history(const struct engine *e, const struct slot *s) {
 static bool is_out_of_room(const struct queue *q, const struct claim *claim,
                            const struct claim_cursor *cursor) {
     return q->ready > 0 && cursor->reads > 0 && !q->paused_at && !claim->lock &&
-           cursor->action == ISOLATED_DELIVER;
+           cursor->action == ISOLATED_DELIVER && !cursor->is_held_back;
+}
+
+/* Returns `storage`, or NULL if the claim is not tracked. */
+static const struct work_request *note_request(struct queue *q, int64_t now,
+                                               const struct claim *claim,
+                                               struct work_request *storage) {
+    const unsigned version = note_claimer(q, now, claim->worker_version);
+    if (claim->worker_id == 0 || !queue_is_tracked(q))
+        return NULL;
+    *storage =
+        (struct work_request){.now = now,
+                              .worker = claim->worker_id,
+                              .version = (uint8_t)(version ? (version - 1) % VERSION_MARKS + 1 : 0),
+                              .protects = q->effective.protects,
+                              .name = claim->worker,
+                              .address = claim->worker_address};
+    protection_note_request(protection_of(q), storage);
+    return storage;
+}
+
+static void deliver(struct engine *e, struct slot *s, int64_t now, const struct claim *claim,
+                    const struct claim_cursor *cursor, bool in_company) {
+    struct queue *q = queue_at(&e->st, s->queue);
+    const bool is_retry = slot_extra(&e->st, s)->retry_count > 0, is_new = slot_is_new(s);
+    note_turn(q, s);
+    hand_out(e, s, now, lease_of(q, now, claim), claim, in_company);
+    if (cursor->request)
+        tracking_note_delivery(e, s, cursor->request, is_new);
+    claim_note(&e->st, q, s);
+    budget_note(q, now, is_retry);
+    breaker_probe_sent(q);
+    rate_note(q, now);
 }
 
 enum err engine_claim(struct engine *e, int64_t now, struct span queue, const struct claim *claim,
@@ -373,15 +415,15 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     if (q->is_seeking || q->effective.archive.is_set ||
         (q->effective.forward_to.n > 0 && !e->is_forwarding))
         return OK;
-    note_claimer(q, now, claim->worker_version);
     breaker_due(e, q, now);
 
-    int64_t lease_ms = lease_of(q, now, claim);
+    struct work_request request;
     bool in_company = false;
     e->run = 0;
     log_verified_clear(e->log);
     struct claim_cursor cursor = {.reads = (uint32_t)claim->count + PARKED_READS_MAX,
-                                  .horizon = log_prefetch_horizon(e->log)};
+                                  .horizon = log_prefetch_horizon(e->log),
+                                  .request = note_request(q, now, claim, &request)};
     while (n < claim->count && breaker_allows(q, 1) > 0 && limits_allow(q, now, 1) > 0) {
         uint32_t i = next_ready(e, q, now, claim, &cursor);
         if (!i) {
@@ -409,19 +451,15 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
             in_company = has_second(e, q, now, claim, i);
         bytes += s->payload_bytes;
         record_bytes += slot_content_bytes(s);
-        bool is_retry = slot_extra(&e->st, s)->retry_count > 0;
-        note_turn(q, s);
-        hand_out(e, s, now, lease_ms, claim, in_company);
-        claim_note(&e->st, q, s);
-        budget_note(q, now, is_retry);
-        breaker_probe_sent(q);
-        rate_note(q, now);
+        deliver(e, s, now, claim, &cursor, in_company);
         ret_ids[n++] = s->id;
         cursor.last = claim->is_one_per_key ? 0 : i;
         if (is_alone)
             break;
     }
     *ret_n = n;
+    if (claim->is_held_back)
+        *claim->is_held_back = n == 0 && cursor.is_held_back;
     rate_plan(e, q, now);
     (void)relieve(e, now); /* what died on the way may have filled another queue */
     return OK;

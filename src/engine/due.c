@@ -289,6 +289,7 @@ static bool queue_due(struct engine *e, struct queue *q, int64_t now, struct tim
     keys_forget_until(&e->st, q, now);
     breaker_due(e, q, now);
     rate_due(e, q, now);
+    tracking_due(e, q, now);
     uint32_t n = trim_succeeded(e, q, now);
     if (n < RECORD_GONE_IDS)
         n += retention_step(e, q, now, RECORD_GONE_IDS - n);

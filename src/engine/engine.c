@@ -1,4 +1,5 @@
 #include "engine/dead_letters/letter_source.h"
+#include "engine/delivery/tracking.h"
 #include "engine/park.h"
 #include "engine/sources/sources_int.h"
 #include "engine/storage/shared_payloads.h"
@@ -50,6 +51,7 @@ void engine_free(struct engine *e) {
         return;
     state_release(&e->st);
     republish_index_release(&e->republish);
+    tracking_release(e);
     buf_release(&e->message);
     buf_release(&e->story);
     buf_release(&e->cause);

@@ -57,6 +57,8 @@ struct engine {
         uint64_t fence;
         uint64_t position; /* the end of the log at the first plan with that time and fence */
     } cancel_plan;         /* the latest (jobs/cancel.c) */
+    struct tracked_delivery **delivery_pages; /* engine/delivery/tracking.c */
+    uint32_t delivery_page_count;
     struct report_work reports;
     struct republish_index republish;
     struct damage_state *damage;   /* engine/storage/damage.c; NULL until damage is found */

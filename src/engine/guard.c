@@ -2,7 +2,11 @@
 
 #include "base/glob.h"
 #include "base/mem.h"
-#include "model/policy/push_policy.h"
+#include "engine/delivery/selection.h"
+#include "engine/delivery/throttle.h"
+#include "model/content/quotes.h"
+#include "model/mask.h"
+#include "model/policy/policy_extensions.h"
 
 #include <assert.h>
 #include <sys/param.h>
@@ -11,45 +15,12 @@
 #define BUDGET_WINDOW_MS 60000
 #define BUDGET_CLAIMS_MIN 20 /* fewer claims in the window say nothing */
 #define OPEN_MS_DEFAULT 30000
-#define RATE_BURST_MS 1000   /* what the rate gives in so long may go at once */
-#define PROBE_CANDIDATES 256 /* ready messages compared to select one probe */
-
-#define BACKOFF_MS_MIN 100
-#define BACKOFF_MS_MAX 60000
-#define THROTTLE_GRACE_MS 3600000 /* throttling that lasts longer is treated as failure */
-#define THROTTLE_GAP_MS                                                                            \
-    900000 /* longer than any call: after such a break, throttling starts anew */
-
-/* The part of the ready set that probes are taken from. A round is one half-open period. */
-struct probe_search {
-    uint64_t failed_rounds; /* since the breaker was last closed */
-    unsigned next_line;     /* round-robin cursor over the lines (lane and priority) */
-    unsigned line;          /* this round searches backwards from (line, arrival) */
-    uint64_t arrival;
-};
-
-/* A consumer's request to slow down. A round is one wait and the deliveries that follow it. */
-struct throttle {
-    int64_t until;      /* 0 = messages may be delivered */
-    int64_t since;      /* the first pushback after the last success; 0 = none */
-    int64_t last_until; /* the end of the last wait */
-    int64_t resent_at;  /* the last time that a former dead letter failed for the first time here */
-    int64_t backoff_ms; /* the last wait that the consumer did not specify */
-    bool is_requested;  /* the consumer specified this wait, so a success does not end it */
-    bool is_stalled;    /* a whole round had no success */
-    bool has_tried_new; /* a message had its first delivery since the last wait ended */
-    char cause[THROTTLE_CAUSE_MAX];
-    uint8_t cause_bytes;
-};
+#define RATE_BURST_MS 1000 /* what the rate gives in so long may go at once */
 
 /* What is allocated where a queue's guard points: what is counted lies behind it. */
 struct guard_and_tally {
     struct guard guard;
     struct queue_tally tally;
-    struct probe_search probe_search;
-    struct throttle throttle;
-    int64_t succeeded_at, retry_timed_out_at; /* the last such calls of a push queue */
-    bool is_front_failing; /* the breaker reopened without a success after its probes */
     /* The message that has been failing for longest, as far as that is known; it may have ended. */
     uint64_t failing;
     int64_t failing_since;
@@ -63,13 +34,8 @@ static struct guard_and_tally *both_of(struct queue *q) {
     return (struct guard_and_tally *)q->guard;
 }
 
-static struct guard *guard_of(struct queue *q) {
+struct guard *guard_of(struct queue *q) {
     return &both_of(q)->guard;
-}
-
-static const struct throttle *throttle_of(const struct queue *q) {
-    static const struct throttle none;
-    return q->guard ? &((const struct guard_and_tally *)q->guard)->throttle : &none;
 }
 
 /* The place in a ring of time for `now`, cleared when it last stood for another time. */
@@ -97,202 +63,6 @@ static void sum(int64_t now, int64_t window_ms, const int64_t at[static GUARD_BU
         }
 }
 
-/* -- probes ---------------------------------------------------------------------------------- */
-
-/* Bad messages tend to be adjacent, or to share a priority or a tenant. Rounds therefore alternate
- * between the newest messages of each line in turn and a random position in the ready set. */
-static void begin_probe_round(struct engine *e, struct queue *q) {
-    const struct engine_state *st = &e->st;
-    struct probe_search *p = &both_of(q)->probe_search;
-    if (q->ready == 0)
-        return;
-    if (p->failed_rounds % 2) {
-        uint32_t i = set_after(st, q, SET_READY, p->next_line, 0);
-        p->next_line = slot_line(slot_at(st, i ? i : set_first(st, q, SET_READY))) + 1;
-        p->line = p->next_line;
-        p->arrival = 0;
-    } else {
-        const struct slot *s = slot_at(st, set_sample(st, q, SET_READY, rng_u64(&e->rng)));
-        p->line = slot_line(s);
-        p->arrival = slot_arrival(st, s) + 1;
-    }
-}
-
-/* Wraps around from the first ready message to the last. */
-static uint32_t previous_ready(const struct engine_state *st, const struct queue *q, unsigned line,
-                               uint64_t arrival) {
-    uint32_t i = set_before(st, q, SET_READY, line, arrival);
-    return i ? i : set_before(st, q, SET_READY, LINES, 0);
-}
-
-/* Prefers a message that was never a probe, then the one that has waited longest since it was. */
-uint32_t breaker_select_probe(const struct engine *e, struct queue *q, uint32_t head) {
-    const struct engine_state *st = &e->st;
-    const struct probe_search *p = &both_of(q)->probe_search;
-    if (p->failed_rounds == 0 && slot_at(st, head)->untried == 0)
-        return head;
-    uint32_t i = previous_ready(st, q, p->line, p->arrival), best = i;
-    for (uint64_t n = 0; n < q->ready && n < PROBE_CANDIDATES; n++) {
-        const struct slot *s = slot_at(st, i);
-        if (s->untried == 0)
-            return i;
-        if (s->updated_at < slot_at(st, best)->updated_at)
-            best = i;
-        i = previous_ready(st, q, slot_line(s), slot_arrival(st, s));
-    }
-    return best;
-}
-
-/* -- throttling ------------------------------------------------------------------------------ */
-
-static void throttle_lift(struct engine *e, struct queue *q) {
-    struct throttle *t = &both_of(q)->throttle;
-    t->until = 0;
-    t->is_requested = t->has_tried_new = false;
-    if (q->ready > 0)
-        queue_wake(&e->st, q);
-}
-
-/* After a round without a success, the messages at the front may be the cause, so the next round probes others. */
-static void throttle_due(struct engine *e, struct queue *q, int64_t now) {
-    const struct throttle *t = throttle_of(q);
-    if (!t->until || t->until > now)
-        return;
-    throttle_lift(e, q);
-    if (t->is_stalled && q->breaker == BREAKER_CLOSED) {
-        both_of(q)->probe_search.failed_rounds++;
-        begin_probe_round(e, q);
-    }
-}
-
-static void throttle_note_success(struct engine *e, struct queue *q) {
-    struct guard_and_tally *both = both_of(q);
-    struct throttle *t = &both->throttle;
-    t->since = t->backoff_ms = 0;
-    t->is_stalled = false;
-    if (q->breaker == BREAKER_CLOSED)
-        both->probe_search.failed_rounds = 0;
-    if (t->until && !t->is_requested)
-        throttle_lift(e, q);
-}
-
-void engine_queue_unthrottle(struct engine *e, struct span queue) {
-    struct queue *q = queue_by_name(&e->st, queue);
-    if (q && (throttle_of(q)->until || throttle_of(q)->since)) {
-        throttle_lift(e, q);
-        throttle_note_success(e, q);
-    }
-}
-
-/* The start of the current period of throttling, or 0. A queue that had nothing to deliver was not throttled. */
-static int64_t throttled_since(const struct throttle *t, int64_t now) {
-    return now - t->last_until <= THROTTLE_GAP_MS ? t->since : 0;
-}
-
-/* With a `wait_ms` of 0 it backs off. The failures of concurrent deliveries double the backoff only once. */
-static void throttle(struct engine *e, struct queue *q, int64_t now, int64_t wait_ms,
-                     struct span cause) {
-    throttle_due(e, q, now);
-    struct guard_and_tally *both = both_of(q);
-    struct throttle *t = &both->throttle;
-    t->since = throttled_since(t, now);
-    if (!t->until) {
-        t->is_stalled = t->since != 0;
-        t->backoff_ms = MIN(MAX(2 * t->backoff_ms, BACKOFF_MS_MIN), BACKOFF_MS_MAX);
-        t->until = now + (wait_ms > 0 ? wait_ms : t->backoff_ms);
-        both->tally.throttles++;
-    }
-    t->until = t->last_until = MAX(t->until, now + wait_ms);
-    t->is_requested |= wait_ms > 0;
-    t->since = t->since ? t->since : now;
-    cause = span_cut_utf8(cause, sizeof t->cause);
-    t->cause_bytes = (uint8_t)cause.n;
-    if (cause.n > 0)
-        memcpy(t->cause, cause.p, cause.n);
-    both->guard.token_due = t->until;
-    queue_plan_upkeep(&e->st, q);
-}
-
-/* Repeated failures of the same messages say nothing about a new one, so one may interrupt the backoff. */
-static bool throttle_blocks(const struct queue *q) {
-    const struct throttle *t = throttle_of(q);
-    return t->until && (t->is_requested || t->has_tried_new || q->ready_in[LANE_NEW] == 0);
-}
-
-uint32_t push_select_message(const struct engine *e, struct queue *q, uint32_t head) {
-    const struct engine_state *st = &e->st;
-    const struct throttle *t = throttle_of(q);
-    const uint32_t first_new =
-        q->ready_in[LANE_NEW] > 0 ? set_after(st, q, SET_READY, LANE_NEW * LANE_LINES, 0) : 0;
-    if (t->until && first_new)
-        return first_new;
-    if (t->is_stalled || q->breaker == BREAKER_HALF_OPEN)
-        return breaker_select_probe(e, q, head);
-    if (first_new && both_of(q)->is_front_failing) /* the newest of that priority */
-        return set_before(st, q, SET_READY, slot_line(slot_at(st, first_new)) + 1, 0);
-    const struct slot *s = slot_at(st, head);
-    if (!first_new || !s->returned || !slot_extra(st, s)->first_failed_at)
-        return head;
-    /* A failed message goes behind the new ones that were already waiting when it failed, or when a retry timed out. */
-    const struct slot *other = slot_at(st, first_new);
-    const int64_t cutoff = MAX((int64_t)s->updated_at, both_of(q)->retry_timed_out_at);
-    return other->priority >= s->priority && (int64_t)other->updated_at <= cutoff ? first_new
-                                                                                  : head;
-}
-
-bool push_note_failure(const struct engine *e, const struct slot *s, int64_t now,
-                       struct span error_class) {
-    struct queue *q = queue_at(&e->st, s->queue);
-    const struct extra *x = slot_extra(&e->st, s);
-    if (!q->effective.is_push || x->retry_count == 0)
-        return false;
-    struct guard_and_tally *both = both_of(q);
-    if (span_equal_str(error_class, "Timeout"))
-        both->retry_timed_out_at = now;
-    return q->breaker == BREAKER_CLOSED && both->succeeded_at > x->first_failed_at &&
-           now - both->succeeded_at < q->effective.base.breaker.window_ms;
-}
-
-struct throttle_view throttle_view_of(const struct queue *q) {
-    const struct throttle *t = throttle_of(q);
-    return (struct throttle_view){t->until, t->since, span_of(t->cause, t->cause_bytes)};
-}
-
-/* The start of a failing message's grace period. `first_failed_at` outlasts a redrive and a move to a dead-letter queue, and
- * a message has no room for a second time, so the former dead letters of a queue share one. */
-static int64_t note_failure(const struct engine *e, const struct slot *s, int64_t now) {
-    const struct letter *l = slot_letter(&e->st, s);
-    if (l == NULL)
-        return slot_extra(&e->st, s)->first_failed_at;
-    struct throttle *t = &both_of(queue_at(&e->st, s->queue))->throttle;
-    if (!t->resent_at || s->deliveries == l->deliveries_before + 1)
-        t->resent_at = now;
-    return t->resent_at;
-}
-
-bool pushback_excuses(const struct engine *e, const struct slot *s, int64_t now,
-                      enum pushback pushback) {
-    const struct queue *q = queue_at(&e->st, s->queue);
-    const int64_t message_since = q->effective.is_push ? note_failure(e, s, now) : 0;
-    if (pushback == PUSHBACK_GONE) /* a sample that bypassed the pause would be repeated at once */
-        return !q->paused_at || (int64_t)s->updated_at <= q->paused_at;
-    if (pushback != PUSHBACK_THROTTLED)
-        return false;
-    const int64_t queue_since = throttled_since(throttle_of(q), now);
-    return (!queue_since || now - queue_since <= THROTTLE_GRACE_MS) &&
-           (!message_since || now - message_since <= THROTTLE_GRACE_MS);
-}
-
-void pushback_apply(struct engine *e, struct queue *q, int64_t now, const struct failure *f,
-                    bool has_rule) {
-    const struct act act = {.actor = span_str("nixie"), .reason = span_str(PUSH_GONE_REASON)};
-    if (f->pushback == PUSHBACK_THROTTLED || (f->pushback == PUSHBACK_BACK_OFF && !has_rule))
-        throttle(e, q, now, f->delay_min_ms, f->error_class);
-    else if (f->pushback == PUSHBACK_GONE && !has_rule && !q->paused_at &&
-             engine_queue_pause(e, now, span_of(q->name, q->name_bytes), true, &act) != OK)
-        throttle(e, q, now, BACKOFF_MS_MAX, f->error_class);
-}
-
 /* -- the breaker ----------------------------------------------------------------------------- */
 
 void breaker_exempt_delivery(const struct queue *q, struct record_state *r) {
@@ -304,11 +74,16 @@ void breaker_state_changed(struct engine *e, struct queue *q) {
     struct guard *g = guard_of(q);
     g->probes_out = g->probes_good = 0;
     e->turned[e->turned_count++ % BREAKERS_TURNED] = q->number;
+    g->probe_search.wants_new = false;
     if (q->breaker == BREAKER_HALF_OPEN)
-        begin_probe_round(e, q);
-    if (q->breaker != BREAKER_CLOSED)
+        probe_round_begin(e, q);
+    if (q->breaker != BREAKER_CLOSED) {
+        g->opened_at = g->opened_at ? g->opened_at : q->breaker_at;
         return;
-    both_of(q)->probe_search = (struct probe_search){0};
+    }
+    g->opened_at = 0;
+    g->probe_search = (struct probe_search){0};
+    protection_breaker_forget(protection_of(q));
     for (int i = 0; i < GUARD_BUCKETS; i++)
         g->succeeded[i] = g->failed[i] = 0;
 }
@@ -340,55 +115,97 @@ static int64_t open_ms(const struct queue *q) {
 
 void breaker_open(struct engine *e, struct queue *q, int64_t now, struct span cause) {
     if (q->breaker == BREAKER_HALF_OPEN)
-        both_of(q)->probe_search.failed_rounds++;
+        guard_of(q)->probe_search.failed_rounds++;
     if (q->breaker != BREAKER_OPEN)
         turn(e, q, now, BREAKER_OPEN, now + open_ms(q), cause);
+    guard_of(q)->is_tripped = false;
 }
 
 static uint32_t probes_wanted(const struct queue *q) {
     return q->effective.base.breaker.is_on ? q->effective.base.breaker.probes : 1;
 }
 
-static void note_probe(struct engine *e, struct queue *q, int64_t now, bool is_good,
-                       struct span cause) {
-    if (!is_good) {
-        breaker_open(e, q, now, cause);
-        return;
-    }
-    breaker_probe_back(e, q); /* who waits may have the next one */
-    if (++q->guard->probes_good >= probes_wanted(q))
-        turn(e, q, now, BREAKER_CLOSED, 0, (struct span){0});
+static struct breaker_facts facts_of(const struct queue *q, int64_t now) {
+    return (struct breaker_facts){.now = now,
+                                  .state = q->breaker,
+                                  .changed_at = q->breaker_at,
+                                  .window_ms = q->effective.base.breaker.window_ms,
+                                  .share_ppm = q->effective.base.breaker.share_ppm};
 }
 
-void breaker_note(struct engine *e, struct queue *q, int64_t now, bool is_good, struct span cause) {
-    const struct breaker_policy *p = &q->effective.base.breaker;
-    if (q->effective.is_push && is_good) {
-        both_of(q)->succeeded_at = now;
-        if (throttle_of(q)->since)
-            throttle_note_success(e, q);
-    }
-    if (q->breaker == BREAKER_HALF_OPEN) {
-        note_probe(e, q, now, is_good, cause);
+/* Accepts NULL. */
+static void note_source(struct queue *q, int64_t now, const struct tracked_delivery *d,
+                        bool is_success) {
+    const struct breaker_facts facts = facts_of(q, now);
+    if (d != NULL && q->effective.base.breaker.is_on)
+        protection_breaker_note(protection_of(q), &facts, d, is_success);
+}
+
+static void window_add(struct queue *q, int64_t now, bool is_success) {
+    struct guard *g = guard_of(q);
+    unsigned i =
+        bucket(now, q->effective.base.breaker.window_ms, g->outcome_at, g->succeeded, g->failed);
+    g->succeeded[i] += is_success;
+    g->failed[i] += !is_success;
+}
+
+/* The window can fill with the fast failures of one worker or key before another one has finished its first message. */
+static bool has_tripped_wrongly(struct queue *q, int64_t now) {
+    const struct breaker_facts facts = facts_of(q, now);
+    return guard_of(q)->is_tripped && protection_breaker_is_local(protection_of(q), &facts);
+}
+
+void breaker_note_success(struct engine *e, struct queue *q, int64_t now,
+                          const struct tracked_delivery *d) {
+    if (q->effective.is_push)
+        throttle_note_success(e, q);
+    note_source(q, now, d, true);
+    if (q->breaker == BREAKER_CLOSED) {
+        if (q->effective.base.breaker.is_on)
+            window_add(q, now, true);
         return;
     }
-    if (!p->is_on || q->breaker == BREAKER_OPEN)
+    breaker_probe_back(e, q); /* a waiting consumer may have the next one */
+    if (q->breaker == BREAKER_OPEN ? has_tripped_wrongly(q, now)
+                                   : ++q->guard->probes_good >= probes_wanted(q)) {
+        turn(e, q, now, BREAKER_CLOSED, 0, (struct span){0});
+        note_source(q, now, d, true);
+    }
+}
+
+bool breaker_predates(const struct queue *q, struct failure_source source) {
+    return source.delivery != NULL && source.delivery->claimed_at < q->breaker_at;
+}
+
+void breaker_note_failure(struct engine *e, struct queue *q, int64_t now,
+                          struct failure_source source, struct span cause) {
+    const struct breaker_policy *p = &q->effective.base.breaker;
+    const struct breaker_facts facts = facts_of(q, now);
+    if (q->breaker == BREAKER_OPEN || (q->breaker == BREAKER_CLOSED && !p->is_on))
         return;
     struct guard *g = guard_of(q);
-    unsigned i = bucket(now, p->window_ms, g->outcome_at, g->succeeded, g->failed);
-    g->succeeded[i] += is_good;
-    g->failed[i] += !is_good;
-    const bool has_just_recovered =
-        both_of(q)->succeeded_at >= q->breaker_at && now - q->breaker_at < p->window_ms;
-    both_of(q)->is_front_failing &= has_just_recovered;
-    if (is_good)
+    if (source.delivery != NULL &&
+        protection_breaker_ignores(protection_of(q), &facts, source.delivery, source.repeated_since,
+                                   queue_has_new(q))) {
+        g->probe_search.wants_new = true;
+        breaker_probe_back(e, q);
         return;
+    }
+    if (q->breaker == BREAKER_HALF_OPEN) {
+        breaker_open(e, q, now, cause);
+        return;
+    }
+    window_add(q, now, false);
+    note_source(q, now, source.delivery, false);
     uint64_t succeeded, failed;
     sum(now, p->window_ms, g->outcome_at, g->succeeded, g->failed, &succeeded, &failed);
-    if (succeeded + failed >= p->outcomes_min &&
-        failed * MILLION >= (uint64_t)p->share_ppm * (succeeded + failed)) {
-        both_of(q)->is_front_failing |= has_just_recovered && succeeded == 0;
-        breaker_open(e, q, now, cause);
-    }
+    if (succeeded + failed < p->outcomes_min ||
+        failed * MILLION < (uint64_t)p->share_ppm * (succeeded + failed) ||
+        protection_breaker_is_local(protection_of(q), &facts))
+        return;
+    protection_breaker_trips(protection_of(q), &facts, succeeded);
+    breaker_open(e, q, now, cause);
+    g->is_tripped = true;
 }
 
 void breaker_due(struct engine *e, struct queue *q, int64_t now) {
@@ -423,6 +240,54 @@ void breaker_probe_back(struct engine *e, struct queue *q) {
         g->probes_out--;
     if (q->ready > 0)
         queue_wake(&e->st, q);
+}
+
+/* -- all reasons to hold work back ------------------------------------------------------------ */
+
+static struct slowdown find_slowdown(const struct queue *q) {
+    const struct guard *g = q->guard;
+    if (q->breaker != BREAKER_CLOSED)
+        return (struct slowdown){.kind = SLOWDOWN_BREAKER,
+                                 .since = g && g->opened_at ? g->opened_at : q->breaker_at,
+                                 .error = q->breaker_cause};
+    const struct throttle_view t = throttle_view_of(q);
+    if (t.until && t.since && g->throttle.is_stalled)
+        return (struct slowdown){.kind = SLOWDOWN_THROTTLED, .since = t.since, .error = t.cause};
+    if (g && g->protection && q->effective.protects)
+        return protection_slowdown(g->protection);
+    return (struct slowdown){0};
+}
+
+struct slowdown slowdown_of(const struct queue *q) {
+    struct slowdown s = find_slowdown(q);
+    if (s.kind == SLOWDOWN_NONE || !policy_extension(q->extensions, "mask"))
+        return s;
+    /* A key may equal a masked field, and the error may predate the mask. */
+    if (s.kind == SLOWDOWN_KEY)
+        s.name = (struct span){0};
+    if (s.error.n > 0 && !quotes_is_class_name(s.error))
+        s.error = span_str(MASK_PLACEHOLDER);
+    return s;
+}
+
+void engine_queue_unthrottle(struct engine *e, struct span queue) {
+    struct queue *q = queue_by_name(&e->st, queue);
+    if (!q || !q->guard)
+        return;
+    throttle_cancel(e, q);
+    if (!q->guard->protection)
+        return;
+    protection_reset(q->guard->protection);
+    q->guard->review_at = 0;
+    if (q->ready > 0)
+        queue_wake(&e->st, q);
+}
+
+void engine_protect_by_default(struct engine *e, bool is_on) {
+    struct engine_state *st = &e->st;
+    st->protects_by_default = is_on;
+    for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
+        policy_protect_compile(queue_at(st, i)->extensions, is_on, &queue_at(st, i)->effective);
 }
 
 /* -- the retry budget ------------------------------------------------------------------------ */
@@ -500,7 +365,7 @@ void rate_plan(struct engine *e, struct queue *q, int64_t now) {
     struct guard *g = guard_of(q);
     g->tokens = MILLION - missing;
     g->tokens_at = now;
-    g->token_due = MAX(now + (missing + rate - 1) / rate, throttle_of(q)->until);
+    g->token_due = MAX(now + (missing + rate - 1) / rate, g->throttle.until);
     queue_plan_upkeep(&e->st, q);
 }
 
@@ -530,8 +395,8 @@ void claim_note(const struct engine_state *st, struct queue *q, const struct slo
     struct queue_tally *t = &both_of(q)->tally;
     t->claims++;
     t->redeliveries += s->deliveries > 1;
-    if (q->effective.is_push && (s->deliveries == 1 || throttle_of(q)->until))
-        both_of(q)->throttle.has_tried_new = true;
+    if (q->effective.is_push)
+        throttle_note_delivery(q, s);
     if (x->retry_count == 0)
         return;
     t->retries++;
@@ -546,6 +411,10 @@ void end_note(struct queue *q, bool is_good, uint32_t deliveries) {
         n++;
     d->count[n]++;
     d->deliveries += deliveries;
+}
+
+void throttle_count(struct queue *q) {
+    both_of(q)->tally.throttles++;
 }
 
 void redrive_note(struct queue *q, uint32_t redrive_count) {

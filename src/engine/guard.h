@@ -1,14 +1,22 @@
-/* What guards a queue's consumer: the breaker, throttling, the retry budget and the limits. Internal to src/engine/. */
+/* What guards a queue's consumer: the breaker, the retry budget and the limits. Internal to src/engine/. */
 #pragma once
 
-#include "engine/engine_int.h"
+#include "engine/delivery/tracking.h"
+
+/* Creates it if the queue has none. */
+struct guard *guard_of(struct queue *q);
 
 /* -- the breaker: closed, open (claims get nothing), half open (a few go, to see) --------------- */
 
 /* True when a failure of this class is one that the queue's breaker looks at. */
 bool breaker_sees(const struct queue *q, struct span error_class);
-/* An attempt ended. `cause`: of a failure, its class. Opens or closes the breaker when that follows. */
-void breaker_note(struct engine *e, struct queue *q, int64_t now, bool is_good, struct span cause);
+/* Both open or close the breaker when that follows. `d` may be NULL. `cause` is the error class. */
+void breaker_note_success(struct engine *e, struct queue *q, int64_t now,
+                          const struct tracked_delivery *d);
+void breaker_note_failure(struct engine *e, struct queue *q, int64_t now,
+                          struct failure_source source, struct span cause);
+/* True if the attempt began before the breaker's current state. */
+bool breaker_predates(const struct queue *q, struct failure_source source);
 /* Opens it, whatever was seen. */
 void breaker_open(struct engine *e, struct queue *q, int64_t now, struct span cause);
 /* Makes an open breaker half open, and ends throttling, if their time is over. */
@@ -18,29 +26,14 @@ size_t breaker_allows(const struct queue *q, size_t wanted);
 /* A probe was handed out, or came back without an outcome: another may go. */
 void breaker_probe_sent(struct queue *q);
 void breaker_probe_back(struct engine *e, struct queue *q);
-/* Selects the ready message that a half-open breaker delivers. `head` is the next one in normal
- * delivery order, and is not 0. */
-uint32_t breaker_select_probe(const struct engine *e, struct queue *q, uint32_t head);
 /* While the breaker is not closed, exempts the delivery that `r` ends from all delivery limits. */
 void breaker_exempt_delivery(const struct queue *q, struct record_state *r);
 /* Call after writing a queue record that changes the breaker's state. Resets the volatile counters
  * and queues the event. */
 void breaker_state_changed(struct engine *e, struct queue *q);
 
-/* -- throttling: a push queue delivers nothing for a while, at its endpoint's request; not durable -- */
-
-/* True if the pushback, and not the message in flight, accounts for a failure. */
-bool pushback_excuses(const struct engine *e, const struct slot *s, int64_t now,
-                      enum pushback pushback);
-/* Throttles or pauses the queue after a failure. `has_rule`: one of the queue's rules matched it. */
-void pushback_apply(struct engine *e, struct queue *q, int64_t now, const struct failure *f,
-                    bool has_rule);
-/* Call before a failure is recorded. True if the breaker should ignore it: the message fails again while its endpoint accepts others. */
-bool push_note_failure(const struct engine *e, const struct slot *s, int64_t now,
-                       struct span error_class);
-/* Selects a push queue's next message, so that rejected ones cannot starve the others. `head` is as for breaker_select_probe. */
-uint32_t push_select_message(const struct engine *e, struct queue *q, uint32_t head);
-struct throttle_view throttle_view_of(const struct queue *q);
+/* The breaker, throttling or the protection, whichever holds work back. Masked. */
+struct slowdown slowdown_of(const struct queue *q);
 
 /* -- the retry budget ------------------------------------------------------------------------ */
 
@@ -69,6 +62,7 @@ void failing_note(const struct engine_state *st, struct queue *q, uint64_t id,
                   int64_t first_failed_at);
 /* It succeeded, or died. */
 void end_note(struct queue *q, bool is_good, uint32_t deliveries);
+void throttle_count(struct queue *q);
 /* A dead letter is sent again, for the redrive_count-th time. */
 void redrive_note(struct queue *q, uint32_t redrive_count);
 

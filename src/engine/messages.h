@@ -54,7 +54,12 @@ struct claim {
     /* ERR_MEMORY_FULL if the first record is larger, or all records of an indivisible claim; 0 = no limit */
     size_t first_bytes_max;
     struct span worker, worker_version;
-    uint32_t holder;       /* as the caller counts (engine_follow_claims); 0 = nobody is told */
+    uint32_t holder; /* as the caller counts (engine_follow_claims); 0 = nobody is told */
+    /* For the queue's protection. 0 leaves the claim untracked (engine/delivery/tracking.h). */
+    uint32_t worker_id;
+    struct span worker_address;
+    bool *is_held_back; /* set if the protection leaves the claim empty; may be NULL */
+    bool keeps_order; /* it gets no other message than the next one, except as a breaker's probe */
     bool knows_time_limit; /* so the worker gets ATTEMPT_GRACE_MS to report a timeout itself */
     bool is_one_per_key;   /* takes no batch of a key, even with `order: batch` */
     bool is_push;          /* must match the queue's policy, else ERR_PUSH_QUEUE */

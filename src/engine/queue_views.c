@@ -1,6 +1,7 @@
 /* Read-only views of queues (queues.h). */
 #include "engine/dead_letters/retention.h"
 #include "engine/dead_letters/vacate.h"
+#include "engine/delivery/throttle.h"
 #include "engine/guard.h"
 
 #include <assert.h>
@@ -147,6 +148,7 @@ static struct queue_view view_of(const struct engine *e, const struct queue *q) 
     v.oldest_ready_at = q->deleted_at ? 0 : queue_oldest_ready_at(e, q);
     view_groups(e, q, &v);
     v.failing_since = failing_since(&e->st, q);
+    v.slowdown = slowdown_of(q);
     return v;
 }
 

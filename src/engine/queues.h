@@ -5,6 +5,7 @@
 #include "model/message.h"
 #include "model/policy/effective_policy.h"
 #include "model/policy/policy.h"
+#include "model/protection/slowdown.h"
 #include "model/triage.h"
 
 #include <stdbool.h>
@@ -50,8 +51,10 @@ enum err engine_queue_pause(struct engine *e, int64_t now, struct span queue, bo
 /* Stores the queue's snooze and open incidents (alerts/state.h). ERR_NO_QUEUE, ERR_OLD_NODE, ERR_DISK_FULL. */
 enum err engine_queue_set_alert_state(struct engine *e, struct span queue,
                                       struct span state) MUST_CHECK;
-/* Ends throttling (model/pushback.h), for example because the queue has another endpoint. */
+/* Ends throttling (model/pushback.h) and the slowdowns of `protect`, for example because the queue has another endpoint. */
 void engine_queue_unthrottle(struct engine *e, struct span queue);
+/* Sets the default of the policy member `protect`. Not durable. */
+void engine_protect_by_default(struct engine *e, bool is_on);
 
 /* While a key is parked nobody gets its messages, whenever they came; all others go on. Parking it again gives it the new
  * actor and reason. What is in work already is not taken back. ERR_NO_QUEUE, ERR_TOO_MANY_KEYS, ERR_DISK_FULL. */
@@ -91,7 +94,6 @@ struct queue_tally {
     struct deliveries_at_end succeeded, died;
 };
 
-#define THROTTLE_CAUSE_MAX 32
 struct throttle_view {
     int64_t until;     /* 0 = the queue is not throttled */
     int64_t since;     /* the first pushback after the last success; 0 = none */
@@ -143,6 +145,7 @@ struct queue_view {
     uint64_t breaker_opened;
     struct span breaker_cause;
     struct throttle_view throttle;
+    struct slowdown slowdown; /* not in a brief view */
     /* NULL: nothing was counted; good as long as the queue is, and nothing happens */
     const struct queue_tally *tally;
     /* First failure of the message that has been failing for longest and is not over yet, as far as

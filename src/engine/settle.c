@@ -26,14 +26,16 @@ static void succeed(struct engine *e, struct slot *s, int64_t now, const struct 
         attempt_note_success(e, s, now);
     end_note(q, true, s->deliveries);
     const bool has_failed = q->effective.retries_rejected && note_handled_failure(e, s, now);
+    const bool is_noted = !has_failed && queue_is_tracked(q);
+    const struct tracked_delivery *delivery = is_noted ? tracking_note_success(e, s, now) : NULL;
     if (!detail && slot_has_no_story(&e->st, s))
         emit_run(e, s->id,
                  &(struct record_run){.queue = q->number, .event = EVENT_SUCCEEDED, .at = now});
     else
         emit_success(e, s, now,
                      detail ? span_cut_utf8(*detail, LIMIT_ERROR_CLASS) : (struct span){0});
-    if (!has_failed)
-        breaker_note(e, q, now, true, (struct span){0});
+    if (is_noted)
+        breaker_note_success(e, q, now, delivery);
 }
 
 void succeed_message(struct engine *e, struct slot *s, int64_t now) {

@@ -149,6 +149,10 @@ struct worker_origin workers_origin(const struct workers *all, uint32_t number) 
     return number != 0 ? all->places[number]->origin : (struct worker_origin){0};
 }
 
+struct span workers_address(const struct workers *all, uint32_t number) {
+    return number != 0 ? all->places[number]->who.address : (struct span){0};
+}
+
 uint32_t workers_ask(struct workers *all, int64_t now, const struct worker_who *who) {
     struct worker_who known = *who;
     known.address = host_of(who->address);

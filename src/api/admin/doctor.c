@@ -23,6 +23,7 @@
 #include "engine/storage/memory.h"
 #include "engine/storage/prefetch.h"
 #include "log/log_damage.h"
+#include "model/differences/differences.h"
 #include "model/doctor/doctor.h"
 #include "model/doctor/doctor_damage.h"
 #include "model/doctor/doctor_ignored.h"
@@ -386,6 +387,31 @@ static void set_throttle(struct doctor_state *s, const struct throttle_view *t) 
     s->is_throttled_by_proxy = span_equal_str(t->cause, "Proxy");
 }
 
+struct success_versions {
+    uint64_t counts, first;
+    bool has_others;
+};
+
+static void note_version(void *ctx, struct worker_successes s) {
+    struct success_versions *v = ctx;
+    if (v->counts++ == 0)
+        v->first = s.version;
+    v->has_others |= s.version != v->first;
+}
+
+/* The only version that succeeds has all the dead letters too, which says nothing against it. */
+static void compare_versions(struct round *d, struct span queue, struct doctor_letters *l) {
+    struct success_versions v = {0};
+    if (l->version_count > 0)
+        success_tally_each(&d->work.api->service->workers.successes, queue, 0, d->now, note_version,
+                           &v);
+    for (size_t i = 0; i < l->version_count; i++) {
+        const struct span name = span_of(l->versions[i].name, l->versions[i].name_bytes);
+        l->versions[i].has_all_successes =
+            v.counts > 0 && !v.has_others && v.first == differences_hash_name(name);
+    }
+}
+
 static void check_source(struct round *d, struct span name, const struct queue_view *q) {
     struct source_status source;
     if (!sources_status(d->work.api->service->sources, name, &source))
@@ -407,6 +433,7 @@ static void check_patient(struct round *d, const struct patient *p) {
     count_at_limit(d, &q, name, &s);
     if (has_letters) {
         add_groups(d, name, &s.letters);
+        compare_versions(d, name, &s.letters);
         if (look_at_keys(d, name))
             s.keys = &d->keys;
     }
@@ -434,6 +461,7 @@ static void check_patient(struct round *d, const struct patient *p) {
     s.is_paused = q.paused_at != 0;
     s.is_endpoint_gone = span_equal_str(q.pause_reason, PUSH_GONE_REASON);
     set_throttle(&s, &q.throttle);
+    s.slowdown = q.slowdown;
     s.is_dead_topic_unbound = is_unbound(d->engine, &q.effective->dead_topic);
     s.expired = q.dead_by[REASON_EXPIRED];
     s.soonest_expiry = clock_soonest_expiry(d->engine, &q);

@@ -142,6 +142,14 @@ static void finish_new(struct call *c, struct job_body *b, struct json *json) {
     call_release_body(c, json);
 }
 
+/* By the queue that gets the letters. */
+static bool is_adaptive_by_default(struct call *c, const struct job_new *job) {
+    struct queue_view q;
+    const struct span queue = job->to.n > 0 ? job->to : job->queue;
+    return !job->is_return && engine_queue_brief(c->service->engine, queue, &q) == OK &&
+           q.effective->protects;
+}
+
 static void handle_new(struct call *c, enum job_kind kind) {
     struct json *json;
     if (!call_body(c, true, &json))
@@ -151,6 +159,8 @@ static void handle_new(struct call *c, enum job_kind kind) {
     switch (kind) {
     case JOB_REDRIVE:
         redrive_body_read(&b, json, c->now, &c->api->errors);
+        if (c->api->errors.count == 0 && !json_is(json_get(json, "adaptive"), JSON_BOOL))
+            b.job.is_adaptive = is_adaptive_by_default(c, &b.job);
         break;
     case JOB_DISCARD:
         discards_body_read(&b, json, c->now, &c->api->errors);

@@ -25,12 +25,14 @@ unsigned queue_attention(const struct service *s, int64_t now, const struct queu
         attention |= ATTENTION_EXPIRING;
     if (queue_source_needs_attention(s, q->name))
         attention |= ATTENTION_SOURCE;
+    if (slowdown_is_by_protect(&q->slowdown))
+        attention |= ATTENTION_SLOWED;
     return attention;
 }
 
 void view_attention(unsigned attention, struct json_writer *w) {
-    static const char *const names[] = {"paused", "breaker_open", "no_workers", "expiring",
-                                        "source"};
+    static const char *const names[] = {"paused",   "breaker_open", "no_workers",
+                                        "expiring", "source",       "slowed"};
     if (attention == 0)
         return;
     json_name(w, "attention");

@@ -71,7 +71,7 @@ static bool see(void *ctx, const struct queue_view *q) {
     else if (r->by == RANKED_BY_NAME) /* they come in this order */
         rank(r, q->name, r->after.n == 0 || span_compare(q->name, kept(&r->after)) > 0);
     else if (is_idle || q->paused_at != 0 || q->breaker != BREAKER_CLOSED || q->dead_letters > 0 ||
-             queue_source_needs_attention(r->work.api->service, q->name))
+             q->effective->protects || queue_source_needs_attention(r->work.api->service, q->name))
         keep(&r->doubtful[r->in_doubt++], q->name);
     return ++r->looks < LOOKS;
 }

@@ -121,6 +121,7 @@ static bool parse_backoff(const char *text, struct backoff *ret) {
 struct given {
     const char *rate, *outage, *backoff, *poison, *handler, *transient, *queue;
     int64_t attempts, lease_s;
+    bool protects;
 };
 
 static int wrong(const struct cli *cli, const char *option, const char *value, const char *wanted) {
@@ -160,6 +161,7 @@ static int read_given(const struct cli *cli, const struct given *g, struct plan_
         return wrong(cli, "backoff", g->backoff,
                      "fixed:TIME, exp:BASE,FACTOR,CAP or list:TIME,TIME,...");
     in->has_backoff = g->backoff != NULL;
+    in->protects = g->protects;
     if (g->attempts != OPTION_NOT_GIVEN)
         in->attempts = (unsigned)g->attempts;
     if (g->lease_s != OPTION_NOT_GIVEN)
@@ -198,6 +200,7 @@ static int read_policy(struct remote *r, const char *queue, struct plan_inputs *
         return CLI_FAILED;
     }
     note_policy(r->cli, queue, &p);
+    in->protects |= json_get(r->reply, "protected") != NULL;
     if (in->attempts == 0)
         in->attempts = p.max_retries;
     if (!in->has_backoff)
@@ -300,6 +303,9 @@ static int print(const struct cli *cli, const struct plan_inputs *in) {
         return cli_usage_error(
             cli,
             "nothing to estimate: --backoff requires --attempts, and the other options require --rate");
+    if (in->protects && results.outage_dead >= 0)
+        cli_note(cli, "with protect, failures in an outage are free for an hour, and each worker "
+                      "gets one probe in 10 s");
     if (cli->format == FORMAT_TABLE)
         print_table(cli, figures);
     else
@@ -343,10 +349,14 @@ static const struct option_spec options[] = {
      .value = "SHARE",
      .text = &given.transient,
      .help = "fraction of attempts that fail with a transient error"},
+    {.name = "protect",
+     .flag = &given.protects,
+     .is_whole = true,
+     .help = "assume the policy member protect: an outage uses no attempts for an hour"},
     {.name = "queue",
      .value = "QUEUE",
      .text = &given.queue,
-     .help = "use this queue's backoff, attempts and lease as defaults"},
+     .help = "use this queue's backoff, attempts, lease and protect as defaults"},
     OPTION_END,
 };
 

@@ -15,7 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { POLICY_BYTES_MAX = 64 * 1024 };
+enum { POLICY_BYTES_MAX = 64 * 1024, SLOWDOWNS_BYTES_MAX = 4096 };
 
 static void add_name(struct out *o, const struct json *queue) {
     out_cell_pair(o, queue, "queue", "  (deleted ", "deleted_at", ")");
@@ -55,21 +55,49 @@ static const struct column columns[] = {
     {.title = "QUEUE", .cell = add_name, .is_name = true},
 };
 
+struct listing {
+    struct out out;
+    struct buf slowdowns; /* a line for each of the first queues that hold work back */
+};
+
+static void add_slowdown(struct buf *lines, const struct json *queue) {
+    const struct span summary = reply_text(json_get(queue, "slowdown"), "summary");
+    if (summary.n == 0 || lines->n > SLOWDOWNS_BYTES_MAX)
+        return;
+    text_escape(reply_text(queue, "queue"), TEXT_ONE_LINE, lines);
+    buf_add_str(lines, ": ");
+    text_escape(summary, TEXT_ONE_LINE, lines);
+    buf_add_byte(lines, '\n');
+}
+
+static void note_slowdowns(const struct cli *cli, struct span lines) {
+    for (const uint8_t *end; lines.n > 0 && (end = memchr(lines.p, '\n', lines.n)) != NULL;) {
+        const size_t n = (size_t)(end - lines.p);
+        cli_note(cli, "%.*s", (int)n, (const char *)lines.p);
+        lines = span_of(end + 1, lines.n - n - 1);
+    }
+}
+
 static bool list_queue(void *ctx, const struct json *queue) {
-    struct out *o = ctx;
-    out_item(o, queue);
-    out_flush_many(o);
+    struct listing *l = ctx;
+    out_item(&l->out, queue);
+    out_flush_many(&l->out);
+    add_slowdown(&l->slowdowns, queue);
     return true;
 }
 
 static int list(struct remote *r) {
-    struct out o;
-    out_begin(&o, r->cli, true, OUT_COLUMNS(columns));
+    struct listing l = {.slowdowns.max = SIZE_MAX};
+    out_begin(&l.out, r->cli, true, OUT_COLUMNS(columns));
     bool is_table = r->cli->format == FORMAT_TABLE; /* programs may want the policies */
-    int code = (is_table ? queue_walk_brief : queue_walk)(r, list_queue, &o);
-    if (code < 0 && o.items == 0)
+    int code = (is_table ? queue_walk_brief : queue_walk)(r, list_queue, &l);
+    if (code < 0 && l.out.items == 0)
         cli_note(r->cli, "there are no queues yet");
-    return out_finish(&o, code < 0 ? CLI_DONE : code);
+    code = out_finish(&l.out, code < 0 ? CLI_DONE : code);
+    if (is_table)
+        note_slowdowns(r->cli, buf_span(&l.slowdowns));
+    buf_release(&l.slowdowns);
+    return code;
 }
 
 static int get(struct remote *r, const char *queue) {

@@ -18,7 +18,7 @@ static struct {
     const char *to, *topic, *rate, *stop_if;
     int64_t sample, quiet_seconds;
     bool force, clear_deaths, home, hold, bypass_pause, without_evidence, when_deployed, all_queues;
-    bool adaptive;
+    bool adaptive, no_adaptive;
     struct patch_args patch_args;
     struct buf patch; /* JSON; empty: none */
 } given = {.sample = OPTION_NOT_GIVEN, .quiet_seconds = OPTION_NOT_GIVEN};
@@ -33,7 +33,10 @@ static void write_redrive(struct json_writer *w) {
     body_put_flag(w, "force", given.force);
     body_put_flag(w, "clear_deaths", given.clear_deaths);
     body_put_flag(w, "home", given.home);
-    body_put_flag(w, "adaptive", given.adaptive);
+    if (given.adaptive || given.no_adaptive) {
+        json_name(w, "adaptive");
+        json_put_bool(w, !given.no_adaptive);
+    }
     body_put_flag(w, "hold", given.hold);
     body_put_flag(w, "bypass_pause", given.bypass_pause);
     body_put_flag(w, "without_evidence", given.without_evidence);
@@ -80,6 +83,10 @@ static const struct option_spec options[] = {
      .flag = &given.adaptive,
      .is_whole = true,
      .help = "sample across causes and ages, start slowly, and wait for absent consumers"},
+    {.name = "no-adaptive",
+     .flag = &given.no_adaptive,
+     .is_whole = true,
+     .help = "turn off --adaptive, which is the default for a protected queue"},
     {.name = "hold",
      .flag = &given.hold,
      .help = "pause after the sample; continue with nixie jobs ID --resume"},
@@ -147,7 +154,7 @@ static bool is_id_argument(const char *arg) {
 static bool has_job_options(void) {
     return given.to != NULL || given.rate != NULL || given.stop_if != NULL ||
            given.sample != OPTION_NOT_GIVEN || given.quiet_seconds != OPTION_NOT_GIVEN ||
-           given.adaptive || given.home || given.hold || given.bypass_pause ||
+           given.adaptive || given.no_adaptive || given.home || given.hold || given.bypass_pause ||
            given.without_evidence || given.when_deployed || patch_args_given(&given.patch_args) ||
            bulk.name != NULL || bulk.progress != NULL || bulk.fence != OPTION_NOT_GIVEN ||
            bulk.ages_from_ms != OPTION_NOT_GIVEN;

@@ -16,8 +16,10 @@
 
 static enum yaml_type type_by_name(struct span name) {
     static const char *const switches[] = {
-        "fair",           "rewind", "expire_moved", "error_queue", "error-queue", "incomplete",
-        "retry_rejected", "copy",   "durable",      "auto_delete", "internal",    NULL};
+        "fair",        "rewind",     "expire_moved",   "error_queue",
+        "error-queue", "incomplete", "retry_rejected", "protect",
+        "copy",        "durable",    "auto_delete",    "internal",
+        NULL};
     if (glob_match(span_str("*_seconds"), name))
         return YAML_SECONDS;
     if (glob_match(span_str("*_bytes"), name))

@@ -12,5 +12,7 @@ const char *queue_state(const struct json *queue) {
         return "half open";
     if (json_get(queue, "throttled") != NULL)
         return "throttled";
+    if (json_get(queue, "slowdown") != NULL)
+        return "slowed";
     return reply_text(queue, "no_worker_since").n > 0 ? "no worker" : "-";
 }

@@ -3,5 +3,5 @@
 
 #include "base/json.h"
 
-/* "paused", "breaker open", "half open", "no worker"; "-" when it runs. */
+/* "paused", "breaker open", "half open", "throttled", "slowed", "no worker"; "-" when it runs. */
 const char *queue_state(const struct json *queue);

@@ -4,6 +4,7 @@
 #include "engine/dead_letters/error_report.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/delivery/outcome.h"
+#include "engine/delivery/throttle.h"
 #include "engine/guard.h"
 #include "engine/routing/unrouted.h"
 
@@ -270,14 +271,20 @@ static struct decision decide(const struct engine *e, struct slot *s, struct att
     s->lost_worker = attempt.is_worker_lost || (x->is_alone && s->lost_worker);
     if (d.is_exempt && r->image.untried < UINT16_MAX)
         r->image.untried++;
+    if (d.is_excused && !r->image.first_failed_at) /* free failures end after a time */
+        r->image.first_failed_at = r->event.at;
     return d;
+}
+
+static int64_t excused_delay_ms(struct engine *e, const struct slot *s) {
+    return protection_backoff_ms(tries_of(&e->st, s) + s->untried, rng_u64(&e->rng));
 }
 
 /* `rule` may be NULL. A free retry waits as after a first failure, and a probe does not wait. */
 static int64_t retry_delay_ms(struct engine *e, const struct queue *q, const struct failure *f,
                               const struct rule *rule, const struct decision *d, bool is_probe) {
     const enum rule_action action = rule ? rule->action : RULE_RETRY;
-    bool is_free = d->action == DECISION_FREE_RETRY;
+    bool is_free = d->action == DECISION_FREE_RETRY && !d->is_excused;
     int64_t ms = action == RULE_RELEASE              ? rule->delay_ms
                  : action == RULE_PAUSE && !is_probe ? -1
                  : is_free                           ? 0
@@ -288,13 +295,15 @@ static int64_t retry_delay_ms(struct engine *e, const struct queue *q, const str
             backoff_delay_ms(has_own ? &rule->backoff : &q->effective.base.backoff,
                              is_free || d->retry_count == 0 ? 1 : d->retry_count, rng_u64(&e->rng));
     }
+    if (action == RULE_RELEASE && q->effective.protects)
+        ms = protection_spread_ms(ms, rng_u64(&e->rng));
     return ms > f->delay_min_ms ? ms : f->delay_min_ms;
 }
 
 struct span breaker_cause(struct engine *e, const struct slot *s, struct span error_class,
                           uint8_t storage[static LIMIT_ERROR_CLASS]) {
     const struct queue *q = queue_at(&e->st, s->queue);
-    if (!q->effective.base.breaker.is_on && q->breaker == BREAKER_CLOSED && q->rules == NULL)
+    if (!queue_is_tracked(q) && q->rules == NULL)
         return (struct span){0};
     const struct failure_facts facts = {.error_class = error_class};
     const struct span cause = span_cut_utf8(mask_cause(e, s, facts).error_class, LIMIT_ERROR_CLASS);
@@ -318,7 +327,8 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     uint8_t storage[LIMIT_ERROR_CLASS];
     const struct span cause = breaker_cause(e, s, f->error_class, storage);
     bool is_probe = q->breaker == BREAKER_HALF_OPEN;
-    if (rule && rule->action == RULE_PAUSE)
+    const struct failure_source source = tracking_failure_source(e, s);
+    if (rule && rule->action == RULE_PAUSE && !breaker_predates(q, source))
         breaker_open(e, q, now, cause);
     duration_note(q, now - (int64_t)s->updated_at);
 
@@ -331,14 +341,14 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     r.event.worker_version = f->worker_version;
     if (!r.image.first_failed_at)
         r.image.first_failed_at = now;
-    const bool is_bad_message = push_note_failure(e, s, now, f->error_class);
-    const struct attempt attempt = {.outcome = outcome_of(e, s, now, f),
-                                    .rule = rule,
-                                    .is_batched = f->had_neighbors,
-                                    .is_worker_lost = f->is_worker_lost,
-                                    .is_timeout = span_equal_str(f->error_class, "attempt_timeout"),
-                                    .matches_breaker =
-                                        !is_bad_message && breaker_sees(q, f->error_class)};
+    struct attempt attempt = {.outcome = outcome_of(e, s, now, f),
+                              .rule = rule,
+                              .is_batched = f->had_neighbors,
+                              .is_worker_lost = f->is_worker_lost,
+                              .is_timeout = span_equal_str(f->error_class, "attempt_timeout"),
+                              .matches_breaker = breaker_sees(q, f->error_class)};
+    if (outcome_needs_blame(&attempt))
+        attempt.blame = tracking_note_failure(e, s, now, cause, f->is_worker_lost);
     const struct decision d = decide(e, s, attempt, &r);
     if (d.action == DECISION_DEAD_LETTER) {
         if (f->is_worker_lost &&
@@ -351,14 +361,16 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
         die_of_failure(e, &r, slot_find(&e->st, s->id), now,
                        f->is_rejection ? REASON_REJECTED : d.reason, f->is_generic);
     } else {
-        r.image.next_at = now + retry_delay_ms(e, q, f, rule, &d, is_probe);
+        const int64_t delay_ms = retry_delay_ms(e, q, f, rule, &d, is_probe);
+        const int64_t min_ms = d.is_excused ? excused_delay_ms(e, s) : 0;
+        r.image.next_at = now + MAX(delay_ms, min_ms);
         r.image.is_retry = true;
         emit_state(e, &r);
     }
-    if (d.action == DECISION_RETRY)
+    if (d.action == DECISION_RETRY || d.is_excused)
         failing_note(&e->st, q, s->id, r.image.first_failed_at);
-    if (d.is_outage_sign && q->breaker != BREAKER_OPEN)
-        breaker_note(e, q, now, false, cause);
+    if (d.is_outage_sign)
+        breaker_note_failure(e, q, now, source, cause);
     else
         breaker_probe_back(e, q);
     pushback_apply(e, q, now, f, rule != NULL);
@@ -560,6 +572,9 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
     int64_t due_at = 0;
     struct attempt attempt = returned_attempt(e, s, now, item->tried, &due_at);
     attempt.is_worker_lost &= !is_failure;
+    const struct failure_source source = tracking_failure_source(e, s);
+    if (outcome_needs_blame(&attempt))
+        attempt.blame = tracking_note_failure(e, s, now, cause, true);
     const struct decision d = decide(e, s, attempt, &r);
     bool is_fatal = d.action == DECISION_DEAD_LETTER;
     if (is_failure)
@@ -573,11 +588,11 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
             r.event.event = EVENT_EXPIRED;
         emit_death(e, &r, i, now, &facts, true);
     } else {
-        r.image.next_at = due_at;
+        r.image.next_at = d.is_excused ? now + excused_delay_ms(e, s) : due_at;
         emit_state(e, &r);
     }
     if (q->breaker == BREAKER_HALF_OPEN && d.is_outage_sign)
-        breaker_open(e, q, now, cause.n ? cause : span_str("requeued"));
+        breaker_note_failure(e, q, now, source, cause.n ? cause : span_str("requeued"));
     else
         breaker_probe_back(e, q);
 }

@@ -71,6 +71,20 @@ static struct decision apply_limits(const struct effective_policy *p, const stru
                                  (is_expiry || a->is_worker_lost || a->is_timeout) && is_next_last};
 }
 
+/* Replaces a decision that would use an attempt without enough evidence. */
+static struct decision apply_blame(const struct attempt *a, struct decision d, bool is_last) {
+    if (d.action == DECISION_FREE_RETRY || a->blame == BLAME_MESSAGE ||
+        (a->blame == BLAME_LIKELY && !is_last))
+        return d;
+    const bool may_be_poison = a->outcome != OUTCOME_FAILED || a->is_worker_lost || a->is_timeout;
+    return (struct decision){.action = DECISION_FREE_RETRY,
+                             .retry_count = a->retry_count,
+                             .is_isolated = a->is_isolated && may_be_poison,
+                             .is_exempt = true,
+                             .is_excused = true,
+                             .is_outage_sign = d.is_outage_sign};
+}
+
 static struct decision decide_failure(const struct effective_policy *p, const struct attempt *a) {
     const enum rule_action action = a->rule ? a->rule->action : RULE_RETRY;
     if (a->outcome == OUTCOME_PERMANENT || action == RULE_DEAD)
@@ -90,7 +104,7 @@ static struct decision decide_failure(const struct effective_policy *p, const st
     struct decision d =
         action == RULE_PAUSE || (is_outage && is_sign) ? free_retry(a) : apply_limits(p, a);
     d.is_outage_sign = is_sign;
-    return d;
+    return apply_blame(a, d, d.action == DECISION_DEAD_LETTER);
 }
 
 static struct decision decide_return(const struct effective_policy *p, const struct attempt *a) {
@@ -118,6 +132,14 @@ static struct decision decide_return(const struct effective_policy *p, const str
     return d;
 }
 
+bool outcome_needs_blame(const struct attempt *a) {
+    const bool is_retried = a->rule == NULL || a->rule->action == RULE_RETRY;
+    if (a->outcome == OUTCOME_FAILED || a->outcome == OUTCOME_LEASE_EXPIRED)
+        return is_retried;
+    return a->outcome == OUTCOME_CONSUMER_LOST ||
+           (a->outcome == OUTCOME_RETURNED && a->is_worker_lost);
+}
+
 struct decision outcome_decide(const struct effective_policy *p, const struct attempt *a) {
     switch (a->outcome) {
     case OUTCOME_FAILED:
@@ -132,5 +154,8 @@ struct decision outcome_decide(const struct effective_policy *p, const struct at
     case OUTCOME_NEVER_ATTEMPTED:
         break;
     }
-    return decide_return(p, a);
+    const struct decision d = decide_return(p, a);
+    if (!p->base.deliveries_max && p->returns_max < 0 && !a->is_crash) /* nothing counts it */
+        return d;
+    return apply_blame(a, d, is_last_delivery(p, a->deliveries, true));
 }

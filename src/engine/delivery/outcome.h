@@ -3,6 +3,7 @@
 
 #include "model/policy/effective_policy.h"
 #include "model/policy/rules.h"
+#include "model/protection/protection.h"
 
 enum outcome {
     OUTCOME_FAILED,
@@ -20,6 +21,7 @@ struct attempt {
     const struct rule *rule; /* that matches the error of a failure or an expired lease, or NULL */
     enum breaker_state breaker;
     bool matches_breaker; /* the breaker's filter accepts the error class */
+    enum blame blame;
     /* Of the message: */
     uint8_t retry_count, max_retries;
     uint32_t deliveries; /* that count against the limits, including this one */
@@ -44,8 +46,11 @@ struct decision {
     uint8_t retry_count; /* the new value */
     bool is_isolated; /* the next delivery is not batched, so that poison kills no other message */
     bool is_exempt;   /* this delivery counts against no limit */
+    bool is_excused;  /* it is free for lack of evidence, and backs off */
     bool is_outage_sign; /* the breaker counts it; a return only while it is half open */
 };
 
-/* The order of precedence is: a permanent failure or rejection, the rule, pushback, the breaker, the limits. */
+/* False for a failure whose meaning is stated by its consumer or a rule. */
+bool outcome_needs_blame(const struct attempt *a);
+/* The order of precedence is: a permanent failure or rejection, the rule, pushback, the breaker, the blame, the limits. */
 struct decision outcome_decide(const struct effective_policy *p, const struct attempt *a);

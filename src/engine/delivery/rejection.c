@@ -26,13 +26,17 @@ bool note_handled_failure(struct engine *e, const struct slot *s, int64_t now) {
     struct rule rule;
     if (!may_count || !rules_find(q->rules, error.error_class, error.error, &rule))
         rule.action = RULE_RETRY;
-    may_count &= rule.action == RULE_RETRY && breaker_sees(q, error.error_class);
+    may_count &= rule.action == RULE_RETRY;
+    const bool is_seen = may_count && breaker_sees(q, error.error_class);
     uint8_t storage[LIMIT_ERROR_CLASS];
     const struct span cause = breaker_cause(e, s, error.error_class, storage);
-    if (rule.action == RULE_PAUSE)
+    const struct failure_source source = tracking_failure_source(e, s);
+    if (may_count)
+        (void)tracking_note_failure(e, s, now, cause, false);
+    if (rule.action == RULE_PAUSE && !breaker_predates(q, source))
         breaker_open(e, q, now, cause);
-    else if (may_count)
-        breaker_note(e, q, now, false, cause);
+    else if (is_seen)
+        breaker_note_failure(e, q, now, source, cause);
     else
         breaker_probe_back(e, q);
     return true;

@@ -86,6 +86,7 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
         a->merged = rabbitmq_policy_compile(&sources, &q->effective);
     }
     policy_extensions_compile(q->extensions, &q->effective);
+    policy_protect_compile(q->extensions, st->protects_by_default, &q->effective);
     servicebus_settings_compile(q->extras, &q->effective);
     pubsub_settings_compile(q->extras, &q->effective);
     sqs_settings_compile(q->extras, &q->effective);

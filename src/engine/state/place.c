@@ -438,6 +438,8 @@ void queue_plan_upkeep(struct engine_state *st, struct queue *q) {
         at = q->breaker_until;
     if (q->guard && q->guard->token_due && q->guard->token_due < at)
         at = q->guard->token_due;
+    if (q->guard && q->guard->review_at && q->guard->review_at < at)
+        at = q->guard->review_at;
     const struct timer_entry *key = timers_first(&q->key_expiry);
     if (key && key->at < at && !grace_is_active(st))
         at = key->at;

@@ -417,6 +417,7 @@ struct engine_state {
     struct timers timers;
     struct holders holders;
     uint64_t hash_seed;
+    bool protects_by_default; /* not durable */
     struct footprint footprint;
     uint64_t live_bytes;
     uint64_t succeeded_bytes; /* of them: of succeeded messages and their stories */

@@ -3,6 +3,7 @@
 #include "base/number.h"
 #include "model/doctor/doctor_outage.h"
 #include "model/doctor/doctor_push.h"
+#include "model/doctor/doctor_slowdown.h"
 #include "model/doctor/doctor_subscription.h"
 #include "model/policy/rules.h"
 
@@ -204,9 +205,8 @@ static void check_retries(struct check *c) {
     } else {
         buf_printf(&c->fact, "%s is %u: a message that cannot succeed is attempted %u times",
                    limit.name, limit.count, limit.count);
-        buf_add_str(
-            &c->fix,
-            "set max_retries: 20 with a longer backoff, and use a circuit breaker for outages");
+        buf_add_str(&c->fix,
+                    "set max_retries: 20 with a longer backoff, and use protect for outages");
     }
     put_origin(c, limit.name);
     /* The highest limit stands for none, which is the default of SQS. */
@@ -226,7 +226,7 @@ static void check_outage(struct check *c) {
         buf_add_str(&c->fact,
                     "rejected and republished messages bypass max_retries and the circuit "
                     "breaker: an outage dead-letters healthy messages");
-    } else if (survives_outage(&policy, is_immediate)) {
+    } else if (doctor_is_protected(c->q) || survives_outage(&policy, is_immediate)) {
         return;
     } else if (is_immediate) {
         buf_printf(&c->fact,
@@ -240,10 +240,10 @@ static void check_outage(struct check *c) {
         put_span(&c->fact, doctor_horizon_ms(&policy));
         buf_add_str(
             &c->fact,
-            ", and there is no circuit breaker: a longer outage dead-letters healthy messages");
+            ", and the queue is not protected: a longer outage dead-letters healthy messages");
     }
     outage_advise(c->q, &c->fix);
-    c->is_advisory = survives_outage(c->q->policy, is_immediate);
+    c->is_advisory = doctor_is_protected(c->q) || survives_outage(c->q->policy, is_immediate);
     tell(c, "D04", SEVERITY_INFO);
 }
 
@@ -461,7 +461,7 @@ static void check_versions(struct check *c, const struct doctor_letters *l) {
     for (size_t i = 0; i < l->version_count && l->letters >= LETTERS_LEAST; i++) {
         struct span name = span_of(l->versions[i].name, l->versions[i].name_bytes);
         uint64_t of = l->versions[i].letters;
-        if (of * 10 <= l->letters * 9)
+        if (of * 10 <= l->letters * 9 || l->versions[i].has_all_successes)
             continue;
         buf_printf(&c->fact, "%s of %s dead letters come from workers of version ",
                    number_grouped(of).text, number_grouped(l->letters).text);
@@ -544,6 +544,7 @@ void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void 
     }
     if ((use != USE_DELAY && !is_temporary) || (q->state != NULL && q->state->letters.letters > 0))
         check_care(&c);
+    doctor_check_slowdown(q, found, ctx);
     doctor_check_push(q, found, ctx);
     doctor_check_subscription(q, found, ctx);
     check_sharer(&c);

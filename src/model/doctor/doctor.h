@@ -4,6 +4,7 @@
 #pragma once
 
 #include "model/policy/policy_report.h"
+#include "model/protection/slowdown.h"
 #include "model/triage.h"
 
 #define DOCTOR_VERSIONS 16
@@ -46,6 +47,7 @@ struct doctor_letters {
         char name[LIMIT_WORKER];
         size_t name_bytes;
         uint64_t letters;
+        bool has_all_successes; /* of the recent ones, and there are some */
     } versions[DOCTOR_VERSIONS];
 };
 struct doctor_group {
@@ -101,6 +103,7 @@ struct doctor_state {
     bool is_paused, is_endpoint_gone;
     int64_t throttled_until, throttled_since; /* as in struct throttle_view */
     bool is_throttled_by_proxy;
+    struct slowdown slowdown;
     bool is_dead_topic_unbound; /* its dead_letter_topic is missing or has no binding */
     bool is_temporary;          /* exclusive or auto-delete: it ends with its consumer */
     bool may_reject;            /* it was declared over AMQP, or has had a rejection */

@@ -1,5 +1,6 @@
 #include "model/doctor/doctor_outage.h"
 
+#include "base/json_member.h"
 #include "model/doctor/doctor_subscription.h"
 #include "model/policy/sqs_settings.h"
 
@@ -41,6 +42,15 @@ struct policy outage_policy(const struct doctor_queue *q) {
     return p;
 }
 
+bool doctor_is_protected(const struct doctor_queue *q) {
+    if (q->sources != NULL)
+        return q->sources->effective->protects;
+    struct json *extensions = json_parse_stored(q->texts->extensions);
+    const bool is_protected = member_is_true(extensions, "protect");
+    json_free(extensions);
+    return is_protected;
+}
+
 /* A Service Bus receiver abandons a message that has failed, and rejects only invalid ones. */
 static bool needs_retry_rejected(const struct doctor_queue *q) {
     return q->sources == NULL || !(q->sources->effective->retries_rejected ||
@@ -54,12 +64,13 @@ bool outage_is_unnoticed(const struct doctor_queue *q) {
 void outage_advise(const struct doctor_queue *q, struct buf *out) {
     const struct policy p = outage_policy(q);
     if (outage_is_unnoticed(q)) {
-        buf_printf(out, "set retry_rejected: true%s", p.breaker.is_on ? "" : " and breaker: {}");
+        buf_add_str(out, p.breaker.is_on || doctor_is_protected(q) ? "set retry_rejected: true"
+                                                                   : "set protect: true");
         return;
     }
     const unsigned attempts = attempt_limit_of(&p).count;
     const int64_t waits = (attempts < p.max_retries ? attempts : p.max_retries) - 1;
-    buf_add_str(out, "set breaker: {}");
+    buf_add_str(out, "set protect: true");
     /* An SQS consumer that changes a message's visibility overrides the backoff. */
     const bool is_sqs =
         q->sources != NULL && protocol_settings_has(q->sources->protocols, &sqs_schema);
@@ -68,6 +79,6 @@ void outage_advise(const struct doctor_queue *q, struct buf *out) {
                    ", or backoff: {\"kind\": \"fixed\", \"base_seconds\": %" PRId64
                    ", \"jitter\": \"none\"}",
                    (OUTAGE_MS / 1000 + waits - 1) / waits);
-    if (needs_retry_rejected(q))
-        buf_add_str(out, "; consumers that reject or republish messages also need retry_rejected");
+    if (waits > 0 && !is_sqs && needs_retry_rejected(q))
+        buf_add_str(out, "; a backoff applies to rejected messages only with retry_rejected");
 }

@@ -11,3 +11,5 @@ struct policy outage_policy(const struct doctor_queue *q);
 bool outage_is_unnoticed(const struct doctor_queue *q);
 /* Appends settings with which it survives OUTAGE_MS. */
 void outage_advise(const struct doctor_queue *q, struct buf *out);
+/* By its policy or, on a server, by the setting `protect`. */
+bool doctor_is_protected(const struct doctor_queue *q);

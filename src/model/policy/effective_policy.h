@@ -88,6 +88,7 @@ struct effective_policy {
     uint8_t priority_max;
     bool ignores_priority_hints; /* see effective_priority */
     bool failures_are_returns;   /* returns_max also limits failures and expired leases */
+    bool protects;               /* model/protection/protection.h */
     bool retries_rejected;       /* a rejection, requeue or republished retry is a failure */
     bool discards_evicted;       /* expired and dropped messages leave no dead letter */
     bool is_transient;           /* the queue is deleted when the server starts */

@@ -186,6 +186,9 @@ const struct policy_field policy_fields[] = {
              "be recalled. A change also applies to existing copies. If it is not set, 7 days"},
     {"max_attempt_seconds", POLICY_INTEGER, EXTENSION, 1, 7 * 86400,
      .help = "[Time limit](../../guides/retries.md#time-limit) of an attempt, however often its lease is extended"},
+    {"protect", POLICY_BOOL, EXTENSION,
+     .help = "[Protects](../../guides/protect.md) healthy messages from outages, bad workers and bad keys. If it is not set, the "
+             "server setting `protect` applies"},
     {0},
 };
 // clang-format on

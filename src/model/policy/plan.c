@@ -1,5 +1,7 @@
 #include "model/policy/plan.h"
 
+#include "model/protection/protection.h"
+
 #include <math.h>
 
 #define DAY_S 86400.0
@@ -59,7 +61,10 @@ struct plan_results plan_compute(const struct plan_inputs *in) {
     struct plan_results r = {-1, -1, -1, -1, -1, -1, -1};
     if (has_horizon)
         r.horizon_s = retries_within(in, (double)INFINITY).seconds;
-    if (has_outage) {
+    if (has_outage && in->protects) {
+        const double free_s = (double)FREE_FAILURES_MS / 1000;
+        r.outage_dead = fmax(0, in->outage_s - free_s - r.horizon_s) * in->rate;
+    } else if (has_outage) {
         r.outage_dead = fmax(0, in->outage_s - r.horizon_s) * in->rate;
         r.outage_claims_per_s = retries_within(in, in->outage_s).count * in->rate;
     }

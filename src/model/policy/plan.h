@@ -20,6 +20,7 @@ struct plan_inputs {
     double handler_s; /* how long a message takes, or poison until it kills */
     double lease_s;   /* after it, a message whose worker was killed is handed out again */
     double transient; /* share of attempts that fail by chance */
+    bool protects;
 };
 
 struct plan_inputs plan_inputs_none(void);
@@ -29,10 +30,12 @@ struct plan_results {
     /* From a message's first attempt to its last: the sum of attempts - 1 delays. */
     double horizon_s;
     /* Healthy messages that the outage dead-letters: those that came so early in it that it outlasts
-     * their horizon. max(0, outage - horizon) * rate */
+     * their horizon. max(0, outage - horizon) * rate
+     * With `protects`, the horizon begins after the hour of free failures, and this is an upper bound. */
     double outage_dead;
     /* Claims a second at the end of the outage that are retries: each delay that ends within the
-     * outage adds the rate. rate * |{n < attempts: delay 1 + ... + delay n <= outage}| */
+     * outage adds the rate. rate * |{n < attempts: delay 1 + ... + delay n <= outage}|
+     * Missing with `protects`, whose probes depend on the number of workers. */
     double outage_claims_per_s;
     /* rate * poison * one day */
     double poison_per_day;

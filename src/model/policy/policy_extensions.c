@@ -29,7 +29,6 @@ void policy_extensions_compile(const struct json *members, struct effective_poli
         return;
     }
     p->keep_sent_ms = member_integer(members, "keep_sent_seconds", p->keep_sent_ms / 1000) * 1000;
-    p->retries_rejected = member_is_true(members, "retry_rejected");
     p->attempt_max_ms = member_integer(members, "max_attempt_seconds", 0) * 1000;
     p->rewinds = member_is_true(members, "rewind") && p->base.order == ORDER_BATCH;
     if (policy_extension(members, "error_queue") != NULL) {
@@ -43,6 +42,16 @@ void policy_extensions_compile(const struct json *members, struct effective_poli
     p->dead_topic = (struct dead_topic){.is_set = true, .is_own = true, .name = topic};
     p->origins[COMPILED_DEAD_TOPIC] = POLICY_FROM_QUEUE;
     p->origins[COMPILED_DEAD_KEY] = p->origins[COMPILED_DEAD_WAIT] = POLICY_FROM_DEFAULT;
+}
+
+static bool flag_of(const struct json *members, const char *name, bool otherwise) {
+    return policy_extension(members, name) != NULL ? member_is_true(members, name) : otherwise;
+}
+
+void policy_protect_compile(const struct json *members, bool by_default,
+                            struct effective_policy *p) {
+    p->protects = flag_of(members, "protect", by_default);
+    p->retries_rejected = flag_of(members, "retry_rejected", p->protects);
 }
 
 /* The first extension at or after `f`, or NULL. */

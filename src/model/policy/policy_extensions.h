@@ -29,3 +29,6 @@ struct span policy_dead_letter_topic(const struct json *members);
 struct span policy_forward_to(const struct json *members);
 /* Applies `dead_letter_topic`, `forward_to`, `keep_sent_seconds` and `rewind`, which take precedence over other sources. */
 void policy_extensions_compile(const struct json *members, struct effective_policy *p);
+/* Applies `protect`, and `retry_rejected`, whose default it sets. */
+void policy_protect_compile(const struct json *members, bool by_default,
+                            struct effective_policy *p);

@@ -241,7 +241,8 @@ void push_policy_apply_defaults(const struct json *document, struct policy *p) {
         p->backoff.list_count = sizeof waits / sizeof *waits;
         memcpy(p->backoff.list_seconds, waits, sizeof waits);
     }
-    if (json_get(document, "breaker") == NULL && !p->breaker.is_on)
+    if (json_get(document, "breaker") == NULL && !p->breaker.is_on &&
+        !member_is_true(document, "protect"))
         p->breaker = breaker_policy_default();
 }
 

@@ -324,14 +324,31 @@ static unsigned on_query(void *ctx, uint32_t number, uint64_t id, int64_t since)
 
 /* -- the interface ---------------------------------------------------------------------------- */
 
+/* A known process is one worker. Other clients are told apart by their connection, or else by their name and host. */
+static struct claim identify(const struct isolation *all, const struct claimant *claimant,
+                             const struct claim *claim) {
+    const struct worker_origin o = claimant->origin;
+    struct claim own = *claim;
+    own.worker_id = (uint32_t)((o.process      ? o.process
+                                : o.connection ? o.connection
+                                               : o.scope) >>
+                               32);
+    own.worker_id += own.worker_id == 0;
+    own.worker_address = workers_address(&all->service->workers, claim->holder);
+    own.keeps_order = claimant->keeps_order;
+    return own;
+}
+
 enum err isolation_claim(struct isolation *all, const struct claimant *claimant, struct span queue,
                          const struct claim *claim, uint64_t *ret_ids, size_t *ret_n,
                          bool *ret_is_held_back) {
     struct engine *engine = all->service->engine;
     const int64_t now = service_now(all->service);
     *ret_is_held_back = false;
+    struct claim own = identify(all, claimant, claim);
+    own.is_held_back = ret_is_held_back;
     if (claimant->origin.scope == 0 || claim->holder == 0)
-        return engine_claim(engine, now, queue, claim, ret_ids, ret_n);
+        return engine_claim(engine, now, queue, &own, ret_ids, ret_n);
     struct holder *h = processes_holder(&all->processes, claimant->origin, claim->holder);
     const struct suspicion *awaited = awaited_by(all, h->process, now);
     if (awaited != NULL && (!awaited->is_draining || awaited->link.hash != queue_hash(queue))) {
@@ -342,7 +359,6 @@ enum err isolation_claim(struct isolation *all, const struct claimant *claimant,
 
     struct request r = {
         .all = all, .holder = h, .queue = queue, .now = now, .keeps_order = claimant->keeps_order};
-    struct claim own = *claim;
     own.holder = h->number;
     own.admit = admit;
     own.admit_ctx = &r;
@@ -350,7 +366,7 @@ enum err isolation_claim(struct isolation *all, const struct claimant *claimant,
     if (e != OK || (r.verdict == VERDICT_NONE && awaited == NULL))
         return e;
 
-    *ret_is_held_back = *ret_n == 0 && (r.verdict == VERDICT_DRAIN || r.verdict == VERDICT_SKIP);
+    *ret_is_held_back |= *ret_n == 0 && (r.verdict == VERDICT_DRAIN || r.verdict == VERDICT_SKIP);
     if (*ret_n == 0 && r.verdict == VERDICT_DRAIN)
         wait_begin(r.suspicion, h->process, now, true);
     else if (*ret_n > 0 && r.verdict != VERDICT_NONE &&

@@ -34,7 +34,7 @@ struct claimant {
 };
 
 /* engine_claim under the rules above. `claim->holder` is a worker's number. *ret_is_held_back is always set: true if the claim is
- * empty because of these rules. */
+ * empty because of these rules, or of the queue's protection. */
 enum err isolation_claim(struct isolation *all, const struct claimant *claimant, struct span queue,
                          const struct claim *claim, uint64_t *ret_ids, size_t *ret_n,
                          bool *ret_is_held_back) MUST_CHECK;

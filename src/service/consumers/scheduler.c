@@ -5,8 +5,8 @@
  * S2 A queue that may have a message for such a consumer is in the `due` list.
  * S3 Streams take turns by priority. Polls and the dispatcher take turns in a second list, and the two lists alternate.
  * S4 In the other modes, each consumer sees different messages, so it is scheduled on its own.
- * S5 A consumer that gets nothing because of a suspect (isolation.h) is `held_back` until its queue's next step, until the isolation
- *    changes, or for HELD_BACK_MS. */
+ * S5 A consumer that gets nothing because of a suspect (isolation.h) or its queue's protection is `held_back` until the queue's
+ *    next step, until the isolation changes, or for HELD_BACK_MS. */
 #include "service/consumers/internal.h"
 
 #include "base/hash.h"

@@ -104,7 +104,7 @@ function ServiceBusFacts({ of: bus }: { of: Schema['ServiceBusQueue'] }) {
   );
 }
 
-export function PolicyCard({ effective, settings, hasDefaultAlerts }: Props & { hasDefaultAlerts: boolean }) {
+export function PolicyCard({ effective, settings, hasDefaultAlerts, isProtected }: Props & { hasDefaultAlerts: boolean; isProtected: boolean }) {
   const { breaker, retention, ttl_seconds } = settings;
   const { servicebus: bus, rules, pubsub_subscription } = effective;
   const waits = effective.retry_waits_seconds ?? [];
@@ -143,6 +143,7 @@ export function PolicyCard({ effective, settings, hasDefaultAlerts }: Props & { 
           {bus?.requires_session ? 'In order within each session' : ORDERS[settings.order!]}
           {settings.rewind && settings.order === 'batch' && '; a failure redelivers the rest of the batch'}
         </Fact>
+        <Fact label="Protect">{isProtected ? 'On' : 'Off'}</Fact>
         <Fact label="Circuit breaker">
           {breaker ? `Opens for ${duration(breaker.open_seconds!)} when ${percent(breaker.share!)} fail` : 'Off'}
         </Fact>

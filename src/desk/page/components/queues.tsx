@@ -9,12 +9,15 @@ import { isTemporary } from './temporary';
 
 export const isBreakerOpen = ({ breaker }: ListedQueue) => breaker != null && breaker.state !== 'closed';
 export const isQuietTemporary = (queue: ListedQueue) => isTemporary(queue.queue) && !queue.dead_letters && !queue.attention;
+export const slowdownSentence = ({ slowdown }: Pick<ListedQueue, 'slowdown'>) =>
+  slowdown && `${slowdown.summary[0].toUpperCase()}${slowdown.summary.slice(1)}. `;
 export const causesHref = (queue: string) => href('causes', '', { q: term('queue', queue) });
 
 export function QueueBadge({ queue }: { queue: ListedQueue }) {
   if (queue.deleted_at) return <Badge>Deleted</Badge>;
   if (queue.paused) return <Badge tone="warn">Paused</Badge>;
   if (isBreakerOpen(queue)) return <Badge tone="bad">Breaker open</Badge>;
+  if (queue.slowdown) return <Badge tone="warn">Slowed</Badge>;
   if (queue.attention?.includes('source')) return <Badge tone="warn">Check source</Badge>;
   if (queue.no_worker_since) return <Badge tone="warn">No workers</Badge>;
   return queue.dead_letters ? <Badge tone="bad">Dead letters</Badge> : <Badge tone="good">Healthy</Badge>;

@@ -29,7 +29,7 @@ const KINDS: Record<Alert['kind'], { label: string; defaults?: Partial<Record<Th
   rate: { label: 'Many messages fail', defaults: { per_minute: 60 } },
   oldest_age: { label: 'A dead letter is getting old', defaults: { share: 0.8 } },
   soonest_expiry: { label: 'A dead letter will expire', defaults: { within_seconds: 86400 } },
-  breaker_opened: { label: 'The circuit breaker opens' },
+  breaker_opened: { label: 'The breaker opens, or protect slows work' },
   redrive_stopped: { label: 'A redrive stops' },
   source_failing: { label: 'The source is failing', defaults: { after_seconds: 300 } },
   source_lag: { label: 'The source lags', defaults: { records: 10000, after_seconds: 300 } },

@@ -32,6 +32,7 @@ const SECTIONS: Record<string, Setting[]> = {
     { path: 'backoff.base_seconds', label: 'Base delay' },
     { path: 'backoff.cap_seconds', label: 'Max delay' },
     { path: 'backoff.jitter', label: 'Jitter', type: ['none', 'full', 'equal'] },
+    { path: 'protect', label: 'Protect', type: 'boolean' },
     { path: 'breaker', label: 'Circuit breaker', type: 'switch' },
     { path: 'retry_rejected', label: 'Retry rejected messages', type: 'boolean' },
   ],

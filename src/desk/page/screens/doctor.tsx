@@ -26,7 +26,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D01: ['Dead letters are deleted almost immediately', 'retention'],
   D02: ['Short dead-letter retention', 'retention'],
   D03: ['Unusual attempt limit', 'max_retries'],
-  D04: ['A short outage exhausts all retries', 'breaker'],
+  D04: ['A short outage exhausts all retries', 'protect'],
   D05: ['Lease is too short', 'lease_seconds'],
   D06: ['No workers'],
   D07: ['Misconfigured dead-letter queue', 'dead_target'],
@@ -98,6 +98,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D117: ['Too many reported errors wait'],
   D118: ['Reported errors are ambiguous'],
   D135: ['Ordering keys have no effect'],
+  D160: ['Work is held back'],
 };
 
 async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {

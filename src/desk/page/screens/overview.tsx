@@ -7,7 +7,7 @@ import { CauseBadge, CauseTitle } from '../components/causes';
 import { History, loadHistory } from '../components/charts';
 import { Actions } from '../components/dialog';
 import { JobBadge, jobHref, jobName, jobSummary, loadRunningJobs, loadWaitingJobs } from '../components/jobs';
-import { QueueTable } from '../components/queues';
+import { QueueTable, slowdownSentence } from '../components/queues';
 import { defineScreen, type Loaded } from '../components/screen';
 import { term } from '../lib/filter';
 import { count, number, sentence } from '../lib/format';
@@ -83,10 +83,18 @@ const JobItem = ({ job }: { job: Job }) => (
   </Item>
 );
 
-function QueueItem({ queue: { queue, attention = [], paused, counts, no_worker_since, soonest_expiry } }: { queue: ListedQueue }) {
-  const label = { paused: 'Paused', breaker_open: 'Breaker open', no_workers: 'No workers', expiring: 'Expiring', source: 'Check source' }[
-    attention[0]
-  ];
+const ATTENTION = {
+  paused: 'Paused',
+  breaker_open: 'Breaker open',
+  no_workers: 'No workers',
+  expiring: 'Expiring',
+  source: 'Check source',
+  slowed: 'Slowed',
+};
+
+function QueueItem({ queue: listed }: { queue: ListedQueue }) {
+  const { queue, attention = [], paused, counts, no_worker_since, soonest_expiry } = listed;
+  const label = ATTENTION[attention[0]];
   const link = attention[0] === 'expiring' ? href('letters', '', { q: `${term('queue', queue)} expires:<24h` }) : href('queue', queue);
   return (
     <Item badge={<Badge tone="warn">{label}</Badge>} link={link} title={queue}>
@@ -95,7 +103,7 @@ function QueueItem({ queue: { queue, attention = [], paused, counts, no_worker_s
           Paused by {paused.by} <Time at={paused.since} />.{' '}
         </>
       )}
-      {attention.includes('breaker_open') && 'The circuit breaker has stopped deliveries. '}
+      {slowdownSentence(listed)}
       {attention.includes('source') && 'Its source is paused or failing, or reports a stuck consumer group. '}
       {attention.includes('no_workers') && (
         <>

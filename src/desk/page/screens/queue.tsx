@@ -8,7 +8,7 @@ import { Actions, RowAction, type Action } from '../components/dialog';
 import { FilterBox, withFilterError } from '../components/forms';
 import { PayloadPreview, UnjudgedNotice } from '../components/letters';
 import { DeadLetterRoute, PolicyCard, loadPolicy } from '../components/policy';
-import { QueueBadge, causesHref, isBreakerOpen } from '../components/queues';
+import { QueueBadge, causesHref, isBreakerOpen, slowdownSentence } from '../components/queues';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager, Table, Tabs } from '../components/table';
 import { AlertsDialog } from '../dialogs/alerts';
@@ -67,7 +67,7 @@ async function load({ id, query: { show = '', q, after, range } }: Route, task: 
 type Data = Loaded<typeof load>;
 
 function Summary({ queue }: { queue: Queue }) {
-  const { paused, breaker, no_worker_since, dead_letters = 0 } = queue;
+  const { paused, no_worker_since, dead_letters = 0 } = queue;
   return (
     <>
       {paused && (
@@ -76,12 +76,7 @@ function Summary({ queue }: { queue: Queue }) {
           {paused.reason && `: ${paused.reason}`}.{' '}
         </>
       )}
-      {isBreakerOpen(queue) && (
-        <>
-          The circuit breaker opened <Time at={breaker?.since} />
-          {breaker?.cause && ` because of ${breaker.cause}`}.{' '}
-        </>
-      )}
+      {slowdownSentence(queue)}
       {no_worker_since && (
         <>
           No worker has polled since <Time at={no_worker_since} exact />.{' '}
@@ -234,7 +229,7 @@ function View(data: Data) {
       <Messages {...data} />
       {policy && <DeadLetterRoute {...policy} />}
       <div className="columns">
-        {policy && <PolicyCard {...policy} hasDefaultAlerts={Boolean(queue.default_alerts)} />}
+        {policy && <PolicyCard {...policy} hasDefaultAlerts={Boolean(queue.default_alerts)} isProtected={Boolean(queue.protected)} />}
         {findings.length > 0 && (
           <Card title="Doctor">
             <ul className="items">

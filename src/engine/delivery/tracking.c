@@ -1,0 +1,136 @@
+#include "engine/delivery/tracking.h"
+
+#include "base/mem.h"
+#include "engine/guard.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+/* The records have the indexes of the messages' extras, and their pages are allocated on demand. A record is not removed: its tag
+ * shows whether it belongs to the current delivery of the message that has the extra now. */
+enum { PAGE_RECORDS = 256 };
+
+static uint32_t tag_of(uint64_t id, uint32_t deliveries) {
+    return (uint32_t)((id << 22 | deliveries) * UINT64_C(0x9e3779b97f4a7c15) >> 32) | 1;
+}
+
+static struct tracked_delivery *record_need(struct engine *e, uint32_t extra) {
+    const uint32_t page = extra / PAGE_RECORDS;
+    if (page >= e->delivery_page_count) {
+        const uint32_t count = MAX(page + 1, 2 * e->delivery_page_count);
+        e->delivery_pages = mem_grow(e->delivery_pages, count * sizeof(struct tracked_delivery *));
+        while (e->delivery_page_count < count)
+            e->delivery_pages[e->delivery_page_count++] = NULL;
+    }
+    if (e->delivery_pages[page] == NULL)
+        e->delivery_pages[page] = mem_alloc(PAGE_RECORDS * sizeof(struct tracked_delivery));
+    return &e->delivery_pages[page][extra % PAGE_RECORDS];
+}
+
+struct tracked_delivery *tracking_find(const struct engine *e, const struct slot *s) {
+    const uint32_t page = s->extra / PAGE_RECORDS;
+    if (page >= e->delivery_page_count || e->delivery_pages[page] == NULL)
+        return NULL;
+    struct tracked_delivery *d = &e->delivery_pages[page][s->extra % PAGE_RECORDS];
+    return d->tag == tag_of(s->id, (uint32_t)s->deliveries) ? d : NULL;
+}
+
+void tracking_release(struct engine *e) {
+    for (uint32_t i = 0; i < e->delivery_page_count; i++)
+        free(e->delivery_pages[i]);
+    free(e->delivery_pages);
+}
+
+struct protection *protection_of(struct queue *q) {
+    struct guard *g = guard_of(q);
+    if (g->protection == NULL)
+        g->protection = protection_new();
+    return g->protection;
+}
+
+/* The result is valid until the next read. */
+static struct span read_key(struct engine *e, const struct slot *s) {
+    struct record_message m;
+    read_message_but(e, s, 0, &e->keys, &m);
+    return m.key;
+}
+
+void tracking_note_delivery(struct engine *e, const struct slot *s, const struct work_request *r,
+                            bool is_new) {
+    struct queue *q = queue_at(&e->st, s->queue);
+    struct tracked_delivery *d = record_need(e, s->extra);
+    const bool is_first_here = tries_of(&e->st, s) + s->untried == 1;
+    if (is_first_here || d->tag != tag_of(s->id, (uint32_t)s->deliveries - 1)) {
+        const struct span key = read_key(e, s);
+        *d = (struct tracked_delivery){.key = key.n > 0 ? (uint32_t)hash64(key, e->st.hash_seed) | 1
+                                                        : 0};
+    }
+    d->tag = tag_of(s->id, (uint32_t)s->deliveries);
+    protection_note_delivery(protection_of(q), r, is_new, d);
+}
+
+const struct tracked_delivery *tracking_note_success(struct engine *e, const struct slot *s,
+                                                     int64_t now) {
+    const struct tracked_delivery *d = tracking_find(e, s);
+    const struct tracked_delivery unknown = {.claimed_at = (int64_t)s->updated_at};
+    struct queue *q = queue_at(&e->st, s->queue);
+    if (protection_note_success(protection_of(q), d != NULL ? d : &unknown, now) && q->ready > 0)
+        queue_wake(&e->st, q);
+    return d;
+}
+
+struct failure_source tracking_failure_source(const struct engine *e, const struct slot *s) {
+    const struct extra *x = slot_extra(&e->st, s);
+    /* A letter in a dead-letter queue keeps the time of a failure elsewhere. */
+    const bool is_repeated =
+        s->is_resent || x->retry_count > 0 || (x->first_failed_at && !x->letter);
+    return (struct failure_source){.delivery = tracking_find(e, s),
+                                   .repeated_since = is_repeated ? MAX(x->first_failed_at, 1) : 0};
+}
+
+/* A death parks the key of a queue with `order: park`, and so would unblock nothing. */
+static bool blocks_key(const struct engine_state *st, const struct queue *q, const struct slot *s) {
+    const enum order order = q->effective.base.order;
+    return (order == ORDER_BLOCK || order == ORDER_BATCH) && line_neighbor(st, s, true) != 0;
+}
+
+static void plan_review(struct engine *e, struct queue *q) {
+    const int64_t at = protection_review_at(q->guard->protection);
+    if (q->guard->review_at == at)
+        return;
+    q->guard->review_at = at;
+    queue_plan_upkeep(&e->st, q);
+}
+
+enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t now,
+                                 struct span cause, bool is_lost) {
+    struct queue *q = queue_at(&e->st, s->queue);
+    const struct extra *x = slot_extra(&e->st, s);
+    if (q->effective.is_push && x->retry_count > 0 && span_equal_str(cause, "Timeout"))
+        protection_note_slow_retry(protection_of(q), now);
+    if (!q->effective.protects)
+        return BLAME_MESSAGE;
+    struct tracked_delivery unknown = {.claimed_at = (int64_t)s->updated_at};
+    struct tracked_delivery *d = tracking_find(e, s);
+    struct failed_attempt attempt = {.now = now,
+                                     .first_failed_at = x->first_failed_at,
+                                     .is_lost = is_lost,
+                                     .is_resent = s->is_resent,
+                                     .blocks_key = blocks_key(&e->st, q, s),
+                                     .error = cause};
+    if (d != NULL && d->key != 0)
+        attempt.key = read_key(e, s);
+    const enum blame blame =
+        protection_note_failure(protection_of(q), d != NULL ? d : &unknown, &attempt);
+    plan_review(e, q);
+    return blame;
+}
+
+void tracking_due(struct engine *e, struct queue *q, int64_t now) {
+    if (q->guard == NULL || q->guard->review_at == 0)
+        return;
+    if (!q->effective.protects)
+        protection_reset(q->guard->protection);
+    protection_review(q->guard->protection, now);
+    plan_review(e, q);
+}

@@ -1,0 +1,37 @@
+/* Remembers the worker and the key of each delivery, and reports the outcomes to the queue's protection
+ * (model/protection/protection.h). Only queues with `protect`, a circuit breaker or a webhook are tracked. Not durable. Internal to
+ * src/engine/. */
+#pragma once
+
+#include "engine/engine_int.h"
+
+/* Where a failure came from. */
+struct failure_source {
+    const struct tracked_delivery
+        *delivery;          /* NULL if it was not tracked; valid until the next claim */
+    int64_t repeated_since; /* the first failure of a retry or resent letter, or 0 */
+};
+
+static inline bool queue_is_tracked(const struct queue *q) {
+    return q->effective.protects || q->effective.base.breaker.is_on || q->effective.is_push ||
+           q->breaker != BREAKER_CLOSED;
+}
+
+struct protection *protection_of(struct queue *q);
+/* The message's latest delivery, or NULL. */
+struct tracked_delivery *tracking_find(const struct engine *e, const struct slot *s);
+/* Call after hand_out. */
+void tracking_note_delivery(struct engine *e, const struct slot *s, const struct work_request *r,
+                            bool is_new);
+
+/* Call these before the outcome is recorded. */
+const struct tracked_delivery *tracking_note_success(struct engine *e, const struct slot *s,
+                                                     int64_t now);
+struct failure_source tracking_failure_source(const struct engine *e, const struct slot *s);
+/* `cause` is the masked error class. Without `protect`, the result is BLAME_MESSAGE. */
+enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t now,
+                                 struct span cause, bool is_lost);
+
+/* Call when the queue's timer is due. */
+void tracking_due(struct engine *e, struct queue *q, int64_t now);
+void tracking_release(struct engine *e);

@@ -1,0 +1,141 @@
+/* Tells a bad message from a bad worker, a bad key and an outage, for one queue and for workers and webhooks alike. It has plain
+ * inputs and no clock, and its state is bounded and not durable. One owner.
+ *
+ * With the policy member `protect`:
+ * P1 A failure uses an attempt only if its worker has succeeded with an attempt that began after the message last failed. So must
+ *    its key, once three of its messages have failed in a row. A first failure needs a worker that is not suspect, and is never fatal.
+ * P2 A worker is *suspect* after four failures in a row. It gets the newest new message and a random one in turn.
+ * P3 A worker is *slowed* after twelve failures of three messages in 15 s or more, without a success. It gets probes, at intervals
+ *    of 1 to 10 s. Their number doubles whenever they outlast its failures, and a success ends them.
+ * P4 A retry waits 5 s for a worker and a version on which it has not failed, if one has asked for work lately. Until then, another
+ *    failure on the same one is free.
+ * P5 Free failures back off, and their retries yield to the new messages that are waiting.
+ * P6 P1 and P4 do not excuse a resent letter, or a message that has been failing for an hour. P1 does not wait for a success that a
+ *    message prevents by blocking its key.
+ * P7 The queue as a whole stands in for a worker without an outcome so far. A lost delivery makes no worker suspect.
+ *
+ * With a circuit breaker:
+ * B1 It ignores an attempt that began before its current state, and a retry or resent letter while other messages succeed or are
+ *    ready to be probes.
+ * B2 One worker or key does not open it while the others succeed.
+ * B3 If it reopens without a success after its probes, the oldest messages are bad, and the newest go first.
+ *
+ * See docs/design/protection.md. */
+#pragma once
+
+#include "model/message.h"
+#include "model/protection/slowdown.h"
+
+#define FREE_FAILURES_MS (INT64_C(3600) * 1000) /* P6 */
+#define VERSION_MARKS 8
+
+struct protection;
+
+struct protection *protection_new(void);
+void protection_free(struct protection *p); /* accepts NULL */
+/* Forgets all failures. */
+void protection_reset(struct protection *p);
+
+/* The latest delivery of a message. The caller stores it, and starts with zeros. */
+struct tracked_delivery {
+    uint32_t worker, key; /* hashes; 0 = unknown or none */
+    uint64_t failed_on;   /* a bit for each worker and version; several share one */
+    int64_t claimed_at;
+    int64_t failed_at; /* the message's previous failure, or 0 */
+    uint32_t tag;      /* for the caller */
+    uint8_t version;   /* 1 to VERSION_MARKS, or 0 */
+};
+
+/* -- claims ----------------------------------------------------------------------------------- */
+
+struct work_request {
+    int64_t now;
+    uint32_t worker;
+    uint8_t version;
+    bool protects;
+    struct span name, address;
+};
+
+enum message_pick {
+    PICK_NEXT,     /* in the queue's order */
+    PICK_NEWEST,   /* the newest new message, or else the next one */
+    PICK_UNTRIED,  /* the newest new message, or else a random one */
+    PICK_RANDOM,   /* by protection_random */
+    PICK_ONLY_NEW, /* the newest new message, or else none */
+    PICK_NONE,
+};
+
+void protection_note_request(struct protection *p, const struct work_request *r);
+/* The choice among the ready messages of the highest priority. `hides_new`: a new message has a lower priority. */
+enum message_pick protection_pick(const struct protection *p, const struct work_request *r,
+                                  bool hides_new);
+/* Changes only with a delivery, so that a claim that waits for the disk selects the same message again. */
+uint64_t protection_random(const struct protection *p);
+/* P4, for a retry that became ready at `due_at`. */
+bool protection_avoids(const struct protection *p, const struct work_request *r,
+                       const struct tracked_delivery *d, int64_t due_at);
+/* P5: a retry goes behind a new message that arrived at `new_at`. For a webhook it also yields to those that it has overtaken. */
+bool protection_yields(const struct protection *p, bool is_push, int64_t failed_at, int64_t new_at);
+/* Fills in `d`, except for its key. */
+void protection_note_delivery(struct protection *p, const struct work_request *r, bool is_new,
+                              struct tracked_delivery *d);
+
+/* -- outcomes --------------------------------------------------------------------------------- */
+
+enum blame {
+    BLAME_MESSAGE,
+    BLAME_LIKELY, /* the failure may use any attempt but the last */
+    BLAME_NONE,
+};
+
+struct failed_attempt {
+    int64_t now;
+    int64_t first_failed_at; /* 0 = this is the first failure */
+    bool is_lost;            /* its worker may have died */
+    bool is_resent;
+    bool blocks_key;        /* other messages wait until it is finished */
+    struct span error, key; /* for protection_slowdown */
+};
+
+/* Returns true if a worker may have been waiting for this. */
+bool protection_note_success(struct protection *p, const struct tracked_delivery *d, int64_t now);
+/* Records the failure, also in `d`. */
+enum blame protection_note_failure(struct protection *p, struct tracked_delivery *d,
+                                   const struct failed_attempt *a);
+/* A webhook's retry has timed out, so the other retries are probably slow too (P5). */
+void protection_note_slow_retry(struct protection *p, int64_t now);
+/* The minimum wait after a free failure, for a message with that many deliveries. */
+int64_t protection_backoff_ms(uint32_t deliveries, uint64_t random);
+/* Lengthens the delay of a throttled message, so that many do not return together. */
+int64_t protection_spread_ms(int64_t delay_ms, uint64_t random);
+
+/* Releases the workers that have not failed for some minutes. */
+void protection_review(struct protection *p, int64_t now);
+/* The time of the next protection_review, or 0. */
+int64_t protection_review_at(const struct protection *p);
+/* The spans are valid until the next change. */
+struct slowdown protection_slowdown(const struct protection *p);
+
+/* -- the circuit breaker ---------------------------------------------------------------------- */
+
+struct breaker_facts {
+    int64_t now;
+    enum breaker_state state;
+    int64_t changed_at; /* 0 = never */
+    int64_t window_ms;
+    uint32_t share_ppm;
+};
+
+/* B1. `repeated_since`: the first failure of a retry or resent letter, or 0. `has_new`: a new message is ready. */
+bool protection_breaker_ignores(const struct protection *p, const struct breaker_facts *b,
+                                const struct tracked_delivery *d, int64_t repeated_since,
+                                bool has_new);
+void protection_breaker_note(struct protection *p, const struct breaker_facts *b,
+                             const struct tracked_delivery *d, bool is_success);
+/* B2: the noted failures are mostly of one worker or key, and the others stay below the share. */
+bool protection_breaker_is_local(const struct protection *p, const struct breaker_facts *b);
+/* Call before the breaker opens because of its window, which has `successes` (B3). */
+void protection_breaker_trips(struct protection *p, const struct breaker_facts *b,
+                              uint64_t successes);
+/* Forgets the outcomes behind B2. */
+void protection_breaker_forget(struct protection *p);
