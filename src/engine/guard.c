@@ -74,7 +74,6 @@ void breaker_state_changed(struct engine *e, struct queue *q) {
     struct guard *g = guard_of(q);
     g->probes_out = g->probes_good = 0;
     e->turned[e->turned_count++ % BREAKERS_TURNED] = q->number;
-    g->probe_search.wants_new = false;
     if (q->breaker == BREAKER_HALF_OPEN)
         probe_round_begin(e, q);
     if (q->breaker != BREAKER_CLOSED) {
@@ -130,7 +129,9 @@ static struct breaker_facts facts_of(const struct queue *q, int64_t now) {
                                   .state = q->breaker,
                                   .changed_at = q->breaker_at,
                                   .window_ms = q->effective.base.breaker.window_ms,
-                                  .share_ppm = q->effective.base.breaker.share_ppm};
+                                  .share_ppm = q->effective.base.breaker.share_ppm,
+                                  .outcomes_min = q->effective.base.breaker.outcomes_min,
+                                  .is_push = q->effective.is_push};
 }
 
 /* Accepts NULL. */
@@ -184,10 +185,11 @@ void breaker_note_failure(struct engine *e, struct queue *q, int64_t now,
     if (q->breaker == BREAKER_OPEN || (q->breaker == BREAKER_CLOSED && !p->is_on))
         return;
     struct guard *g = guard_of(q);
+    if (q->breaker == BREAKER_HALF_OPEN && !breaker_predates(q, source))
+        g->probe_search.wants_new = source.repeated_since != 0;
     if (source.delivery != NULL &&
         protection_breaker_ignores(protection_of(q), &facts, source.delivery, source.repeated_since,
                                    queue_has_new(q))) {
-        g->probe_search.wants_new = true;
         breaker_probe_back(e, q);
         return;
     }
@@ -203,7 +205,7 @@ void breaker_note_failure(struct engine *e, struct queue *q, int64_t now,
         failed * MILLION < (uint64_t)p->share_ppm * (succeeded + failed) ||
         protection_breaker_is_local(protection_of(q), &facts))
         return;
-    protection_breaker_trips(protection_of(q), &facts, succeeded);
+    protection_breaker_trips(protection_of(q), &facts, succeeded, q->ready);
     breaker_open(e, q, now, cause);
     g->is_tripped = true;
 }

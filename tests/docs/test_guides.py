@@ -15,6 +15,7 @@ GUIDES = {
     "filters": "",
     "forwarding": '{\\"order\\": 17}',
     "ordering": '"fair":true',
+    "protect": '"protected":true',
     "questions": '"queue":"sales","payload":"{\\"order\\": 1}"',
     "queue-policies": '"lease_seconds":60',
     "rate-limits": '"overflow":"dead"',

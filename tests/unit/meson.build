@@ -100,6 +100,7 @@ unit_tests = [
   'node_state',
   'origin',
   'outcome',
+  'protection',
   'park',
   'patch',
   'plan',

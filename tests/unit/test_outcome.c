@@ -17,6 +17,7 @@ static const struct rule dead = {.action = RULE_DEAD}, release = {.action = RULE
 #define RETRY(n) .action = DECISION_RETRY, .retry_count = (n)
 #define FREE(n) .action = DECISION_FREE_RETRY, .retry_count = (n)
 #define DEAD(why, n) .action = DECISION_DEAD_LETTER, .reason = REASON_##why, .retry_count = (n)
+#define EXCUSED(n) FREE(n), .is_exempt = true, .is_excused = true
 #define OUTAGE .breaker = BREAKER_OPEN
 
 static const struct {
@@ -74,6 +75,21 @@ static const struct {
     {&plain,
      {AFTER(LEASE_EXPIRED, 2, 3, 3), OUTAGE, .is_isolated = true},
      {FREE(2), .is_isolated = true, .is_exempt = true, .is_outage_sign = true}},
+    /* Blame */
+    {&plain, {AFTER(FAILED, 0, 3, 1), .blame = BLAME_LIKELY}, {RETRY(1)}},
+    {&plain, {AFTER(FAILED, 0, 1, 1), .blame = BLAME_LIKELY}, {EXCUSED(0)}},
+    {&five, {AFTER(FAILED, 0, 9, 5), .blame = BLAME_LIKELY}, {EXCUSED(0)}},
+    {&plain, {AFTER(FAILED, 2, 3, 3), .blame = BLAME_NONE, .is_isolated = true}, {EXCUSED(2)}},
+    {&plain,
+     {AFTER(LEASE_EXPIRED, 2, 3, 3), .blame = BLAME_NONE, .is_isolated = true},
+     {EXCUSED(2), .is_isolated = true}},
+    {&plain, {AFTER(PERMANENT, 0, 3, 1), .blame = BLAME_NONE}, {DEAD(PERMANENT, 1)}},
+    {&returns,
+     {AFTER(RETURNED, 0, 1, 3), .is_worker_lost = true, .blame = BLAME_NONE},
+     {EXCUSED(0)}},
+    {&plain,
+     {AFTER(CONSUMER_LOST, 0, 1, 3), .blame = BLAME_NONE},
+     {RETRY(0), .is_outage_sign = true}},
     /* Returns */
     {&returns, {AFTER(RETURNED, 0, 1, 2)}, {RETRY(0), .is_outage_sign = true}},
     {&returns, {AFTER(RETURNED, 0, 1, 3)}, {DEAD(DELIVERY_LIMIT, 0)}},
@@ -93,7 +109,8 @@ static void each_row_holds(void) {
                               *x = &rows[i].expected;
         bool holds = d.action == x->action && d.reason == x->reason &&
                      d.retry_count == x->retry_count && d.is_isolated == x->is_isolated &&
-                     d.is_exempt == x->is_exempt && d.is_outage_sign == x->is_outage_sign;
+                     d.is_exempt == x->is_exempt && d.is_excused == x->is_excused &&
+                     d.is_outage_sign == x->is_outage_sign;
         if (!holds)
             printf("# row %zu\n", i);
         CHECK(holds);

@@ -77,8 +77,7 @@ static bool is_new(const struct search *s, const struct slot *m) {
 
 static bool is_suitable(const struct search *s, const struct slot *m) {
     const struct tracked_delivery *d = m->returned ? tracking_find(s->e, m) : NULL;
-    const int64_t due_at = MAX(slot_extra(&s->e->st, m)->next_at, (int64_t)m->updated_at);
-    return d == NULL || !protection_avoids(protection_of(s->q), s->request, d, due_at);
+    return d == NULL || !protection_avoids(protection_of(s->q), s->request, d);
 }
 
 /* The oldest or newest accepted message of the first lane that has one near that end, or 0. */
@@ -153,27 +152,27 @@ static uint32_t find_pick(const struct search *s, enum message_pick pick, uint32
     return i ? i : head;
 }
 
-/* A worker does not idle beside messages of a lower priority, and may not take them either. */
 static uint32_t replace_unsuitable(const struct search *s, uint32_t i) {
-    if (is_suitable(s, slot_at(&s->e->st, i)))
-        return i;
-    const uint32_t other = find(s, false, is_suitable);
-    for (unsigned lane = 0; !other && lane < LANE_COUNT; lane++)
+    const struct slot *m = slot_at(&s->e->st, i);
+    const uint32_t other = is_suitable(s, m) ? i : find(s, false, is_suitable);
+    if (other)
+        return other;
+    /* A worker does not idle beside messages of a lower priority, and may not take them either. */
+    for (unsigned lane = 0; lane < LANE_COUNT; lane++)
         if (has_lower(s, lane))
             return i;
-    return other;
+    const int64_t due_at = MAX(slot_extra(&s->e->st, m)->next_at, (int64_t)m->updated_at);
+    return s->request->now - due_at >= OTHER_WORKER_WAIT_MS ? i : 0;
 }
 
-/* A new message is a better probe than one that is known to fail. Later rounds also try the others. */
+/* A failed retry says little about new messages, so the newest of them is next. */
 static uint32_t find_probe(const struct search *s, enum message_pick pick, uint32_t head) {
     const struct engine_state *st = &s->e->st;
     const struct probe_search *p = &guard_of(s->q)->probe_search;
-    if (!queue_has_new(s->q) || (p->failed_rounds > 0 && !p->wants_new))
+    if (!queue_has_new(s->q) || !(p->wants_new || (pick == PICK_NEWEST && p->failed_rounds == 0)))
         return probe_select(s->e, s->q, head);
     const uint32_t first = set_after(st, s->q, SET_READY, LANE_NEW * LANE_LINES, 0);
-    return pick == PICK_NEWEST
-               ? set_before(st, s->q, SET_READY, slot_line(slot_at(st, first)) + 1, 0)
-               : first;
+    return set_before(st, s->q, SET_READY, slot_line(slot_at(st, first)) + 1, 0);
 }
 
 uint32_t selection_choose(const struct engine *e, struct queue *q, const struct work_request *r,

@@ -11,7 +11,7 @@ struct probe_search {
     unsigned next_line;     /* round-robin cursor over the lines (lane and priority) */
     unsigned line;          /* this round searches backwards from (line, arrival) */
     uint64_t arrival;
-    bool wants_new; /* a retry has failed in this round, beside new messages */
+    bool wants_new; /* the last failed probe was a retry */
 };
 
 /* A consumer's request to slow down. A round is one wait and the deliveries that follow it. */

@@ -16,15 +16,15 @@ enum {
     SLOWED_KEPT_MS = 3 * 60 * 1000, /* without a further failure */
     PROBE_INTERVAL_MIN_MS = 1000,
     PROBE_INTERVAL_MAX_MS = 10 * 1000,
-    OTHER_WORKER_WAIT_MS = 5000, /* P4 */
-    ACTIVE_PERIOD_MS = 30 * 1000,
-    BACKOFF_MIN_MS = 2000, /* P5 */
+    ACTIVE_PERIOD_MS = 30 * 1000, /* P4 */
+    BACKOFF_MIN_MS = 2000,        /* P5 */
     BACKOFF_MAX_MS = 120 * 1000,
     FORGOTTEN_MS = 60 * 60 * 1000, /* a worker or key without an outcome */
     SCOPES_MAX = 1024,             /* of each kind; the least recently used one is replaced */
     TEXT_MAX = 64,
     WORKER_MARKS = 64 - VERSION_MARKS,
-    RUNS = 32, /* B2 */
+    RUNS = 32,               /* B2 */
+    LONG_BACKLOG_ROUNDS = 5, /* B3 */
     MILLION = 1000000,
 };
 
@@ -54,7 +54,8 @@ struct scope {
     struct hash_link link; /* first */
     TAILQ_ENTRY(scope) in_order;
     int64_t succeeded_at;
-    int64_t proven_at; /* the latest start of a successful attempt */
+    uint64_t success_tick;
+    uint64_t proof_tick; /* the latest claim that has succeeded */
     struct streak streak;
     struct text name, address, error;
 };
@@ -82,7 +83,7 @@ struct protection {
     int64_t active_period;
     int64_t yield_before; /* P5 */
     int64_t review_at;    /* 0 = nothing is slowed */
-    uint64_t deliveries;
+    uint64_t tick;
     struct runs by_worker, by_key;
     bool is_front_failing; /* B3 */
 };
@@ -219,8 +220,8 @@ void protection_note_request(struct protection *p, const struct work_request *r)
 }
 
 bool protection_avoids(const struct protection *p, const struct work_request *r,
-                       const struct tracked_delivery *d, int64_t due_at) {
-    if (!r->protects || r->now - due_at >= OTHER_WORKER_WAIT_MS)
+                       const struct tracked_delivery *d) {
+    if (!r->protects)
         return false;
     const uint64_t marks = marks_of(r->worker, r->version);
     return has_untried(p, d, marks, WORKER_BITS, r->now) ||
@@ -249,7 +250,7 @@ enum message_pick protection_pick(const struct protection *p, const struct work_
 }
 
 uint64_t protection_random(const struct protection *p) {
-    return hash64(span_of(&p->deliveries, sizeof p->deliveries), 0);
+    return hash64(span_of(&p->tick, sizeof p->tick), 0);
 }
 
 bool protection_yields(const struct protection *p, bool is_push, int64_t failed_at,
@@ -269,7 +270,7 @@ void protection_note_delivery(struct protection *p, const struct work_request *r
     d->worker = r->worker;
     d->version = r->version;
     d->claimed_at = r->now;
-    p->deliveries++;
+    d->claim_tick = ++p->tick;
     struct scope *w = scope_find(&p->workers, r->worker);
     w = w != NULL ? w : &p->all;
     if (!is_suspect(w))
@@ -282,9 +283,11 @@ void protection_note_delivery(struct protection *p, const struct work_request *r
 
 /* -- outcomes --------------------------------------------------------------------------------- */
 
-static void scope_note_success(struct scope *s, const struct tracked_delivery *d, int64_t now) {
+static void scope_note_success(const struct protection *p, struct scope *s,
+                               const struct tracked_delivery *d, int64_t now) {
     s->succeeded_at = now;
-    s->proven_at = MAX(s->proven_at, d->claimed_at);
+    s->success_tick = p->tick;
+    s->proof_tick = MAX(s->proof_tick, d->claim_tick);
     if (s->streak.failures > 0)
         s->streak = (struct streak){0};
 }
@@ -292,11 +295,11 @@ static void scope_note_success(struct scope *s, const struct tracked_delivery *d
 bool protection_note_success(struct protection *p, const struct tracked_delivery *d, int64_t now) {
     const bool was_slowed =
         p->review_at != 0 && (p->all.streak.is_slowed || worker_of(p, d->worker)->streak.is_slowed);
-    scope_note_success(&p->all, d, now);
+    scope_note_success(p, &p->all, d, now);
     if (d->worker != 0)
-        scope_note_success(scope_use(&p->workers, d->worker, now), d, now);
+        scope_note_success(p, scope_use(&p->workers, d->worker, now), d, now);
     if (d->key != 0 && scope_find(&p->keys, d->key) != NULL)
-        scope_note_success(scope_use(&p->keys, d->key, now), d, now);
+        scope_note_success(p, scope_use(&p->keys, d->key, now), d, now);
     return was_slowed;
 }
 
@@ -305,12 +308,12 @@ static void scope_note_failure(struct protection *p, struct scope *scope,
                                const struct tracked_delivery *d, const struct failed_attempt *a,
                                bool is_first_here) {
     struct streak *s = &scope->streak;
-    if (d->claimed_at < scope->proven_at) /* a later attempt has succeeded */
+    if (d->claim_tick < scope->proof_tick) /* a later attempt has succeeded */
         return;
     if (s->failures == 0 || a->now - s->last_at >= FORGOTTEN_MS)
         *s = (struct streak){.since = a->now};
     s->failures++;
-    s->messages += is_first_here || d->failed_at <= scope->succeeded_at;
+    s->messages += is_first_here || d->failure_tick <= scope->success_tick;
     s->last_at = a->now;
     s->attempt_ms = MAX(a->now - d->claimed_at, s->attempt_ms / 2);
     s->open_probes = 0;
@@ -340,15 +343,13 @@ static bool is_worker_cleared(const struct protection *p, const struct scope *w,
                               const struct tracked_delivery *d, const struct failed_attempt *a) {
     if (a->blocks_key && !fails_several(w) && !fails_several(&p->all))
         return true;
-    if (w->streak.is_slowed || w->proven_at <= d->failed_at)
-        return false;
-    return d->failed_at != 0 || !is_suspect(w);
+    return !w->streak.is_slowed && w->proof_tick > d->failure_tick;
 }
 
 static bool is_key_cleared(const struct protection *p, const struct tracked_delivery *d) {
     const struct scope *key = scope_find(&p->keys, d->key);
     return key == NULL || !fails_several(key) ||
-           (d->failed_at != 0 && key->proven_at > d->failed_at);
+           (d->failure_tick != 0 && key->proof_tick > d->failure_tick);
 }
 
 /* `w` is the worker as it was known before this failure. */
@@ -361,7 +362,7 @@ static enum blame assign_blame(const struct protection *p, const struct scope *w
     if (!is_worker_cleared(p, w, d, a) || !is_key_cleared(p, d) ||
         lacks_second_opinion(p, d, a->now))
         return BLAME_NONE;
-    return d->failed_at != 0 ? BLAME_MESSAGE : BLAME_LIKELY;
+    return d->failure_tick != 0 ? BLAME_MESSAGE : BLAME_LIKELY;
 }
 
 enum blame protection_note_failure(struct protection *p, struct tracked_delivery *d,
@@ -372,10 +373,10 @@ enum blame protection_note_failure(struct protection *p, struct tracked_delivery
     else if (w != NULL)
         w->streak.open_probes = 0;
     const enum blame blame = assign_blame(p, w != NULL ? w : &p->all, d, a);
-    if (blame == BLAME_NONE && d->failed_at != 0)
+    if (blame == BLAME_NONE && d->failure_tick != 0)
         p->yield_before = a->now;
     d->failed_on |= marks_of(d->worker, d->version);
-    d->failed_at = a->now;
+    d->failure_tick = ++p->tick;
     return blame;
 }
 
@@ -457,11 +458,9 @@ bool protection_breaker_ignores(const struct protection *p, const struct breaker
                                 bool has_new) {
     if (d->claimed_at < b->changed_at)
         return true;
-    if (repeated_since == 0)
+    if (repeated_since == 0 || p->all.succeeded_at <= repeated_since)
         return false;
-    if (b->state == BREAKER_HALF_OPEN)
-        return has_new;
-    return p->all.succeeded_at > repeated_since && b->now - p->all.succeeded_at < b->window_ms;
+    return b->state == BREAKER_HALF_OPEN ? has_new : b->now - p->all.succeeded_at < b->window_ms;
 }
 
 static uint64_t run_weight(const struct run *r, const struct breaker_facts *b) {
@@ -524,9 +523,11 @@ bool protection_breaker_is_local(const struct protection *p, const struct breake
     return is_local(&p->by_worker, b) || is_local(&p->by_key, b);
 }
 
+/* Workers expect the order of arrival, so they get past a short backlog by the breaker's own rounds. */
 void protection_breaker_trips(struct protection *p, const struct breaker_facts *b,
-                              uint64_t successes) {
-    p->is_front_failing |= successes == 0 && has_just_recovered(p, b);
+                              uint64_t successes, uint64_t ready) {
+    const bool is_long = b->is_push || ready >= (uint64_t)LONG_BACKLOG_ROUNDS * b->outcomes_min;
+    p->is_front_failing |= successes == 0 && is_long && has_just_recovered(p, b);
 }
 
 void protection_breaker_forget(struct protection *p) {

@@ -3,22 +3,22 @@
  *
  * With the policy member `protect`:
  * P1 A failure uses an attempt only if its worker has succeeded with an attempt that began after the message last failed. So must
- *    its key, once three of its messages have failed in a row. A first failure needs a worker that is not suspect, and is never fatal.
+ *    its key, once three of its messages have failed in a row. A first failure is never fatal.
  * P2 A worker is *suspect* after four failures in a row. It gets the newest new message and a random one in turn.
  * P3 A worker is *slowed* after twelve failures of three messages in 15 s or more, without a success. It gets probes, at intervals
  *    of 1 to 10 s. Their number doubles whenever they outlast its failures, and a success ends them.
- * P4 A retry waits 5 s for a worker and a version on which it has not failed, if one has asked for work lately. Until then, another
- *    failure on the same one is free.
+ * P4 A retry prefers a worker and a version on which it has not failed, if one has asked for work lately. Other workers skip it, and
+ *    take it after 5 s if they have nothing else. Their failure is then free, until two workers and all versions have failed it.
  * P5 Free failures back off, and their retries yield to the new messages that are waiting.
  * P6 P1 and P4 do not excuse a resent letter, or a message that has been failing for an hour. P1 does not wait for a success that a
  *    message prevents by blocking its key.
  * P7 The queue as a whole stands in for a worker without an outcome so far. A lost delivery makes no worker suspect.
  *
  * With a circuit breaker:
- * B1 It ignores an attempt that began before its current state, and a retry or resent letter while other messages succeed or are
- *    ready to be probes.
+ * B1 It ignores an attempt that began before its current state. It ignores a retry or resent letter if another message has succeeded
+ *    since its first failure, and either that success is recent or a new message can be the next probe.
  * B2 One worker or key does not open it while the others succeed.
- * B3 If it reopens without a success after its probes, the oldest messages are bad, and the newest go first.
+ * B3 If it reopens without a success after its probes, the oldest messages are bad, and the newest of a long backlog go first.
  *
  * See docs/design/protection.md. */
 #pragma once
@@ -27,6 +27,7 @@
 #include "model/protection/slowdown.h"
 
 #define FREE_FAILURES_MS (INT64_C(3600) * 1000) /* P6 */
+#define OTHER_WORKER_WAIT_MS 5000               /* P4 */
 #define VERSION_MARKS 8
 
 struct protection;
@@ -41,9 +42,10 @@ struct tracked_delivery {
     uint32_t worker, key; /* hashes; 0 = unknown or none */
     uint64_t failed_on;   /* a bit for each worker and version; several share one */
     int64_t claimed_at;
-    int64_t failed_at; /* the message's previous failure, or 0 */
-    uint32_t tag;      /* for the caller */
-    uint8_t version;   /* 1 to VERSION_MARKS, or 0 */
+    /* Ticks number the queue's events, which often share a millisecond. The failure is the message's previous one. 0 = none. */
+    uint64_t claim_tick, failure_tick;
+    uint32_t tag;    /* for the caller */
+    uint8_t version; /* 1 to VERSION_MARKS, or 0 */
 };
 
 /* -- claims ----------------------------------------------------------------------------------- */
@@ -69,11 +71,11 @@ void protection_note_request(struct protection *p, const struct work_request *r)
 /* The choice among the ready messages of the highest priority. `hides_new`: a new message has a lower priority. */
 enum message_pick protection_pick(const struct protection *p, const struct work_request *r,
                                   bool hides_new);
-/* Changes only with a delivery, so that a claim that waits for the disk selects the same message again. */
+/* Changes only with a delivery or an outcome, so that a claim that waits for the disk selects the same message again. */
 uint64_t protection_random(const struct protection *p);
-/* P4, for a retry that became ready at `due_at`. */
+/* P4: the retry is better left to another worker. */
 bool protection_avoids(const struct protection *p, const struct work_request *r,
-                       const struct tracked_delivery *d, int64_t due_at);
+                       const struct tracked_delivery *d);
 /* P5: a retry goes behind a new message that arrived at `new_at`. For a webhook it also yields to those that it has overtaken. */
 bool protection_yields(const struct protection *p, bool is_push, int64_t failed_at, int64_t new_at);
 /* Fills in `d`, except for its key. */
@@ -123,7 +125,8 @@ struct breaker_facts {
     enum breaker_state state;
     int64_t changed_at; /* 0 = never */
     int64_t window_ms;
-    uint32_t share_ppm;
+    uint32_t share_ppm, outcomes_min;
+    bool is_push;
 };
 
 /* B1. `repeated_since`: the first failure of a retry or resent letter, or 0. `has_new`: a new message is ready. */
@@ -136,6 +139,6 @@ void protection_breaker_note(struct protection *p, const struct breaker_facts *b
 bool protection_breaker_is_local(const struct protection *p, const struct breaker_facts *b);
 /* Call before the breaker opens because of its window, which has `successes` (B3). */
 void protection_breaker_trips(struct protection *p, const struct breaker_facts *b,
-                              uint64_t successes);
+                              uint64_t successes, uint64_t ready);
 /* Forgets the outcomes behind B2. */
 void protection_breaker_forget(struct protection *p);

@@ -1,0 +1,132 @@
+"""The circuit breaker opens for an outage, and not for retries, old attempts, one worker or one key."""
+import pytest
+
+from lib.crew import Crew
+from lib.guards import fail_next, fill
+
+NO_BACKOFF = {"kind": "fixed", "base_seconds": 0}
+
+
+def openings(queue):
+    return (queue.info()["breaker"] or {}).get("opened_total", 0)
+
+
+def state(queue):
+    return queue.info()["breaker"]["state"]
+
+
+def test_retries_of_bad_messages_do_not_open_it(world):
+    queue = world.queue(breaker={}, max_retries=10, backoff={"kind": "fixed", "base_seconds": 2, "jitter": "none"})
+    Crew(world, queue, "a", slots=20).work(35, "good", "good", "good", "good", "bad")
+    assert openings(queue) == 0 and queue.counts()["dead"] > 0
+
+
+def test_resent_letters_do_not_open_it(world):
+    queue = world.queue(breaker={"min_outcomes": 4}, max_retries=1)
+    queue.batch([{"payload": "bad"}] * 20)
+    fail_next(queue, 20, permanent=True)
+    crew = Crew(world, queue, "a", slots=20)
+    crew.work(2, "good")
+    for letter in queue.list(status="dead"):
+        queue.replay(letter)
+    crew.work(3, "good")
+    assert openings(queue) == 0 and queue.counts()["dead"] == 20
+
+
+@pytest.mark.parametrize("expires_when", ["half_open", "closed"])
+def test_attempts_from_before_do_not_reopen_it(world, expires_when):
+    queue = world.queue(breaker={"min_outcomes": 4}, lease_seconds=40)
+    fill(queue, 30)
+    queue.claim_many(10)
+    fail_next(queue, 4)
+    world.wait(30)
+    if expires_when == "closed":
+        queue.succeed(queue.claim())
+    world.wait(10)
+    assert (state(queue), openings(queue)) == (expires_when, 1)
+
+
+@pytest.mark.parametrize("is_known_bad", [True, False])
+def test_a_failed_retry_makes_way_for_a_new_probe(world, is_known_bad):
+    queue = world.queue(breaker={"min_outcomes": 2, "share": 0.6}, backoff={"kind": "fixed", "base_seconds": 5, "jitter": "none"}, max_retries=9)
+    fill(queue, 9)
+    fail_next(queue)
+    world.wait(1)
+    if is_known_bad:
+        queue.succeed(queue.claim())
+    queue.settle([{"id": message["id"], "lease": message["lease"], "action": "fail"} for message in queue.claim_many(9)])
+    new = queue.enqueue("new")
+    world.wait(30)
+    assert fail_next(queue) != [new["id"]] and state(queue) == ("half_open" if is_known_bad else "open")
+    world.wait(30)
+    assert queue.claim()["id"] == new["id"]
+
+
+@pytest.mark.parametrize("scope", ["worker", "key"])
+def test_one_worker_or_key_does_not_open_it_but_an_outage_does(world, scope):
+    queue = world.queue(breaker={"share": 0.2}, max_retries=1)
+    crew = Crew(world, queue, "a", "b", slots=3, succeeds=lambda *_: True)
+    traffic = [{"payload": "x", "key": key} for key in "aaabcd"]
+    crew.work(2, *traffic)
+    crew.succeeds = lambda worker, message: (worker if scope == "worker" else message["key"]) != "a"
+    crew.work(15, *traffic)
+    assert openings(queue) == 0
+    crew.succeeds = lambda *_: False
+    crew.work(5, *traffic)
+    assert state(queue) == "open"
+
+
+def test_it_closes_when_another_worker_shows_that_one_alone_opened_it(world):
+    queue = world.queue(breaker={"min_outcomes": 4})
+    fill(queue, 20)
+    slow = queue.claim(worker="healthy")
+    for _ in range(4):
+        queue.fail(queue.claim(worker="bad"))
+    assert state(queue) == "open"
+    queue.succeed(slow)
+    for _ in range(8):
+        queue.fail(queue.claim(worker="bad"))
+    assert (state(queue), openings(queue)) == ("closed", 1)
+
+
+def test_a_late_success_does_not_close_it_in_an_outage_of_all_workers(world):
+    queue = world.queue(breaker={"min_outcomes": 6})
+    fill(queue, 20)
+    slow = queue.claim(worker="a")
+    for worker in "abcabc":
+        queue.fail(queue.claim(worker=worker))
+    queue.succeed(slow)
+    assert state(queue) == "open"
+
+
+def test_newer_messages_pass_a_long_run_of_bad_ones(world):
+    queue = world.queue(breaker={"min_outcomes": 4})
+    queue.batch([{"payload": payload} for payload in ["bad"] * 200 + ["good"] * 20])
+    crew = Crew(world, queue, "a", slots=1)
+    for _ in range(5):
+        crew.work(25)
+        world.wait(30)
+    assert queue.counts()["succeeded"] == 20
+
+
+def test_the_reason_names_the_start_of_the_whole_stall(world):
+    queue = world.queue(breaker={"min_outcomes": 1})
+    fill(queue, 5)
+    began = world.time()
+    for _ in range(3):
+        fail_next(queue, error_class="Down")
+        world.wait(30)
+    assert queue.info()["slowdown"]["summary"] == (
+        f"all workers get only probes: the circuit breaker has not closed since {began} UTC (last error: Down)")
+
+
+@pytest.mark.parametrize("succeeding, is_blamed", [("2", False), ("1", True), (None, True)])
+def test_the_doctor_does_not_blame_the_version_that_has_every_success(world, succeeding, is_blamed):
+    queue = world.queue(max_retries=1)
+    fill(queue, 21)
+    if succeeding:
+        queue.succeed(queue.claim(worker="a", worker_version=succeeding))
+    for message in queue.claim_many(20, worker="a", worker_version="2"):
+        queue.fail(message)
+    codes = [finding["code"] for finding in world.client.get(f"/doctor?queue={queue.name}").json["findings"]]
+    assert ("D14" in codes) == is_blamed

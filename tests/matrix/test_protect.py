@@ -1,0 +1,54 @@
+"""`protect` through every protocol: an outage costs only probes, and a bad message among healthy ones still dies."""
+import pytest
+
+from matrix import places
+from matrix.adapters import Amqp, Http, PubSub, ServiceBus, Sqs
+from matrix.cell import numbers
+
+CASES = [(Http, places.in_place), (Amqp, places.exchange), (Sqs, places.redrive_policy), (PubSub, places.dead_letter_topic),
+         (ServiceBus, places.in_place)]
+
+
+def protected(node, create):
+    queue = f"protect-{next(numbers)}"
+    create(node, queue, queue + "-dlq")
+    node.cli("queues", queue, "--set=protect=true")
+    return queue
+
+
+def send(node, queue, *payloads):
+    node.call("POST", f"/queues/{queue}/messages", [{"payload": payload} for payload in payloads])
+
+
+def work(worker, queue, is_success):
+    """Returns the bodies of the deliveries."""
+    bodies = []
+    while delivery := worker.receive(queue):
+        (worker.ack if is_success(delivery.body) else worker.fail)(queue, delivery)
+        bodies.append(delivery.body)
+    return bodies
+
+
+@pytest.mark.parametrize("consumer, create", CASES)
+def test_an_outage_gets_only_probes(node, consumer, create):
+    queue, worker = protected(node, create), node.adapter(consumer)
+    send(node, queue, *map(str, range(14)))
+    calls = []
+    for _ in range(4):
+        calls.append(len(work(worker, queue, lambda _: False)))
+        node.advance(20)
+    view = node.call("GET", f"/queues/{queue}")
+    assert calls[0] == 14 and max(calls[2:]) == 1 and view["dead_letters"] == 0 and view["slowdown"], calls
+    node.advance(120)
+    assert len(work(worker, queue, lambda _: True)) == 14
+
+
+@pytest.mark.parametrize("consumer, create", CASES)
+def test_a_bad_message_dies(node, consumer, create):
+    queue, worker = protected(node, create), node.adapter(consumer)
+    send(node, queue, "bad")
+    for _ in range(2 * places.DELIVERY_LIMIT):
+        send(node, queue, "good")
+        work(worker, queue, lambda body: body == "good")
+        node.advance(30)
+    assert node.call("GET", f"/queues/{queue}")["dead_letters"] == 1
