@@ -383,7 +383,8 @@ static const struct work_request *note_request(struct queue *q, int64_t now,
                               .version = (uint8_t)(version ? (version - 1) % VERSION_MARKS + 1 : 0),
                               .protects = q->effective.protects,
                               .name = claim->worker,
-                              .address = claim->worker_address};
+                              .address = claim->worker_address,
+                              .port = claim->worker_port};
     protection_note_request(protection_of(q), storage);
     return storage;
 }

@@ -57,6 +57,7 @@ struct claim {
     uint32_t holder; /* as the caller counts (engine_follow_claims); 0 = nobody is told */
     /* For the queue's protection. 0 leaves the claim untracked (engine/delivery/tracking.h). */
     uint32_t worker_id;
+    uint16_t worker_port; /* 0 = unknown, or part of the address */
     struct span worker_address;
     bool *is_held_back; /* set if the protection leaves the claim empty; may be NULL */
     bool keeps_order; /* it gets no other message than the next one, except as a breaker's probe */

@@ -223,6 +223,8 @@ static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
     bool is_late = item->is_late && accepts_late(e, q, s, item);
     bool waits = s->state == STATE_PENDING && !is_unrouted(s, slot_extra(&e->st, s));
     if (is_late && item->action == SETTLE_SUCCEED && (s->state == STATE_PROCESSING || waits)) {
+        if (item->lease != s->deliveries)
+            tracking_forget_worker(e, s);
         succeed_in_order(e, s, now, NULL);
         return OK;
     }

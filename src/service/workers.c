@@ -126,6 +126,13 @@ static struct span host_of(struct span address) {
     return colon != NULL ? span_of(address.p, (size_t)(colon - address.p)) : address;
 }
 
+static uint16_t port_of(struct span address, struct span host) {
+    unsigned port = 0;
+    for (size_t i = host.n + 1; i < address.n; i++)
+        port = 10 * port + (unsigned)(address.p[i] - '0');
+    return (uint16_t)port;
+}
+
 static bool is_same(const struct worker_who *a, const struct worker_who *b) {
     return a->protocol == b->protocol && span_equal(a->queue, b->queue) &&
            span_equal(a->name, b->name) && (a->name.n > 0 || span_equal(a->address, b->address));
@@ -170,6 +177,7 @@ uint32_t workers_ask(struct workers *all, int64_t now, const struct worker_who *
         take_who(w, &known);
     }
     w->origin = origin_of(who);
+    w->origin.port = who->is_named ? 0 : port_of(who->address, known.address);
     w->heard_at = now;
     if (is_free(w))
         join_idle(all, w, now);

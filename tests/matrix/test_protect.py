@@ -52,3 +52,17 @@ def test_a_bad_message_dies(node, consumer, create):
         work(worker, queue, lambda body: body == "good")
         node.advance(30)
     assert node.call("GET", f"/queues/{queue}")["dead_letters"] == 1
+
+
+def test_a_late_success_does_not_clear_the_worker_that_holds_the_message_now(node):
+    queue, healthy, broken = protected(node, places.redrive_policy), node.adapter(Sqs), node.adapter(Http)
+    send(node, queue, *map(str, range(14)))
+    late = healthy.receive(queue)
+    for _ in range(2):
+        node.advance(40)
+        while (delivery := broken.receive(queue)) and delivery.body != late.body:
+            broken.fail(queue, delivery)
+        work(broken, queue, lambda _: False)
+    summary = node.call("GET", f"/queues/{queue}")["slowdown"]["summary"]
+    healthy.ack(queue, late)
+    assert node.call("GET", f"/queues/{queue}")["slowdown"]["summary"] == summary

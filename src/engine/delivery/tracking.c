@@ -69,6 +69,12 @@ void tracking_note_delivery(struct engine *e, const struct slot *s, const struct
     protection_note_delivery(protection_of(q), r, is_new, d);
 }
 
+void tracking_forget_worker(struct engine *e, const struct slot *s) {
+    struct tracked_delivery *d = tracking_find(e, s);
+    if (d != NULL)
+        d->worker = 0;
+}
+
 const struct tracked_delivery *tracking_note_success(struct engine *e, const struct slot *s,
                                                      int64_t now) {
     const struct tracked_delivery *d = tracking_find(e, s);

@@ -24,6 +24,8 @@ struct tracked_delivery *tracking_find(const struct engine *e, const struct slot
 void tracking_note_delivery(struct engine *e, const struct slot *s, const struct work_request *r,
                             bool is_new);
 
+/* The coming success is that of an earlier delivery, and so does not clear the latest worker. */
+void tracking_forget_worker(struct engine *e, const struct slot *s);
 /* Call these before the outcome is recorded. */
 const struct tracked_delivery *tracking_note_success(struct engine *e, const struct slot *s,
                                                      int64_t now);

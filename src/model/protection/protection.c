@@ -58,6 +58,7 @@ struct scope {
     uint64_t proof_tick; /* the latest claim that has succeeded */
     struct streak streak;
     struct text name, address, error;
+    uint16_t port;
 };
 
 struct scopes {
@@ -216,6 +217,7 @@ void protection_note_request(struct protection *p, const struct work_request *r)
     } else {
         text_set(&s->name, r->name);
         text_set(&s->address, r->address);
+        s->port = r->port;
     }
 }
 
@@ -429,6 +431,7 @@ static void add_slowed(struct slowdown *out, enum slowdown_kind kind, const stru
     out->since = s->streak.since;
     out->name = text_span(&s->name);
     out->address = text_span(&s->address);
+    out->port = s->port;
     out->error = text_span(&s->error);
 }
 

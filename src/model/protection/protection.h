@@ -56,6 +56,7 @@ struct work_request {
     uint8_t version;
     bool protects;
     struct span name, address;
+    uint16_t port;
 };
 
 enum message_pick {

@@ -25,6 +25,8 @@ static void add_subject(const struct slowdown *s, const char *noun, struct buf *
         buf_printf(out, "a %s", noun);
     if (s->address.n > 0)
         buf_printf(out, " at %.*s", (int)s->address.n, (const char *)s->address.p);
+    if (s->port != 0)
+        buf_printf(out, ":%u", (unsigned)s->port);
     if (s->count > 1)
         buf_printf(out, " and %" PRIu32 " more", s->count - 1);
 }

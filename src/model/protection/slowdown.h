@@ -21,6 +21,7 @@ struct slowdown {
         count; /* of workers or keys; the other members describe the one that has been failing for longest */
     int64_t since;
     struct span name, address;
+    uint16_t port;
     struct span error; /* its class */
 };
 

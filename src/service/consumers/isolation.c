@@ -335,6 +335,7 @@ static struct claim identify(const struct isolation *all, const struct claimant 
                                32);
     own.worker_id += own.worker_id == 0;
     own.worker_address = workers_address(&all->service->workers, claim->holder);
+    own.worker_port = o.port;
     own.keeps_order = claimant->keeps_order;
     return own;
 }

@@ -19,7 +19,7 @@ def keyed(payload, key):
 
 
 def test_a_bad_message_among_healthy_ones_dies_after_its_attempts(world):
-    queue = world.queue(protect=True, max_retries=3)
+    queue = world.queue(protect=True, max_retries=3, backoff={"kind": "fixed", "base_seconds": 4, "jitter": "none"})
     crew = Crew(world, queue, "a", "b")
     crew.work(3, "good")
     queue.enqueue("bad")

@@ -46,6 +46,8 @@ def test_one_success_ends_the_probes(world):
 
 def test_a_waiting_claim_gets_the_next_probe(world):
     queue, _ = in_outage(world)
+    while message := queue.claim(worker="a"):
+        queue.fail(message)
     with contextlib.closing(Client(world.server)) as client, concurrent.futures.ThreadPoolExecutor(1) as pool:
         waiting = pool.submit(client.queue(queue.name).claim, worker="a", wait_seconds=25)
         eventually(lambda: queue.info()["consumers"] == 1)
