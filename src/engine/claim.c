@@ -381,7 +381,7 @@ static const struct work_request *note_request(struct queue *q, int64_t now,
         (struct work_request){.now = now,
                               .worker = claim->worker_id,
                               .version = (uint8_t)(version ? (version - 1) % VERSION_MARKS + 1 : 0),
-                              .protects = q->effective.protects,
+                              .protects = queue_protects_now(q, now),
                               .name = claim->worker,
                               .address = claim->worker_address,
                               .port = claim->worker_port};

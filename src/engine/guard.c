@@ -153,7 +153,7 @@ static void window_add(struct queue *q, int64_t now, bool is_success) {
 /* The window can fill with the fast failures of one worker or key before another one has finished its first message. */
 static bool has_tripped_wrongly(struct queue *q, int64_t now) {
     const struct breaker_facts facts = facts_of(q, now);
-    return guard_of(q)->is_tripped && protection_breaker_is_local(protection_of(q), &facts);
+    return guard_of(q)->is_tripped && protection_breaker_yields(protection_of(q), &facts);
 }
 
 void breaker_note_success(struct engine *e, struct queue *q, int64_t now,
@@ -203,7 +203,7 @@ void breaker_note_failure(struct engine *e, struct queue *q, int64_t now,
     sum(now, p->window_ms, g->outcome_at, g->succeeded, g->failed, &succeeded, &failed);
     if (succeeded + failed < p->outcomes_min ||
         failed * MILLION < (uint64_t)p->share_ppm * (succeeded + failed) ||
-        protection_breaker_is_local(protection_of(q), &facts))
+        protection_breaker_yields(protection_of(q), &facts))
         return;
     protection_breaker_trips(protection_of(q), &facts, succeeded, q->ready);
     breaker_open(e, q, now, cause);
@@ -255,7 +255,7 @@ static struct slowdown find_slowdown(const struct queue *q) {
     const struct throttle_view t = throttle_view_of(q);
     if (t.until && t.since && g->throttle.is_stalled)
         return (struct slowdown){.kind = SLOWDOWN_THROTTLED, .since = t.since, .error = t.cause};
-    if (g && g->protection && q->effective.protects)
+    if (g && g->protection && queue_may_protect(q))
         return protection_slowdown(g->protection);
     return (struct slowdown){0};
 }

@@ -277,7 +277,8 @@ static struct decision decide(const struct engine *e, struct slot *s, struct att
 }
 
 static int64_t excused_delay_ms(struct engine *e, const struct slot *s) {
-    return protection_backoff_ms(tries_of(&e->st, s) + s->untried, rng_u64(&e->rng));
+    const struct tracked_delivery *d = tracking_find(e, s);
+    return protection_backoff_ms(d != NULL ? d->free_failures : 1, rng_u64(&e->rng));
 }
 
 /* `rule` may be NULL. A free retry waits as after a first failure, and a probe does not wait. */

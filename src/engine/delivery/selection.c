@@ -100,7 +100,7 @@ static uint32_t find(const struct search *s, bool is_newest,
     return 0;
 }
 
-/* A message at a random position of a random lane, or 0. A job's letters keep their place behind all others. */
+/* A message at a random position, or 0. Half of them are from the first lane, where the new ones are. A job's letters stay behind. */
 static uint32_t find_random(const struct search *s) {
     const struct engine_state *st = &s->e->st;
     const uint64_t random = protection_random(protection_of(s->q));
@@ -112,11 +112,11 @@ static uint32_t find_random(const struct search *s) {
     }
     if (count == 0)
         return 0;
-    const struct slot *first = slot_at(st, firsts[random % count]);
+    const struct slot *first = slot_at(st, firsts[random & 1 ? 0 : (random >> 1) % count]);
     const unsigned line = slot_line(first);
     const uint64_t from = slot_arrival(st, first);
     const uint64_t to = slot_arrival(st, slot_at(st, set_before(st, s->q, SET_READY, line + 1, 0)));
-    return set_before(st, s->q, SET_READY, line, from + random / count % (to - from + 1) + 1);
+    return set_before(st, s->q, SET_READY, line, from + (random >> 8) % (to - from + 1) + 1);
 }
 
 /* True if the lane ends with a message of a lower priority. */

@@ -48,11 +48,20 @@ struct protection *protection_of(struct queue *q) {
     return g->protection;
 }
 
+bool queue_protects_now(struct queue *q, int64_t now) {
+    return q->effective.protects ||
+           (q->effective.base.breaker.is_on && protection_stands_in(protection_of(q), now));
+}
+
 /* The result is valid until the next read. */
 static struct span read_key(struct engine *e, const struct slot *s) {
     struct record_message m;
     read_message_but(e, s, 0, &e->keys, &m);
     return m.key;
+}
+
+static uint32_t hash_key(const struct engine *e, struct span key) {
+    return key.n > 0 ? (uint32_t)hash64(key, e->st.hash_seed) | 1 : 0;
 }
 
 void tracking_note_delivery(struct engine *e, const struct slot *s, const struct work_request *r,
@@ -61,9 +70,10 @@ void tracking_note_delivery(struct engine *e, const struct slot *s, const struct
     struct tracked_delivery *d = record_need(e, s->extra);
     const bool is_first_here = tries_of(&e->st, s) + s->untried == 1;
     if (is_first_here || d->tag != tag_of(s->id, (uint32_t)s->deliveries - 1)) {
-        const struct span key = read_key(e, s);
-        *d = (struct tracked_delivery){.key = key.n > 0 ? (uint32_t)hash64(key, e->st.hash_seed) | 1
-                                                        : 0};
+        /* Reading it adds 6% to a cycle, and a success matters only for a key that has failed. */
+        const bool needs_key =
+            q->effective.base.breaker.is_on || protection_has_keys(protection_of(q));
+        *d = (struct tracked_delivery){.key = needs_key ? hash_key(e, read_key(e, s)) : 0};
     }
     d->tag = tag_of(s->id, (uint32_t)s->deliveries);
     protection_note_delivery(protection_of(q), r, is_new, d);
@@ -114,7 +124,7 @@ enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t
     const struct extra *x = slot_extra(&e->st, s);
     if (q->effective.is_push && x->retry_count > 0 && span_equal_str(cause, "Timeout"))
         protection_note_slow_retry(protection_of(q), now);
-    if (!q->effective.protects)
+    if (!queue_protects_now(q, now))
         return BLAME_MESSAGE;
     struct tracked_delivery unknown = {.claimed_at = (int64_t)s->updated_at};
     struct tracked_delivery *d = tracking_find(e, s);
@@ -123,11 +133,11 @@ enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t
                                      .is_lost = is_lost,
                                      .is_resent = s->is_resent,
                                      .blocks_key = blocks_key(&e->st, q, s),
-                                     .error = cause};
-    if (d != NULL && d->key != 0)
-        attempt.key = read_key(e, s);
-    const enum blame blame =
-        protection_note_failure(protection_of(q), d != NULL ? d : &unknown, &attempt);
+                                     .error = cause,
+                                     .key = read_key(e, s)};
+    d = d != NULL ? d : &unknown;
+    d->key = hash_key(e, attempt.key);
+    const enum blame blame = protection_note_failure(protection_of(q), d, &attempt);
     plan_review(e, q);
     return blame;
 }
@@ -135,7 +145,7 @@ enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t
 void tracking_due(struct engine *e, struct queue *q, int64_t now) {
     if (q->guard == NULL || q->guard->review_at == 0)
         return;
-    if (!q->effective.protects)
+    if (!queue_may_protect(q))
         protection_reset(q->guard->protection);
     protection_review(q->guard->protection, now);
     plan_review(e, q);

@@ -17,6 +17,12 @@ static inline bool queue_is_tracked(const struct queue *q) {
            q->breaker != BREAKER_CLOSED;
 }
 
+static inline bool queue_may_protect(const struct queue *q) {
+    return q->effective.protects || q->effective.base.breaker.is_on;
+}
+
+/* By `protect`, or in place of its circuit breaker. */
+bool queue_protects_now(struct queue *q, int64_t now);
 struct protection *protection_of(struct queue *q);
 /* The message's latest delivery, or NULL. */
 struct tracked_delivery *tracking_find(const struct engine *e, const struct slot *s);
@@ -30,7 +36,7 @@ void tracking_forget_worker(struct engine *e, const struct slot *s);
 const struct tracked_delivery *tracking_note_success(struct engine *e, const struct slot *s,
                                                      int64_t now);
 struct failure_source tracking_failure_source(const struct engine *e, const struct slot *s);
-/* `cause` is the masked error class. Without `protect`, the result is BLAME_MESSAGE. */
+/* `cause` is the masked error class. Unless the queue protects now, the result is BLAME_MESSAGE. */
 enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t now,
                                  struct span cause, bool is_lost);
 

@@ -1,5 +1,7 @@
 #include "model/doctor/doctor_slowdown.h"
 
+#include "model/doctor/doctor_outage.h"
+
 void doctor_check_slowdown(const struct doctor_queue *q, doctor_found *found, void *ctx) {
     static const char *const fixes[] = {
         [SLOWDOWN_WORKER] = "repair or stop that worker; its first success ends the probes",
@@ -15,10 +17,11 @@ void doctor_check_slowdown(const struct doctor_queue *q, doctor_found *found, vo
     const struct slowdown *s = &q->state->slowdown;
     struct buf fact = {.max = SIZE_MAX};
     slowdown_describe(s, &fact);
-    /* An open breaker alone does not change the exit status, which scripts rely on. */
+    /* Only `protect` changes the exit status, which scripts rely on. */
+    const bool warns = slowdown_is_by_protect(s) && doctor_is_protected(q);
     const struct finding f = {.code = "D160",
-                              .severity = slowdown_is_by_protect(s) ? SEVERITY_WARN : SEVERITY_INFO,
-                              .is_advisory = !slowdown_is_by_protect(s),
+                              .severity = warns ? SEVERITY_WARN : SEVERITY_INFO,
+                              .is_advisory = !warns,
                               .queue = q->name,
                               .fact = buf_span(&fact),
                               .fix = span_str(fixes[s->kind])};

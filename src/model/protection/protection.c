@@ -86,7 +86,8 @@ struct protection {
     int64_t review_at;    /* 0 = nothing is slowed */
     uint64_t tick;
     struct runs by_worker, by_key;
-    bool is_front_failing; /* B3 */
+    int64_t stands_in_until; /* B2 */
+    bool is_front_failing;   /* B3 */
 };
 
 static void text_set(struct text *t, struct span s) {
@@ -164,7 +165,7 @@ void protection_reset(struct protection *p) {
     scopes_clear(&p->workers);
     scopes_clear(&p->keys);
     p->all = (struct scope){0};
-    p->yield_before = p->review_at = 0;
+    p->yield_before = p->review_at = p->stands_in_until = 0;
     protection_breaker_forget(p);
 }
 
@@ -260,8 +261,12 @@ bool protection_yields(const struct protection *p, bool is_push, int64_t failed_
     return new_at <= p->yield_before || (is_push && new_at <= failed_at);
 }
 
+bool protection_has_keys(const struct protection *p) {
+    return p->keys.table.count > 0;
+}
+
 static void note_probe(struct streak *s, int64_t now) {
-    s->interval_ms = MIN(MAX(2 * s->interval_ms, PROBE_INTERVAL_MIN_MS), PROBE_INTERVAL_MAX_MS);
+    s->interval_ms = MIN(MAX(s->interval_ms * 3 / 2, PROBE_INTERVAL_MIN_MS), PROBE_INTERVAL_MAX_MS);
     s->probe_at = now + s->interval_ms;
     if (s->open_probes++ == 0)
         s->open_since = now;
@@ -379,6 +384,7 @@ enum blame protection_note_failure(struct protection *p, struct tracked_delivery
         p->yield_before = a->now;
     d->failed_on |= marks_of(d->worker, d->version);
     d->failure_tick = ++p->tick;
+    d->free_failures = blame == BLAME_MESSAGE ? 0 : (uint8_t)MIN(d->free_failures + 1, UINT8_MAX);
     return blame;
 }
 
@@ -386,9 +392,9 @@ void protection_note_slow_retry(struct protection *p, int64_t now) {
     p->yield_before = now;
 }
 
-int64_t protection_backoff_ms(uint32_t deliveries, uint64_t random) {
+int64_t protection_backoff_ms(uint32_t failures, uint64_t random) {
     const int64_t max_ms =
-        MIN((int64_t)BACKOFF_MIN_MS << MIN(MAX(deliveries, 1) - 1, 16), BACKOFF_MAX_MS);
+        MIN((int64_t)BACKOFF_MIN_MS << MIN(MAX(failures, 1) - 1, 16), BACKOFF_MAX_MS);
     return max_ms - (int64_t)(random % (uint64_t)(max_ms / 2));
 }
 
@@ -522,8 +528,15 @@ static bool is_local(const struct runs *runs, const struct breaker_facts *b) {
            other_failures * MILLION < b->share_ppm * others;
 }
 
-bool protection_breaker_is_local(const struct protection *p, const struct breaker_facts *b) {
-    return is_local(&p->by_worker, b) || is_local(&p->by_key, b);
+bool protection_breaker_yields(struct protection *p, const struct breaker_facts *b) {
+    if (!is_local(&p->by_worker, b) && !is_local(&p->by_key, b))
+        return false;
+    p->stands_in_until = b->now + b->window_ms;
+    return true;
+}
+
+bool protection_stands_in(const struct protection *p, int64_t now) {
+    return now < p->stands_in_until || p->review_at != 0;
 }
 
 /* Workers expect the order of arrival, so they get past a short backlog by the breaker's own rounds. */

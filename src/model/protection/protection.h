@@ -17,7 +17,7 @@
  * With a circuit breaker:
  * B1 It ignores an attempt that began before its current state. It ignores a retry or resent letter if another message has succeeded
  *    since its first failure, and either that success is recent or a new message can be the next probe.
- * B2 One worker or key does not open it while the others succeed.
+ * B2 One worker or key does not open it while the others succeed. P1 to P7 apply instead, for one window and while it is slowed.
  * B3 If it reopens without a success after its probes, the oldest messages are bad, and the newest of a long backlog go first.
  *
  * See docs/design/protection.md. */
@@ -44,8 +44,9 @@ struct tracked_delivery {
     int64_t claimed_at;
     /* Ticks number the queue's events, which often share a millisecond. The failure is the message's previous one. 0 = none. */
     uint64_t claim_tick, failure_tick;
-    uint32_t tag;    /* for the caller */
-    uint8_t version; /* 1 to VERSION_MARKS, or 0 */
+    uint32_t tag;          /* for the caller */
+    uint8_t free_failures; /* in a row */
+    uint8_t version;       /* 1 to VERSION_MARKS, or 0 */
 };
 
 /* -- claims ----------------------------------------------------------------------------------- */
@@ -79,6 +80,8 @@ bool protection_avoids(const struct protection *p, const struct work_request *r,
                        const struct tracked_delivery *d);
 /* P5: a retry goes behind a new message that arrived at `new_at`. For a webhook it also yields to those that it has overtaken. */
 bool protection_yields(const struct protection *p, bool is_push, int64_t failed_at, int64_t new_at);
+/* False if the keys of successful messages do not matter to `protect`. */
+bool protection_has_keys(const struct protection *p);
 /* Fills in `d`, except for its key. */
 void protection_note_delivery(struct protection *p, const struct work_request *r, bool is_new,
                               struct tracked_delivery *d);
@@ -107,8 +110,8 @@ enum blame protection_note_failure(struct protection *p, struct tracked_delivery
                                    const struct failed_attempt *a);
 /* A webhook's retry has timed out, so the other retries are probably slow too (P5). */
 void protection_note_slow_retry(struct protection *p, int64_t now);
-/* The minimum wait after a free failure, for a message with that many deliveries. */
-int64_t protection_backoff_ms(uint32_t deliveries, uint64_t random);
+/* The minimum wait after so many free failures in a row. */
+int64_t protection_backoff_ms(uint32_t failures, uint64_t random);
 /* Lengthens the delay of a throttled message, so that many do not return together. */
 int64_t protection_spread_ms(int64_t delay_ms, uint64_t random);
 
@@ -136,8 +139,9 @@ bool protection_breaker_ignores(const struct protection *p, const struct breaker
                                 bool has_new);
 void protection_breaker_note(struct protection *p, const struct breaker_facts *b,
                              const struct tracked_delivery *d, bool is_success);
-/* B2: the noted failures are mostly of one worker or key, and the others stay below the share. */
-bool protection_breaker_is_local(const struct protection *p, const struct breaker_facts *b);
+/* B2: the noted failures are mostly of one worker or key, and the others stay below the share. If so, the protection stands in. */
+bool protection_breaker_yields(struct protection *p, const struct breaker_facts *b);
+bool protection_stands_in(const struct protection *p, int64_t now);
 /* Call before the breaker opens because of its window, which has `successes` (B3). */
 void protection_breaker_trips(struct protection *p, const struct breaker_facts *b,
                               uint64_t successes, uint64_t ready);

@@ -72,7 +72,7 @@ def test_one_worker_or_key_does_not_open_it_but_an_outage_does(world, scope):
     crew.work(15, *traffic)
     assert openings(queue) == 0
     crew.succeeds = lambda *_: False
-    crew.work(5, *traffic)
+    crew.work(10, *traffic)
     assert state(queue) == "open"
 
 
@@ -87,6 +87,18 @@ def test_it_closes_when_another_worker_shows_that_one_alone_opened_it(world):
     for _ in range(8):
         queue.fail(queue.claim(worker="bad"))
     assert (state(queue), openings(queue)) == ("closed", 1)
+
+
+def test_a_bad_worker_that_does_not_open_it_kills_nothing_either(world):
+    queue = world.queue(breaker={"min_outcomes": 8}, max_retries=3, backoff=NO_BACKOFF)
+    crew = Crew(world, queue, "a", "bad", slots=1, succeeds=lambda worker, _: worker != "bad")
+    fill(queue, 100)
+    for _ in range(40):
+        crew.work(1)
+        for _ in range(2):
+            crew.step("bad")
+    assert openings(queue) == 0 and queue.counts()["dead"] <= 2 and 'worker "bad"' in queue.info()["slowdown"]["summary"]
+    assert queue.counts()["succeeded"] == 39
 
 
 def test_a_late_success_does_not_close_it_in_an_outage_of_all_workers(world):

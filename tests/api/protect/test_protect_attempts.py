@@ -76,6 +76,18 @@ def test_free_failures_back_off_even_without_a_backoff(world):
     assert 3 <= len(crew.attempts) <= 5
 
 
+def test_a_bad_message_without_a_backoff_still_dies_quickly(world):
+    queue = world.queue(protect=True, max_retries=10, backoff={"kind": "fixed", "base_seconds": 0})
+    message = queue.enqueue("bad")
+    for _ in range(12):
+        queue.enqueue("good")
+        for _ in range(2):
+            while claimed := queue.claim(worker="a"):
+                (queue.succeed if claimed["payload"] == "good" else queue.fail)(claimed)
+            world.wait(2)
+    assert queue.read(message)["status"] == "dead"
+
+
 def test_a_longer_backoff_takes_precedence(world):
     queue = world.queue(protect=True, backoff={"kind": "fixed", "base_seconds": 600, "jitter": "none"})
     fill(queue, 1)

@@ -49,11 +49,11 @@ def test_a_waiting_claim_gets_the_next_probe(world):
     while message := queue.claim(worker="a"):
         queue.fail(message)
     with contextlib.closing(Client(world.server)) as client, concurrent.futures.ThreadPoolExecutor(1) as pool:
-        waiting = pool.submit(client.queue(queue.name).claim, worker="a", wait_seconds=25)
+        waiting = pool.submit(client.queue(queue.name).claim, worker="a", wait_seconds=20)
         eventually(lambda: queue.info()["consumers"] == 1)
         world.wait(10)
         queue.info()
-        assert waiting.result(20)
+        assert waiting.result(15)
 
 
 def test_a_failing_webhook_gets_probes_and_loses_nothing(start):
