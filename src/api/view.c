@@ -466,6 +466,10 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
     }
     view_time_or_null(w, "alerts_snoozed_until", more->snoozed_until);
     view_default_alerts(more->default_alerts, w);
+    if (more->role.reason != NULL) {
+        view_str(w, "role", QUEUE_ROLE_NAMES[more->role.role]);
+        view_str(w, "role_reason", more->role.reason);
+    }
     view_number(w, "consumers", q->waiting);
     if (more->unattended_since != 0)
         view_time(w, "no_worker_since", more->unattended_since);

@@ -29,6 +29,7 @@ struct queue_more {
     struct span default_alerts;         /* JSON; empty unless the server's default applies */
     int64_t snoozed_until;              /* its alerts; 0 = they are not */
     int64_t unattended_since;           /* engine_queue_unattended */
+    struct role_verdict role;           /* omitted without a reason */
     unsigned attention;                 /* api/queues/attention.h */
     const struct queue_amqp_view *amqp; /* NULL: AMQP has nothing to say of it */
     bool has_no_policy;                 /* it is left out */

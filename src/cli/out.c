@@ -60,8 +60,11 @@ void out_begin(struct out *o, const struct cli *cli, bool is_list, const struct 
                       .column_count = column_count,
                       .terminal_columns = terminal_columns()};
     buf_init(&o->cells, TEXT_BYTES_MAX);
-    for (size_t i = 0; i < column_count; i++)
+    for (size_t i = 0; i < column_count; i++) {
         o->widths[i] = text_columns(span_str(title_of(&columns[i])));
+        if (columns[i].needs_terminal && o->terminal_columns == 0)
+            o->hidden |= 1U << i;
+    }
 }
 
 static void write_json_text(struct span json, bool is_indented, unsigned margin) {

@@ -19,7 +19,8 @@ struct column {
     void (*cell)(struct out *o, const struct json *item);
     enum colour (*colour)(struct span text); /* of a cell; NULL: none */
     bool is_right;
-    bool is_name; /* a queue's name: everything else gives way to it, and it is cut last */
+    bool needs_terminal; /* it would shift the columns that scripts read */
+    bool is_name;        /* a queue's name: everything else gives way to it, and it is cut last */
     /* In columns of the terminal; 0: any. The last column's is for when there is no terminal. */
     unsigned width_max;
     /* On a terminal that is too narrow for all, the highest is left out first; 0: it always stays. */

@@ -17,6 +17,7 @@ struct engine *engine_new(uint64_t seed) {
     struct engine *e = mem_alloc(sizeof *e);
     state_init(&e->st, seed);
     republish_index_init(&e->republish);
+    acked_letters_init(&e->acked_letters);
     rng_seed(&e->rng, seed);
     buf_init(&e->message, SIZE_MAX);
     buf_init(&e->story, SIZE_MAX);
@@ -50,6 +51,7 @@ void engine_free(struct engine *e) {
         return;
     state_release(&e->st);
     republish_index_release(&e->republish);
+    acked_letters_release(&e->acked_letters);
     buf_release(&e->message);
     buf_release(&e->story);
     buf_release(&e->cause);

@@ -4,6 +4,7 @@
 #include "engine/checkpoint/checkpoint.h"
 #include "engine/dead_letters/letter_upgrade.h"
 #include "engine/engine.h"
+#include "engine/lifecycle/late_failure.h"
 #include "engine/lifecycle/republish.h"
 #include "engine/lifecycle/transition.h"
 #include "engine/reports/index.h"
@@ -59,6 +60,7 @@ struct engine {
     } cancel_plan;         /* the latest (jobs/cancel.c) */
     struct report_work reports;
     struct republish_index republish;
+    struct acked_letters acked_letters;
     struct damage_state *damage;   /* engine/storage/damage.c; NULL until damage is found */
     struct evacuation *evacuation; /* engine/storage/evacuation.c, or NULL */
     struct checkpoint_use checkpoint;
@@ -367,6 +369,7 @@ struct target {
     bool shares_payload; /* its own payload becomes a shared one */
     bool is_deferred;    /* it stays until there is disk space and memory (deferred_moves.h) */
     bool is_resumed;     /* set by the caller: the death was recorded earlier */
+    bool keeps_cause;    /* set by the caller: the death has not changed the letter's cause */
     bool is_plain_move;  /* no death: a delay ends, or a dead-letter queue passes a letter on */
     enum reason reason;
     struct span worker_version; /* of the failure; set by the caller */

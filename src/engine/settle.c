@@ -15,7 +15,10 @@
 static void emit_success(struct engine *e, const struct slot *s, int64_t now, struct span detail) {
     struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
     r.event.detail = detail;
-    message_transition(e, &r, s->is_resent && s->has_successor ? ON_ACK_REPLACED : ON_ACK);
+    const bool has_copy =
+        s->is_resent && (s->has_successor || slot_letter(&e->st, s)->has_doubtful_copy);
+    message_transition(e, &r, has_copy ? ON_ACK_REPLACED : ON_ACK);
+    late_failure_note_ack(e, s, &r);
     emit_state(e, &r);
 }
 

@@ -1,35 +1,10 @@
-/* What a queue is for, as far as its use shows. */
-#include "engine/routing/topology.h"
-#include "engine/state/state.h"
+/* The role of a queue, for callers outside the engine. */
+#include "engine/lifecycle/role.h"
 
-#include "engine/engine_int.h"
-
-/* Its messages go on when their time is over: the queue's, or their own. */
-static bool lets_go(const struct queue *q, const struct extra *first) {
-    return q->moved_letters == 0 && dead_topic_takes(&q->effective, REASON_EXPIRED) &&
-           (q->effective.ttl_max_ms >= 0 || q->ledger.moved_out > 0 || first->expires_at > 0);
-}
-
-enum doctor_use engine_queue_use(const struct engine *e, struct span queue) {
-    static const struct extra none;
-    const struct engine_state *st = &e->st;
-    const struct queue *q = queue_by_name(st, queue);
-    if (q && (q->effective.archive.is_set || q->effective.forward_to.n > 0))
-        return USE_DELAY;
-    if (!q || queue_is_worked_on(q) || q->watchers > 0)
-        return USE_WORK;
-    uint32_t i = set_first(st, q, SET_READY);
-    const struct slot *first = i ? slot_at(st, i) : NULL;
-    if (lets_go(q, first ? slot_extra(st, first) : &none))
-        return USE_DELAY;
-    const struct queue_place sources = {.target = queue};
-    if (!first && q->ledger.accepted == 0 && queue_behind(st, &sources))
-        return USE_LETTERS; /* an empty dead-letter queue */
-    const struct letter *l = first ? slot_letter(st, first) : NULL;
-    /* Old logs have those without a group. */
-    if (l && l->died_at && (l->dead_seq || (!l->group && l->job_part == JOB_PART_NONE)))
-        return USE_LETTERS; /* its death brought it here */
-    return q->ledger.accepted == 0 && q->ledger.moved_in > 0 ? USE_UNREAD : USE_WORK;
+struct role_verdict engine_queue_role(const struct engine *e, struct span queue) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    const struct role_verdict missing = {.role = QUEUE_ROLE_WORK, .reason = "the default"};
+    return q ? queue_role_of(&e->st, q) : missing;
 }
 
 static int64_t later(int64_t a, int64_t b) {
@@ -42,5 +17,5 @@ int64_t engine_queue_unattended(const struct engine *e, int64_t now, const struc
     bool is_attended = q->waiting > 0 || q->count[STATE_PROCESSING] > 0;
     if (q->ready == 0 || is_attended || q->paused_at || now - since <= LIMIT_WORKER_SEEN_MS)
         return 0;
-    return engine_queue_use(e, q->name) == USE_WORK ? since : 0;
+    return role_needs_workers(engine_queue_role(e, q->name)) ? since : 0;
 }

@@ -62,7 +62,7 @@ FAULT = {"x-exception-message": "down", "x-exception-stacktrace": "java.io.IOExc
 
 
 @pytest.mark.parametrize("policy, target_policy, original, copy, state", [
-    ({}, {}, {}, {"retries": 1}, "open"),
+    ({}, {"role": "delay"}, {}, {"retries": 1}, "open"),
     ({}, {}, {}, FAULT, "open"),
     ({}, {"error_queue": True}, {}, FAULT, "open"),
     ({}, {}, dramatiq(), dramatiq(retries=1, eta=5), "open"),

@@ -180,7 +180,7 @@ def test_a_chain_is_a_delay_only_if_it_ends_at_work(world, end):
         other.enqueue("x")
         other.claim()
     fail_one(orders)
-    assert len(orders.letters()) == (end in ("parking lot", "tested parking lot", "nowhere"))
+    assert len(orders.letters()) == (end != "source")
 
 
 def test_an_error_queue_applies_the_mask_of_a_deleted_origin(world):

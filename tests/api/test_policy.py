@@ -32,7 +32,7 @@ def test_the_defaults_are_exactly_as_documented(queue):
         "dead_by_reason": {}, "groups": 0, "moved_letters": 0,
         "dead_letters": 0, "oldest_death": None, "soonest_expiry": None, "expired_total": 0, "paused": None,
         "bytes": 3, "breaker": None, "parked_keys": 0, "alone_claims": 0, "deaths_total": 0, "deaths_by_hour": [0] * 24, "consumers": 0,
-        "alerts_snoozed_until": None, "amqp": None,
+        "alerts_snoozed_until": None, "amqp": None, "role": "work", "role_reason": "the default",
         "conservation": {"accepted": 1, "moved_in": 0, "pending": 1, "processing": 0, "parked": 0, "dead": 0,
                          "succeeded_total": 0, "discarded_total": 0, "moved_out": 0, "holds": True}}
 

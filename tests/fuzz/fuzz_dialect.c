@@ -43,7 +43,7 @@ static void try_republished(struct span headers, struct span payload) {
         json_free(restored);
     }
     (void)attempt_may_be_retry(&r.message);
-    (void)attempt_marks_read(&r.message);
+    assert(attempt_marks_read(&r.message).content == attempt_content(&r.message));
     republished_release(&r);
 }
 

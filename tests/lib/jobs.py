@@ -19,7 +19,7 @@ def check_counts(j):
     for name in COUNTS:
         assert is_whole(j[name]) and j[name] >= 0, (name, j)
     parts = ("succeeded", "died_again", "open", "discarded", "skipped", "remaining")
-    assert j["selected"] == sum(j[name] for name in parts), f"the accounting is broken: {j}"
+    assert j["selected"] == sum(j[name] for name in parts) + j.get("not_returned", 0), f"the accounting is broken: {j}"
     assert j["skipped"] == sum(j["skipped_by"].values()) and set(j["skipped_by"]) <= set(SKIPS), j
     assert all(is_whole(n) and n > 0 for n in j["skipped_by"].values()), j
 

@@ -3,7 +3,7 @@
 
 #include "cold_cache.h"
 #include "engine/engine_int.h"
-#include "engine/lifecycle/delay.h"
+#include "engine/lifecycle/role.h"
 #include "engine/masking.h"
 
 #include <inttypes.h>
@@ -87,11 +87,11 @@ static bool has_successor(struct lifecycle_world *l, const struct ledger_entry *
     return false;
 }
 
-/* A queue without senders or workers counts as a parking lot. A message dies on its way there, and that queue's limit then applies. */
+/* A queue without workers counts as a parking lot. A message dies on its way there, and that queue's limit then applies. */
 static bool has_lot_that_drops(const struct world *w) {
     for (int i = 0; i < WORK_QUEUES; i++) {
         const struct queue *q = queue_in_use(&w->engine->st, lifecycle_queue_name(i));
-        if (q && w->lifecycle->queues[i].drops && !queue_has_senders_and_workers(q))
+        if (q && w->lifecycle->queues[i].drops && !queue_role_of(&w->engine->st, q).has_workers)
             return true;
     }
     return false;
@@ -120,7 +120,9 @@ static void check_fate(struct world *w, const struct ledger_entry *old) {
          (old->queue == DELAY && !old->is_queue_deleted && has_lot_that_drops(w))) &&
         old->state != STATE_DEAD &&
         (old->is_queue_deleted || old->is_republished || l->queues[old->queue].drops);
-    require(w, m || old->is_acknowledged || old->is_removed || may_drop || has_successor(l, old),
+    require(w,
+            m || old->is_acknowledged || old->may_be_passed_on || old->is_removed || may_drop ||
+                has_successor(l, old),
             "L1: lost", old);
 }
 
@@ -263,9 +265,10 @@ static bool has_twin(struct inventory *inventory, const struct ledger_entry *m) 
 }
 
 static void check_outcomes(struct world *w, const struct job_entry *j, const struct job_view *v) {
-    uint64_t acks = 0, final_acks = 0, removals = 0, open = 0;
+    uint64_t acks = 0, final_acks = 0, removals = 0, open = 0, new_letters = 0, passed_on = 0;
     FOR_ENTRIES(m, w->lifecycle->before) {
         acks += m->job == v->number && m->is_acknowledged;
+        passed_on += m->job == v->number && m->may_be_passed_on;
         final_acks += m->job == v->number && m->is_acknowledged && m->job_part == JOB_PART_OPEN &&
                       !has_twin(&w->lifecycle->before, m);
         removals +=
@@ -273,10 +276,16 @@ static void check_outcomes(struct world *w, const struct job_entry *j, const str
     }
     FOR_ENTRIES(m, w->lifecycle->after) {
         open += m->job == v->number && m->job_part == JOB_PART_OPEN;
+        const struct ledger_entry *old = find(&w->lifecycle->before, m->id);
+        new_letters += m->job == v->number && (!old || old->job != m->job); /* late failures */
     }
-    if (v->counts.succeeded > j->counts.succeeded + acks)
+    if (v->counts.unverified > j->counts.unverified + passed_on)
+        world_fail(w, "L2: job %u does not follow a retry", v->number);
+    if (v->counts.succeeded - v->counts.unverified >
+        j->counts.succeeded - j->counts.unverified + acks)
         world_fail(w, "L2: job %u counts a success without an acknowledgement", v->number);
-    if (v->counts.succeeded < j->counts.succeeded + final_acks)
+    const uint64_t deaths = v->counts.died_again - MIN(v->counts.died_again, j->counts.died_again);
+    if (v->counts.succeeded + MIN(deaths, new_letters) < j->counts.succeeded + final_acks)
         world_fail(w, "L2: job %u misses a success", v->number);
     if (j->unproven_max && v->counts.succeeded == 0 &&
         v->counts.open + v->counts.died_again > j->unproven_max)
@@ -309,6 +318,8 @@ static void check_progress(struct world *w, const struct job_view *v) {
 static bool record_job(void *ctx, const struct job_view *v) {
     struct job_entry *j = &((struct world *)ctx)->lifecycle->jobs[v->number];
     j->counts = v->counts;
+    j->unproven_max =
+        v->counts.succeeded > 0 ? 0 : j->unproven_max; /* a late failure may revoke it */
     j->sent = v->sent;
     j->is_closed = v->ended_at && v->counts.open == 0;
     return true;

@@ -10,6 +10,7 @@
     "\"x-dead-letter-exchange\":\"" exchange "\",\"x-dead-letter-routing-key\":\"" key "\""
 #define AT_LEAST_ONCE                                                                              \
     ",\"x-queue-type\":\"quorum\",\"x-overflow\":\"reject-publish\",\"x-dead-letter-strategy\":\"at-least-once\""
+#define RETRY_DELAY_MAX_MS 600000
 #define MASK "\"mask\":[\"payload.card\"]"
 
 static const char *const NAMES[QUEUES] = {"a", "b", "c", "dlq", "lot", "errors", "delay", "relay"};
@@ -107,12 +108,16 @@ static void choose_queues(struct world *w, struct queue_setup *queues) {
         snprintf(queues[DLQ].arguments, sizeof queues->arguments,
                  "{\"x-message-ttl\":5000," ROUTE_TO("", "lot") "%s}",
                  dice(w, 2) ? AT_LEAST_ONCE : "");
-    snprintf(queues[DELAY].arguments, sizeof queues->arguments, "{\"x-message-ttl\":2000,%s}",
-             dice(w, 2) ? ROUTE_TO("", "a") : ROUTE_TO(FAN_OUT_TOPIC, ""));
+    w->lifecycle->delay_fans_out = dice(w, 2) == 0;
     snprintf(queues[ERROR_QUEUE].extensions, sizeof queues->extensions, "{\"error_queue\":true}");
     const char *next = dice(w, 2) ? FAN_OUT_TOPIC : "a";
     snprintf(queues[RELAY].extensions, sizeof queues->extensions, "{%s\"forward_to\":\"%s\"}",
              dice(w, 2) ? MASK "," : "", next);
+    const int delay_ms = dice(w, 2) ? 2000 : 1 + (int)dice(w, RETRY_DELAY_MAX_MS);
+    w->lifecycle->retry_delay_ms = delay_ms;
+    snprintf(queues[DELAY].arguments, sizeof queues->arguments, "{\"x-message-ttl\":%d,%s}",
+             delay_ms,
+             w->lifecycle->delay_fans_out ? ROUTE_TO(FAN_OUT_TOPIC, "") : ROUTE_TO("", "a"));
 }
 
 void lifecycle_create_topology(struct world *w) {

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { MESSAGES_MANY = 20, JOBS_ACTIVE_MAX = 3, HEALING_ROUNDS = 200, TEXT_BYTES = 128 };
 
@@ -140,7 +141,7 @@ static void step_republish(struct world *w) {
     }
     struct message_view v;
     lifecycle_expect(w, "read", engine_letter(w->engine, m->id, &v));
-    char payload[TEXT_BYTES], headers[TEXT_BYTES] = "";
+    char payload[TEXT_BYTES] = "", headers[TEXT_BYTES] = "";
     snprintf(payload, sizeof payload, "%.*s", (int)v.payload.n, (const char *)v.payload.p);
     const int to = dice(w, 2) ? ERROR_QUEUE : dice(w, 2) ? DELAY : m->queue;
     if (to == ERROR_QUEUE)
@@ -148,9 +149,15 @@ static void step_republish(struct world *w) {
             headers, sizeof headers,
             "{\"NServiceBus.FailedQ\":\"%s\",\"NServiceBus.ExceptionInfo.Message\":\"no answer\"}",
             (const char *)lifecycle_queue_name(m->queue).p);
-    else if (w->control != CONTROL_RETRY_UNMARKED || m->job_part != JOB_PART_OPEN)
+    else if (m->job_part == JOB_PART_OPEN && w->control == CONTROL_RETRY_UNMARKED)
+        payload[v.payload.n] = ' ';
+    else if (m->job_part != JOB_PART_OPEN || !v.died_at ||
+             dice(w, 2)) /* a job's first retry may have no counter */
         snprintf(headers, sizeof headers, "{\"retries\":%" PRIu64 "}", m->id);
     m->is_republished = publish(w, to, m->tag, payload, headers);
+    const struct lifecycle_world *l = w->lifecycle;
+    const bool leads_back = l->delay_fans_out == (m->queue > 0) && !l->queues[m->queue].was_deleted;
+    m->may_be_passed_on = m->is_republished && to == DELAY && !leads_back;
     if (m->is_republished)
         settle(w, m, SETTLE_SUCCEED);
 }
@@ -346,6 +353,8 @@ static void step_declare(struct world *w) {
 
 static void step_time(struct world *w) {
     w->now += (int64_t)dice(w, 1500);
+    if (w->lifecycle->retry_delay_ms > 5000 && dice(w, 8) == 0)
+        w->now += (int64_t)dice(w, (uint64_t)w->lifecycle->retry_delay_ms);
 }
 
 static void send_again(struct world *w, const struct job *j, const struct slot *s) {
@@ -436,7 +445,7 @@ static void heal(struct world *w) {
             if (state == JOB_PAUSED || state == JOB_STOPPED)
                 change_job(w, st->jobs[i]->number, round == 0 ? JOB_RUNNING : JOB_CANCELLED, 0);
         }
-        w->now += 5000;
+        w->now += MAX(5000, l->retry_delay_ms);
         lifecycle_audit(w);
         consume_all(w);
         if (l->before.count == 0 && st->jobs_active == 0)

@@ -5,6 +5,7 @@
  *
  * L1 A dead or resent message ends only by an acknowledgement, an explicit removal, or a successor. A crash loses no durable message.
  * L2 A job counts a success only for a final acknowledgement, and a discard only for a removal. It misses no success, and its open letters exist.
+ *    A letter is unverified only if its copy does not return.
  * L3 A letter goes to the named queue, or by default to a queue where it failed, not to a delay that it passed.
  * L4 A resend evicts no other message. A job exceeds no limit, and waits or skips only with a reason.
  * L5 A job keeps to its rate, with bursts of at most one second.
@@ -48,6 +49,7 @@ struct ledger_entry {
     bool is_letter, is_ready, is_resent, is_masked, is_edited;
     /* The clients' actions in the current step. */
     bool is_acknowledged, is_republished, is_removed, is_queue_deleted;
+    bool may_be_passed_on; /* it was republished to a delay that may not lead back */
 };
 
 /* The delay has fanned out a retry. The engine does not show the queue where it failed. */
@@ -72,6 +74,8 @@ struct job_entry {
 
 struct lifecycle_world {
     struct queue_setup queues[QUEUES];
+    int64_t retry_delay_ms; /* of the delay queue */
+    bool delay_fans_out;    /* otherwise it leads to the first work queue */
     struct inventory before, after;
     uint32_t tag_count;
     struct tag_life {

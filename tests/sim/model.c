@@ -248,7 +248,7 @@ static void overflow(struct run *r, struct model_message *x) {
     die(r, x, REASON_MAX_LENGTH, 0, to < 0);
     touch(x, r->op->now);
     if (to >= 0)
-        dead_letter(r, x, to);
+        dead_letter(r, x, to, x->reason);
 }
 
 static void enqueue_one(struct run *r, size_t i, struct outcome *ret) {

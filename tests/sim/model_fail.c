@@ -185,8 +185,8 @@ static void die_of(struct run *r, struct model_message *x, enum reason reason, i
     x->is_alone = false;
     x->error_worker = x->worker;
     x->error_version = x->version;
-    if (is_at_limit && to < 0 && x->dead_seq)
-        die_in_dlq(r, x);
+    if (is_at_limit && x->dead_seq)
+        die_in_dlq(r, x, to < 0);
     else
         die(r, x, reason, x->version, to < 0);
 }
@@ -258,7 +258,7 @@ void fail(struct run *r, struct model_message *x, enum event event, uint32_t tag
                              .version = reason != REASON_NONE ? x->error_version : 0});
     touch(x, now);
     if (to >= 0)
-        dead_letter(r, x, to);
+        dead_letter(r, x, to, reason);
     note_outcome(r, queue, &v, tag, was_closed, is_before_crash);
 }
 
@@ -266,12 +266,12 @@ void die_waiting(struct run *r, struct model_message *x, enum reason reason) {
     int to = target_with_room(r, x, reason);
     if (reason == REASON_EXPIRED && to >= 0 && end_delay(r, x, to))
         return;
-    if (to < 0 && x->dead_seq)
-        die_in_dlq(r, x);
+    if (x->dead_seq)
+        die_in_dlq(r, x, to < 0);
     else
         die(r, x, reason, x->has_error ? x->error_version : 0, to < 0);
     tell(r->m, x, r->op->now, (struct model_line){.event = EVENT_EXPIRED});
     touch(x, r->op->now);
     if (to >= 0)
-        dead_letter(r, x, to);
+        dead_letter(r, x, to, reason);
 }

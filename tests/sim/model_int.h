@@ -166,7 +166,7 @@ int model_way_of(const struct model *m, int via, const struct model_message *x);
 /* A letter is sent again to another queue. */
 void send_to(struct model *m, struct model_message *x, int queue);
 void supersede(struct model_message *x, uint64_t copy);
-void dead_letter(struct run *r, struct model_message *x, int to);
+void dead_letter(struct run *r, struct model_message *x, int to, enum reason reason);
 /* Moves an expired message to its target without a death, if it was only delayed. */
 bool end_delay(struct run *r, struct model_message *x, int to);
 enum err target_check(const struct model *m, int queue, const struct queue_texts *texts);
@@ -180,8 +180,8 @@ void make_way(struct run *r);
 
 /* It is dead; `stays`: and does not move on. */
 void die(struct run *r, struct model_message *x, enum reason reason, uint8_t version, bool stays);
-/* A letter reaches a limit of its dead-letter queue, and stays there with its reason, cause and version. */
-void die_in_dlq(struct run *r, struct model_message *x);
+/* A letter reaches a limit of its dead-letter queue, and keeps its reason, cause and version. */
+void die_in_dlq(struct run *r, struct model_message *x, bool stays);
 /* It moved on, and is a letter there, too. */
 void letter_lies_in(struct run *r, const struct model_message *x, int queue);
 /* A death reaches its cause group. */

@@ -223,8 +223,8 @@ void die(struct run *r, struct model_message *x, enum reason reason, uint8_t ver
     record_death(r, x, reason, version, stays, 0);
 }
 
-void die_in_dlq(struct run *r, struct model_message *x) {
-    record_death(r, x, x->reason, x->death_version, true, x->group);
+void die_in_dlq(struct run *r, struct model_message *x, bool stays) {
+    record_death(r, x, x->reason, x->death_version, stays, x->group);
 }
 
 /* -- one letter ---------------------------------------------------------------------------------------- */

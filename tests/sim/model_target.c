@@ -139,7 +139,7 @@ void supersede(struct model_message *x, uint64_t copy) {
     x->next_at = 0;
 }
 
-void dead_letter(struct run *r, struct model_message *x, int to) {
+void dead_letter(struct run *r, struct model_message *x, int to, enum reason reason) {
     struct model *m = r->m;
     int from = x->queue;
     size_t group = x->group;
@@ -147,7 +147,7 @@ void dead_letter(struct run *r, struct model_message *x, int to) {
     x->trail = marked_trail(m, x);
     x->trail.is_resent = false;
     x->trail.serials[x->trail.n] = (uint32_t)m->queues[from].serial;
-    x->trail.reasons[x->trail.n++] = (uint8_t)x->reason;
+    x->trail.reasons[x->trail.n++] = (uint8_t)reason;
     int owner = model_owner_of(x);
     if (owner == from) {
         x->saved.serial = m->queues[from].serial;

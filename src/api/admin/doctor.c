@@ -416,7 +416,11 @@ static void check_patient(struct round *d, const struct patient *p) {
                                             .to = kept(&p->redrive->to)};
     enum doctor_target target = look_at_target(d, p);
     look_at_declaration(d, &q, name, &s);
-    s.use = engine_queue_use(d->engine, name);
+    const struct role_verdict role = engine_queue_role(d->engine, name);
+    s.use = role_needs_workers(role)               ? USE_WORK
+            : role.role == QUEUE_ROLE_DELAY        ? USE_DELAY
+            : role.role == QUEUE_ROLE_DEAD_LETTERS ? USE_LETTERS
+                                                   : USE_UNREAD;
     if (s.use == USE_WORK && q.ready > 0 && q.ledger.succeeded + q.failures == 0 &&
         keeps_failures(d, name))
         s.use = USE_LETTERS;

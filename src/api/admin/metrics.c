@@ -76,7 +76,7 @@ static bool copy_queue(void *ctx, const struct queue_view *q) {
         .keep_dead_ms = q->policy->keep_dead_ms,
         .was_temporary = engine_queue_was_temporary(m->engine, q->name),
         .holds = queue_view_holds(q),
-        .needs_consumers = engine_queue_use(m->engine, q->name) == USE_WORK,
+        .needs_consumers = role_needs_workers(engine_queue_role(m->engine, q->name)),
     };
     n->is_push = q->effective->is_push && m->push != NULL;
     if (n->is_push)

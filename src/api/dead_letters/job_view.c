@@ -12,10 +12,12 @@ enum { WARNING_SIZE = 640 };
 
 static void put_counts(const struct job_counts *counts, bool is_outbound, struct json_writer *w) {
     view_number(w, "selected", counts->selected);
-    view_number(w, "succeeded", is_outbound ? 0 : counts->succeeded);
-    if (is_outbound) {
+    const uint64_t not_returned = is_outbound ? counts->succeeded : counts->unverified;
+    view_number(w, "succeeded", counts->succeeded - not_returned);
+    if (is_outbound)
         view_flag(w, "outbound", true);
-        view_number(w, "not_returned", counts->succeeded);
+    if (is_outbound || not_returned > 0) {
+        view_number(w, "not_returned", not_returned);
         view_number(w, "unverified", counts->unverified);
     }
     view_number(w, "died_again", counts->died_again);

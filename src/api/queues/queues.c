@@ -44,6 +44,7 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
     struct queue_more more = {
         .snoozed_until = alerts_snoozed_until(s->alerts, q->name, now),
         .unattended_since = engine_queue_unattended(s->engine, now, q),
+        .role = engine_queue_role(s->engine, q->name),
         .attention = queue_attention(s, now, q),
         .amqp = has_amqp ? &amqp : NULL,
         .has_no_policy = has_no_policy,

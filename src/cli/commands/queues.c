@@ -52,6 +52,8 @@ static const struct column columns[] = {
     {.title = "SUCCEEDED", .member = "counts.succeeded", .is_right = true, .gives_way = 3},
     {.title = "BYTES", .member = "bytes", .is_right = true, .spare = 2},
     {.title = "STATE", .cell = add_state, .colour = colour_of_state, .spare = 3},
+    {.title = "ROLE", .member = "role", .spare = 4, .needs_terminal = true},
+    {.title = "REASON", .member = "role_reason", .spare = 5, .needs_terminal = true},
     {.title = "QUEUE", .cell = add_name, .is_name = true},
 };
 

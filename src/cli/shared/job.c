@@ -35,6 +35,11 @@ const char *job_done_words(const struct json *job) {
                                              : "ok";
 }
 
+/* The unverified letters of a job for a local queue. */
+static uint64_t count_passed_on(const struct json *job) {
+    return json_get(job, "outbound") ? 0 : job_number(job, "unverified");
+}
+
 bool plan_selects_letters(const struct json *plan) {
     return job_number(plan, "remaining") > 0 || job_number(plan, "max_count") > 0;
 }
@@ -78,6 +83,7 @@ void job_add_counts(const struct json *job, struct buf *out) {
         add_count(job_number(job, "sent"), "sent", out);
         add_rare(job_number(job, "unsent"), "unsent", out);
         add_count(job_number(job, job_done_member(job)), job_done_words(job), out);
+        add_rare(count_passed_on(job), "passed on", out);
         add_count(job_number(job, "died_again"), "died", out);
         add_rare(sent_and_open(job), "open", out);
         add_rare(job_number(job, "discarded"), "discarded", out);
@@ -145,7 +151,8 @@ int job_exit_code(const struct json *job) {
         return CLI_PARTLY;
     if (selected == 0)
         return CLI_NOT_FOUND;
-    return job_number(job, job_done_member(job)) == selected ? CLI_DONE : CLI_PARTLY;
+    const uint64_t done = job_number(job, job_done_member(job)) + count_passed_on(job);
+    return done == selected ? CLI_DONE : CLI_PARTLY;
 }
 
 static void add_escaped(const struct json *job, const char *name, const char *before,
@@ -178,8 +185,9 @@ static void add_rows(const struct json *job, struct buf *out) {
         {job_number(job, "succeeded"), "succeeded"},
         {job_number(job, "not_returned") - job_number(job, "unverified"),
          member_is_true(job, "return") ? "put back" : "sent and not returned"},
-        {job_number(job, "unverified"),
+        {job_number(job, "unverified") - count_passed_on(job),
          "sent and not returned, but unverified: no proof that a consumer took them"},
+        {count_passed_on(job), "passed on, so unverified: the consumer published them again"},
         {job_number(job, "died_again"), "died again"},
         {sent_and_open(job), "sent, and not finished yet"},
         {job_number(job, "unsent"), "unsent: not confirmed by the broker"},

@@ -271,11 +271,18 @@ static void append_moved_letter(struct arriving *a, const struct queue *origin,
     struct record_state death = change_of(e, slot_at(&e->st, slot), a->now, EVENT_FAILED);
     set_error(&a->failure, &death.event);
     message_transition(e, &death, ON_FAILURE);
+    late_failure_attribute(e, slot_at(&e->st, slot), &death);
     const struct failure_facts facts =
         append_cause(a, origin, target_keeps_letter(e, origin, a->now, &t), &death.image);
     append_state(e, &death);
     target_append(e, slot, a->now, &facts, &death, &t);
     target_release(&t);
+}
+
+static struct copy_route route_to_error_queue(void *ctx, const struct queue *home) {
+    (void)ctx;
+    (void)home;
+    return (struct copy_route){.enters_error_queue = true};
 }
 
 /* The mark names the message that was redriven. After a retry, or without a mark, the content identifies the one in flight. */
@@ -285,9 +292,10 @@ static const struct slot *find_original(struct arriving *a, const struct publish
     if ((marked != NULL && marked->is_resent && !marked->has_successor) ||
         (e->st.resent_in_flight == 0 && !e->republish.has_had_retry_rejected))
         return marked;
-    struct attempt_marks copy = attempt_marks_read(&a->failure.message);
-    copy.is_failure = copy.is_in_error_queue = true;
-    const struct slot *s = republish_take_original(e, publisher, &copy);
+    const struct copy_query query = {.publisher = publisher,
+                                     .marks = attempt_marks_read(&a->failure.message),
+                                     .route = route_to_error_queue};
+    const struct slot *s = republish_match(e, &query).original;
     if (s != NULL && !s->is_resent) {
         struct predecessor p = predecessor_of(e, SUCCESSOR_FAILURE_COPY, s, NULL, 0);
         predecessor_hand_over(e, &p, true);
@@ -303,8 +311,7 @@ static bool arriving_read(struct engine *e, int64_t now, const struct publisher 
                              .queue = queue_by_number(&e->st, record->queue),
                              .record = *record};
     read_republished(ret->queue, record, &ret->failure);
-    if (ret->failure.is_failure)
-        ret->redriven = find_original(ret, publisher);
+    ret->redriven = find_original(ret, publisher);
     return ret->failure.is_failure;
 }
 
@@ -324,6 +331,8 @@ bool error_queue_append(struct engine *e, int64_t now, const struct publisher *p
                 replace_redriven(&a, NULL);
             append_own_letter(&a);
         }
+    } else {
+        replace_redriven(&a, NULL);
     }
     republished_release(&a.failure);
     return is_failure;
@@ -340,6 +349,8 @@ const struct slot *error_queue_overflow(struct engine *e, int64_t now,
         if (from && (!origin || origin == from) && publisher->may_write(publisher, name_of(from)))
             original = a.redriven;
         record->trail = a.record.trail;
+    } else {
+        original = a.redriven;
     }
     republished_release(&a.failure);
     return original;

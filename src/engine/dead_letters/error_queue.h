@@ -10,8 +10,8 @@
 size_t error_queue_room(const struct engine *e, const struct queue *q, const struct message_new *m,
                         size_t message_bytes);
 
-/* Appends `record`, which was made from `m` for an error queue, to the open frame as a dead letter. Returns false and writes nothing
- * if the message shows no failure. */
+/* Appends `record`, which was made from `m` for an error queue, to the open frame as a dead letter. If the message shows no
+ * failure, returns false without appending it. Its original has failed in either case. */
 bool error_queue_append(struct engine *e, int64_t now, const struct publisher *publisher,
                         const struct message_new *m, const struct record_message *record);
 

@@ -2,6 +2,7 @@
 
 #include "engine/dead_letters/error_report.h"
 #include "engine/dead_letters/group_versions.h"
+#include "engine/lifecycle/role.h"
 #include "engine/masking.h"
 #include "engine/storage/prefetch_int.h"
 
@@ -136,7 +137,8 @@ static const struct queue *owner_of(struct engine *e, const struct slot *s) {
         read_message_but(e, s, 0, &e->facts, &m);
     const struct queue *source = m.source.queue ? queue_by_number(&e->st, m.source.queue) : NULL;
     const struct queue *q = queue_at(&e->st, s->queue);
-    return source && !source->dropping && m.origin.n > 0 && !queue_is_worked_on(q) ? source : q;
+    const bool is_retry = source && !source->dropping && m.origin.n > 0;
+    return is_retry && !queue_role_of(&e->st, q).has_workers ? source : q;
 }
 
 static void choose_cause(struct engine *e, const struct slot *s, const struct queue *owner,

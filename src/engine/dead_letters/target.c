@@ -3,7 +3,7 @@
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/redrive_mark.h"
-#include "engine/lifecycle/delay.h"
+#include "engine/lifecycle/role.h"
 #include "engine/lifecycle/successor.h"
 #include "engine/storage/memory.h"
 #include "engine/storage/shared_payloads.h"
@@ -109,7 +109,7 @@ static bool is_plain_move(struct engine *e, const struct queue *q, const struct 
     if (letter_keeps_cause(e, s))
         return reason == REASON_EXPIRED || reason == REASON_MAX_LENGTH;
     const bool has_failed = slot_extra(&e->st, s)->reason != REASON_NONE;
-    return reason == REASON_EXPIRED && !queue_is_worked_on(q) &&
+    return reason == REASON_EXPIRED && !queue_role_of(&e->st, q).has_workers &&
            ((has_failed && dead_topic_takes(&q->effective, reason)) || queue_is_delay(e, q, m));
 }
 
@@ -267,11 +267,12 @@ struct move {
     bool ends_retry_delay;
 };
 
-/* True if a delay returns the message to the queue where it failed. Copies for other queues are then no dead letters either. */
+/* True if a delay returns the message to the queue where it failed, or to a declared work queue. Copies for other queues are then no dead letters either. */
 static bool ends_retry_delay(const struct target *t) {
     const struct record_message *m = &t->message;
     for (size_t i = 0; t->is_plain_move && !m->image.letter.dead_seq && i < t->count; i++)
-        if (t->queues[i]->number == m->source.queue)
+        if (t->queues[i]->number == m->source.queue ||
+            t->queues[i]->effective.role == QUEUE_ROLE_WORK)
             return true;
     return false;
 }
@@ -367,6 +368,7 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
         }
         follow_key_hold(e, move, q, &copy);
         append_message(e, &copy);
+        successor_count_repeats(e, &p, &copy);
         if (move->death)
             append_line(e, slot_at(&e->st, slot_find(&e->st, copy.id)), now,
                         copy_report(move->death->event));
@@ -410,7 +412,7 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
                         .facts = facts,
                         .death = death,
                         .worker_version = t->worker_version,
-                        .keeps_cause = t->is_resumed || letter_keeps_cause(e, s)};
+                        .keeps_cause = t->is_resumed || t->keeps_cause || letter_keeps_cause(e, s)};
     move.ends_retry_delay = ends_retry_delay(t);
     struct record_state moved = change_of(e, s, m->image.updated_at, EVENT_DEAD_LETTERED);
     m->image = moved.image;

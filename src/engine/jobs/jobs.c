@@ -109,7 +109,8 @@ void view_job_warnings(const struct engine *e, int64_t now, const struct record_
     }
     bool skips_all = r->counts.selected > 0 && r->counts.selected == job_skipped(&r->counts);
     w->has_no_worker = !skips_all && !r->is_outbound && !r->is_return &&
-                       !queue_has_worker(q, now) && engine_queue_use(e, w->queue) != USE_DELAY;
+                       !queue_has_worker(q, now) &&
+                       engine_queue_role(e, w->queue).role != QUEUE_ROLE_DELAY;
 }
 
 bool job_exceeds_stop_if(const struct record_job *r, uint64_t died, uint64_t of) {

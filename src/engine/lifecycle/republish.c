@@ -1,6 +1,7 @@
 #include "engine/lifecycle/republish.h"
 
 #include "base/mem.h"
+#include "engine/lifecycle/role.h"
 #include "engine/storage/prefetch_int.h"
 #include "model/metadata/told.h"
 #include "model/policy/policy_extensions.h"
@@ -9,6 +10,9 @@
 
 #define ENTRIES_MIN 256
 #define CANDIDATES_MAX 1024 /* with equal content */
+/* A periodic job repeats for ever, so a redrive waits only for a few repeats in a row, and not for slow ones. */
+#define REPEATS_MAX 5
+#define REPEAT_WAIT_MAX_MS (15 * 60 * 1000)
 
 struct in_flight {
     uint64_t id; /* 0 once it was taken */
@@ -73,22 +77,27 @@ void republish_note_claim(struct engine *e, struct slot *s) {
     if (!matters(e, s))
         return;
     s->has_successor = false;
+    if (s->is_resent) {
+        struct letter *l = slot_letter(&e->st, s);
+        l->has_doubtful_copy = false;
+        l->repeats = l->died_at ? 0 : l->repeats; /* each redrive counts anew */
+    }
     x->has_had_retry_rejected |= queue_at(&e->st, s->queue)->effective.retries_rejected;
     if (x->count == x->cap)
         compact(e, x);
     x->entries[++x->count] = (struct in_flight){.id = s->id, .delivery = (uint32_t)s->deliveries};
 }
 
-bool republish_is_possible(const struct engine *e, const struct message_new *m) {
+bool republish_is_possible(const struct engine *e, const struct queue *to,
+                           const struct message_new *m) {
     const struct republish_index *x = &e->republish;
-    const bool has_resent = e->st.resent_in_flight > 0;
     if (x->count == 0)
         return false;
-    if ((has_resent && m->headers.n > 0) ||
-        (x->has_had_retry_rejected && told_is_failure(m->headers)))
-        return true; /* it may report a final failure */
-    return (has_resent || x->has_had_retry_rejected || m->key.n > 0 ||
-            e->st.topology.has_had_masks) &&
+    if (e->st.resent_in_flight > 0)
+        return true;
+    if (!x->has_had_retry_rejected && m->key.n == 0 && !e->st.topology.has_had_masks)
+        return false;
+    return to->effective.role == QUEUE_ROLE_DEAD_LETTERS || told_is_failure(m->headers) ||
            attempt_may_be_retry(m);
 }
 
@@ -108,7 +117,7 @@ static bool read_noted(struct engine *e, struct republish_index *x, enum prefetc
         read_message(e, s, &x->message, &m);
         entry->marks = attempt_marks_read(&(struct message_new){
             .payload = m.payload, .headers = m.headers, .key = m.key, .envelope = m.envelope});
-        entry->marks.is_in_error_queue = queue_at(&e->st, s->queue)->effective.is_error_queue;
+        entry->marks.is_in_error_queue = queue_is_declared_dlq(queue_at(&e->st, s->queue));
         hash_index_add(&x->by_content, x->indexed);
     }
     return true;
@@ -116,18 +125,25 @@ static bool read_noted(struct engine *e, struct republish_index *x, enum prefetc
 
 bool republish_prefetch(struct engine *e, const struct message_new *m) {
     struct republish_index *x = &e->republish;
-    struct attempt_marks copy = attempt_marks_read(m);
-    if (!attempt_is_marked(&copy))
-        return true;
-    copy.is_in_error_queue = copy.is_failure; /* one of its destinations may be */
+    const uint64_t content = attempt_content(m);
     bool is_cached = read_noted(e, x, PREFETCH_RECORD | PREFETCH_LARGE_PAYLOAD);
-    for (uint32_t i = hash_index_first(&x->by_content, copy.content), n = 0;
+    for (uint32_t i = hash_index_first(&x->by_content, content), n = 0;
          i && is_cached && n < CANDIDATES_MAX; i = x->entries[i].next, n++) {
         const struct slot *s = slot_of(e, &x->entries[i]);
-        if (s && attempt_follows(&copy, &x->entries[i].marks))
+        if (s && x->entries[i].marks.content == content)
             is_cached = message_prefetch_in_order(e, s, PREFETCH_VIEW);
     }
     return is_cached;
+}
+
+bool republish_has_content(struct engine *e, const struct message_new *m) {
+    struct republish_index *x = &e->republish;
+    (void)read_noted(e, x, PREFETCH_NONE);
+    const uint64_t content = attempt_content(m);
+    uint32_t i = hash_index_first(&x->by_content, content);
+    while (i && x->entries[i].marks.content != content)
+        i = x->entries[i].next;
+    return i != 0;
 }
 
 static bool may_write(const struct engine *e, const struct publisher *publisher,
@@ -137,32 +153,59 @@ static bool may_write(const struct engine *e, const struct publisher *publisher,
            publisher->may_write(publisher, span_of(q->name, q->name_bytes));
 }
 
-/* Among messages with equal content, equal ids decide, and then the earlier claim. */
-static bool is_better(const struct in_flight *a, const struct in_flight *b, uint64_t ids) {
-    return (a->marks.ids == ids) != (b->marks.ids == ids) ? a->marks.ids == ids : a < b;
+/* Only a job is affected by a copy that shows no failure. It must neither open a breaker nor hold a key. */
+static enum copy_kind classify(const struct engine *e, const struct copy_query *query,
+                               const struct in_flight *entry, const struct slot *s) {
+    const struct copy_route route = query->route(query->ctx, queue_at(&e->st, s->queue));
+    const enum copy_kind kind = attempt_classify(&query->marks, &entry->marks, route);
+    if (kind == COPY_FAILURE || attempt_shows_new_failure(&query->marks, &entry->marks))
+        return kind;
+    const struct letter *l = slot_letter(&e->st, s);
+    if (!l || l->job_part != JOB_PART_OPEN)
+        return COPY_UNRELATED;
+    const bool may_be_periodic = l->repeats == REPEATS_MAX || route.wait_ms > REPEAT_WAIT_MAX_MS;
+    return kind == COPY_REPEAT && may_be_periodic ? COPY_PASSED_ON : kind;
 }
 
-const struct slot *republish_take_original(struct engine *e, const struct publisher *publisher,
-                                           const struct attempt_marks *copy) {
+/* Among messages with equal content the kind decides, then equal ids, and then the lack of an earlier copy. */
+static unsigned rank_of(const struct engine *e, enum copy_kind kind, bool has_same_ids,
+                        const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    return 4U * kind + 2U * has_same_ids + !(l && l->has_doubtful_copy);
+}
+
+struct copy_match republish_match(struct engine *e, const struct copy_query *query) {
     struct republish_index *x = &e->republish;
     (void)read_noted(e, x, PREFETCH_NONE);
+    struct copy_match match = {0};
     struct in_flight *best = NULL;
-    uint32_t candidates = 0;
-    for (uint32_t i = hash_index_first(&x->by_content, copy->content), next;
+    unsigned best_rank = 0, candidates = 0;
+    for (uint32_t i = hash_index_first(&x->by_content, query->marks.content), next;
          i && candidates < CANDIDATES_MAX; i = next) {
         struct in_flight *entry = &x->entries[i];
         const struct slot *s = slot_of(e, entry);
         next = entry->next;
-        candidates += s != NULL;
-        if (!s)
+        if (!s) {
             hash_index_remove(&x->by_content, i);
-        else if (attempt_follows(copy, &entry->marks) &&
-                 (!best || is_better(entry, best, copy->ids)) && may_write(e, publisher, s))
+            continue;
+        }
+        candidates++;
+        const enum copy_kind kind = entry->marks.content == query->marks.content
+                                        ? classify(e, query, entry, s)
+                                        : COPY_UNRELATED;
+        const unsigned rank = rank_of(e, kind, entry->marks.ids == query->marks.ids, s);
+        const bool is_better = !best || rank > best_rank || (rank == best_rank && entry < best);
+        if (kind != COPY_UNRELATED && is_better && may_write(e, query->publisher, s)) {
+            match = (struct copy_match){.original = s, .kind = kind};
             best = entry;
+            best_rank = rank;
+        }
     }
     if (!best)
-        return NULL;
-    const struct slot *original = slot_of(e, best);
-    best->id = 0;
-    return original;
+        return match;
+    if (match.kind != COPY_PASSED_ON)
+        best->id = 0;
+    if (match.original->is_resent && (match.kind == COPY_PASSED_ON || match.kind == COPY_REPEAT))
+        slot_letter(&e->st, match.original)->has_doubtful_copy = true;
+    return match;
 }

@@ -10,6 +10,7 @@
 
 struct engine;
 struct publisher;
+struct queue;
 struct slot;
 
 struct republish_index {
@@ -25,9 +26,26 @@ void republish_index_release(struct republish_index *x);
 
 void republish_note_claim(struct engine *e, struct slot *s);
 /* A quick check without false negatives. */
-bool republish_is_possible(const struct engine *e, const struct message_new *m);
+bool republish_is_possible(const struct engine *e, const struct queue *to,
+                           const struct message_new *m);
 /* True if the original of this message, if it is a copy, can be found and read without waiting for the disk. */
 bool republish_prefetch(struct engine *e, const struct message_new *m);
-/* Returns the message in flight that `copy` follows, and forgets it. NULL if there is none in a queue that the publisher may write to. */
-const struct slot *republish_take_original(struct engine *e, const struct publisher *publisher,
-                                           const struct attempt_marks *copy);
+/* A second check, without false negatives: a message in flight may have the same content. */
+bool republish_has_content(struct engine *e, const struct message_new *m);
+
+struct copy_query {
+    const struct publisher *publisher; /* it must be allowed to write to the original's queue */
+    struct attempt_marks marks;
+    /* The copy's route, if the original is in `home`. */
+    struct copy_route (*route)(void *ctx, const struct queue *home);
+    void *ctx;
+};
+
+struct copy_match {
+    const struct slot *original; /* NULL for COPY_UNRELATED */
+    enum copy_kind kind;
+};
+
+/* Finds the message in flight that the copy follows. Unless it was only passed on, no further copy can follow it.
+ * A doubtful copy sets `has_doubtful_copy` in the original's letter, so that its acknowledgement is no success of its job. */
+struct copy_match republish_match(struct engine *e, const struct copy_query *query);

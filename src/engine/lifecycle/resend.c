@@ -7,7 +7,7 @@
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/vacate.h"
 #include "engine/jobs/jobs.h"
-#include "engine/lifecycle/delay.h"
+#include "engine/lifecycle/role.h"
 #include "engine/lifecycle/successor.h"
 #include "engine/mask_scope.h"
 #include "engine/storage/damage_int.h"
@@ -56,25 +56,6 @@ static const struct record_message *stored_letter(struct engine *e, struct resen
 
 /* -- destination ------------------------------------------------------------------------------- */
 
-/* True if the message only waited in its first queue. The trail decides, because delay queues are often deleted after use. */
-static bool origin_was_delay(struct engine *e, const struct record_message *m) {
-    const struct queue *origin = m->origin.n > 0 ? queue_by_name(&e->st, m->origin) : NULL;
-    if (m->origin.n == 0 || (origin && queue_is_worked_on(origin)))
-        return false;
-    uint64_t number;
-    for (size_t i = 0; (number = trail_queue(m->trail, i)) != 0; i++) {
-        if (number & MASK_ONLY || m->trail.p[(i + 1) * TRAIL_ENTRY_BYTES - 1] != REASON_EXPIRED)
-            continue;
-        const struct queue *q = queue_by_number(&e->st, number);
-        if (!q || q->dropping)
-            return true;
-        if (q == origin) /* a deleted queue may have been restored without its route */
-            return q->deleted_at || q->effective.texts.target.n == 0 ||
-                   dead_topic_takes(&q->effective, REASON_EXPIRED) || queue_is_delay(e, q, m);
-    }
-    return false;
-}
-
 /* The queue where the letter failed, if it came there from a delay queue; otherwise empty. */
 static struct span queue_after_delay(struct engine *e, struct resend_plan *p) {
     const struct slot *s = p->slot;
@@ -87,8 +68,8 @@ static struct span queue_after_delay(struct engine *e, struct resend_plan *p) {
         const struct queue *source = queue_by_number(&e->st, m->source.queue);
         failed_in = name_of(source ? source : storing_queue(e, p));
     }
-    return !span_equal(failed_in, m->origin) && origin_was_delay(e, m) ? failed_in
-                                                                       : (struct span){0};
+    return !span_equal(failed_in, m->origin) && message_began_in_delay(e, m) ? failed_in
+                                                                             : (struct span){0};
 }
 
 static struct span home_name(struct engine *e, struct resend_plan *p) {
@@ -352,16 +333,18 @@ uint64_t resend_id(const struct resend_plan *p) {
 /* -- the records ------------------------------------------------------------------------------- */
 
 /* A message that may wait behind a backlog does not expire before a worker has had it, unless the queue has no workers. */
-static int64_t expiry(const struct resend_plan *p, int64_t ttl_ms) {
-    const bool is_protected = (p->request.job || p->is_move) && queue_is_worked_on(p->to);
-    return ttl_ms && !is_protected ? p->now + ttl_ms : 0;
+static int64_t expiry(const struct engine *e, const struct resend_plan *p, int64_t ttl_ms) {
+    if (ttl_ms == 0)
+        return 0;
+    const bool may_wait = p->request.job || p->is_move;
+    return may_wait && queue_role_of(&e->st, p->to).has_workers ? 0 : p->now + ttl_ms;
 }
 
 static void enter_same_queue(struct engine *e, const struct resend_plan *p,
                              struct message_image *image) {
     if (!image->is_ordered)
         set_order(image, p->to, p->message.id, p->message.key);
-    image->expires_at = expiry(p, p->message.ttl_ms);
+    image->expires_at = expiry(e, p, p->message.ttl_ms);
     outbound_divert(e, p->slot, image);
 }
 
@@ -378,7 +361,7 @@ static void enter_other_queue(const struct engine *e, struct resend_plan *p) {
     if (m->source.queue && slot_source(&e->st, p->slot).n == 0) /* a copy that failed on its own */
         m->failed_id = 0;
     m->image.max_retries = saved.max_retries;
-    m->image.expires_at = expiry(p, m->ttl_ms);
+    m->image.expires_at = expiry(e, p, m->ttl_ms);
     if (m->image.is_ordered && saved.order_rank && saved.queue == p->to->number) {
         m->image.order_key = saved.order_key;
         m->image.order_rank = saved.order_rank;

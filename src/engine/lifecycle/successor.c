@@ -1,7 +1,7 @@
 #include "engine/lifecycle/successor.h"
 
 #include "engine/dead_letters/copies.h"
-#include "engine/lifecycle/delay.h"
+#include "engine/lifecycle/role.h"
 #include "engine/mask_scope.h"
 
 #include <assert.h>
@@ -25,7 +25,9 @@ static const struct inheritance {
     [SUCCESSOR_FORWARD]      = {ORIGIN_NONE,           MASKS_IN_ROUTE, COUNT_SAME, EXPIRY_SAME,     true,  true,  AT_TAIL},
     [SUCCESSOR_SEEK]         = {ORIGIN_SAME,           MASKS_ADDED,    COUNT_ZERO, EXPIRY_RESTARTS, false, true,  AT_TAIL},
     [SUCCESSOR_RETRY]        = {ORIGIN_WHILE_DELAYED,  MASKS_ADDED,    COUNT_SAME, EXPIRY_RESTARTS, true,  false, KEPT_BY_PARK},
+    [SUCCESSOR_REPEAT]       = {ORIGIN_WHILE_DELAYED,  MASKS_ADDED,    COUNT_SAME, EXPIRY_RESTARTS, true,  false, AT_TAIL},
     [SUCCESSOR_FAILURE_COPY] = {ORIGIN_NONE,           MASKS_ADDED,    COUNT_SAME, EXPIRY_RESTARTS, true,  false, AT_TAIL},
+    [SUCCESSOR_PASSED_ON]    = {ORIGIN_NONE,           MASKS_ADDED,    COUNT_ZERO, EXPIRY_RESTARTS, false, false, AT_TAIL},
     /* clang-format on */
 };
 
@@ -56,7 +58,7 @@ void predecessor_hand_over(struct engine *e, struct predecessor *p, bool has_fai
     assert(s->state == STATE_PROCESSING && INHERITANCE[p->kind].job);
     if (has_failed)
         p->job_heirs = 0;
-    slot_at(&e->st, slot_find(&e->st, s->id))->has_successor = true;
+    slot_at(&e->st, slot_find(&e->st, s->id))->has_successor = p->kind != SUCCESSOR_REPEAT;
     if (!s->is_resent || slot_job_part(e, s) == JOB_PART_NONE ||
         (has_failed && !log_allows_format(e->log, LIFECYCLE_FORMAT)))
         return;
@@ -188,6 +190,15 @@ void successor_join_job(const struct engine *e, struct predecessor *p, struct re
     image_join_job(&m->image, p->image.letter.job, p->image.letter.fan_out);
 }
 
+void successor_count_repeats(struct engine *e, const struct predecessor *p,
+                             const struct record_message *m) {
+    if (m->image.letter.job_part != JOB_PART_OPEN || p->kind == SUCCESSOR_RETRY)
+        return;
+    const unsigned repeats =
+        slot_letter(&e->st, p->slot)->repeats + (p->kind == SUCCESSOR_REPEAT ? 1U : 0);
+    slot_letter(&e->st, slot_at(&e->st, slot_find(&e->st, m->id)))->repeats = repeats & 7U;
+}
+
 void message_derive_letter(const struct engine *e, const struct predecessor *p, struct span owner,
                            struct record_message *m) {
     assert(INHERITANCE[p->kind].death);
@@ -226,6 +237,7 @@ void successor_append(struct engine *e, const struct predecessor *p, struct reco
     if (!INHERITANCE[p->kind].death || !p->image.letter.dead_seq ||
         span_equal(owner, name_of(to))) {
         append_message(e, m);
+        successor_count_repeats(e, p, m);
         return;
     }
     message_derive_letter(e, p, owner, m);

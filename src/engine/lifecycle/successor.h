@@ -10,7 +10,9 @@ enum successor_kind {
     SUCCESSOR_FORWARD,
     SUCCESSOR_SEEK,
     SUCCESSOR_RETRY,        /* a consumer republished the message for another attempt */
+    SUCCESSOR_REPEAT,       /* the same, but nothing shows that it has failed */
     SUCCESSOR_FAILURE_COPY, /* a consumer republished it with its error, to an error queue */
+    SUCCESSOR_PASSED_ON,    /* a consumer published it to a queue from which it does not return */
 };
 
 struct predecessor {
@@ -33,7 +35,7 @@ struct predecessor predecessor_of(const struct engine *e, enum successor_kind ki
                                   const struct slot *s, const struct record_message *record,
                                   size_t count);
 /* Records that the outcome of a resent message in flight is no longer that of its redrive. `has_failed`: a successor is dead on arrival.
- * It sets the slot's `has_successor`, which lasts for this delivery and is not durable.
+ * Except for a repeat, it sets the slot's `has_successor`, which lasts for this delivery and is not durable.
  * Call it before the first message_derive, in the same frame, with LOG_STATE_ROOM. */
 void predecessor_hand_over(struct engine *e, struct predecessor *p, bool has_failed);
 
@@ -47,5 +49,8 @@ void successor_join_job(const struct engine *e, struct predecessor *p, struct re
 /* After that, makes `m` a copy of the predecessor's dead letter, without a cause group. `owner` is the queue where it failed. */
 void message_derive_letter(const struct engine *e, const struct predecessor *p, struct span owner,
                            struct record_message *m);
+/* Once `m` is appended, sets its letter's number of repeats in a row. successor_append includes this. */
+void successor_count_repeats(struct engine *e, const struct predecessor *p,
+                             const struct record_message *m);
 /* Appends `m` to the open frame. If the predecessor is a dead letter, `m` carries its death, cause and error, which takes COPY_ROOM. */
 void successor_append(struct engine *e, const struct predecessor *p, struct record_message *m);

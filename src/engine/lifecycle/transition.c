@@ -50,7 +50,7 @@ static const struct transition TRANSITIONS[MESSAGE_PHASE_COUNT][TRIGGER_COUNT] =
         [ON_CLAIM]            = TO(RESENT,    NONE,       CLAIMED),
         [ON_RETURN]           = TO(RESENT,    NONE,       0),
         [ON_ACK]              = TO(SUCCEEDED, SUCCEEDED,  0),
-        [ON_ACK_REPLACED]     = TO(SUCCEEDED, SUCCEEDED,  CLEAR_REDRIVES),
+        [ON_ACK_REPLACED]     = TO(SUCCEEDED, UNVERIFIED, CLEAR_REDRIVES),
         [ON_FAILURE]          = TO(DEAD,      DIED_AGAIN, NEW_DEAD_SEQ),
         [ON_NO_ROUTE]         = TO(UNROUTED,  NONE,       0),
         [ON_MOVE]             = TO(RESENT,    NONE,       0),
@@ -209,7 +209,9 @@ void image_join_job(struct message_image *m, uint32_t job, uint32_t fan_out) {
 /* F2 of state/fan_outs.h. */
 static enum job_outcome outcome_in_fan_out(const struct engine *e, uint64_t id,
                                            const struct letter_image *l, enum job_outcome outcome) {
-    const bool awaits_others = outcome == JOB_OUTCOME_SUCCEEDED || outcome == JOB_OUTCOME_DISCARDED;
+    const bool awaits_others = outcome == JOB_OUTCOME_SUCCEEDED ||
+                               outcome == JOB_OUTCOME_UNVERIFIED ||
+                               outcome == JOB_OUTCOME_DISCARDED;
     return awaits_others && fan_out_member(&e->st, l, id) ? JOB_OUTCOME_PASSED_ON : outcome;
 }
 
@@ -337,6 +339,12 @@ void message_transition(const struct engine *e, struct record_state *r, enum tri
     } else if (r->job_was != JOB_PART_NONE) {
         record_outcome(e, r, outcome_in_fan_out(e, r->id, &r->image.letter, t->outcome));
     }
+}
+
+void change_count_late_failure(struct record_state *r, uint32_t job) {
+    assert(image_phase(&r->image) == PHASE_DEAD && r->job_was == JOB_PART_NONE);
+    r->image.letter.job = job;
+    r->job_outcome = JOB_OUTCOME_RETURNED_LATE;
 }
 
 /* -- removals ---------------------------------------------------------------------------------- */

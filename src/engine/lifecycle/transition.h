@@ -14,10 +14,10 @@ struct engine;
 
 enum trigger {
     /* Consumers */
-    ON_CLAIM,        /* also the extension of a lease */
-    ON_RETURN,       /* a release, or a failure with attempts left */
-    ON_ACK,          /* forwarding acknowledges, too */
-    ON_ACK_REPLACED, /* of a resent message that has a successor, so its redrive has not succeeded */
+    ON_CLAIM,  /* also the extension of a lease */
+    ON_RETURN, /* a release, or a failure with attempts left */
+    ON_ACK,    /* forwarding acknowledges, too */
+    ON_ACK_REPLACED, /* of a resent message whose consumer has published a copy, so its redrive may not have succeeded */
     ON_FAILURE, /* the final one; also expiry and overflow, unless the queue drops such messages */
     /* Routing */
     ON_NO_ROUTE, /* a failure whose dead-letter exchange leads nowhere yet; needs a `reason` */
@@ -61,6 +61,8 @@ bool trigger_is_possible(enum trigger trigger, enum message_phase phase);
 /* Sets the phase, the part in the job and the job's outcome of `r`, which change_of began. Call it once, after the event is
  * complete. */
 void message_transition(const struct engine *e, struct record_state *r, enum trigger trigger);
+/* After ON_FAILURE of a message in no job: turns one of this job's successes into a failure (late_failure.h). */
+void change_count_late_failure(struct record_state *r, uint32_t job);
 /* Sets only the phase: for a new message, whose image starts as live, and for ON_OUTBOUND. */
 void image_transition(const struct engine *e, struct message_image *m, enum trigger trigger);
 /* T2, for a message that exists. */

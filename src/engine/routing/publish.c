@@ -61,7 +61,7 @@ static void add_copy(struct batch *b, const struct copy *c) {
     added->may_be_successor =
         b->request->forwarded_id ||
         (b->request->publisher.may_write && !c->queue->effective.is_error_queue &&
-         republish_is_possible(e, message_of(b, c)));
+         republish_is_possible(e, c->queue, message_of(b, c)));
     if (added->may_be_successor)
         added->bytes += SUCCESSOR_ROOM + log_record_bytes(STATE_RECORD_BYTES, 0);
     b->bytes += added->bytes;

@@ -2,9 +2,8 @@
 
 #include "base/mem.h"
 #include "engine/dead_letters/error_queue.h"
-#include "engine/jobs/jobs.h"
 #include "engine/key_hashes.h"
-#include "engine/lifecycle/delay.h"
+#include "engine/lifecycle/role.h"
 #include "engine/lifecycle/successor.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/storage/shared_payloads.h"
@@ -12,6 +11,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 static void base_record(const struct batch *b, const struct copy *c, struct record_message *ret) {
     const struct message_new *m = message_of(b, c);
@@ -93,58 +93,106 @@ static bool is_taken(const struct batch *b, const struct copy *c) {
            (c->intake == INTAKE_KILLS && queue_fits(c->queue, 1, message_of(b, c)->payload.n));
 }
 
-/* False for a parking lot or an audit queue, in which a republished message would stay open for ever. */
-static bool may_reach_work(const struct batch *b, const struct queue *q) {
-    const struct effective_policy *p = &q->effective;
-    return b->request->forwarded_id ||
-           (queue_has_regular_workers(q) && queue_has_worker(q, b->now)) || p->forward_to.n > 0 ||
-           p->texts.target.n > 0 || dead_topic_takes(p, REASON_EXPIRED);
-}
-
 struct succession {
     struct predecessor predecessor; /* without a slot if the message has none */
     struct record_message record;
     struct buf storage;
+    const struct batch *batch;
+    struct copy *copies, *end; /* of the message */
+    /* Valid for an original in `home`, as is the copies' `returns`. */
+    struct copy_route route;
+    const struct queue *home;
 };
+
+static bool may_succeed(const struct copy *c) {
+    return c->may_be_successor && c->intake != INTAKE_REFUSES &&
+           !c->queue->effective.archive.is_set;
+}
+
+static struct copy_route route_of(void *ctx, const struct queue *home) {
+    struct succession *n = ctx;
+    if (n->home == home)
+        return n->route;
+    struct engine *e = n->batch->engine;
+    n->home = home;
+    n->route = (struct copy_route){0};
+    for (struct copy *c = n->copies; c < n->end; c++) {
+        if (!may_succeed(c))
+            continue;
+        struct record_message r;
+        batch_record(n->batch, c, &r);
+        const struct role_verdict role = queue_role_of(&e->st, c->queue);
+        c->returns = route_returns(e, c->queue, &r, home);
+        const int64_t moves_at =
+            c->queue == home ? r.image.next_at : MAX(r.image.next_at, r.image.expires_at);
+        if (c->returns)
+            n->route.wait_ms = MAX(n->route.wait_ms, moves_at - n->batch->now);
+        n->route.returns |= c->returns;
+        n->route.enters_error_queue |= queue_is_declared_dlq(c->queue);
+        n->route.reaches_workers |= role.role == QUEUE_ROLE_WORK && role.has_workers;
+    }
+    return n->route;
+}
+
+/* If some copies return, the job ignores the others: an audit copy could stay open for ever. */
+static bool is_heir(const struct succession *n, const struct copy *c) {
+    return may_succeed(c) && (c->returns || !n->route.returns);
+}
+
+static struct copy_match find_original(struct succession *n) {
+    const struct batch *b = n->batch;
+    const struct message_new *m = &b->request->messages[n->copies->message];
+    if (!republish_has_content(b->engine, m))
+        return (struct copy_match){0};
+    const struct copy_query query = {.publisher = &b->request->publisher,
+                                     .marks = attempt_marks_read(m),
+                                     .route = route_of,
+                                     .ctx = n};
+    bool has_successors = false;
+    for (const struct copy *c = n->copies; c < n->end; c++) {
+        if (c->may_be_letter && query.marks.is_failure) /* error_queue_append hands over */
+            return (struct copy_match){0};
+        has_successors |= may_succeed(c);
+    }
+    return has_successors ? republish_match(b->engine, &query) : (struct copy_match){0};
+}
+
+static void hand_over(struct succession *n, enum successor_kind kind, const struct slot *s) {
+    struct engine *e = n->batch->engine;
+    if (kind != SUCCESSOR_FORWARD)
+        (void)route_of(n, queue_at(&e->st, s->queue));
+    size_t heirs = 0;
+    bool has_failed = kind == SUCCESSOR_FAILURE_COPY;
+    for (const struct copy *c = n->copies; c < n->end; c++) {
+        heirs += is_heir(n, c);
+        has_failed |= is_heir(n, c) && (c->error || !is_taken(n->batch, c));
+    }
+    read_message_head(e, s, &n->storage, &n->record);
+    n->predecessor = predecessor_of(e, kind, s, &n->record, heirs);
+    if (kind != SUCCESSOR_PASSED_ON)
+        predecessor_hand_over(e, &n->predecessor, has_failed || heirs == 0);
+}
 
 /* Finds the predecessor of the message of `first`, the first of its copies to be written, and hands over. */
 static struct succession *succession_new(const struct batch *b, const struct copy *first) {
-    struct engine *e = b->engine;
-    const struct publish *p = b->request;
+    static const enum successor_kind kinds[] = {[COPY_PASSED_ON] = SUCCESSOR_PASSED_ON,
+                                                [COPY_FAILURE] = SUCCESSOR_FAILURE_COPY,
+                                                [COPY_REPEAT] = SUCCESSOR_REPEAT,
+                                                [COPY_RETRY] = SUCCESSOR_RETRY};
+    const struct engine_state *st = &b->engine->st;
     struct succession *n = mem_alloc(sizeof *n);
     buf_init(&n->storage, SIZE_MAX);
-    struct attempt_marks marks = {0};
-    if (!p->forwarded_id)
-        marks = attempt_marks_read(&p->messages[first->message]);
-    size_t count = 0, heirs = 0;
-    bool has_failed = false;
-    for (const struct copy *c = p->is_partial ? b->copies : first;
-         c < b->copies + b->count && c->message == first->message; c++) {
-        if (c->may_be_letter && marks.is_failure) /* error_queue_append hands over */
-            return n;
-        if (!c->may_be_successor || c->intake == INTAKE_REFUSES ||
-            c->queue->effective.archive.is_set)
-            continue;
-        count++;
-        if (may_reach_work(b, c->queue)) {
-            heirs++;
-            has_failed |= c->error || !is_taken(b, c);
-        }
+    n->batch = b;
+    n->copies = n->end = b->copies + (b->request->is_partial ? 0 : first - b->copies);
+    while (n->end < b->copies + b->count && n->end->message == first->message)
+        n->end++;
+    if (b->request->forwarded_id) {
+        hand_over(n, SUCCESSOR_FORWARD, slot_at(st, slot_find(st, b->request->forwarded_id)));
+        return n;
     }
-    marks.is_failure |= heirs == 0 && attempt_is_marked(&marks) && !marks.is_audit;
-    has_failed |= marks.is_failure || heirs == 0;
-    const struct slot *s = p->forwarded_id ? slot_at(&e->st, slot_find(&e->st, p->forwarded_id))
-                           : count > 0 && attempt_is_marked(&marks)
-                               ? republish_take_original(e, &p->publisher, &marks)
-                               : NULL;
-    if (s) {
-        const enum successor_kind kind = p->forwarded_id    ? SUCCESSOR_FORWARD
-                                         : marks.is_failure ? SUCCESSOR_FAILURE_COPY
-                                                            : SUCCESSOR_RETRY;
-        read_message_head(e, s, &n->storage, &n->record);
-        n->predecessor = predecessor_of(e, kind, s, &n->record, heirs);
-        predecessor_hand_over(e, &n->predecessor, has_failed);
-    }
+    const struct copy_match match = find_original(n);
+    if (match.original)
+        hand_over(n, kinds[match.kind], match.original);
     return n;
 }
 
@@ -202,7 +250,7 @@ static void write_copy(struct batch *b, const struct copy *c) {
     if (predecessor)
         message_derive(b->engine, predecessor, &r);
     /* Several copies for one queue can overflow it. The job then follows the others. */
-    if (predecessor && is_taken(b, c) && may_reach_work(b, c->queue))
+    if (predecessor && is_taken(b, c) && is_heir(b->succession, c))
         successor_join_job(b->engine, predecessor, &r);
     if (is_taken(b, c)) {
         if (predecessor && !c->error)

@@ -12,6 +12,7 @@
 #include "engine/routing/publish.h"
 #include "model/doctor/doctor.h"
 #include "model/metadata/envelope.h"
+#include "model/policy/queue_role.h"
 #include "model/rabbitmq/exchange.h"
 #include "model/topic.h"
 #include "model/triage.h"
@@ -104,8 +105,8 @@ enum err engine_queue_amqp(const struct engine *e, struct span queue,
 /* True for a deleted queue that was non-durable, exclusive or auto-delete. */
 bool engine_queue_was_temporary(const struct engine *e, struct span queue);
 
-/* What it is for: it may delay, or keep what died elsewhere, and want no worker. */
-enum doctor_use engine_queue_use(const struct engine *e, struct span queue);
+/* See lifecycle/role.h. A missing queue is a work queue. */
+struct role_verdict engine_queue_role(const struct engine *e, struct span queue);
 
 /* Makes the queue; or, when it is there and AMQP never declared it, takes these arguments on; else
  * does nothing (the caller compares before). ERR_NO_VHOST, ERR_TOO_MANY_QUEUES, ERR_DISK_FULL. */

@@ -310,15 +310,3 @@ bool queue_is_emptying(const struct queue *q) {
                            (queue_rest(q) > 0 || (queue_dead(q) + q->count[STATE_DISCARDED] == 0 &&
                                                   !policy_extension(q->extensions, "mask"))));
 }
-
-#define DELAYED_PER_SETTLED 100
-
-/* An operator who removes a few messages from a delay queue does not make it a work queue. */
-bool queue_is_worked_on(const struct queue *q) {
-    const uint64_t settled = q->ledger.succeeded + q->failures + q->count[STATE_PROCESSING];
-    uint64_t deaths = 0;
-    for (size_t i = 0; i < REASON_COUNT; i++)
-        deaths += q->deaths_by[i];
-    const uint64_t delayed = q->ledger.moved_out > deaths ? q->ledger.moved_out - deaths : 0;
-    return settled > (q->watchers > 0 ? 0 : delayed / DELAYED_PER_SETTLED);
-}

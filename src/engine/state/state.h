@@ -176,6 +176,8 @@ struct letter {
     uint16_t redrive_count;
     uint8_t version, job_part : 2, is_spare : 1; /* letter_copies.h */
     uint8_t is_in_fan_out : 1;                   /* fan_outs.h */
+    /* Not durable, and only for a message that is open in a job (lifecycle/republish.h): */
+    uint8_t has_doubtful_copy : 1, repeats : 3;
 };
 
 /* A known idempotency key. */
@@ -587,9 +589,6 @@ void queue_lose_name(struct engine_state *st, struct queue *q);
 void queue_remove(struct engine_state *st, struct queue *q);
 void queues_release(struct engine_state *st);
 struct record_queue queue_image(const struct queue *q);
-
-/* Somebody settled a message of it, or holds one. */
-bool queue_is_worked_on(const struct queue *q);
 
 /* Tells watchers that there may be a message; state_woken returns one such queue, or NULL. */
 void queue_wake(struct engine_state *st, struct queue *q);

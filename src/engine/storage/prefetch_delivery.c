@@ -101,6 +101,8 @@ static enum prefetch_parts parts_to_settle(const struct engine *e, const struct 
         return PREFETCH_VIEW;
     if (q->effective.retries_rejected && (s->has_successor || slot_extra(&e->st, s)->error))
         return PREFETCH_VIEW;
+    if (slot_job_part(e, s) == JOB_PART_OPEN) /* lifecycle/late_failure.h */
+        return s->was_extended ? PREFETCH_VIEW : PREFETCH_RECORD;
     return s->was_extended ? PREFETCH_HISTORY : PREFETCH_NONE;
 }
 

@@ -30,11 +30,14 @@ static bool has_counter_word(struct span text) {
     return false;
 }
 
+static bool may_wrap_headers(struct span payload) {
+    return text_starts_with(payload, span_str(JSON_IN_BASE64)) ||
+           text_contains(payload, "eaders\"");
+}
+
 bool attempt_may_be_retry(const struct message_new *m) {
-    const bool may_wrap_headers = text_starts_with(m->payload, span_str(JSON_IN_BASE64)) ||
-                                  text_contains(m->payload, "eaders\"");
-    return may_wrap_headers || has_counter_word(m->headers) || symfony_is_envelope(m->payload) ||
-           text_contains(m->payload, DRAMATIQ_MEMBER);
+    return may_wrap_headers(m->payload) || has_counter_word(m->headers) ||
+           symfony_is_envelope(m->payload) || text_contains(m->payload, DRAMATIQ_MEMBER);
 }
 
 static uint64_t count_retries(struct dialect_headers headers) {
@@ -53,6 +56,16 @@ static struct span dramatiq_id(struct dialect_view *view) {
     return member_text(body, "message_id");
 }
 
+/* Of a framework's failure headers, and of x-error and its companions. 0 if they are absent. */
+static uint64_t hash_error(struct republished *r) {
+    uint64_t hash = r->names_origin ? hash64(r->error_class, hash64(r->error, 0)) : 0;
+    for (size_t field = DIALECT_ERROR_CLASS; field <= DIALECT_TRACE; field++) {
+        const struct span text = dialect_text(&r->view, dialect_plain.fields[field]);
+        hash = text.n > 0 ? hash64(text, hash) : hash;
+    }
+    return hash;
+}
+
 struct attempt_marks attempt_marks_read(const struct message_new *m) {
     struct republished r;
     republished_init(&r, (struct span){0}, m);
@@ -62,10 +75,10 @@ struct attempt_marks attempt_marks_read(const struct message_new *m) {
         dialect_text(&r.view, "task").n > 0 ? dialect_text(&r.view, "id") : dramatiq;
     const struct span message_id = metadata_unpack(m->envelope).properties[STANDARD_MESSAGE_ID];
     const struct attempt_marks marks = {
-        .content =
-            hash64(m->key, task_id.n > 0 ? hash64(task_id, 0) : dialect_digest(&r.view.letter)),
+        .content = hash64(m->key, task_id.n > 0 ? hash64(task_id, 0) : republished_digest(m)),
         .ids = hash64(message_id, hash64(dialect_text(&r.view, REDRIVE_MARK_HEADER), 0)),
         .retries = count_retries(r.view.headers),
+        .error = hash_error(&r),
         .has_retry_stamp =
             (dramatiq.n > 0 && json_get(json_get(dialect_body(&r.view), "options"), "retries")) ||
             symfony_has_retry_stamp(m->payload) || text_contains(m->headers, SYMFONY_RETRY_STAMP),
@@ -73,6 +86,42 @@ struct attempt_marks attempt_marks_read(const struct message_new *m) {
         .is_failure = r.names_origin};
     republished_release(&r);
     return marks;
+}
+
+uint64_t attempt_content(const struct message_new *m) {
+    const bool may_have_task_id =
+        may_wrap_headers(m->payload) || text_contains(m->headers, "task") ||
+        text_contains(m->envelope, "task") || text_contains(m->payload, DRAMATIQ_MEMBER);
+    return may_have_task_id ? attempt_marks_read(m).content : hash64(m->key, republished_digest(m));
+}
+
+static bool has_new_error(const struct attempt_marks *copy, const struct attempt_marks *original) {
+    return copy->error != 0 && copy->error != original->error;
+}
+
+bool attempt_shows_new_failure(const struct attempt_marks *copy,
+                               const struct attempt_marks *original) {
+    return copy->retries > original->retries || copy->has_retry_stamp ||
+           has_new_error(copy, original) || (copy->is_failure && !original->is_failure);
+}
+
+enum copy_kind attempt_classify(const struct attempt_marks *copy,
+                                const struct attempt_marks *original, struct copy_route route) {
+    const bool has_failed = attempt_shows_new_failure(copy, original);
+    if (copy->is_failure && has_failed)
+        return COPY_FAILURE;
+    if (copy->is_audit && !original->is_audit)
+        return COPY_UNRELATED;
+    if (route.returns)
+        return has_failed ? COPY_RETRY : COPY_REPEAT;
+    if (route.enters_error_queue)
+        return has_failed || !original->is_in_error_queue ? COPY_FAILURE : COPY_UNRELATED;
+    /* Dramatiq's delay queue has no route: its worker returns the message. */
+    if (copy->has_retry_stamp)
+        return COPY_RETRY;
+    if (route.reaches_workers)
+        return has_failed ? COPY_PASSED_ON : COPY_UNRELATED;
+    return has_new_error(copy, original) ? COPY_FAILURE : COPY_PASSED_ON;
 }
 
 /* -- the duration of retries ------------------------------------------------------------------- */

@@ -8,6 +8,7 @@ struct attempt_marks {
     uint64_t content; /* a hash of the key and of the application's message, or of its task id */
     uint64_t ids;     /* a hash of ids that a copy may keep or replace */
     uint64_t retries; /* the sum of the headers that count attempts */
+    uint64_t error;   /* a hash of the error in its headers; 0 if they have none */
     bool has_retry_stamp;   /* Symfony's or Dramatiq's, whose count is not read */
     bool is_audit;          /* NServiceBus has processed it */
     bool is_failure;        /* it has a framework's headers for an error queue */
@@ -17,22 +18,33 @@ struct attempt_marks {
 /* A quick check: if it is false, the message has neither `retries` nor a stamp. */
 bool attempt_may_be_retry(const struct message_new *m);
 struct attempt_marks attempt_marks_read(const struct message_new *m);
+/* Only `content`, which is much faster for most messages. */
+uint64_t attempt_content(const struct message_new *m);
 
 /* How long a framework's delayed retries took before a dead letter's final failure; 0 if its header list shows none.
  * `age_ms` is the time from its publication to its death, or 0 if that is unknown. */
 int64_t attempt_retry_ms(struct span headers, int64_t age_ms);
 
-/* False for a first attempt, which follows no message. */
-static inline bool attempt_is_marked(const struct attempt_marks *m) {
-    return m->retries > 0 || m->has_retry_stamp || m->is_failure;
-}
+/* The destinations of a copy. */
+struct copy_route {
+    bool returns;            /* one leads back to the original's queue */
+    int64_t wait_ms;         /* the first delay on that way */
+    bool enters_error_queue; /* one is declared to be an error queue or a DLQ */
+    bool reaches_workers;    /* one is a work queue that has had consumers */
+};
 
-/* Equal content is not enough: an audit copy, the next stage of a pipeline and the next run of a periodic job have it too.
- * Failure headers that the original has as well may be left over, so they count only on the way into an error queue. */
-static inline bool attempt_follows(const struct attempt_marks *copy,
-                                   const struct attempt_marks *original) {
-    return copy->content == original->content &&
-           (copy->retries > original->retries || copy->has_retry_stamp ||
-            (copy->is_failure && !original->is_failure) ||
-            (copy->is_in_error_queue && !original->is_in_error_queue));
-}
+/* If several originals fit, the highest kind wins. */
+enum copy_kind {
+    COPY_UNRELATED, /* an audit record, or the next stage of a pipeline */
+    COPY_PASSED_ON, /* it may be in a parking lot, or in the next stage */
+    COPY_FAILURE,
+    COPY_REPEAT, /* it returns without a sign of a new failure: a retry, or the next run of a periodic job */
+    COPY_RETRY,
+};
+
+/* True if `copy` shows a failure that `original` does not. Its other marks may be left over. */
+bool attempt_shows_new_failure(const struct attempt_marks *copy,
+                               const struct attempt_marks *original);
+/* Both have the same content. */
+enum copy_kind attempt_classify(const struct attempt_marks *copy,
+                                const struct attempt_marks *original, struct copy_route route);

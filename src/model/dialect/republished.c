@@ -49,6 +49,16 @@ void republished_init(struct republished *r, struct span error_queue, const stru
     r->mark = redrive_mark_parse(dialect_text(&r->view, REDRIVE_MARK_HEADER));
 }
 
+uint64_t republished_digest(const struct message_new *m) {
+    const struct source_origin origin = SOURCE_ORIGIN_UNKNOWN;
+    const struct dialect_letter letter = {.broker = DIALECT_RABBITMQ,
+                                          .mapping = &mapping,
+                                          .key = m->key,
+                                          .value = m->payload,
+                                          .origin = &origin};
+    return dialect_digest(&letter);
+}
+
 void republished_release(struct republished *r) {
     dialect_view_release(&r->view);
     buf_release(&r->header_list);

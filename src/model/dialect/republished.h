@@ -28,6 +28,8 @@ struct republished {
 /* `error_queue` is the queue's name within its vhost. */
 void republished_init(struct republished *r, struct span error_queue, const struct message_new *m);
 void republished_release(struct republished *r);
+/* A hash of the application's message, without a framework's retry state. */
+uint64_t republished_digest(const struct message_new *m);
 
 /* Makes the error's texts valid UTF-8, and shortens them to their limits and to `bytes_max` together. */
 void republished_fit_error(struct republished *r, size_t bytes_max);

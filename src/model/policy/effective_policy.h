@@ -6,6 +6,7 @@
 #include "model/message.h"
 #include "model/policy/archive_policy.h"
 #include "model/policy/policy.h"
+#include "model/policy/queue_role.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -84,6 +85,7 @@ struct effective_policy {
     int64_t idle_expiry_ms; /* the queue is deleted when unused for this long; -1 = never */
     int64_t keep_sent_ms;   /* how long a letter that was sent to a broker stays */
     int64_t attempt_max_ms; /* the time limit of an attempt; 0 = none */
+    enum queue_role role;   /* only if it is declared */
     enum priority_levels priority_levels;
     uint8_t priority_max;
     bool ignores_priority_hints; /* see effective_priority */

@@ -6,6 +6,7 @@
 #include "model/policy/alert.h"
 #include "model/policy/archive_policy.h"
 #include "model/policy/push_policy.h"
+#include "model/policy/queue_role.h"
 #include "model/policy/rules.h"
 #include "model/stacktrace/frame_rules.h"
 
@@ -18,6 +19,8 @@ static_assert(REASONS_ALL == (1U << REASON_COUNT) - 2, "each reason has its bit"
 #define MILLION 1000000
 #define TEN_YEARS_SECONDS 315360000
 #define ALLOW_FROM_MAX 1000
+
+const char *const QUEUE_ROLE_NAMES[] = {"unknown", "work", "delay", "dead_letters", NULL};
 
 static void allow_from_check(const struct json *names, struct field_errors *errors) {
     if (json_count(names) > ALLOW_FROM_MAX) {
@@ -166,6 +169,8 @@ const struct policy_field policy_fields[] = {
      .help = "Applies `retention.dead_seconds` to dead letters that moved to a DLQ"},
     {"error_queue", POLICY_BOOL, EXTENSION,
      .help = "A message that a framework publishes here with its error becomes a [dead letter of its origin](../../guides/error-queues.md)"},
+    {"role", POLICY_CHOICE, EXTENSION, .choices = QUEUE_ROLE_NAMES + QUEUE_ROLE_WORK,
+     .help = "Declares the queue's [role](../../reference/dead-letters.md#queue-roles), which is otherwise inferred"},
     {"retry_rejected", POLICY_BOOL, EXTENSION,
      .help = "Applies retries, rules and the circuit breaker to [rejected messages](../../guides/retries.md#rejected-messages)"},
     {"push", POLICY_OBJECT, EXTENSION, .check = push_policy_check, .expected = "an object with `url`",

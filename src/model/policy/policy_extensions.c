@@ -30,6 +30,9 @@ void policy_extensions_compile(const struct json *members, struct effective_poli
     }
     p->keep_sent_ms = member_integer(members, "keep_sent_seconds", p->keep_sent_ms / 1000) * 1000;
     p->retries_rejected = member_is_true(members, "retry_rejected");
+    for (enum queue_role role = QUEUE_ROLE_WORK; QUEUE_ROLE_NAMES[role]; role++)
+        if (span_equal_str(member_text(members, "role"), QUEUE_ROLE_NAMES[role]))
+            p->role = role;
     p->attempt_max_ms = member_integer(members, "max_attempt_seconds", 0) * 1000;
     p->rewinds = member_is_true(members, "rewind") && p->base.order == ORDER_BATCH;
     if (policy_extension(members, "error_queue") != NULL) {
@@ -52,10 +55,13 @@ static const struct policy_field *next_extension(const struct policy_field *f) {
     return f->name ? f : NULL;
 }
 
-static void check_extension(const struct policy_field *x, const struct json *v,
-                            struct field_errors *errors) {
+static void check_extension(const struct fields *policy, const struct policy_field *x,
+                            const struct json *v) {
+    struct field_errors *errors = policy->errors;
     if (x->check) {
         x->check(v, errors);
+    } else if (x->type == POLICY_CHOICE) {
+        (void)field_choice(policy, x->name, x->choices, 0);
     } else if (x->type == POLICY_INTEGER) {
         bool is_integer = json_is(v, JSON_INTEGER);
         if (!is_integer || json_number(v) < x->min || json_number(v) > x->max)
@@ -78,7 +84,7 @@ void policy_extensions_read(const struct fields *policy, struct buf *out) {
         const struct json *v = json_get(policy->object, x->name);
         if (v == NULL || json_is(v, JSON_NULL))
             continue;
-        check_extension(x, v, policy->errors);
+        check_extension(policy, x, v);
         if (policy->errors->count > 0)
             continue;
         buf_printf(&text, "%c\"%s\":", text.n ? ',' : '{', x->name);

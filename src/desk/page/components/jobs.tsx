@@ -53,7 +53,7 @@ export function outcomesOf(job: Job): { label: string; value: number; tone: Tone
     // An external broker's consumers do not report success.
     {
       label: job.return ? 'Put back' : job.outbound ? 'Not returned' : 'Succeeded',
-      value: (job.not_returned ?? job.succeeded) - (job.unverified ?? 0),
+      value: job.succeeded + (job.not_returned ?? 0) - (job.unverified ?? 0),
       tone: isUnproven(job) ? 'neutral' : 'good',
     },
     ...(job.unverified ? [{ label: 'Unverified', value: job.unverified, tone: 'neutral' } as const] : []),

@@ -1,0 +1,28 @@
+/* A consumer may acknowledge a redriven letter and retry it in a way that the server cannot follow. A new dead letter with the same
+ * content then counts against the job (docs/design/redrive.md#late-failures). Internal to src/engine/.
+ *
+ * The contents of recently acknowledged letters are kept only in memory. */
+#pragma once
+
+#include "base/bytes.h"
+#include "base/hash_index.h"
+
+struct engine;
+struct record_state;
+struct slot;
+
+struct acked_letters {
+    struct acked_letter *entries; /* 1..count; a ring once it is full */
+    uint32_t count, cap, newest;
+    int64_t last_ack_at;
+    struct hash_index by_content;
+    struct buf message;
+};
+
+void acked_letters_init(struct acked_letters *x);
+void acked_letters_release(struct acked_letters *x);
+
+/* Both take the change of `s` after its transition, and may read the message's record. */
+void late_failure_note_ack(struct engine *e, const struct slot *s, const struct record_state *ack);
+/* Makes `death` count against a job that has had an acknowledgement for this content. Each acknowledgement is revoked at most once. */
+void late_failure_attribute(struct engine *e, const struct slot *s, struct record_state *death);
