@@ -18,6 +18,7 @@ struct engine *engine_new(uint64_t seed) {
     struct engine *e = mem_alloc(sizeof *e);
     state_init(&e->st, seed);
     republish_index_init(&e->republish);
+    acked_letters_init(&e->acked_letters);
     rng_seed(&e->rng, seed);
     buf_init(&e->message, SIZE_MAX);
     buf_init(&e->story, SIZE_MAX);
@@ -52,6 +53,7 @@ void engine_free(struct engine *e) {
     state_release(&e->st);
     republish_index_release(&e->republish);
     tracking_release(e);
+    acked_letters_release(&e->acked_letters);
     buf_release(&e->message);
     buf_release(&e->story);
     buf_release(&e->cause);
