@@ -258,6 +258,13 @@ def only_the_transition_table_changes_messages():
                     yield f"{name}:{number}: {m.group()} is only for engine/lifecycle/transition.c"
 
 
+def job_decisions_take_plain_inputs():
+    for name in tree("src/engine/jobs/decision.[ch]", "src/engine/jobs/phase.[ch]"):
+        for header in re.findall(r'#include "(engine/[^"]+)"', text_of(name)):
+            if header not in ("engine/jobs/decision.h", "engine/jobs/phase.h"):
+                yield f"{name}: a pure module may not include \"{header}\""
+
+
 def prose_wraps():
     """Tables, headings and code are as wide as they are; so is one word, which a code span is, too."""
     for name in tree("*.md"):
@@ -287,6 +294,7 @@ RULES = [
     engine_reads_only_the_effective_policy,
     only_the_consumer_service_claims,
     only_the_transition_table_changes_messages,
+    job_decisions_take_plain_inputs,
     prose_wraps,
     nothing_is_left_to_do,
 ]

@@ -269,7 +269,7 @@ struct job_walk {
 
 static bool note_job(void *ctx, const struct job_view *job) {
     struct job_walk *walk = ctx;
-    if (job->state == JOB_STOPPED)
+    if (job->state == JOB_STOPPED && !job->is_awaiting_approval)
         walk->stopped->numbers[walk->stopped->n++] = job->number;
     if (job->state != JOB_DONE && job->state != JOB_CANCELLED)
         walk->left--;

@@ -142,10 +142,7 @@ static uint32_t nearer(const struct engine_state *st, uint32_t a, uint32_t b) {
 
 /* What a job sent again goes behind all others, and what there is much of in a fair queue behind the rest;
  * but a queue that never runs empty would keep them for ever. So after a second one message in ten is such a
- * one. */
-#define SHARE_OF_THOSE_BEHIND 10
-
-/* The first of them when it is their turn, else 0. */
+ * one. Returns the first of them when it is their turn, else 0. */
 static uint32_t turn_of_those_behind(const struct engine_state *st, const struct queue *q,
                                      int64_t now) {
     uint32_t first = 0;

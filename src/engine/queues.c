@@ -330,13 +330,15 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
 
 enum err engine_queue_pause(struct engine *e, int64_t now, struct span queue, bool paused,
                             const struct act *act) {
-    const struct queue *q = queue_by_name(&e->st, queue);
+    struct queue *q = queue_by_name(&e->st, queue);
     if (!q || queue_is_tombstone(q))
         return ERR_NO_QUEUE;
     if (!paused)
         engine_queue_unthrottle(e, queue);
     if (!paused && !q->paused_at && q->breaker == BREAKER_CLOSED)
         return OK;
+    if (!q->paused_at)
+        q->next_job_at_pause = e->st.next_job;
     struct act who = act_cut(act);
     struct record_queue r = queue_image(q);
     r.paused_at = !paused ? 0 : q->paused_at ? q->paused_at : now;

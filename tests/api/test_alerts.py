@@ -281,6 +281,21 @@ def test_redrive_stopped(client, receiver):
     repeats(client, receiver, 1, seconds(body["at"]))
 
 
+def test_a_held_redrive_is_not_reported_as_stopped(client, receiver):
+    q = client.queue("orders")
+    q.put(alerts=[alert(receiver, "redrive_stopped")])
+    for error_class in ("Fixed", "Fixed", "Broken", "Broken"):
+        kill(q, error_class=error_class)
+    held = client.post("/redrives", {"queue": "orders", "filter": "error:Fixed", "sample": 1, "hold": True}, now=at(1)).json
+    q.succeed(q.claim(now=at(2)), now=at(2))
+    failed = client.post("/redrives", {"queue": "orders", "filter": "error:Broken", "sample": 1}, now=at(3)).json
+    q.fail(q.claim(now=at(4)), now=at(4), error="boom", error_class="Boom")
+    for i in range(5, 8):
+        client.get("/queues", now=at(i))
+    assert [cause["redrive"] for cause in told(receiver, 1)["causes"]] == [failed["id"]]
+    assert client.get(f"/redrives/{held['id']}").json["awaiting_approval"]
+
+
 # -- what is sent -----------------------------------------------------------------------------------------------------------
 
 

@@ -60,6 +60,7 @@ unit_tests = [
   'happened',
   'hash_index',
   'http',
+  'job_decision',
   'job_steps',
   'jobs_body',
   'large_messages',
@@ -188,6 +189,6 @@ foreach name : unit_tests
       override_options: ['b_lto=false', 'optimization=0'],
       link_args: test_link_args,
       gnu_symbol_visibility: 'hidden'),
-    timeout: name in ['lifecycle_sequences', 'log_cache', 'salvage'] ? 300 : 30,
+    timeout: name in ['lifecycle_sequences', 'log_cache', 'pacing_sim', 'salvage'] ? 300 : 30,
     suite: 'unit')
 endforeach

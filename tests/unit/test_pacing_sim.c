@@ -7,13 +7,15 @@
 enum { LETTERS = 2000, STEP_MS = 20, BUFFER_MAX = 1000, SEEDS = 12, STEPS_MAX = 100000 };
 
 struct scenario {
-    unsigned threads, work_steps; /* the consumer finishes `threads` messages at this interval */
-    unsigned prefetch;            /* 0: it claims with leases, and only for idle threads */
-    unsigned backlog;             /* live messages that are always ready */
-    unsigned absent_steps;        /* before it starts */
-    unsigned bad_every;           /* every nth letter still fails; 0 = none */
-    unsigned relapse_after;       /* successes after which all letters fail; 0 = never */
-    unsigned restart_step;        /* of the server; 0 = never */
+    unsigned threads, work_steps;  /* the consumer finishes `threads` messages at this interval */
+    unsigned prefetch;             /* 0: it claims with leases, and only for idle threads */
+    unsigned backlog;              /* live messages that are always ready */
+    unsigned absent_steps;         /* before it starts */
+    unsigned bad_every;            /* every nth letter still fails; 0 = none */
+    unsigned relapse_after;        /* successes after which all letters fail; 0 = never */
+    unsigned restart_step;         /* of the server; 0 = never */
+    unsigned run_from, run_length; /* adjacent letters that still fail */
+    bool is_default;               /* not adaptive */
     uint32_t sample;
 };
 
@@ -54,6 +56,7 @@ static void finish_messages(struct world *w) {
         const bool is_letter = *id <= LETTERS;
         const bool fails =
             is_letter && ((s->bad_every && *id % s->bad_every == 1) ||
+                          (*id >= s->run_from && *id < s->run_from + s->run_length) ||
                           (s->relapse_after && w->result.succeeded >= s->relapse_after));
         w->result.failed += fails;
         w->result.succeeded += is_letter && !fails;
@@ -84,7 +87,7 @@ static bool step(struct world *w) {
     engine_jobs(w->rig.engine, w->rig.now, 0, 0, keep_view, &r->job);
     const uint64_t open = r->job.sent - r->succeeded - r->failed;
     r->open_max = MAX(r->open_max, open);
-    CHECK(s->sample == 0 || open <= s->sample + r->succeeded);
+    CHECK(s->sample == 0 || s->is_default || open <= s->sample + r->succeeded);
     return open > 0 || (r->job.state != JOB_DONE && r->job.state != JOB_STOPPED);
 }
 
@@ -98,7 +101,7 @@ static struct result simulate(struct scenario scenario) {
     const struct job_new job = {.kind = JOB_REDRIVE,
                                 .queue = span_str("q"),
                                 .sample = scenario.sample,
-                                .is_adaptive = true,
+                                .is_adaptive = !scenario.is_default,
                                 .stop_if_ppm = 200000};
     uint32_t number;
     CHECK(engine_job_start(w.rig.engine, w.rig.now, &job, &number) == OK);
@@ -145,13 +148,37 @@ static void a_healthy_job_keeps_the_consumer_busy_with_few_letters(void) {
     }
 }
 
-static void a_relapse_stops_the_job_early(void) {
+/* The letter at which the failures begin: after the sample, and early enough for some to be unsent. */
+static unsigned draw_moment(unsigned seed, unsigned end) {
+    struct rng rng;
+    rng_seed(&rng, ~(uint64_t)seed);
+    return 10 + (unsigned)rng_below(&rng, end - 10);
+}
+
+static void a_relapse_at_any_moment_stops_the_job(void) {
     for (unsigned seed = 0; seed < SEEDS; seed++) {
         struct scenario s = scenario_of(seed);
-        s.relapse_after = seed % 2 ? 10 : 200;
+        const bool is_early = seed % 4 == 0;
+        s.is_default = seed % 2;
+        s.absent_steps *= !s.is_default; /* a default job would send everything */
+        s.relapse_after = draw_moment(seed, is_early ? 200 : LETTERS * 7 / 8);
         const struct result r = simulate(s);
+        printf("#   relapse after %u: %u failed, up to %u open\n", s.relapse_after, r.failed,
+               (unsigned)r.open_max);
         CHECK_EQ(r.job.state, JOB_STOPPED);
-        CHECK(r.failed <= s.relapse_after + 30);
+        CHECK(r.failed <= (is_early ? s.relapse_after + 30 : r.open_max + 100));
+    }
+}
+
+static void a_run_of_bad_letters_at_any_moment_does_not_stop_it(void) {
+    for (unsigned seed = SEEDS / 2; seed < SEEDS; seed++) {
+        struct scenario s = scenario_of(seed);
+        s.absent_steps = 0;
+        s.is_default = seed % 2;
+        s.run_length = 150;
+        s.run_from = draw_moment(seed, LETTERS * 7 / 8);
+        printf("#   run from %u\n", s.run_from);
+        CHECK_EQ(simulate(s).succeeded, LETTERS - s.run_length);
     }
 }
 
@@ -198,7 +225,8 @@ static void returns_are_compared_with_letters_of_their_age(void) {
 
 int main(void) {
     RUN(a_healthy_job_keeps_the_consumer_busy_with_few_letters);
-    RUN(a_relapse_stops_the_job_early);
+    RUN(a_relapse_at_any_moment_stops_the_job);
+    RUN(a_run_of_bad_letters_at_any_moment_does_not_stop_it);
     RUN(a_few_failures_and_a_restart_do_not_stop_it);
     RUN(a_brokers_window_doubles_until_letters_queue);
     RUN(returns_are_compared_with_letters_of_their_age);

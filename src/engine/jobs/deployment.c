@@ -145,7 +145,7 @@ static void probe_when_due(struct engine *e, struct job *j, int64_t now, struct 
         text_replace(&j->sending.waiting_for, buf_span(&e->result));
         return;
     }
-    r.state = JOB_SAMPLING;
+    job_set_state(&r, JOB_SAMPLING, now);
     r.lacks_versions = r.is_probing = true;
     r.awaits_deployment = r.sample_passed = false;
     r.sent_before = r.sent;

@@ -13,11 +13,14 @@
 #include <sys/param.h>
 
 static void add_destination(struct job_plan *p, uint64_t number) {
-    for (size_t i = 0; i < p->destination_count; i++)
-        if (p->destinations[i] == number)
-            return;
-    if (p->destination_count < JOB_RELATED_MAX)
-        p->destinations[p->destination_count++] = number;
+    size_t i = 0;
+    while (i < p->destination_count && p->destinations[i] != number)
+        i++;
+    if (i == JOB_RELATED_MAX)
+        return;
+    p->destination_count += i == p->destination_count;
+    p->destinations[i] = number;
+    p->destination_letters[i]++;
 }
 
 /* This takes a disk read, so one letter represents its cause group. */
@@ -104,6 +107,8 @@ static void view_destinations(const struct engine *e, int64_t now, const struct 
             !(w->is_paused || w->has_no_worker || w->old_version_claims))
             view_job_warnings(e, now, &p->image, q, &o->job);
         o->job.round_ms = MAX(o->job.round_ms, pacing_round_ms(q));
+        const int64_t backlog_ms = pacing_backlog_ms(q, p->destination_letters[i]);
+        o->job.backlog_ms = MAX(o->job.backlog_ms, backlog_ms);
         o->destinations[o->destination_count++] = span_of(q->name, q->name_bytes);
     }
 }

@@ -1,5 +1,4 @@
-/* Jobs over many dead letters: making, showing, changing them. What they do is in redrive.c, what one would do in
- * job_plan.c. */
+/* Creates, shows and changes jobs over many dead letters. */
 #include "engine/jobs/jobs.h"
 
 #include "engine/jobs/pacing.h"
@@ -98,7 +97,7 @@ void view_job_warnings(const struct engine *e, int64_t now, const struct record_
             q && is_claiming(q, now - job_quiet_ms(r), r->versions[i].name);
         w->old_version_claims |= v->versions[i].is_claiming;
     }
-    if (!q || job_state_is_over(r->state))
+    if (!q || job_phase_of(r) == JOB_PHASE_ENDED)
         return;
     w->is_paused = q->paused_at != 0 && (!job_bypasses_pause(r) || r->state == JOB_STOPPED);
     w->is_breaker_open = !r->is_outbound && q->breaker != BREAKER_CLOSED;
@@ -112,19 +111,8 @@ void view_job_warnings(const struct engine *e, int64_t now, const struct record_
                        !queue_has_worker(q, now) && engine_queue_use(e, w->queue) != USE_DELAY;
 }
 
-bool job_exceeds_stop_if(const struct record_job *r, uint64_t died, uint64_t of) {
-    return r->stop_if_ppm != STOP_NEVER && of > 0 && died * 1000000 > (uint64_t)r->stop_if_ppm * of;
-}
-
-static bool is_awaiting_approval(const struct record_job *r) {
-    return r->state == JOB_STOPPED && r->hold && !r->sample_passed && job_sample_unsent(r) == 0 &&
-           r->counts.open == 0 && !span_equal_str(r->stop_reason, JOB_DISCARDED_REASON) &&
-           !job_exceeds_stop_if(r, r->counts.died_again - r->died_before, job_outcomes(r)) &&
-           (!r->is_outbound || span_equal_str(r->stop_reason, JOB_HOLD_REASON));
-}
-
 bool job_locks_letters(const struct record_job *r) {
-    return r->stop_reason.n == 0 || is_awaiting_approval(r);
+    return r->stop_reason.n == 0 || job_phase_of(r) == JOB_PHASE_HELD;
 }
 
 struct job_view view_of_job(const struct engine *e, int64_t now, const struct record_job *r) {
@@ -162,7 +150,7 @@ struct job_view view_of_job(const struct engine *e, int64_t now, const struct re
         .lacks_versions = r->lacks_versions,
         .failed_samples = r->failed_samples,
         .quiet_ms = job_quiet_ms(r),
-        .is_awaiting_approval = is_awaiting_approval(r),
+        .is_awaiting_approval = job_phase_of(r) == JOB_PHASE_HELD,
         .counts = r->counts,
         .sent = r->sent,
         .new_since_is_complete = true,
@@ -250,7 +238,7 @@ static struct job_view view_job(struct engine *e, int64_t now, const struct job 
     if (image.awaits_deployment && job_needs_deployment(&image))
         v.state = JOB_WAITING;
     pacing_view(e, now, j, &v);
-    if (v.state == JOB_WAITING && image.stop_reason.n > 0)
+    if (v.state == JOB_WAITING && job_phase_of(&image) == JOB_PHASE_FAILED_VERSION)
         view_failed_sample(e, &image, &v);
     return v;
 }
@@ -464,37 +452,11 @@ static void say_change(struct engine *e, const struct job_change *c) {
         buf_printf(&e->result, "%sno stop_if", e->result.n ? ", " : "");
 }
 
-/* The operator overrules the sample that a new version has failed. If nothing has succeeded yet, that version gets only another sample. */
-static void accept_failed_version(struct record_job *r) {
-    r->version_count--;
-    r->failed_samples--;
-    r->sample_passed = r->counts.succeeded > 0;
-    r->state = r->sample_passed ? JOB_RUNNING : JOB_SAMPLING;
-}
-
-static void change_state(struct record_job *r, int64_t now, enum job_state state) {
-    const bool has_failed_version =
-        r->state == JOB_SAMPLING && r->stop_reason.n > 0 && r->failed_samples > 0;
-    if (r->state == JOB_SAMPLING && state != JOB_CANCELLED) /* see view_failed_sample */
-        r->stop_reason = (struct span){0};
-    if (state == JOB_PAUSED && r->state != JOB_STOPPED) {
-        r->state = JOB_PAUSED;
-    } else if (state == JOB_CANCELLED) {
-        r->state = JOB_CANCELLED;
-        r->ended_at = now;
-    } else if (state == JOB_RUNNING && has_failed_version) {
-        accept_failed_version(r);
-    } else if (state == JOB_RUNNING && (r->state == JOB_PAUSED || r->state == JOB_STOPPED)) {
-        if (r->state == JOB_STOPPED) {
-            /* Whoever resumes has seen the sample. */
-            r->sample_passed = true;
-            r->is_probing = false;
-            job_reset_share(r);
-            r->stop_reason = (struct span){0};
-        }
-        r->state = r->sample_passed ? JOB_RUNNING : JOB_SAMPLING;
-        r->awaits_deployment = r->when_deployed; /* the workers may have changed meanwhile */
-    }
+static enum job_event event_of(enum job_state wanted) {
+    assert(wanted == JOB_PAUSED || wanted == JOB_RUNNING || wanted == JOB_CANCELLED);
+    return wanted == JOB_PAUSED    ? JOB_EVENT_PAUSE
+           : wanted == JOB_RUNNING ? JOB_EVENT_RESUME
+                                   : JOB_EVENT_CANCEL;
 }
 
 enum err engine_job_change(struct engine *e, int64_t now, uint32_t number,
@@ -506,7 +468,7 @@ enum err engine_job_change(struct engine *e, int64_t now, uint32_t number,
         return change->has_state && change->state == j->image.state ? OK : ERR_WRONG_STATE;
     struct record_job r = job_image(j);
     if (change->has_state)
-        change_state(&r, now, change->state);
+        job_obey(e, &r, now, job_next(e, j, event_of(change->state)).action);
     if (change->has_rate)
         r.rate_milli = change->rate_milli;
     if (change->has_stop_if)
@@ -524,9 +486,7 @@ enum err engine_job_change(struct engine *e, int64_t now, uint32_t number,
         return ERR_DISK_FULL;
     if (j->image.state == JOB_STOPPED && r.state == JOB_RUNNING) {
         j->sending.suspects = 0;
-        /* If no failure can return, a window would wait for nothing. */
-        r.without_evidence |=
-            span_starts_with(j->image.stop_reason, NO_EVIDENCE) && log_allows_format(e->log, 4);
+        j->recent = (struct job_recent){0};
     }
     emit_job(e, &r, &entry);
     j->due_ns = now * 1000000;

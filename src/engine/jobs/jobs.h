@@ -1,19 +1,18 @@
-/* What the files about jobs share: jobs.c makes, shows and changes them, redrive.c is what they do, job_plan.c what one
- * would do. */
+/* What the files about jobs share: jobs.c creates, shows and changes them, control.c drives them, redrive.c sends their letters, and
+ * job_plan.c makes a dry run. */
 #pragma once
 
+#include "engine/jobs/phase.h"
 #include "engine/lifecycle/resend.h"
 #include "engine/sources/sources_int.h"
 
 #define PROBE_FORMAT 5
-#define JOB_HOLD_REASON "the sample has finished; the rest waits for an operator to resume the job"
-#define JOB_DISCARDED_REASON "the sample was discarded before any of it was processed"
+#define JOB_POLL_MS 50 /* between two looks at an obstacle whose end does not wake the job */
 
 /* A job's image as it stands. */
 struct record_job job_image(const struct job *j);
 /* Its filter, parsed; NULL when it is over all letters. */
 const struct filter *job_filter(struct job *j);
-bool job_state_is_over(enum job_state s);
 enum filter_scope job_filter_scope(enum job_kind kind);
 /* That of a job not yet made; its spans are those of `job`. ERR_NO_QUEUE. */
 enum err job_image_of_new(const struct engine *e, int64_t now, const struct job_new *job,
@@ -26,8 +25,17 @@ bool queue_has_worker(const struct queue *q, int64_t now);
 int64_t job_quiet_ms(const struct record_job *r);
 /* False if other jobs may take its remaining letters. */
 bool job_locks_letters(const struct record_job *r);
-/* True if more than the job's `stop_if` share of `of` messages died again. */
-bool job_exceeds_stop_if(const struct record_job *r, uint64_t died, uint64_t of);
+
+/* The decision for this event, from the job's current facts. */
+struct job_decision job_next(const struct engine *e, const struct job *j, enum job_event event);
+/* Applies the action for an operator's event to `r`, the job's next image. */
+void job_obey(const struct engine *e, struct record_job *r, int64_t now, enum job_action action);
+/* Sets the time of the job's next step. */
+void job_schedule(struct engine *e, struct job *j, int64_t at);
+/* One bounded step, which also schedules the next. */
+void job_send_some(struct engine *e, struct job *j, int64_t now, struct time_budget *budget);
+/* The time until now earns no burst. */
+void job_restart_rate(struct job *j, int64_t now);
 
 struct audit_entry job_entry(const struct record_job *r, int64_t now, enum audit_action action,
                              const struct act *who);
@@ -44,6 +52,8 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
 /* Bounded steps (selection.c, order.c). */
 void job_select_some(struct engine *e, struct job *j, int64_t now, struct time_budget *budget);
 void job_load_some(struct engine *e, struct job *j, struct time_budget *budget);
+/* Makes the job build its order again, with the same letters postponed. */
+void job_reload(struct job *j);
 /* Unloads the job once if its sample has passed with failures, which change the order of the rest. */
 void job_review_order(struct engine *e, struct job *j);
 void job_reselect_some(struct engine *e, struct job *j, struct time_budget *budget);
@@ -61,6 +71,7 @@ struct job_plan {
     struct send_targets targets;
     unsigned versions_kept;
     uint64_t destinations[JOB_RELATED_MAX]; /* queue numbers */
+    uint64_t destination_letters[JOB_RELATED_MAX];
     size_t destination_count;
     struct resend_plan resend;
     bool is_sampled[2 * LIMIT_GROUPS]; /* by group */

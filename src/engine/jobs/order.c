@@ -1,10 +1,11 @@
 /* Builds the order in which a job sends its remaining letters, in bounded steps: from the oldest to the newest. An adaptive job
  * begins with a representative sample, and postpones the letters that are the most likely to stop it: those that were redriven before,
  * and the neighbors of its sample's failures. Neither exception changes the order within a key.
- * The sample's letters occur twice, and are passed over the second time. */
+ * A check (recent.h) begins with a sample of the last letters. A sample's letters occur twice, and are passed over the second time. */
 #include "engine/jobs/job_audit.h"
 #include "engine/jobs/jobs.h"
 #include "engine/jobs/pacing.h"
+#include "engine/jobs/recent.h"
 #include "engine/jobs/sampler.h"
 
 #include <sys/param.h>
@@ -45,11 +46,12 @@ static struct sample_letter position_of(struct loading *loading, const struct sl
         return p;
     }
     p.rank = r->kind == JOB_REDRIVE ? letter_rank(&e->st, s, &p.key) : 0;
+    const bool samples = r->sample > 0 || loading->job->recent.is_checking;
     /* If the keys in the destination are unknown, only the order of all ranks keeps the sample from waiting behind an unsent letter. */
-    if (r->sample > 0 &&
+    if (samples &&
         (r->to ? is_ordered(queue_by_number(&e->st, r->to)) : loading->job->order.has_unranked))
         return (struct sample_letter){.id = p.id, .key = 1, .rank = p.rank ? p.rank : p.id};
-    if (p.rank != 0 || r->sample == 0 || r->to)
+    if (p.rank != 0 || !samples || r->to)
         return p;
     /* Its key is not in memory, so all such letters keep their order. */
     p.key = is_ordered(failed_in(e, s));
@@ -87,7 +89,7 @@ static void pick_if_wanted(struct loading *loading, const struct slot *s, const 
         return;
     const struct sample_letter position = position_of(loading, s);
     sampler_pick(o->sampler, ranked(loading, position));
-    if (position.key != 0)
+    if (position.key != 0 || loading->job->recent.is_checking)
         return;
     size_t count;
     struct pick *earlier = picks_of(&o->picks, &count);
@@ -109,6 +111,13 @@ static bool is_near_failure(struct loading *loading, const struct slot *s, const
             l->dead_seq < failures[i].before)
             return true;
     return false;
+}
+
+void job_reload(struct job *j) {
+    const struct buf failures = j->order.failures;
+    j->order.failures = (struct buf){0};
+    job_unload(j);
+    j->order.failures = failures;
 }
 
 void job_review_order(struct engine *e, struct job *j) {
@@ -154,6 +163,13 @@ static enum prefetch_parts parts_read(void *ctx, const struct slot *s) {
     return is_read ? PREFETCH_RECORD : PREFETCH_NONE;
 }
 
+/* A check takes its letters from the last quarter, which a run of bad letters is the least likely to reach. */
+static bool is_candidate(const struct job *j) {
+    const uint64_t remaining = j->image.counts.remaining;
+    return !j->recent.is_checking ||
+           j->order.visited + MAX(remaining / 4, LIMIT_SAMPLE) > remaining;
+}
+
 static bool visit_letter(void *ctx, const struct slot *s, const struct letter *l) {
     struct loading *loading = ctx;
     struct job *j = loading->job;
@@ -163,17 +179,20 @@ static bool visit_letter(void *ctx, const struct slot *s, const struct letter *l
     j->order.visited++;
     if (j->order.pass == PASS_COUNT || !j->order.sampler) /* picks need the same positions later */
         j->order.has_unranked |= may_be_parked_unranked(loading->engine, s);
-    if (j->order.pass == PASS_COUNT)
-        sampler_count(j->order.sampler, stratum_of(loading, s, l), was_redriven);
-    else if (j->order.pass == PASS_ADD)
+    if (j->order.pass == PASS_ADD)
         add_letter(loading, s, was_redriven || is_near_failure(loading, s, l));
-    else
+    else if (j->order.pass == PASS_COUNT && is_candidate(j))
+        sampler_count(j->order.sampler, stratum_of(loading, s, l), was_redriven);
+    else if (is_candidate(j))
         pick_if_wanted(loading, s, l, was_redriven);
     return true;
 }
 
 /* A probe is the first letter of the sample. */
-static size_t pick_count(const struct record_job *r) {
+static size_t pick_count(const struct job *j) {
+    const struct record_job *r = &j->image;
+    if (j->recent.is_checking)
+        return recent_check_unsent(j);
     const bool samples =
         may_reorder(r) && job_is_sampling(r) && !r->selecting && r->sample < r->counts.remaining;
     return samples ? MIN(r->is_probing ? r->sample : job_sample_unsent(r), SAMPLER_PICKS_MAX) : 0;
@@ -181,7 +200,7 @@ static size_t pick_count(const struct record_job *r) {
 
 static void next_pass(struct job *j) {
     struct send_order *o = &j->order;
-    const size_t picks = pick_count(&j->image);
+    const size_t picks = pick_count(j);
     j->loaded_to = (struct letter_place){0};
     o->visited = 0;
     switch (o->pass) {

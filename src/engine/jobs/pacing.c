@@ -1,9 +1,13 @@
 #include "engine/jobs/pacing.h"
 
 #include "engine/jobs/jobs.h"
+#include "engine/jobs/recent.h"
 #include "engine/sources/lanes.h"
+#include "engine/state/pause_bypass.h"
 
 #include <sys/param.h>
+
+#define DESTINATION_PAUSED "a destination is paused"
 
 enum {
     KEY_RESERVE = 10,
@@ -53,6 +57,7 @@ void pacing_restart(struct job *j, struct record_job *r) {
     job_reset_share(r);
     j->sending.suspects = 0;
     j->window = (struct job_window){0};
+    j->recent = (struct job_recent){0};
 }
 
 void pacing_note_consumed(struct job *j, int64_t now, uint64_t count, int64_t elapsed_ms) {
@@ -153,18 +158,46 @@ bool job_sample_is_settled(const struct engine *e, const struct job *j) {
            (r->counts.died_again > 0 && job_outcomes(r) > 0 && is_parked(e, j));
 }
 
-static bool is_unattended(const struct job_window *w, const struct queue *q, int64_t now) {
-    /* After a restart, the workers need time to reconnect. */
-    const bool is_overdue = now - w->round.started_at > LIMIT_WORKER_SEEN_MS;
+static bool any_destination(const struct engine *e, const struct job *j,
+                            bool (*matches)(const struct job *j, const struct queue *q)) {
+    const struct queue *q = destination_of(e, j);
+    bool found = q && matches(j, q);
+    struct span rest = buf_span(&j->related), name;
+    while (!found && j->image.home && audit_related_next(&rest, &name))
+        found = (q = queue_by_name(&e->st, name)) && matches(j, q);
+    return found;
+}
+
+/* The candidates of a job with `home` include the queues that only store its letters. */
+static bool is_paused(const struct job *j, const struct queue *q) {
+    return q->paused_at && (q->resent > 0 || !j->image.home);
+}
+
+static bool was_paused_during_job(const struct job *j, const struct queue *q) {
+    return is_paused(j, q) &&
+           (q->paused_at > j->image.created_at || q->next_job_at_pause > j->number);
+}
+
+bool pacing_is_held_by_pause(const struct engine *e, const struct job *j) {
+    const struct record_job *r = &j->image;
+    if (job_bypasses_pause(r) && (r->sample == 0 || r->state == JOB_SAMPLING))
+        return false;
+    return r->kind == JOB_REDRIVE && any_destination(e, j, was_paused_during_job);
+}
+
+static bool is_unattended(const struct job *j, const struct queue *q, int64_t now) {
+    /* After a restart or a pause, the workers need time to reconnect. */
+    const bool is_overdue =
+        now - MAX(j->window.round.started_at, j->held_at) > LIMIT_WORKER_SEEN_MS;
     return q && q->resent > 0 && (q->paused_at || (is_overdue && !queue_has_worker(q, now)));
 }
 
-/* A script may start its consumers, or resume the queue, only after the job has sent everything. */
+/* A script may start its consumers, or resume a queue that it paused before the job, only after the job has sent everything. */
 static bool has_unattended_destination(const struct engine *e, int64_t now, const struct job *j) {
-    bool found = is_unattended(&j->window, destination_of(e, j), now);
+    bool found = is_unattended(j, destination_of(e, j), now);
     struct span rest = buf_span(&j->related), name;
     while (!found && j->image.home && audit_related_next(&rest, &name))
-        found = is_unattended(&j->window, queue_by_name(&e->st, name), now);
+        found = is_unattended(j, queue_by_name(&e->st, name), now);
     return found;
 }
 
@@ -172,6 +205,8 @@ uint64_t pacing_room(const struct engine *e, int64_t now, const struct job *j) {
     const struct record_job *r = &j->image;
     if (r->state == JOB_SAMPLING)
         return job_sample_unsent(r);
+    if (j->recent.is_checking)
+        return recent_check_unsent(j);
     if (!job_is_paced(r) || (!starts_slowly(r) && has_unattended_destination(e, now, j)))
         return UINT64_MAX;
     /* Parked letters get no outcome, and must not block those of other keys. */
@@ -209,16 +244,16 @@ struct failure_share job_failure_share(const struct engine *e, const struct job 
     return (struct failure_share){failed, MAX(failed, job_outcomes(r) + open)};
 }
 
-bool pacing_sample_is_decided(const struct engine *e, const struct job *j) {
+bool pacing_needs_all_outcomes(const struct engine *e, const struct job *j) {
     const struct record_job *r = &j->image;
-    if (job_sample_is_settled(e, j))
+    /* A broker's open letters may still turn out to lack evidence. */
+    if (r->is_outbound && j->sending.consumed == 0 && pacing_awaited(j) > 0)
         return true;
-    if (!r->sample_passed && (r->hold || j->sending.sample_obstacle))
+    if (r->sample_passed)
         return false;
-    const struct failure_share share = job_failure_share(e, j);
-    const uint64_t awaited = pacing_awaited(j);
-    return (awaited == 0 || j->sending.consumed > 0) &&
-           !job_exceeds_stop_if(r, share.failed + awaited, share.total);
+    /* The operator wants to see every outcome, and a pause lets the sample through only until the rest is sent. */
+    return r->hold || j->sending.sample_obstacle ||
+           (r->bypass_pause && any_destination(e, j, is_paused));
 }
 
 bool pacing_may_resample(const struct engine *e, const struct job *j) {
@@ -228,9 +263,10 @@ bool pacing_may_resample(const struct engine *e, const struct job *j) {
     if ((q && q->effective.base.order == ORDER_PARK) || (r->counts.open > 0 && is_parked(e, j)) ||
         r->bypass_pause)
         return false;
+    const struct failure_share at_worst = {r->counts.died_again + r->sample, r->counts.selected};
     return job_is_paced(r) && (job_is_adaptive(r) || r->rate_milli == 0) &&
            r->counts.remaining > r->sample && log_allows_format(e->log, PROBE_FORMAT) &&
-           !job_exceeds_stop_if(r, r->counts.died_again + r->sample, r->counts.selected);
+           !failure_share_exceeds(at_worst, r->stop_if_ppm);
 }
 
 void job_reset_share(struct record_job *r) {
@@ -244,7 +280,8 @@ static int64_t time_at_rate_ms(uint64_t count, uint64_t rate_milli) {
     return rate_milli ? (int64_t)(count * 1000000 / rate_milli) : 0;
 }
 
-int64_t job_plan_duration_ms(const struct job_view *plan) {
+/* For consumers that keep up. */
+static int64_t sending_duration_ms(const struct job_view *plan) {
     const uint64_t count = plan->counts.remaining, sample = MIN(plan->sample, count);
     const int64_t last_round_ms = count > sample ? plan->round_ms : 0;
     const bool is_adaptive = plan->is_adaptive || plan->lacks_versions;
@@ -260,6 +297,14 @@ int64_t job_plan_duration_ms(const struct job_view *plan) {
     return ms;
 }
 
+int64_t job_plan_duration_ms(const struct job_view *plan) {
+    /* Only a backlog shows how much a local queue's consumers can do. */
+    if (!plan->is_outbound && plan->rate_milli == 0 && plan->backlog_ms == 0)
+        return 0;
+    const int64_t sending_ms = sending_duration_ms(plan);
+    return MAX(sending_ms, plan->backlog_ms);
+}
+
 static int64_t median_attempt_ms(const struct guard *g) {
     uint64_t total = 0;
     for (size_t i = 0; g && i < sizeof g->durations / sizeof *g->durations; i++)
@@ -272,6 +317,24 @@ static int64_t median_attempt_ms(const struct guard *g) {
 
 int64_t pacing_round_ms(const struct queue *q) {
     return median_attempt_ms(q->guard) + (has_live_backlog(q) ? WAIT_BEHIND_MS : 0);
+}
+
+static double mean_attempt_ms(const struct guard *g) {
+    double count = 0, total_ms = 0;
+    for (size_t i = 0; g && i < sizeof g->durations / sizeof *g->durations; i++) {
+        count += (double)g->durations[i];
+        total_ms += (double)g->durations[i] * 0.75 * (double)(UINT64_C(1) << i); /* mid-bucket */
+    }
+    return count > 0 ? total_ms / count : 0;
+}
+
+int64_t pacing_backlog_ms(const struct queue *q, uint64_t count) {
+    if (!has_live_backlog(q))
+        return 0;
+    const uint64_t deliveries = count * SHARE_OF_THOSE_BEHIND, busy = q->count[STATE_PROCESSING];
+    /* With a backlog, every consumer is busy, so Little's law gives their throughput. */
+    const double ms = busy > 0 ? (double)deliveries * mean_attempt_ms(q->guard) / (double)busy : 0;
+    return MAX((int64_t)ms, time_at_rate_ms(deliveries, q->effective.base.rate_milli));
 }
 
 static bool has_delayed_letter(const struct engine_state *st, const struct job *j,
@@ -292,7 +355,7 @@ static const char *obstacle_in(const struct engine *e, int64_t now, const struct
     if (!q || q->resent == 0)
         return NULL;
     if (q->paused_at)
-        return "a destination is paused";
+        return DESTINATION_PAUSED;
     if (q->breaker != BREAKER_CLOSED)
         return "a destination's circuit breaker is open";
     if (!queue_has_worker(q, now))
@@ -322,13 +385,14 @@ void pacing_view(struct engine *e, int64_t now, const struct job *j, struct job_
     if (is_running && ms >= 0)
         v->estimated_ms = MAX(ms, time_at_rate_ms(r->counts.remaining, r->rate_milli));
 
-    const struct failure_share share = job_failure_share(e, j);
-    const bool awaits_resample = is_running && share.total >= LIMIT_STOP_OUTCOMES &&
-                                 job_exceeds_stop_if(r, share.failed, share.total);
+    const enum job_action action = job_next(e, j, JOB_EVENT_STEP).action;
     const bool is_blocked =
-        r->counts.remaining == 0 || j->sending.stalled > 0 || awaits_resample ||
+        r->counts.remaining == 0 || j->sending.stalled > 0 || action == JOB_DO_AWAIT_OUTCOMES ||
         (is_running ? v->window > 0 && r->counts.open >= v->window : job_sample_unsent(r) == 0);
-    if (v->state == JOB_WAITING || (r->is_outbound && r->counts.open > 0)) {
+    if (action == JOB_DO_AWAIT_RESUME) {
+        v->waiting_for = span_str(DESTINATION_PAUSED);
+        v->estimated_ms = 0;
+    } else if (v->state == JOB_WAITING || (r->is_outbound && r->counts.open > 0)) {
         const char *error = v->unsent > 0 ? engine_lanes_error(e, r->queue_name) : NULL;
         v->waiting_for = span_str(error ? error : j->sending.waiting_for);
     } else if (r->counts.open > 0 && is_blocked && (is_running || v->state == JOB_SAMPLING)) {

@@ -1,14 +1,6 @@
-/* What a job does, a bounded step at a time, from engine_tick:
- *
- *   selecting: looks for letters up to the fence and marks them as its own ("remaining")
- *   waiting:   with `when_deployed`, sends nothing until the workers run a fix (deployment.c)
- *   sampling:  sends a sample (order.c), and waits for its outcomes
- *   running:   sends (or discards) the rest, within its window (pacing.h) and rate; samples again if too many fail
- *
+/* Sends or removes a job's letters, a bounded step at a time, within its window (pacing.h) and its rate.
  * A letter goes in one frame: it is either still dead and remaining, or on its way and open. */
-#include "base/clock.h"
 #include "base/logging.h"
-#include "base/number.h"
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/jobs/destinations.h"
@@ -25,7 +17,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/param.h>
 
 #define FRAME_LETTERS 100 /* that change in place, in one frame */
@@ -34,14 +25,12 @@
 #define SCARCE_OPEN_MAX                                                                            \
     100 /* unfinished messages at which a redrive waits if disk or memory is full */
 #define BUSY_PAUSE_MS 5
-#define REVIEW_PAUSE_MS 1000 /* of a stopped job on a full disk */
-#define FULL_PAUSE_MS 50     /* before looking again whether a full queue has room */
 
 static int64_t interval_ns(const struct record_job *r) {
     return (int64_t)(INT64_C(1000000000000) / (int64_t)r->rate_milli);
 }
 
-static void plan_next(struct engine *e, struct job *j, int64_t at) {
+void job_schedule(struct engine *e, struct job *j, int64_t at) {
     timers_set(&e->st.timers, TIMER_OF_JOB | j->number, at);
 }
 
@@ -174,10 +163,6 @@ static bool sends_one_by_one(const struct job *j) {
     return j->image.patch.n > 0 || j->image.to || j->image.home || j->image.clear_deaths;
 }
 
-static bool is_closed(const struct job *j, const struct queue *to) {
-    return to && to->deleted_at && j->image.only_in_use;
-}
-
 /* A redrive is the only way to work off dead letters that fill the disk or the memory, so it then continues at the pace of the
  * consumers. */
 static bool has_space_for(struct engine *e, const struct job *j, const struct slot *s,
@@ -298,163 +283,12 @@ static uint32_t send_some(struct engine *e, struct job *j, int64_t now, uint32_t
     return sent;
 }
 
-/* -- deciding -------------------------------------------------------------------------------- */
+/* -- the rate -------------------------------------------------------------------------------- */
 
-bool job_state_is_over(enum job_state s) {
-    return s == JOB_CANCELLED || s == JOB_DONE;
-}
-
-static void change_state(struct engine *e, struct job *j, int64_t now, enum job_state state,
-                         enum audit_action action, const char *result) {
-    struct record_job r = job_image(j);
-    r.state = state;
-    r.changed_at = now;
-    r.sample_passed |= state == JOB_RUNNING;
-    if (state == JOB_SAMPLING) {
-        r.sent_before = r.sent;
-        pacing_restart(j, &r);
-    }
-    if (state == JOB_DONE)
-        r.ended_at = now;
-    if (state == JOB_STOPPED)
-        r.stop_reason = span_str(result);
-    const struct act who = {.actor = r.actor};
-    struct audit_entry entry = job_entry(&r, now, action, &who);
-    entry.result = span_str(result);
-    entry.related = buf_span(&j->related);
-    emit_job(e, &r, &entry);
-}
-
-static void finish(struct engine *e, struct job *j, int64_t now) {
-    const struct job_counts *c = &j->image.counts;
-    char result[160];
-    snprintf(result, sizeof result, "%s %s, %s died again, %s discarded, %s skipped",
-             number_grouped(c->succeeded).text, j->image.is_outbound ? "not returned" : "succeeded",
-             number_grouped(c->died_again).text, number_grouped(c->discarded).text,
-             number_grouped(job_skipped(c)).text);
-    change_state(e, j, now, JOB_DONE, AUDIT_JOB_DONE, result);
-}
-
-#define DIED_AGAIN " died again"
-#define FAILURE_TEXT_MAX 192
-
-/* True if the share is too high. */
-static bool describe_failures(const struct job *j, struct failure_share share,
-                              char ret[static FAILURE_TEXT_MAX]) {
-    const struct record_job *r = &j->image;
-    if (!job_exceeds_stop_if(r, share.failed, share.total))
-        return false;
-    const char *others = " or led to a new dead letter in the same topic";
-    snprintf(ret, FAILURE_TEXT_MAX, "%s of %s" DIED_AGAIN "%s: %.3g %%, more than %.3g %%",
-             number_grouped(share.failed).text, number_grouped(share.total).text,
-             j->sending.suspects > 0 ? others : "",
-             100.0 * (double)share.failed / (double)share.total, (double)r->stop_if_ppm / 10000);
-    return true;
-}
-
-static void stop(struct engine *e, struct job *j, int64_t now, const char *reason) {
-    change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, reason);
-}
-
-/* The failures of a running job may be a cluster of bad letters, so a new sample of the rest decides if it can. */
-static bool stops_for_failures(struct engine *e, struct job *j, int64_t now, uint64_t total_min) {
-    const struct failure_share share = job_failure_share(e, j);
-    char reason[FAILURE_TEXT_MAX];
-    if (share.total < total_min || !describe_failures(j, share, reason))
-        return false;
-    if (j->image.state != JOB_RUNNING || !pacing_may_resample(e, j)) {
-        stop(e, j, now, reason);
-    } else if (j->image.counts.open <= j->sending.stalled) {
-        change_state(e, j, now, JOB_SAMPLING, AUDIT_JOB_CHANGED, reason);
-        job_unload(j);
-    }
-    return true;
-}
-
-/* Once all outcomes are known, the job ends or its reason gets the final figures. */
-static void review_stopped(struct engine *e, struct job *j, int64_t now) {
-    struct record_job r = job_image(j);
-    char reason[FAILURE_TEXT_MAX];
-    if (r.counts.remaining == 0) {
-        finish(e, j, now);
-    } else if (memmem(r.stop_reason.p, r.stop_reason.n, DIED_AGAIN, strlen(DIED_AGAIN)) &&
-               describe_failures(j, job_failure_share(e, j), reason) &&
-               !span_equal_str(r.stop_reason, reason)) {
-        r.stop_reason = span_str(reason);
-        emit_record(e, &(struct any_record){RECORD_JOB, .job = r});
-    }
-}
-
-/* True if the target queue is gone: the job is stopped. */
-static bool stops_without_target(struct engine *e, struct job *j, int64_t now) {
-    const struct record_job *r = &j->image;
-    struct queue *to = r->to ? queue_by_number(&e->st, r->to) : NULL;
-    if (!r->to || (to && !to->dropping && !is_closed(j, to)))
-        return false;
-    char result[LIMIT_QUEUE_NAME + 32];
-    snprintf(result, sizeof result, "the target queue %.*s is gone", (int)r->to_name.n,
-             (const char *)r->to_name.p);
-    stop(e, j, now, result);
-    return true;
-}
-
-/* For a sample that was sent completely. True if it has failed. */
-static bool sample_fails(struct engine *e, struct job *j, int64_t now) {
-    const struct record_job *r = &j->image;
-    if (!r->when_deployed || r->sample_passed || !log_allows_format(e->log, PROBE_FORMAT))
-        return r->counts.remaining > 0 && stops_for_failures(e, j, now, 0);
-    const struct failure_share share = job_failure_share(e, j);
-    char reason[FAILURE_TEXT_MAX] = "the probe" DIED_AGAIN;
-    if (!job_sample_is_settled(e, j) ||
-        !(r->is_probing ? share.failed > 0 : describe_failures(j, share, reason)))
-        return false;
-    deployment_retry(e, j, now, reason);
-    return true;
-}
-
-/* For a sample or probe that is decided and has not failed. */
-static void end_sample(struct engine *e, struct job *j, int64_t now) {
-    struct record_job r = job_image(j);
-    char reason[SAMPLE_REASON_MAX];
-    if (sample_lacks_evidence(j, reason)) {
-        stop(e, j, now, reason);
-    } else if (job_outcomes(&r) == 0 && r.counts.discarded > 0) {
-        if (!stops_without_target(e, j, now))
-            stop(e, j, now, JOB_DISCARDED_REASON);
-    } else if (r.is_probing) {
-        r.is_probing = false;
-        emit_record(e, &(struct any_record){RECORD_JOB, .job = r});
-    } else if (r.hold && !r.sample_passed) {
-        stop(e, j, now, JOB_HOLD_REASON);
-    } else {
-        change_state(e, j, now, JOB_RUNNING, AUDIT_JOB_CHANGED, "the sample is good");
-    }
-}
-
-/* Whether the job goes on to send. */
-static bool goes_on(struct engine *e, struct job *j, int64_t now) {
-    const struct record_job *r = &j->image;
-    const bool is_sample_sent = r->state == JOB_SAMPLING &&
-                                (job_sample_unsent(r) == 0 || r->counts.remaining == 0) &&
-                                (r->sample > 0 || !r->awaits_deployment);
-    if (is_sample_sent && sample_fails(e, j, now))
-        return false;
-    if (r->counts.remaining == 0) {
-        if (r->counts.open == 0)
-            finish(e, j, now);
-        else if (r->is_outbound && !job_is_paced(r) && lanes_count(e, j->number) > 0)
-            (void)stops_for_failures(e, j, now,
-                                     LIMIT_STOP_OUTCOMES); /* which holds the unsent letters */
-        return false;
-    }
-    if (r->state == JOB_SAMPLING && r->failed_samples >= LIMIT_PROBES)
-        stop(e, j, now, "the last probe or sample failed, so the fix has not arrived");
-    else if (is_sample_sent && pacing_sample_is_decided(e, j))
-        end_sample(e, j, now);
-    else if (is_sample_sent && r->counts.died_again > 0 && pacing_needs_polling(e, j))
-        plan_next(e, j, now + FULL_PAUSE_MS);
-    return r->state == JOB_RUNNING ? !stops_for_failures(e, j, now, LIMIT_STOP_OUTCOMES)
-                                   : r->state == JOB_SAMPLING && !is_sample_sent;
+void job_restart_rate(struct job *j, int64_t now) {
+    /* Before a restart, it may just have sent a letter. */
+    const bool pauses = j->due_ns == 0 && j->image.rate_milli;
+    j->due_ns = MAX(j->due_ns, now * NS_PER_MS + (pauses ? interval_ns(&j->image) : 0));
 }
 
 /* How many of `room` letters the rate admits now. */
@@ -472,18 +306,12 @@ static uint32_t quota(struct job *j, int64_t now, uint64_t room) {
     return (uint32_t)(by_rate < n ? by_rate : n);
 }
 
-static void send_now(struct engine *e, struct job *j, int64_t now, struct time_budget *budget) {
+void job_send_some(struct engine *e, struct job *j, int64_t now, struct time_budget *budget) {
     const struct record_job *r = &j->image;
-    if (stops_without_target(e, j, now))
-        return;
-    if (r->is_outbound && !source_definition(e, r->queue_name)) {
-        stop(e, j, now, "the queue's source was removed");
-        return;
-    }
     job_review_order(e, j);
     if (!j->is_loaded ||
         (r->is_outbound && !lanes_are_ready(e, queue_by_number(&e->st, r->queue)))) {
-        plan_next(e, j, now);
+        job_schedule(e, j, now);
         return;
     }
     uint64_t remained = r->counts.remaining;
@@ -491,7 +319,7 @@ static void send_now(struct engine *e, struct job *j, int64_t now, struct time_b
     const uint64_t room = pacing_room(e, now, j);
     if (room == 0) {
         if (pacing_needs_polling(e, j))
-            plan_next(e, j, now + FULL_PAUSE_MS);
+            job_schedule(e, j, now + JOB_POLL_MS);
         return;
     }
     const uint64_t misses = log_prefetch_misses(e->log);
@@ -503,55 +331,7 @@ static void send_now(struct engine *e, struct job *j, int64_t now, struct time_b
     bool is_held_up = most > 0 && remained > 0 && r->counts.remaining == remained;
     int64_t by_rate = j->due_ns / NS_PER_MS + (j->due_ns % NS_PER_MS != 0);
     if (is_held_up && !budget->is_spent && log_prefetch_misses(e->log) == misses)
-        plan_next(e, j, now + (j->full || j->sending.stalled ? FULL_PAUSE_MS : BUSY_PAUSE_MS));
+        job_schedule(e, j, now + (j->full || j->sending.stalled ? JOB_POLL_MS : BUSY_PAUSE_MS));
     else
-        plan_next(e, j, r->rate_milli && by_rate > now ? by_rate : now);
-}
-
-bool job_due(struct engine *e, struct job *j, int64_t now, struct time_budget *budget) {
-    timers_clear(&e->st.timers, TIMER_OF_JOB | j->number);
-    const bool is_settled = j->image.state == JOB_STOPPED && j->image.counts.open == 0;
-    if (j->image.state != JOB_SAMPLING && j->image.state != JOB_RUNNING && !is_settled)
-        return true;
-    /* Waiting here blocks all timers, so a redrive waits for its own class in send_some. */
-    enum log_use use = j->image.kind == JOB_PURGE ? LOG_USE_REMOVE : LOG_USE_SETTLE;
-    if (!log_has_room(e->log, use, 2 * RECORD_JOB_LETTERS_META_MAX + LIMIT_PATCH)) {
-        plan_next(e, j, is_settled ? now + REVIEW_PAUSE_MS : now);
-        return is_settled;
-    }
-    if (is_settled) {
-        review_stopped(e, j, now);
-        return true;
-    }
-    if (j->image.is_reselecting) {
-        job_reselect_some(e, j, budget);
-        plan_next(e, j, now);
-        return true;
-    }
-    if (!j->is_loaded) {
-        job_load_some(e, j, budget);
-        /* Before a restart, it may just have sent a letter. */
-        const bool pauses = j->due_ns == 0 && j->image.rate_milli;
-        j->due_ns = MAX(j->due_ns, now * NS_PER_MS + (pauses ? interval_ns(&j->image) : 0));
-        if (!j->is_loaded) {
-            plan_next(e, j, now);
-            return true;
-        }
-    }
-    const int64_t stall_at = destinations_review(e, j, now);
-    if (stall_at != TIME_NEVER)
-        plan_next(e, j, stall_at);
-    if (!j->image.selecting && !j->image.awaits_deployment)
-        pacing_start(j, now);
-    if (j->image.selecting) {
-        if (j->image.kind == JOB_CANCEL || j->image.takes_plain)
-            change_waiting(e, j, now, budget);
-        else
-            job_select_some(e, j, now, budget);
-        if (!job_has_ended(j))
-            plan_next(e, j, now); /* behind what was due before */
-    } else if (goes_on(e, j, now) && !j->image.awaits_deployment) {
-        send_now(e, j, now, budget);
-    }
-    return true;
+        job_schedule(e, j, r->rate_milli && by_rate > now ? by_rate : now);
 }

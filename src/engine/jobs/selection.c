@@ -95,7 +95,7 @@ void settle_sample(struct record_job *r) {
     if (r->sample == 0)
         r->sample_passed = true;
     if (r->sample_passed && r->state == JOB_SAMPLING)
-        r->state = JOB_RUNNING;
+        job_set_state(r, JOB_RUNNING, r->changed_at);
 }
 
 struct taking {
@@ -195,8 +195,7 @@ void job_select_some(struct engine *e, struct job *j, int64_t now, struct time_b
         refusal = "letters were moved between causes after the job was planned";
     if (refusal) {
         entry.result = r.stop_reason = span_str(refusal);
-        r.state = JOB_CANCELLED;
-        r.changed_at = r.ended_at = now;
+        job_set_state(&r, JOB_CANCELLED, now);
         t.n = t.takeovers > 0 ? 0 : t.n;
     }
     log_frame_begin(e->log, log_record_bytes(RECORD_JOB_LETTERS_META_MAX, 0) + job_bytes(&r) +

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "engine/jobs/destinations.h"
 #include "engine/jobs/pacing.h"
+#include "engine/jobs/phase.h"
 #include "engine/sources/sources_int.h"
 #include "engine/storage/prefetch_int.h"
 

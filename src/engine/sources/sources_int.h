@@ -88,7 +88,6 @@ void lanes_free(struct engine *e);
 
 /* -- cohorts (cohorts.c) ------------------------------------------------------------------------ */
 
-#define NO_EVIDENCE "no evidence that the sample was processed: "
 #define SAMPLE_REASON_MAX 600
 
 /* Call just before a letter's confirmation is recorded. */

@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #define WAIT_BEHIND_MS 1000 /* until a message behind live traffic gets a turn (engine/claim.c) */
+#define SHARE_OF_THOSE_BEHIND 10 /* then one delivery in so many is such a message */
 #define SEND_TIME_BUCKETS 64
 
 struct job_window {

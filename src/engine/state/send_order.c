@@ -66,6 +66,7 @@ bool send_order_key_remains(const struct send_order *o, size_t index) {
 void send_order_postpone(struct send_order *o, uint64_t id) {
     o->postponed.max = SIZE_MAX;
     buf_add(&o->postponed, &id, sizeof id);
+    o->postponed_count++;
 }
 
 void send_order_finish(struct send_order *o) {

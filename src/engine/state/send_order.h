@@ -22,8 +22,9 @@ struct send_order {
         uint64_t key, last_rank;
     } keys[SEND_ORDER_KEYS_MAX];
     size_t key_count;
-    bool has_other_keys; /* further or unknown keys, or letters without one */
-    struct buf picks;    /* the sample, until job_review_order has used its outcomes */
+    bool has_other_keys;    /* further or unknown keys, or letters without one */
+    size_t postponed_count; /* the last of `ids` */
+    struct buf picks;       /* the sample, until job_review_order has used its outcomes */
     /* While engine/jobs/order.c builds it: */
     enum { PASS_NONE, PASS_COUNT, PASS_PICK, PASS_ADD } pass;
     uint64_t visited;        /* letters in this pass */

@@ -216,6 +216,14 @@ struct group {
     uint32_t next_of_queue, previous_of_queue; /* places */
 };
 
+/* engine/jobs/recent.h. Zeros are the initial state. */
+struct job_recent {
+    uint64_t failed_before, total_before; /* the job's outcomes before the block or check */
+    uint64_t block_size;
+    bool is_checking;
+    uint64_t check_end; /* the job's `sent` after the check's last letter */
+};
+
 /* A job. Without an image (while the log is read) its kind is 0. */
 struct job {
     uint32_t number;
@@ -236,8 +244,10 @@ struct job {
     bool is_loaded;                /* `order` is complete as far as selection went */
     struct letter_place loaded_to; /* how far the search for them has come */
     struct filter *filter;         /* NULL: not parsed yet, or all */
-    int64_t due_ns; /* rate: when the next letter is due, nanoseconds since the epoch */
-    uint64_t full;  /* number of the queue that has no room for the next letter, 0 = none */
+    int64_t due_ns;  /* rate: when the next letter is due, nanoseconds since the epoch */
+    uint64_t full;   /* number of the queue that has no room for the next letter, 0 = none */
+    int64_t held_at; /* the last time that a pause of a destination held it */
+    struct job_recent recent;
     struct job_sending sending;
     struct job_window window;
     struct send_times send_times;
@@ -284,7 +294,8 @@ struct queue {
     uint64_t deaths_by[REASON_COUNT], muted_deaths; /* muted_deaths is not durable */
     uint64_t redriven, redriven_succeeded, redriven_died;
     int64_t paused_at;
-    char *pause_texts; /* by, then reason */
+    uint32_t next_job_at_pause; /* orders a job and a pause within a millisecond; not durable */
+    char *pause_texts;          /* by, then reason */
     uint32_t paused_by_bytes, pause_reason_bytes;
     struct span extras, alert_state; /* in texts_memory, like effective.texts */
     char *texts_memory;
