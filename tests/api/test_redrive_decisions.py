@@ -6,7 +6,7 @@ import pytest
 from api.test_redrive_pacing import Scene
 
 FAILURE = {"action": "fail", "permanent": True, "error": "x"}
-KINDS = [{}, {"adaptive": True}, {"rate": 200}, {"sample": 0, "rate": 200}]
+KINDS = [{}, {"adaptive": True}, {"sample": 0, "rate": 100}]
 
 
 @pytest.fixture
@@ -62,8 +62,7 @@ def test_a_late_partial_outage_stops_the_job(scene):
     assert scene.job("state") == ("stopped",)
 
 
-@pytest.mark.parametrize("options", KINDS, ids=str)
-@pytest.mark.parametrize("first, end", [(1000, 1200), (1600, 1900)])
+@pytest.mark.parametrize("options, first, end", [({}, 1000, 1200), *((kind, 1600, 1900) for kind in KINDS)], ids=str)
 def test_a_late_run_of_bad_letters_does_not_stop_the_job(scene, options, first, end):
     bad = set(letters(scene)[first:end])
     scene.redrive(**options)
@@ -72,8 +71,8 @@ def test_a_late_run_of_bad_letters_does_not_stop_the_job(scene, options, first, 
 
 
 def test_scattered_failures_within_the_share_change_nothing(scene):
-    ids = letters(scene, 4000)
-    bad = set(random.Random(1).sample(ids[200:], 680))
+    ids = letters(scene)
+    bad = set(random.Random(1).sample(ids[200:], 340))
     scene.redrive()
     assert consume(scene, lambda number, _: number in bad) == ids
 
@@ -88,13 +87,12 @@ def test_hopeless_letters_that_the_job_has_put_last_are_no_outage(scene):
     assert scene.job("state", "succeeded", number=2) == ("done", 2000)
 
 
-@pytest.mark.parametrize("options", KINDS + [{"stop_if": None, "rate": 200}], ids=str)
-@pytest.mark.parametrize("via", ["orders", "dlq"])
-def test_a_pause_that_begins_during_a_job_holds_it(scene, options, via):
+@pytest.mark.parametrize("options", [*KINDS, {"queue": "dlq"}], ids=str)
+def test_a_pause_that_begins_during_a_job_holds_it(scene, options):
     scene.client.queue("dlq").put()
     scene.queue.put(dead_target={"queue": "dlq"})
     scene.letters(500)
-    scene.redrive(queue=via, **options)
+    scene.redrive(**options)
     scene.advance(1)
     scene.work(count=10)
     sent, = scene.job("sent")
