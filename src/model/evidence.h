@@ -1,6 +1,8 @@
 /* The result of one reading of a broker about letters that were sent to it (docs/design/sources.md#evidence). */
 #pragma once
 
+#include <stdint.h>
+
 enum evidence {
     EVIDENCE_PENDING, /* the broker has no figures about the letters yet */
     EVIDENCE_BEHIND,  /* the consumer is absent, or has not reached them */
@@ -9,3 +11,15 @@ enum evidence {
     EVIDENCE_PROVEN,  /* final: the consumer's position has passed them, or the queue is empty */
     EVIDENCE_UNAVAILABLE, /* final: the broker cannot tell, or a failure would not return */
 };
+
+#define DEATH_TIME_CAUSES 64
+
+/* The shortest time from a record's publication to its death, by a hash of the cause; 0: none (engine/sources/return_time.h). */
+struct death_times {
+    int32_t shortest_ms[DEATH_TIME_CAUSES];
+};
+
+/* The wait for a failure whose retries have this total delay. They take longer than that, and the source must then collect it. */
+static inline int64_t return_wait_ms(int64_t retry_ms) {
+    return retry_ms + retry_ms / 5 + 5000;
+}

@@ -22,6 +22,7 @@ core_sources += files(
   'dialect/frameworks.c',
   'dialect/php.c',
   'dialect/prepare.c',
+  'dialect/proposal.c',
   'dialect/read.c',
   'dialect/republished.c',
   'dialect/symfony.c',

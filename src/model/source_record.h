@@ -45,6 +45,11 @@ bool source_origin_unpack(struct span packed, struct source_origin *ret);
 /* True if a send to this topic puts the letter back where it was collected. */
 bool source_origin_returns_to(const struct source_origin *origin, struct span topic);
 
+/* A record that names no topic is taken to come from the one that the operator chooses for it. */
+static inline bool source_origin_may_be(const struct source_origin *origin, struct span topic) {
+    return origin->topic.n == 0 || span_equal(origin->topic, topic);
+}
+
 /* Appends at most `max` bytes of a foreign text, with '?' for each byte that is not valid UTF-8. */
 void source_text_add(struct span text, size_t max, struct buf *out);
 
@@ -61,6 +66,7 @@ enum source_coverage {
     COVERAGE_BEHIND, /* paused, disconnected or lagging */
     COVERAGE_FULL,   /* the server has no room */
     COVERAGE_CURRENT,
+    COVERAGE_AT_MAX, /* it has collected its `max` */
 };
 
 /* Identifies one redrive of one letter. The creation time distinguishes the ids of different servers. */

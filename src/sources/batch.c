@@ -183,6 +183,7 @@ bool source_batch_add(struct source_batch *batch, const struct source_record *re
     }
     if (r.is_dead) {
         add_failure(out, &r, &item);
+        item.copy_key = r.origin.is_live ? 0 : r.copy_key;
         item.digest = source_dialect_digest(batch->config, &r);
     }
     item.is_incomplete = r.origin.is_incomplete;

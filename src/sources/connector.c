@@ -83,3 +83,16 @@ void source_deliveries_settle(struct source_delivery *deliveries, size_t count,
     for (size_t i = 0; i < count; i++)
         source_delivery_settle(&deliveries[i], outcome, span_str(result));
 }
+
+void source_destination_check_partitions(struct source_destination *d) {
+    bool is_unknown = false;
+    for (const struct source_record *r = d->examples; r < d->examples + d->example_count; r++)
+        is_unknown |=
+            r->key.n > 0 && r->origin.partition < 0 && source_origin_may_be(&r->origin, d->topic);
+    if (is_unknown)
+        source_destination_report(
+            d, FINDING_NOTE,
+            "The letters for %.*s name no partition, so their keys select it as in the Java client. With other producers, a record "
+            "can reach another partition than the rest of its key; map the partition to prevent that.",
+            (int)d->topic.n, d->topic.p);
+}

@@ -17,7 +17,8 @@
 
 /* Added to every redriven record as a string header, and reported back in `redrive_mark`. */
 #define SOURCE_REDRIVE_HEADER "nixie-redrive"
-#define SOURCE_TEXT_MAX 512     /* an error text, with its NUL */
+#define SOURCE_UNKNOWN_RETRY_MS 20000 /* assumed for retries that leave no trace */
+#define SOURCE_TEXT_MAX 512           /* an error text, with its NUL */
 #define SOURCE_IDENTITY_MAX 512 /* bytes of an identity, a position's name or a position's value */
 
 /* -- configuration --------------------------------------------------------------------------- */
@@ -94,6 +95,8 @@ struct source_record {
     struct span error_class, error, detail;
     /* If not empty, the record is dropped when one with this identity was stored recently. */
     struct span identity;
+    /* A hash that is the same whether a dead letter is read with or without `copies`; 0 if positions tell that. */
+    uint64_t copy_key;
     /* The identity is a hash of the content. A repeat is stored, and marked as a possible duplicate if
      * the broker says that it is redelivered. */
     bool is_identity_weak, is_redelivered;
@@ -193,13 +196,16 @@ struct source_destination {
     /* Some of the letters, as stored; they differ in dialect, dead-letter topic or routing key. Values may be left out. */
     const struct source_record *examples;
     size_t example_count;
-    int64_t framework_retry_ms, original_partition, original_offset; /* see struct send_target */
+    int64_t framework_retry_ms, original_partition, original_offset,
+        last_died_at;                 /* see struct send_target */
+    int64_t death_ms, late_return_ms; /* see engine/sources/return_time.h */
 
     /* Set by inspect(), for the duration of a plan. */
     struct source_forecast {
         bool lacks_proof;
         int64_t delay_ms; /* until the broker shows that a quick consumer has taken a letter */
         int64_t retry_ms; /* as in struct source_cohort */
+        int64_t sample_retry_ms; /* the minimum that is assumed until a sample has passed */
     } forecast;
     /* Written by source_destination_report. */
     struct buf findings;         /* each a kind (1 byte) and a text with its NUL */
@@ -215,6 +221,9 @@ enum source_finding {
 void source_destination_report(struct source_destination *d, enum source_finding kind,
                                const char *format, ...) __attribute__((format(printf, 3, 4)));
 
+/* For a topic with several partitions: reports letters with a key whose partition is unknown. */
+void source_destination_check_partitions(struct source_destination *d);
+
 /* Letters that a job sent to one destination at about the same time. The broker has confirmed all of them. */
 struct source_cohort {
     const struct source_destination *destination;
@@ -227,9 +236,13 @@ struct source_cohort {
     /* Unless proven: a clause such as "the queue orders has no consumer". */
     char reason[SOURCE_TEXT_MAX];
     int64_t retry_ms; /* how much longer retries can delay a second death; 0: unknown or none */
+    int64_t
+        settled_retry_ms; /* the same for a letter that `depth` or `is_proven` shows to be settled */
     /* Any number that changes when the consumer advances, or while that cannot be known yet. Kept between calls. */
     int64_t progress;
     uint64_t depth; /* unless proven: all messages of the queue, also those in flight; 0: unknown */
+    bool *
+        is_proven; /* optional output: one for each sent id. Initially false, and kept between calls */
 };
 /* Sets the evidence and the reason. */
 void source_cohort_conclude(struct source_cohort *cohort, enum evidence evidence,
@@ -247,7 +260,9 @@ struct connector {
     /* The URL is not the address that receives the credentials, so the connector validates that address itself. */
     bool derives_endpoint;
     bool removes_records; /* collecting removes them from the broker */
-    bool writes_back;     /* supports `dlt` */
+    bool
+        hides_retries; /* a consumer may settle a record that it will retry later, which no proof shows */
+    bool writes_back; /* supports `dlt` */
     bool
         is_log; /* all consumers of a topic read the same record, so their letters of it are sent once */
     const char

@@ -152,8 +152,8 @@ static void set_topic(struct source_origin *o, struct span topic) {
 
 static void apply_origin(const struct dialect_failure *f, struct source_origin *o) {
     /* When a stored letter is read again, the broker's evidence for an inferred topic is gone. */
-    bool keeps_topic =
-        f->is_topic_inferred && o->topic.n > 0 && span_equal_str(o->dialect, f->name);
+    bool keeps_topic = (f->is_topic_inferred || span_equal_str(o->note, SOURCE_BINDING_NOTE)) &&
+                       o->topic.n > 0 && span_equal_str(o->dialect, f->name);
     if (f->is_republished && !keeps_topic) {
         if (o->topic.n > 0 && !span_equal(o->topic, f->texts[DIALECT_TOPIC])) {
             o->consumer = (struct span){0};
@@ -238,6 +238,27 @@ const char *source_dialect_framework(const struct source_config *config,
     const char *name = dialect_framework(&l.view);
     dialect_view_release(&l.view);
     return name;
+}
+
+void source_dialect_propose(const struct source_config *config, const struct source_record *record,
+                            struct dialect_proposal *proposal) {
+    const struct source_origin *o = &record->origin;
+    const bool is_known[DIALECT_MAPPED_COUNT] = {
+        [DIALECT_TOPIC] = o->topic.n > 0 && !span_equal_str(o->note, DEFAULT_TOPIC_NOTE),
+        [DIALECT_PARTITION] = o->partition >= 0,
+        [DIALECT_OFFSET] = o->offset >= 0,
+        [DIALECT_TIMESTAMP] = o->timestamp >= 0 && o->dialect.n > 0,
+        [DIALECT_CONSUMER] = o->consumer.n > 0,
+        [DIALECT_ATTEMPTS] = o->attempts >= 0,
+        [DIALECT_ERROR_CLASS] = record->error_class.n > 0,
+        [DIALECT_ERROR] = record->error.n > 0,
+        [DIALECT_TRACE] = record->detail.n > 0};
+    unsigned known = 0;
+    for (size_t i = 0; i < DIALECT_MAPPED_COUNT; i++)
+        known |= (unsigned)is_known[i] << i;
+    const struct dialect_mapping mapping = source_dialect_mapping(config);
+    const struct dialect_letter letter = letter_of(config, record, &mapping);
+    dialect_proposal_add(proposal, &letter, known);
 }
 
 /* -- sending --------------------------------------------------------------------------------- */

@@ -1,8 +1,10 @@
 /* Applies the table of framework dialects (model/dialect/) and a source's own mapping to records. Any thread. */
 #pragma once
 
-#include "model/dialect/dialect.h"
+#include "model/dialect/proposal.h"
 #include "sources/connector.h"
+
+#define SOURCE_BINDING_NOTE "The queue was inferred from the bindings of the original exchange."
 
 /* The options of the mapping, which every kind of source accepts. A NULL name ends the table. */
 extern const struct source_option source_dialect_options[];
@@ -28,6 +30,9 @@ bool source_dialect_read_routed(const struct source_config *config, struct sourc
  * the letter, which may be the broker. */
 const char *source_dialect_framework(const struct source_config *config,
                                      const struct source_record *record);
+/* Adds what would map the fields that a collected letter lacks. */
+void source_dialect_propose(const struct source_config *config, const struct source_record *record,
+                            struct dialect_proposal *proposal);
 
 /* Prepares a letter for a redrive: unwraps its value, and removes or resets its framework's failure and retry state in the
  * value and in metadata.headers. It may replace the key and `envelope`. New spans point into the record or into `scratch`, which must be empty.

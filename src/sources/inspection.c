@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/dead_letters/letters.h"
+#include "engine/sources/return_time.h"
 #include "engine/sources/sources.h"
 #include "engine/time/clock_guard.h"
 #include "sources/dialects.h"
@@ -12,7 +13,6 @@
 
 /* Beyond this total, a destination gets only one example, without its value. */
 #define EXAMPLE_BYTES_MAX ((size_t)4 * 1024 * 1024)
-enum { RETURN_MS = 5000 }; /* from a final failure until the source has collected it */
 enum { READING_MS = 1000 };
 
 static void own(struct inspection *in, char *memory) {
@@ -49,20 +49,25 @@ void inspection_init(struct inspection *in, struct engine *e, const struct sourc
     else if (d->config.collect_max > 0 &&
              engine_source_collected(e, span_str(d->name)) >= d->config.collect_max)
         in->blindness = "has collected its `max`";
+    const int64_t death_ms =
+        d->connector->hides_retries ? death_times_estimate_ms(&targets->death_times) : 0;
     size_t bytes = 0;
     for (const struct send_target *t = targets->first; t != NULL; t = t->next) {
         struct span texts[] = {t->topic, t->consumer};
         own(in, spans_keep(texts, 2));
-        in->destinations[in->count++] =
-            (struct source_destination){.topic = texts[0],
-                                        .consumer = texts[1],
-                                        .is_return = t->is_return,
-                                        .letters = t->letters,
-                                        .example_count = add_examples(in, e, t, &bytes),
-                                        .framework_retry_ms = t->retry_ms,
-                                        .original_partition = t->original_partition,
-                                        .original_offset = t->original_offset,
-                                        .findings.max = SIZE_MAX};
+        in->destinations[in->count++] = (struct source_destination){
+            .topic = texts[0],
+            .consumer = texts[1],
+            .is_return = t->is_return,
+            .letters = t->letters,
+            .example_count = add_examples(in, e, t, &bytes),
+            .framework_retry_ms = t->retry_ms,
+            .last_died_at = t->last_died_at,
+            .death_ms = death_ms,
+            .late_return_ms = engine_late_return_ms(e, span_str(d->name), t->topic),
+            .original_partition = t->original_partition,
+            .original_offset = t->original_offset,
+            .findings.max = SIZE_MAX};
     }
     const struct source_record *next = (const void *)in->examples.p;
     for (size_t i = 0; next != NULL && i < in->count; next += in->destinations[i++].example_count)
@@ -102,24 +107,70 @@ bool inspection_run(struct inspection *in, const struct connector *connector,
     return connector->inspect(writer, in->destinations, in->count);
 }
 
+/* -- the time for which a failure can return (docs/design/sources.md#return-time) ---------------- */
+
+static struct return_time longer(struct return_time t, int64_t ms, const char *basis) {
+    if (ms > t.ms)
+        t = (struct return_time){ms, basis};
+    return t;
+}
+
+/* An application that writes its own dead letters often has its own retries too. */
+static bool may_have_own_retries(const struct source_definition *source,
+                                 const struct source_destination *d) {
+    bool is_custom = false;
+    for (size_t i = 0; i < d->example_count; i++)
+        is_custom |= span_equal_str(d->examples[i].origin.dialect, "custom");
+    return is_custom && source->connector->is_log && d->death_ms < 0;
+}
+
 /* A configured period stands for retries that Nixie cannot see, so it also follows a proof. */
+static struct return_time estimate(const struct source_definition *source,
+                                   const struct source_destination *d, bool is_proven,
+                                   struct return_time retries) {
+    if (source->config.observe_ms > 0)
+        return (struct return_time){source->config.observe_ms, "the source's setting"};
+    retries = longer(retries, d->framework_retry_ms, "the retries that the letters' headers show");
+    retries = longer(retries, d->death_ms, "the time that these letters took to die");
+    if (may_have_own_retries(source, d))
+        retries = longer(retries, SOURCE_UNKNOWN_RETRY_MS, "a default");
+    retries.ms = is_proven ? return_wait_ms(retries.ms) : source_observation_ms(source, retries.ms);
+    return retries;
+}
+
 int64_t destination_wait_ms(const struct source_definition *source,
                             const struct source_destination *d, bool is_proven, int64_t retry_ms) {
-    retry_ms = MAX(retry_ms, d->framework_retry_ms);
-    return is_proven && source->config.observe_ms == 0
-               ? RETURN_MS + retry_ms + retry_ms / 5 /* retries take longer than their delays */
-               : source_observation_ms(source, retry_ms);
+    return estimate(source, d, is_proven, (struct return_time){.ms = retry_ms}).ms;
+}
+
+static struct return_time forecast(const struct source_definition *source,
+                                   const struct source_destination *d, bool is_sample) {
+    const struct source_forecast *f = &d->forecast;
+    struct return_time t = {is_sample ? f->sample_retry_ms : 0, "a default"};
+    t = longer(t, f->retry_ms, "the retries that the broker or the letters' history shows");
+    t = estimate(source, d, !f->lacks_proof && d->blind[0] == '\0', t);
+    return longer(t, d->late_return_ms > 0 ? return_wait_ms(d->late_return_ms) : 0,
+                  "a recent failure that returned late");
+}
+
+struct return_time inspection_return_time(const struct inspection *in,
+                                          const struct source_definition *source) {
+    struct return_time longest = {0};
+    for (size_t i = 0; i < in->count; i++) {
+        const struct return_time t = forecast(source, &in->destinations[i], true);
+        if (!in->destinations[i].is_return)
+            longest = longer(longest, t.ms, t.basis);
+    }
+    return longest;
 }
 
 int64_t inspection_round_ms(const struct inspection *in, const struct source_definition *source) {
     int64_t longest = 0;
     for (const struct source_destination *d = in->destinations; d < in->destinations + in->count;
          d++) {
-        const struct source_forecast *f = &d->forecast;
-        const int64_t wait_ms =
-            destination_wait_ms(source, d, !f->lacks_proof && d->blind[0] == '\0', f->retry_ms);
+        const int64_t ms = READING_MS + d->forecast.delay_ms + forecast(source, d, false).ms;
         if (!d->is_return)
-            longest = MAX(longest, READING_MS + f->delay_ms + wait_ms);
+            longest = MAX(longest, ms);
     }
     return longest;
 }

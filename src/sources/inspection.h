@@ -23,6 +23,13 @@ bool inspection_run(struct inspection *in, const struct connector *connector,
 /* The time for which a failure can still return after a proof, or else the observation period. */
 int64_t destination_wait_ms(const struct source_definition *source,
                             const struct source_destination *d, bool is_proven, int64_t retry_ms);
+struct return_time {
+    int64_t ms;
+    const char *basis; /* a static noun phrase */
+};
+/* After a run: the longest such time of a job's first letters. 0 if all letters are put back. */
+struct return_time inspection_return_time(const struct inspection *in,
+                                          const struct source_definition *source);
 /* After a run: the expected time from a send until the outcome, at the slowest destination. */
 int64_t inspection_round_ms(const struct inspection *in, const struct source_definition *source);
 /* Removes the first finding from a destination's list. False at the end. */

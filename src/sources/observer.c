@@ -7,6 +7,7 @@
 #include "sources/inspection.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { TURN_MS = 50, IDLE_CLOSE_MS = 15000 };
 
@@ -69,12 +70,14 @@ static struct observation *observation_new(const struct runner *r, uint64_t id) 
         at += sent_id.n + 1;
     }
     inspection_init(&v->inspection, r->service->engine, r->definition, &view.targets);
-    v->cohort = (struct source_cohort){.destination = v->inspection.destinations,
-                                       .sent_ids = (const void *)v->sent_ids.p,
-                                       .sent_id_count = v->sent_ids.n / sizeof(struct span),
-                                       .needs_evidence = view.needs_evidence,
-                                       .follows_sample = view.follows_sample,
-                                       .state.max = SIZE_MAX};
+    v->cohort =
+        (struct source_cohort){.destination = v->inspection.destinations,
+                               .sent_ids = (const void *)v->sent_ids.p,
+                               .sent_id_count = v->sent_ids.n / sizeof(struct span),
+                               .is_proven = mem_alloc(v->sent_ids.n / sizeof(struct span) + 1),
+                               .needs_evidence = view.needs_evidence,
+                               .follows_sample = view.follows_sample,
+                               .state.max = SIZE_MAX};
     send_targets_release(&view.targets);
     return v;
 }
@@ -84,6 +87,7 @@ static void observation_remove(struct observation **link) {
     *link = v->next;
     inspection_release(&v->inspection);
     buf_release(&v->cohort.state);
+    free(v->cohort.is_proven);
     buf_release(&v->sent_ids);
     free(v->texts);
     free(v);
@@ -111,16 +115,19 @@ static void remove_decided(struct source_observer *o) {
 static void report(const struct runner *r, const struct observation *v) {
     char reason[SOURCE_TEXT_MAX];
     source_text_copy(v->cohort.reason, reason);
-    const int64_t wait_ms =
-        destination_wait_ms(r->definition, v->cohort.destination,
-                            v->cohort.evidence == EVIDENCE_PROVEN, v->cohort.retry_ms);
+    const struct source_cohort *c = &v->cohort;
+    const int64_t retry_ms =
+        MAX(c->retry_ms, c->follows_sample ? 0 : c->destination->forecast.sample_retry_ms);
+    const int64_t wait_ms = destination_wait_ms(r->definition, c->destination,
+                                                c->evidence == EVIDENCE_PROVEN, retry_ms);
     const struct cohort_report result = {
         .evidence = v->cohort.evidence,
         .reason = span_str(reason),
         .wait_ms = wait_ms,
         .has_advanced = v->has_advanced,
         .depth = v->cohort.depth,
-        .return_ms = destination_wait_ms(r->definition, v->cohort.destination, true, 0)};
+        .proven = span_of(c->is_proven, c->evidence == EVIDENCE_BEHIND ? c->sent_id_count : 0),
+        .return_ms = destination_wait_ms(r->definition, c->destination, true, c->settled_retry_ms)};
     engine_cohort_report(r->service->engine, loop_now(r->service->loop), v->id, &result);
 }
 

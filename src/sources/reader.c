@@ -212,6 +212,7 @@ static bool store_next(struct source_reader *r) {
         return true;
     batch->intake.is_budgeted = true;
     batch->intake.counts_letters = runner->definition->config.collect_max > 0;
+    batch->intake.is_copy = runner->definition->config.copies;
     batch->intake.is_log = runner->definition->connector->is_log;
     size_t done = batch->intake.done;
     enum err e =
@@ -323,9 +324,9 @@ void source_reader_turn(struct source_reader *r) {
     enum source_coverage otherwise =
         has_room || runner->is_paused ? COVERAGE_BEHIND : COVERAGE_FULL;
     engine_source_set_coverage(service->engine, runner->name,
-                               config->dead.count == 0 || letters_left(runner) == 0 || is_current(r)
-                                   ? COVERAGE_CURRENT
-                                   : otherwise);
+                               letters_left(runner) == 0                  ? COVERAGE_AT_MAX
+                               : config->dead.count == 0 || is_current(r) ? COVERAGE_CURRENT
+                                                                          : otherwise);
 }
 
 bool source_reader_is_taking(struct source_reader *r) {

@@ -4,14 +4,15 @@
 #include "model/record_address.h"
 #include "net/loop.h"
 #include "sources/batch.h"
-#include "sources/inspection.h"
 #include "sources/session.h"
+#include "sources/setup.h"
 #include "sources/skip_request.h"
 #include "sources/sources.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 enum { REPORT_BYTES_MAX = 256 * 1024, REPEAT_BYTES = 16 * 1024 };
@@ -19,6 +20,8 @@ enum { REPORT_BYTES_MAX = 256 * 1024, REPEAT_BYTES = 16 * 1024 };
 enum { RUNNING_MAX = 32, PEEK_RUNNING_MAX = 8 };
 enum {
     PROBE_MS = 25000,
+    SETUP_MS = 5000,         /* for the first dead letter */
+    SETUP_UNKNOWN_MS = 2000, /* if there may be none */
     PLAN_MS = 20000,
     PLAN_TARGET_MS = 250,
     PEEK_MS = 5000,
@@ -28,6 +31,7 @@ enum {
 
 struct source_report {
     struct buf topics, notes;
+    int setup_ms; /* 0 if no dead-letter topic has records */
 };
 
 enum commit_stage { COMMIT_IDLE, COMMIT_REQUESTED, COMMIT_STORED, COMMIT_FAILED };
@@ -39,6 +43,9 @@ struct source_request {
     int64_t deadline;
     bool is_released, is_refused;
     struct source_report report;
+
+    struct dialect_proposal proposal; /* probe */
+    bool has_stored_letters;
 
     struct inspection inspection; /* plan */
 
@@ -86,6 +93,8 @@ static void write_note(struct buf *list, enum source_finding kind, const char *t
 void source_report_topic(struct source_report *report, struct span name, bool is_live,
                          int64_t records) {
     struct json_writer w;
+    if (!is_live && records != 0)
+        report->setup_ms = MAX(report->setup_ms, records > 0 ? SETUP_MS : SETUP_UNKNOWN_MS);
     if (report->topics.n > REPORT_BYTES_MAX)
         return;
     begin_item(&report->topics, "name", name, &w);
@@ -110,12 +119,19 @@ void source_report_note(struct source_report *report, bool is_warning, const cha
 }
 
 static bool run_probe(struct source_session *s) {
-    struct source_report *report = &((struct source_request *)s)->report;
+    struct source_request *r = (struct source_request *)s;
+    struct source_report *report = &r->report;
+    const struct connector *connector = s->definition->connector;
     const struct source_config *config = &s->definition->config;
     if (config->dead.count > 0 && config->allow.count == 0)
         source_report_note(report, true,
                            "Without `allow`, no letter can be redriven to the broker.");
-    return s->definition->connector->probe(&s->context, report);
+    if (!connector->probe(&s->context, report))
+        return false;
+    if (connector->is_log && !r->has_stored_letters && report->setup_ms > 0)
+        setup_read_broker(&r->proposal, connector, &s->context, report->setup_ms, &r->batch);
+    setup_report(&r->proposal, report);
+    return true;
 }
 
 static void report_destination(struct source_report *report, const struct source_destination *d) {
@@ -236,7 +252,9 @@ static struct source_request *start(struct source_request *r,
 }
 
 struct source_request *source_request_probe(struct service *s, struct source_definition *d) {
-    return start(request_new(s, d, PROBE_MS), run_probe);
+    struct source_request *r = request_new(s, d, PROBE_MS);
+    r->has_stored_letters = setup_read_stored(&r->proposal, s->engine, d);
+    return start(r, run_probe);
 }
 
 struct source_request *source_request_plan(struct service *s, struct source_definition *d,
@@ -285,13 +303,15 @@ bool source_request_poll(struct source_request *r, struct source_reply *ret) {
         return loop_now(s->service->loop) >= r->deadline;
     }
     source_text_copy(s->context.error, s->error);
-    *ret = (struct source_reply){.error = s->is_ok ? NULL : s->error,
-                                 .is_refused = r->is_refused,
-                                 .topics = buf_span(&r->report.topics),
-                                 .notes = buf_span(&r->report.notes),
-                                 .object = buf_span(&r->object),
-                                 .records = &r->batch.intake,
-                                 .round_ms = inspection_round_ms(&r->inspection, r->definition)};
+    *ret =
+        (struct source_reply){.error = s->is_ok ? NULL : s->error,
+                              .is_refused = r->is_refused,
+                              .topics = buf_span(&r->report.topics),
+                              .notes = buf_span(&r->report.notes),
+                              .object = buf_span(&r->object),
+                              .records = &r->batch.intake,
+                              .return_time = inspection_return_time(&r->inspection, r->definition),
+                              .round_ms = inspection_round_ms(&r->inspection, r->definition)};
     return true;
 }
 

@@ -3,7 +3,7 @@
 
 #include "model/triage.h"
 #include "service/service.h"
-#include "sources/definition.h"
+#include "sources/inspection.h"
 
 struct send_targets;
 struct source_intake;
@@ -30,8 +30,9 @@ struct source_reply {
      * findings: [{code, message}]}. Notes: {code, message}; of a plan, the distinct findings of all topics. The codes are
      * broker (a warning) and broker_note; a finding has `blind: true` if no sample can pass. */
     struct span topics, notes;
-    struct span object; /* of a skip */
-    int64_t round_ms;   /* of a plan: the expected time from a send until its outcome */
+    struct span object;             /* of a skip */
+    int64_t round_ms;               /* of a plan: the expected time from a send until its outcome */
+    struct return_time return_time; /* of a plan */
     const struct source_intake *records; /* of a peek */
 };
 

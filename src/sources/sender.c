@@ -9,6 +9,7 @@
 #include "sources/stored_record.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { IDLE_CLOSE_MS = 10000 };
 enum { RESERVED_WORKERS = 2 }; /* never taken by a lane that is failing or slow */
@@ -130,6 +131,7 @@ static void read_outcomes(struct runner *r, struct send_worker *w) {
                                                       : "the broker did not answer";
     struct source_delivery *d = (void *)w->deliveries.p;
     const struct letter_memory *memory = (void *)w->memory.p;
+    const int64_t death_ms = r->definition->connector->hides_retries ? w->round.death_ms : 0;
     bool has_failed = false;
     for (struct round_letter *l = w->round.letters; l < w->round.letters + w->round.count; l++) {
         const char *refusal = memory[l - w->round.letters].refusal;
@@ -138,7 +140,8 @@ static void read_outcomes(struct runner *r, struct send_worker *w) {
             l->text = span_str(refusal);
             continue;
         }
-        l->observe_ms = source_observation_ms(r->definition, l->is_duplicate ? 0 : d->retry_ms);
+        l->observe_ms =
+            source_observation_ms(r->definition, MAX(l->is_duplicate ? 0 : d->retry_ms, death_ms));
         if (l->is_duplicate) {
             l->outcome = ROUND_SENT;
             continue;

@@ -119,6 +119,7 @@ unit_tests = [
   'queue_record',
   'cohorts',
   'redrive_to_broker',
+  'return_time',
   'relay',
   'reply_budget',
   'report',

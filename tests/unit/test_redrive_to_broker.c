@@ -376,7 +376,7 @@ static void of_letters_with_one_value_the_one_with_the_same_headers_has_returned
 
 static void a_record_that_inherited_the_mark_is_another_letter(void) {
     uint32_t number = send_sample((struct job_new){0});
-    store_marked(letter("invoices", "a"), 1);
+    store_marked(letter("invoices", "an invoice"), 1);
     pass(1);
     CHECK(view(6).redrive_count == 0 && view(6).parent_id == 0 &&
           job(number).state == JOB_SAMPLING);

@@ -177,6 +177,11 @@ static bool go_on(struct work *work) {
     put_related(&outlook, &w);
     if (outlook.targets)
         send_check_write(&p->check, &w);
+    const struct return_time observed = p->check.reply.return_time;
+    if (observed.ms > 0) {
+        view_number(&w, "observe_seconds", (uint64_t)(observed.ms + 500) / 1000);
+        view_str(&w, "observe_basis", observed.basis);
+    }
     put_examples(p, &outlook, &w);
     json_end(&w, '}');
     return true;

@@ -115,6 +115,18 @@ static void add_evidence_row(const struct json *plan, struct buf *out) {
             : "the job waits until the broker shows that a consumer took the letters; without proof, it goes slowly\n");
 }
 
+static void add_observation_row(const struct json *plan, struct buf *out) {
+    const uint64_t seconds = job_number(plan, "observe_seconds");
+    if (seconds == 0)
+        return;
+    begin_row("observe", out);
+    buf_add_str(out, "failures may return for ");
+    text_add_duration(1000 * (int64_t)seconds, out);
+    buf_add_str(out, ", based on ");
+    text_escape(reply_text(plan, "observe_basis"), TEXT_ONE_LINE, out);
+    buf_add_str(out, "; nixie source add --observe sets this time\n");
+}
+
 static void add_deployment_rows(const struct json *plan, struct buf *out) {
     const struct json *versions = json_get(plan, "versions");
     const bool probes = member_is_true(plan, "probes");
@@ -221,6 +233,7 @@ void bulk_show_plan(const struct bulk *b, const struct cli *cli, const struct js
         add_rate_row(plan, &text);
         add_sample_row(plan, &text);
         add_evidence_row(plan, &text);
+        add_observation_row(plan, &text);
     }
     add_skip_row(plan, &text);
     add_unjudged_row(plan, &text);

@@ -141,7 +141,7 @@ void job_add_skips(const struct json *job, struct buf *out) {
 
 int job_exit_code(const struct json *job) {
     uint64_t selected = job_number(job, "selected");
-    if (job_state(job) != JOB_DONE)
+    if (job_state(job) != JOB_DONE || reply_text(job, "suspected_failure").n > 0)
         return CLI_PARTLY;
     if (selected == 0)
         return CLI_NOT_FOUND;
@@ -264,6 +264,7 @@ void job_print_counts(const struct json *job) {
              : job_state(job) == JOB_SAMPLING ? "The sample is waiting: "
                                               : "Waiting: ",
              &text);
+    add_line(job, "suspected_failure", "Unverified letters may have failed: ", &text);
     add_line(job, "refusal", "The latest refusal: ", &text);
     (void)fwrite(text.p, 1, text.n, stdout);
     buf_release(&text);

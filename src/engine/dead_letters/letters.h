@@ -372,7 +372,9 @@ struct job_view {
     uint64_t unsent;         /* part of counts.open: not yet confirmed by the broker */
     struct span waiting_for; /* or empty */
     struct span refusal;     /* the broker's latest, or empty; lost in a restart */
-    uint64_t new_since;      /* letters that match and died after the fence, now */
+    /* Why some unverified letters have probably failed, or empty; lost in a restart. */
+    struct span suspected_failure;
+    uint64_t new_since; /* letters that match and died after the fence, now */
     bool new_since_is_complete;
     int64_t created_at, changed_at, ended_at; /* 0 = not ended */
     struct job_warnings warnings;

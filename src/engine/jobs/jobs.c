@@ -246,6 +246,7 @@ static struct job_view view_job(struct engine *e, int64_t now, const struct job 
     v.unsent = MIN(v.unsent, MIN(v.sent, image.counts.open));
     v.sent -= v.unsent;
     v.refusal = span_str(j->sending.refusal);
+    v.suspected_failure = span_str(j->sending.suspected_failure);
     v.warnings.resent = j->sending.resent;
     if (image.awaits_deployment && job_needs_deployment(&image))
         v.state = JOB_WAITING;

@@ -344,7 +344,7 @@ static bool describe_failures(const struct job *j, struct failure_share share,
     const struct record_job *r = &j->image;
     if (!job_exceeds_stop_if(r, share.failed, share.total))
         return false;
-    const char *others = " or led to a new dead letter in the same topic";
+    const char *others = " or led to a new dead letter";
     snprintf(ret, FAILURE_TEXT_MAX, "%s of %s" DIED_AGAIN "%s: %.3g %%, more than %.3g %%",
              number_grouped(share.failed).text, number_grouped(share.total).text,
              j->sending.suspects > 0 ? others : "",

@@ -66,17 +66,22 @@ static struct cohort *find_cohort(const struct job *j, uint64_t id) {
 
 struct member {
     uint64_t id;
-    uint64_t deliveries; /* changes if the letter returns, so a later send is no member */
+    uint32_t deliveries; /* changes if the letter returns, so a later send is no member */
+    uint32_t sent_id;    /* its place among the cohort's sent ids, from 1; 0: none */
 };
 
 static size_t member_count(const struct cohort *c) {
     return c->members.n / sizeof(struct member);
 }
 
+static struct member *member_at(const struct cohort *c, size_t index) {
+    return (struct member *)(void *)c->members.p + index;
+}
+
 /* NULL if the letter is no longer open. */
 static const struct slot *member_slot(const struct engine *e, const struct cohort *c,
                                       size_t index) {
-    const struct member *m = (const struct member *)(const void *)c->members.p + index;
+    const struct member *m = member_at(c, index);
     const uint32_t i = slot_find(&e->st, m->id);
     const struct slot *s = i ? slot_at(&e->st, i) : NULL;
     return s && slot_is_observed(&e->st, s) && s->deliveries == m->deliveries &&
@@ -92,25 +97,31 @@ static const struct slot *first_open(const struct engine *e, struct cohort *c) {
     return s;
 }
 
+static struct cohort *cohort_new(struct job *j, struct cohort **link, uint64_t destination,
+                                 uint64_t topic, int64_t clock_ms) {
+    struct cohort *c = mem_alloc(sizeof *c);
+    *c = (struct cohort){.older = *link,
+                         .id = (uint64_t)j->number << 32 | ++j->sending.cohorts_created,
+                         .destination = destination,
+                         .topic = topic,
+                         .members.max = SIZE_MAX,
+                         .sent_ids.max = SIZE_MAX,
+                         .created_at = clock_ms,
+                         .progress_at = clock_ms,
+                         .closes_at = TIME_NEVER};
+    return *link = c;
+}
+
 static struct cohort *join(struct engine *e, struct job *j, const struct slot *s,
                            int64_t clock_ms) {
     const uint64_t destination = outbound_destination_hash(e, s);
     struct cohort *c = j->sending.cohorts;
     while (c && c->destination != destination)
         c = c->older;
-    if (c == NULL || c->is_sealed) {
-        c = mem_alloc(sizeof *c);
-        *c = (struct cohort){.older = j->sending.cohorts,
-                             .id = (uint64_t)j->number << 32 | ++j->sending.cohorts_created,
-                             .destination = destination,
-                             .members.max = SIZE_MAX,
-                             .sent_ids.max = SIZE_MAX,
-                             .created_at = clock_ms,
-                             .progress_at = clock_ms,
-                             .closes_at = TIME_NEVER};
-        j->sending.cohorts = c;
-    }
-    const struct member m = {s->id, s->deliveries};
+    if (c == NULL || c->is_sealed)
+        c = cohort_new(j, &j->sending.cohorts, destination, hash64(outbound_topic(e, s), 0),
+                       clock_ms);
+    const struct member m = {.id = s->id, .deliveries = (uint32_t)s->deliveries};
     buf_add(&c->members, &m, sizeof m);
     c->poll_at = MIN(clock_ms + GATHER_PAUSE_MS, c->created_at + GATHER_MAX_MS);
     return c;
@@ -134,7 +145,7 @@ static void restore(struct engine *e, struct job *j, int64_t clock_ms) {
         if (slot_is_outbound(st, slot_at(st, i)) && outbound_job(e, slot_at(st, i)) == j)
             (void)join(e, j, slot_at(st, i), clock_ms);
     for (struct cohort *c = j->sending.cohorts; c; c = c->older)
-        j->sending.ignores_timers = c->is_sealed = true;
+        j->sending.ignores_timers = c->is_sealed = c->is_restored = true;
 }
 
 void cohort_add(struct engine *e, const struct slot *s, int64_t clock_ms, struct span sent_id) {
@@ -146,6 +157,7 @@ void cohort_add(struct engine *e, const struct slot *s, int64_t clock_ms, struct
     if (sent_id.n > 0) {
         buf_add_span(&c->sent_ids, sent_id);
         buf_add_byte(&c->sent_ids, '\0');
+        member_at(c, member_count(c) - 1)->sent_id = ++c->sent_id_count;
     }
 }
 
@@ -154,7 +166,8 @@ void cohort_add(struct engine *e, const struct slot *s, int64_t clock_ms, struct
 static bool may_seal(const struct cohort *c) {
     unsigned observed = 0;
     for (const struct cohort *other = c->older; other; other = other->older)
-        observed += other->destination == c->destination && !is_decided(other);
+        observed +=
+            other->destination == c->destination && !is_decided(other) && !other->is_overtaken;
     return observed < OBSERVED_MAX;
 }
 
@@ -211,6 +224,9 @@ struct cohort_view engine_cohort_view(struct engine *e, uint64_t id) {
     }
     assert(view.targets.first); /* engine_cohort_next has found an open member */
     view.targets.first->letters = count;
+    /* After a restart, the job may have no letter left to read. */
+    if (death_times_estimate_ms(&j->sending.death_times) >= 0 || !c->is_restored)
+        view.targets.death_times = j->sending.death_times;
     return view;
 }
 
@@ -220,8 +236,10 @@ static void count_activity(struct cohort *c, int64_t clock_ms, int64_t period_ms
         c->active_ms += MIN(clock_ms - c->active_at, MAX(period_ms / 2, POLL_MIN_MS));
     c->active_at = clock_ms;
     c->period_ms = period_ms;
-    if (c->active_ms >= period_ms)
+    if (c->active_ms >= period_ms) {
         c->closes_at = clock_ms;
+        c->taken_at = clock_ms - c->active_ms;
+    }
 }
 
 /* C3. */
@@ -237,6 +255,38 @@ static void close_without_evidence(struct job *j, struct cohort *c, int64_t at) 
     text_replace(&j->sending.sample_obstacle, span_str(c->reason));
 }
 
+static void prove(struct job *j, struct cohort *c, int64_t clock_ms, int64_t wait_ms) {
+    c->evidence = EVIDENCE_PROVEN;
+    c->taken_at = clock_ms;
+    c->closes_at = clock_ms + wait_ms;
+    j->sending.has_evidence = true;
+    for (struct cohort *other = c->older; other; other = other->older)
+        other->is_overtaken |= other->destination == c->destination;
+}
+
+/* C7. */
+static void split_proven(struct job *j, struct cohort *c, int64_t clock_ms,
+                         const struct cohort_report *report) {
+    struct cohort *part = NULL;
+    size_t kept = c->closed;
+    for (size_t i = c->closed; i < member_count(c); i++) {
+        const struct member m = *member_at(c, i);
+        if (m.sent_id == 0 || m.sent_id > report->proven.n || !report->proven.p[m.sent_id - 1]) {
+            *member_at(c, kept++) = m;
+            continue;
+        }
+        if (part == NULL)
+            part = cohort_new(j, &c->older, c->destination, c->topic, clock_ms);
+        buf_add(&part->members, &m, sizeof m);
+    }
+    if (part == NULL)
+        return;
+    c->members.n = kept * sizeof(struct member);
+    c->progress_at = clock_ms;
+    c->is_overtaken = part->is_sealed = true;
+    prove(j, part, clock_ms, report->return_ms);
+}
+
 void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
                           const struct cohort_report *report) {
     struct job *j = job_of_cohort(e, id);
@@ -245,8 +295,11 @@ void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
         return;
     if (c->depth == 0 && job_is_paced(&j->image)) {
         c->depth = report->depth;
+        c->depth_at = clock_ms;
         c->depth_due_at = clock_ms + report->return_ms;
     }
+    if (report->proven.n > 0)
+        split_proven(j, c, clock_ms, report);
     if (report->evidence == EVIDENCE_IDLE && c->evidence == EVIDENCE_ACTIVE &&
         clock_ms - c->active_at < MIN(c->period_ms / 2, IDLE_AFTER_MS))
         return;
@@ -255,6 +308,7 @@ void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
     if (report->has_advanced || c->evidence == EVIDENCE_ACTIVE || c->evidence == EVIDENCE_PROVEN)
         c->progress_at = clock_ms;
     if (has_stalled(j, c, clock_ms, report->wait_ms)) {
+        c->is_unfinished = c->evidence == EVIDENCE_BEHIND || c->evidence == EVIDENCE_IDLE;
         close_without_evidence(j, c, clock_ms);
         return;
     }
@@ -275,7 +329,7 @@ void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
         count_activity(c, clock_ms, report->wait_ms);
         break;
     case EVIDENCE_PROVEN:
-        c->closes_at = clock_ms + report->wait_ms;
+        prove(j, c, clock_ms, report->wait_ms);
         break;
     }
     j->sending.ignores_timers = true; /* C4 */
@@ -321,6 +375,8 @@ static void absorb_covered(struct cohort *c) {
             link = &other->older;
             continue;
         }
+        for (size_t i = 0; i < member_count(other); i++)
+            member_at(other, i)->sent_id = 0;
         const struct buf own = c->members;
         buf_add_span(&other->members, buf_span(&own));
         c->members = other->members;
@@ -332,10 +388,13 @@ static void absorb_covered(struct cohort *c) {
 }
 
 static void apply_depths(struct engine *e, struct job *j, int64_t now, int64_t clock_ms) {
-    const bool sees_returns = outbound_may_close(source_definition(e, j->image.queue_name), j);
+    const struct source_entry *source = source_definition(e, j->image.queue_name);
+    const bool sees_returns =
+        outbound_may_close(source, j) && !(source && source->coverage == COVERAGE_AT_MAX);
     j->sending.consumed = 0;
     for (struct cohort *c = j->sending.cohorts; c; c = c->older) {
-        if (sees_returns && c->depth > 0 && clock_ms >= c->depth_due_at && !is_decided(c)) {
+        if (sees_returns && c->depth > 0 && !is_decided(c) && clock_ms >= c->depth_due_at &&
+            clock_ms - c->depth_at >= late_returns_wait_ms(e, j->image.queue_name, c->topic)) {
             const uint64_t count = count_newly_consumed(e, j, c);
             c->depth = 0;
             if (count > 0) {
@@ -357,26 +416,32 @@ static bool is_sampling(const struct job *j) {
 }
 
 static enum err close_member(struct engine *e, struct job *j, struct cohort *c,
-                             const struct slot *s, int64_t now, enum trigger trigger) {
+                             const struct slot *s, int64_t now, int64_t clock_ms) {
     const struct job_window window = j->window;
-    const enum err err = outbound_end_observation(e, s, now, trigger);
-    if (err == OK && c->consumed > 0) {
+    const enum err err = outbound_end_observation(e, s, now, c->evidence == EVIDENCE_PROVEN);
+    if (err != OK)
+        return err;
+    late_returns_note_closing(j, c, now, clock_ms);
+    if (c->is_unfinished)
+        text_replace(&j->sending.suspected_failure, span_str(c->reason));
+    if (c->consumed > 0) {
         c->consumed--;
         j->window = window; /* it has already counted this success */
     }
-    return err;
+    return OK;
 }
 
 static void close_due(struct engine *e, struct job *j, int64_t now, int64_t clock_ms,
                       struct time_budget *budget) {
     const bool may_close = outbound_may_close(source_definition(e, j->image.queue_name), j);
     for (struct cohort **link = &j->sending.cohorts, *c; (c = *link);) {
+        if (c->taken_at != 0) /* C8 */
+            c->closes_at = MAX(
+                c->closes_at, c->taken_at + late_returns_wait_ms(e, j->image.queue_name, c->topic));
         const bool is_due = may_close && clock_ms >= c->closes_at;
-        const enum trigger trigger =
-            c->evidence == EVIDENCE_PROVEN ? ON_NOT_RETURNED : ON_UNVERIFIED;
         const struct slot *s;
         while ((s = first_open(e, c)) && is_due && budget_take(budget, COST_CHANGE) &&
-               close_member(e, j, c, s, now, trigger) == OK)
+               close_member(e, j, c, s, now, clock_ms) == OK)
             continue;
         if (s)
             link = &c->older;
@@ -415,6 +480,7 @@ static void explain_wait(const struct engine *e, struct job *j, int64_t clock_ms
 bool engine_cohorts_close(struct engine *e, int64_t now, int64_t clock_ms, struct span name) {
     uint32_t index = 0;
     struct time_budget budget = engine_budget(e);
+    late_returns_expire(e, name, now);
     for (struct job *j; (j = next_job(e, name, &index));) {
         restore(e, j, clock_ms);
         if (j->sending.cohorts == NULL)

@@ -9,6 +9,8 @@
  * C5 Cohorts are not durable. After a restart, the sent letters of each destination form a new one.
  * C6 A queue with N messages has at most N of the letters. The others are consumed: they stay open, because it is unknown which they
  *    are, but the window counts them as successes.
+ * C7 If the broker proves single letters, they form a cohort of their own, and do not wait for the others.
+ * C8 No letter closes or counts as consumed before the time that a late return of its topic has taken (return_time.h).
  *
  * `clock_ms` is the monotonic clock of struct round_request. */
 #pragma once
@@ -23,7 +25,7 @@ uint64_t engine_cohort_next(struct engine *e, int64_t clock_ms, struct span name
 bool engine_cohort_is_undecided(const struct engine *e, uint64_t id);
 
 struct cohort_view {
-    struct send_targets targets; /* one; the caller releases it */
+    struct send_targets targets; /* one, with the job's death times; the caller releases it */
     struct span sent_ids; /* the broker's, each with a NUL. Valid until the next engine call */
     bool needs_evidence;  /* the job has a sample */
     bool follows_sample;  /* and that sample has passed */
@@ -36,8 +38,10 @@ struct cohort_report {
     struct span reason; /* unless proven; UTF-8 */
     int64_t wait_ms;    /* proven: the time for retries; otherwise the observation period */
     uint64_t depth;     /* as in struct source_cohort */
-    int64_t return_ms;  /* with a depth: the time for retries of a letter that has left the queue */
+    int64_t
+        return_ms; /* the time for retries of a letter that has left the queue, or is in `proven` */
     bool has_advanced;  /* the consumer, since the previous reading */
+    struct span proven; /* unless all are: a flag for each of the view's sent ids; or empty */
 };
 void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
                           const struct cohort_report *report);

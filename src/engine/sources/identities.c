@@ -16,6 +16,7 @@
 #define IMPORT_IDENTITY_MS (30 * DAY_MS)
 #define RECORD_IDENTITY_MS (7 * DAY_MS)
 #define CLOCK_SKEW_MS 60000
+#define SUSPECTED_MS (15 * 60000) /* after its closing, a letter can be suspected for this time */
 #define PREFETCH_LETTERS 32
 #define PREFETCH_CHAINS (PREFETCH_LETTERS * SENT_IDENTITIES * 3 / 2)
 #define PREFETCH_STEPS 5 /* along each chain */
@@ -31,6 +32,7 @@
 #define IMPORT_SALT (UINT64_C(1) << 59)
 #define RETURN_SALT (UINT64_C(1) << 58)
 #define SERVED_SALT (UINT64_C(1) << 57)
+#define SUSPECT_SALT (UINT64_C(1) << 56)
 
 static const struct topic_key *find(const struct engine *e, struct hash128 hash) {
     return topic_key_by_hash(&e->st.topology.keys, hash);
@@ -414,6 +416,11 @@ static bool may_return_late(const struct engine *e, const struct slot *s) {
     return s && s->is_kept_copy && slot_letter(&e->st, s)->job != 0;
 }
 
+static bool existed_before_send(const struct source_item *item, const struct slot *s) {
+    const int64_t existed_at = item->enqueued_at > 0 ? item->enqueued_at : item->died_at;
+    return existed_at > 0 && existed_at + CLOCK_SKEW_MS < (int64_t)s->updated_at;
+}
+
 /* Prefers an open letter to a kept copy. */
 static const struct slot *find_by_content(struct engine *e, const struct queue *q,
                                           const struct source_intake *in,
@@ -421,15 +428,13 @@ static const struct slot *find_by_content(struct engine *e, const struct queue *
                                           const struct comparison *sender) {
     const struct slot *best = NULL;
     unsigned fewest = UINT_MAX; /* a consumer that moves the record may change some headers */
-    const int64_t existed_at = item->enqueued_at > 0 ? item->enqueued_at : item->died_at;
     const bool has_open = q->count[STATE_PROCESSING] > q->unsent;
     for (uint64_t i = 0; (has_open || q->not_returned > 0) && fewest > 0 && i < EQUAL_CONTENTS_MAX;
          i++) {
         const struct slot *s = recall(e, q, content_hash(q, item->digest, i));
         if (s == NULL && !has_open)
             break;
-        if (!(is_observed(e, s) || may_return_late(e, s)) ||
-            (existed_at > 0 && existed_at + CLOCK_SKEW_MS < (int64_t)s->updated_at))
+        if (!(is_observed(e, s) || may_return_late(e, s)) || existed_before_send(item, s))
             continue;
         const struct comparison c = compare(e, s, in, item);
         const unsigned distance = c.differences + (s->is_kept_copy ? UINT_MAX / 2 : 0);
@@ -454,6 +459,37 @@ static const struct slot *find_sibling(struct engine *e, const struct queue *q,
             continue;
         const struct comparison c = compare(e, s, in, item);
         if (c.is_same_topic && c.is_same_consumer && c.is_same_content && c.position == f.position)
+            return s;
+    }
+    return NULL;
+}
+
+static struct hash128 suspect_hash(const struct engine *e, const struct slot *s) {
+    const uint64_t parts[] = {s->id, slot_letter(&e->st, s)->redrive_count, s->deliveries};
+    return key_hash(queue_at(&e->st, s->queue)->number | SUSPECT_SALT,
+                    span_of(parts, sizeof parts));
+}
+
+void identity_append_suspected(struct engine *e, int64_t now, const struct slot *s) {
+    append_key(e, &(struct record_topic_key){suspect_hash(e, s), s->id, now + DAY_MS});
+}
+
+bool identity_is_suspected(const struct engine *e, const struct slot *s) {
+    return find(e, suspect_hash(e, s)) != NULL;
+}
+
+/* A retry by the application can change a record's topic, consumer and position, and drop its headers. */
+static const struct slot *find_suspect(struct engine *e, const struct queue *q, int64_t now,
+                                       const struct source_intake *in,
+                                       const struct source_item *item) {
+    const bool has_sent = q->count[STATE_PROCESSING] > q->unsent || q->not_returned > 0;
+    const struct topic_key *key;
+    for (uint64_t i = 0; has_sent && (key = find(e, content_hash(q, item->digest, i))); i++) {
+        const struct slot *s = find_slot(e, q, key->image.id);
+        const bool is_recent = is_observed(e, s) || (may_return_late(e, s) &&
+                                                     now - (int64_t)s->updated_at < SUSPECTED_MS);
+        if (is_recent && !existed_before_send(item, s) && !identity_is_suspected(e, s) &&
+            compare(e, s, in, item).is_same_content)
             return s;
     }
     return NULL;
@@ -499,8 +535,8 @@ bool engine_source_prefetch(struct engine *e, struct span name, struct source_in
     return true;
 }
 
-struct lineage identity_trace(struct engine *e, const struct queue *q,
-                              const struct source_intake *in, const struct source_item *item) {
+static struct lineage find_sender(struct engine *e, const struct queue *q,
+                                  const struct source_intake *in, const struct source_item *item) {
     const struct slot *by_id =
         item->sent_id.n > 0
             ? recall(e, q, stored_id_hash(e, q->number | SENT_ID_SALT, item->sent_id))
@@ -523,7 +559,7 @@ struct lineage identity_trace(struct engine *e, const struct queue *q,
         if (is_of_last_send && (s->state == STATE_PROCESSING || s->is_kept_copy) &&
             (by_id || c.is_same_content || item->is_incomplete))
             return with_returned(found, s);
-        found.suspect_job = is_of_last_send ? l->job : 0;
+        found.suspect = is_of_last_send ? s : NULL;
     }
     /* A repeat of a record that has returned already must not be taken for another letter with its content. */
     const struct slot *equal = NULL;
@@ -534,4 +570,12 @@ struct lineage identity_trace(struct engine *e, const struct queue *q,
         equal = find_sibling(e, q, in, item, s);
     found.is_by_content = equal != NULL;
     return with_returned(found, equal);
+}
+
+struct lineage identity_trace(struct engine *e, const struct queue *q, int64_t now,
+                              const struct source_intake *in, const struct source_item *item) {
+    struct lineage found = find_sender(e, q, in, item);
+    if (!found.letter && !found.kept_copy && !found.suspect)
+        found.suspect = find_suspect(e, q, now, in, item);
+    return found;
 }

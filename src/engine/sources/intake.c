@@ -109,7 +109,7 @@ static uint64_t cause_key(struct frame *f, struct failure_facts cause) {
 /* Returns the bytes for rewriting the history of a letter that has returned. */
 static size_t plan_link(const struct frame *f, const struct source_item *item, struct plan *p) {
     struct engine *e = f->engine;
-    p->lineage = identity_trace(e, f->queue, f->intake, item);
+    p->lineage = identity_trace(e, f->queue, f->now, f->intake, item);
     const struct slot *s = p->lineage.letter;
     if (s == NULL)
         return 0;
@@ -133,6 +133,7 @@ static size_t plan_item(struct frame *f, const struct source_item *item, struct 
     bytes += log_record_bytes(STATE_RECORD_BYTES, item->error_class.n + item->error.n +
                                                       item->detail.n + item->fingerprint.n);
     bytes += identity_lost_origin(f->engine, f->queue, item).n;
+    bytes += item->copy_key != 0 ? TRIAL_COPY_BYTES : 0;
     p->cause_key = cause_key(f, cause_of(f, item));
     if (f->has_splits)
         p->cause_key = hash64(item->payload, hash64(item->envelope, p->cause_key));
@@ -146,6 +147,8 @@ static size_t plan_item(struct frame *f, const struct source_item *item, struct 
     size_t history = plan_link(f, item, p);
     if (p->lineage.kept_copy)
         bytes += LATE_RETURN_BYTES;
+    if (p->lineage.suspect)
+        bytes += topic_key_bytes();
     if (p->lineage.same_record)
         bytes += 2 * SOURCE_ORIGIN_TEXT_MAX; /* for take_first_position */
     if (bytes + history + LOG_DEATH_ROOM <= log_frame_bytes_max(f->engine->log))
@@ -320,6 +323,22 @@ static void add_alias(struct engine *e, uint64_t id, struct span returned) {
     index_add_alias(e, id, o.message_id.n > 0 ? o.message_id : span_str(position));
 }
 
+/* The new letter counts against the job that has sent `s`. */
+static void append_suspicion(const struct frame *f, const struct source_item *item,
+                             const struct slot *s) {
+    struct engine *e = f->engine;
+    struct job *j = job_by_number(&e->st, slot_letter(&e->st, s)->job);
+    if (j == NULL || j->image.is_return || identity_is_suspected(e, s))
+        return;
+    if (s->is_kept_copy)
+        late_returns_add(e, s, f->now, item->died_at);
+    identity_append_suspected(e, f->now, s);
+    j->sending.suspects++;
+    text_replace(&j->sending.suspected_failure,
+                 span_str("a new dead letter has the content or the mark of a sent letter"));
+    job_wake(&e->st, j);
+}
+
 /* False for a duplicate, which is dropped. */
 static bool append_item(const struct frame *f, struct source_item item, const struct plan *p) {
     struct engine *e = f->engine;
@@ -330,10 +349,13 @@ static bool append_item(const struct frame *f, struct source_item item, const st
                                           : identity_is_known(e, f->queue, &item);
     if ((is_known && !item.is_identity_weak) || identity_is_imported(e, f->queue, &item))
         return false;
+    if (item.copy_key != 0 && !f->intake->is_copy && trial_copy_replace(e, f->now, f->queue, &item))
+        return false;
     bool has_returned = p->lineage.letter && slot_is_outbound(&e->st, p->lineage.letter);
     if (p->lineage.same_record && !has_returned) {
         item.provenance = take_first_position(e, p->lineage.same_record, item.provenance);
     } else if (is_known && item.is_redelivered && !has_returned &&
+               identity_has_letter(e, f->queue, &item) &&
                source_origin_unpack(item.provenance, &origin)) {
         origin.is_possible_duplicate = true;
         buf_clear(&e->provenance);
@@ -344,19 +366,20 @@ static bool append_item(const struct frame *f, struct source_item item, const st
         const struct span lost = identity_lost_origin(e, f->queue, &item);
         item.provenance = lost.n > 0 ? lost : item.provenance;
     }
-    if (p->lineage.kept_copy)
+    if (p->lineage.kept_copy) {
+        late_returns_add(e, p->lineage.kept_copy, f->now, item.died_at);
         outbound_append_late_return(e, p->lineage.kept_copy);
-    struct job *j = job_by_number(&e->st, p->lineage.suspect_job);
-    if (j) {
-        j->sending.suspects++;
-        job_wake(&e->st, j);
     }
+    if (p->lineage.suspect)
+        append_suspicion(f, &item, p->lineage.suspect);
     uint64_t id = item.reason == REASON_NONE ? append_live(f, &item)
                   : has_returned             ? append_second_death(f, &item, p)
                                              : append_letter(f, &item, p);
     if (has_returned || p->lineage.same_record)
         add_alias(e, id, provenance);
     identity_append(e, f->now, f->queue, &item, id);
+    if (item.copy_key != 0 && f->intake->is_copy)
+        trial_copy_append(e, f->now, f->queue, &item, id);
     return true;
 }
 
@@ -431,9 +454,11 @@ static enum err write_frame(struct frame f, struct source_intake *in, struct pla
 
 enum err engine_source_store(struct engine *e, int64_t now, struct span name,
                              struct source_intake *intake) {
-    const struct source_entry *source = source_definition(e, name);
+    struct source_entry *source = source_definition(e, name);
     if (source == NULL)
         return ERR_NO_QUEUE;
+    if (source->coverage != COVERAGE_CURRENT)
+        source->behind_at = now;
     if (intake->count > 0 && engine_memory_is_full(e))
         return ERR_MEMORY_FULL;
     if (!log_has_room(e->log, LOG_USE_ACCEPT, LOG_STATE_ROOM))

@@ -130,7 +130,11 @@ static uint64_t rank_of_times(int64_t timestamp, int64_t died_at) {
 uint64_t outbound_rank(struct engine *e, const struct slot *s, uint64_t *ret_key) {
     struct record_message m;
     struct source_origin origin;
-    bool is_ordered = read_origin(e, s, &m, &origin) && (m.key.n > 0 || origin.partition >= 0);
+    const bool has_origin = read_origin(e, s, &m, &origin);
+    const bool is_ordered = has_origin && (m.key.n > 0 || origin.partition >= 0);
+    struct job *j = job_by_number(&e->st, slot_letter(&e->st, s)->job);
+    if (j && has_origin && m.parent_id == 0)
+        death_times_add(&j->sending.death_times, e, s, &origin, m.created_at);
     *ret_key = 0;
     if (is_ordered)
         *ret_key = hash64(origin.topic,
@@ -148,9 +152,10 @@ void outbound_edit_origin(struct engine *e, struct record_message *copy, const s
         return;
     origin.is_incomplete &= !edit->has_payload;
     if (edit->topic.n > 0 && !span_equal(edit->topic, origin.topic)) {
+        origin.partition = source_origin_may_be(&origin, edit->topic) ? origin.partition : -1;
         origin.topic = edit->topic;
         origin.consumer = origin.message_id = (struct span){0};
-        origin.partition = origin.offset = -1;
+        origin.offset = -1;
     }
     origin.needs_target &= edit->topic.n == 0;
     buf_clear(&e->provenance);
@@ -268,18 +273,27 @@ enum err outbound_withdraw(struct engine *e, const struct slot *s, int64_t now, 
     return OK;
 }
 
-static void emit_not_returned(struct engine *e, const struct slot *s, int64_t now,
-                              enum trigger trigger) {
+static void emit_not_returned(struct engine *e, const struct slot *s, int64_t now, bool is_proven) {
+    const struct source_entry *source = source_of(e, s);
+    struct job *j = outbound_job(e, s);
+    if (j && source && source->coverage == COVERAGE_AT_MAX) {
+        const struct span reason =
+            span_str("the source has collected its `max`, so a second failure would not be seen");
+        text_replace(&j->sending.sample_obstacle, reason);
+        text_replace(&j->sending.suspected_failure, reason);
+    }
+    is_proven &= source && source->coverage == COVERAGE_CURRENT &&
+                 !(j && j->sending.suspected_failure && identity_is_suspected(e, s));
     struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
-    message_transition(e, &r, trigger);
+    message_transition(e, &r, is_proven ? ON_NOT_RETURNED : ON_UNVERIFIED);
     emit_state(e, &r);
 }
 
 enum err outbound_end_observation(struct engine *e, const struct slot *s, int64_t now,
-                                  enum trigger trigger) {
+                                  bool is_proven) {
     if (!log_has_room(e->log, LOG_USE_SETTLE, LOG_STATE_ROOM))
         return ERR_DISK_FULL;
-    emit_not_returned(e, s, now, trigger);
+    emit_not_returned(e, s, now, is_proven);
     return OK;
 }
 
@@ -332,19 +346,29 @@ void engine_source_set_coverage(struct engine *e, struct span name, enum source_
 /* A redrive must be able to empty a full server, so there only a sample waits. Returns stay in the broker. */
 bool outbound_may_close(const struct source_entry *source, const struct job *j) {
     return source == NULL || source->coverage == COVERAGE_CURRENT ||
+           source->coverage == COVERAGE_AT_MAX ||
            (source->coverage == COVERAGE_FULL &&
             (!j || j->image.sample_passed || job_has_ended(j)));
 }
 
-static bool stays_open(const struct engine *e, const struct slot *s) {
+/* A late return may have raised the time after the timer was set. */
+static bool is_too_young(struct engine *e, const struct job *j, const struct slot *s, int64_t now) {
+    const uint8_t cached = slot_extra(&e->st, s)->destination;
+    return cached != DESTINATION_UNCACHED &&
+           now - (int64_t)s->updated_at <
+               late_returns_wait_ms(e, j->image.queue_name, hash64(outbound_topic(e, s), 0));
+}
+
+static bool stays_open(struct engine *e, const struct slot *s, int64_t now) {
     const struct source_entry *source = source_of(e, s);
     const struct job *j = outbound_job(e, s);
-    return !outbound_may_close(source, j) || (source && j && cohorts_override_timers(j));
+    return !outbound_may_close(source, j) ||
+           (source && j && (cohorts_override_timers(j) || is_too_young(e, j, s, now)));
 }
 
 void outbound_due(struct engine *e, uint32_t slot, int64_t now) {
     const struct slot *s = slot_at(&e->st, slot);
-    if (stays_open(e, s)) {
+    if (stays_open(e, s, now)) {
         int64_t wait_ms = RECHECK_MIN_MS + (now - slot_extra(&e->st, s)->next_at) / 4;
         timers_set(&e->st.timers, slot,
                    now + (wait_ms < RECHECK_MAX_MS ? wait_ms : RECHECK_MAX_MS));
@@ -355,5 +379,5 @@ void outbound_due(struct engine *e, uint32_t slot, int64_t now) {
     if (j && !source_of(e, s))
         text_replace(&j->sending.sample_obstacle,
                      span_str("it was not observed, because the source was removed"));
-    emit_not_returned(e, s, now, ON_UNVERIFIED);
+    emit_not_returned(e, s, now, false);
 }

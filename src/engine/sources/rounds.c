@@ -213,6 +213,7 @@ static bool begin_lane(struct selection *sel, struct send_lane *lane) {
     }
     round->job = lane->job;
     round->is_return = sel->job && sel->job->image.is_return;
+    round->death_ms = sel->job ? death_times_estimate_ms(&sel->job->sending.death_times) : -1;
     round->topic = lane->topic;
     round->texts = spans_keep(&round->topic, 1);
     lane->rounds++;

@@ -191,6 +191,8 @@ enum err engine_source_put(struct engine *e, int64_t now, const struct source_pu
     struct json *definition = json_parse(put->definition, &error);
     enum err err = put_source(e, now, put, definition, act);
     json_free(definition);
+    if (err == OK)
+        late_returns_expire(e, put->name, INT64_MAX);
     return err;
 }
 

@@ -58,9 +58,10 @@ struct source_item {
     uint8_t attempts;                                    /* 1..LIMIT_POLICY_RETRIES */
     bool is_identity_weak, is_redelivered, is_incomplete;
     struct redrive_mark mark;
-    int64_t enqueued_at;               /* as in sources/connector.h */
-    const char *broker_headers;        /* likewise */
-    uint64_t digest;                   /* of a letter's content; the same for its next death */
+    int64_t enqueued_at;        /* as in sources/connector.h */
+    const char *broker_headers; /* likewise */
+    uint64_t digest;            /* of a letter's content; the same for its next death */
+    uint64_t copy_key; /* the same for a letter that a trial copied and for its original; 0: none */
     struct source_position checkpoint; /* the position after this item; its name may be empty */
 };
 
@@ -72,6 +73,7 @@ struct source_intake {
     const struct act *skipped_by; /* for the audit entry of `source skip`, or NULL */
     bool counts_letters;          /* for engine_source_collected */
     bool is_log;                  /* as in struct connector */
+    bool is_copy;                 /* the records stay in the broker */
     bool is_budgeted;             /* engine_source_store may return OK before all is `done` */
     uint64_t (*digest_of)(const void *ctx,
                           const struct message_view *m); /* of a stored letter; may be NULL */

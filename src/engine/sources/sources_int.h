@@ -2,6 +2,7 @@
 #pragma once
 
 #include "engine/engine_int.h"
+#include "engine/sources/return_time.h"
 #include "engine/sources/sources.h"
 #include "engine/sources/targets.h"
 
@@ -64,12 +65,24 @@ struct lineage {
         *same_record; /* the parent, if this is a failure of its unchanged record; or NULL */
     const struct slot *kept_copy; /* it is the late return of this letter; or NULL */
     uint16_t redrive_count;
-    /* The job that should count it as a failure: it has the mark and the topic of one of its letters, but other
-     * content. 0: none. */
-    uint32_t suspect_job;
+    /* A sent letter that it may stem from, because it has that letter's content, or its mark and topic; or NULL. */
+    const struct slot *suspect;
 };
-struct lineage identity_trace(struct engine *e, const struct queue *q,
+struct lineage identity_trace(struct engine *e, const struct queue *q, int64_t now,
                               const struct source_intake *in, const struct source_item *item);
+/* A send is suspected at most once. A suspected letter does not count as proven. */
+void identity_append_suspected(struct engine *e, int64_t now, const struct slot *s);
+bool identity_is_suspected(const struct engine *e, const struct slot *s);
+
+/* -- copies of a trial (trial_copies.c) -------------------------------------------------------- */
+
+/* Both are for items with a `copy_key`, and take up to this many bytes of the open frame. */
+#define TRIAL_COPY_BYTES (2 * topic_key_bytes())
+void trial_copy_append(struct engine *e, int64_t now, const struct queue *q,
+                       const struct source_item *item, uint64_t id);
+/* True if the item is the original of a copy that the queue still has. */
+bool trial_copy_replace(struct engine *e, int64_t now, const struct queue *q,
+                        const struct source_item *item);
 
 /* -- lanes (lanes.c) ---------------------------------------------------------------------------- */
 
@@ -137,7 +150,7 @@ struct span outbound_topic(struct engine *e, const struct slot *s);
 /* A hash of that topic and of the consumer that the letter failed in. */
 uint64_t outbound_destination_hash(struct engine *e, const struct slot *s);
 /* Letters are sent in the order of this number, which is at least 1.
- * *ret_key identifies its partition or key, and is 0 if it has neither. */
+ * *ret_key identifies its partition or key, and is 0 if it has neither. Also adds its time to die to its job. */
 uint64_t outbound_rank(struct engine *e, const struct slot *s, uint64_t *ret_key);
 /* Counts the letter for its outbound route. */
 struct send_target *send_targets_add(struct engine *e, struct send_targets *all,
@@ -156,9 +169,9 @@ enum err outbound_confirm(struct engine *e, const struct slot *s, int64_t now, i
                           const struct round_letter *sent) MUST_CHECK;
 /* False while the source could miss the return of a letter of this job. Both may be NULL. */
 bool outbound_may_close(const struct source_entry *source, const struct job *j);
-/* Makes a sent letter a kept copy, with ON_NOT_RETURNED or ON_UNVERIFIED. ERR_DISK_FULL. */
+/* Makes a sent letter a kept copy. It is unverified without a proof, or if the source could miss its return. ERR_DISK_FULL. */
 enum err outbound_end_observation(struct engine *e, const struct slot *s, int64_t now,
-                                  enum trigger trigger) MUST_CHECK;
+                                  bool is_proven) MUST_CHECK;
 /* Appends, in LATE_RETURN_BYTES, that a kept copy's record has failed. Its job counts that once. */
 #define LATE_RETURN_BYTES (2 * log_record_bytes(STATE_RECORD_BYTES, 0))
 void outbound_append_late_return(struct engine *e, const struct slot *s);

@@ -9,7 +9,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define EXAMINED_MAX 1000 /* letters of one destination that are read in search of examples */
+#define EXAMINED_MAX 1000  /* letters of one destination that are all read */
+#define EXAMINED_STRIDE 16 /* among the later ones */
 
 static struct send_target *find_or_add(struct send_targets *all, struct span topic,
                                        struct span consumer) {
@@ -31,12 +32,18 @@ static struct send_target *find_or_add(struct send_targets *all, struct span top
     return all->last = t;
 }
 
-static void add_example(struct engine *e, const struct slot *s, struct send_target *t) {
+static void examine(struct engine *e, struct send_targets *all, const struct slot *s,
+                    struct send_target *t) {
     struct record_message m;
     struct source_origin origin;
     struct envelope v;
     read_message_but(e, s, DEADLINE_PAYLOAD_MAX, &e->provenance, &m);
     if (!source_origin_unpack(m.provenance, &origin))
+        return;
+    if (m.parent_id == 0)
+        death_times_add(&all->death_times, e, s, &origin, m.created_at);
+    t->last_died_at = MAX(t->last_died_at, m.created_at);
+    if (t->example_count == TARGET_EXAMPLES_MAX)
         return;
     t->is_return |= source_origin_returns_to(&origin, t->topic);
     const int64_t retry_ms =
@@ -64,8 +71,8 @@ struct send_target *send_targets_add(struct engine *e, struct send_targets *all,
                                      const struct slot *s, const struct outbound_route *route) {
     struct send_target *t = find_or_add(all, route->topic, route->consumer);
     t->is_return |= route->is_return;
-    if (++t->letters <= EXAMINED_MAX && t->example_count < TARGET_EXAMPLES_MAX)
-        add_example(e, s, t);
+    if (++t->letters <= EXAMINED_MAX || t->letters % EXAMINED_STRIDE == 0)
+        examine(e, all, s, t);
     return t;
 }
 

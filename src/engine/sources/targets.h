@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/hash_table.h"
+#include "model/evidence.h"
 #include "model/source_record.h"
 
 struct engine;
@@ -17,6 +18,7 @@ struct send_target {
     int64_t retry_ms; /* the longest delayed retries that the letters' headers reveal */
     /* The highest offset at which a letter failed in this topic, or -1. */
     int64_t original_partition, original_offset;
+    int64_t last_died_at; /* the latest first death */
     /* Letters that differ in dialect, dead-letter topic, routing key, or in whether they were retried. */
     struct target_example {
         uint64_t id, signature;
@@ -29,6 +31,7 @@ struct send_target {
 struct send_targets {
     struct send_target *first, *last;
     struct hash_table by_name;
+    struct death_times death_times;
 };
 
 /* Adds the destination of one dead or sent letter, as a replay or an edit would send it. `topic` is the operator's choice,

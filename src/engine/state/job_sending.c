@@ -36,6 +36,8 @@ void job_sending_release(struct job_sending *s) {
     free(s->destinations);
     free(s->sample_obstacle);
     free(s->waiting_for);
+    free(s->suspected_failure);
+    buf_release(&s->closings);
     free(s->refusal);
 }
 

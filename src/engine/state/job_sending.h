@@ -25,19 +25,27 @@ struct cohort {
     struct cohort *older;
     uint64_t id;          /* the job's number is its upper half */
     uint64_t destination; /* a hash of the topic and the consumer */
+    uint64_t topic;       /* and of the topic alone */
     struct buf members, sent_ids;
-    size_t closed;  /* the members before this index are no longer open */
-    bool is_sealed; /* readings have begun */
+    uint32_t sent_id_count;
+    size_t closed;     /* the members before this index are no longer open */
+    bool is_sealed;    /* readings have begun */
+    bool is_restored;  /* after a restart */
+    bool is_overtaken; /* later letters were proven, so the consumer is not merely behind */
+    bool
+        is_unfinished; /* it closes although the broker shows that the consumer has not finished it */
     int64_t created_at, poll_at;
     int64_t progress_at; /* the last reading with any sign of a consumer, or `created_at` */
     int64_t closes_at;   /* TIME_NEVER while it is undecided */
+    int64_t taken_at;    /* by then, the consumer had taken it; 0: unknown */
     int64_t active_at, active_ms; /* the last reading with an active consumer, and the total time */
     int64_t period_ms;            /* the total that it needs */
     enum evidence evidence;       /* of the latest reading */
     char *reason;
-    uint64_t depth;       /* a reported depth that has not been applied yet, or 0 */
-    int64_t depth_due_at; /* when the failures before that reading have returned */
-    uint64_t consumed;    /* at least so many of its open members have left the queue */
+    uint64_t depth; /* a reported depth that has not been applied yet, or 0 */
+    int64_t depth_at,
+        depth_due_at;  /* that reading, and when the failures before it have returned */
+    uint64_t consumed; /* at least so many of its open members have left the queue */
 };
 
 struct job_sending {
@@ -57,6 +65,11 @@ struct job_sending {
     bool are_cohorts_restored, ignores_timers, has_evidence;
     char *sample_obstacle; /* why the sample cannot pass, or NULL */
     char *waiting_for;
+    char *suspected_failure; /* as in struct job_view, or NULL */
+
+    /* engine/sources/return_time.h */
+    struct death_times death_times;
+    struct buf closings;
 
     /* New letters that stem from its own (struct lineage). They count for `stop_if`. */
     uint64_t suspects;

@@ -7,13 +7,24 @@
 
 struct engine_state;
 
+#define LATE_RETURN_TOPICS 8
+
+/* engine/sources/return_time.h */
+struct late_return {
+    uint64_t topic; /* a hash */
+    int64_t ms, at; /* the longest time, and when the latest one was measured */
+};
+
 struct source_entry {
     struct record_source image; /* its spans point into texts */
     char *texts;
     uint64_t position;
     size_t record_bytes;
-    struct json *definition;       /* the parsed value of a definition */
-    enum source_coverage coverage; /* not durable */
+    struct json *definition; /* the parsed value of a definition */
+    /* Not durable. */
+    enum source_coverage coverage;
+    int64_t behind_at; /* when it last stored records while it was not current */
+    struct late_return late[LATE_RETURN_TOPICS];
 };
 
 struct source_table {

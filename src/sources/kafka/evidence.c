@@ -2,6 +2,8 @@
  *    the first call.
  * 2. It is proven when the consumer's group has committed every goal. If the consumer is unknown, or the records went to
  *    another topic, this applies to every group with offsets for the topic, except those that never read the original.
+ *    If the letters name no offset, a group without members that was already behind when they died is ignored. That is a guess, so the
+ *    other groups give no proof.
  * 3. With Spring's retry topics, the same then applies to each retry topic in turn, with its end offsets at that time.
  *    Spring appends the same suffix to the names of the topic and the group. */
 #include "sources/kafka/evidence.h"
@@ -18,7 +20,6 @@
 #include <sys/param.h>
 
 #define CONNECT_PREFIX "connect-"
-#define UNSEEN_RETRY_MS 20000 /* a consumer may commit a record that it is still retrying */
 #define FIRST_DELAY_MS_MAX 600000
 #define MARKERS_MAX 1000 /* a group that is further behind is assumed to have records left */
 
@@ -89,7 +90,9 @@ struct observation {
     char topic[KAFKA_TOPIC_BYTES_MAX + 1]; /* the destination, or one of its retry topics */
     char next_topic[KAFKA_TOPIC_BYTES_MAX + 1];
     struct buf goals;
-    struct buf readers; /* as found by the latest scan */
+    struct buf readers;            /* as found by the latest scan */
+    struct buf idle;               /* the groups without members, after a scan of all groups */
+    char ignored[SOURCE_TEXT_MAX]; /* one of those that seem abandoned, or empty */
     rd_kafka_resp_err_t error;
     bool is_behind;
     bool needs_original; /* a group counts only if it has read the original */
@@ -198,6 +201,35 @@ static bool has_read_original(const struct observation *o,
     return commit != NULL && commit->offset > o->cohort->destination->original_offset;
 }
 
+static bool is_idle(const struct observation *o, const char *group) {
+    for (size_t at = 0; at < o->idle.n; at += strlen((const char *)o->idle.p + at) + 1)
+        if (strcmp((const char *)o->idle.p + at, group) == 0)
+            return true;
+    return false;
+}
+
+static bool seems_abandoned(const struct observation *o,
+                            const struct kafka_group_offsets *offsets) {
+    const struct source_destination *d = o->cohort->destination;
+    if (o->needs_original || d->last_died_at <= 0 || !is_idle(o, offsets->group))
+        return false;
+    rd_kafka_topic_partition_list_t *then = rd_kafka_topic_partition_list_new(1);
+    for (int i = 0; i < offsets->committed->cnt; i++)
+        if (strcmp(offsets->committed->elems[i].topic, o->topic) == 0)
+            rd_kafka_topic_partition_list_add(then, o->topic,
+                                              offsets->committed->elems[i].partition);
+    const bool ok = kafka_client_start_offsets(o->client, false, d->last_died_at, then);
+    bool was_behind = false;
+    for (int i = 0; ok && i < then->cnt; i++) {
+        const rd_kafka_topic_partition_t *commit = rd_kafka_topic_partition_list_find(
+            offsets->committed, o->topic, then->elems[i].partition);
+        o->cohort->progress = MAX(o->cohort->progress, commit->offset);
+        was_behind |= commit->offset >= 0 && commit->offset < then->elems[i].offset;
+    }
+    rd_kafka_topic_partition_list_destroy(then);
+    return was_behind;
+}
+
 static void visit_group(void *arg, const struct kafka_group_offsets *offsets) {
     struct observation *o = arg;
     struct source_cohort *cohort = o->cohort;
@@ -206,6 +238,10 @@ static void visit_group(void *arg, const struct kafka_group_offsets *offsets) {
     if (!kafka_group_reads(offsets, span_str(o->topic)) ||
         (o->needs_original && !has_read_original(o, offsets)))
         return;
+    if (seems_abandoned(o, offsets)) {
+        snprintf(o->ignored, sizeof o->ignored, "%s", offsets->group);
+        return;
+    }
     buf_add(&o->readers, offsets->group, strlen(offsets->group) + 1);
     const struct goal *goals = (const void *)o->goals.p;
     for (size_t i = 0; !o->is_behind && i < o->goals.n / sizeof *goals; i++) {
@@ -262,7 +298,7 @@ static bool scan_topic(struct observation *o) {
         return true;
     struct buf groups = {.max = SIZE_MAX};
     bool is_partial = false;
-    if (!kafka_group_list_read(o->client, &groups, NULL, &is_partial))
+    if (!kafka_group_list_read(o->client, &groups, &o->idle, &is_partial))
         return false;
     buf_release(&o->readers);
     bool ok = scan(o, groups);
@@ -305,6 +341,11 @@ static void conclude(const struct observation *o) {
         cohort->evidence = EVIDENCE_UNAVAILABLE;
         snprintf(cohort->reason, sizeof cohort->reason, "the topic %s no longer has the letters",
                  o->topic);
+    } else if (o->ignored[0] != '\0') {
+        source_cohort_conclude(
+            cohort, o->readers.n > 0 ? EVIDENCE_ACTIVE : EVIDENCE_BEHIND,
+            "the letters name no group, and the group %.150s has no members and has not committed them",
+            o->ignored);
     } else if (o->readers.n > 0) {
         cohort->evidence = EVIDENCE_PROVEN;
     } else if (kafka_destination_needs_consumer(d)) {
@@ -399,11 +440,13 @@ static bool follow_retry_topics(struct observation *o) {
 
 bool kafka_observe(struct kafka_client *client, struct source_cohort *cohort) {
     const struct source_destination *d = cohort->destination;
-    struct observation o = {
-        .client = client, .cohort = cohort, .goals.max = SIZE_MAX, .readers.max = SIZE_MAX};
+    struct observation o = {.client = client,
+                            .cohort = cohort,
+                            .goals.max = SIZE_MAX,
+                            .readers.max = SIZE_MAX,
+                            .idle.max = SIZE_MAX};
     snprintf(o.topic, sizeof o.topic, "%.*s", (int)d->topic.n, d->topic.p);
-    cohort->retry_ms =
-        kafka_destination_retry_ms(d) + (cohort->follows_sample ? 0 : UNSEEN_RETRY_MS);
+    cohort->retry_ms = kafka_destination_retry_ms(d);
     if (kafka_destination_is_share_group(d)) {
         cohort->evidence = EVIDENCE_UNAVAILABLE;
         snprintf(cohort->reason, sizeof cohort->reason,
@@ -423,5 +466,6 @@ bool kafka_observe(struct kafka_client *client, struct source_cohort *cohort) {
         save_state(&o);
     buf_release(&o.goals);
     buf_release(&o.readers);
+    buf_release(&o.idle);
     return ok;
 }

@@ -126,8 +126,11 @@ static void report_second_failures(const struct inspection *in, struct source_de
             "writes the same value to its dead-letter topic.",
             topic);
     int64_t retry_ms = kafka_destination_retry_ms(d);
-    d->forecast = (struct source_forecast){kafka_destination_is_share_group(d),
-                                           KAFKA_COMMIT_INTERVAL_MS, retry_ms};
+    /* A consumer may commit a record that it is still retrying. */
+    d->forecast = (struct source_forecast){.lacks_proof = kafka_destination_is_share_group(d),
+                                           .delay_ms = KAFKA_COMMIT_INTERVAL_MS,
+                                           .retry_ms = retry_ms,
+                                           .sample_retry_ms = SOURCE_UNKNOWN_RETRY_MS};
     if (in->config->observe_ms > 0 && in->config->observe_ms < retry_ms)
         source_destination_report(d, FINDING_WARNING,
                                   "The retry topics of %s can take %" PRId64
@@ -184,6 +187,8 @@ static void report_destination(const struct inspection *in, struct source_destin
         return;
     if (!t->error)
         report_readers(in, d, t->name);
+    if (t->partition_count > 1)
+        source_destination_check_partitions(d);
     report_second_failures(in, d, t->name);
 }
 

@@ -27,6 +27,7 @@ const struct connector kafka_connector = {
     .options = kafka_options,
     .auth_methods = {"aws", "google", "azure", "oauth2"},
     .writes_back = true,
+    .hides_retries = true,
     .is_log = true,
     .return_refusal =
         "collecting removes nothing from Kafka, so the dead-letter topic keeps its own records",

@@ -75,6 +75,7 @@ static bool group_open(struct group *g, struct source_context *context, rd_kafka
         if (t == NULL)
             continue;
         t->error = m->err;
+        t->partition_count = m->partition_cnt;
         t->offline_count = 0;
         for (int i = 0; i < m->partition_cnt; i++) {
             if (m->partitions[i].leader < 0)

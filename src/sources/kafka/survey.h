@@ -14,7 +14,7 @@ struct kafka_topic_facts {
 
     rd_kafka_resp_err_t error; /* if set, the rest is unknown */
     int32_t online_partition;  /* any one, or -1 */
-    int offline_count;
+    int partition_count, offline_count;
     struct kafka_topic_settings settings; /* only with tests_write */
     enum kafka_permission read, write;
 };

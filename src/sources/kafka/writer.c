@@ -152,7 +152,7 @@ static void route(const struct target *target, struct item *item) {
     const struct source_delivery *d = item->delivery;
     const struct source_origin *origin = &d->record.origin;
     const rd_kafka_metadata_topic_t *topic = &target->metadata->topics[0];
-    bool keeps_partition = (d->is_write_back || span_equal(d->topic, origin->topic)) &&
+    bool keeps_partition = (d->is_write_back || source_origin_may_be(origin, d->topic)) &&
                            origin->partition >= 0 && origin->partition < topic->partition_cnt;
     item->partition = keeps_partition ? (int32_t)origin->partition : RD_KAFKA_PARTITION_UA;
     item->error = topic->err;

@@ -1,6 +1,7 @@
 #include "sources/pubsub/message.h"
 
 #include "base/glob.h"
+#include "base/hash.h"
 #include "base/json_member.h"
 #include "base/number.h"
 #include "model/metadata/value.h"
@@ -53,6 +54,7 @@ static void set_identity(struct pulled_message *m, struct span id,
     snprintf(m->identity, sizeof m->identity, "%.*s %" PRId64 " %s", (int)id.n, id.p,
              m->record.origin.timestamp, from->name.text);
     m->record.identity = span_str(m->identity);
+    m->record.copy_key = hash64(m->record.identity, 0);
     m->record.origin.message_id = id;
 }
 

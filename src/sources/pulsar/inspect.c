@@ -103,6 +103,8 @@ static bool start_check(struct pulsar_writer *w, struct check *k) {
         snprintf(k->subscription, sizeof k->subscription, "%.*s", (int)d->consumer.n,
                  (const char *)d->consumer.p);
     k->needs_subscribers = true;
+    if (presence == PULSAR_PARTITIONED)
+        source_destination_check_partitions(d);
     if (w->admin.url != NULL) {
         char partition[PULSAR_NAME_SIZE + 32];
         snprintf(partition, sizeof partition, "%s%s", k->topic,

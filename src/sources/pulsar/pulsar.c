@@ -49,6 +49,7 @@ const struct connector pulsar_connector = {
     .options = options,
     .auth_methods = {"oauth2"},
     .removes_records = true,
+    .hides_retries = true,
     .is_log = true,
     .check = check,
     .probe = pulsar_probe,

@@ -122,6 +122,9 @@ static void read_dead_letter(struct pulsar_converter *c, const struct pulsar_mes
     r->is_dead = true;
     r->died_at = m->entry->metadata ? m->entry->metadata->publish_time : 0;
     r->redrive_mark = property(m, SOURCE_REDRIVE_HEADER);
+    const struct pulsar_id own = pulsar_entry_id(m->entry);
+    const uint64_t parts[] = {own.ledger, own.entry, m->entry->taken, (uint64_t)r->died_at};
+    r->copy_key = hash64(span_of(parts, sizeof parts), hash64(span_str(m->topic), 0));
 }
 
 static void read_live(struct pulsar_converter *c, const struct source_config *config,

@@ -116,7 +116,7 @@ static uint32_t choose_partition(const struct source_delivery *d, const struct t
     if (d->is_return && (uint64_t)origin->read_partition < t->partitions)
         return (uint32_t)origin->read_partition;
     if ((uint64_t)origin->partition < t->partitions &&
-        (span_equal(origin->topic, d->topic) || span_equal_str(origin->topic, t->topic)))
+        (source_origin_may_be(origin, d->topic) || span_equal_str(origin->topic, t->topic)))
         return (uint32_t)origin->partition;
     struct span key = d->record.key.p != NULL ? d->record.key : d->mark;
     uint32_t hash = 0;

@@ -13,8 +13,9 @@
 #define TEXT(span) (int)(span).n, (span).p
 
 enum { GROUP_MAX = 64, EXAMPLES_MAX = 32 };
-enum { COHORT_AGE_MS = 600000 }; /* assumed at its first reading */
-enum { POLLING_MS = 5000 };      /* for a worker to fetch a message with basic.get */
+enum { COHORT_AGE_MS = 600000 };                               /* assumed at its first reading */
+enum { RETRY_QUEUE_MAX_MS = 300000, RETRY_QUEUE_PASSES = 10 }; /* a busy one is never empty */
+enum { POLLING_MS = 5000 }; /* for a worker to fetch a message with basic.get */
 
 /* -- what the letters and the topology tell -------------------------------------------------- */
 
@@ -29,11 +30,25 @@ static struct span example_key(const struct source_destination *d, size_t i) {
                : d->topic;
 }
 
+/* The waits that the letter's history names, with the times to live of their queues. */
+static int64_t history_ms(const struct rabbit_topology *t, const struct source_record *r,
+                          struct span queue) {
+    struct rabbit_wait waits[RABBIT_WAITS_MAX];
+    const size_t count = rabbit_message_waits(r, queue, waits);
+    for (struct rabbit_wait *w = waits; w < waits + count; w++) {
+        struct rabbit_settings s;
+        if (w->ms == 0 && rabbit_topology_settings(t, w->queue, &s))
+            w->ms = MIN(MAX(s.ttl_ms, 0), RABBIT_RETRY_MS_MAX);
+    }
+    return rabbit_waits_total_ms(waits, count,
+                                 was_dead_lettered_by_broker(r) ? 0 : r->origin.attempts);
+}
+
 static int64_t retry_ms(const struct rabbit_topology *t, const struct source_destination *d) {
     int64_t longest = 0;
     for (size_t i = 0; i < d->example_count; i++) {
         const struct source_record *r = &d->examples[i];
-        int64_t ms = rabbit_message_retry_ms(r, d->topic);
+        int64_t ms = history_ms(t, r, d->topic);
         if (t->bindings != NULL && was_dead_lettered_by_broker(r)) {
             const struct rabbit_fate fate = rabbit_topology_trace(t, d->topic, example_key(d, i));
             ms = MAX(ms,
@@ -356,6 +371,36 @@ static void follow_wait_queue(struct observation *o, const struct rabbit_request
                            TEXT(queue->queue));
 }
 
+/* A history can lack the duration or the number of its waits. The first letters are therefore not finished while one of its wait queues has
+ * messages. Later rounds would be too slow with that rule. */
+static bool check_retry_queues(const struct observation *o, struct rabbit_client *c,
+                               struct source_cohort *cohort) {
+    const struct source_destination *d = cohort->destination;
+    const int64_t elapsed_ms = clock_awake_ms() - o->started_at;
+    const int64_t limit_ms = o->retry_ms > 0
+                                 ? MIN(RETRY_QUEUE_PASSES * o->retry_ms, RETRY_QUEUE_MAX_MS)
+                                 : RETRY_QUEUE_MAX_MS;
+    if (cohort->follows_sample || c->context->config->observe_ms > 0 || elapsed_ms > limit_ms)
+        return true;
+    struct rabbit_wait waits[RABBIT_WAITS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; count == 0 && i < d->example_count; i++)
+        count = rabbit_message_waits(&d->examples[i], d->topic, waits);
+    struct rabbit_request queues[RABBIT_WAITS_MAX];
+    for (size_t i = 0; i < count; i++)
+        queues[i] = rabbit_count_request(waits[i].queue);
+    if (count > 0 && !rabbit_requests_run(c, queues, count))
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        if (queues[i].messages <= 0)
+            continue;
+        source_cohort_conclude(cohort, EVIDENCE_BEHIND, "the letters may be in the wait queue %.*s",
+                               TEXT(queues[i].queue));
+        cohort->progress = elapsed_ms;
+    }
+    return true;
+}
+
 bool rabbit_cohort_observe(struct rabbit_client *c, struct source_cohort *cohort) {
     if (cohort->state.n == 0) {
         struct observation first = {0};
@@ -384,5 +429,7 @@ bool rabbit_cohort_observe(struct rabbit_client *c, struct source_cohort *cohort
         follow_wait_queue(o, &queue, cohort);
     else
         conclude(o, c, &queue, cohort);
-    return true;
+    const bool has_left =
+        cohort->evidence == EVIDENCE_PROVEN || cohort->evidence == EVIDENCE_ACTIVE;
+    return !has_left || check_retry_queues(o, c, cohort);
 }

@@ -118,6 +118,19 @@ static int64_t read_timestamp(const struct content_head *c) {
     return (int64_t)(n > SECONDS_MAX ? n : n * 1000);
 }
 
+/* Spring records only an exchange and a key. The topic of Watermill or of a mapping is a queue, or else an exchange. */
+static struct span infer_queue(const struct rabbit_delivery *d, struct source_route route,
+                               const struct source_origin *o) {
+    const struct span none = span_str("");
+    if (span_equal_str(o->dialect, "spring") && o->topic.n == 0 && route.exchange.n > 0)
+        return d->find_queue(d->context, route.exchange, route.key);
+    const bool may_be_exchange =
+        span_equal_str(o->dialect, "watermill") || span_equal_str(o->dialect, "custom");
+    if (may_be_exchange && o->topic.n > 0 && d->find_queue(d->context, none, o->topic).n == 0)
+        return d->find_queue(d->context, o->topic, none);
+    return none;
+}
+
 static void read_failure(struct rabbit_message *m, const struct rabbit_delivery *d,
                          const struct content_head *c, struct envelope *v) {
     struct source_record *r = &m->record;
@@ -134,13 +147,12 @@ static void read_failure(struct rabbit_message *m, const struct rabbit_delivery 
     r->origin.native = content_text(c, PLACE_EXPIRATION);
     if (r->redrive_mark.n > 0)
         correct_redriven_origin(route, r);
-    if (r->origin.topic.n > 0 || route.exchange.n == 0 || d->find_queue == NULL ||
-        !span_equal_str(r->origin.dialect, "spring"))
-        return;
-    r->origin.topic = d->find_queue(d->context, route.exchange, route.key);
-    if (r->origin.topic.n > 0)
-        r->origin.note =
-            span_str("The queue was inferred from the bindings of the original exchange.");
+    const struct span queue =
+        d->find_queue != NULL ? infer_queue(d, route, &r->origin) : span_str("");
+    if (queue.n > 0) {
+        r->origin.topic = queue;
+        r->origin.note = span_str(SOURCE_BINDING_NOTE);
+    }
 }
 
 static void keep_unreadable(struct rabbit_message *m, struct span header) {
@@ -209,6 +221,7 @@ void rabbit_message_init(struct rabbit_message *m, const struct rabbit_delivery 
     r->envelope = buf_span(&m->envelope);
     m->identity = hash128(r->value, hash64(r->envelope, hash64(d->queue, 0)));
     r->identity = span_of(&m->identity, sizeof m->identity);
+    r->copy_key = m->identity.lo;
 }
 
 void rabbit_message_release(struct rabbit_message *m) {
@@ -292,16 +305,34 @@ static int64_t wait_ms(const struct envelope *v, const struct death *expiry) {
     return began_at > 0 ? expiry->at - began_at + 1000 : 0;
 }
 
-int64_t rabbit_message_retry_ms(const struct source_record *r, struct span queue) {
+size_t rabbit_message_waits(const struct source_record *r, struct span queue,
+                            struct rabbit_wait ret[static RABBIT_WAITS_MAX]) {
     struct envelope v;
     struct content_head c;
     read_stored(r, &v, &c);
     (void)content_take_deaths(&c, &v);
-    double total = 0; /* the counts are not trusted */
-    for (const struct death *d = v.deaths; d < v.deaths + v.death_count; d++)
+    size_t count = 0;
+    for (const struct death *d = v.deaths; d < v.deaths + v.death_count && count < RABBIT_WAITS_MAX;
+         d++)
         if (d->reason == REASON_EXPIRED && !span_equal(d->queue, queue))
-            total += (double)wait_ms(&v, d) * d->count;
-    return (int64_t)MIN(total, RABBIT_RETRY_MS_MAX);
+            ret[count++] =
+                (struct rabbit_wait){d->queue, MIN(wait_ms(&v, d), RABBIT_RETRY_MS_MAX), d->count};
+    return count;
+}
+
+int64_t rabbit_waits_total_ms(const struct rabbit_wait *waits, size_t count, int64_t attempts) {
+    double total = 0, longest = 0, uncounted = (double)attempts; /* the counts are not trusted */
+    for (const struct rabbit_wait *w = waits; w < waits + count; w++) {
+        total += (double)w->ms * w->count;
+        longest = MAX(longest, (double)w->ms);
+        uncounted -= w->count;
+    }
+    return (int64_t)MIN(total + longest * MAX(uncounted, 0), RABBIT_RETRY_MS_MAX);
+}
+
+int64_t rabbit_message_retry_ms(const struct source_record *r, struct span queue) {
+    struct rabbit_wait waits[RABBIT_WAITS_MAX];
+    return rabbit_waits_total_ms(waits, rabbit_message_waits(r, queue, waits), 0);
 }
 
 /* -- writing --------------------------------------------------------------------------------- */

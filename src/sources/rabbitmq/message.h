@@ -57,3 +57,17 @@ int64_t rabbit_message_retry_ms(const struct source_record *r, struct span queue
  * whatever its routing key is. */
 void rabbit_message_write(const struct source_delivery *d, const char *user, bool has_bcc,
                           struct buf *out);
+
+#define RABBIT_WAITS_MAX 32
+
+/* Another queue than the destination, in which a letter has expired. */
+struct rabbit_wait {
+    struct span queue;
+    int64_t ms; /* of one pass; 0: unknown */
+    uint32_t count;
+};
+/* Returns their number, with the latest first. */
+size_t rabbit_message_waits(const struct source_record *r, struct span queue,
+                            struct rabbit_wait ret[static RABBIT_WAITS_MAX]);
+/* RabbitMQ 4 does not count the passes of a republished message, so the longest wait also applies to any further `attempts`. */
+int64_t rabbit_waits_total_ms(const struct rabbit_wait *waits, size_t count, int64_t attempts);

@@ -39,6 +39,7 @@ const struct connector rabbitmq_connector = {
     .options = options,
     .auth_methods = {"oauth2"},
     .removes_records = true,
+    .hides_retries = true,
     .check = check,
     .probe = rabbit_probe,
     .reader_open = rabbit_reader_open,

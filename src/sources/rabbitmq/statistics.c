@@ -5,9 +5,13 @@
 
 #include <sys/param.h>
 
+/* The queue reports its figures at intervals, and the API collects the reports at intervals. The second snapshot that is seen may therefore
+ * still be older than the first reading. */
+enum { CURRENT_SNAPSHOT = 3 };
+
 struct figures {
     int64_t ready, unacknowledged;
-    int64_t deliveries, first_deliveries; /* counters */
+    int64_t deliveries, first_deliveries, reductions; /* counters */
 };
 
 /* The API omits a counter that is 0. */
@@ -17,11 +21,12 @@ static int64_t read_count(const struct json *object, const char *name) {
 }
 
 static bool read_figures(const struct rabbit_client *c, struct span name, struct figures *ret) {
-    struct json *queue =
-        rabbit_management_queue(c, name, "messages_ready,messages_unacknowledged,message_stats");
+    struct json *queue = rabbit_management_queue(
+        c, name, "messages_ready,messages_unacknowledged,message_stats,reductions");
     const struct json *counters = json_get(queue, "message_stats");
     *ret = (struct figures){.ready = read_count(queue, "messages_ready"),
                             .unacknowledged = read_count(queue, "messages_unacknowledged"),
+                            .reductions = read_count(queue, "reductions"),
                             .deliveries = read_count(counters, "deliver_get"),
                             .first_deliveries = read_count(counters, "deliver_get") -
                                                 read_count(counters, "redeliver")};
@@ -47,11 +52,19 @@ void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit
     struct figures f = {0};
     const bool has_figures =
         rabbit_has_management(c->context->config) && read_figures(c, queue, &f);
-    if (has_figures && now >= s->current_at)
+    if (has_figures && f.reductions != s->reductions && s->snapshots < CURRENT_SNAPSHOT) {
+        s->reductions = f.reductions;
+        s->snapshots++;
+    }
+    /* A compatible broker may not report that counter. */
+    const bool is_current =
+        now >= s->current_at && (s->snapshots == CURRENT_SNAPSHOT || f.reductions == 0);
+    if (has_figures && is_current)
         update_goal(s, &f);
     if (has_figures)
-        cohort->progress = MIN(now, s->current_at) + f.first_deliveries - f.unacknowledged;
-    if (has_figures && now < s->current_at)
+        cohort->progress =
+            MIN(now, s->current_at) + s->snapshots + f.first_deliveries - f.unacknowledged;
+    if (has_figures && !is_current)
         source_cohort_conclude(cohort, EVIDENCE_IDLE,
                                "the statistics of the queue %.*s do not include the letters yet",
                                (int)queue.n, queue.p);

@@ -17,21 +17,26 @@
 #define PARTITION_SHIFT 48 /* a sequence number begins with that of its partition */
 
 enum {
-    PAGES_PER_CALL = 4, /* each message counts against the namespace's quota of operations */
-    SEND_AGE_MS = 5000, /* allowed for the time between the send and the first call */
+    PAGES_PER_CALL = 4,   /* each message counts against the namespace's quota of operations */
+    COUNT_LAG_MS = 10000, /* until the counts of all partitions are taken to include a send */
+    SEND_AGE_MS = 5000,   /* allowed for the time between the send and the first call */
 };
 
-/* In cohort->state, followed by the sequence numbers of the messages that are still in the entity, in ascending order. */
+/* In cohort->state, followed by the messages that are still in the entity, in ascending order. */
 struct watch {
     char path[BUS_PATH_SIZE];
-    int64_t retry_ms;
+    int64_t retry_ms, started_at;
     int64_t expires_at; /* from then on, a message may have been discarded; by clock_now_ms */
     bool may_drop_duplicates, is_counted, is_searched, has_failed_delivery;
     int64_t search_from, search_end; /* the cohort is below the end; 0: not known yet */
     size_t found;
     bool awaits_all; /* a message of the cohort cannot be recognized */
     struct depth_history depth;
-    int64_t pending[];
+    size_t next_check; /* among the pending messages behind the first */
+    struct pending {
+        int64_t sequence;
+        size_t sent_id; /* its index, if all messages can be recognized */
+    } pending[];
 };
 
 static struct watch *watch_of(const struct source_cohort *cohort) {
@@ -39,7 +44,7 @@ static struct watch *watch_of(const struct source_cohort *cohort) {
 }
 
 static size_t pending_count(const struct source_cohort *cohort) {
-    return (cohort->state.n - sizeof(struct watch)) / sizeof(int64_t);
+    return (cohort->state.n - sizeof(struct watch)) / sizeof(struct pending);
 }
 
 static void conclude(struct source_cohort *cohort, enum evidence evidence, const char *problem,
@@ -82,6 +87,7 @@ static bool start_watch(struct bus_writer *w, struct source_cohort *cohort) {
     if (ok) {
         const int64_t now = clock_now_ms();
         struct watch watch = {.retry_ms = r->consumed.retry_ms,
+                              .started_at = clock_awake_ms(),
                               .expires_at = r->consumed.dead_letters_expired
                                                 ? TIME_NEVER
                                                 : now - SEND_AGE_MS + shortest_ttl_ms(w, r),
@@ -105,7 +111,8 @@ static bool start_watch(struct bus_writer *w, struct source_cohort *cohort) {
 /* -- peeking --------------------------------------------------------------------------------- */
 
 /* After a restart the ids are unknown, so any redriven message counts. */
-static bool is_in_cohort(const struct source_cohort *cohort, const struct amqp1_message *m) {
+static bool is_in_cohort(const struct source_cohort *cohort, const struct amqp1_message *m,
+                         size_t *ret_index) {
     const struct amqp1_value property =
                                  amqp1_map_get(&m->application_properties, SOURCE_REDRIVE_HEADER),
                              id = amqp1_list_field(&m->properties, AMQP1_MESSAGE_ID);
@@ -114,8 +121,10 @@ static bool is_in_cohort(const struct source_cohort *cohort, const struct amqp1_
         return watch_of(cohort)->awaits_all;
     for (size_t i = 0; i < cohort->sent_id_count; i++) {
         const struct span sent = cohort->sent_ids[i];
-        if (sent.n > mark.n && sent.p[mark.n] == ' ' && span_equal(span_of(sent.p, mark.n), mark))
+        if (sent.n > mark.n && sent.p[mark.n] == ' ' && span_equal(span_of(sent.p, mark.n), mark)) {
+            *ret_index = i;
             return true;
+        }
     }
     return cohort->sent_id_count == 0;
 }
@@ -145,9 +154,11 @@ static bool search(struct bus_writer *w, struct source_cohort *cohort) {
         if (!page.reply.is_success)
             return true;
         for (struct bus_peeked m; bus_page_next(&page, &m);) {
-            const bool is_found = m.sequence >= from && is_in_cohort(cohort, &m.message);
+            struct pending found = {.sequence = m.sequence};
+            const bool is_found =
+                m.sequence >= from && is_in_cohort(cohort, &m.message, &found.sent_id);
             if (is_found)
-                buf_add(&cohort->state, &m.sequence, sizeof m.sequence);
+                buf_add(&cohort->state, &found, sizeof found);
             struct watch *watch = watch_of(cohort);
             watch->found += is_found;
             watch->search_from = MAX(watch->search_from, m.sequence + 1);
@@ -177,29 +188,45 @@ static bool find_search_end(struct bus_writer *w, struct source_cohort *cohort) 
     return true;
 }
 
-/* Forgets the messages that have left, up to the first that has not. */
+/* Forgets the messages that have left, up to the first that has not. If that one has failed, later ones can pass it, and they take turns. */
 static bool check_pending(struct bus_writer *w, struct source_cohort *cohort) {
     struct watch *watch = watch_of(cohort);
-    for (int i = 0; i < PAGES_PER_CALL && pending_count(cohort) > 0; i++) {
+    size_t at = 0;
+    for (int i = 0; i < PAGES_PER_CALL && at < pending_count(cohort); i++) {
+        struct pending *first = &watch->pending[at];
         struct bus_page page;
         struct bus_peeked m;
-        if (!peek(w, cohort, watch->pending[0], 1, &page))
+        if (!peek(w, cohort, first->sequence, 1, &page))
             return false;
         if (!page.reply.is_success)
             return true;
         const int64_t next = bus_page_next(&page, &m) ? m.sequence : INT64_MAX;
-        size_t gone = 0, count = pending_count(cohort);
-        while (gone < count && watch->pending[gone] < next)
+        size_t gone = 0, count = pending_count(cohort) - at;
+        while (gone < count && first[gone].sequence < next)
             gone++;
-        memmove(watch->pending, watch->pending + gone, (count - gone) * sizeof *watch->pending);
-        cohort->state.n -= gone * sizeof *watch->pending;
-        if (gone < count && watch->pending[0] == next) {
-            watch->has_failed_delivery |=
-                amqp1_list_field(&m.message.header, AMQP1_DELIVERY_COUNT).number > 0;
+        memmove(first, first + gone, (count - gone) * sizeof *first);
+        cohort->state.n -= gone * sizeof *first;
+        if (gone == count || first->sequence != next)
+            continue;
+        watch->has_failed_delivery |=
+            amqp1_list_field(&m.message.header, AMQP1_DELIVERY_COUNT).number > 0;
+        if (!watch->has_failed_delivery)
             break;
-        }
+        const bool resumes =
+            at == 0 && watch->next_check > 0 && watch->next_check < pending_count(cohort);
+        at = watch->next_check = resumes ? watch->next_check : at + 1;
     }
     return true;
+}
+
+static void prove_departed(struct source_cohort *cohort) {
+    const struct watch *watch = watch_of(cohort);
+    if (!watch->is_searched || watch->awaits_all || watch->may_drop_duplicates ||
+        clock_now_ms() >= watch->expires_at || cohort->sent_id_count == 0)
+        return;
+    memset(cohort->is_proven, true, cohort->sent_id_count);
+    for (size_t i = 0; i < pending_count(cohort); i++)
+        cohort->is_proven[watch->pending[i].sent_id] = false;
 }
 
 /* Follows the first active message. Deferred and scheduled ones do not block the consumer. */
@@ -225,6 +252,7 @@ static bool observe_by_peeking(struct bus_writer *w, struct source_cohort *cohor
         conclude(cohort, EVIDENCE_BEHIND, "still holds messages of the job",
                  watch->has_failed_delivery ? ", whose delivery has failed"
                                             : ", and may have no consumer");
+        prove_departed(cohort);
         return measure_progress(w, cohort);
     }
     if (watch->may_drop_duplicates && !has_found_all(cohort))
@@ -244,6 +272,8 @@ static void observe_by_counting(struct bus_writer *w, struct source_cohort *coho
     else if (watch->may_drop_duplicates)
         conclude(cohort, EVIDENCE_UNAVAILABLE,
                  "may have dropped the letters as duplicates, because message-id is keep", "");
+    else if (now.active == 0 && clock_awake_ms() < watch->started_at + COUNT_LAG_MS)
+        conclude(cohort, EVIDENCE_PENDING, "has counts that may not include the letters yet", "");
     else if (now.active == 0)
         cohort->evidence = EVIDENCE_PROVEN;
     else

@@ -88,6 +88,7 @@ static void read_origin(struct bus_converter *c, const struct bus_entity *from,
     snprintf(c->identity, sizeof c->identity, "%" PRId64 " %" PRId64 " %s", sequence, o->timestamp,
              from->path);
     r->identity = span_of(c->identity, strlen(c->identity));
+    r->copy_key = hash64(r->identity, 0);
     /* As text: those of a partitioned entity exceed the integers of JSON. */
     o->message_id = span_of(c->identity, strcspn(c->identity, " "));
 }

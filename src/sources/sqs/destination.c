@@ -12,14 +12,12 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-enum { AWS_SAMPLE_LAG_MS = 60000, AWS_LAG_MS = 15000, LAG_MS = 5000 };
+enum { AWS_LAG_MS = 60000, LAG_MS = 5000 };
 
 /* The time until a queue's counts are taken to include a sent letter. */
-static int64_t count_lag_ms(struct source_context *context, bool follows_sample) {
+static int64_t count_lag_ms(struct source_context *context) {
     struct sqs_endpoint endpoint;
-    if (!sqs_endpoint_read(context, &endpoint) || !endpoint.is_aws)
-        return LAG_MS;
-    return follows_sample ? AWS_LAG_MS : AWS_SAMPLE_LAG_MS;
+    return sqs_endpoint_read(context, &endpoint) && endpoint.is_aws ? AWS_LAG_MS : LAG_MS;
 }
 
 /* -- the check before a send ----------------------------------------------------------------- */
@@ -137,8 +135,9 @@ static void inspect_queue(struct source_context *context, const struct sqs_queue
                           struct source_destination *d) {
     const struct source_config *config = context->config;
     const bool is_busy = q->attributes.messages != 0;
-    d->forecast = (struct source_forecast){is_busy, count_lag_ms(context, true),
-                                           is_busy ? q->attributes.retry_ms : 0};
+    d->forecast = (struct source_forecast){.lacks_proof = is_busy,
+                                           .delay_ms = count_lag_ms(context),
+                                           .retry_ms = is_busy ? q->attributes.retry_ms : 0};
     if (q->error[0] != '\0' && q->failure == SQS_NO_QUEUE) {
         report_missing(q, d);
     } else if (q->url[0] == '\0') {
@@ -197,8 +196,7 @@ struct observation {
 
 static struct observation *observation_of(struct sqs_writer *w, struct source_cohort *cohort) {
     if (cohort->state.n == 0) {
-        struct observation o = {.started_at = clock_awake_ms(),
-                                .lag_ms = count_lag_ms(w->context, cohort->follows_sample)};
+        struct observation o = {.started_at = clock_awake_ms(), .lag_ms = count_lag_ms(w->context)};
         sqs_queue_init(&o.queue, cohort->destination->topic);
         buf_add(&cohort->state, &o, sizeof o);
     }
