@@ -19,6 +19,7 @@ VERBS = {"engine/dead_letters/letter_leases.h", "engine/key_locks.h", "engine/lo
          "engine/backlog.h", "engine/dead_letters/late_success.h", "engine/masking.h", "engine/tokens.h",
          "engine/happened.h", "engine/dead_letters/letters.h", "engine/messages.h", "engine/queues.h", "engine/routing/topology.h",
          "engine/routing/topics.h", "engine/routing/topology_walk.h", "engine/routing/listings.h", "engine/dead_letters/retention.h",
+         "engine/sources/return_time.h",
          "engine/sources/schemas.h", "engine/sources/sources.h", "engine/storage/memory.h", "engine/routing/vhosts.h",
          "engine/seek/archive.h", "engine/seek/seek.h", "engine/sources/kept.h", "engine/sources/lanes.h", "engine/sources/remap.h",
          "engine/dead_letters/distinctions.h", "engine/dead_letters/application_frames.h", "engine/reports.h",

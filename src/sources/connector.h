@@ -61,6 +61,7 @@ struct source_context {
     const struct source_config *config;
     size_t value_bytes_max; /* a longer value cannot be stored whole */
     const atomic_bool *stopping;
+    bool is_preview; /* with `copies`: the reader of a log must not even report its position */
     char error[SOURCE_TEXT_MAX];
 };
 

@@ -44,6 +44,7 @@ void setup_read_broker(struct dialect_proposal *p, const struct connector *conne
     config.live.count = 0;
     struct source_context own = *context;
     own.config = &config;
+    own.is_preview = true;
     const int64_t deadline = clock_awake_ms() + wait_ms;
     void *reader = connector->reader_open(&own, NULL, 0);
     if (reader == NULL)

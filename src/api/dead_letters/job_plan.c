@@ -13,6 +13,7 @@
 #include "model/content/edit.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -180,7 +181,10 @@ static bool go_on(struct work *work) {
     const struct return_time observed = p->check.reply.return_time;
     if (observed.ms > 0) {
         view_number(&w, "observe_seconds", (uint64_t)(observed.ms + 500) / 1000);
-        view_str(&w, "observe_basis", observed.basis);
+        char note[160];
+        snprintf(note, sizeof note, "based on %s; nixie source add --observe sets this time",
+                 observed.basis);
+        view_str(&w, "observe_note", note);
     }
     put_examples(p, &outlook, &w);
     json_end(&w, '}');

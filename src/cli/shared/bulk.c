@@ -122,9 +122,9 @@ static void add_observation_row(const struct json *plan, struct buf *out) {
     begin_row("observe", out);
     buf_add_str(out, "failures may return for ");
     text_add_duration(1000 * (int64_t)seconds, out);
-    buf_add_str(out, ", based on ");
-    text_escape(reply_text(plan, "observe_basis"), TEXT_ONE_LINE, out);
-    buf_add_str(out, "; nixie source add --observe sets this time\n");
+    buf_add_str(out, ", ");
+    text_escape(reply_text(plan, "observe_note"), TEXT_ONE_LINE, out);
+    buf_add_byte(out, '\n');
 }
 
 static void add_deployment_rows(const struct json *plan, struct buf *out) {

@@ -332,7 +332,6 @@ void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
         prove(j, c, clock_ms, report->wait_ms);
         break;
     }
-    j->sending.ignores_timers = true; /* C4 */
     j->sending.has_evidence |= is_decided(c);
 }
 
@@ -485,6 +484,7 @@ bool engine_cohorts_close(struct engine *e, int64_t now, int64_t clock_ms, struc
         restore(e, j, clock_ms);
         if (j->sending.cohorts == NULL)
             continue;
+        j->sending.ignores_timers = true; /* C4 */
         close_due(e, j, now, clock_ms, &budget);
         apply_depths(e, j, now, clock_ms);
         explain_wait(e, j, clock_ms);

@@ -5,7 +5,7 @@
  * C2 Without proof, it closes as unverified after one observation period with an active consumer.
  * C3 It does not close while the source cannot collect returns, or while its consumer is behind. Unless the job is adaptive, a consumer
  *    that makes no progress for too long ends that wait: the cohort is unverified, and a sample fails.
- * C4 A job without a sample needs no evidence. Its letters keep their timers until the broker reports on their consumer.
+ * C4 A job without a sample needs no evidence. Its letters keep their timers only while no observer runs.
  * C5 Cohorts are not durable. After a restart, the sent letters of each destination form a new one.
  * C6 A queue with N messages has at most N of the letters. The others are consumed: they stay open, because it is unknown which they
  *    are, but the window counts them as successes.

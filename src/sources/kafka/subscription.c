@@ -374,7 +374,8 @@ struct kafka_subscription *kafka_subscription_open(struct source_context *contex
     s->use = use;
     kafka_options_group(config, s->group);
     /* A trial must not move the offsets of an application's group. */
-    s->commits = use == KAFKA_TOPIC_LIVE || !config->copies || config->group == NULL;
+    s->commits = !context->is_preview &&
+                 (use == KAFKA_TOPIC_LIVE || !config->copies || config->group == NULL);
     s->stored = mem_alloc((2 * count + 1) * sizeof *s->stored);
     for (size_t i = 0; i < count; i++) {
         s->stored[2 * i] = positions[i].name;

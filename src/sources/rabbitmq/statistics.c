@@ -8,6 +8,9 @@
 /* The queue reports its figures at intervals, and the API collects the reports at intervals. The second snapshot that is seen may therefore
  * still be older than the first reading. */
 enum { CURRENT_SNAPSHOT = 3 };
+enum {
+    SNAPSHOTS_MAX_MS = 180000
+}; /* after that, the reading is treated as one without statistics */
 
 struct figures {
     int64_t ready, unacknowledged;
@@ -59,6 +62,8 @@ void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit
     /* A compatible broker may not report that counter. */
     const bool is_current =
         now >= s->current_at && (s->snapshots == CURRENT_SNAPSHOT || f.reductions == 0);
+    if (has_figures && !is_current && now > s->current_at + SNAPSHOTS_MAX_MS)
+        return;
     if (has_figures && is_current)
         update_goal(s, &f);
     if (has_figures)

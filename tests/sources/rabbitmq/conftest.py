@@ -115,14 +115,14 @@ class Broker:
 
 
 @contextlib.contextmanager
-def running_server(folder, has_statistics):
+def running_server(folder, has_statistics, settings=""):
     server = QuietRabbitMQ(folder)
     server.management_port, server.tls_port = free_port(), free_port()
     certificate(server.dir, "server")
     (server.dir / "enabled_plugins").write_text("[rabbitmq_management, rabbitmq_auth_backend_oauth2].\n")
     (server.dir / "advanced.config").write_text(OAUTH2_CONFIG.replace("KEY", token_servers.encode(token_servers.KEY)))
     with (server.dir / "rabbitmq.conf").open("a") as config:
-        config.write(CONFIG.format(server=server, is_quiet=json.dumps(not has_statistics)))
+        config.write(CONFIG.format(server=server, is_quiet=json.dumps(not has_statistics)) + settings)
     with server:
         server.manage("users/nixie", password="a-dummy-password", tags="management")
         server.manage("permissions/%2F/nixie", configure="^$", write=r"^amq\.default$", read="^(?!forbidden)")

@@ -155,3 +155,18 @@ def test_a_masstransit_letter_keeps_its_subscription(nixie, broker):
         queue.batch([{"payload": "a", "headers": {"MT-Fault-InputAddress": "sb://host/events/Subscriptions/billing"}}])
     letter, = nixie.collect(1, dead=[broker.work], options={"error-queues": "*"})
     assert (letter["source"]["topic"], letter["source"]["consumer"]) == ("events", "billing")
+
+
+def test_a_letter_that_keeps_failing_holds_up_no_other(nixie, broker):
+    broker.declare(broker.work, lease_seconds=600, max_deliveries=10)
+    broker.put(broker.dlq, numbered(4))
+    nixie.collect(4, observe_seconds=None)
+    job = nixie.redrive()
+    with broker.connect() as amqp:
+        receiver = amqp.receiver(broker.work)
+        failing, *others = (receiver.receive() for _ in range(4))
+        for other in others:
+            other.complete()
+        failing.abandon()
+        done = nixie.wait_for_job(job, lambda job: job["not_returned"] == 3)
+    assert (done["open"], done["unverified"]) == (1, 0)

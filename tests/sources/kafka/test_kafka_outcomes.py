@@ -1,0 +1,89 @@
+"""The time for which a failure can return, and results that are no success."""
+import time
+
+import pytest
+
+from lib import server
+from lib.kafka_client import unique
+from lib.kafka_source import KafkaSource, eventually, spring
+
+
+@pytest.fixture
+def topic(kafka):
+    return kafka.create_topic()
+
+
+@pytest.fixture
+def collect(kafka, start, topic):
+    def factory(records, **definition):
+        dlt = kafka.create_topic()
+        kafka.produce(dlt, records)
+        source = KafkaSource(start(test_clock=False), kafka, dead=[dlt], allow=[topic], **definition).add()
+        source.dlt = dlt
+        source.wait_status(collected=len(records))
+        return source
+    return factory
+
+
+def aged(topic, seconds, group="billing"):
+    died_at = int(time.time() * 1000) - 1000
+    return [{"value": b"%d" % n, "timestamp": died_at, "headers": spring(topic, 100 + n, timestamp=died_at - 1000 * age, group=group)}
+            for n, age in enumerate(seconds)]
+
+
+def redrive(source, *options):
+    return server.run("--server", f"http://127.0.0.1:{source.server.port}", "redrive", source.name, "--all", "-o", "table", *options, timeout=120)
+
+
+@pytest.mark.parametrize("ages, definition, seconds, basis", [
+    ([300, 45, 120], {}, 59, "the time that these letters took to die"),
+    ([3600, 86400], {}, 29, "a default"),
+    ([45], {"observe_seconds": 7}, 7, "the source's setting")])
+def test_the_plan_shows_the_time_and_names_the_option(collect, topic, ages, definition, seconds, basis):
+    source = collect(aged(topic, ages), **definition)
+    plan = source.redrive(dry_run=True)
+    assert plan["observe_seconds"] == seconds and f"based on {basis}; nixie source add --observe" in plan["observe_note"]
+    done = redrive(source, "--yes", "--no-wait")
+    assert plan["observe_note"] in done.stdout + done.stderr
+
+
+def test_a_late_return_raises_the_time_of_the_next_plan(kafka, collect, topic):
+    group = unique("g")
+    kafka.commit(group, topic, 1)
+    source = collect(aged(topic, [0], group), observe_seconds=1)
+    job = source.wait_job(source.redrive(), state="done")
+    sent, = kafka.records(topic)
+    kafka.produce(source.dlt, [{"value": sent.value(), "headers": sent.headers() + spring(topic, 0, group=group)}])
+    source.wait_job(job, died_again=1)
+    plan = source.redrive(dry_run=True)
+    assert plan["observe_seconds"] >= 6 and "returned late" in plan["observe_note"]
+
+
+@pytest.mark.parametrize("committed, definition, reason", [(0, {}, "has not committed"), (2, {"max": 2}, "`max`"), (2, {}, None)])
+def test_the_exit_status(kafka, collect, topic, committed, definition, reason):
+    group = unique("g")
+    kafka.commit(group, topic, committed)
+    source = collect(aged(topic, [0, 0], group), observe_seconds=1, **definition)
+    done = redrive(source, "--yes", "--sample", "2")
+    assert done.returncode == (3 if reason else 0), done
+    assert not reason or reason in done.stdout.partition("may have failed")[2]
+
+
+def test_a_failure_in_a_retry_topic_counts_against_the_job(kafka, collect, topic):
+    source = collect(aged(topic, [0] * 4), observe_seconds=3600)
+    job = source.redrive(sample=2, stop_if="5%")
+    source.wait_status(sent=2)
+    kafka.produce(source.dlt, [{"value": sent.value(), "headers": spring(topic + ".retry", sent.offset())} for sent in kafka.records(topic)])
+    assert "content" in source.wait_job(job, state="stopped", remaining=2)["suspected_failure"]
+
+
+def test_an_abandoned_group_does_not_hold_letters_that_name_no_offset(kafka, collect, topic):
+    kafka.produce(topic, [{"value": "earlier", "timestamp": int(time.time() * 1000) - 60000}] * 2)
+    group, abandoned = unique("g"), unique("abandoned")
+    kafka.commit(group, topic, 2)
+    kafka.commit(abandoned, topic, 1)
+    source = collect([{"value": b"%d" % n, "headers": [("topic_poisoned", topic)]} for n in range(3)], observe_seconds=2)
+    job = source.redrive(sample=1)
+    eventually(lambda: f"the group {group} has not committed" in str(source.wait_job(job)["waiting_for"]))
+    kafka.commit(group, topic, 5)
+    source.wait_job(job, state="done", unverified=3)
