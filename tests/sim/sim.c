@@ -111,6 +111,7 @@ static const char *const control_names[CONTROL_COUNT] = {
     [CONTROL_ACK_BEFORE_SYNC] = "ack-before-sync",
     [CONTROL_COPY_FORGOTTEN] = "copy-forgotten",
     [CONTROL_EVIDENCE_IGNORED] = "evidence-ignored",
+    [CONTROL_RETRY_IGNORED] = "retry-ignored",
     [CONTROL_EVIDENCE_INVENTED] = "evidence-invented",
     [CONTROL_KEY_OVERTAKES] = "key-overtakes",
     [CONTROL_REFUSAL_COSTS] = "refusal-costs",

@@ -45,6 +45,7 @@ struct broker_record record_append(struct world *w, int topic, struct broker_rec
     r.stored_end = 0;
     if (topic != DEAD_TOPIC) {
         r.topic = topic;
+        r.published_at = w->now;
         r.offset = t->next_offset++;
     }
     return t->records[t->count++] = r;
@@ -67,6 +68,8 @@ static bool may_produce(const struct source_world *s) {
 static void dead_letter(struct world *w, struct broker_record r) {
     r.failed_serial = dice(w, 3) == 0 ? r.serial : 0;
     r.died_at = w->now;
+    if (w->sources->hides_times)
+        r.published_at = 0;
     if (dice(w, 3) == 0) /* the consumer copies no headers */
         r.mark = (struct redrive_mark){0};
     if (dice(w, 10) == 0)
@@ -84,7 +87,23 @@ static void produce(struct world *w, int topic, struct redrive_mark inherited) {
                                               .serial = ++s->serials,
                                               .topic = topic,
                                               .offset = s->topics[topic].next_offset++,
+                                              .published_at = w->now - s->retry_ms,
                                               .mark = inherited});
+}
+
+static void fail(struct world *w, struct broker_record r) {
+    struct broker_topic *t = &w->sources->retries;
+    if (t->count == BROKER_RECORDS_MAX)
+        world_fail(w, "the retries overflow");
+    r.died_at = w->now + w->sources->retry_ms;
+    t->records[t->count++] = r;
+    broker_finish_retries(w);
+}
+
+void broker_finish_retries(struct world *w) {
+    for (struct broker_topic *t = &w->sources->retries;
+         t->count > 0 && t->records[0].died_at <= w->now; record_remove(t, 0))
+        dead_letter(w, t->records[0]);
 }
 
 void step_produce(struct world *w) {
@@ -110,7 +129,7 @@ void step_consume(struct world *w) {
         if (!fails)
             s->messages[r.tag].is_processed = true;
         else if (!vanishes)
-            dead_letter(w, r);
+            fail(w, r);
     }
 }
 

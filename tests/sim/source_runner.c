@@ -4,6 +4,7 @@
 #include "cold_cache.h"
 #include "engine/engine_int.h"
 #include "engine/sources/cohorts.h"
+#include "engine/sources/return_time.h"
 #include "engine/sources/sources.h"
 
 #include <inttypes.h>
@@ -99,13 +100,14 @@ static struct span id_text(uint32_t serial, char text[static 16]) {
 }
 
 /* The spans are in *ret_texts, which the caller frees. */
-static struct source_item item_of(const struct broker_record *r, char **ret_texts) {
+static struct source_item item_of(const struct broker_record *r, bool has_time, char **ret_texts) {
     static const char *const keys[KEYS] = {"", "k1", "k2", "k3"};
     static const char *const errors[] = {"no answer", "bad input", "out of stock"};
     struct source_origin origin = SOURCE_ORIGIN_UNKNOWN;
     origin.topic = topic_name(r->topic);
     origin.read_from = topic_name(DEAD_TOPIC);
     origin.offset = r->offset;
+    origin.timestamp = has_time && r->published_at > 0 ? r->published_at : -1;
     struct buf provenance = {.max = SIZE_MAX};
     source_origin_pack(&origin, &provenance);
     char identity[16], sent_id[16];
@@ -139,7 +141,7 @@ void step_collect(struct world *w) {
         if (t->records[i].stored_end)
             continue;
         records[count] = &t->records[i];
-        items[count] = item_of(&t->records[i], &texts[count]);
+        items[count] = item_of(&t->records[i], s->retry_ms > 0, &texts[count]);
         count++;
     }
     struct source_intake intake = {.items = items, .count = count};
@@ -297,7 +299,7 @@ static void deliver_round(struct world *w, struct sender *sender) {
                      : is_blocked[key] ? ROUND_UNTRIED
                                        : choose_outcome(w, t);
         r->digest = hash64(record_payload(record), 0);
-        r->observe_ms = OBSERVE_MS;
+        r->observe_ms = OBSERVE_MS + MAX(sender->round.death_ms, 0);
         bool is_answer_lost = r->outcome == ROUND_FAILED && !t->is_down && dice(w, 2);
         world_note(w,
                    "letter %" PRIu64 "/%u (message %u, key %u, offset %" PRId64 "): outcome %d%s",
@@ -440,14 +442,39 @@ static size_t count_unread(struct world *w) {
     return count;
 }
 
+/* The letters that are in the consumer's retry, and are open in a job that has measured its time. Adds those that are unverified, so that
+ * only a proof lowers the result. */
+static uint64_t count_retried(struct world *w) {
+    const struct source_world *s = w->sources;
+    const struct engine_state *st = &w->engine->st;
+    uint64_t count = 0;
+    for (const struct broker_record *r = s->retries.records;
+         r < s->retries.records + s->retries.count; r++) {
+        const struct ledger_letter *l = &s->letters[r->mark.id];
+        count +=
+            l->serial == r->serial && !s->jobs[l->job].lacks_time && has_status(w, r->mark, "sent");
+    }
+    for (uint32_t i = 0; i < st->job_count; i++)
+        count += st->jobs[i]->image.counts.unverified;
+    return count;
+}
+
+static int64_t choose_wait_ms(struct world *w, struct ledger_job *job,
+                              const struct cohort_view *view) {
+    const int64_t death_ms = death_times_estimate_ms(&view->targets.death_times);
+    job->lacks_time |= death_ms < 0;
+    return death_ms < 0 || w->control == CONTROL_RETRY_IGNORED ? OBSERVE_MS
+                                                               : return_wait_ms(death_ms);
+}
+
 void step_observe(struct world *w) {
     (void)engine_lanes_error(w->engine, SOURCE_NAME); /* the sender's turn always comes first */
     for (uint64_t id; (id = engine_cohort_next(w->engine, w->now, SOURCE_NAME));) {
         struct cohort_view view = engine_cohort_view(w->engine, id);
-        struct cohort_report report = {.evidence =
-                                           read_broker(w, &w->sources->jobs[id >> 32], &view),
+        struct ledger_job *job = &w->sources->jobs[id >> 32];
+        struct cohort_report report = {.evidence = read_broker(w, job, &view),
                                        .reason = span_str("not taken"),
-                                       .wait_ms = OBSERVE_MS};
+                                       .wait_ms = choose_wait_ms(w, job, &view)};
         /* Later letters of a default job are closed if their consumer stalls, which P9 would report. */
         report.has_advanced =
             view.follows_sample &&
@@ -459,13 +486,17 @@ void step_observe(struct world *w) {
         engine_cohort_report(w->engine, w->now, id, &report);
     }
     const size_t unread = count_unread(w);
+    const uint64_t retried = count_retried(w);
     (void)engine_cohorts_close(w->engine, w->now, w->now, SOURCE_NAME);
+    if (count_retried(w) < retried)
+        world_fail(w, "P10: a letter counts as proven while it waits for a retry");
     if (count_unread(w) < unread)
         world_fail(w, "P9: a cohort has closed a letter that its consumer has not reached");
 }
 
 void step_pass_time(struct world *w) {
-    w->now += (int64_t)dice(w, 1500);
+    w->now += (int64_t)dice(w, 1500 + (uint64_t)w->sources->retry_ms / 4);
+    broker_finish_retries(w);
     bool is_current =
         is_reading(w) && (w->sources->topics[DEAD_TOPIC].count == 0 || dice(w, 8) == 0);
     engine_source_set_coverage(w->engine, SOURCE_NAME,

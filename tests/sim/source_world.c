@@ -33,6 +33,8 @@ static void find_messages(struct world *w) {
     for (const struct broker_topic *t = s->topics; t <= s->topics + DEAD_TOPIC; t++)
         for (size_t i = 0; i < t->count; i++)
             s->messages[t->records[i].tag].is_in_broker = true;
+    for (size_t i = 0; i < s->retries.count; i++)
+        s->messages[s->retries.records[i].tag].is_in_broker = true;
     const uint64_t *ids;
     for (size_t i = source_list(w, -1, &ids); i-- > 0;) {
         struct message_view m;
@@ -73,8 +75,19 @@ static void survive(struct world *w, uint64_t end) {
         world_commit_safely(w);
 }
 
+/* Smaller seeds reproduce recorded faults. */
+static void choose_retries(const struct world *w, struct source_world *s) {
+    const uint64_t bits = hash64(span_of(&w->seed, sizeof w->seed), 0);
+    const bool is_control = w->control == CONTROL_RETRY_IGNORED;
+    if (!is_control && (w->seed < 20000 || bits % 4 == 0))
+        return;
+    s->hides_times = !is_control && bits % 4 == 1;
+    s->retry_ms = (int64_t)(bits / 4 % (RETRY_MAX_MS + 1));
+}
+
 static void begin(struct world *w) {
     w->sources = mem_alloc(sizeof *w->sources);
+    choose_retries(w, w->sources);
     world_commit_safely(w);
     log_look_for_room(w->log);
     world_commit_safely(w);

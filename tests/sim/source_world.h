@@ -14,7 +14,8 @@
  * P7 Nothing is sent for a job or a source that is paused.
  * P8 Once the faults end, every message is processed, and no letter or job stays open.
  * P9 A letter that follows a sample stays open until the consumer takes it, unless the operator overrides that, cancels
- *    the job or removes the source. */
+ *    the job or removes the source.
+ * P10 If a job's letters show how long they took to die, none counts as proven while it waits for the consumer's own retry. */
 #pragma once
 
 #include "engine/sources/lanes.h"
@@ -32,6 +33,7 @@ enum {
     SENDERS = 4,
     SAMPLE_MAX = 4,
     OBSERVE_MS = 3000,
+    RETRY_MAX_MS = 600000,
     KEEP_SENT_SECONDS = 300,
     LEDGER_MESSAGES = 4096,
     LEDGER_LETTERS = 32768,
@@ -42,11 +44,12 @@ enum {
 /* -- the broker -------------------------------------------------------------------------------- */
 
 struct broker_record {
-    uint32_t tag;    /* of the message; its key follows from it */
-    uint32_t edit;   /* with the tag, the payload */
-    uint32_t serial; /* the broker's id */
-    int topic;       /* where it was published, or where it failed */
-    int64_t offset;  /* in that topic; -1: the dead letter does not say */
+    uint32_t tag;         /* of the message; its key follows from it */
+    uint32_t edit;        /* with the tag, the payload */
+    uint32_t serial;      /* the broker's id */
+    int topic;            /* where it was published, or where it failed */
+    int64_t offset;       /* in that topic; -1: the dead letter does not say */
+    int64_t published_at; /* 0: the dead letter does not say */
     struct redrive_mark mark;
     /* In the dead-letter queue: */
     uint32_t failed_serial; /* 0: the dead letter does not say */
@@ -87,6 +90,7 @@ struct ledger_job {
     uint64_t start_step;
     uint32_t sample;
     bool is_return, is_overridden, has_passed;
+    bool lacks_time; /* one of its cohorts had no time to die */
     size_t count;
     struct sample_letter {
         uint64_t id, step;
@@ -117,6 +121,10 @@ struct sender {
 
 struct source_world {
     struct broker_topic topics[TOPICS + 1];
+    /* The consumer settles a failing record at once, and dead-letters it after one more attempt. */
+    int64_t retry_ms;            /* 0: without that attempt */
+    struct broker_topic retries; /* by `died_at` */
+    bool hides_times;            /* dead letters lack `published_at` */
     uint32_t serials, edits;
     unsigned failure_percent; /* of the consumer */
     bool is_healed;
@@ -144,6 +152,7 @@ struct broker_record record_append(struct world *w, int topic, struct broker_rec
 void record_remove(struct broker_topic *t, size_t index);
 void step_produce(struct world *w);
 void step_consume(struct world *w);
+void broker_finish_retries(struct world *w);
 void step_broker_fault(struct world *w);
 
 /* -- source_runner.c --------------------------------------------------------------------------- */

@@ -56,6 +56,7 @@ struct world *world_new(const struct world_kind *kind, uint64_t seed, enum contr
     w->report = report;
     w->now = INT64_C(1780000000000);
     w->next_tag = 1;
+    w->seed = seed;
     w->is_cold = seed >= 10000 && seed % 2 == 0; /* smaller seeds reproduce recorded faults */
     rng_seed(&w->rng, seed);
     w->disk = crash_io_new(rng_u64(&w->rng));

@@ -98,6 +98,7 @@ enum control {
     CONTROL_EVIDENCE_INVENTED,                 /* the observer reports every sample as taken */
     CONTROL_KEY_OVERTAKES,                     /* a round arrives in reverse order */
     CONTROL_REFUSAL_COSTS,                     /* a refusal counts as a redrive */
+    CONTROL_RETRY_IGNORED,                     /* the wait after a proof ignores the time to die */
     CONTROL_SEND_BEFORE_SYNC,                  /* rounds do not wait for the disk */
     CONTROL_ROUND_FORGOTTEN,                   /* one sender never reports its outcomes */
     /* lifecycle_*.c: */
@@ -166,6 +167,7 @@ struct world {
     enum control control;
     bool trace, aborts; /* aborts: what goes wrong ends in abort(), for fuzzers */
     struct report *report;
+    uint64_t seed;
     bool is_cold;   /* the worlds lifecycle and sources then use cold_cache.h */
     struct rng rng; /* seeded anew each step, so that leaving one out changes no other */
     int64_t now;
