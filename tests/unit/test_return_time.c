@@ -7,7 +7,7 @@
 enum { MINUTE_MS = 60000, WAIT_MS = 5000 };
 
 static int64_t death_ms;           /* of the latest cohort */
-static bool proves_single_letters; /* all but the first of every third cohort */
+static bool proves_single_letters; /* all but the first of the sample and of every third cohort */
 
 static void store_aged(const char *error_class, int64_t age_ms, unsigned count) {
     static unsigned serial;
@@ -43,7 +43,7 @@ static void observe(enum evidence evidence, int seconds) {
             send_targets_release(&cohort.targets);
             bool flags[400];
             memset(flags, true, sizeof flags);
-            flags[0] = (uint32_t)id % 3 != 0;
+            flags[0] = (uint32_t)id % 3 != 1;
             reading.proven = span_of(flags, proves_single_letters ? sizeof flags : 0);
             engine_cohort_report(rig.engine, rig.now, id, &reading);
         }

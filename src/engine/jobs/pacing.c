@@ -217,7 +217,7 @@ bool pacing_sample_is_decided(const struct engine *e, const struct job *j) {
         return false;
     const struct failure_share share = job_failure_share(e, j);
     const uint64_t awaited = pacing_awaited(j);
-    return (awaited == 0 || (r->is_outbound && awaited < share.total)) &&
+    return (awaited == 0 || j->sending.consumed > 0 || j->sending.has_single_proofs) &&
            !job_exceeds_stop_if(r, share.failed + awaited, share.total);
 }
 

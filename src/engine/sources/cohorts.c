@@ -283,7 +283,7 @@ static void split_proven(struct job *j, struct cohort *c, int64_t clock_ms,
         return;
     c->members.n = kept * sizeof(struct member);
     c->progress_at = clock_ms;
-    c->is_overtaken = part->is_sealed = true;
+    j->sending.has_single_proofs = c->is_overtaken = part->is_sealed = true;
     prove(j, part, clock_ms, report->return_ms);
 }
 

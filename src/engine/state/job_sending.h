@@ -63,7 +63,8 @@ struct job_sending {
     uint64_t consumed;      /* their total */
     uint32_t cohorts_created;
     bool are_cohorts_restored, ignores_timers, has_evidence;
-    char *sample_obstacle; /* why the sample cannot pass, or NULL */
+    bool has_single_proofs; /* like `consumed`, it lets a sample pass with open letters */
+    char *sample_obstacle;  /* why the sample cannot pass, or NULL */
     char *waiting_for;
     char *suspected_failure; /* as in struct job_view, or NULL */
 
