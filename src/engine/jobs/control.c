@@ -108,7 +108,7 @@ static void finish(struct engine *e, struct job *j, int64_t now) {
 static const char *describe_failures(const struct engine *e, const struct job *j,
                                      char ret[static FAILURE_TEXT_MAX]) {
     const struct failure_share share = job_failure_share(e, j);
-    const char *others = " or led to a new dead letter in the same topic";
+    const char *others = " or led to a new dead letter";
     snprintf(ret, FAILURE_TEXT_MAX, "%s of %s died again%s: %.3g %%, more than %.3g %%",
              number_grouped(share.failed).text, number_grouped(share.total).text,
              j->sending.suspects > 0 ? others : "",

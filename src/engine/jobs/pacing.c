@@ -247,7 +247,8 @@ struct failure_share job_failure_share(const struct engine *e, const struct job 
 bool pacing_needs_all_outcomes(const struct engine *e, const struct job *j) {
     const struct record_job *r = &j->image;
     /* A broker's open letters may still turn out to lack evidence. */
-    if (r->is_outbound && j->sending.consumed == 0 && pacing_awaited(j) > 0)
+    if (r->is_outbound && j->sending.consumed == 0 && !j->sending.has_single_proofs &&
+        pacing_awaited(j) > 0)
         return true;
     if (r->sample_passed)
         return false;
