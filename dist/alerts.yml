@@ -238,14 +238,15 @@ groups:
           summary: '{{ $labels.instance }}: the TLS certificate expires within 14 days'
           runbook_url: 'docs/runbook.md#nixiecertificateexpires'
       - alert: NixieFailover
-        expr: 'min by (job, reason) (min_over_time(nixie_cluster_failover_age_seconds{reason=~"timeout|restart|unreachable|disk_full|disk_hung"}[10m])) < 300'
+        expr: 'min by (job, shard, reason) (min_over_time(nixie_cluster_failover_age_seconds{reason=~"timeout|restart|unreachable|disk_full|disk_hung"}[10m])) < 300'
         labels:
           severity: warning
         annotations:
           summary: 'the cluster had an unplanned failover, reason: {{ $labels.reason }}'
           runbook_url: 'docs/runbook.md#nixiefailover'
+      # The first half compares within each target, so that shards may share node names. The second covers a leader at a new target.
       - alert: NixieNodeAway
-        expr: 'max by (job, node) (present_over_time(nixie_cluster_node_up[1d])) unless on (job, node) nixie_cluster_node_up == 1 and on (job) nixie_cluster_epoch'
+        expr: 'max by (job, shard, node) (present_over_time(nixie_cluster_node_up[1d]) unless nixie_cluster_node_up == 1 and on (job, instance) nixie_cluster_epoch) or (max by (job, shard, node) (present_over_time(nixie_cluster_node_up[1d])) unless on (job, shard, node) nixie_cluster_node_up == 1 and on (job, shard) nixie_cluster_epoch)'
         for: 1m
         labels:
           severity: warning
@@ -253,7 +254,7 @@ groups:
           summary: 'node {{ $labels.node }} of the cluster is unreachable'
           runbook_url: 'docs/runbook.md#nixienodeaway'
       - alert: NixieNodeBehind
-        expr: 'max by (job, node) (nixie_cluster_behind_bytes) > 256 * 1024 * 1024 and on (job, node) nixie_cluster_node_up == 1'
+        expr: 'max by (job, shard, node) (nixie_cluster_behind_bytes and nixie_cluster_node_up == 1) > 256 * 1024 * 1024'
         for: 5m
         labels:
           severity: warning
@@ -261,14 +262,14 @@ groups:
           summary: 'node {{ $labels.node }} of the cluster is more than 256 MiB behind the leader'
           runbook_url: 'docs/runbook.md#nixienodebehind'
       - alert: NixieNothingConfirmed
-        expr: 'max by (job) (nixie_cluster_confirmed_age_seconds) > 10'
+        expr: 'max by (job, shard) (nixie_cluster_confirmed_age_seconds) > 10'
         labels:
           severity: critical
         annotations:
           summary: 'Kafka is not confirming writes, so all requests are blocked'
           runbook_url: 'docs/runbook.md#nixienothingconfirmed'
       - alert: NixieKafkaErrors
-        expr: 'max by (job, node) (nixie_cluster_node_kafka_failing) == 1'
+        expr: 'max by (job, shard, node) (nixie_cluster_node_kafka_failing) == 1'
         for: 5m
         labels:
           severity: warning
@@ -276,7 +277,7 @@ groups:
           summary: 'node {{ $labels.node }} has an unresolved Kafka error'
           runbook_url: 'docs/runbook.md#nixiekafkaerrors'
       - alert: NixieLogMovedAside
-        expr: 'max by (job, node) (nixie_cluster_log_moved_aside) == 1'
+        expr: 'max by (job, shard, node) (nixie_cluster_log_moved_aside) == 1'
         for: 1m
         labels:
           severity: critical
@@ -284,7 +285,7 @@ groups:
           summary: 'node {{ $labels.node }} may hold acknowledged messages that the cluster lacks'
           runbook_url: 'docs/runbook.md#nixielogmovedaside'
       - alert: NixieSettingsDiffer
-        expr: 'max by (job, node) (nixie_cluster_settings_differ) == 1'
+        expr: 'max by (job, shard, node) (nixie_cluster_settings_differ) == 1'
         for: 10m
         labels:
           severity: warning
