@@ -140,6 +140,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }}: the newest verified backup is more than 26 hours old'
           runbook_url: 'docs/runbook.md#nixiebackupstale'
+      - alert: NixieBackupLag
+        expr: 'nixie_backup_lag_seconds > 60'
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }}: the following backup is more than a minute behind'
+          runbook_url: 'docs/runbook.md#nixiebackuplag'
       - alert: NixieClockJumped
         expr: 'nixie_clock_grace == 1'
         labels:

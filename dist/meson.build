@@ -25,6 +25,14 @@ foreach unit, values : {
     configuration: values + {'bindir': prefix / get_option('bindir')},
     install_dir: units != '' ? units : prefix / 'lib/systemd/system')
 endforeach
+configure_file(
+  input: 'nixie-backup@.service.in',
+  output: 'nixie-backup@.service',
+  configuration: {
+    'bindir': prefix / get_option('bindir'),
+    'settings': prefix / get_option('sysconfdir') / 'nixie/backups/%i.conf',
+  },
+  install_dir: units != '' ? units : prefix / 'lib/systemd/system')
 install_data('nixie.sysusers', rename: 'nixie.conf', install_dir: prefix / 'lib/sysusers.d')
 
 # Those of a person are kept: scripts/install removes them only while they are ours.

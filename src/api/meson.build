@@ -24,6 +24,7 @@ core_sources += files(
   'admin/audit.c',
   'admin/backup.c',
   'admin/backup_pins.c',
+  'admin/backup_status.c',
   'admin/clock.c',
   'admin/cluster.c',
   'admin/cluster_findings.c',

@@ -8,6 +8,7 @@
 #include "base/help_text.h"
 #include "cli/when.h"
 #include "engine/storage/lineage.h"
+#include "engine/upkeep.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -30,9 +31,8 @@ static void print_snapshot_time(const struct backup *b) {
     buf_release(&local);
 }
 
-static enum check_result verify(int dir, struct backup *b) {
+static enum check_result verify(struct verifier *v, int dir, struct backup *b) {
     int64_t begin_us = clock_monotonic_us();
-    struct verifier *v = verifier_new(b);
     const char *damage = verifier_read_all(v, dir, b) ? NULL : v->error;
     const struct log_findings findings = {.first_segment = b->first_segment,
                                           .last_segment = b->last_segment,
@@ -43,20 +43,53 @@ static enum check_result verify(int dir, struct backup *b) {
                                           .damaged = v->stream.damaged};
     enum check_result result =
         check_report(v->engine, &findings, clock_monotonic_us() - begin_us, damage);
-    verifier_free(v);
     if (result != CHECK_UNUSABLE)
         print_snapshot_time(b);
     return result;
 }
 
-static bool restore(int dir, const struct backup *b, struct staging *to) {
-    for (uint64_t number = b->first_segment; number <= b->last_segment; number++) {
+struct copy {
+    struct staging *to;
+    uint64_t segment_bytes;
+    struct staging_file file;
+    bool has_failed;
+};
+
+/* After a failure, the verification still finishes. */
+static void copy_piece(void *ctx, uint64_t position, struct span piece) {
+    struct copy *c = ctx;
+    if (!c->has_failed && position % c->segment_bytes == 0) {
         char name[BACKUP_NAME_BYTES];
-        backup_segment_name(name, number);
-        if (!staging_copy(to, dir, name, backup_segment_bytes(b, number), b->segment_bytes))
-            return false;
+        backup_segment_name(name, position / c->segment_bytes);
+        c->has_failed = !staging_file_close(&c->file) ||
+                        !staging_file_create(c->to, name, c->segment_bytes, &c->file);
     }
-    if (!staging_open_log(to, b->segment_bytes))
+    c->has_failed = c->has_failed || !staging_file_append(&c->file, piece);
+}
+
+/* One pass verifies the backup, copies it, and leaves its state in the staging's engine. */
+static bool copy_backup(int dir, struct backup *b, struct staging *to) {
+    struct copy c = {.to = to, .segment_bytes = b->segment_bytes, .file.fd = -1};
+    struct verifier *v = verifier_new(b);
+    engine_free(v->engine);
+    v->engine = staging_new_engine(to);
+    v->copy = copy_piece;
+    v->copy_ctx = &c;
+    const bool is_usable = verify(v, dir, b) != CHECK_UNUSABLE;
+    v->engine = NULL;
+    verifier_free(v);
+    return staging_file_close(&c.file) && is_usable && !c.has_failed;
+}
+
+static bool is_intact(int dir, struct backup *b) {
+    struct verifier *v = verifier_new(b);
+    const enum check_result result = verify(v, dir, b);
+    verifier_free(v);
+    return result == CHECK_INTACT;
+}
+
+static bool restore(int dir, struct backup *b, struct staging *to) {
+    if (!copy_backup(dir, b, to) || !staging_continue_log(to, b->segment_bytes, backup_end(b)))
         return false;
     char at[TIME_TEXT_SIZE], result[64 + TIME_TEXT_SIZE];
     time_format(b->at, at);
@@ -80,15 +113,15 @@ static bool read_backup(const char *from, struct staging *to) {
         return fail(from, strerror(errno));
     struct backup b;
     bool is_ok;
-    int e = backup_manifest_read(dir, BACKUP_FILE, &b);
+    int e = backup_manifest_hold(dir, &b);
     if (e == -ENOENT || e == -EBADMSG)
         is_ok = fail(from, "is not a finished backup: it has no valid " BACKUP_FILE);
     else if (e < 0)
         is_ok = fail(from, strerror(-e));
     else if (to == NULL)
-        is_ok = verify(dir, &b) == CHECK_INTACT;
+        is_ok = is_intact(dir, &b);
     else
-        is_ok = verify(dir, &b) != CHECK_UNUSABLE && restore(dir, &b, to);
+        is_ok = restore(dir, &b, to);
     close(dir);
     return is_ok;
 }

@@ -97,7 +97,7 @@ static bool read_old_log(struct salvage_command *c) {
 static void copy_statistics(struct salvage_command *c) {
     struct stat st;
     if (fstatat(c->dir, HISTORY_FILE, &st, 0) == 0 &&
-        !staging_copy(&c->target, c->dir, HISTORY_FILE, (uint64_t)st.st_size, (uint64_t)st.st_size))
+        !staging_copy(&c->target, c->dir, HISTORY_FILE, (uint64_t)st.st_size))
         printf("lost: statistics\n");
 }
 
@@ -144,7 +144,7 @@ static bool salvage_directory(struct salvage_command *c) {
     if (opened < 0)
         return fail(c->path, strerror(-opened));
     struct backup b = {0};
-    bool is_backup = backup_manifest_read(c->dir, BACKUP_FILE, &b) == 0;
+    bool is_backup = backup_manifest_hold(c->dir, &b) == 0;
     const struct log_extent extent = {b.segment_bytes, b.first_segment, b.last_segment,
                                       b.last_segment_bytes};
     enum err e = damaged_log_open(&c->log, &log_io_posix, dir, is_backup ? &extent : NULL);

@@ -16,6 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define WRITEBACK_BYTES (4 * 1024 * 1024)
 #define WORK_DIRECTORY "incomplete"
 /* Every release refuses a directory that has a spare but no segment. */
 #define MARKER "spare-0000000000000001"
@@ -102,46 +103,84 @@ void staging_release(struct staging *s) {
         close(s->target);
 }
 
-struct copy {
-    int fd;
-    int64_t offset;
-};
+/* -- files ------------------------------------------------------------------------------------- */
 
-static int copy_piece(void *ctx, struct span piece) {
-    struct copy *c = ctx;
+static bool check_file(const struct staging_file *f, int e) {
+    if (e < 0)
+        fprintf(stderr, "nixie %s: cannot copy %s to %s: %s\n", f->staging->command, f->name,
+                f->staging->path, strerror(-e));
+    return e >= 0;
+}
+
+bool staging_file_create(struct staging *s, const char *name, uint64_t size,
+                         struct staging_file *ret) {
+    const int fd = log_io_posix.open(s->dir, name, true, (int64_t)size);
+    if (fd < 0)
+        return check(s, fd);
+    *ret = (struct staging_file){.staging = s, .fd = fd};
+    snprintf(ret->name, sizeof ret->name, "%s", name);
+    return true;
+}
+
+static int append_piece(void *ctx, struct span piece) {
+    struct staging_file *f = ctx;
     bool is_zero = piece.p[0] == 0 && memcmp(piece.p, piece.p + 1, piece.n - 1) == 0;
-    int e = is_zero ? 0 : log_io_posix.write(NULL, c->fd, c->offset, piece.p, piece.n);
-    c->offset += (int64_t)piece.n;
+    int e = is_zero ? 0 : log_io_posix.write(NULL, f->fd, f->offset, piece.p, piece.n);
+    f->offset += (int64_t)piece.n;
+    if (f->offset % WRITEBACK_BYTES == 0) /* the disk works while the next pieces are read */
+        (void)sync_file_range(f->fd, f->offset - WRITEBACK_BYTES, WRITEBACK_BYTES,
+                              SYNC_FILE_RANGE_WRITE);
     return e;
 }
 
-bool staging_copy(struct staging *s, int from, const char *name, uint64_t bytes, uint64_t size) {
-    struct copy c = {.fd = log_io_posix.open(s->dir, name, true, (int64_t)size)};
-    if (c.fd < 0)
-        return check(s, c.fd);
-    int e = file_read_pieces(from, name, bytes, copy_piece, &c);
-    if (e == 0 && fsync(c.fd) != 0)
-        e = -errno;
-    close(c.fd);
-    if (e < 0)
-        fprintf(stderr, "nixie %s: cannot copy %s to %s: %s\n", s->command, name, s->path,
-                strerror(-e));
-    return e == 0;
+bool staging_file_append(struct staging_file *f, struct span piece) {
+    return check_file(f, append_piece(f, piece));
 }
 
-/* Into a new engine; read-only if `ret_log` is NULL. */
-static bool read_log(struct staging *s, uint64_t segment_bytes, struct log **ret_log) {
+bool staging_file_close(struct staging_file *f) {
+    if (f->fd < 0)
+        return true;
+    const int e = fsync(f->fd) != 0 ? -errno : 0;
+    close(f->fd);
+    f->fd = -1;
+    return check_file(f, e);
+}
+
+bool staging_copy(struct staging *s, int from, const char *name, uint64_t bytes) {
+    struct staging_file f;
+    if (!staging_file_create(s, name, bytes, &f))
+        return false;
+    const bool is_copied = check_file(&f, file_read_pieces(from, name, bytes, append_piece, &f));
+    return staging_file_close(&f) && is_copied;
+}
+
+/* -- the log ----------------------------------------------------------------------------------- */
+
+struct engine *staging_new_engine(struct staging *s) {
     uint64_t seed;
     if (getrandom(&seed, sizeof seed, 0) != sizeof seed)
         seed = (uint64_t)clock_now_ms();
     engine_free(s->engine);
     s->engine = engine_new(seed);
+    return s->engine;
+}
+
+/* Replays the log into a new engine, or only checks its unverified end. Read-only if `ret_log` is NULL. */
+static bool read_log(struct staging *s, uint64_t segment_bytes, struct log **ret_log) {
     const struct log_config config = {.io = bounded_io(),
                                       .io_ctx = s->dir,
                                       .segment_bytes = (int64_t)segment_bytes,
+                                      .begin = s->verified_end,
                                       .tolerates_damage = true};
     struct log_trouble error;
-    if (recover(s->engine, &config, ret_log, &s->findings, &error) != OK)
+    enum err e;
+    if (s->verified_end == 0)
+        e = recover(staging_new_engine(s), &config, ret_log, &s->findings, &error);
+    else if (ret_log != NULL)
+        e = log_open(&config, NULL, ret_log, &s->findings, &error);
+    else
+        e = log_check(&config, NULL, &s->findings, &error);
+    if (e != OK)
         return fail(s, error.text);
     return s->findings.torn_bytes == 0 || fail(s, "the new log was damaged while it was written");
 }
@@ -151,6 +190,11 @@ bool staging_open_log(struct staging *s, uint64_t segment_bytes) {
         return false;
     engine_attach(s->engine, s->log);
     return true;
+}
+
+bool staging_continue_log(struct staging *s, uint64_t segment_bytes, uint64_t end) {
+    s->verified_end = end;
+    return staging_open_log(s, segment_bytes);
 }
 
 bool staging_flush(struct staging *s) {
@@ -183,7 +227,7 @@ bool staging_commit(struct staging *s) {
     char error[256];
     if (!read_log(s, LOG_SEGMENT_BYTES, NULL))
         return false;
-    if (!engine_verify(s->engine, error, sizeof error))
+    if (s->verified_end == 0 && !engine_verify(s->engine, error, sizeof error))
         return fail(s, error);
     /* Newest first: a server refuses to start until the oldest segment is there. */
     for (uint64_t number = s->findings.last_segment; number >= s->findings.first_segment;

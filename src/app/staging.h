@@ -13,6 +13,14 @@ struct staging {
     struct log *log; /* after staging_open_log, like the next two */
     struct engine *engine;
     struct log_findings findings;
+    uint64_t verified_end; /* the caller has verified the log below this position */
+};
+
+struct staging_file {
+    const struct staging *staging;
+    int fd; /* -1 = closed */
+    int64_t offset;
+    char name[32];
 };
 
 /* `path` must be missing, empty, or left by a failed run. Call this before anything else that can fail, and call
@@ -25,12 +33,22 @@ void staging_release(struct staging *s);
  * run. NULL if it is neither. */
 const char *staging_explain(const char *path);
 
-/* Copies the first `bytes` of the file `name` in the directory `from`, and pads it to `size`. */
-bool staging_copy(struct staging *s, int from, const char *name, uint64_t bytes,
-                  uint64_t size) MUST_CHECK;
-/* Opens the copied segments, or starts an empty log, and attaches an engine. */
+/* Creates a file of `size` zeros. */
+bool staging_file_create(struct staging *s, const char *name, uint64_t size,
+                         struct staging_file *ret) MUST_CHECK;
+bool staging_file_append(struct staging_file *f, struct span piece) MUST_CHECK;
+/* Syncs and closes it, if it is open. */
+bool staging_file_close(struct staging_file *f) MUST_CHECK;
+/* Copies the file `name`, of that size, from the directory `from`. */
+bool staging_copy(struct staging *s, int from, const char *name, uint64_t bytes) MUST_CHECK;
+
+/* Replaces the engine with an empty one, and returns it. */
+struct engine *staging_new_engine(struct staging *s);
+/* Starts an empty log, and attaches an engine. */
 bool staging_open_log(struct staging *s, uint64_t segment_bytes) MUST_CHECK;
+/* Opens copied segments that end at `end`, and attaches the engine, which has replayed them. */
+bool staging_continue_log(struct staging *s, uint64_t segment_bytes, uint64_t end) MUST_CHECK;
 /* Writes the records appended so far. */
 bool staging_flush(struct staging *s) MUST_CHECK;
-/* Closes the log, reads it back, and moves it into place. */
+/* Closes the log, reads back the part that is not verified yet, and moves it into place. */
 bool staging_commit(struct staging *s) MUST_CHECK;

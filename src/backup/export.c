@@ -137,7 +137,7 @@ static enum err open_log_and_write(struct backup_export *x, const char *path,
 
 static enum err verify_and_write(struct backup_export *x, const char *path, int dir) {
     struct backup b;
-    int error = backup_manifest_read(dir, BACKUP_FILE, &b);
+    int error = backup_manifest_hold(dir, &b);
     if (error == -ENOENT || error == -EBADMSG)
         return fail(x, ERR_CORRUPT, "is not a finished backup: it has no valid " BACKUP_FILE);
     if (error < 0)

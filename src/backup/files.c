@@ -28,6 +28,18 @@ int backup_manifest_read(int dir, const char *name, struct backup *ret) {
     return e;
 }
 
+/* A record lock is independent of the writer's flock. A file system without them protects no reader. */
+int backup_manifest_hold(int dir, struct backup *ret) {
+    struct flock lock = {.l_type = F_RDLCK};
+    (void)fcntl(dir, F_OFD_SETLK, &lock);
+    return backup_manifest_read(dir, BACKUP_FILE, ret);
+}
+
+bool backup_is_held(int dir) {
+    struct flock lock = {.l_type = F_WRLCK};
+    return fcntl(dir, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
 int backup_manifest_write(int dir, const char *name, const struct backup *b) {
     int fd = file_create(dir, name);
     if (fd < 0)

@@ -7,6 +7,10 @@
 
 /* -EBADMSG when the file is not a valid manifest. */
 int backup_manifest_read(int dir, const char *name, struct backup *ret);
+/* The same for BACKUP_FILE, and no writer deletes its segments until `dir` is closed. */
+int backup_manifest_hold(int dir, struct backup *ret);
+/* True while another process holds the folder's manifest, or an earlier one. */
+bool backup_is_held(int dir);
 /* Writes a new file, and syncs it and the directory. */
 int backup_manifest_write(int dir, const char *name, const struct backup *b);
 

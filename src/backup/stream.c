@@ -31,7 +31,7 @@ static int pass_piece(void *ctx, struct span piece) {
 }
 
 static const char *read_folder(int dir, const struct backup_stream *stream, struct backup *ret) {
-    const int e = backup_manifest_read(dir, BACKUP_FILE, ret);
+    const int e = backup_manifest_hold(dir, ret);
     if (e < 0)
         return e == -ENOENT || e == -EBADMSG ? not_a_backup : strerror(-e);
     for (uint64_t number = ret->first_segment; number <= ret->last_segment; number++) {

@@ -23,6 +23,7 @@ static void note_record(struct verifier *v, const struct any_record *r) {
         v->compacted = r->number;
     if (is_backup_entry(r) || (r->type == RECORD_AUDIT && r->audit.action == AUDIT_RESTORE))
         v->has_ancestor |= r->audit.target == v->ancestor_id;
+    v->has_audited |= is_backup_entry(r) && r->audit.target == v->audited_id;
     const uint64_t damaged_at = r->type == RECORD_MESSAGE   ? r->message.damaged_at
                                 : r->type == RECORD_PAYLOAD ? r->damaged_at
                                                             : 0;
@@ -45,18 +46,29 @@ static enum err replay_record(void *ctx, const struct log_record *r) {
         v->last_change = r->position;
     if (!is_known && v->unreplayed_from == 0)
         v->unreplayed_from = r->position;
+    if (v->engine == NULL || v->unreplayed_from != 0)
+        return OK;
     const struct log_reader engine = engine_reader(v->engine);
-    return v->unreplayed_from == 0 ? engine.record(engine.ctx, r) : OK;
+    return engine.record(engine.ctx, r);
 }
 
-struct verifier *verifier_new(const struct backup *b) {
+static struct verifier *create(const struct backup *b, uint64_t first_segment) {
     struct verifier *v = mem_alloc(sizeof *v);
-    v->engine = engine_new(1);
     v->reader = (struct log_reader){.ctx = v, .record = replay_record};
-    frame_stream_init(&v->stream, b->segment_bytes, b->first_segment, &v->reader);
+    frame_stream_init(&v->stream, b->segment_bytes, first_segment, &v->reader);
     v->stream.tolerates_damage = true;
     buf_init(&v->damaged_segments, SIZE_MAX);
     return v;
+}
+
+struct verifier *verifier_new(const struct backup *b) {
+    struct verifier *v = create(b, b->first_segment);
+    v->engine = engine_new(1);
+    return v;
+}
+
+struct verifier *verifier_new_for_tail(const struct backup *b) {
+    return create(b, b->last_segment);
 }
 
 void verifier_free(struct verifier *v) {
@@ -88,7 +100,10 @@ bool verifier_add(struct verifier *v, struct span bytes) {
 }
 
 static int add_piece(void *ctx, struct span piece) {
-    return verifier_add(ctx, piece) ? 0 : -ECANCELED;
+    struct verifier *v = ctx;
+    if (v->copy != NULL)
+        v->copy(v->copy_ctx, v->stream.position + v->stream.pending.n, piece);
+    return verifier_add(v, piece) ? 0 : -ECANCELED;
 }
 
 bool verifier_add_file(struct verifier *v, int dir, uint64_t number, uint64_t bytes) {
@@ -179,7 +194,7 @@ bool verifier_continues(const struct verifier *v, const struct backup *next,
     if (v->has_ancestor)
         return true;
     /* The backup was audited and the entry is too recent to have expired: this log never had it. */
-    if (backup_is_verified(next) && previous->audit_entry != 0 &&
+    if (backup_is_verified(next) && previous->audit_entry != 0 && !v->has_audited &&
         engine_stats(v->engine).audit_first <= previous->audit_entry)
         return false;
     if (next->generation != previous->generation)

@@ -12,19 +12,26 @@
 struct verifier {
     struct frame_stream stream;
     struct log_reader reader;
-    struct engine *engine;
+    struct engine *engine;    /* NULL: records are decoded, but not replayed */
     uint64_t compacted;       /* the newest segment that the log says was compacted */
     uint64_t last_change;     /* position of the last record that does not merely record a backup */
     uint64_t ancestor_id;     /* set by the caller: a backup to look for in the audit log */
     bool has_ancestor;        /* the log was backed up to it, or restored from it */
+    uint64_t audited_id;      /* set by the caller: an earlier state of that backup */
+    bool has_audited;         /* the log was backed up to it */
     bool accepts_newer;       /* set by the caller: an incomplete replay is no error */
     uint64_t unreplayed_from; /* the position at which the replay ended; 0 = it has not */
     uint64_t unknown_records[UINT8_MAX + 1]; /* by type */
     struct buf damaged_segments; /* uint64_t numbers: where messages lost their content */
+    /* Optionally set by the caller: receives the pieces that are read from files. */
+    void (*copy)(void *ctx, uint64_t position, struct span piece);
+    void *copy_ctx;
     char error[256];
 };
 
 struct verifier *verifier_new(const struct backup *b);
+/* Begins with the last segment of `b`, and keeps no state. It cannot be finished. */
+struct verifier *verifier_new_for_tail(const struct backup *b);
 void verifier_free(struct verifier *v); /* NULL is fine */
 
 /* The next bytes of the backup's segments. */

@@ -52,15 +52,18 @@ static bool read_optional_number(const struct json *v, const char *name, uint64_
 }
 
 static bool read_lineage(const struct json *v, struct backup *b) {
+    if (!read_optional_id(v, "backup_id", &b->id))
+        return false;
+    b->audited_id = b->id;
     return read_optional_id(v, "log_id", &b->log_id) &&
            read_optional_number(v, "generation", &b->generation) &&
-           read_optional_id(v, "backup_id", &b->id) &&
            read_optional_number(v, "anchor", &b->anchor) &&
-           read_optional_number(v, "audit_entry", &b->audit_entry);
+           read_optional_number(v, "audit_entry", &b->audit_entry) &&
+           read_optional_id(v, "audited_id", &b->audited_id);
 }
 
 bool backup_read(const struct json *v, struct backup *ret) {
-    uint64_t version = BACKUP_VERSION, at;
+    uint64_t version = BACKUP_VERSION, at, replayed_at = 0;
     struct backup b = {0};
     bool is_good = (json_get(v, "nixie_backup") == NULL ||
                     read_number(v, "nixie_backup", BACKUP_VERSION, &version)) &&
@@ -71,9 +74,11 @@ bool backup_read(const struct json *v, struct backup *ret) {
                    read_number(v, "at_ms", INT64_MAX, &at) && b.first_segment > 0 &&
                    b.last_segment_bytes > 0;
     if (!is_good || !read_lineage(v, &b) ||
+        !read_optional_number(v, "replayed_at_ms", &replayed_at) ||
         !read_optional_number(v, "unreplayed_from", &b.unreplayed_from))
         return false;
     b.at = (int64_t)at;
+    b.replayed_at = (int64_t)replayed_at;
     *ret = b;
     return true;
 }
@@ -97,6 +102,10 @@ void backup_write(const struct backup *b, struct buf *out) {
     backup_id_put(&w, "backup_id", b->id);
     member_put_number(&w, "anchor", b->anchor);
     member_put_number(&w, "audit_entry", b->audit_entry);
+    if (b->audit_entry != 0 && b->audited_id != b->id)
+        backup_id_put(&w, "audited_id", b->audited_id);
+    if (b->replayed_at != 0)
+        member_put_number(&w, "replayed_at_ms", (uint64_t)b->replayed_at);
     if (!backup_is_verified(b))
         member_put_number(&w, "unreplayed_from", b->unreplayed_from);
     json_end(&w, '}');

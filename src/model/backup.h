@@ -19,7 +19,9 @@ struct backup {
     /* 0 when unknown, as in the manifests of earlier releases: */
     uint64_t log_id, generation; /* see model/log_identity.h */
     uint64_t id, anchor;         /* checksum and position of its last frame with records */
-    uint64_t audit_entry;        /* number of the entry with which the server recorded it */
+    /* The number and target of the audit entry that records this backup, or an earlier one that it extends. */
+    uint64_t audit_entry, audited_id;
+    int64_t replayed_at; /* the `at` of the last complete verification */
     /* The position from which only checksums were checked, because the log is of a newer release. 0 = it is verified. */
     uint64_t unreplayed_from;
 };

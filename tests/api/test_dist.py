@@ -197,6 +197,7 @@ VALUES = {
     "NixieBackupStale": ({'nixie_backup_timestamp_seconds{job="never"}': "0+0x1600",
                           "nixie_backup_timestamp_seconds{}": "3600+0x1600"}, 1590,
                          {"nixie_backup_timestamp_seconds{}": "60+0x1600"}, 1590),
+    "NixieBackupLag": ({"nixie_backup_lag_seconds{}": "0.3+0x8 1800 0.3"}, 9, {"nixie_backup_lag_seconds{}": "0.3+0x4 30+60x9"}, 9),
     "NixieClockJumped": ({"nixie_clock_grace{}": "1 0+0x20"}, 15, {"nixie_clock_grace{}": "0+0x12 1+0x5"}, 15),
     "NixieClockAhead": ({"nixie_clock_ahead_seconds{}": "90-6x15"}, 10, {"nixie_clock_ahead_seconds{}": "7200-6x15"}, 10),
     "NixieClockSkew": ({"nixie_clock_skew_seconds{}": "0+0x8 90 90 0"}, 10, {"nixie_clock_skew_seconds{}": "90+0x15"}, 10),

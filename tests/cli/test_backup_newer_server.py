@@ -12,6 +12,7 @@ import threading
 import pytest
 
 from lib.client import Client
+from lib.follower import Follower
 from lib.observe import eventually
 from lib.segments import with_records, with_version
 from lib.server import NIXIE, environment, run
@@ -218,3 +219,15 @@ def test_the_last_intact_copy_of_a_damaged_message_stays(server, newer, folder):
     for _ in range(2):
         assert "is kept for `nixie repair`" in back_up(newer, folder, keep=1)
     assert "1 of 1 messages repaired" in run("repair", folder, env=server_env(server)).stderr
+
+
+def test_a_follower_continues_unverified_and_keeps_the_last_verified_backup(server, newer, folder):
+    with Follower(f"http://127.0.0.1:{newer.port}", folder) as follower:
+        follower.catch_up(server)
+        use_new_feature(server)
+        follower.catch_up(server)
+        fill(server, "later", 10)
+        follower.catch_up(server)
+        assert follower.stderr().count("the copy is not verified") == 1
+    (kept, is_verified), current = listed(folder).items()
+    assert is_verified and current == (folder, False) and "queue early: 300 accepted" in restore(kept)

@@ -19,6 +19,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum { PIECE_BYTES = 256 * 1024 };
 
@@ -215,14 +216,18 @@ static uint64_t field_id(const struct fields *f, const char *name) {
     return id;
 }
 
-static void record(struct call *c, const struct backup *b, const struct act *act) {
+static void record(struct call *c, const struct backup *b, bool is_follower, bool is_audited,
+                   const struct act *act) {
     struct engine *engine = call_engine(c);
     if (b->log_id != engine_identity(engine).log_id) {
         reply_problem(&c->reply, 409, "another log", "the backup is not of this server's log");
         return;
     }
-    uint64_t entry;
-    enum err e = engine_record_backup(engine, c->now, b->id, b->at, act, &entry);
+    struct follower_status *follower = backup_pins_follower(c->api->backup_pins);
+    if (is_follower) /* of several, the most current one counts */
+        follower->at = MIN(MAX(follower->at, b->at), c->now);
+    uint64_t entry = 0;
+    enum err e = is_audited ? engine_record_backup(engine, c->now, b->id, b->at, act, &entry) : OK;
     if (e != OK) {
         reply_error(&c->reply, e);
         return;
@@ -235,7 +240,7 @@ static void record(struct call *c, const struct backup *b, const struct act *act
 }
 
 void handle_backup_record(struct call *c) {
-    static const char *const names[] = {"log_id", "backup_id", "at_ms", NULL};
+    static const char *const names[] = {"log_id", "backup_id", "at_ms", "follow", NULL};
     struct json *json;
     if (!call_body(c, true, &json))
         return;
@@ -245,11 +250,13 @@ void handle_backup_record(struct call *c) {
     b.id = field_id(&f, "backup_id");
     b.at = field_int(&f, "at_ms", 0, (int64_t)LIMIT_ID, 0);
     fields_known(&f, names);
-    for (size_t i = 0; names[i] != NULL; i++)
-        if (json_get(json, names[i]) == NULL)
-            field_error_add(f.errors, "", names[i], "required", "is required");
-    struct act act = {0};
+    const bool is_follower = field_bool(&f, "follow", false);
+    field_require(&f, "log_id");
+    if (!is_follower)
+        field_require(&f, "backup_id");
+    field_require(&f, "at_ms");
+    struct act act = {.reason = span_str(is_follower ? FOLLOWER_REASON : "")};
     if (call_actor(c, &act.actor) && call_is_valid(c))
-        record(c, &b, &act);
+        record(c, &b, is_follower, json_get(json, "backup_id") != NULL, &act);
     json_free(json);
 }

@@ -1,6 +1,7 @@
 /* GET /doctor: the findings of model/doctor/doctor.h over a page of queues, some queues a turn. */
 #include "api/access.h"
 #include "api/admin/attempt_findings.h"
+#include "api/admin/backup_status.h"
 #include "api/admin/clock.h"
 #include "api/admin/cluster_findings.h"
 #include "api/admin/credential_report.h"
@@ -506,6 +507,7 @@ static void check_server(struct round *d) {
     doctor_check_damage(engine_damaged_count(d->engine), s->log ? log_damage_count(s->log) : 0,
                         put_finding, d);
     scrub_findings(&s->scrub, put_finding, d);
+    backup_findings(d->work.api, d->now, put_finding, d);
     error_reports_findings(d->engine, s->now, put_finding, d);
     doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), put_finding, d);
     struct doctor_topics topics = {0};

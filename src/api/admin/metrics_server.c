@@ -1,4 +1,5 @@
 /* The server-wide series of GET /metrics. */
+#include "api/admin/backup_status.h"
 #include "api/admin/clock.h"
 #include "api/admin/cluster_metrics.h"
 #include "api/admin/error_reports.h"
@@ -7,7 +8,6 @@
 #include "api/front.h"
 #include "engine/queues.h"
 #include "engine/storage/damage.h"
-#include "engine/storage/lineage.h"
 #include "engine/storage/memory.h"
 #include "engine/upkeep.h"
 #include "log/log_damage.h"
@@ -87,16 +87,6 @@ static void put_damage(struct buf *out, const struct service *s) {
             engine_damaged_count(s->engine));
     put_one(out, "nixie_damaged_records", "gauge", "Known damaged places in this server's log.",
             s->log ? log_damage_count(s->log) : 0);
-}
-
-static void put_backup(struct buf *out, const struct engine *engine, int64_t now) {
-    int64_t at = engine_identity(engine).backup_at;
-    put_one(out, "nixie_backup_timestamp_seconds", "gauge",
-            "Snapshot time of the newest verified backup; 0 if there is none.",
-            (uint64_t)at / 1000);
-    if (at > 0)
-        put_one(out, "nixie_backup_age_seconds", "gauge", "Age of the newest verified backup.",
-                now > at ? (uint64_t)(now - at) / 1000 : 0);
 }
 
 static void put_log(struct buf *out, const struct service *s, const struct engine_stats *engine) {
@@ -244,7 +234,7 @@ void metrics_put_server(const struct call *c, const struct engine_stats *stats, 
     put_http(out, c->api);
     put_fronts(out, c->service);
     put_log(out, c->service, stats);
-    put_backup(out, c->service->engine, c->now);
+    backup_metrics_put(c->api, c->now, out);
     scrub_metrics_put(&c->service->scrub, out);
     metrics_put_clock(out, c->service);
     metrics_put_cluster(out, c->service);

@@ -1,4 +1,5 @@
 /* nixie backup: copies and verifies the log of a running server. */
+#include "cli/backup/tail.h"
 #include "cli/backup/targets.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
@@ -10,6 +11,8 @@
 #include <string.h>
 
 enum { MEGABYTE = 1000 * 1000, KEEP_MAX = 10000 };
+/* A run skips the complete verification of a backup of this size, for this long after the last one. */
+enum { LARGE_BYTES = 64 * 1024 * 1024, REPLAY_VALID_MS = 10 * 60 * 1000 };
 
 static void add_megabytes(uint64_t bytes, struct buf *out) {
     buf_printf(out, "%" PRIu64 ".%" PRIu64 " MB", bytes / MEGABYTE, bytes / (MEGABYTE / 10) % 10);
@@ -30,8 +33,41 @@ static void print_summary(const struct source *s, const char *target) {
     buf_release(&text);
 }
 
+static bool may_extend(const struct backup *old, const struct backup *log) {
+    return backup_is_verified(old) && log->log_id == old->log_id &&
+           log->generation == old->generation && log->first_segment == old->first_segment &&
+           log->at >= old->replayed_at && log->at - old->replayed_at < REPLAY_VALID_MS;
+}
+
+/* NEEDS_COPY if the run has to verify everything. */
+static int extend_recent(struct folder *f) {
+    if (f->keep > 0 || f->previous.last_segment == 0 || backup_bytes(&f->previous) < LARGE_BYTES)
+        return NEEDS_COPY;
+    int code = source_describe(f->source);
+    if (code >= 0 || !may_extend(&f->previous, &f->source->log))
+        return code >= 0 ? code : NEEDS_COPY;
+    struct tail tail;
+    code = tail_open(&tail, f) ? tail_extend(&tail) : NEEDS_COPY;
+    tail_close(&tail);
+    return code;
+}
+
+static int backup_to_folder(struct source *source, const char *path, size_t keep_count) {
+    struct folder f;
+    int code = folder_open(&f, source, path, keep_count);
+    if (code == -1)
+        code = extend_recent(&f);
+    if (code == NEEDS_COPY)
+        code = folder_copy(&f);
+    if (code == -1)
+        code = folder_record(&f);
+    source->log = f.previous; /* for the summary */
+    folder_close(&f);
+    return code;
+}
+
 static int64_t keep;
-static bool is_list;
+static bool is_list, follows;
 
 static const struct option_spec options[] = {
     {.name = "keep",
@@ -40,6 +76,10 @@ static const struct option_spec options[] = {
      .min = 1,
      .max = KEEP_MAX,
      .help = "keep the newest N backups as generations, and delete older ones"},
+    {.name = "follow",
+     .flag = &follows,
+     .help =
+         "keep running, and copy new writes twice a second; with --keep, add a generation every hour"},
     {.name = "list",
      .flag = &is_list,
      .help = "list the backups in the folder instead of creating one"},
@@ -50,13 +90,16 @@ static int run(struct cli *cli, char **args) {
     bool is_stream = strcmp(args[0], "-") == 0;
     if (is_stream && (keep > 0 || is_list))
         return cli_usage_error(cli, "--keep and --list need a folder");
+    if (follows && (is_stream || is_list))
+        return cli_usage_error(cli, "--follow needs a folder, and takes no --list");
     if (is_list)
         return keep > 0 ? cli_usage_error(cli, "--list takes no --keep")
                         : backup_list(cli, args[0]);
     struct source source;
     source_init(&source, cli);
-    int code =
-        is_stream ? backup_to_tar(&source) : backup_to_folder(&source, args[0], (size_t)keep);
+    int code = is_stream ? backup_to_tar(&source)
+               : follows ? backup_follow(&source, args[0], (size_t)keep)
+                         : backup_to_folder(&source, args[0], (size_t)keep);
     if (code < 0)
         print_summary(&source, is_stream ? "standard output" : args[0]);
     source_release(&source);
@@ -72,8 +115,10 @@ const struct command backup_command = {
         "it checks only their checksums, warns, and keeps the last verified backup too.\n"
         "Backups into the same folder are incremental, and a failed or interrupted run leaves the previous\n"
         "backup intact. - writes a tar archive to standard output.\n"
+        "--follow waits out outages and a full disk. It stops only if it is refused, or finds another log.\n"
         "nixie restore creates a data directory from a backup, and nixie export --from extracts one queue.\n",
     .examples = "  nixie backup /backup/nixie --keep 48\n"
+                "  nixie backup /backup/nixie --follow --keep 48\n"
                 "  nixie backup /backup/nixie --list\n"
                 "  nixie backup - > nixie.tar.new && mv nixie.tar.new nixie.tar\n",
     .args_min = 1,

@@ -5,18 +5,17 @@
  * B3 A segment of the previous backup is replaced only if the server has that backup's last frame;
  *    the new file then starts with the bytes of the old one.
  * B4 The manifest is replaced only if the new backup passed the verifier and continues the previous one.
- * B5 A segment is deleted only if a durable manifest omits it.
+ * B5 A segment is deleted only if a durable manifest omits it, and no reader holds an earlier one.
  * B6 An old generation is deleted only after a new one is durable.
  * B7 The last backup from before a message was damaged stays while that message is set aside.
- * B8 The last verified backup stays while the later ones, of a newer server, are unverified. */
-#include "cli/backup/targets.h"
+ * B8 The last verified backup stays while the later ones, of a newer server, are unverified.
+ * B9 tail.c appends to the last segment in place. It changes no byte of the backup, and deletes nothing. */
+#include "cli/backup/folder.h"
 
 #include "backup/files.h"
-#include "backup/generations.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -26,26 +25,10 @@
 #define SEGMENT_PART "segment" PART
 #define MANIFEST_PART BACKUP_FILE PART
 
-struct folder {
-    struct source *source;
-    const char *path;
-    int dir;
-    int part;                      /* SEGMENT_PART, while it is written */
-    uint64_t newest_segment;       /* before this run; 0 = none */
-    char other_file[NAME_MAX + 1]; /* an entry that is not part of a backup, or empty */
-    size_t keep;                   /* the number of generations; 0 = they are left alone */
-    struct generations generations;
-
-    struct backup previous;    /* zeros when no backup was finished */
-    struct verifier *contents; /* of the previous backup, if its manifest does not identify it */
-    bool is_same_history;      /* the server's log is known to continue the folder's */
-    bool owns_leftovers;       /* segments outside the manifest come from failed runs on this log */
-    bool is_unchanged;         /* it has recorded nothing but backups since */
-};
-
-static int fail(const struct folder *f, const char *name, int error) {
+int folder_fail(struct folder *f, const char *name, int error) {
+    f->is_full = error == ENOSPC || error == EDQUOT;
     cli_error(f->source->cli, "%s/%s: %s%s", f->path, name, strerror(error),
-              error == ENOSPC || error == EDQUOT
+              f->is_full && !f->source->follows
                   ? "; free disk space and run the backup again to resume"
                   : "");
     return CLI_FAILED;
@@ -56,7 +39,7 @@ static int refuse(const struct folder *f, const char *reason) {
     return CLI_CONFLICT;
 }
 
-static int refuse_other_log(const struct folder *f) {
+int folder_refuse_other_log(const struct folder *f) {
     const struct backup *old = &f->previous, *log = &f->source->log;
     if (old->log_id != 0 && old->log_id == log->log_id && old->generation == log->generation)
         return refuse(f, "has data that the server's log lacks: that log is damaged (see `nixie "
@@ -68,16 +51,18 @@ static int refuse_other_log(const struct folder *f) {
 
 /* -- files ----------------------------------------------------------------------------------- */
 
-static int draft_manifest(const struct folder *f) {
-    int e = backup_manifest_write(f->dir, MANIFEST_PART, &f->source->log);
-    return e < 0 ? fail(f, MANIFEST_PART, -e) : -1;
+static int draft_manifest(struct folder *f, const struct backup *b) {
+    int e = backup_manifest_write(f->dir, MANIFEST_PART, b);
+    return e < 0 ? folder_fail(f, MANIFEST_PART, -e) : -1;
 }
 
-static int replace_manifest(const struct folder *f) {
-    int code = draft_manifest(f);
+int folder_set_manifest(struct folder *f, const struct backup *next) {
+    int code = draft_manifest(f, next);
     if (code < 0 &&
         (renameat(f->dir, MANIFEST_PART, f->dir, BACKUP_FILE) != 0 || fsync(f->dir) != 0))
-        code = fail(f, BACKUP_FILE, errno);
+        code = folder_fail(f, BACKUP_FILE, errno);
+    if (code < 0)
+        f->previous = *next;
     return code;
 }
 
@@ -104,6 +89,12 @@ static void prune(const struct folder *f, uint64_t first, uint64_t last) {
     (void)directory_visit(f->dir, prune_entry, &(struct pruning){f->dir, first, last});
 }
 
+void folder_prune(struct folder *f) {
+    f->has_leftovers = backup_is_held(f->dir);
+    if (!f->has_leftovers)
+        prune(f, f->previous.first_segment, f->previous.last_segment);
+}
+
 static bool includes(const struct backup *b, uint64_t segment) {
     return segment >= b->first_segment && segment <= b->last_segment;
 }
@@ -122,7 +113,7 @@ static void remove_useless_leftover(void *ctx, const char *name) {
 static int write_piece(void *ctx, struct span piece) {
     struct folder *f = ctx;
     int e = file_write(&f->part, piece);
-    return e < 0 ? fail(f, SEGMENT_PART, -e) : -1;
+    return e < 0 ? folder_fail(f, SEGMENT_PART, -e) : -1;
 }
 
 /* Every backup appends an audit entry to the log. That alone is no reason to replace a segment, and
@@ -134,7 +125,7 @@ static bool adds_nothing(const struct folder *f, uint64_t intact) {
 }
 
 /* The generations that share a damaged file get the intact one, too. */
-static int install_segment(const struct folder *f, uint64_t number, uint64_t intact) {
+static int install_segment(struct folder *f, uint64_t number, uint64_t intact) {
     char name[BACKUP_NAME_BYTES];
     backup_segment_name(name, number);
     int e = fdatasync(f->part) != 0 ? -errno : 0;
@@ -143,7 +134,7 @@ static int install_segment(const struct folder *f, uint64_t number, uint64_t int
         e = generations_repair(&f->generations, name, SEGMENT_PART);
     if (e == 0 && renameat(f->dir, SEGMENT_PART, f->dir, name) != 0)
         e = -errno;
-    return e < 0 ? fail(f, name, -e) : -1;
+    return e < 0 ? folder_fail(f, name, -e) : -1;
 }
 
 /* Replaces the segment with its first `intact` bytes followed by the server's. */
@@ -152,9 +143,9 @@ static int extend_segment(struct folder *f, uint64_t number, uint64_t intact) {
     backup_segment_name(name, number);
     f->part = file_create(f->dir, SEGMENT_PART);
     if (f->part < 0)
-        return fail(f, SEGMENT_PART, -f->part);
+        return folder_fail(f, SEGMENT_PART, -f->part);
     int e = intact > 0 ? backup_segment_read(f->dir, number, intact, file_write, &f->part) : 0;
-    int code = e < 0 ? fail(f, name, -e)
+    int code = e < 0 ? folder_fail(f, name, -e)
                      : source_fetch(f->source, number, intact, (struct sink){write_piece, f});
     f->is_unchanged = code == -1 && number == f->previous.last_segment && adds_nothing(f, intact);
     if (code == -1 && !f->is_unchanged)
@@ -190,7 +181,7 @@ static int copy_segment(struct folder *f, uint64_t number) {
 
 static int require_frame(struct folder *f, uint64_t position, uint64_t sum) {
     int code = source_has_frame(f->source, position, sum, &f->is_same_history);
-    return code == -1 && !f->is_same_history ? refuse_other_log(f) : code;
+    return code == -1 && !f->is_same_history ? folder_refuse_other_log(f) : code;
 }
 
 /* Segments without a manifest may be the only copy of some log. A first backup leaves a draft of
@@ -201,10 +192,10 @@ static int begin_first_backup(struct folder *f) {
     struct backup other;
     if (g->count > 0 && generations_manifest(g, g->count - 1, &other) == 0 && other.log_id != 0 &&
         other.log_id != log->log_id)
-        return refuse_other_log(f);
+        return folder_refuse_other_log(f);
     if (f->newest_segment == 0) {
         f->is_same_history = true;
-        return draft_manifest(f);
+        return draft_manifest(f, log);
     }
     if (backup_manifest_read(f->dir, MANIFEST_PART, &other) == 0 && other.log_id == log->log_id &&
         other.generation == log->generation) {
@@ -216,7 +207,7 @@ static int begin_first_backup(struct folder *f) {
         backup_segment_prefix(f->dir, log->segment_bytes, f->newest_segment, log->segment_bytes)
             .anchor;
     if (anchor.position < log->first_segment * log->segment_bytes)
-        return refuse_other_log(f);
+        return folder_refuse_other_log(f);
     return require_frame(f, anchor.position, anchor.sum);
 }
 
@@ -226,21 +217,23 @@ static int check_lineage(struct folder *f) {
     const struct backup *old = &f->previous, *log = &f->source->log;
     if (old->last_segment == 0)
         return begin_first_backup(f);
+    if (f->source->follows && old->generation != log->generation)
+        return folder_refuse_other_log(f);
     if (old->segment_bytes != log->segment_bytes || backup_end(log) < backup_end(old))
-        return refuse_other_log(f);
+        return folder_refuse_other_log(f);
     f->owns_leftovers = old->log_id != 0 && old->log_id == log->log_id;
     if (old->last_segment < log->first_segment)
         return -1;
     if (old->log_id != 0 && log->log_id != 0 && old->log_id != log->log_id)
-        return refuse_other_log(f);
+        return folder_refuse_other_log(f);
     return require_frame(f, old->anchor, old->id);
 }
 
 /* -- generations ----------------------------------------------------------------------------- */
 
-static int check_generation(const struct folder *f, int e) {
+static int check_generation(struct folder *f, int e) {
     if (e != -EPERM && e != -EOPNOTSUPP)
-        return e < 0 ? fail(f, GENERATION_PART, -e) : -1;
+        return e < 0 ? folder_fail(f, GENERATION_PART, -e) : -1;
     cli_error(f->source->cli, "%s: %s; --keep needs a file system with hard links", f->path,
               strerror(-e));
     return CLI_FAILED;
@@ -256,22 +249,27 @@ static void report_kept(const struct folder *f, size_t index, const char *reason
 }
 
 /* The previous backup is not a generation yet if its run had no --keep, or was interrupted. */
-static int preserve_previous(struct folder *f) {
+static int preserve_previous(struct folder *f, const struct verifier *v,
+                             const struct backup *next) {
     const struct source *s = f->source;
     struct generations *g = &f->generations;
-    struct backup newest;
-    if (f->previous.last_segment == 0)
+    struct backup newest, kept = f->previous, replayed = f->previous;
+    if (kept.last_segment == 0)
         return -1;
+    if (replayed.replayed_at != 0) /* it still has every segment that it had then */
+        replayed.at = replayed.replayed_at;
     const char *reason = NULL;
-    if (verifier_needs_for_repair(s->verifier, &f->previous, &s->log))
+    if (verifier_needs_for_repair(v, &replayed, next)) {
         reason = FOR_REPAIR;
-    else if (backup_is_verified(&f->previous) && !backup_is_verified(&s->log))
+        kept = replayed;
+    } else if (backup_is_verified(&kept) && !backup_is_verified(next)) {
         reason = AS_LAST_VERIFIED;
-    if ((f->keep < 2 && reason == NULL) ||
+    }
+    if (((f->keep < 2 || s->follows) && reason == NULL) ||
         (g->count > 0 && generations_manifest(g, g->count - 1, &newest) == 0 &&
-         backup_is_same(&newest, &f->previous)))
+         backup_is_same(&newest, &kept)))
         return -1;
-    int e = generations_add(g, &f->previous);
+    int e = generations_add(g, &kept);
     if (e == -ENOENT)
         cli_error(s->cli, "warning: the previous backup lacks a segment, and is not kept");
     else if (f->keep > 0)
@@ -283,11 +281,11 @@ static int preserve_previous(struct folder *f) {
     return -1;
 }
 
-static bool is_needed_for_repair(const struct folder *f, size_t index) {
+static bool is_needed_for_repair(const struct folder *f, const struct verifier *v, size_t index) {
     struct backup old, next;
     return generations_manifest(&f->generations, index, &old) == 0 &&
            generations_manifest(&f->generations, index + 1, &next) == 0 &&
-           verifier_needs_for_repair(f->source->verifier, &old, &next);
+           verifier_needs_for_repair(v, &old, &next);
 }
 
 /* Its number; 0 if there is none. */
@@ -299,13 +297,13 @@ static uint64_t last_verified_generation(const struct generations *g) {
     return 0;
 }
 
-static int rotate_generations(struct folder *f) {
+static int rotate_generations(struct folder *f, const struct verifier *v) {
     struct generations *g = &f->generations;
-    int e = generations_add(g, &f->source->log);
+    int e = generations_add(g, &f->previous);
     const uint64_t last_verified = last_verified_generation(g);
     for (size_t i = 0; e == 0 && i + f->keep < g->count;) {
         const char *reason = g->items[i].number == last_verified ? AS_LAST_VERIFIED : NULL;
-        if (is_needed_for_repair(f, i))
+        if (is_needed_for_repair(f, v, i))
             reason = FOR_REPAIR;
         if (reason != NULL)
             report_kept(f, i++, reason);
@@ -321,8 +319,9 @@ static int copy_snapshot(void *ctx) {
     struct folder *f = ctx;
     const struct backup *log = &f->source->log;
     f->source->verifier->ancestor_id = f->previous.id;
+    f->source->verifier->audited_id = f->previous.audited_id;
     int code = f->is_same_history ? -1 : check_lineage(f);
-    if (code == -1 && f->owns_leftovers)
+    if (code == -1 && f->owns_leftovers && !backup_is_held(f->dir))
         (void)directory_visit(f->dir, remove_useless_leftover, f);
     for (uint64_t number = log->first_segment; code == -1 && number <= log->last_segment;
          number++) {
@@ -332,29 +331,34 @@ static int copy_snapshot(void *ctx) {
     return code;
 }
 
+int folder_install(struct folder *f, const struct verifier *v, const struct backup *next) {
+    int code = preserve_previous(f, v, next);
+    if (code < 0)
+        code = folder_set_manifest(f, next);
+    if (code >= 0)
+        return code;
+    folder_prune(f);
+    return f->keep > 0 ? rotate_generations(f, v) : -1;
+}
+
+int folder_record(struct folder *f) {
+    struct backup next = f->previous;
+    next.audit_entry = source_record(f->source, &next);
+    next.audited_id = next.id;
+    return next.audit_entry != 0 ? folder_set_manifest(f, &next) : -1;
+}
+
 static int commit(struct folder *f) {
     struct source *s = f->source;
     if (!f->is_same_history &&
         !verifier_continues(s->verifier, &s->log, &f->previous, f->contents)) {
         prune(f, 0, f->newest_segment);
-        return refuse_other_log(f);
+        return folder_refuse_other_log(f);
     }
-    int code = preserve_previous(f);
-    if (f->is_unchanged) {
-        f->previous.at = s->log.at;
-        f->previous.unreplayed_from = s->log.unreplayed_from;
-        s->log = f->previous;
-    }
-    if (code < 0)
-        code = replace_manifest(f);
-    if (code >= 0)
-        return code;
-    prune(f, s->log.first_segment, s->log.last_segment);
-    code = f->keep > 0 ? rotate_generations(f) : -1;
-    if (code >= 0)
-        return code;
-    s->log.audit_entry = source_record(s);
-    return s->log.audit_entry != 0 ? replace_manifest(f) : -1;
+    struct backup next = f->is_unchanged ? f->previous : s->log;
+    next.at = next.replayed_at = s->log.at;
+    next.unreplayed_from = s->log.unreplayed_from;
+    return folder_install(f, s->verifier, &next);
 }
 
 static bool is_expected(const struct folder *f, const char *name) {
@@ -387,7 +391,7 @@ static int load_previous(struct folder *f) {
     if (e == 0)
         e = generations_load(&f->generations, f->dir);
     if (e < 0)
-        return fail(f, "", -e);
+        return folder_fail(f, "", -e);
     if (is_generation(f))
         return refuse(f,
                       "is a generation, which is never replaced: use the folder that contains it");
@@ -402,7 +406,7 @@ static int load_previous(struct folder *f) {
     if (e == -ENOENT || e == -EBADMSG)
         return -1;
     if (e < 0)
-        return fail(f, BACKUP_FILE, -e);
+        return folder_fail(f, BACKUP_FILE, -e);
     if (f->previous.id != 0 && f->previous.log_id != 0)
         return -1;
     f->contents = verifier_new(&f->previous);
@@ -412,20 +416,23 @@ static int load_previous(struct folder *f) {
     return -1;
 }
 
-int backup_to_folder(struct source *source, const char *path, size_t keep) {
-    struct folder f = {.source = source, .path = path, .keep = keep};
-    f.dir = directory_ensure(path);
-    if (f.dir < 0) {
-        cli_error(source->cli, "%s: %s", path, strerror(-f.dir));
-        return CLI_FAILED;
-    }
-    int code = load_previous(&f);
-    if (code < 0)
-        code = source_copy(source, copy_snapshot, &f);
-    if (code < 0)
-        code = commit(&f);
-    generations_release(&f.generations);
-    verifier_free(f.contents);
-    (void)close(f.dir);
-    return code;
+int folder_open(struct folder *f, struct source *source, const char *path, size_t keep) {
+    *f = (struct folder){.source = source, .path = path, .keep = keep};
+    f->dir = directory_ensure(path);
+    if (f->dir >= 0)
+        return load_previous(f);
+    cli_error(source->cli, "%s: %s", path, strerror(-f->dir));
+    return CLI_FAILED;
+}
+
+void folder_close(struct folder *f) {
+    generations_release(&f->generations);
+    verifier_free(f->contents);
+    if (f->dir >= 0)
+        (void)close(f->dir);
+}
+
+int folder_copy(struct folder *f) {
+    int code = source_copy(f->source, copy_snapshot, f);
+    return code < 0 ? commit(f) : code;
 }

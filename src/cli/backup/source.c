@@ -6,16 +6,20 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 enum { MEGABYTE = 1000 * 1000, PROBLEM_BYTES_MAX = 64 * 1024, UNPINNED_ATTEMPTS_MAX = 3 };
+enum { PINNED_AHEAD_MIN = 4 }; /* segments */
 
 void source_init(struct source *s, const struct cli *cli) {
-    *s = (struct source){.cli = cli};
+    const int64_t unique[] = {clock_now_ms(), clock_monotonic_us(), getpid()};
+    *s = (struct source){.cli = cli, .pin = hash64(span_of(unique, sizeof unique), 0)};
     ticker_init(&s->ticker, cli, "MB copied", 0);
 }
 
 void source_release(struct source *s) {
+    curl_easy_cleanup(s->downloads);
     verifier_free(s->verifier);
 }
 
@@ -32,8 +36,8 @@ static void warn_if_unverified(const struct source *s) {
     buf_release(&detail);
 }
 
-static void warn_of_damage(const struct source *s) {
-    const struct damaged_records *d = &s->verifier->stream.damaged;
+void source_warn_of_damage(const struct source *s, const struct verifier *v) {
+    const struct damaged_records *d = &v->stream.damaged;
     if (d->count > 0)
         cli_error(s->cli,
                   "warning: the server's log has records with damaged data (%" PRIu64
@@ -43,12 +47,12 @@ static void warn_of_damage(const struct source *s) {
                   d->count, d->first[0].segment, d->first[0].offset);
 }
 
-static int report_damage(struct source *s) {
+int source_report_damage(struct source *s, const struct verifier *v) {
     ticker_clear(&s->ticker);
     cli_error(s->cli,
               "the server's log failed verification: %s; no backup was made, and earlier backups "
               "are unchanged (see `nixie log --help`)",
-              s->verifier->error);
+              v->error);
     return CLI_FAILED;
 }
 
@@ -70,7 +74,7 @@ static int accept_piece(struct download *d, struct span piece) {
     d->left -= piece.n;
     s->received += piece.n;
     ticker_count(&s->ticker, s->received / MEGABYTE);
-    return verifier_add(s->verifier, piece) ? d->sink.write(d->sink.ctx, piece) : report_damage(s);
+    return d->sink.write(d->sink.ctx, piece);
 }
 
 static size_t on_piece(char *p, size_t size, size_t n, void *ctx) {
@@ -88,13 +92,17 @@ static size_t on_piece(char *p, size_t size, size_t n, void *ctx) {
     return piece.n;
 }
 
-/* Runs the request on a handle that streams the body and times out only when no data arrives. */
+/* Runs the request on a second connection, which streams the body and times out only when no data arrives. */
 static void stream_request(struct remote *r, struct download *d) {
-    CURL *shared = r->easy, *easy = curl_easy_duphandle(shared);
+    if (d->source->downloads == NULL)
+        d->source->downloads = curl_easy_duphandle(r->easy);
+    CURL *shared = r->easy, *easy = d->source->downloads;
     assert(easy != NULL);
     r->easy = easy;
     remote_prepare(r, "GET", 0);
     bool is_set =
+        (r->token == NULL ||
+         curl_easy_setopt(easy, CURLOPT_XOAUTH2_BEARER, r->token) == CURLE_OK) &&
         curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_piece) == CURLE_OK &&
         curl_easy_setopt(easy, CURLOPT_WRITEDATA, d) == CURLE_OK &&
         curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, 0L) == CURLE_OK &&
@@ -103,7 +111,6 @@ static void stream_request(struct remote *r, struct download *d) {
     assert(is_set);
     remote_complete(r, curl_easy_perform(easy));
     r->easy = shared;
-    curl_easy_cleanup(easy);
 }
 
 static void begin_range(struct remote *r, uint64_t number, uint64_t from, uint64_t to) {
@@ -112,27 +119,49 @@ static void begin_range(struct remote *r, uint64_t number, uint64_t from, uint64
                to);
 }
 
-static int check_range(const struct remote *r, uint64_t number, bool is_complete) {
+static int check_range(const struct source *s, uint64_t number, bool is_complete) {
+    const struct remote *r = s->cli->remote;
     if (r->status == 200 && is_complete)
         return -1;
     if (r->status == 404)
         return SOURCE_COMPACTED;
     if (r->status != 0 && !remote_is_success(r))
         return remote_check(r, NULL);
-    cli_error(r->cli, "segment %" PRIu64 " was cut off: %s; run the backup again to resume", number,
-              r->status == 0 ? r->trouble : "the reply is too short");
+    cli_error(r->cli, "segment %" PRIu64 " was cut off: %s%s", number,
+              r->status == 0 ? r->trouble : "the reply is too short",
+              s->follows ? "" : "; run the backup again to resume");
     return CLI_UNREACHABLE;
 }
 
-int source_fetch(struct source *s, uint64_t number, uint64_t from, struct sink sink) {
+int source_download(struct source *s, uint64_t number, uint64_t from, struct sink sink) {
     struct remote *r = s->cli->remote;
     uint64_t to = backup_segment_bytes(&s->log, number);
     struct download d = {.source = s, .sink = sink, .left = to - from, .code = -1};
     begin_range(r, number, from, to);
     stream_request(r, &d);
     ticker_clear(&s->ticker);
-    int code = d.code >= 0 ? d.code : check_range(r, number, d.left == 0);
-    return code == -1 && !verifier_end_segment(s->verifier) ? report_damage(s) : code;
+    return d.code >= 0 ? d.code : check_range(s, number, d.left == 0);
+}
+
+struct verifying_sink {
+    struct source *source;
+    struct sink next;
+};
+
+static int verify_piece(void *ctx, struct span piece) {
+    const struct verifying_sink *v = ctx;
+    struct source *s = v->source;
+    return verifier_add(s->verifier, piece) ? v->next.write(v->next.ctx, piece)
+                                            : source_report_damage(s, s->verifier);
+}
+
+int source_fetch(struct source *s, uint64_t number, uint64_t from, struct sink sink) {
+    struct verifying_sink verifying = {s, sink};
+    const struct sink outer = {verify_piece, &verifying};
+    int code = source_download(s, number, from, outer);
+    if (code == -1 && !verifier_end_segment(s->verifier))
+        return source_report_damage(s, s->verifier);
+    return code;
 }
 
 int source_has_frame(struct source *s, uint64_t position, uint64_t sum, bool *ret) {
@@ -144,7 +173,7 @@ int source_has_frame(struct source *s, uint64_t position, uint64_t sum, bool *re
     }
     begin_range(r, number, offset, offset + FRAME_HEADER_BYTES);
     remote_run(r, "GET", 0);
-    int code = check_range(r, number, r->received.n == FRAME_HEADER_BYTES);
+    int code = check_range(s, number, r->received.n == FRAME_HEADER_BYTES);
     if (code == -1)
         *ret = frame_header_get(r->received.p).sum == sum;
     return code;
@@ -172,6 +201,15 @@ static int describe_again(const struct source *s, struct backup *ret) {
     return CLI_CONFLICT;
 }
 
+int source_describe(struct source *s) {
+    return describe(s, &s->log);
+}
+
+int source_confirm(const struct source *s) {
+    struct backup latest;
+    return describe_again(s, &latest);
+}
+
 static int report_compacted(const struct source *s, const struct buf *cause) {
     cli_error(s->cli,
               "the backup was slower than the server's compaction (%.*s); no backup was made, and "
@@ -190,7 +228,7 @@ static int restart(struct source *s, unsigned attempt) {
     if (code < 0 && latest.first_segment <= s->log.first_segment) {
         cli_error(s->cli, "the server has lost a segment of its log");
         code = CLI_FAILED;
-    } else if (code < 0 && (s->pin != 0 || attempt == UNPINNED_ATTEMPTS_MAX)) {
+    } else if (code < 0 && (!s->server_lacks_pins || attempt == UNPINNED_ATTEMPTS_MAX)) {
         code = report_compacted(s, &cause);
     } else if (code < 0) {
         s->log = latest;
@@ -200,7 +238,7 @@ static int restart(struct source *s, unsigned attempt) {
 }
 
 static int copy_snapshot(struct source *s, int (*copy)(void *ctx), void *ctx) {
-    int code = describe(s, &s->log);
+    int code = source_describe(s);
     for (unsigned attempt = 1; code < 0; attempt++) {
         verifier_free(s->verifier);
         s->verifier = verifier_new(&s->log);
@@ -210,8 +248,7 @@ static int copy_snapshot(struct source *s, int (*copy)(void *ctx), void *ctx) {
             break;
         code = restart(s, attempt);
     }
-    struct backup latest;
-    return code < 0 ? describe_again(s, &latest) : code;
+    return code < 0 ? source_confirm(s) : code;
 }
 
 /* -- pins ------------------------------------------------------------------------------------ */
@@ -225,54 +262,77 @@ static struct remote *begin_pin(const struct source *s) {
 
 /* The pin comes before the snapshot, so it has no range yet. */
 static int pin_all(struct source *s) {
-    const int64_t unique[] = {clock_now_ms(), clock_monotonic_us(), getpid()};
-    s->pin = hash64(span_of(unique, sizeof unique), 0) | 1;
     struct remote *r = begin_pin(s);
     buf_add_str(&r->body, "{}");
     remote_run(r, "PUT", 0);
-    if (remote_is_success(r))
-        return -1;
-    s->pin = 0;
-    bool is_older_server = r->status == 404;
-    return is_older_server ? -1 : remote_check(r, NULL);
+    s->server_lacks_pins = r->status == 404;
+    return s->server_lacks_pins ? -1 : remote_check(r, NULL);
+}
+
+/* A follower also needs the segments that are written meanwhile. The limit bounds the space that a dead follower holds. */
+static uint64_t last_pinned(const struct source *s) {
+    const uint64_t ahead = MAX(s->log.last_segment - s->log.first_segment, PINNED_AHEAD_MIN);
+    return s->log.last_segment + (s->follows ? ahead : 0);
 }
 
 /* A failure shows when a segment is requested. */
 void source_advance(struct source *s, uint64_t number) {
-    if (s->pin == 0)
+    if (s->server_lacks_pins)
         return;
     struct remote *r = begin_pin(s);
     buf_printf(&r->body, "{\"first_segment\":%" PRIu64 ",\"last_segment\":%" PRIu64 "}", number,
-               s->log.last_segment);
+               last_pinned(s));
     remote_run(r, "PUT", 0);
 }
 
 int source_copy(struct source *s, int (*copy)(void *ctx), void *ctx) {
     int code = pin_all(s);
-    if (code < 0)
-        code = copy_snapshot(s, copy, ctx);
-    if (s->pin != 0 && code != CLI_UNREACHABLE)
+    if (code >= 0)
+        return code;
+    code = copy_snapshot(s, copy, ctx);
+    if (!s->server_lacks_pins && code != CLI_UNREACHABLE && (code >= 0 || !s->follows))
         remote_run(begin_pin(s), "DELETE", 0);
     if (code >= 0)
         return code;
     if (!verifier_finish(s->verifier, &s->log))
-        return report_damage(s);
-    warn_of_damage(s);
+        return source_report_damage(s, s->verifier);
+    source_warn_of_damage(s, s->verifier);
     warn_if_unverified(s);
     return -1;
 }
 
-uint64_t source_record(struct source *s) {
-    if (!backup_is_verified(&s->log))
-        return 0;
+/* -- reports ----------------------------------------------------------------------------------- */
+
+static struct remote *post_backup(const struct source *s, const struct backup *b, bool is_audited) {
     struct remote *r = s->cli->remote;
+    struct json_writer w;
     remote_begin(r);
     buf_add_str(&r->path, "/backup");
-    buf_printf(&r->body,
-               "{\"log_id\":\"%016" PRIx64 "\",\"backup_id\":\"%016" PRIx64 "\",\"at_ms\":%" PRId64
-               "}",
-               s->log.log_id, s->log.id, s->log.at);
+    json_writer_init(&w, &r->body);
+    json_begin(&w, '{');
+    backup_id_put(&w, "log_id", b->log_id);
+    if (is_audited)
+        backup_id_put(&w, "backup_id", b->id);
+    body_put_number(&w, "at_ms", b->at);
+    body_put_flag(&w, "follow", s->follows && !s->server_lacks_follow);
+    json_end(&w, '}');
     remote_run(r, "POST", 0);
+    return r;
+}
+
+void source_report_progress(struct source *s, const struct backup *b) {
+    if (!backup_is_verified(b) || s->server_lacks_follow)
+        return;
+    const long status = post_backup(s, b, false)->status;
+    s->server_lacks_follow = status == 405 || status == 422;
+    if (s->server_lacks_follow)
+        cli_error(s->cli, "warning: the server is too old to show the lag of this backup");
+}
+
+uint64_t source_record(struct source *s, const struct backup *b) {
+    if (!backup_is_verified(b))
+        return 0;
+    const struct remote *r = post_backup(s, b, true);
     bool is_older_server = r->status == 405;
     if (is_older_server ||
         remote_check(r, "the backup is valid, but the server did not record it") >= 0)

@@ -14,8 +14,11 @@ struct source {
     const struct cli *cli;
     struct backup log;         /* the snapshot being copied */
     struct verifier *verifier; /* of that snapshot */
+    CURL *downloads;           /* keeps their connection; NULL before the first */
     uint64_t received;
-    uint64_t pin; /* names the segments that the server keeps for this run; 0 = it keeps none */
+    uint64_t pin; /* names the segments that the server keeps for this run */
+    bool follows; /* the pin outlasts a successful run, and reaches beyond the snapshot */
+    bool server_lacks_pins, server_lacks_follow; /* it is of an earlier release */
     struct ticker ticker;
 };
 
@@ -33,6 +36,11 @@ void source_release(struct source *s);
  * On success s->log is known to restore, unless the server is newer (backup_is_verified). */
 int source_copy(struct source *s, int (*copy)(void *ctx), void *ctx);
 
+/* Takes a snapshot without pinning it. */
+int source_describe(struct source *s);
+/* Fails if the server no longer has the log of the snapshot. */
+int source_confirm(const struct source *s);
+
 /* Call before each segment: renews the pin, and releases the segments before `number`. */
 void source_advance(struct source *s, uint64_t number);
 
@@ -40,9 +48,18 @@ void source_advance(struct source *s, uint64_t number);
  * frame that then fails verification. */
 int source_fetch(struct source *s, uint64_t number, uint64_t from, struct sink sink);
 
+/* The same without the verifier. */
+int source_download(struct source *s, uint64_t number, uint64_t from, struct sink sink);
+
+/* Prints the error of a verifier that has read the server's bytes. */
+int source_report_damage(struct source *s, const struct verifier *v);
+void source_warn_of_damage(const struct source *s, const struct verifier *v);
+
 /* Whether the snapshot has a frame with this checksum at this position. */
 int source_has_frame(struct source *s, uint64_t position, uint64_t sum, bool *ret);
 
 /* Reports a stored backup to the server if it is verified. Returns the number of its audit entry,
  * or 0 if it was not recorded, which does not affect the backup. */
-uint64_t source_record(struct source *s);
+uint64_t source_record(struct source *s, const struct backup *b);
+/* Tells the server how current a follower's backup is, without an audit entry. */
+void source_report_progress(struct source *s, const struct backup *b);

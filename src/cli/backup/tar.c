@@ -112,6 +112,6 @@ int backup_to_tar(struct source *source) {
     if (code < 0)
         code = finish(&t);
     if (code < 0)
-        (void)source_record(source);
+        (void)source_record(source, &source->log);
     return code;
 }

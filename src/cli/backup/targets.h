@@ -4,8 +4,8 @@
 
 #include "cli/backup/source.h"
 
-/* `keep` is the number of generations to keep, or 0 to neither add nor delete one. */
-int backup_to_folder(struct source *source, const char *path, size_t keep);
+/* Keeps the backup in a folder current. Returns only after an error that needs an operator. `keep` is as in struct folder. */
+int backup_follow(struct source *source, const char *path, size_t keep);
 int backup_to_tar(struct source *source); /* on standard output */
 
 /* Prints the backups in a folder, and returns the exit code. */

@@ -98,6 +98,8 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D117: ['Too many reported errors wait'],
   D118: ['Reported errors are ambiguous'],
   D135: ['Ordering keys have no effect'],
+  D150: ['No backup'],
+  D151: ['Backup is behind'],
 };
 
 async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {

@@ -1,0 +1,47 @@
+/* A locked backup folder, and the ways to change its backup. folder.c lists the invariants. Functions that return an int return
+ * -1 on success, or an exit code after printing the error. One thread. */
+#pragma once
+
+#include "backup/generations.h"
+#include "cli/backup/source.h"
+
+#include <limits.h>
+
+struct folder {
+    struct source *source;
+    const char *path;
+    int dir;
+    size_t keep; /* the number of generations; 0 = they are left alone */
+    struct generations generations;
+    struct backup previous; /* the manifest; zeros when no backup was finished */
+    bool has_leftovers;     /* a reader prevented the deletion of segments */
+    bool is_full;           /* a write has failed for lack of space */
+
+    /* For folder_copy: */
+    int part;                      /* the temporary segment, while it is written */
+    uint64_t newest_segment;       /* before this run; 0 = none */
+    char other_file[NAME_MAX + 1]; /* an entry that is not part of a backup, or empty */
+    struct verifier *contents; /* of the previous backup, if its manifest does not identify it */
+    bool is_same_history;      /* the server's log is known to continue the folder's */
+    bool owns_leftovers;       /* segments outside the manifest come from failed runs on this log */
+    bool is_unchanged;         /* it has recorded nothing but backups since */
+};
+
+/* Creates the folder if it is missing. Call folder_close whatever the result. */
+int folder_open(struct folder *f, struct source *source, const char *path, size_t keep);
+void folder_close(struct folder *f);
+
+/* Replaces the backup with a snapshot of the server. Verifies all of it, and repairs the folder. At most once after folder_open. */
+int folder_copy(struct folder *f);
+/* Replaces the backup with `next`, which `v` has replayed. Deletes the segments that it omits, and rotates the generations. */
+int folder_install(struct folder *f, const struct verifier *v, const struct backup *next);
+/* Replaces only the manifest. */
+int folder_set_manifest(struct folder *f, const struct backup *next);
+/* Deletes the segments that the manifest omits. */
+void folder_prune(struct folder *f);
+/* Has the server audit the backup. Its failure to do so is only a warning. */
+int folder_record(struct folder *f);
+
+/* These print an error and return its exit code. */
+int folder_fail(struct folder *f, const char *name, int error);
+int folder_refuse_other_log(const struct folder *f);

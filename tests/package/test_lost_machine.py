@@ -1,0 +1,35 @@
+"""Runs every command of docs/operations/lost-machine.md under systemd. One system plays both machines."""
+from lib import runbook
+
+PAGE = "docs/operations/lost-machine.md"
+SET_UP = r"""
+dpkg --install /root/nixie.deb
+openssl rand -hex 24 >/etc/nixie/token
+echo 'token-file = /etc/nixie/token' >>/etc/nixie/nixie.conf
+systemctl enable --now nixie
+"""
+WAIT = 'until {}; do sleep 0.1; done'
+
+
+def test_the_page_leads_to_running_workers(package, booted):
+    def run(commands):
+        return booted(f"export NIXIE_TOKEN_FILE=/etc/nixie/token\n{commands}")
+
+    def follow(heading):
+        return run("".join(runbook.blocks(heading, PAGE)).replace("https://nixie.example.com", "http://127.0.0.1"))
+
+    with open(package, "rb") as content:
+        booted("cat >/root/nixie.deb", stdin=content)
+    booted(SET_UP)
+    follow("Prepare")
+    run("nixie enqueue orders before")
+    run(WAIT.format("nixie restore /var/lib/nixie-backups/main | grep 'queue orders: 1 accepted'"))
+
+    run("systemctl disable --now nixie; rm -r /var/lib/nixie; systemctl start nixie")  # an empty server takes the address
+    run(WAIT.format("systemctl is-failed nixie-backup@main"))
+    assert {"NRestarts=0", "ExecMainStatus=5"} <= set(run("systemctl show nixie-backup@main").split())
+    run("systemctl stop nixie; rm -r /var/lib/nixie")
+
+    assert "the backup contains all writes acknowledged before" in follow("Restore")
+    assert '"queue":"orders"' in follow("Resume the workers")
+    assert "before" in run("nixie work orders --until-empty -- cat")
