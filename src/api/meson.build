@@ -45,6 +45,7 @@ core_sources += files(
   'admin/source_metrics.c',
   'admin/stats.c',
   'admin/status.c',
+  'admin/token_expiry.c',
   'admin/tokens.c',
   'admin/view_cluster.c',
   'dead_letters/differences.c',

@@ -6,6 +6,7 @@
 #include "api/admin/cluster_findings.h"
 #include "api/admin/credential_report.h"
 #include "api/admin/source_findings.h"
+#include "api/admin/token_expiry.h"
 #include "api/kept.h"
 #include "api/parameters.h"
 #include "api/view.h"
@@ -510,6 +511,7 @@ static void check_server(struct round *d) {
     backup_findings(d->work.api, d->now, put_finding, d);
     error_reports_findings(d->engine, s->now, put_finding, d);
     doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), put_finding, d);
+    token_expiry_findings(d->engine, service_system_time(d->work.api->service), put_finding, d);
     struct doctor_topics topics = {0};
     engine_exchanges(d->engine, add_topic, &topics);
     doctor_check_topics(&topics, put_finding, d);

@@ -5,6 +5,7 @@
 #include "api/admin/error_reports.h"
 #include "api/admin/metrics.h"
 #include "api/admin/scrub_report.h"
+#include "api/admin/token_expiry.h"
 #include "api/front.h"
 #include "engine/queues.h"
 #include "engine/storage/damage.h"
@@ -228,6 +229,7 @@ void metrics_put_server(const struct call *c, const struct engine_stats *stats, 
     put_one(out, "nixie_tls_certificate_expiry_timestamp_seconds", "gauge",
             "When the TLS certificate expires, since the epoch; 0 without TLS.",
             (uint64_t)(c->service->certificate_expires_at / 1000));
+    token_expiry_metrics_put(c->service->engine, out);
     put_memory(out, c->service);
     put_replies(out, c->service);
     error_reports_put_metrics(c->service->engine, out);

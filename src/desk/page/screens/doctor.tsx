@@ -100,6 +100,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D135: ['Ordering keys have no effect'],
   D150: ['No backup'],
   D151: ['Backup is behind'],
+  D152: ['Token expires soon'],
 };
 
 async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {
