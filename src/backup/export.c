@@ -20,6 +20,7 @@ struct walk {
     struct backup_export *export;
     struct engine *engine;
     struct buf line;
+    bool wants_parking; /* this pass writes the letters that park their key, or else all others */
 };
 
 static void show_death(struct message_view *m) {
@@ -54,7 +55,8 @@ static void normalize(struct engine *e, bool is_stored_elsewhere, struct message
 static bool write_message(struct walk *w, const struct list *list, uint64_t id) {
     const struct backup_export *x = w->export;
     struct message_view m;
-    if (engine_letter(w->engine, id, &m) != OK || (m.is_emptied && !m.is_damaged))
+    if (engine_letter_parks_key(w->engine, id) != w->wants_parking ||
+        engine_letter(w->engine, id, &m) != OK || (m.is_emptied && !m.is_damaged))
         return true;
     bool is_stored_elsewhere = !span_equal(m.queue, x->queue);
     enum state state = is_stored_elsewhere ? STATE_DEAD : m.state;
@@ -69,6 +71,10 @@ static bool write_message(struct walk *w, const struct list *list, uint64_t id) 
     buf_clear(&w->line);
     json_writer_init(&json, &w->line);
     story_write_message(w->engine, &m, VIEW_EXACT, x->backup_at, &json);
+    if (w->wants_parking) {
+        w->line.n--; /* reopens the object */
+        buf_add_str(&w->line, ",\"parks_key\":true}");
+    }
     return x->write(x->ctx, buf_span(&w->line));
 }
 
@@ -87,10 +93,16 @@ static bool write_list(struct walk *w, struct list list) {
     return true;
 }
 
-static bool write_messages(struct walk *w) {
+static bool write_pass(struct walk *w, bool wants_parking) {
+    w->wants_parking = wants_parking;
     return write_list(w, (struct list){.state = -1}) &&
            write_list(w, (struct list){.state = STATE_DISCARDED}) &&
            write_list(w, (struct list){.state = STATE_DEAD, .with_moved = true});
+}
+
+/* An import has several batches. A parked message must not arrive before the letter that parks it. */
+static bool write_messages(struct walk *w) {
+    return write_pass(w, true) && write_pass(w, false);
 }
 
 static bool write_definition(struct walk *w, const struct queue_view *queue) {
@@ -107,6 +119,7 @@ static enum err write_queue(struct backup_export *x, struct engine *e) {
     enum err err = engine_queue_brief(e, x->queue, &queue);
     if (err != OK)
         return err;
+    x->keys_parked_by_hand = queue.keys_parked_by_hand;
     struct walk w = {.export = x, .engine = e, .line.max = SIZE_MAX};
     bool is_done = x->is_definition ? write_definition(&w, &queue) : write_messages(&w);
     buf_release(&w.line);

@@ -16,6 +16,7 @@ struct backup_export {
     void (*skip)(void *ctx, uint64_t id);
     /* Results: */
     int64_t backup_at;
+    uint64_t keys_parked_by_hand; /* they are not exported */
     char error[256];
 };
 

@@ -266,6 +266,17 @@ enum err engine_letter(struct engine *e, uint64_t id, struct message_view *ret) 
     return r;
 }
 
+bool engine_letter_parks_key(const struct engine *e, uint64_t id) {
+    const uint32_t i = slot_find(&e->st, id);
+    if (!i)
+        return false;
+    const struct slot *s = slot_at(&e->st, i);
+    const struct key_hold *hold = key_hold_of(&e->st, s);
+    if (hold && hold->placeholder)
+        return !hold->is_delayed;
+    return s->state == STATE_DEAD && line_of(&e->st, s) != NULL;
+}
+
 enum err engine_letter_stored(struct engine *e, uint64_t id, struct message_view *ret) {
     uint32_t i;
     enum err r = find_anywhere(e, id, &i);

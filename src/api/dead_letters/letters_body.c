@@ -254,6 +254,7 @@ static const char *const letter_members[] = {"id",
                                              "count",
                                              "attempts_total",
                                              "attempts_omitted",
+                                             "parks_key",
                                              NULL};
 
 /* Also what is not looked at, as a typing error in a name should not go unnoticed. */
@@ -352,6 +353,7 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
         .died_at = has_died ? read_required_time(f, "died_at") : 0,
         .available_at = is_pending ? read_time(f, "available_at") : 0,
         .is_pending = is_pending,
+        .parks_key = field_bool(f, "parks_key", false),
         .source = source,
         .first_failed_at = read_time(&death, "first_failed_at"),
         .ttl_ms = field_int(f, "ttl_ms", 0, LIMIT_DELAY_SECONDS * INT64_C(1000), 0),

@@ -307,6 +307,12 @@ static int write_backup(const struct cli *cli, struct export *e) {
     ticker_clear(&e->ticker);
     if (err == OK) {
         note_backup_time(cli, x.backup_at);
+        if (x.keys_parked_by_hand > 0)
+            cli_error(
+                cli,
+                "warning: the export omits the keys that were parked with nixie park (%" PRIu64
+                "); park them in the destination before the import",
+                x.keys_parked_by_hand);
         return -1;
     }
     if (err == ERR_NO_QUEUE) {

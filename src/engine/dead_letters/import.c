@@ -227,12 +227,19 @@ static bool was_routed_from(const struct queue *q, struct span envelope) {
            span_equal(v.deaths[0].queue, name);
 }
 
+/* It precedes the pending messages that are imported after it, even if its first server had higher ids. */
+static uint64_t parking_rank(const struct letter_new *l, const struct record_message *m) {
+    return first_id(l) < m->id ? first_id(l) : m->id;
+}
+
 /* A redrive must follow the order of the original ids, not of the failures or of new ids. With ORDER_PARK
- * a position would park the key, so the letter gets one only when it is resent. */
+ * a position parks the key, so a letter that did not park it before gets one only when it is resent. */
 static void restore_position(const struct queue *q, const struct letter_new *l,
                              struct record_message *m) {
     if (q->effective.base.order != ORDER_PARK && m->key.n > 0)
         set_order(&m->image, q, first_id(l), m->key);
+    else if (l->parks_key && m->key.n > 0)
+        set_order(&m->image, q, parking_rank(l, m), m->key);
 }
 
 /* The failure's own version, else that of its claim. */
@@ -307,8 +314,13 @@ static void restore_death(struct engine *e, int64_t now, const struct queue *q,
     append_cause(e, now, q, source, l, &choice);
     make_letter(e, l, &choice, ON_ADOPT, &m->image);
     m->image.letter.deliveries_before = l->deliveries;
+    struct message_image position = {0};
+    if (source && l->parks_key)
+        set_order(&position, source, parking_rank(l, m), m->key);
     if (source)
         m->source = (struct source_image){.queue = source->number,
+                                          .order_key = position.order_key,
+                                          .order_rank = position.order_rank,
                                           .ttl_ms = l->ttl_ms,
                                           .max_retries = l->max_retries,
                                           .priority = l->priority};

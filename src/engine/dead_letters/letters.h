@@ -106,6 +106,7 @@ struct letter_new {
     /* It is enqueued under a new id. Needs may_be_renumbered. */
     bool is_pending;
     int64_t available_at; /* of such a message; 0 = now */
+    bool parks_key;       /* with ORDER_PARK, later messages of its key wait for it */
     /* Of a pending message that is a dead letter of this other queue. Only then does it have a death and attempts. */
     struct span source;
     struct span origin;
@@ -114,6 +115,8 @@ struct letter_new {
     const struct letter_attempt *attempts; /* oldest first, at most LIMIT_IMPORT_ATTEMPTS */
     size_t attempt_count;
 };
+/* True if later messages of its key have to wait for this dead letter, wherever it is stored. */
+bool engine_letter_parks_key(const struct engine *e, uint64_t id);
 enum imported { IMPORT_NEW, IMPORT_KNOWN, IMPORT_ID_TAKEN, IMPORT_RENUMBERED };
 /* Lands n (1..LIMIT_BATCH) letters as dead, in one frame with the audit, making the queue when it is
  * missing. One whose id is there already with the same queue and time of creation is
