@@ -132,8 +132,10 @@ static int report(struct follower *w) {
     struct backup current = f->previous;
     current.at = w->source->log.at; /* an idle round leaves the manifest alone */
     source_report_progress(w->source, &current);
-    if (!w->is_following)
+    if (!w->is_following) {
+        source_advance(w->source, current.last_segment); /* a restarted server has no pins */
         cli_note(w->source->cli, "%s: following %s", f->path, w->source->cli->remote->server);
+    }
     w->is_following = true;
     if (!is_period_over(w->recorded_at, current.at))
         return -1;

@@ -134,7 +134,7 @@ static int download_new_frames(struct tail *t) {
     buf_clear(&stream->pending); /* of a download that was cut off */
     int code = -1;
     for (uint64_t number = first; code == -1 && number <= s->log.last_segment; number++) {
-        if (s->follows)
+        if (s->follows && first < s->log.last_segment) /* otherwise the download renews the pin */
             source_advance(s, number);
         code = source_download(s, number, d.position % stream->segment_bytes, sink);
         if (code == -1 && !verifier_end_segment(t->verifier))
