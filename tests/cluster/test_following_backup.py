@@ -1,7 +1,7 @@
 """A following backup continues through failovers."""
-from lib.client import Client
+from lib.cluster import ClusterClient, wait_until
 from lib.follower import Follower
-from lib.observe import eventually, metric
+from lib.observe import metric
 from lib.storage import fill, restore
 
 
@@ -19,6 +19,7 @@ def test_a_follower_continues_with_the_next_leader(cluster, tmp_path):
         follower.catch_up(second)
     assert "queue q: 200 accepted" in restore(follower.folder)
 
-    first.start()
+    cluster.start()
     cluster.hand_over(next(node for node in cluster.nodes if node not in (first, second)))
-    eventually(lambda: metric(Client(cluster.leader()), "nixie_backup_lag_seconds") > 0)
+    cluster.wait_for_answer(cluster.leader())
+    wait_until(lambda: metric(ClusterClient(cluster.leader()), "nixie_backup_lag_seconds") > 0, "a third leader expects the follower")
