@@ -1,0 +1,182 @@
+package nixie
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+)
+
+const maxHungHandlers = 32 // or the concurrency, if that is higher
+
+// action is an item of a settle request.
+type action struct {
+	ID     int64  `json:"id"`
+	Lease  string `json:"lease"`
+	Action string `json:"action"`
+	failure
+	Permanent    bool  `json:"permanent,omitempty"`
+	DelaySeconds int64 `json:"delay_seconds,omitempty"`
+	LeaseSeconds int64 `json:"lease_seconds,omitempty"`
+	Stopping     bool  `json:"stopping,omitempty"`
+}
+
+var release = action{Action: "release"}
+
+// delivery supervises one handler from the claim to the outcome. Only goroutine and outcome are shared with that handler's goroutine.
+type delivery struct {
+	*worker
+	message   *claimed
+	lease     time.Duration
+	claimedAt time.Time
+	cancel    context.CancelCauseFunc
+	goroutine atomic.Value // the result of goroutineHeader
+	outcome   chan action
+
+	limit       time.Duration // 0 for none
+	extendAt    time.Time     // zero while an extension is in flight, and once the server has refused one
+	expiresAt   time.Time     // zero once the lease counts as lost
+	extension   chan result
+	isAnnounced bool // the latest extension had the flag Stopping
+}
+
+func (w *worker) process(message *claimed) {
+	d := &delivery{worker: w, message: message, lease: message.leaseDuration(), claimedAt: time.Now()}
+	outcome := release
+	if w.stopping.Err() == nil {
+		outcome = d.supervise()
+	}
+	w.running.Add(-1)
+	d.submit(outcome, nil)
+}
+
+func (d *delivery) submit(a action, reply chan result) {
+	a.ID, a.Lease = d.message.ID, d.message.Lease
+	d.items <- item{a, d.lease, reply}
+}
+
+func (d *delivery) supervise() action {
+	ctx, cancel := context.WithCancelCause(d.base)
+	defer cancel(nil)
+	d.cancel, d.outcome = cancel, make(chan action, 1)
+	d.limit = time.Duration(d.message.MaxAttemptSeconds) * time.Second
+	d.renew(d.claimedAt)
+	go d.handle(ctx)
+
+	stopping := d.stopping.Done()
+	for {
+		timer := time.NewTimer(d.untilNextDeadline())
+		select {
+		case outcome := <-d.outcome:
+			timer.Stop()
+			return outcome
+		case <-d.abandoning:
+			timer.Stop()
+			cancel(ErrShutdown)
+			return release
+		case <-stopping:
+			stopping = nil
+		case result := <-d.extension:
+			d.applyExtension(result)
+		case <-timer.C:
+		}
+		timer.Stop()
+		if d.limit > 0 && time.Since(d.claimedAt) >= d.limit && len(d.outcome) == 0 {
+			return d.timeOut()
+		}
+		d.keepLease()
+	}
+}
+
+func (d *delivery) handle(ctx context.Context) {
+	d.goroutine.Store(goroutineHeader())
+	var postponed *PostponeError
+	var isPermanent bool
+	protect(func() error {
+		err := d.handler(ctx, d.message.message())
+		isPermanent = !errors.As(err, &postponed) && errors.Is(err, ErrPermanent) // these call the application's methods
+		return err
+	}, func(err error) {
+		switch {
+		case err == nil:
+			d.outcome <- action{Action: "succeed"}
+		case postponed != nil:
+			d.outcome <- action{Action: "release", DelaySeconds: roundUp(postponed.delay)}
+		case ctx.Err() != nil: // an error that follows the cancellation is not the message's fault
+			d.outcome <- release
+		default:
+			d.outcome <- d.failWith(describe(err), isPermanent)
+		}
+	})
+}
+
+func (d *delivery) failWith(f failure, isPermanent bool) action {
+	d.logger.Warn("nixie: the attempt failed", "id", d.message.ID, "attempt", d.message.Attempt, "class", f.Class, "error", f.Error)
+	return action{Action: "fail", failure: f, Permanent: isPermanent}
+}
+
+func (d *delivery) untilNextDeadline() time.Duration {
+	wait := d.lease
+	if d.limit > 0 {
+		wait = min(wait, d.limit-time.Since(d.claimedAt))
+	}
+	for _, deadline := range []time.Time{d.extendAt, d.expiresAt} {
+		if !deadline.IsZero() {
+			wait = min(wait, time.Until(deadline))
+		}
+	}
+	return wait
+}
+
+func (d *delivery) renew(now time.Time) {
+	d.extendAt, d.expiresAt = now.Add(d.lease/3), now.Add(d.lease)
+}
+
+// keepLease also extends at the start of a shutdown. If the process is then killed, the lease expires without a failure.
+func (d *delivery) keepLease() {
+	now, isStopping := time.Now(), d.stopping.Err() != nil
+	if !d.expiresAt.IsZero() && !now.Before(d.expiresAt) {
+		d.loseLease("no extension was confirmed in time")
+	}
+	if !d.extendAt.IsZero() && (!now.Before(d.extendAt) || isStopping && !d.isAnnounced) {
+		d.extendAt, d.isAnnounced, d.extension = time.Time{}, isStopping, make(chan result, 1)
+		d.submit(action{Action: "extend", LeaseSeconds: roundUp(d.lease), Stopping: isStopping}, d.extension)
+	}
+}
+
+func (d *delivery) applyExtension(r result) {
+	switch {
+	case r.Error == nil:
+		d.limit = time.Duration(r.MaxAttemptSeconds) * time.Second
+		d.renew(r.sentAt)
+	case r.Error.Status >= 500:
+		d.extendAt = r.sentAt.Add(min(time.Second, d.lease/3))
+	default:
+		d.loseLease(r.Error.Title)
+	}
+}
+
+func (d *delivery) loseLease(reason string) {
+	d.logger.Warn("nixie: the lease was lost", "id", d.message.ID, "reason", reason)
+	d.expiresAt = time.Time{}
+	d.cancel(ErrLeaseLost)
+}
+
+// timeOut abandons the handler. Its stack is read before the cancellation, so that the cause names the function that hung.
+func (d *delivery) timeOut() action {
+	header, hasStarted := d.goroutine.Load().([]byte)
+	f := failure{Class: "attempt_timeout", Error: fmt.Sprintf("%v of %d s", ErrTimeLimit, roundUp(d.limit))}
+	if hasStarted {
+		f.Detail = stackOf(header)
+	}
+	d.cancel(ErrTimeLimit)
+	if hung := d.hung.Add(1); hung > int64(max(maxHungHandlers, cap(d.slots))) {
+		d.fail(fmt.Errorf("%d handlers are hung; restart the process to free them", hung))
+	}
+	go func() {
+		<-d.outcome
+		d.hung.Add(-1)
+	}()
+	return d.failWith(f, false)
+}

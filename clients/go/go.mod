@@ -1,0 +1,3 @@
+module nixie.internal/nixie
+
+go 1.22

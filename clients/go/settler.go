@@ -1,0 +1,162 @@
+package nixie
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+)
+
+const (
+	linger         = time.Millisecond // lets short jobs that were claimed together be settled together
+	maxBatchBytes  = 1 << 20
+	releaseTimeout = 5 * time.Second // of a request after the grace period
+)
+
+// item is an outcome, or an extension that awaits its result.
+type item struct {
+	action action
+	lease  time.Duration
+	reply  chan result // nil for an outcome
+}
+
+type result struct {
+	Error             *APIError
+	MaxAttemptSeconds int64 `json:"max_attempt_seconds"`
+	sentAt            time.Time
+}
+
+type settleRequest struct {
+	Items []action      `json:"items"`
+	Claim *claimRequest `json:"claim,omitempty"`
+}
+
+// settleReply omits claim_error. That is left to the poller, which meets the same error.
+type settleReply struct {
+	Results  []result
+	Messages []*claimed
+}
+
+// settler sends a worker's outcomes and extensions in order, one batch at a time.
+type settler struct {
+	*worker
+	backoff backoff
+}
+
+func newSettler(w *worker) *settler {
+	return &settler{w, backoff{transport: w.transport}}
+}
+
+func (s *settler) run(working context.Context) {
+	for {
+		select {
+		case first := <-s.items:
+			s.settle(s.collect(first))
+		case <-working.Done():
+			return
+		}
+	}
+}
+
+func (s *settler) collect(first item) []item {
+	timer := time.NewTimer(linger)
+	defer timer.Stop()
+	batch, size := []item{first}, first.action.size()
+	for len(batch) < maxBatch && size < maxBatchBytes && (len(s.items) > 0 || s.running.Load() > 0) {
+		var next item
+		if len(s.items) > 0 {
+			next = <-s.items
+		} else {
+			select {
+			case next = <-s.items:
+			case <-timer.C:
+				return batch
+			}
+		}
+		batch, size = append(batch, next), size+next.action.size()
+	}
+	return batch
+}
+
+func (a *action) size() int {
+	return len(a.Error) + len(a.Detail)
+}
+
+func (s *settler) settle(batch []item) {
+	outcomes := 0
+	for _, item := range batch {
+		if item.reply == nil {
+			outcomes++
+		}
+	}
+	reply, sentAt, err := s.send(batch, outcomes)
+	status := statusOf(err)
+	if status == http.StatusRequestEntityTooLarge && len(batch) > 1 { // the server or a proxy accepts only smaller bodies
+		s.settle(batch[:len(batch)/2])
+		s.settle(batch[len(batch)/2:])
+		return
+	}
+	if err != nil && status != http.StatusRequestEntityTooLarge && status != http.StatusNotFound { // 404: the queue was deleted
+		s.fail(err)
+	}
+	for i, item := range batch {
+		var r result
+		if err == nil {
+			r = reply.Results[i]
+		} else {
+			r.Error = &APIError{Title: err.Error()}
+		}
+		if r.sentAt = sentAt; item.reply != nil {
+			item.reply <- r
+		} else if r.Error != nil {
+			s.logger.Warn("nixie: an outcome was a repetition, or was refused", "id", item.action.ID, "reason", r.Error.Title)
+		}
+	}
+	s.accept(reply.Messages, outcomes)
+	s.unsettled.Add(-outcomes)
+}
+
+// send retries without a limit while the worker runs. In a shutdown, it gives up after RetryFor or the grace period.
+func (s *settler) send(batch []item, freedSlots int) (settleReply, time.Time, error) {
+	actions := make([]action, len(batch))
+	for i, item := range batch {
+		actions[i] = item.action
+	}
+	for {
+		request, timeout := settleRequest{Items: actions}, s.timeout(batch[0].lease)
+		if freedSlots > 0 && s.stopping.Err() == nil && timeout == s.transport.timeout { // an early timeout would abort the claim
+			claim := s.claim
+			claim.Count, request.Claim = freedSlots, &claim
+		}
+		var reply settleReply
+		sentAt := time.Now()
+		err := s.transport.attempt(s.base, http.MethodPost, queuePath(s.queue, "settle"), request, &reply, timeout)
+		if err == nil && len(reply.Results) != len(batch) {
+			err = errNotNixie
+		}
+		if !errors.Is(err, ErrUnavailable) {
+			s.backoff.failures = 0
+			return reply, sentAt, err
+		}
+		delay := s.retryDelay(&s.backoff, "settle", err)
+		isLate := s.backoff.isExhausted() || s.hasGraceEnded() && s.backoff.rounds() > 0
+		if isLate && s.stopping.Err() != nil && s.running.Load() == 0 {
+			return reply, sentAt, err
+		}
+		time.Sleep(delay)
+	}
+}
+
+// timeout leaves time for another node within the lease. If all nodes are slow, it grows with each round.
+func (s *settler) timeout(lease time.Duration) time.Duration {
+	timeout := min(s.transport.timeout, max(time.Second, lease/3)*time.Duration(1+min(s.backoff.rounds(), 1000)))
+	if end := s.graceEndsAt.Load(); end != nil {
+		timeout = min(timeout, max(releaseTimeout, time.Until(*end)))
+	}
+	return timeout
+}
+
+func (s *settler) hasGraceEnded() bool {
+	end := s.graceEndsAt.Load()
+	return end != nil && time.Now().After(*end)
+}
