@@ -1,0 +1,188 @@
+package nixie;
+
+import static java.lang.System.Logger.Level.WARNING;
+import static java.util.concurrent.TimeUnit.SECONDS;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.time.Duration;
+import java.time.LocalDateTime;
+import java.util.Arrays;
+
+/** One message from its claim to its outcome. Times are those of {@link System#nanoTime}, so the worker's clock does not matter. */
+final class Delivery {
+    private static final long EXIT_CHECK_NANOS = SECONDS.toNanos(1);
+
+    final long id;
+    final Duration lease;
+    private final Session session;
+    private final JsonNode claimed;
+    private final long claimedAt = System.nanoTime();
+
+    // Guarded by this object, so that an interruption never reaches the thread's next message.
+    private Thread thread; // while the handler runs
+    private long limitSeconds; // 0 for none
+    private long renewedAt = claimedAt;
+    private long extendAt;
+    private long exitCheckedAt = claimedAt;
+    private boolean mayExtend = true; // false while an extension is in flight, and once the server has refused one
+    private boolean isStopAnnounced;
+    private boolean isCancelled;
+    private boolean isHung;
+    private boolean hasOutcome;
+
+    Delivery(Session session, JsonNode claimed) {
+        this.session = session;
+        this.claimed = claimed;
+        id = claimed.path("id").asLong();
+        lease = Duration.ofSeconds(Math.max(1, Duration.between(time("updated_at"), time("lease_expires_at")).toSeconds()));
+        limitSeconds = claimed.path("max_attempt_seconds").asLong();
+        extendAt = claimedAt + lease.toNanos() / 3;
+    }
+
+    /** Parses YYYY-MM-DD HH:MM:SS, several times faster than a DateTimeFormatter. */
+    private LocalDateTime time(String name) {
+        String text = claimed.path(name).asText();
+        return LocalDateTime.of(Integer.parseInt(text, 0, 4, 10), Integer.parseInt(text, 5, 7, 10), Integer.parseInt(text, 8, 10, 10),
+                Integer.parseInt(text, 11, 13, 10), Integer.parseInt(text, 14, 16, 10), Integer.parseInt(text, 17, 19, 10));
+    }
+
+    private ObjectNode action(String name) {
+        return Json.object().put("id", id).put("lease", claimed.path("lease").asText()).put("action", name);
+    }
+
+    /** Calls the handler in this thread. */
+    void run() {
+        if (!begin()) {
+            return;
+        }
+        ObjectNode outcome = action("release");
+        try {
+            session.handler.handle(new Message(claimed, session.mapper));
+            outcome = action("succeed");
+        } catch (PostponeException e) {
+            outcome.put("delay_seconds", Arguments.roundUp(e.delay()));
+        } catch (Throwable e) {
+            if (!isCancelled()) { // an exception that follows the interruption is not the message's fault
+                outcome = failure(Failures.describe(e)).put("permanent", session.permanent.stream().anyMatch(type -> type.isInstance(e)));
+            }
+        } finally {
+            end(outcome);
+        }
+    }
+
+    private synchronized boolean begin() {
+        if (session.isStopping() || isCancelled) {
+            abandon();
+            return false;
+        }
+        thread = Thread.currentThread();
+        return true;
+    }
+
+    private synchronized boolean isCancelled() {
+        return isCancelled;
+    }
+
+    private synchronized void end(ObjectNode outcome) {
+        thread = null;
+        if (isHung) {
+            session.addHung(-1);
+        }
+        finish(outcome);
+    }
+
+    private ObjectNode failure(ObjectNode fields) {
+        NixieClient.LOG.log(WARNING, "message " + id + " of " + session.queue + " failed: " + fields.get("detail").asText().strip());
+        return action("fail").setAll(fields);
+    }
+
+    private void finish(ObjectNode outcome) {
+        if (!hasOutcome) {
+            hasOutcome = true;
+            session.running.remove(this);
+            session.settler.add(this, outcome);
+        }
+    }
+
+    private void cancel() {
+        if (!isCancelled && thread != null) {
+            thread.interrupt();
+        }
+        isCancelled = true;
+    }
+
+    /** Returns the message to the queue without waiting for its handler. */
+    synchronized void abandon() {
+        finish(action("release"));
+        cancel();
+    }
+
+    /** Also extends the lease at the start of a shutdown. If the process is then killed, the lease expires without a failure. */
+    synchronized void checkDeadlines() {
+        long now = System.nanoTime();
+        boolean isStopping = session.isStopping();
+        if (hasOutcome) {
+            return;
+        }
+        if (limitSeconds > 0 && now - claimedAt >= SECONDS.toNanos(limitSeconds)) {
+            timeOut();
+            return;
+        }
+        if (now - renewedAt >= lease.toNanos()) {
+            loseLease("no extension was confirmed in time");
+        }
+        if (isStopping && thread != null && now - exitCheckedAt >= EXIT_CHECK_NANOS) {
+            exitCheckedAt = now;
+            failIfExiting();
+        }
+        if (!hasOutcome && mayExtend && (now - extendAt >= 0 || isStopping && !isStopAnnounced)) {
+            mayExtend = false;
+            isStopAnnounced = isStopping;
+            session.settler.add(this, action("extend").put("lease_seconds", lease.toSeconds()).put("stopping", isStopping));
+        }
+    }
+
+    /** The stack is read before the interruption, so that the cause names the method that hung. */
+    private void timeOut() {
+        if (thread == null) {
+            abandon();
+            return;
+        }
+        String error = "the attempt exceeded the time limit of " + limitSeconds + " s";
+        ObjectNode outcome = failure(Failures.describe("attempt_timeout", error, thread.getStackTrace()));
+        isHung = true;
+        session.addHung(1);
+        finish(outcome);
+        cancel();
+    }
+
+    /** System.exit never returns, and waits for the shutdown hook that waits for this handler. */
+    private void failIfExiting() {
+        StackTraceElement[] stack = thread.getStackTrace();
+        if (Arrays.stream(stack).anyMatch(frame -> frame.getClassName().equals("java.lang.Shutdown"))) {
+            finish(failure(Failures.describe("exit", "the handler called System.exit", stack)));
+        }
+    }
+
+    synchronized void applyExtension(JsonNode result, long sentAt) {
+        JsonNode error = result.path("error");
+        mayExtend = error.isMissingNode() || error.path("status").asInt() >= 500;
+        if (error.isMissingNode()) {
+            limitSeconds = result.path("max_attempt_seconds").asLong();
+            renewedAt = sentAt;
+            extendAt = sentAt + lease.toNanos() / 3;
+        } else if (mayExtend) {
+            extendAt = sentAt + Math.min(SECONDS.toNanos(1), lease.toNanos() / 3);
+        } else if (!hasOutcome) {
+            loseLease(error.path("title").asText());
+        }
+    }
+
+    private void loseLease(String reason) {
+        if (!isCancelled) {
+            cancel();
+            NixieClient.LOG.log(WARNING, "message " + id + " of " + session.queue + " has lost its lease: " + reason);
+        }
+    }
+}

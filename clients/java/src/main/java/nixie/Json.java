@@ -1,0 +1,33 @@
+package nixie;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import com.fasterxml.jackson.core.JsonProcessingException;
+import com.fasterxml.jackson.databind.DeserializationFeature;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+
+/** The mappers for the HTTP API and for payloads. */
+final class Json {
+    static final ObjectMapper API = new ObjectMapper();
+    /** Lets a producer add a field before the workers know it. */
+    static final ObjectMapper PAYLOADS =
+            new ObjectMapper().findAndRegisterModules().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
+
+    private Json() {}
+
+    static ObjectNode object() {
+        return API.createObjectNode();
+    }
+
+    static byte[] encodePayload(ObjectMapper mapper, Object payload) {
+        if (payload instanceof byte[] bytes) {
+            return bytes;
+        }
+        try {
+            return payload instanceof String text ? text.getBytes(UTF_8) : mapper.writeValueAsBytes(payload);
+        } catch (JsonProcessingException e) {
+            throw new IllegalArgumentException("the payload has no JSON form: " + e.getOriginalMessage(), e);
+        }
+    }
+}

@@ -1,0 +1,147 @@
+package nixie;
+
+import static java.lang.System.Logger.Level.WARNING;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+import static java.util.concurrent.TimeUnit.NANOSECONDS;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ArrayNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.LinkedBlockingQueue;
+
+/** Sends a worker's outcomes and extensions in order, one batch at a time. */
+final class Settler {
+    private static final long LINGER_NANOS = MILLISECONDS.toNanos(1); // lets short jobs that were claimed together be settled together
+    private static final int MAX_BATCH_CHARS = 1 << 20;
+    private static final Duration RELEASE_TIMEOUT = Duration.ofSeconds(5); // of a request after the grace period
+    private static final Item END = new Item(null, null);
+
+    private record Item(Delivery delivery, ObjectNode action) {
+        boolean isExtension() {
+            return action.get("action").asText().equals("extend");
+        }
+
+        int size() {
+            return action.path("error").asText().length() + action.path("detail").asText().length();
+        }
+    }
+
+    private final Session session;
+    private final String path;
+    private final Backoff backoff;
+    private final BlockingQueue<Item> items = new LinkedBlockingQueue<>();
+    private long sentAt;
+
+    Settler(Session session) {
+        this.session = session;
+        path = Transport.queuePath(session.queue, "settle");
+        backoff = new Backoff(session.transport);
+    }
+
+    void add(Delivery delivery, ObjectNode action) {
+        items.add(new Item(delivery, action));
+    }
+
+    /** Ends {@link #run}. No item may be waiting or follow. */
+    void end() {
+        items.add(END);
+    }
+
+    void run() throws InterruptedException {
+        for (Item first = items.take(); first != END; first = items.take()) {
+            settle(collect(first));
+        }
+    }
+
+    private List<Item> collect(Item first) throws InterruptedException {
+        List<Item> batch = new ArrayList<>();
+        long deadline = System.nanoTime() + LINGER_NANOS;
+        int size = 0;
+        for (Item next = first; next != null; next = items.poll(session.running.isEmpty() ? 0 : deadline - System.nanoTime(), NANOSECONDS)) {
+            batch.add(next);
+            size += next.size();
+            if (batch.size() == NixieClient.MAX_BATCH || size >= MAX_BATCH_CHARS) {
+                break;
+            }
+        }
+        return batch;
+    }
+
+    private void settle(List<Item> batch) throws InterruptedException {
+        int outcomes = 0;
+        for (Item item : batch) {
+            outcomes += item.isExtension() ? 0 : 1;
+        }
+        JsonNode messages = Json.API.missingNode(); // a refused claim is left to the poller, which meets the same error
+        try {
+            JsonNode reply = send(batch, outcomes);
+            JsonNode results = Transport.array(reply, "results", batch.size());
+            for (int i = 0; i < batch.size(); i++) {
+                apply(batch.get(i), results.get(i));
+            }
+            messages = reply.path("messages");
+        } catch (NixieException e) {
+            int status = e instanceof ApiException refusal ? refusal.status() : 0;
+            if (status == 413 && batch.size() > 1) { // the server or a proxy accepts only smaller bodies
+                settle(batch.subList(0, batch.size() / 2));
+                settle(batch.subList(batch.size() / 2, batch.size()));
+                return;
+            }
+            if (status != 413 && status != 404) { // 404: the queue was deleted
+                session.fail(e);
+            }
+            JsonNode result = Json.object().set("error", Json.object().put("title", e.getMessage()));
+            batch.forEach(item -> apply(item, result));
+        }
+        session.accept(messages, outcomes);
+        session.settled(outcomes);
+    }
+
+    private void apply(Item item, JsonNode result) {
+        if (item.isExtension()) {
+            item.delivery.applyExtension(result, sentAt);
+        } else if (result.has("error")) {
+            String reason = result.get("error").path("title").asText();
+            NixieClient.LOG.log(WARNING, "the outcome of message " + item.delivery.id + " was a repetition, or was refused: " + reason);
+        }
+    }
+
+    /** Retries without a limit while the worker runs. In a shutdown, it gives up after {@code retryFor} or the grace period. */
+    private JsonNode send(List<Item> batch, int freedSlots) throws InterruptedException {
+        ArrayNode actions = Json.API.createArrayNode();
+        batch.forEach(item -> actions.add(item.action));
+        while (true) {
+            ObjectNode request = Json.object().set("items", actions);
+            Duration timeout = timeout(batch.get(0).delivery.lease);
+            if (freedSlots > 0 && !session.isStopping() && timeout.equals(session.transport.timeout)) { // an early timeout would abort it
+                request.set("claim", session.claim(freedSlots));
+            }
+            try {
+                sentAt = System.nanoTime();
+                JsonNode reply = session.transport.attempt("POST", path, request, timeout);
+                backoff.reset();
+                return reply;
+            } catch (UnavailableException e) {
+                backoff.logRetry("settle", e);
+                long delay = backoff.nextDelayMillis(e);
+                boolean isLate = backoff.isExhausted() || session.remainingGrace().isNegative() && backoff.rounds() > 0;
+                if (isLate && session.isStopping() && session.running.isEmpty()) {
+                    throw e;
+                }
+                Thread.sleep(delay);
+            }
+        }
+    }
+
+    /** Leaves time for another node within the lease. If all nodes are slow, it grows with each round. */
+    private Duration timeout(Duration lease) {
+        Duration withinLease = Duration.ofMillis(Math.max(1000, lease.toMillis() / 3) * (1 + backoff.rounds()));
+        Duration withinGrace = Collections.max(List.of(RELEASE_TIMEOUT, session.remainingGrace()));
+        return Collections.min(List.of(session.transport.timeout, withinLease, withinGrace));
+    }
+}
