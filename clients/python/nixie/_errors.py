@@ -1,6 +1,10 @@
 """The library's exceptions, and the conversion of any exception to the error fields of the HTTP API."""
+import math
 import traceback
 
+from ._arguments import Duration, seconds
+
+POSTPONE_SECONDS_MAX = 365 * 86400
 ERROR_BYTES_MAX = 4096
 CLASS_BYTES_MAX = 255
 # The server shortens a trace to 32 KiB and keeps the frames that matter. These limits only bound the request.
@@ -31,6 +35,17 @@ class UnavailableError(NixieError):
 
 class PermanentError(Exception):
     """Raise this in a handler to dead-letter the message without further attempts."""
+
+
+class Postpone(Exception):
+    """Raise this in a handler to return the message to the queue for a delay, without using an attempt."""
+
+    def __init__(self, delay_seconds: Duration) -> None:
+        delay = seconds("delay_seconds", delay_seconds)
+        if not 0 <= delay <= POSTPONE_SECONDS_MAX:
+            raise ValueError(f"delay_seconds must be between 0 and 365 days, not {delay_seconds!r}")
+        self.delay_seconds = math.ceil(delay)
+        super().__init__(self.delay_seconds)
 
 
 def truncate(text: str, bytes_max: int) -> str:

@@ -17,7 +17,7 @@ from queue import SimpleQueue
 from typing import Any
 
 from . import _django, _stacks
-from ._errors import NixieError, PermanentError, describe
+from ._errors import NixieError, PermanentError, Postpone, describe
 from ._message import Message
 from ._session import RELEASE, SUCCEED, Outcome, Session
 
@@ -84,6 +84,8 @@ class Runner:
                 self._inbox.put(message)
 
     def _failure(self, message: Message, error: BaseException) -> Outcome:
+        if isinstance(error, Postpone):
+            return RELEASE | {"delay_seconds": error.delay_seconds}
         if error.__traceback__ is not None:
             error.__traceback__ = error.__traceback__.tb_next  # the trace starts in the handler
         with contextlib.suppress(BaseException):  # an exception that cannot be printed must not cost the slot

@@ -94,6 +94,8 @@ class Transport:
     def __init__(self, server: str | Sequence[str] | None, token: str | None, cacert: str | None, timeout: float, retry_seconds: float) -> None:
         server = server or os.environ.get("NIXIE_SERVER") or DEFAULT_SERVER
         self.nodes = [parse_node(address.strip()) for address in (server.split(",") if isinstance(server, str) else server)]
+        if timeout < 0:
+            raise ValueError(f"timeout must not be negative, but is {timeout}")
         self.retry_seconds = retry_seconds
         self.timeout = timeout
         token = os.environ.get("NIXIE_TOKEN") or None if token is None else token

@@ -1,5 +1,5 @@
 export { type BatchItem, Client, type EnqueueOptions, type EnqueueResult, type Payload } from './client.js';
-export { NixieError, PermanentError } from './errors.js';
+export { NixieError, PermanentError, Postpone } from './errors.js';
 export { amqpProperties, lambdaBatch, reportAmqp, reportError, sqsBatchHandler, sqsHandler } from './hooks.js';
 export type { AmqpMessage, LambdaRecord, SqsMessage } from './hooks.js';
 export { createMessage, type Message } from './message.js';

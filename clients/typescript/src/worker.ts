@@ -4,7 +4,7 @@
 import { setMaxListeners } from 'node:events';
 import { checkOptions, checkQueue } from './arguments.js';
 import { Connection, errorOf, isTransient, type Limits, type Problem, retry } from './connection.js';
-import { type ErrorClass, isPermanent, type NixieError } from './errors.js';
+import { type ErrorClass, isPermanent, isPostpone, type NixieError } from './errors.js';
 import { describe } from './failure.js';
 import { type Message, messageOf, type RawMessage } from './message.js';
 import type { ProcessOptions } from './options.js';
@@ -204,6 +204,7 @@ class Worker {
         }, reject);
       });
     } catch (error) {
+      if (isPostpone(error)) return { action: 'release', delay_seconds: error.delaySeconds };
       // An error that follows the cancellation is not the message's fault.
       if (cancelled.signal.aborted) return { action: 'release' };
       const failure = describe(error);
