@@ -12,8 +12,9 @@ import (
 
 const (
 	maxErrorBytes = 4096
-	// The server shortens a trace to 32 KiB and keeps the frames that matter. This limit only bounds the request.
-	maxDetailBytes = 256 << 10
+	// The server shortens a trace to 32 KiB and keeps the frames that matter. These limits only bound the request.
+	maxLineBytes   = 8 << 10
+	maxDetailBytes = 128 << 10
 	maxDumpBytes   = 64 << 20
 )
 
@@ -42,7 +43,7 @@ func protect(job func() error, done func(error)) {
 			if value != nil {
 				text = truncate(fmt.Sprint(value), maxErrorBytes)
 			}
-			err = &panicError{text, libraryFrames.ReplaceAllString(string(debug.Stack()), "")}
+			err = &panicError{text, string(debug.Stack())}
 		}
 		done(err)
 	}()
@@ -56,11 +57,11 @@ func describe(err error) (result failure) {
 	defer func() { _ = recover() }() // Unwrap can panic, as for a nil pointer in an interface
 	result = failure{Class: "error", Error: truncate(fmt.Sprint(err), maxErrorBytes)}
 	if errors.As(err, &recovered) {
-		return failure{"panic", recovered.text, truncate(recovered.Error()+"\n\n"+recovered.stack, maxDetailBytes)}
+		return failure{"panic", recovered.text, detail(recovered.Error() + "\n\n" + recovered.stack)}
 	}
 	var formatter fmt.Formatter
 	if errors.As(err, &formatter) {
-		result.Detail = truncate(libraryFrames.ReplaceAllString(fmt.Sprintf("%+v", formatter), ""), maxDetailBytes)
+		result.Detail = detail(fmt.Sprintf("%+v", formatter))
 	}
 	if name := typeName(err); name != "" {
 		result.Class = name
@@ -91,6 +92,18 @@ func typeName(err error) string {
 	return ""
 }
 
+func detail(trace string) string {
+	lines := strings.Split(trace, "\n")
+	for i, line := range lines {
+		lines[i] = truncate(line, maxLineBytes)
+	}
+	trace = strings.Join(lines, "\n")
+	if len(trace) > maxDetailBytes {
+		trace = trace[:maxDetailBytes/2] + " ... " + trace[len(trace)-maxDetailBytes/2:]
+	}
+	return libraryFrames.ReplaceAllString(trace, "")
+}
+
 // truncate may cut a character, which encoding/json then replaces.
 func truncate(text string, maxBytes int) string {
 	return text[:min(len(text), maxBytes)]
@@ -113,7 +126,7 @@ func stackOf(header []byte) string {
 		}
 		for _, stack := range bytes.Split(dump[:length], []byte("\n\n")) {
 			if bytes.HasPrefix(stack, header) {
-				return truncate(libraryFrames.ReplaceAllString(string(stack), ""), maxDetailBytes)
+				return detail(string(stack))
 			}
 		}
 		break
