@@ -1,28 +1,10 @@
 """Installation from a Git URL, with the guides' commands. The other tests install the built packages."""
 import importlib.metadata
 import json
-import shutil
 import sys
 
 import pytest
-
 from lib import runbook, sdk
-from lib.server import ROOT
-
-
-@pytest.fixture(scope="module")
-def clone(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("clone")
-    shutil.copytree(ROOT / "clients", folder / "clients", ignore=shutil.ignore_patterns("node_modules", "build", "*.egg-info"))
-    for name in ".gitignore", "package.json":
-        shutil.copy(ROOT / name, folder)
-    runbook.run_commands("git init && git add . && git -c user.name=Test -c user.email=test@example.com commit -m Test", cwd=folder)
-    return folder
-
-
-@pytest.fixture
-def version():
-    return runbook.run_commands("nixie --version").split()[1]
 
 
 @pytest.mark.parametrize("name, folder", [("nixie-queue", "clients/nixie-queue"), ("nixie", "clients/python")])

@@ -3,7 +3,6 @@ import uuid
 from datetime import timedelta
 
 import pytest
-
 from lib import guides
 from lib.client import seconds
 
@@ -11,26 +10,6 @@ from lib.client import seconds
 @pytest.fixture
 def producer(nixie, proxy):
     return nixie.Client(proxy.address, timeout=timedelta(minutes=2))
-
-
-def test_duplicates_are_marked(nixie, producer, queue):
-    first, again = (producer.enqueue(queue.name, "x", idempotency_key="old") for _ in range(2))
-    assert (type(first), type(again), again) == (int, nixie.Duplicate, first)
-    ids = producer.enqueue_batch(queue.name, [("x", {"idempotency_key": key}) for key in ("new", "old", None, "new", "last")])
-    assert [isinstance(id, nixie.Duplicate) for id in ids] == [False, True, False, True, False]
-
-
-def test_cancel(producer, queue):
-    running, waiting = producer.enqueue_batch(queue.name, ["a", "b"])
-    queue.claim()
-    assert [producer.cancel(queue.name, id) for id in (running, waiting, 2**50)] == [False, True, False]
-    assert [queue.read(id)["status"] for id in (running, waiting)] == ["processing", "discarded"]
-
-
-def test_a_lost_reply_changes_no_result(producer, proxy, queue):
-    proxy.intercept = lambda _path, forward: [forward(), None][len(proxy.requests) % 2]
-    id = producer.enqueue(queue.name, "x")
-    assert type(id) is int and producer.cancel(queue.name, id) and len(proxy.requests) == 4
 
 
 def test_conversions(producer, queue):
@@ -65,3 +44,8 @@ def test_messages_without_a_server(nixie):
     message = nixie.Message.create(b"\xff", key=7, headers={"a": 1}, lease_lost=True)
     assert (message.payload, message.key, message.headers, message.lease_lost) == (b"\xff", "7", {"a": 1}, True)
     assert not nixie.Message({"id": 1, "queue": "q", "payload": "x"}).lease_lost
+
+
+def test_endless_retries_have_a_finite_key_window(nixie, proxy, queue):
+    nixie.Client(proxy.address, retry_seconds=float("inf")).enqueue(queue.name, "x")
+    assert b'"nixie-retry:604800:' in proxy.requests[0][2]

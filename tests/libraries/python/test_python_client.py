@@ -2,12 +2,10 @@
 import importlib.metadata
 import os
 import pickle
-import socket
 import subprocess
 import sys
 
 import pytest
-
 from lib.collector import certificate
 
 
@@ -33,23 +31,6 @@ def test_payloads_fields_and_batches(producer, queue):
     assert producer.enqueue(queue.name, "a", idempotency_key="k") == producer.enqueue(queue.name, "b", idempotency_key="k")
 
 
-@pytest.mark.parametrize("name", ["a/b ü?#%", "..", "-"])
-def test_queue_names(producer, client, name):
-    assert client.get(f"/messages/{producer.enqueue(name, 'x')}").json["queue"] == name
-
-
-def test_lost_replies_and_busy_servers_cause_no_duplicates(nixie, proxy, queue):
-    def intercept(_path, forward):
-        reply = forward()
-        return [reply, None, (503, b"<html>")][len(proxy.requests) % 3]
-
-    proxy.intercept = intercept
-    producer = nixie.Client(proxy.address, retry_seconds=600)
-    ids = [producer.enqueue(queue.name, "a"), *producer.enqueue_batch(queue.name, ["b", "c"])]
-    assert len(proxy.requests) == 6
-    assert [message["id"] for message in queue.all()] == ids
-
-
 def test_a_connection_is_reused_but_not_by_a_forked_process(nixie, proxy, queue):
     producer = nixie.Client(proxy.address)
     producer.enqueue(queue.name, "before")
@@ -62,12 +43,6 @@ def test_a_connection_is_reused_but_not_by_a_forked_process(nixie, proxy, queue)
     producer.enqueue(queue.name, "after")
     before, in_child, after = (address for address, _, _ in proxy.requests)
     assert before == after != in_child
-
-
-def test_a_silent_node_is_skipped(nixie, server, queue):
-    with socket.create_server(("127.0.0.1", 0)) as silent:
-        producer = nixie.Client(f"127.0.0.1:{silent.getsockname()[1]}, 127.0.0.1:{server.port}", timeout=0.5, retry_seconds=600)
-        assert producer.enqueue(queue.name, "x") == queue.all()[0]["id"]
 
 
 def test_refusals_name_their_cause(nixie, producer, server, queue):

@@ -1,6 +1,5 @@
 """Hung handlers. The server's clock stands still, so only the worker can end an attempt."""
 import pytest
-
 from lib import python_library
 
 WORKER = """
@@ -58,14 +57,6 @@ def test_the_slot_is_freed_and_the_cause_names_the_function(work, queue, handler
     assert ("cancelled" in worker.output.read_text()) == (handler != "function")
     worker.process.terminate()
     assert worker.process.wait(60) == 0
-
-
-def test_a_limit_applies_to_a_handler_that_already_hangs(work, queue):
-    worker = work("function", "hang", "good", lease_seconds=1)
-    worker.until(lambda: queue.counts()["processing"] == 1, queue.counts)
-    queue.put(max_attempt_seconds=2)
-    worker.until(lambda: queue.counts()["succeeded"] == 1, queue.counts, 60)
-    assert python_library.causes(queue) == [cause("wait_for_lock")]
 
 
 def test_a_blocked_loop_costs_no_other_message(work, queue):

@@ -1,22 +1,17 @@
 """The worker. Leases run on the server's test clock, so they end only when a test says so."""
 import asyncio
-import collections
 import concurrent.futures
 import contextlib
-import functools
 import os
 import signal
 import subprocess
 import threading
 
 import pytest
-
 from lib import python_library
 from lib.client import T0, Client, at
 from lib.observe import eventually
 from lib.server import ROOT
-
-EPOCH = "1970-01-01 00:00:00"  # the test clock after each start
 
 
 def as_coroutine(handler):
@@ -108,15 +103,6 @@ def test_outcomes(nixie, work, queue, caplog, style):
     assert queue.client.group(death["group"])["culprit"].startswith("lookup ")
 
 
-def test_message_attributes(work, queue):
-    seen = []
-    queue.batch([{"payload_base64": "/wA=", "key": "k", "headers": {"a": [1]}}, {"payload_null": True}, {"payload": "é"}])
-    work(seen.append)
-    wait_for_counts(queue, succeeded=3)
-    assert [(m.payload, m.key, m.headers, m.attempt, m.queue) for m in seen] == [
-        (b"\xff\0", "k", {"a": [1]}, 1, queue.name), (b"", None, {}, 1, queue.name), ("é".encode(), None, {}, 1, queue.name)]
-
-
 @both_kinds
 def test_only_startable_messages_are_claimed(work, queue, kind):
     permits, started = threading.Semaphore(0), []
@@ -141,10 +127,10 @@ def test_more_slots_than_a_batch(work, queue):
     wait_for_counts(queue, succeeded=1100)
 
 
-def outlast_lease(queue, id, base=T0):
+def outlast_lease(queue, id):
     """Moves the clock past the end of the first lease, which is 3 seconds, in steps that each wait for an extension."""
     for second in 2, 4:
-        eventually(lambda now=second: queue.read(id, now=at(now, base)).get("lease_expires_at") == at(now + 3, base))
+        eventually(lambda now=second: queue.read(id, now=at(now)).get("lease_expires_at") == at(now + 3))
 
 
 def test_a_job_outlasts_its_lease_even_if_it_blocks_the_event_loop(work, queue, gate):
@@ -176,16 +162,6 @@ def test_example_finishes_a_long_job_once(name, server, queue):
         finally:
             os.killpg(worker.pid, signal.SIGKILL)
     assert queue.read(id)["deliveries"] == 1
-
-
-def test_a_node_that_hangs_is_left_within_the_lease(nixie, work, server, queue, proxy, gate):
-    """The client's timeout is longer than this test waits."""
-    proxy.intercept = lambda path, forward: forward() if path.endswith("/claim") else gate.wait() and None
-    queue.put(lease_seconds=3)
-    id = queue.enqueue()["id"]
-    work(lambda _message: gate.wait(), client=nixie.Client([proxy.address, f"127.0.0.1:{server.port}"], timeout=600))
-    wait_for_counts(queue, processing=1)
-    eventually(lambda: queue.read(id, now=at(2))["lease_expires_at"] == at(5))
 
 
 def test_outcomes_fit_a_small_body_limit(nixie, start, caplog):
@@ -224,17 +200,6 @@ def test_a_lost_lease_keeps_its_slot_and_drops_its_outcome(work, queue, gate, ca
     gate.set()
     wait_for_counts(queue, succeeded=1)
     assert queue.read(lost)["reason"] == "lease_expired"
-
-
-def test_the_worker_survives_the_deletion_of_its_queue(work, queue, gate):
-    queue.enqueue()
-    work(lambda _message: gate.wait())
-    wait_for_counts(queue, processing=1)
-    queue.delete(discard=True)
-    gate.set()
-    eventually(lambda: queue.client.get(queue.path).status == 200)  # the next poll creates it
-    queue.enqueue()
-    wait_for_counts(queue, succeeded=1)
 
 
 @both_kinds
@@ -404,66 +369,6 @@ def test_signals_with_two_workers_a_forked_child_and_a_duplicate(program, server
     worker = program(TWO_WORKERS, server, QUEUE=queue.name)
     assert worker.process.wait(60) == 0, worker.output.read_text()
     assert queue.read(id)["status"] == "succeeded", worker.output.read_text()
-
-
-LEDGER_WORKER = """
-import os, time, nixie
-
-ledger = os.open("ledger", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
-
-def handle(message):
-    os.write(ledger, f"{message.text} {message.attempt}\\n".encode())
-    while message.text == "slow" and not os.path.exists("finish"):
-        time.sleep(0.02)
-
-nixie.Worker("jobs", handle, concurrency=4, lease_seconds=3).run()
-"""
-
-
-def test_no_job_is_lost_through_a_kill_and_a_failover(nixie, program, start):
-    """The server is killed under load. It returns first at its own address, and then at the second one."""
-    token = "a-token-for-this-test"
-    server = start(env={"NIXIE_TOKEN": token})
-    first, second = f"127.0.0.1:{server.port}", f"127.0.0.2:{server.port}"
-    producer = nixie.Client(f"{first},{second}", token=token, retry_seconds=600)
-    connect = functools.partial(Client, server, token=token)
-    with contextlib.closing(connect()) as client:
-        client.queue("jobs").put(backoff={"kind": "fixed", "base_seconds": 0})
-    slow = producer.enqueue("jobs", "slow")
-    worker = program(LEDGER_WORKER, server, NIXIE_SERVER=f"{first},{second}", NIXIE_TOKEN=token)
-    ledger, sent, is_done = worker.output.parent / "ledger", ["slow"], threading.Event()
-
-    def produce():
-        while not is_done.is_set():
-            batch = [str(len(sent) + i) for i in range(5)]
-            producer.enqueue_batch("jobs", batch)
-            sent.extend(batch)
-            is_done.wait(0.01)
-
-    def wait_for_progress():
-        target = len(sent) + 20
-        worker.until(lambda: ledger.exists() and f"\n{target} " in ledger.read_text() or producing.done(), lambda: "no progress")
-
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        producing = pool.submit(produce)
-        try:
-            for server.http in first, second:
-                wait_for_progress()
-                server.restart(kill=True)
-            wait_for_progress()
-        finally:
-            is_done.set()
-        producing.result()
-
-    with contextlib.closing(connect()) as client:
-        queue = client.queue("jobs")
-        outlast_lease(queue, slow, EPOCH)  # this also ends the leases of claims whose replies the kills destroyed
-        (worker.output.parent / "finish").touch()
-        worker.until(lambda: queue.counts()["succeeded"] == len(sent), queue.counts)
-        assert queue.counts()["pending"] + queue.counts()["processing"] + queue.counts()["dead"] == 0
-    runs = ledger.read_text().splitlines()
-    assert {line.split()[0] for line in runs} == set(sent)
-    assert max(collections.Counter(runs).values()) == 1 and "slow 2" not in runs
 
 
 def test_guides(program, live):

@@ -4,13 +4,10 @@ import itertools
 import json
 import pathlib
 import shutil
-import socket
 import subprocess
 
 import pytest
-
 from lib import guides, runbook, sdk
-from lib.client import Client
 from lib.node import modules
 from lib.server import ROOT
 
@@ -71,36 +68,3 @@ def node(project, tmp_path):
             worker = stack.enter_context(sdk.running(["node", project / file, *arguments], folder, variables))
             return Program(worker.process, worker.output)
         yield run
-
-
-@pytest.fixture
-def orders(start):
-    """orders(*flags) starts a server that keeps its port in a restart, and returns its queue `orders`, with the server's `url`."""
-    clients = []
-
-    def make(*flags, token=None, tls=None, test_clock=False, amqp="off"):
-        server = start(*flags, *(["--token", token] if token else []), test_clock=test_clock, amqp=amqp)
-        server.http = f"127.0.0.1:{server.port}"
-        clients.append(Client(server, token=token, tls=tls))
-        queue = clients[-1].queue("orders")
-        queue.server, queue.url = server, f"{'https' if tls else 'http'}://{server.http}"
-        return queue
-
-    yield make
-    for client in clients:
-        client.close()
-
-
-@pytest.fixture
-def refusing():
-    """An address that refuses connections."""
-    with socket.socket() as reserved:
-        reserved.bind(("127.0.0.1", 0))
-        yield f"127.0.0.1:{reserved.getsockname()[1]}"
-
-
-@pytest.fixture
-def hanging():
-    """An address that accepts connections and never responds."""
-    with socket.create_server(("127.0.0.1", 0), backlog=1000) as listener:
-        yield f"127.0.0.1:{listener.getsockname()[1]}"

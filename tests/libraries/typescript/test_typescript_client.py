@@ -6,9 +6,6 @@ import threading
 import urllib.parse
 import urllib.request
 
-from lib.client import tls_context
-from lib.collector import certificate
-
 
 @contextlib.contextmanager
 def lossy_proxy(url):
@@ -41,15 +38,6 @@ def test_the_guides_producer_creates_no_duplicates_when_responses_are_lost(order
     stored = [(m["id"], json.loads(m["payload"])["order"], m.get("key"), m.get("priority")) for m in q.all()]
     first, second, third = map(int, ids.split())
     assert stored == [(first, 1, "customer-7", None), (second, 2, None, None), (third, 3, None, 5)]
-
-
-def test_only_automatic_keys_name_a_window(orders, node):
-    with lossy_proxy(orders().url) as (address, requests):
-        node(NIXIE_SERVER=address, code="""
-            await new nixie.Client({ retrySeconds: 600 }).enqueueBatch('orders', [{ payload: 'a' }, { payload: 'b', idempotencyKey: 'own' }]);
-        """).finish()
-    automatic, own = (item["idempotency_key"] for item in json.loads(requests[0]))
-    assert automatic.startswith("nixie-retry:640:") and own == "own"
 
 
 def test_payloads_names_and_refusals(orders, node, refusing):
@@ -86,29 +74,3 @@ def test_payloads_names_and_refusals(orders, node, refusing):
     for name in ("//shop/für alle?", "..", "-"):
         path = "/queues/-/messages?path_name=" + urllib.parse.quote(name, safe="")
         assert [m["payload"] for m in q.client.get(path).json["messages"]] == [name]
-
-
-def test_failover_passes_nodes_that_refuse_or_hang(orders, node, refusing, hanging):
-    q = orders()
-    node(NIXIE_SERVER=f"{refusing}, {hanging}, {q.url}/", code="""
-        await new nixie.Client({ timeoutSeconds: 0.5, retrySeconds: 1000 }).enqueue('orders', 'x');
-    """).finish()
-    assert len(q.all()) == 1
-
-
-def test_tls_and_a_token_file_that_changes(orders, node, tmp_path):
-    cert, key = certificate(tmp_path, "server")
-    q = orders("--tls-cert", cert, "--tls-key", key, token="the-token", tls=tls_context(cert))
-    (tmp_path / "token").write_text("an-old-token\n")
-    node(NIXIE_SERVER=q.url, NIXIE_TOKEN_FILE=tmp_path / "token", CERT=cert, code="""
-        import { writeFileSync } from 'node:fs';
-        await assert.rejects(new nixie.Client({ retrySeconds: 1000 }).enqueue('orders', 'x'), /self-signed certificate/);
-        await assert.rejects(nixie.work('orders', () => {}), /self-signed certificate/);
-        process.env.NIXIE_CACERT = process.env.CERT;
-        const client = new nixie.Client();
-        await assert.rejects(client.enqueue('orders', 'x'), { status: 401 });
-        await assert.rejects(nixie.work('orders', () => {}), { status: 401 });
-        writeFileSync(process.env.NIXIE_TOKEN_FILE, '\\ufeffthe-token\\r\\n');
-        await client.enqueue('orders', 'x');
-    """).finish()
-    assert len(q.all()) == 1

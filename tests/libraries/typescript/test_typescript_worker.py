@@ -1,12 +1,8 @@
 """The worker. The output of programs/ledger.mjs is a ledger outside the server. Leases expire only when a test moves the clock."""
-import collections
 import json
 import signal
 
 import pytest
-
-from lib.client import T0, at, seconds
-from lib.http_proxy import reserved_port
 from lib.observe import eventually
 
 NO_BACKOFF = {"kind": "fixed", "base_seconds": 0}
@@ -23,21 +19,8 @@ def gate(tmp_path):
     return tmp_path / "gate"
 
 
-@pytest.fixture
-def standby():
-    """An address that refuses connections until a server listens on it."""
-    with reserved_port() as port:
-        yield f"127.0.0.1:{port}"
-
-
 def job(q, gate, **fields):
     return q.enqueue(json.dumps({"gate": str(gate), **fields}))["id"]
-
-
-def frozen(orders, **policy):
-    q = orders(test_clock=True)
-    q.put(now=T0, **policy)
-    return q
 
 
 def is_drained(q):
@@ -108,106 +91,6 @@ def test_binary_payloads_arrive_unchanged(orders, worker):
     w = worker(q)
     w.wait_for(lambda: q.counts()["succeeded"] == 3)
     assert w.lines("bytes") == ["bytes 00fffe a", "bytes efbbbfc3a9 b"]
-
-
-def test_a_job_that_outlasts_the_queues_lease_runs_once(orders, worker, gate):
-    q = frozen(orders, lease_seconds=2)
-    id = job(q, gate)
-    w = worker(q, concurrency=2)
-    w.wait_for(lambda: w.lines("start"))
-    for now in (1, 2, 3):
-        w.wait_for(lambda now=now: seconds(q.read(id, now=at(now))["lease_expires_at"]) == now + 2)
-    gate.touch()
-    w.wait_for(lambda: is_drained(q))
-    assert (q.read(id)["status"], q.read(id)["deliveries"], w.lines("start")) == ("succeeded", 1, [f"start {id}"])
-
-
-def test_a_lost_lease_aborts_the_signal(orders, worker, gate):
-    q = frozen(orders, max_retries=1)
-    id = job(q, gate, cancellable=True)
-    w = worker(q, leaseSeconds=3600)
-    w.wait_for(lambda: w.lines("start"))
-    assert q.read(id, now=at(3601))["reason"] == "lease_expired"
-    w.process.terminate()  # causes an extension at once
-    assert f"aborted {id}" in w.finish() and not w.lines("done")
-
-
-def test_an_unreachable_server_aborts_the_signal_and_does_not_block_the_shutdown(orders, worker, gate):
-    q = frozen(orders, lease_seconds=1)
-    id = job(q, gate, cancellable=True)
-    w = worker(q, retrySeconds=0.1)
-    w.wait_for(lambda: w.lines("start"))
-    q.server.kill()
-    w.wait_for(lambda: w.lines(f"aborted {id}"))
-    w.process.terminate()
-    assert "stopped" in w.finish()
-
-
-def test_outcomes_survive_a_kill_and_move_to_the_second_address(orders, worker, gate, standby):
-    q = orders()
-    ids = [job(q, gate) for _ in range(10)]
-    w = worker(q, concurrency=3, server=[q.url, standby])
-    w.wait_for(lambda: len(w.lines("start")) == 3)
-    assert q.counts()["processing"] == 3
-    q.client.close()
-    q.server.kill()
-    gate.touch()
-    w.wait_for(lambda: len(w.lines("done")) == 3 and w.lines("nixie: "))
-    q.server.http = standby
-    q.server.start()
-    w.wait_for(lambda: is_drained(q))
-    assert sorted(w.lines("start")) == sorted(f"start {id}" for id in ids)
-    assert [(m["status"], m["deliveries"]) for m in q.all()] == [("succeeded", 1)] * 10
-
-
-def test_a_kill_under_load_loses_and_duplicates_no_message(orders, worker, node, gate):
-    q = orders()
-    q.put(lease_seconds=2, max_retries=250, backoff=NO_BACKOFF)
-    w = worker(q, concurrency=8)
-    producer = node(NIXIE_SERVER=q.url, GATE=gate, code="""
-        import { existsSync } from 'node:fs';
-        const client = new nixie.Client({ retrySeconds: 1000 });
-        const produce = async () => { while (!existsSync(process.env.GATE)) console.log(await client.enqueue('orders', {})); };
-        await Promise.all([produce(), produce()]);
-    """)
-    w.wait_for(lambda: len(w.lines("done")) > 30)
-    q.client.close()
-    q.server.restart(kill=True)
-    gate.touch()
-    sent = sorted(map(int, producer.finish()))
-    w.wait_for(lambda: is_drained(q))
-    runs = collections.Counter(int(line.split()[1]) for line in w.lines("done"))
-    assert sorted(runs) == sent and q.info()["conservation"]["accepted"] == len(sent)
-    assert all(m["status"] == "succeeded" and runs[m["id"]] <= m["deliveries"] for m in q.all())
-
-
-def announce_shutdown(q, w, id):
-    """Sends SIGTERM, and waits for the extension that it causes."""
-    w.wait_for(lambda: w.lines("start"))
-    q.read(id, now=at(1))
-    w.process.terminate()
-    w.wait_for(lambda: q.read(id)["lease_expires_at"] == at(3601))
-
-
-def test_sigterm_finishes_the_running_job_and_starts_no_other(orders, worker, gate):
-    q = frozen(orders, lease_seconds=3600)
-    id = job(q, gate)
-    w = worker(q, concurrency=2)
-    announce_shutdown(q, w, id)
-    late = job(q, gate)
-    gate.touch()
-    assert w.finish() == [f"start {id}", f"done {id}", "stopped"]
-    assert [(m["id"], m["status"], m["retry_count"]) for m in q.all()] == [(id, "succeeded", 0), (late, "pending", 0)]
-
-
-def test_a_kill_during_the_shutdown_is_no_failure(orders, worker, gate):
-    q = frozen(orders, lease_seconds=3600)
-    id = job(q, gate)
-    w = worker(q)
-    announce_shutdown(q, w, id)
-    w.process.kill()
-    m = q.read(id, now=at(4000))
-    assert (m["status"], m["retry_count"]) == ("pending", 0)
 
 
 @pytest.mark.parametrize("options", [{"graceSeconds": 0.1, "stopAfterStart": True}, {}], ids=["grace period", "second signal"])

@@ -1,0 +1,46 @@
+"""Builds programs against the libraries in clients/. Each function returns a command, and rebuilds only after a change."""
+import sys
+
+from lib import sdk
+from lib.node import modules
+from lib.packages import install
+from lib.server import ROOT
+
+CLIENTS = ROOT / "clients"
+JACKSON = ":".join(f"/usr/share/java/jackson-{name}.jar" for name in ("annotations", "core", "databind"))
+JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xshare:auto", "-Xmx256m"]
+
+
+def newest(*paths):
+    return max(paths, key=lambda path: path.stat().st_mtime)
+
+
+def python(program):
+    return ["env", f"PYTHONPATH={CLIENTS / 'python'}", sys.executable, program]
+
+
+def compile_typescript():
+    library = CLIENTS / "typescript"
+    install(newest(*library.glob("src/**/*.ts")), library / "build/esm/index.js", modules(library) / "tsc", "--noCheck", "--project", library)
+
+
+def typescript(program):
+    """The program imports clients/typescript/build/esm/index.js."""
+    compile_typescript()
+    return [sdk.need("node"), program]
+
+
+def go(folder):
+    """The folder is a module that replaces the library with clients/go."""
+    program = folder / "build/program"
+    install(newest(*folder.glob("*.go"), *CLIENTS.glob("go/*.go")), program, sdk.need("go"), "build", "-C", folder, "-buildvcs=false",
+            "-o", program)
+    return [program]
+
+
+def java(program, launcher=JAVA):
+    """The program is one source file. It is compiled with the library, and with Debian's Jackson."""
+    sources, classes = [program, *CLIENTS.glob("java/src/main/java/nixie/*.java")], program.parent / "build"
+    install(newest(*sources), classes / f"{program.stem}.class", sdk.need("javac"), "-J-XX:TieredStopAtLevel=1", "-Xlint:all,-path",
+            "-Werror", "-cp", JACKSON, "-d", classes, *sources)
+    return [*launcher, "-cp", f"{classes}:{JACKSON}", program.stem]

@@ -1,0 +1,201 @@
+// The Go library's side of the contract in ../../README.md.
+package main
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"syscall"
+	"time"
+
+	"nixie.internal/nixie"
+)
+
+type object = map[string]any
+
+// PaymentError prints its stack for %+v, as the errors of github.com/pkg/errors do.
+type PaymentError struct{ text, stack string }
+
+func (e *PaymentError) Error() string { return e.text }
+
+func (e *PaymentError) Format(state fmt.State, _ rune) {
+	fmt.Fprint(state, e.text)
+	if state.Flag('+') {
+		fmt.Fprint(state, "\n", e.stack)
+	}
+}
+
+func emit(line object) {
+	data, _ := json.Marshal(line)
+	os.Stdout.Write(append(data, '\n'))
+}
+
+func charge(text string) error {
+	return &PaymentError{text, string(debug.Stack())}
+}
+
+func hold(name string) {
+	for _, err := os.Stat(name); err != nil; _, err = os.Stat(name) {
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+func handle(ctx context.Context, m *nixie.Message) error {
+	event := object{"event": "start", "id": m.ID, "queue": m.Queue, "attempt": m.Attempt, "key": nil, "headers": object{}}
+	if event["hex"] = hex.EncodeToString(m.Payload); m.Key != "" {
+		event["key"] = m.Key
+	}
+	if m.Headers != nil {
+		event["headers"] = m.Headers
+	}
+	emit(event)
+	switch job, argument, _ := strings.Cut(string(m.Payload), " "); job {
+	case "fail":
+		return charge("card declined")
+	case "huge":
+		return charge(strings.Repeat("é", 4_500_000))
+	case "permanent":
+		return nixie.Permanent(charge("card declined"))
+	case "postpone":
+		if delay, _ := time.ParseDuration(argument + "s"); m.Attempt == 1 {
+			return nixie.Postpone(delay)
+		}
+	case "gate":
+		hold(argument)
+	case "watch":
+		<-ctx.Done()
+		emit(object{"event": "cancelled", "id": m.ID, "cause": context.Cause(ctx).Error()})
+		return ctx.Err()
+	case "go":
+		return misbehave(argument, m)
+	}
+	return nil
+}
+
+// misbehave has the failures that only Go has.
+func misbehave(kind string, m *nixie.Message) error {
+	switch kind {
+	case "panic":
+		panic("no exchange rate")
+	case "nil-panic":
+		panic(nil)
+	case "goexit":
+		runtime.Goexit()
+	case "typed-nil":
+		return (*os.PathError)(nil)
+	case "sentinel":
+		return fmt.Errorf("no such order: %w", nixie.ErrPermanent)
+	case "wrapped":
+		return fmt.Errorf("checkout: %w", errors.Join(os.ErrClosed, charge("card declined")))
+	case "wrapped-postponement":
+		return fmt.Errorf("throttled: %w", nixie.Postpone(time.Hour))
+	}
+	return m.Decode(new(any))
+}
+
+type job struct {
+	Text, Hex      *string
+	JSON           any
+	Key            string
+	Headers        object
+	Priority       int
+	Delay, TTL     float64
+	MaxRetries     int    `json:"max_retries"`
+	IdempotencyKey string `json:"idempotency_key"`
+}
+
+type request struct {
+	Call, Server, Token, CACert, Queue, Text, Name, Version string
+	Timeout, Retry, Wait, Lease, Grace                      float64
+	Concurrency                                             int
+	ID                                                      int64
+	MessageID                                               string `json:"message_id"`
+	Job                                                     job
+	Jobs                                                    []job
+}
+
+func seconds(value float64) time.Duration {
+	return time.Duration(value * float64(time.Second))
+}
+
+func (j job) convert() nixie.Job {
+	payload := j.JSON
+	if j.Text != nil {
+		payload = *j.Text
+	} else if j.Hex != nil {
+		payload, _ = hex.DecodeString(*j.Hex)
+	}
+	return nixie.Job{Payload: payload, Key: j.Key, Headers: j.Headers, Priority: j.Priority, Delay: seconds(j.Delay), TTL: seconds(j.TTL),
+		MaxRetries: j.MaxRetries, IdempotencyKey: j.IdempotencyKey}
+}
+
+var (
+	client   *nixie.Client
+	reporter *nixie.Reporter
+)
+
+func call(ctx context.Context, r request) (_ any, err error) {
+	switch r.Call {
+	case "connect":
+		client, err = nixie.NewClient(nixie.Config{Server: r.Server, Token: r.Token, CACert: r.CACert, Timeout: seconds(r.Timeout),
+			RetryFor: seconds(r.Retry)})
+	case "enqueue":
+		result, err := client.Enqueue(ctx, r.Queue, r.Job.convert())
+		return []any{result.ID, result.Duplicate}, err
+	case "batch":
+		jobs, pairs := []nixie.Job{}, []any{}
+		for _, job := range r.Jobs {
+			jobs = append(jobs, job.convert())
+		}
+		results, err := client.EnqueueBatch(ctx, r.Queue, jobs)
+		for _, result := range results {
+			pairs = append(pairs, []any{result.ID, result.Duplicate})
+		}
+		return pairs, err
+	case "cancel":
+		return client.Cancel(ctx, r.Queue, r.ID)
+	case "report":
+		if reporter == nil {
+			reporter = client.NewReporter(nixie.ReporterConfig{Wait: seconds(r.Wait)})
+		}
+		reporter.Report(ctx, r.Queue, r.MessageID, charge("card declined"))
+	case "handle":
+		err = handle(ctx, &nixie.Message{ID: 1, Queue: "test", Attempt: 1, Payload: []byte(r.Text)})
+	case "work":
+		ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
+		defer stop()
+		err = client.Work(ctx, r.Queue, handle, nixie.WorkerConfig{Concurrency: r.Concurrency, Lease: seconds(r.Lease),
+			Grace: seconds(r.Grace), Name: r.Name, Version: r.Version})
+	}
+	return nil, err
+}
+
+func main() {
+	for requests := json.NewDecoder(os.Stdin); ; {
+		var r request
+		if requests.Decode(&r) != nil {
+			return
+		}
+		var refusal *nixie.APIError
+		switch result, err := call(context.Background(), r); {
+		case err == nil:
+			emit(object{"result": result})
+		case errors.Is(err, nixie.ErrUnavailable):
+			emit(object{"error": err.Error(), "kind": "unavailable"})
+		case errors.As(err, &refusal):
+			emit(object{"error": err.Error(), "kind": "refused", "status": refusal.Status})
+		default:
+			emit(object{"error": err.Error(), "kind": "other"})
+		}
+		if r.Call == "work" {
+			return
+		}
+	}
+}

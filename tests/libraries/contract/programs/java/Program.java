@@ -1,0 +1,179 @@
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.io.BufferedReader;
+import java.io.File;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
+import nixie.*;
+
+/** The Java library's side of the contract in ../../README.md. */
+public final class Program {
+    private static final ObjectMapper JSON = new ObjectMapper();
+    private static NixieClient client;
+    private static Reporter reporter;
+    private static Worker worker;
+
+    @SuppressWarnings("serial")
+    static class PaymentError extends RuntimeException {
+        PaymentError(String text) {
+            super(text);
+        }
+    }
+
+    static synchronized void emit(ObjectNode line) throws IOException {
+        System.out.write((JSON.writeValueAsString(line) + "\n").getBytes(UTF_8));
+        System.out.flush();
+    }
+
+    static PaymentError charge(String text) {
+        return new PaymentError(text);
+    }
+
+    static void hold(String name) {
+        while (!new File(name).exists()) {
+            Thread.interrupted();
+            LockSupport.parkNanos(20_000_000);
+        }
+    }
+
+    static void handle(Message m) throws Exception {
+        emit(JSON.createObjectNode().put("event", "start").put("id", m.id()).put("queue", m.queue()).put("attempt", m.attempt())
+                .put("key", m.key().orElse(null)).putPOJO("headers", m.headers()).put("hex", HexFormat.of().formatHex(m.payload())));
+        String[] words = new String(m.payload(), UTF_8).split(" ");
+        switch (words[0]) {
+            case "fail" -> throw charge("card declined");
+            case "huge" -> throw charge("\u00e9".repeat(4_500_000));
+            case "permanent" -> throw new PermanentException(charge("card declined"));
+            case "postpone" -> {
+                if (m.attempt() == 1) {
+                    throw new PostponeException(seconds(JSON.readTree(words[1])));
+                }
+            }
+            case "gate" -> hold(words[1]);
+            case "watch" -> {
+                try {
+                    Thread.sleep(Long.MAX_VALUE);
+                } finally {
+                    emit(JSON.createObjectNode().put("event", "cancelled").put("id", m.id()));
+                }
+            }
+            case "java" -> misbehave(words[1], m);
+            default -> Thread.sleep(0); // throws if an interruption has leaked from another message
+        }
+    }
+
+    /** The failures that only Java has. */
+    @SuppressWarnings("serial")
+    static void misbehave(String kind, Message m) {
+        switch (kind) {
+            case "error" -> throw new AssertionError("not an Exception");
+            case "listed" -> throw new NumberFormatException("not a number");
+            case "chain" -> throw new IllegalStateException("checkout failed", charge("card declined"));
+            case "unprintable" -> throw new IllegalStateException() {
+                @Override
+                public String getMessage() {
+                    throw new UnsupportedOperationException();
+                }
+            };
+            case "interrupt" -> Thread.currentThread().interrupt();
+            case "exit" -> System.exit(3);
+            case "close" -> worker.close();
+            default -> m.json(Object.class);
+        }
+    }
+
+    static Duration seconds(JsonNode value) {
+        return Duration.ofMillis((long) (value.asDouble() * 1000));
+    }
+
+    static void ifSet(JsonNode object, String name, Consumer<JsonNode> setter) {
+        if (object.has(name)) {
+            setter.accept(object.get(name));
+        }
+    }
+
+    static Job job(JsonNode j) {
+        Job.Builder job = Job.builder(j.has("hex") ? HexFormat.of().parseHex(j.get("hex").asText())
+                : j.has("text") ? j.get("text").asText() : j.get("json"));
+        j.path("headers").fieldNames().forEachRemaining(name -> job.header(name, j.get("headers").get(name)));
+        ifSet(j, "priority", value -> job.priority(value.asInt()));
+        ifSet(j, "delay", value -> job.delay(seconds(value)));
+        ifSet(j, "ttl", value -> job.ttl(seconds(value)));
+        ifSet(j, "max_retries", value -> job.maxRetries(value.asInt()));
+        return job.key(j.path("key").textValue()).idempotencyKey(j.path("idempotency_key").textValue()).build();
+    }
+
+    static List<Object> pair(EnqueueResult result) {
+        return List.of(result.id(), result.duplicate());
+    }
+
+    static Object call(JsonNode r) throws Exception {
+        String queue = r.path("queue").textValue();
+        switch (r.get("call").asText()) {
+            case "connect" -> {
+                var builder = NixieClient.builder().server(r.path("server").textValue()).token(r.path("token").textValue());
+                ifSet(r, "cacert", value -> builder.caCert(Path.of(value.asText())));
+                ifSet(r, "timeout", value -> builder.timeout(seconds(value)));
+                ifSet(r, "retry", value -> builder.retryFor(seconds(value)));
+                client = builder.build();
+            }
+            case "enqueue" -> {
+                return pair(client.enqueue(queue, job(r.get("job"))));
+            }
+            case "batch" -> {
+                List<Job> jobs = new ArrayList<>();
+                r.get("jobs").forEach(j -> jobs.add(job(j)));
+                return client.enqueueBatch(queue, jobs).stream().map(Program::pair).toList();
+            }
+            case "cancel" -> {
+                return client.cancel(queue, r.get("id").asLong());
+            }
+            case "report" -> {
+                reporter = reporter != null ? reporter : Reporter.builder(client).maxWait(seconds(r.get("wait"))).build();
+                reporter.report(queue, r.get("message_id").asText(), charge("card declined"));
+            }
+            case "handle" -> handle(Message.builder(r.get("text").asText()).build());
+            default -> {
+                var builder = Worker.builder(client, queue, Program::handle).permanent(NumberFormatException.class)
+                        .name(r.path("name").textValue()).version(r.path("version").textValue());
+                ifSet(r, "concurrency", value -> builder.concurrency(value.asInt()));
+                ifSet(r, "lease", value -> builder.lease(seconds(value)));
+                ifSet(r, "grace", value -> builder.grace(seconds(value)));
+                worker = builder.build();
+                worker.run();
+            }
+        }
+        return null;
+    }
+
+    public static void main(String[] args) throws IOException {
+        CompletableFuture<Void> answered = new CompletableFuture<>(); // lets the last answer precede the JVM's end
+        Runtime.getRuntime().addShutdownHook(new Thread(answered::join));
+        try (var input = new BufferedReader(new InputStreamReader(System.in, UTF_8))) {
+            for (String line; worker == null && (line = input.readLine()) != null; ) {
+                ObjectNode answer = JSON.createObjectNode();
+                try {
+                    answer.putPOJO("result", call(JSON.readTree(line)));
+                } catch (ApiException e) {
+                    answer.put("error", e.getMessage()).put("kind", "refused").put("status", e.status());
+                } catch (Exception e) {
+                    answer.put("error", e.getMessage()).put("kind", e instanceof UnavailableException ? "unavailable" : "other");
+                }
+                emit(answer);
+            }
+        } finally {
+            answered.complete(null);
+        }
+    }
+}

@@ -1,0 +1,73 @@
+// The TypeScript library's side of the contract in ../README.md.
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import * as nixie from '../../../../clients/typescript/build/esm/index.js';
+
+const FIELDS = {
+  delay: 'delaySeconds',
+  ttl: 'ttlSeconds',
+  timeout: 'timeoutSeconds',
+  retry: 'retrySeconds',
+  lease: 'leaseSeconds',
+  grace: 'graceSeconds',
+  max_retries: 'maxRetries',
+  idempotency_key: 'idempotencyKey',
+};
+
+class PaymentError extends Error {}
+
+const emit = (line) => console.log(JSON.stringify(line));
+
+function charge(text = 'card declined') {
+  return new PaymentError(text);
+}
+
+async function handle(message) {
+  const { id, queue, attempt, key = null, headers } = message;
+  const bytes = Buffer.from(message.bytes());
+  emit({ event: 'start', id, queue, attempt, key, headers, hex: bytes.toString('hex') });
+  const [job, argument] = bytes.toString().split(' ');
+  if (job === 'fail') throw charge();
+  if (job === 'huge') throw charge('é'.repeat(4_500_000));
+  if (job === 'permanent') throw new nixie.PermanentError('', { cause: charge() });
+  if (job === 'postpone' && attempt === 1) throw new nixie.Postpone(Number(argument));
+  while (job === 'gate' && !existsSync(argument)) await sleep(20);
+  if (job === 'watch') {
+    await once(message.signal, 'abort');
+    emit({ event: 'cancelled', id });
+    throw message.signal.reason;
+  }
+}
+
+const renamed = (fields) => Object.fromEntries(Object.entries(fields).map(([name, value]) => [FIELDS[name] ?? name, value]));
+const itemOf = ({ text, hex, json, ...fields }) => ({ payload: hex === undefined ? (text ?? json) : Buffer.from(hex, 'hex'), ...renamed(fields) });
+const resultOf = ({ id, duplicate }) => [id, duplicate];
+
+let connection, client, reporter;
+const calls = {
+  connect(options) {
+    client = new nixie.Client((connection = renamed(options)));
+  },
+  async enqueue({ queue, job }) {
+    const { payload, ...options } = itemOf(job);
+    return resultOf(await client.enqueueWithResult(queue, payload, options));
+  },
+  batch: async ({ queue, jobs }) => (await client.enqueueBatchWithResults(queue, jobs.map(itemOf))).map(resultOf),
+  cancel: ({ queue, id }) => client.cancel(queue, id),
+  report: ({ queue, message_id, wait }) =>
+    (reporter ??= new nixie.Reporter({ ...connection, waitSeconds: wait })).report(queue, message_id, charge()),
+  handle: ({ text }) => handle(nixie.createMessage(text)),
+  work: ({ queue, ...options }) => nixie.work(queue, handle, { ...connection, ...renamed(options) }),
+};
+
+for await (const line of createInterface(process.stdin)) {
+  const { call, ...request } = JSON.parse(line);
+  try {
+    emit({ result: (await calls[call](request)) ?? null });
+  } catch (error) {
+    emit({ error: error.message, kind: error.transient ? 'unavailable' : error.status ? 'refused' : 'other', status: error.status });
+  }
+  if (call === 'work') process.exit();
+}

@@ -1,0 +1,54 @@
+"""The failures that only Go or only Java has."""
+import pytest
+
+
+def run(work, queue, payloads):
+    """Returns the status or reason, the error class and the culprit of each job."""
+    queue.put(max_retries=1)
+    queue.batch([{"payload": payload} for payload in [*payloads, "good"]])
+    worker = work()
+    worker.wait_for(lambda: queue.all()[-1]["status"] == "succeeded")
+    return {m["payload"]: (m.get("reason", m["status"]), m.get("error_class"), "death" in m and queue.client.group(m["death"]["group"]).get("culprit"))
+            for m in queue.all()[:-1]}
+
+
+@pytest.mark.parametrize("language", ["go"])
+def test_go(work, queue):
+    expected = {
+        "go panic": ("max_retries", "panic", "main.misbehave (main.go)"),
+        "go nil-panic": ("max_retries", "panic", "main.misbehave (main.go)"),
+        "go goexit": ("max_retries", "panic", "main.misbehave (main.go)"),
+        "go typed-nil": ("max_retries", "panic", None),
+        "go sentinel": ("permanent", "error", None),
+        "go wrapped": ("max_retries", "main.PaymentError", "main.charge (main.go)"),
+        "go wrapped-postponement": ("pending", None, False),
+        "go decode": ("permanent", "json.SyntaxError", None),
+    }
+    assert run(work, queue, expected) == expected
+
+
+@pytest.mark.parametrize("language", ["java"])
+def test_java(work, queue):
+    misbehave = "Program.misbehave (Program.java)"
+    expected = {
+        "java error": ("max_retries", "java.lang.AssertionError", misbehave),
+        "java listed": ("permanent", "java.lang.NumberFormatException", misbehave),
+        "java chain": ("max_retries", "java.lang.IllegalStateException", "Program.charge (Program.java)"),
+        "java unprintable": ("max_retries", "Program$1", None),
+        "java json": ("permanent", "com.fasterxml.jackson.core.JsonParseException", misbehave),
+        "java interrupt": ("succeeded", None, False),
+    }
+    assert run(work, queue, expected) == expected
+
+
+@pytest.mark.parametrize("language", ["java"])
+def test_system_exit_fails_its_attempt_and_does_not_block_the_shutdown(work, queue):
+    m = queue.enqueue("java exit", max_retries=1)
+    assert work().process.wait(120) == 3
+    assert (queue.read(m)["status"], queue.read(m)["error_class"]) == ("dead", "exit")
+
+
+@pytest.mark.parametrize("language", ["java"])
+def test_a_handler_can_close_its_worker(work, queue):
+    m = queue.enqueue("java close")
+    assert work().process.wait(120) == 0 and queue.read(m)["status"] == "succeeded"
