@@ -8,6 +8,8 @@ ALL_ROWS, ATTACHED_ROWS = range(1, 11), range(4, 9)
 CONSUMERS = {
     "python": ("adapters.python_library", ALL_ROWS),
     "typescript": ("adapters.typescript_library", ALL_ROWS),
+    "go": ("adapters.go_library", ALL_ROWS),
+    "java": ("adapters.java_library", ALL_ROWS),
     "celery": ("adapters.celery_hook", ALL_ROWS),
     "pika": ("adapters.pika_delays", ALL_ROWS),
     "boto3": ("adapters.boto3_sqs", ALL_ROWS),

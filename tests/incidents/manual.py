@@ -9,6 +9,8 @@ PAGE = ROOT / "docs/workers/incidents.md"
 TITLES = {
     "python": "[Python library](python.md)",
     "typescript": "[TypeScript library](typescript.md)",
+    "go": "[Go library](go.md)",
+    "java": "[Java library](java.md)",
     "celery": "[Celery](celery.md)",
     "pika": "[pika](pika.md) with delay queues",
     "boto3": "[boto3](boto3.md)",
@@ -36,6 +38,8 @@ RETRY_REJECTED = "[`retry_rejected`](../guides/retries.md#rejected-messages)"
 CONSUMER_SETUP = {
     "python": ("None", {2: TIME_LIMIT}),
     "typescript": ("None", {2: TIME_LIMIT}),
+    "go": ("None", {2: TIME_LIMIT, 4: "A panic, or an error with a [stack](go.md#causes), to name the function"}),
+    "java": ("None", {2: TIME_LIMIT}),
     "celery": ("The hook", {2: "Celery's `--time-limit`, and the prefork pool", 3: RETRY_REJECTED}),
     "pika": ("The hook, and `x-delivery-limit`", {2: "`consumer-timeout`, reconnecting, and spare threads", 3: RETRY_REJECTED}),
     "boto3": ("The hook, and a redrive policy", {2: "`VisibilityTimeout`, and spare threads"}),

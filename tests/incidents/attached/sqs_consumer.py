@@ -3,9 +3,8 @@ import json
 import pathlib
 import types
 
-from incidents.adapters.typescript_library import compile_library
 from incidents.attached.source import SourceAdapter
-from lib import sdk
+from lib import libraries, sdk
 from lib.kafka import JAVA, free_ports
 from lib.node import modules
 from lib.python_library import AWS
@@ -19,7 +18,7 @@ PROGRAM = pathlib.Path(__file__).resolve().with_name("sqs_worker.mjs")
 class Consumer(SourceAdapter):
     @classmethod
     def install(cls):
-        compile_library()
+        libraries.compile_typescript()
         cls.modules, cls.jars = modules(ROOT / "tests/libraries/typescript").parent, elasticmq_jars()
 
     def start_elasticmq(self):
