@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"time"
 )
 
@@ -29,7 +30,11 @@ type Message struct {
 
 // Decode parses the payload as JSON. Its error is [Permanent], because a retry would meet the same payload.
 func (m *Message) Decode(value any) error {
-	return Permanent(json.Unmarshal(bytes.TrimPrefix(m.Payload, []byte("\ufeff")), value))
+	err := json.Unmarshal(bytes.TrimPrefix(m.Payload, []byte("\ufeff")), value)
+	if errors.As(err, new(*json.InvalidUnmarshalError)) { // value is not a pointer, which is no fault of the message
+		return err
+	}
+	return Permanent(err)
 }
 
 // claimed is the message object in the reply to a claim.

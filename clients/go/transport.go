@@ -189,7 +189,9 @@ func (t *transport) attempt(ctx context.Context, method, path string, body, repl
 	case errors.As(err, &untrusted):
 		return fmt.Errorf("%s: %w; check the certificate and NIXIE_CACERT", node, untrusted)
 	case err != nil:
-		failOver()
+		if ctx.Err() == nil {
+			failOver()
+		}
 		return unavailableError{err, 0}
 	case response.StatusCode/100 == 2:
 		if reply != nil && json.Unmarshal(data, reply) != nil {
@@ -207,7 +209,8 @@ func (t *transport) attempt(ctx context.Context, method, path string, body, repl
 	return unavailableError{fmt.Errorf("%s: %w", node, parseProblem(response.StatusCode, data)), time.Duration(seconds) * time.Second}
 }
 
-func (t *transport) exchange(ctx context.Context, method, url, token string, body []byte, timeout time.Duration) (*http.Response, []byte, error) {
+func (t *transport) exchange(ctx context.Context, method, url, token string, body []byte,
+	timeout time.Duration) (*http.Response, []byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))

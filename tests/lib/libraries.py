@@ -1,4 +1,7 @@
 """Builds programs against the libraries in clients/. Each function returns a command, and rebuilds only after a change."""
+import os
+import pathlib
+import shutil
 import sys
 
 from lib import sdk
@@ -7,6 +10,8 @@ from lib.packages import install
 from lib.server import ROOT
 
 CLIENTS = ROOT / "clients"
+# scripts/setup installs Go there if the system's is too old.
+GO_PATH = f"{os.environ.get('XDG_CACHE_HOME') or pathlib.Path.home() / '.cache'}/nixie/go-1.26/bin:{os.environ['PATH']}"
 JACKSON = ":".join(f"/usr/share/java/jackson-{name}.jar" for name in ("annotations", "core", "databind"))
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xshare:auto", "-Xmx256m"]
 
@@ -33,8 +38,8 @@ def typescript(program):
 def go(folder):
     """The folder is a module that replaces the library with clients/go."""
     program = folder / "build/program"
-    install(newest(*folder.glob("*.go"), *CLIENTS.glob("go/*.go")), program, sdk.need("go"), "build", "-C", folder, "-buildvcs=false",
-            "-o", program)
+    install(newest(*folder.glob("*.go"), *CLIENTS.glob("go/*.go")), program, shutil.which("go", path=GO_PATH) or sdk.missing("go"),
+            "build", "-C", folder, "-buildvcs=false", "-o", program)
     return [program]
 
 

@@ -19,6 +19,7 @@ def test_go(work, queue):
         "go nil-panic": ("max_retries", "panic", "main.misbehave (main.go)"),
         "go goexit": ("max_retries", "panic", "main.misbehave (main.go)"),
         "go typed-nil": ("max_retries", "panic", None),
+        "go no-pointer": ("max_retries", "json.InvalidUnmarshalError", None),
         "go sentinel": ("permanent", "error", None),
         "go wrapped": ("max_retries", "main.PaymentError", "main.charge (main.go)"),
         "go wrapped-postponement": ("pending", None, False),

@@ -90,6 +90,8 @@ func misbehave(kind string, m *nixie.Message) error {
 		runtime.Goexit()
 	case "typed-nil":
 		return (*os.PathError)(nil)
+	case "no-pointer":
+		return (&nixie.Message{Payload: []byte("1")}).Decode(0)
 	case "sentinel":
 		return fmt.Errorf("no such order: %w", nixie.ErrPermanent)
 	case "wrapped":

@@ -71,7 +71,8 @@ public final class Reporter {
     /** A timestamp selects the attempt. A prompt report needs none, so clock skew cannot mislead it. */
     private void send(String path, ObjectNode body, long failedAt) {
         try {
-            transport.request("POST", path, () -> System.currentTimeMillis() - failedAt < LATE_MILLIS ? body : body.put("timestamp_ms", failedAt));
+            transport.request("POST", path,
+                    () -> System.currentTimeMillis() - failedAt < LATE_MILLIS ? body : body.put("timestamp_ms", failedAt));
             if (System.currentTimeMillis() - failedAt < maxWait.toMillis()) {
                 isSlow = false;
             }

@@ -190,7 +190,8 @@ final class Session {
                 return;
             }
             try {
-                JsonNode reply = transport.attempt("POST", path, claim(slots).put("wait_seconds", POLL.toSeconds()), POLL.plus(transport.timeout));
+                ObjectNode request = claim(slots).put("wait_seconds", POLL.toSeconds());
+                JsonNode reply = transport.attempt("POST", path, request, POLL.plus(transport.timeout));
                 accept(Transport.array(reply, "messages", -1), slots);
                 backoff.reset();
             } catch (UnavailableException | ApiException e) {

@@ -62,12 +62,14 @@ final class Settler {
         List<Item> batch = new ArrayList<>();
         long deadline = System.nanoTime() + LINGER_NANOS;
         int size = 0;
-        for (Item next = first; next != null; next = items.poll(session.running.isEmpty() ? 0 : deadline - System.nanoTime(), NANOSECONDS)) {
+        Item next = first;
+        while (next != null) {
             batch.add(next);
             size += next.size();
             if (batch.size() == NixieClient.MAX_BATCH || size >= MAX_BATCH_CHARS) {
                 break;
             }
+            next = items.poll(session.running.isEmpty() ? 0 : deadline - System.nanoTime(), NANOSECONDS);
         }
         return batch;
     }

@@ -197,8 +197,8 @@ final class Transport {
         } else if (status != 429) { // a full queue is full on every node
             throw refusal;
         }
-        long retryAfter = response.headers().firstValue("Retry-After").filter(text -> text.matches("\\d{1,9}")).map(Long::valueOf).orElse(0L);
-        throw new UnavailableException(node + ": " + refusal.getMessage(), refusal, retryAfter);
+        String retryAfter = response.headers().firstValue("Retry-After").filter(text -> text.matches("\\d{1,9}")).orElse("0");
+        throw new UnavailableException(node + ": " + refusal.getMessage(), refusal, Long.parseLong(retryAfter));
     }
 
     private HttpResponse<byte[]> exchange(String method, String url, String token, JsonNode body, Duration limit)
