@@ -20,7 +20,7 @@ def blocks(heading, page="docs/runbook.md"):
     return found
 
 
-def run(heading, env=None, cwd=None, block=0, page="docs/runbook.md", replace=None):
+def run(heading, env=None, cwd=None, block=0, page="docs/runbook.md", replace=None, timeout=120):
     """Runs one block with the program under test as `nixie`, and returns its output. Every command must succeed.
 
     `replace` maps placeholders and paths of the page, such as QUEUE, to the test's values.
@@ -29,16 +29,16 @@ def run(heading, env=None, cwd=None, block=0, page="docs/runbook.md", replace=No
     for placeholder, value in (replace or {}).items():
         assert placeholder in text, f"{placeholder} is not in:\n{text}"
         text = text.replace(placeholder, str(value))
-    return run_commands(text, env, cwd)
+    return run_commands(text, env, cwd, timeout)
 
 
-def run_commands(text, env=None, cwd=None):
+def run_commands(text, env=None, cwd=None, timeout=120):
     """Runs shell commands as `run` does."""
     env = environment({name: str(value) for name, value in (env or {}).items()})
     with tempfile.TemporaryDirectory() as folder:
         (pathlib.Path(folder) / "nixie").symlink_to(pathlib.Path(NIXIE).resolve())
         env["PATH"] = f"{folder}:{env['PATH']}"
         result = subprocess.run(["sh", "-ec", text], cwd=cwd or folder, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                stderr=subprocess.STDOUT, text=True, timeout=120, check=False)
+                                stderr=subprocess.STDOUT, text=True, timeout=timeout, check=False)
     assert result.returncode == 0, text + result.stdout
     return result.stdout

@@ -1,0 +1,119 @@
+"""Outside the checkout, the library installs with the commands of docs/workers/java.md, and that page's code runs."""
+import pathlib
+import shutil
+import subprocess
+
+import pytest
+
+from lib import guides, runbook, sdk
+from lib.client import T0, at
+from lib.libraries import JAVA
+from lib.packages import install
+
+SPRING = pathlib.Path(__file__).resolve().parent / "spring"
+PAGE = "docs/workers/java.md"
+COPY_DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"
+POM = """<project><modelVersion>4.0.0</modelVersion><groupId>shop</groupId><artifactId>shop</artifactId><version>1</version>
+<dependencies>%s</dependencies></project>"""
+PRODUCER = """import java.util.Map;
+import nixie.*;
+
+public class Producer {
+    static void handle(String body) {
+        throw new IllegalStateException(body);
+    }
+
+    public static void main(String[] args) {
+        String messageId = "order-1", body = "no exchange rate";
+        %s
+        %s
+    }
+}
+"""
+
+
+def maven_settings(repository):
+    """Returns the variables for a local repository that shares all downloads with the user's, but not the library."""
+    repository.mkdir()
+    for group in pathlib.Path.home().glob(".m2/repository/*"):
+        if group.name != "internal":
+            (repository / group.name).symlink_to(group)
+    return {"MAVEN_OPTS": f"-Dmaven.repo.local={repository} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"}
+
+
+@pytest.fixture(scope="module")
+def jars(clone, tmp_path_factory):
+    """The folders with the dependencies of a project, after an installation from the clone and from the jar that it builds."""
+    root = tmp_path_factory.mktemp("java")
+    sdk.need("mvn")
+    runbook.run_commands(f"git clone -q {clone} {root}/source")
+    for block, way in enumerate(["clone", "package"]):
+        (project := root / way).mkdir()
+        (project / "pom.xml").write_text(POM % guides.samples("java.md", "xml")[0])
+        if way == "package":
+            shutil.copy(*root.glob("source/clients/java/target/*.jar"), project)
+            shutil.rmtree(root / "source")
+        env = maven_settings(root / f"{way}-repository")
+        runbook.run("Install", block=block, page=PAGE, cwd=project, env=env, timeout=480,
+                    replace={"CLONE": root / "source"} if way == "clone" else {})
+        runbook.run_commands(f"mvn -q -B {COPY_DEPENDENCIES} -DoutputDirectory=jars", env, project, timeout=480)
+    return {way: root / way / "jars" for way in ("clone", "package")}
+
+
+def compile_files(files, classpath, folder):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(exist_ok=True)
+        (folder / name).write_text(text)
+    subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", classpath, "-d", "classes", *files], cwd=folder, check=True)
+    return [*JAVA, "-cp", f"{folder}/classes:{classpath}"]
+
+
+@pytest.mark.parametrize("way", ["clone", "package"])
+def test_the_guide(jars, version, orders, tmp_path, way):
+    assert (jars[way] / f"nixie-{version}.jar").exists()
+    server, (*_, enqueue, report) = orders(), guides.samples("java.md", "java")
+    files = {"Mailer.java": guides.files("java.md", "java")["Mailer.java"], "Producer.java": PRODUCER % (enqueue, report)}
+    java = compile_files(files | guides.files("testing-handlers.md", "java"), f"{jars[way]}/*", tmp_path)
+    assert subprocess.run([*java, "MailerTest"], capture_output=True, text=True).stdout == "sending to ada@example.com\n"
+    errors = subprocess.run([shutil.which("java"), *java[1:], "Producer"], env={"NIXIE_SERVER": server.url}, capture_output=True, text=True).stderr
+    assert "IllegalStateException: no exchange rate" in errors and "not reported" not in errors
+
+    queue = server.client.queue("emails")
+    invalid = queue.enqueue("{")
+    with sdk.running([*java, "Mailer"], tmp_path, {"NIXIE_SERVER": server.url}) as worker:
+        worker.until(lambda: (queue.counts()["succeeded"], queue.counts()["dead"]) == (2, 1), queue.counts)
+        worker.process.terminate()
+        assert worker.process.wait(120) == 143 and "sending to bob@example.com" in worker.output.read_text()
+    assert (queue.read(invalid)["reason"], queue.read(invalid)["death"]["worker_version"]) == ("permanent", "1.4.2")
+
+
+def test_a_payload_may_exceed_jacksons_default_limit(jars, orders, tmp_path):
+    """It is not in the contract suite, because Debian's Jackson cannot raise that limit."""
+    server = orders("--payload-max", "24M", "--body-max", "32M", "--segment-bytes", "64M")
+    queue = server.client.queue("emails")
+    queue.enqueue('{"to": "ada", "padding": "%s"}' % ("x" * 21_000_000))
+    java = compile_files({"Mailer.java": guides.files("java.md", "java")["Mailer.java"]}, f"{jars['clone']}/*", tmp_path)
+    with sdk.running([*java, "-Xmx1g", "Mailer"], tmp_path, {"NIXIE_SERVER": server.url}) as worker:
+        worker.until(lambda: queue.counts()["succeeded"], queue.counts)
+
+
+def test_spring_boot(jars, orders, tmp_path):
+    install(SPRING / "pom.xml", SPRING / "build", "mvn", "-q", "-B", COPY_DEPENDENCIES, "-DoutputDirectory=build")
+    files = {"shop/Application.java": guides.files("java.md", "java")["shop/Application.java"],
+             "shop/OrderService.java": (SPRING / "OrderService.java").read_text()}
+    command = [*compile_files(files, f"{jars['clone']}/*:{SPRING}/build/*", tmp_path), "shop.Application"]
+    queue = orders(test_clock=True, token="the-token")
+    queue.put(now=T0, lease_seconds=3600)
+    m = queue.enqueue("gate")
+    with sdk.running(command, tmp_path, {"NIXIE_SERVER": queue.url, "NIXIE_TOKEN": "the-token"}) as app:
+        app.until(lambda: "order started" in app.output.read_text(), queue.counts)
+        queue.read(m, now=at(1))
+        app.process.terminate()
+        app.until(lambda: queue.read(m).get("lease_expires_at") == at(3601), lambda: "the shutdown was not announced")
+        (tmp_path / "gate").touch()
+        app.process.wait(120)
+    assert queue.read(m)["status"] == "succeeded" and app.output.read_text().endswith("order placed\nservice closed\n")
+
+    (tmp_path / "refused").mkdir()
+    with sdk.running(command, tmp_path / "refused", {"NIXIE_SERVER": queue.url}) as app:
+        assert app.process.wait(120) == 1 and "401" in app.output.read_text()
