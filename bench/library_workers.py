@@ -7,7 +7,7 @@ from harness import Nixie, Table, count, pairs, spread
 from python_worker import NIXIE, ROOT, measure, measure_command
 
 # The concurrency, the kind of Python handler that is faster at it, and the number of jobs.
-ROWS = [(8, "function", 100000), (100, "coroutine", 300000)]
+ROWS = [(8, "function", 50000), (100, "coroutine", 100000)]
 
 
 def point_libraries(settings: Any, table: Table) -> None:

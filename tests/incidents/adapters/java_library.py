@@ -5,6 +5,8 @@ from lib import libraries
 
 
 class Consumer(python_library.Consumer):
+    patience_seconds = 120  # a JVM starts slowly on a busy machine
+
     @classmethod
     def install(cls):
         return libraries.java(PROGRAMS / "java/Shop.java")
