@@ -62,6 +62,7 @@ function readText(file: string | undefined): string | undefined {
 
 /** Proxies rewrite `%2F` and `..` in a path, so such names go into the query. */
 function pathOf(queue: string, route: string): string {
+  if (queue === '') throw new NixieError('the queue name is empty', { status: 422, transient: false });
   const name = encodeURIComponent(queue);
   return /\/|^[.-]*$/.test(queue) ? `/queues/-/${route}?path_name=${name}` : `/queues/${name}/${route}`;
 }
