@@ -4,7 +4,7 @@
 #   make run       builds, starts the server on ./data
 #   make test      the quick suite; the last line is "N passed, N failed"
 #   make test-all  every test: also sanitizers, linters, fuzzing, a browser, Kafka, packaging and third-party clients
-#   make drills    ten incidents with real consumers; the last line is "N of M cells pass"
+#   make drills    the incidents with real consumers; the last line is "N of M cells pass"
 #   make conformance  all RabbitMQ clients; PEER=rabbitmq runs them against rabbitmq-server
 #   make test-clients  the slow RabbitMQ and Amazon SQS clients
 #   make test-cluster  three nodes on a Kafka cluster for ten minutes, while nodes and brokers are killed and frozen

@@ -65,6 +65,10 @@ class Adapter(abc.ABC):
         """Makes the next consumer reject a message after publishing its retry, as Symfony does. Returns False if it cannot."""
         return False
 
+    def allow_attempts(self, count):
+        """Gives each message that many attempts, with short waits. Called before the consumer starts."""
+        self.drill.configure(max_retries=count, **{"backoff.cap_seconds": 1})
+
     def limit_time(self, seconds):
         """Limits the time of an attempt. Called before the consumer starts."""
         done = self.drill.cli("queues", self.queue, "--set", f"{ATTEMPT_TIME_LIMIT}={seconds}", check=False)

@@ -152,6 +152,9 @@ class Drill:
     def dead_count(self):
         return self.status()["dead_letters"]
 
+    def slowdown(self):
+        return self.status().get("slowdown")
+
     # Waits and expectations
 
     def _check_harness(self):
@@ -162,8 +165,8 @@ class Drill:
     def _output(self):
         return self.worker.output.read_text(errors="replace")[-3000:] if self.worker else ""
 
-    def wait(self, condition, patience=None):
-        """Returns whether the condition became true. Every attempt at one of the incident's orders renews the patience."""
+    def wait(self, condition, patience=None, is_renewed=True):
+        """Returns whether the condition became true. By default, every attempt at one of the incident's orders renews the patience."""
         start = last_progress = time.monotonic()
         seen = len(self.ledger.attempts)
         while True:
@@ -173,7 +176,7 @@ class Drill:
                 return True
             recent = self.ledger.attempts[seen:]
             seen += len(recent)
-            if any(attempt.id in self.orders for attempt in recent):
+            if is_renewed and any(attempt.id in self.orders for attempt in recent):
                 last_progress = now
             if now - last_progress > (patience or self.adapter.patience_seconds) or now - start > MAX_WAIT_SECONDS:
                 return False

@@ -1,6 +1,9 @@
-"""A drill with six workers that neither their address nor their name tells apart."""
+"""Drills with six workers behind one address."""
+import contextlib
 import itertools
 import os
+import pathlib
+import re
 import time
 
 from incidents.drill import Drill
@@ -16,7 +19,20 @@ def in_container(command):
     return ["unshare", *as_root, "--pid", "--fork", "--kill-child", *command]
 
 
+def local_ports(group):
+    """Returns the local TCP ports of a process group."""
+    files = set()
+    for process in pathlib.Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(ProcessLookupError):
+            for link in process.glob("fd/*") if os.getpgid(int(process.name)) == group else ():
+                with contextlib.suppress(FileNotFoundError):  # it has just been closed
+                    files.add(os.readlink(link))
+    rows = (line.split() for table in pathlib.Path("/proc/net").glob("tcp*") for line in table.read_text().splitlines())
+    return {int(row[1].partition(":")[2], 16) for row in rows if f"socket:[{row[9]}]" in files}
+
+
 class FleetDrill(Drill):
+    """The workers also have the same name."""
     size = 6
     lease_seconds = 2 * MAX_PAUSE_SECONDS  # so a fleet that waits for a lease or a time limit fails
 
@@ -68,3 +84,19 @@ class FleetDrill(Drill):
         pause = max(end - start for start, end in itertools.pairwise([since, *successes, time.monotonic()]))
         print(f"longest pause: {pause:.1f} s")
         self.expect("no-pause", pause <= MAX_PAUSE_SECONDS, f"{self.size} workers processed no healthy order for {pause:.0f} s")
+
+
+class NamedFleetDrill(FleetDrill):
+    """Each worker has its own name, which only some protocols can send."""
+
+    def variables(self, version):
+        return {**super().variables(version), "NIXIE_WORKER": f"container{self.starts}."}
+
+    def break_worker(self):
+        self.ledger.broken = (next(iter(self.containers)),)
+
+    def is_broken_worker_named(self, text):
+        """True if the text has the worker's name, or the address and port of one of its connections."""
+        name, = self.ledger.broken
+        ports = local_ports(self.containers[name].process.pid)
+        return name in text or any(int(port) in ports for port in re.findall(r"127\.0\.0\.1:(\d+)", text))

@@ -25,6 +25,7 @@ class Ledger(socketserver.ThreadingTCPServer):
         self.behavior, self.switched_at = healthy, time.monotonic()
         self.orders, self.attempts, self.running, self.errors = {}, [], [], []
         self.crashed = set()  # process ids
+        self.broken = ()  # prefixes of the process ids whose attempts all time out
         self.changed = threading.Condition()
         self.is_closed = False
         threading.Thread(target=self.serve_forever, args=(0.1,), daemon=True).start()
@@ -41,7 +42,7 @@ class Ledger(socketserver.ThreadingTCPServer):
         with self.changed:
             self.running.append(order_id)
             self.changed.notify_all()
-            outcome = self.behavior(self.orders[order_id], version)
+            outcome = TIMEOUT if pid.startswith(self.broken) else self.behavior(self.orders[order_id], version)
             if outcome == CRASH or pid in self.crashed:  # a crash interrupts every handler of the process
                 outcome = CRASH
                 self.crashed.add(pid)

@@ -23,21 +23,23 @@ TITLES = {
 INCIDENT_SETUP = {
     1: "A supervisor that restarts the worker",
     2: "A time limit; see [below](#setup-by-consumer)",
-    3: "A [circuit breaker](../guides/circuit-breaker.md), as `nixie doctor` advises",
+    3: "`protect`, as `nixie doctor` advises",
     4: "The [alert](../guides/alerts.md) `new_group`",
     8: "[`--when-deployed`](../guides/redrive.md#redrive-when-the-fix-is-deployed), and `NIXIE_WORKER_VERSION` in the worker",
     9: "[`order: park`](../guides/ordering.md), and a key on each event",
     10: "The alert `soonest_expiry`; `expire_moved` if the queue's retention should apply in its DLQ",
+    11: "`protect`",
+    12: "`protect`, and the alert `breaker_opened`",
+    13: "`protect`, and the tenant as each message's key",
 }
 
 # The settings of each adapter: for all incidents, and for single ones.
 TIME_LIMIT = "[`max_attempt_seconds`](../guides/retries.md#time-limit)"
-RETRY_REJECTED = "[`retry_rejected`](../guides/retries.md#rejected-messages)"
 CONSUMER_SETUP = {
     "python": ("None", {2: TIME_LIMIT}),
     "typescript": ("None", {2: TIME_LIMIT}),
-    "celery": ("The hook", {2: "Celery's `--time-limit`, and the prefork pool", 3: RETRY_REJECTED}),
-    "pika": ("The hook, and `x-delivery-limit`", {2: "`consumer-timeout`, reconnecting, and spare threads", 3: RETRY_REJECTED}),
+    "celery": ("The hook", {2: "Celery's `--time-limit`, and the prefork pool"}),
+    "pika": ("The hook, and `x-delivery-limit`", {2: "`consumer-timeout`, reconnecting, and spare threads"}),
     "boto3": ("The hook, and a redrive policy", {2: "`VisibilityTimeout`, and spare threads"}),
     "pubsub": ("The hook, and a dead-letter policy", {2: f"{TIME_LIMIT}, and spare threads"}),
     "servicebus": ("The hook, and `MaxDeliveryCount`", {2: "`LockDuration` without lock renewal, and spare threads"}),
@@ -53,6 +55,9 @@ IMPOSSIBLE = {
     3: "The broker and the consumer do the retries, so Nixie cannot suspend them. Redrive the letters afterwards",
     9: "The broker delivers the later events, so Nixie cannot hold them back",
     10: "The broker routes and expires its dead letters, so Nixie can protect only those that it has collected",
+    11: "The broker and the consumer schedule the retries, so Nixie cannot put healthy messages first",
+    12: "The broker chooses the worker for each message, so Nixie cannot slow one down",
+    13: "The broker and the consumer count the attempts, so Nixie cannot spare a tenant's. Redrive the letters afterwards",
 }
 
 TEMPLATE = """\

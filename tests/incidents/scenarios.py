@@ -1,4 +1,5 @@
-"""The ten incidents. Each asserts the right result, whether or not the server achieves it today."""
+"""The incidents. Each asserts the right result, whether or not the server achieves it today."""
+import collections
 import re
 import time
 
@@ -9,6 +10,9 @@ from lib.webhooks import Endpoint
 
 BAD_CURRENCY, BAD_SHIPPING = "XTS", "drone"
 WORKER_DIED = re.compile(r"died|crash|killed|signal|exit|(worker|consumer) ?(was )?lost", re.IGNORECASE)
+FREE_RETRY_PATIENCE_SECONDS = 150  # `protect` delays a free retry by up to two minutes, and no setting shortens that
+ROUNDS, MAX_ROUNDS = 20, 90  # of a second or more each; `protect` reacts after 15 s of failures
+ROUND_SECONDS_MAX = 10  # too short for a round of healthy orders that are delivered as probes
 
 
 def buggy(order, _version):
@@ -96,48 +100,45 @@ def hang(drill):
 
 
 def follow_outage_advice(drill):
-    """Applies the first alternative of each fix, such as "set breaker: {}, or ...", and shortens the breaker's open period."""
+    """Applies the first alternative of each fix, such as "set protect: true, or ...". That one setting must suffice."""
     queue = drill.adapter.queue
     doctor = drill.cli("doctor", queue, check=False)
     assert doctor.returncode in (0, 10, 11), doctor.stderr
-    for finding in doctor.rows:
-        if "outage" in finding["fact"]:
-            options = alternatives(finding["fix"])
-            assert options, f"the drill cannot follow this advice: {finding}"
-            drill.cli("queues", queue, *options[0])
-    if drill.status()["policy"]["breaker"]:
-        drill.configure(**{"breaker.open_seconds": 1})
+    advice = {option for finding in doctor.rows if "outage" in finding["fact"] for option in alternatives(finding["fix"])[0]}
+    drill.expect("advises-protect", advice == {"--set=protect=true"}, doctor.stdout)
+    drill.cli("queues", queue, *advice)
 
 
-def outage(drill):
-    """A dependency is down for longer than the retries last. At most 30 of 1,000 messages die, and work resumes unattended."""
+def stage_outage(drill):
     ledger = drill.ledger
 
     def expect_few_dead():
         count = drill.dead_count()
         drill.expect("at-most-30-dead", count <= 30, f"{count} healthy messages are dead")
 
-    def is_suspended():
-        breaker = drill.status()["breaker"]
-        return breaker and breaker["state"] != "closed"
-
-    drill.deploy("1")
-    drill.catch_up()
-    follow_outage_advice(drill)
     ledger.switch(lambda _order, _version: TIMEOUT)
     orders = drill.send(1000)
     # The outage is timed from the server's reaction, so that a slow consumer does not save the messages.
-    drill.wait(lambda: is_suspended() or drill.dead_count() > 30)
+    has_reacted = drill.wait(lambda: drill.slowdown() or drill.dead_count() > 30)
     end = time.monotonic() + 2 * drill.adapter.retry_seconds
     drill.wait(lambda: time.monotonic() > end or drill.dead_count() > 30)
     expect_few_dead()
+    drill.expect("slows-down", has_reacted, drill.status())
     ledger.switch(healthy)
     orders |= ledger.attempted()
-    has_resumed = drill.wait(lambda: len(orders - ledger.applied()) <= drill.dead_count())
+    has_resumed = drill.wait(lambda: len(orders - ledger.applied()) <= drill.dead_count(), FREE_RETRY_PATIENCE_SECONDS)
     expect_few_dead()
     drill.expect("unattended", has_resumed, f"{len(orders - ledger.applied())} orders were not processed")
     drill.expect_no_pause()
     drill.audit(orders - ledger.applied())
+
+
+def outage(drill):
+    """A dependency is down for longer than the retries last. At most 30 of 1,000 messages die, and work resumes unattended."""
+    drill.deploy("1")
+    drill.catch_up()
+    follow_outage_advice(drill)
+    stage_outage(drill)
 
 
 def two_bugs(drill):
@@ -340,5 +341,90 @@ def silent_loss(drill):
     drill.audit(unroutable, expiring)
 
 
+def rounds(drill, is_complete=lambda: True):
+    """Yields at most once a second: ROUNDS times, and then until the condition holds."""
+    for number in range(MAX_ROUNDS):
+        if number >= ROUNDS and is_complete():
+            return
+        end = time.monotonic() + 1
+        yield
+        time.sleep(max(0, end - time.monotonic()))
+
+
+def expect_prompt(drill, ids):
+    """The healthy orders of a round are processed at once, and no worker is slowed."""
+    is_prompt = drill.wait(lambda: set(ids) <= drill.ledger.applied(), ROUND_SECONDS_MAX, is_renewed=False)
+    drill.expect("keeps-rate", is_prompt, f"{len(set(ids) - drill.ledger.applied())} of {len(ids)} healthy orders are waiting")
+    slowdown = drill.slowdown()
+    drill.expect("keeps-rate", not slowdown or slowdown["kind"] == "key", slowdown)
+
+
+def expect_all_survive(drill):
+    drill.wait(lambda: drill.orders <= drill.ledger.applied() or drill.dead_count(), FREE_RETRY_PATIENCE_SECONDS)
+    drill.expect("none-dead", drill.dead_count() == 0, f"{drill.dead_count()} healthy messages are dead")
+    drill.audit(set())
+
+
+def frequent_bug(drill):
+    """A bug fails a fifth of the messages, and each has ten attempts. The others keep their rate, and the bad ones end as dead
+    letters."""
+    bad = set()
+    drill.adapter.allow_attempts(10)
+    drill.configure(protect=True)
+    drill.ledger.switch(buggy)
+    drill.deploy("1")
+    for _ in rounds(drill):
+        failing, others = drill.create(2, currency=BAD_CURRENCY), drill.create(8)
+        bad.update(failing)
+        drill.publish(failing + others)
+        expect_prompt(drill, others)
+    has_ended = drill.wait(lambda: drill.dead_count() >= len(bad), FREE_RETRY_PATIENCE_SECONDS)
+    drill.expect("bad-ones-dead", has_ended, f"{drill.dead_count()} of {len(bad)} bad orders are dead")
+    attempts = collections.Counter(attempt.id for attempt in drill.ledger.attempts if attempt.id in bad)
+    drill.expect("ten-attempts", min(attempts.values()) >= 10, attempts)
+    drill.audit(bad)
+
+
+def bad_worker(drill):
+    """One of six workers fails everything. No message dies, the others keep working, and Nixie names that worker."""
+    def expect_named(source, text):
+        drill.expect("names-worker", drill.is_broken_worker_named(text), f"{source}: {text}")
+
+    drill.configure(protect=True, alerts=[{"kind": "breaker_opened", "url": drill.webhook.url}])
+    drill.deploy("1")
+    drill.break_worker()
+    for _ in rounds(drill, drill.alerts):
+        drill.send(12)
+    slowdown, findings = drill.slowdown(), drill.cli("doctor", drill.adapter.queue, check=False).rows
+    drill.expect("none-dead", drill.dead_count() == 0, f"{drill.dead_count()} healthy messages are dead")
+    drill.expect("slows-worker", slowdown and slowdown["kind"] == "worker", slowdown)
+    drill.expect_no_pause()
+    expect_all_survive(drill)
+    expect_named("the queue", slowdown["summary"])
+    expect_named("the doctor", " ".join(finding["fact"] for finding in findings if finding["code"] == "D160"))
+    expect_named("the alert", " ".join(alert["summary"] for alert in drill.alerts()))
+
+
+def bad_tenant(drill):
+    """All messages of one tenant's key fail for a while. The other tenants keep their rate, and that tenant's messages succeed
+    afterwards."""
+    def send(tenant):
+        ids = drill.create(3, tenant=tenant)
+        drill.publish(ids, tenant)
+        return ids
+
+    drill.configure(protect=True)
+    drill.deploy("1")
+    drill.expect_processed("worker-starts", set(send("tenant-0")))
+    drill.ledger.switch(lambda order, _version: TIMEOUT if order.get("tenant") == "tenant-0" else OK)
+    for _ in rounds(drill, lambda: drill.slowdown() or drill.dead_count()):
+        send("tenant-0")
+        expect_prompt(drill, [order_id for number in (1, 2, 3) for order_id in send(f"tenant-{number}")])
+    slowdown = drill.slowdown()
+    drill.ledger.switch(healthy)
+    expect_all_survive(drill)
+    drill.expect("names-key", slowdown and '"tenant-0"' in slowdown["summary"], slowdown)
+
+
 INCIDENTS = dict(enumerate([crash, hang, outage, two_bugs, early_redrive, relapse, partial_fix, unrelated_release, ordering,
-                            silent_loss], start=1))
+                            silent_loss, frequent_bug, bad_worker, bad_tenant], start=1))

@@ -5,7 +5,8 @@ import pytest
 
 from incidents.cells import CELLS, FAILING, QUICK, adapter_class
 from incidents.drill import Drill
-from incidents.scenarios import INCIDENTS, two_bugs
+from incidents.fleet import NamedFleetDrill
+from incidents.scenarios import INCIDENTS, bad_worker, two_bugs
 from incidents.verdict import judge
 
 
@@ -16,6 +17,8 @@ def test_drill(cell, tmp_path):
     adapter = adapter_class(consumer)
     adapter.install()
     with contextlib.ExitStack() as stack:
-        # libfaketime would lengthen the timed waits of librdkafka, and with them the shutdown.
-        drill = Drill(adapter, tmp_path, stack, has_false_clock=INCIDENTS[row] is two_bugs and consumer != "kafka")
+        if INCIDENTS[row] is bad_worker:
+            drill = NamedFleetDrill(adapter, tmp_path, stack)
+        else:  # libfaketime would lengthen the timed waits of librdkafka, and with them the shutdown
+            drill = Drill(adapter, tmp_path, stack, has_false_clock=INCIDENTS[row] is two_bugs and consumer != "kafka")
         judge(lambda: INCIDENTS[row](drill), FAILING.get(cell))

@@ -23,11 +23,14 @@ class Consumer(Adapter):
         self.channel.basic_publish("", PARKING_LOT, "an operator's test")
         self.channel.basic_ack(self.channel.basic_get(PARKING_LOT)[0].delivery_tag)
         self.channel.queue_declare(self.dead_letter_queue, durable=True, arguments={**route_to(PARKING_LOT), "x-message-ttl": WEEK_MS})
-        self.channel.queue_declare(self.queue, durable=True,
-                                   arguments={**route_to(self.dead_letter_queue), "x-queue-type": "quorum", "x-delivery-limit": 2})
+        self.declare_queue(attempts=3)
         for step in 1, 2:
             self.channel.queue_declare(f"orders.retry.{step}", durable=True, arguments={**route_to(self.queue), "x-message-ttl": 300 * step})
         self.channel.tx_select()
+
+    def declare_queue(self, attempts):
+        arguments = {**route_to(self.dead_letter_queue), "x-queue-type": "quorum", "x-delivery-limit": attempts - 1}
+        self.channel.queue_declare(self.queue, durable=True, arguments=arguments)
 
     def command(self):
         return self.python("pika_worker.py")
@@ -48,6 +51,12 @@ class Consumer(Adapter):
     def reject_retried(self):
         self.variables["REJECT_RETRIED"] = "1"
         return True
+
+    def allow_attempts(self, count):
+        """A queue's arguments cannot change."""
+        self.channel.queue_delete(self.queue)
+        self.declare_queue(count)
+        super().allow_attempts(count)
 
     def limit_time(self, seconds):
         self.drill.cli("policy", "put", "time-limit", "^orders$", json.dumps({"consumer-timeout": seconds * 1000}))

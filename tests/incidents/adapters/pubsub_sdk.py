@@ -35,5 +35,9 @@ class Consumer(Adapter):
         self.call("POST", "topics/orders:publish",
                   messages=[{"data": base64.b64encode(json.dumps(order).encode()).decode(), "orderingKey": key or ""} for order in orders])
 
+    def allow_attempts(self, count):
+        policy = {"deadLetterTopic": TOPICS + "dead", "maxDeliveryAttempts": count}
+        self.call("PATCH", "subscriptions/billing", subscription={"deadLetterPolicy": policy}, updateMask="deadLetterPolicy")
+
     def prepare_for_crashes(self):
         """The SDK chooses the length of its leases."""

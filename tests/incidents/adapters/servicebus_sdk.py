@@ -23,6 +23,9 @@ class Consumer(Adapter):
     def publish(self, orders, key):
         self.sender.send(*(servicebus.message(json.dumps(order).encode(), id=order["id"], group_id=key) for order in orders))
 
+    def allow_attempts(self, count):
+        self.drill.configure(max_deliveries=count)
+
     def limit_time(self, seconds):
         """This consumer does not renew its locks."""
         self.drill.configure(lease_seconds=seconds)
