@@ -20,17 +20,18 @@ TITLES = {
 }
 
 # The settings that scenarios.py applies for every consumer.
+PROTECT = "[`protect`](../guides/protect.md)"
 INCIDENT_SETUP = {
     1: "A supervisor that restarts the worker",
     2: "A time limit; see [below](#setup-by-consumer)",
-    3: "`protect`, as `nixie doctor` advises",
+    3: f"{PROTECT}, as `nixie doctor` advises",
     4: "The [alert](../guides/alerts.md) `new_group`",
     8: "[`--when-deployed`](../guides/redrive.md#redrive-when-the-fix-is-deployed), and `NIXIE_WORKER_VERSION` in the worker",
     9: "[`order: park`](../guides/ordering.md), and a key on each event",
     10: "The alert `soonest_expiry`; `expire_moved` if the queue's retention should apply in its DLQ",
-    11: "`protect`",
-    12: "`protect`, and the alert `breaker_opened`",
-    13: "`protect`, and the tenant as each message's key",
+    11: PROTECT,
+    12: f"{PROTECT}, and the alert `breaker_opened`",
+    13: f"{PROTECT}, and the tenant as each message's key",
 }
 
 # The settings of each adapter: for all incidents, and for single ones.
