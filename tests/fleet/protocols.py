@@ -1,0 +1,114 @@
+"""A worker's connection in each protocol.
+
+`exchange(results, free)` takes pairs of a receipt and whether its attempt succeeded, and the number of messages that the worker has room
+for. It returns pairs of a message's number and its receipt. `close()` drops the connection, as a crash does."""
+import contextlib
+import json
+import socket
+import struct
+
+from lib import amqp_raw, sqs
+from lib.client import Client
+
+QUEUE = "jobs"
+LEASE_SECONDS = 20
+
+
+def request(client, method, path, body=None, headers=None):
+    """Calls a route of the queue, without the client's expensive checks of the reply's form."""
+    reply = client.raw(method, f"/queues/{QUEUE}{path}", json.dumps(body).encode() if body else None, headers)
+    assert reply.status in (200, 201), reply
+    return json.loads(reply.body)
+
+
+class Http:
+    """A named worker with a version, which reports its failures."""
+    detection_seconds = 0  # until the server learns of a failure
+
+    @staticmethod
+    def create_queue(client, attempts):
+        request(client, "PUT", "", {"max_retries": attempts, "lease_seconds": LEASE_SECONDS})
+
+    def __init__(self, server, name, version, _slots):
+        self.client, self.identity = Client(server, timeout=120), {"worker": name, "worker_version": version}
+
+    def exchange(self, results, free):
+        failure = {"action": "fail", "error_class": "ServerError", "error": "the attempt failed"}
+        body = {"items": [{**receipt, **({"action": "succeed"} if is_ok else failure)} for receipt, is_ok in results]}
+        if free:
+            body["claim"] = {"count": free, **self.identity}
+        reply = request(self.client, "POST", "/settle", body)
+        assert not any("error" in result for result in reply["results"]), reply
+        return [(int(message["payload"]), {"id": message["id"], "lease": message["lease"]}) for message in reply.get("messages", [])]
+
+    def close(self):
+        self.client.close()
+
+
+class Amqp:
+    """An unnamed consumer that prefetches twice as many messages as it can run, and fails one by rejecting it."""
+    detection_seconds = 0
+
+    @staticmethod
+    def create_queue(client, attempts):
+        connection = amqp_raw.AmqpRaw(client.server, timeout=120).login().channel()
+        arguments = amqp_raw.table([("x-delivery-limit", b"I" + struct.pack(">i", attempts - 1))])
+        connection.send(amqp_raw.queue_declare(1, QUEUE, arguments, bits=2)).method(50, 11)  # durable
+        connection.s.close()
+        request(client, "PATCH", "", {"max_retries": attempts})
+
+    def __init__(self, server, _name, _version, slots):
+        self.connection = amqp_raw.AmqpRaw(server, timeout=120).login().channel().channel(2)
+        self.connection.send(amqp_raw.qos(1, 2 * slots)).method(60, 11)
+        self.connection.send(amqp_raw.consume(1, QUEUE)).method(60, 21)
+
+    def exchange(self, results, _free):
+        frames = [amqp_raw.ack(1, tag) if is_ok else amqp_raw.method(1, 60, 90, struct.pack(">QB", tag, False)) for tag, is_ok in results]
+        # The server may reply to a request before it delivers what the settlements made room for.
+        return self._round_trip(*frames) + (self._round_trip() if frames else [])
+
+    def _round_trip(self, *frames):
+        """Returns the deliveries that precede the reply to a request on the idle channel 2."""
+        self.connection.send(*frames, amqp_raw.qos(2, 1))
+        deliveries = []
+        while (frame := self.connection.frame())[1] != 2:
+            method = frame[2]
+            assert struct.unpack_from(">HH", method) == (60, 60), frame
+            tag, = struct.unpack_from(">Q", method, 5 + method[4])
+            _header, body = self.connection.frame(), self.connection.frame()
+            deliveries.append((int(body[2]), tag))
+        return deliveries
+
+    def close(self):
+        """Waits for the server's end, so that it notices the loss in this simulated second."""
+        with self.connection.s as connection, contextlib.suppress(OSError):
+            connection.shutdown(socket.SHUT_WR)
+            while connection.recv(65536):
+                pass
+
+
+class Sqs:
+    """An unnamed poller, which fails a message by letting its visibility timeout end."""
+    detection_seconds = LEASE_SECONDS
+
+    @staticmethod
+    def create_queue(client, attempts):
+        policy = {"deadLetterTargetArn": f"arn:aws:sqs:us-east-1:000000000000:{QUEUE}-dead", "maxReceiveCount": attempts}
+        with contextlib.closing(sqs.Raw(client.server, "json")) as call:
+            call("CreateQueue", QueueName=f"{QUEUE}-dead")
+            call("CreateQueue", QueueName=QUEUE, Attributes={"RedrivePolicy": json.dumps(policy), "VisibilityTimeout": str(LEASE_SECONDS)})
+
+    def __init__(self, server, _name, _version, _slots):
+        self.call, self.url = sqs.Raw(server, "json"), f"http://127.0.0.1:{server.port}/000000000000/{QUEUE}"
+
+    def exchange(self, results, free):
+        if entries := [{"Id": str(n), "ReceiptHandle": receipt} for n, (receipt, is_ok) in enumerate(results) if is_ok]:
+            assert not self.call("DeleteMessageBatch", QueueUrl=self.url, Entries=entries).get("Failed")
+        reply = self.call("ReceiveMessage", QueueUrl=self.url, MaxNumberOfMessages=free) if free else {}
+        return [(int(message["Body"]), message["ReceiptHandle"]) for message in reply.get("Messages", [])]
+
+    def close(self):
+        self.call.close()
+
+
+PROTOCOLS = {"http": Http, "amqp": Amqp, "sqs": Sqs}
