@@ -30,14 +30,22 @@ static bool has_counter_word(struct span text) {
     return false;
 }
 
+/* Every publish to a protected queue asks this, so other payloads are not searched. */
+static bool json_object_contains(struct span payload, const char *part) {
+    size_t at = 0;
+    while (at < payload.n && payload.p[at] <= ' ')
+        at++;
+    return at < payload.n && payload.p[at] == '{' && text_contains(payload, part);
+}
+
 static bool may_wrap_headers(struct span payload) {
     return text_starts_with(payload, span_str(JSON_IN_BASE64)) ||
-           text_contains(payload, "eaders\"");
+           json_object_contains(payload, "eaders\"");
 }
 
 bool attempt_may_be_retry(const struct message_new *m) {
     return may_wrap_headers(m->payload) || has_counter_word(m->headers) ||
-           symfony_is_envelope(m->payload) || text_contains(m->payload, DRAMATIQ_MEMBER);
+           symfony_is_envelope(m->payload) || json_object_contains(m->payload, DRAMATIQ_MEMBER);
 }
 
 static uint64_t count_retries(struct dialect_headers headers) {
@@ -91,7 +99,7 @@ struct attempt_marks attempt_marks_read(const struct message_new *m) {
 uint64_t attempt_content(const struct message_new *m) {
     const bool may_have_task_id =
         may_wrap_headers(m->payload) || text_contains(m->headers, "task") ||
-        text_contains(m->envelope, "task") || text_contains(m->payload, DRAMATIQ_MEMBER);
+        text_contains(m->envelope, "task") || json_object_contains(m->payload, DRAMATIQ_MEMBER);
     return may_have_task_id ? attempt_marks_read(m).content : hash64(m->key, republished_digest(m));
 }
 
