@@ -1,5 +1,5 @@
-/* A source with `copy` leaves the originals in the broker. When it later collects them, each takes the place of one copy. The copies with one
- * key form a stack in the table of idempotency keys: entry 0 has the height plus one, and the others have the letters' ids. */
+/* A source with `copy` leaves the originals in the broker. When it later collects them, each takes the place of one copy. The copies
+ * with one key form a stack in the table of idempotency keys: entry 0 has the height plus one, and the others have the letters' ids. */
 #include "engine/key_hashes.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/sources/sources_int.h"

@@ -332,7 +332,8 @@ int64_t rabbit_waits_total_ms(const struct rabbit_wait *waits, size_t count, int
 
 int64_t rabbit_message_retry_ms(const struct source_record *r, struct span queue) {
     struct rabbit_wait waits[RABBIT_WAITS_MAX];
-    return rabbit_waits_total_ms(waits, rabbit_message_waits(r, queue, waits), 0);
+    const size_t count = rabbit_message_waits(r, queue, waits);
+    return rabbit_waits_total_ms(waits, count, 0);
 }
 
 /* -- writing --------------------------------------------------------------------------------- */

@@ -188,7 +188,8 @@ static bool find_search_end(struct bus_writer *w, struct source_cohort *cohort) 
     return true;
 }
 
-/* Forgets the messages that have left, up to the first that has not. If that one has failed, later ones can pass it, and they take turns. */
+/* Forgets the messages that have left, up to the first that has not. If that one has failed, later ones can pass it, and are
+ * checked in turns. */
 static bool check_pending(struct bus_writer *w, struct source_cohort *cohort) {
     struct watch *watch = watch_of(cohort);
     size_t at = 0;

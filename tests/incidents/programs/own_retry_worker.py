@@ -72,7 +72,8 @@ def consume_pulsar(port, namespace):
             properties = {**message["properties"], "error": error, "topic": f"{namespace}/orders", "consumer": "billing"}
             with Connection(int(port)) as producer:
                 producer.producer(f"{namespace}/orders.dead" if is_last else f"{namespace}/orders")
-                producer.send([entry(message["value"], properties, deliver_at=None if is_last else int(time.time() + RETRY_SECONDS) * 1000)])
+                due_at = None if is_last else int(time.time() + RETRY_SECONDS) * 1000
+                producer.send([entry(message["value"], properties, deliver_at=due_at)])
         consumer.acknowledge(message)
 
 

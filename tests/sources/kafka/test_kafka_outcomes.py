@@ -32,7 +32,8 @@ def aged(topic, seconds, group="billing"):
 
 
 def redrive(source, *options):
-    return server.run("--server", f"http://127.0.0.1:{source.server.port}", "redrive", source.name, "--all", "-o", "table", *options, timeout=120)
+    url = f"http://127.0.0.1:{source.server.port}"
+    return server.run("--server", url, "redrive", source.name, "--all", "-o", "table", *options, timeout=120)
 
 
 @pytest.mark.parametrize("ages, definition, seconds, basis", [
@@ -73,7 +74,7 @@ def test_a_failure_in_a_retry_topic_counts_against_the_job(kafka, collect, topic
     source = collect(aged(topic, [0] * 4), observe_seconds=3600)
     job = source.redrive(sample=2, stop_if="5%")
     source.wait_status(sent=2)
-    kafka.produce(source.dlt, [{"value": sent.value(), "headers": spring(topic + ".retry", sent.offset())} for sent in kafka.records(topic)])
+    kafka.produce(source.dlt, [{"value": m.value(), "headers": spring(topic + ".retry", m.offset())} for m in kafka.records(topic)])
     assert "content" in source.wait_job(job, state="stopped", remaining=2)["suspected_failure"]
 
 

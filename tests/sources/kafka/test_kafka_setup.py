@@ -37,7 +37,8 @@ def test_proposed_options_are_not_applied_and_map_the_letters(kafka, start, reco
     assert proposal(source) == {}
     source.add().call("POST", source.path + "/remap", {})
     letter, = source.letters(1)
-    assert (letter["source"]["topic"], letter["source"]["partition"], letter["error_class"], letter["last_error"]) == ("orders", 2, "KeyError", "zip")
+    assert (letter["source"]["topic"], letter["source"]["partition"]) == ("orders", 2)
+    assert (letter["error_class"], letter["last_error"]) == ("KeyError", "zip")
 
 
 def test_nothing_is_proposed_for_frameworks_plain_messages_and_unsafe_names(kafka, start):
