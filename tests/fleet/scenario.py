@@ -24,8 +24,9 @@ class Scenario:
     def __init__(self, incident, seed):
         self.incident, self.random = incident, random.Random(f"{incident}/{seed}")
         draw = self.random
-        self.workers = draw.randint(3 if incident in ("host", "canary") else 1, 6)
-        self.slots = draw.randint(2, 4)  # of each worker
+        # A flood in a smaller fleet can have no healthy message for 15 s, and is then indistinguishable from an outage.
+        self.workers = draw.randint(3 if incident in ("host", "canary", "flood") else 1, 6)
+        self.slots = draw.randint(3 if incident == "flood" else 2, 4)  # of each worker
         self.rate = draw.uniform(0.2, 0.35) * self.workers * self.slots  # messages per second
         self.share = draw.uniform(0.1, 0.4)
         self.end = START + draw.randint(120, 240)

@@ -20,7 +20,8 @@ CONSUMERS = {
 # Row by row, so that the longest cell, kafka-01, starts early, and few brokers run at once.
 CELLS = {f"{consumer}-{row:02}": (consumer, row) for row in ALL_ROWS for consumer, (_, rows) in CONSUMERS.items() if row in rows}
 QUICK = {"celery-01", "celery-02", "python-03", "python-04", "python-05", "pika-06", "python-07", "typescript-08", "boto3-09",
-         "servicebus-10", "python-11", "python-12", "python-13"}
+         "servicebus-10", "python-12"}
+SIMULATED_IN_GATE = {11, 13}  # the sample of tests/fleet has these incidents, at a quarter of the cost
 
 
 def adapter_class(consumer):

@@ -3,7 +3,7 @@ import types
 
 import pytest
 
-from incidents.cells import CELLS, CONSUMERS, QUICK, parse_failing
+from incidents.cells import CELLS, CONSUMERS, QUICK, SIMULATED_IN_GATE, parse_failing
 from incidents.scenarios import INCIDENTS
 from incidents.table import Table
 from incidents.verdict import Missed, judge
@@ -54,5 +54,5 @@ def test_table(reports, passes, is_as_listed):
 
 
 def test_quick_cells_cover_every_incident_without_another_broker():
-    assert {CELLS[cell][1] for cell in QUICK} == INCIDENTS.keys()
+    assert {CELLS[cell][1] for cell in QUICK} == INCIDENTS.keys() - SIMULATED_IN_GATE
     assert not any(CONSUMERS[CELLS[cell][0]][0].startswith("attached.") for cell in QUICK)
