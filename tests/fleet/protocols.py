@@ -104,8 +104,12 @@ class Sqs:
     def exchange(self, results, free):
         if entries := [{"Id": str(n), "ReceiptHandle": receipt} for n, (receipt, is_ok) in enumerate(results) if is_ok]:
             assert not self.call("DeleteMessageBatch", QueueUrl=self.url, Entries=entries).get("Failed")
-        reply = self.call("ReceiveMessage", QueueUrl=self.url, MaxNumberOfMessages=free) if free else {}
-        return [(int(message["Body"]), message["ReceiptHandle"]) for message in reply.get("Messages", [])]
+        messages = []
+        # A short batch does not mean that the queue is empty, so a poller with room asks again.
+        while free and (batch := self.call("ReceiveMessage", QueueUrl=self.url, MaxNumberOfMessages=free).get("Messages")):
+            messages += batch
+            free -= len(batch)
+        return [(int(message["Body"]), message["ReceiptHandle"]) for message in messages]
 
     def close(self):
         self.call.close()
