@@ -262,6 +262,8 @@ static struct slowdown find_slowdown(const struct queue *q) {
 
 struct slowdown slowdown_of(const struct queue *q) {
     struct slowdown s = find_slowdown(q);
+    if (s.kind == SLOWDOWN_WORKER && q->effective.is_push) /* the server is its only worker */
+        s.kind = SLOWDOWN_OUTAGE;
     if (s.kind == SLOWDOWN_NONE || !policy_extension(q->extensions, "mask"))
         return s;
     /* A key may equal a masked field, and the error may predate the mask. */

@@ -66,3 +66,32 @@ def test_a_late_success_does_not_clear_the_worker_that_holds_the_message_now(nod
     summary = node.call("GET", f"/queues/{queue}")["slowdown"]["summary"]
     healthy.ack(queue, late)
     assert node.call("GET", f"/queues/{queue}")["slowdown"]["summary"] == summary
+
+
+@pytest.mark.parametrize("arguments, order", [({"x-single-active-consumer": True}, "001"), ({}, "01")])
+def test_a_requeue_keeps_the_order_of_a_single_active_consumer(node, arguments, order):
+    queue, channel = f"protect-{next(numbers)}", node.adapter(Amqp).channel.connection.channel()
+    channel.queue_declare(queue, durable=True, arguments=arguments)
+    node.cli("queues", queue, "--set=protect=true")
+    send(node, queue, "0", "1")
+    channel.basic_qos(prefetch_count=1)
+    seen = ""
+    for method, _, body in channel.consume(queue):
+        (channel.basic_ack if seen else channel.basic_reject)(method.delivery_tag)
+        seen += body.decode()
+        if body == b"1":
+            break
+    channel.close()
+    assert seen == order
+
+
+def test_tasks_that_poll_by_republishing_do_not_slow_their_worker(node):
+    queue, worker = protected(node, places.exchange), node.adapter(Amqp)
+    for n in range(5):
+        worker.send(queue, str(n))
+    for _ in range(25):
+        delivery = worker.receive(queue)
+        worker.send(queue, delivery.body, headers={"retries": delivery.headers.get("retries", 0) + 1})
+        worker.ack(queue, delivery)
+        node.advance(2)
+    assert "slowdown" not in node.call("GET", f"/queues/{queue}")

@@ -305,7 +305,7 @@ static int print(const struct cli *cli, const struct plan_inputs *in) {
             "nothing to estimate: --backoff requires --attempts, and the other options require --rate");
     if (in->protects && results.outage_dead >= 0)
         cli_note(cli, "with protect, failures in an outage are free for an hour, and each worker "
-                      "gets one probe in 10 s");
+                      "gets one probe in 10 s, so the dead letters are an upper bound");
     if (cli->format == FORMAT_TABLE)
         print_table(cli, figures);
     else

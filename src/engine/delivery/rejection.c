@@ -4,6 +4,7 @@
 #include "engine/dead_letters/error_report.h"
 #include "engine/guard.h"
 #include "model/dialect/workflow.h"
+#include "model/policy/policy_extensions.h"
 
 static bool is_framework_timer(struct engine *e, const struct slot *s) {
     struct record_message m;
@@ -17,7 +18,8 @@ bool note_handled_failure(struct engine *e, const struct slot *s, int64_t now) {
     if (s->state != STATE_PROCESSING)
         return false;
     bool may_count = true;
-    if (!error_find_specific(e, s, false, &error)) {
+    const bool has_error = error_find_specific(e, s, false, &error);
+    if (!has_error) {
         if (!s->has_successor)
             return false;
         error = (struct record_event){.error_class = span_str("republished")};
@@ -31,7 +33,7 @@ bool note_handled_failure(struct engine *e, const struct slot *s, int64_t now) {
     uint8_t storage[LIMIT_ERROR_CLASS];
     const struct span cause = breaker_cause(e, s, error.error_class, storage);
     const struct failure_source source = tracking_failure_source(e, s);
-    if (may_count)
+    if (may_count && has_error) /* a task may republish itself to poll */
         (void)tracking_note_failure(e, s, now, cause, false);
     if (rule.action == RULE_PAUSE && !breaker_predates(q, source))
         breaker_open(e, q, now, cause);
@@ -42,9 +44,16 @@ bool note_handled_failure(struct engine *e, const struct slot *s, int64_t now) {
     return true;
 }
 
+/* `protect` alone does not take a requeued message out of a promised order. */
+static bool retries_rejected(const struct engine *e, const struct slot *s) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    return q->effective.retries_rejected &&
+           (!tracking_keeps_order(e, s) || policy_extension(q->extensions, "retry_rejected"));
+}
+
 void settle_rejection(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
     const bool is_failure =
-        queue_at(&e->st, s->queue)->effective.retries_rejected && item->tried == WAS_TRIED &&
+        retries_rejected(e, s) && item->tried == WAS_TRIED &&
         !(item->action == SETTLE_RETURN && holder_flags(&e->st, s) & HOLDER_IS_LOST);
     /* Symfony rejects a message after republishing it, so a retry would duplicate it. */
     if (is_failure && !s->has_successor) {

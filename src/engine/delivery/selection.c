@@ -142,10 +142,31 @@ static uint32_t next_in_order(const struct search *s, uint32_t head) {
                : head;
 }
 
+static uint32_t first_new(const struct search *s) {
+    return queue_has_new(s->q) ? set_after(&s->e->st, s->q, SET_READY, LANE_NEW * LANE_LINES, 0)
+                               : 0;
+}
+
+/* Of the highest priority that has one; 0 = none. */
+static uint32_t newest_new(const struct search *s) {
+    const struct engine_state *st = &s->e->st;
+    const uint32_t first = first_new(s);
+    return first ? set_before(st, s->q, SET_READY, slot_line(slot_at(st, first)) + 1, 0) : 0;
+}
+
+static bool has_several_new_priorities(const struct search *s) {
+    const uint32_t first = s->priority > 0 ? first_new(s) : 0;
+    struct search of_new = *s;
+    of_new.priority = first ? slot_at(&s->e->st, first)->priority : 0;
+    return has_lower(&of_new, LANE_NEW);
+}
+
 static uint32_t find_pick(const struct search *s, enum message_pick pick, uint32_t head) {
     if (pick == PICK_NEXT)
         return next_in_order(s, head);
     uint32_t i = pick != PICK_RANDOM ? find(s, true, is_new) : 0;
+    if (!i && (pick == PICK_PROBE || pick == PICK_ONLY_NEW))
+        i = newest_new(s);
     if (i || pick == PICK_ONLY_NEW)
         return i;
     i = pick != PICK_NEWEST ? find_random(s) : 0;
@@ -167,25 +188,23 @@ static uint32_t replace_unsuitable(const struct search *s, uint32_t i) {
 
 /* A failed retry says little about new messages, so the newest of them is next. */
 static uint32_t find_probe(const struct search *s, enum message_pick pick, uint32_t head) {
-    const struct engine_state *st = &s->e->st;
     const struct probe_search *p = &guard_of(s->q)->probe_search;
-    if (!queue_has_new(s->q) || !(p->wants_new || (pick == PICK_NEWEST && p->failed_rounds == 0)))
-        return probe_select(s->e, s->q, head);
-    const uint32_t first = set_after(st, s->q, SET_READY, LANE_NEW * LANE_LINES, 0);
-    return set_before(st, s->q, SET_READY, slot_line(slot_at(st, first)) + 1, 0);
+    const bool wants_new = p->wants_new || (pick == PICK_NEWEST && p->failed_rounds == 0);
+    return wants_new && queue_has_new(s->q) ? newest_new(s) : probe_select(s->e, s->q, head);
 }
 
 uint32_t selection_choose(const struct engine *e, struct queue *q, const struct work_request *r,
                           uint32_t head, bool may_reorder) {
     const struct slot *m = slot_at(&e->st, head);
     const struct search s = {.e = e, .q = q, .request = r, .priority = m->priority};
-    const enum message_pick pick = protection_pick(protection_of(q), r, has_lower(&s, LANE_NEW));
+    const enum message_pick pick =
+        protection_pick(protection_of(q), r, has_several_new_priorities(&s));
     if (pick == PICK_NONE)
         return 0;
     if (!may_reorder)
         return pick == PICK_ONLY_NEW && !slot_is_new(m) ? 0 : head;
     if (throttle_is_waiting(q) && queue_has_new(q))
-        return set_after(&e->st, q, SET_READY, LANE_NEW * LANE_LINES, 0);
+        return first_new(&s);
     if (throttle_is_stalled(q))
         return probe_select(e, q, head);
     if (q->breaker == BREAKER_HALF_OPEN)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "engine/engine_int.h"
+#include "model/protection/protection.h"
 
 /* The part of the ready set that probes are taken from changes with each round: a half-open period, or a webhook's wait. */
 void probe_round_begin(struct engine *e, struct queue *q);

@@ -35,6 +35,11 @@ struct tracked_delivery *tracking_find(const struct engine *e, const struct slot
     return d->tag == tag_of(s->id, (uint32_t)s->deliveries) ? d : NULL;
 }
 
+bool tracking_keeps_order(const struct engine *e, const struct slot *s) {
+    const struct tracked_delivery *d = tracking_find(e, s);
+    return d != NULL && d->keeps_order;
+}
+
 void tracking_release(struct engine *e) {
     for (uint32_t i = 0; i < e->delivery_page_count; i++)
         free(e->delivery_pages[i]);
@@ -105,9 +110,9 @@ struct failure_source tracking_failure_source(const struct engine *e, const stru
 }
 
 /* A death parks the key of a queue with `order: park`, and so would unblock nothing. */
-static bool blocks_key(const struct engine_state *st, const struct queue *q, const struct slot *s) {
-    const enum order order = q->effective.base.order;
-    return (order == ORDER_BLOCK || order == ORDER_BATCH) && line_neighbor(st, s, true) != 0;
+static bool is_ordered(const struct engine_state *st, const struct slot *s) {
+    const enum order order = queue_at(st, s->queue)->effective.base.order;
+    return (order == ORDER_BLOCK || order == ORDER_BATCH) && slot_line_place(st, s) != NULL;
 }
 
 static void plan_review(struct engine *e, struct queue *q) {
@@ -124,7 +129,7 @@ enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t
     const struct extra *x = slot_extra(&e->st, s);
     if (q->effective.is_push && x->retry_count > 0 && span_equal_str(cause, "Timeout"))
         protection_note_slow_retry(protection_of(q), now);
-    if (!queue_protects_now(q, now))
+    if (!queue_protects_now(q, now) || tracking_keeps_order(e, s))
         return BLAME_MESSAGE;
     struct tracked_delivery unknown = {.claimed_at = (int64_t)s->updated_at};
     struct tracked_delivery *d = tracking_find(e, s);
@@ -132,9 +137,10 @@ enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t
                                      .first_failed_at = x->first_failed_at,
                                      .is_lost = is_lost,
                                      .is_resent = s->is_resent,
-                                     .blocks_key = blocks_key(&e->st, q, s),
+                                     .is_ordered = is_ordered(&e->st, s),
                                      .error = cause,
                                      .key = read_key(e, s)};
+    attempt.blocks_key = attempt.is_ordered && line_neighbor(&e->st, s, true) != 0;
     d = d != NULL ? d : &unknown;
     d->key = hash_key(e, attempt.key);
     const enum blame blame = protection_note_failure(protection_of(q), d, &attempt);

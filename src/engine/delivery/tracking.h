@@ -4,6 +4,7 @@
 #pragma once
 
 #include "engine/engine_int.h"
+#include "model/protection/protection.h"
 
 /* Where a failure came from. */
 struct failure_source {
@@ -26,6 +27,8 @@ bool queue_protects_now(struct queue *q, int64_t now);
 struct protection *protection_of(struct queue *q);
 /* The message's latest delivery, or NULL. */
 struct tracked_delivery *tracking_find(const struct engine *e, const struct slot *s);
+/* True if its consumer was promised the order of the queue, which a delayed retry would break. */
+bool tracking_keeps_order(const struct engine *e, const struct slot *s);
 /* Call after hand_out. */
 void tracking_note_delivery(struct engine *e, const struct slot *s, const struct work_request *r,
                             bool is_new);

@@ -1,7 +1,8 @@
 /* The recent observations behind a queue's breaker, retry budget, rate limit and doctor. Not durable. Loop thread. */
 #pragma once
 
-#include "model/protection/protection.h"
+#include <stdbool.h>
+#include <stdint.h>
 
 #define THROTTLE_CAUSE_MAX 32
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "engine/state/retention_start.h"
 #include "model/policy/policy_extensions.h"
+#include "model/protection/protection.h"
 
 #include <assert.h>
 #include <stdlib.h>

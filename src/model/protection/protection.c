@@ -12,6 +12,9 @@ enum {
     SUSPECT_FAILURES = 4, /* P2 */
     SLOWED_FAILURES = 12, /* P3 */
     SEVERAL_MESSAGES = 3, /* P1, P3, P6 */
+    UNUSUAL_FACTOR = 6,   /* P3: times the usual number of failing messages between two successes */
+    USUAL_RUN_MAX = 32,
+    USUAL_SCALE = 256,
     SLOWED_AFTER_MS = 15 * 1000,
     SLOWED_KEPT_MS = 3 * 60 * 1000, /* without a further failure */
     PROBE_INTERVAL_MIN_MS = 1000,
@@ -39,6 +42,7 @@ struct text {
 /* The failures since the last success. */
 struct streak {
     uint32_t failures, messages;
+    uint32_t keys[SEVERAL_MESSAGES - 1]; /* of the first ordered messages */
     int64_t since, last_at;
     int64_t attempt_ms; /* how long they take */
     bool is_slowed;
@@ -85,6 +89,8 @@ struct protection {
     int64_t yield_before; /* P5 */
     int64_t review_at;    /* 0 = nothing is slowed */
     uint64_t tick;
+    uint32_t usual_run;     /* that number, as a moving average, times USUAL_SCALE */
+    uint32_t lost_messages; /* since the last success */
     struct runs by_worker, by_key;
     int64_t stands_in_until; /* B2 */
     bool is_front_failing;   /* B3 */
@@ -165,6 +171,7 @@ void protection_reset(struct protection *p) {
     scopes_clear(&p->workers);
     scopes_clear(&p->keys);
     p->all = (struct scope){0};
+    p->lost_messages = 0;
     p->yield_before = p->review_at = p->stands_in_until = 0;
     protection_breaker_forget(p);
 }
@@ -245,11 +252,14 @@ enum message_pick protection_pick(const struct protection *p, const struct work_
     const struct scope *w = r->protects ? worker_of(p, r->worker) : NULL;
     if (w == NULL || !is_suspect(w))
         return p->is_front_failing ? PICK_NEWEST : PICK_NEXT;
-    /* Probes cannot pass a higher priority, which therefore has to fail at full speed. */
-    const bool is_exempt = hides_new && p->all.streak.is_slowed;
-    if (w->streak.is_slowed && !is_exempt && !is_probe_due(&w->streak, r->now))
-        return w->streak.may_interrupt ? PICK_ONLY_NEW : PICK_NONE;
-    return w->streak.wants_random ? PICK_RANDOM : PICK_UNTRIED;
+    const struct streak *s = &w->streak;
+    /* No probe passes a new message of a higher priority, so those are tried at full speed. */
+    const bool may_try_new = s->may_interrupt || (hides_new && p->all.streak.is_slowed);
+    if (s->is_slowed && !is_probe_due(s, r->now))
+        return may_try_new ? PICK_ONLY_NEW : PICK_NONE;
+    if (s->wants_random)
+        return PICK_RANDOM;
+    return s->is_slowed ? PICK_PROBE : PICK_UNTRIED;
 }
 
 uint64_t protection_random(const struct protection *p) {
@@ -276,6 +286,7 @@ void protection_note_delivery(struct protection *p, const struct work_request *r
                               struct tracked_delivery *d) {
     d->worker = r->worker;
     d->version = r->version;
+    d->keeps_order = r->keeps_order;
     d->claimed_at = r->now;
     d->claim_tick = ++p->tick;
     struct scope *w = scope_find(&p->workers, r->worker);
@@ -302,12 +313,28 @@ static void scope_note_success(const struct protection *p, struct scope *s,
 bool protection_note_success(struct protection *p, const struct tracked_delivery *d, int64_t now) {
     const bool was_slowed =
         p->review_at != 0 && (p->all.streak.is_slowed || worker_of(p, d->worker)->streak.is_slowed);
+    p->lost_messages = 0;
     scope_note_success(p, &p->all, d, now);
-    if (d->worker != 0)
-        scope_note_success(p, scope_use(&p->workers, d->worker, now), d, now);
+    if (d->worker != 0) {
+        struct scope *w = scope_use(&p->workers, d->worker, now);
+        p->usual_run =
+            (7 * p->usual_run + MIN(w->streak.messages, USUAL_RUN_MAX) * USUAL_SCALE) / 8;
+        scope_note_success(p, w, d, now);
+    }
     if (d->key != 0 && scope_find(&p->keys, d->key) != NULL)
         scope_note_success(p, scope_use(&p->keys, d->key, now), d, now);
     return was_slowed;
+}
+
+/* The messages of an ordered key fail one after another, without a chance for a success in between, so they count as one. */
+static void count_message(struct streak *s, uint32_t ordered_key) {
+    for (size_t i = 0; ordered_key != 0 && i < SEVERAL_MESSAGES - 1; i++) {
+        if (s->keys[i] == ordered_key)
+            return;
+    }
+    if (s->messages < SEVERAL_MESSAGES - 1)
+        s->keys[s->messages] = ordered_key;
+    s->messages++;
 }
 
 /* `is_first_here`: the message has not failed in this scope before. */
@@ -320,11 +347,13 @@ static void scope_note_failure(struct protection *p, struct scope *scope,
     if (s->failures == 0 || a->now - s->last_at >= FORGOTTEN_MS)
         *s = (struct streak){.since = a->now};
     s->failures++;
-    s->messages += is_first_here || d->failure_tick <= scope->success_tick;
+    if (is_first_here || d->failure_tick <= scope->success_tick)
+        count_message(s, a->is_ordered ? d->key : 0);
     s->last_at = a->now;
     s->attempt_ms = MAX(a->now - d->claimed_at, s->attempt_ms / 2);
     s->open_probes = 0;
-    s->is_slowed = s->failures >= SLOWED_FAILURES && fails_several(scope) &&
+    const bool is_unusual = s->messages >= UNUSUAL_FACTOR * p->usual_run / USUAL_SCALE;
+    s->is_slowed = s->failures >= SLOWED_FAILURES && fails_several(scope) && is_unusual &&
                    a->now - s->since >= SLOWED_AFTER_MS;
     if (!s->is_slowed)
         return;
@@ -339,7 +368,7 @@ static void note_streaks(struct protection *p, const struct tracked_delivery *d,
     if (d->worker != 0)
         scope_note_failure(p, scope_use(&p->workers, d->worker, a->now), d, a,
                            !(d->failed_on & marks_of(d->worker, 0)));
-    if (d->key != 0) {
+    if (d->key != 0 && !a->is_ordered) {
         struct scope *key = scope_use(&p->keys, d->key, a->now);
         scope_note_failure(p, key, d, a, false);
         text_set(&key->name, a->key);
@@ -350,13 +379,15 @@ static bool is_worker_cleared(const struct protection *p, const struct scope *w,
                               const struct tracked_delivery *d, const struct failed_attempt *a) {
     if (a->blocks_key && !fails_several(w) && !fails_several(&p->all))
         return true;
-    return !w->streak.is_slowed && w->proof_tick > d->failure_tick;
+    if (a->is_lost && p->lost_messages < SEVERAL_MESSAGES && !fails_several(&p->all))
+        return true;
+    return !w->streak.is_slowed && w->proof_tick > d->counted_tick;
 }
 
 static bool is_key_cleared(const struct protection *p, const struct tracked_delivery *d) {
     const struct scope *key = scope_find(&p->keys, d->key);
     return key == NULL || !fails_several(key) ||
-           (d->failure_tick != 0 && key->proof_tick > d->failure_tick);
+           (d->counted_tick != 0 && key->proof_tick > d->counted_tick);
 }
 
 /* `w` is the worker as it was known before this failure. */
@@ -379,11 +410,14 @@ enum blame protection_note_failure(struct protection *p, struct tracked_delivery
         note_streaks(p, d, a);
     else if (w != NULL)
         w->streak.open_probes = 0;
+    p->lost_messages += a->is_lost && d->failure_tick <= p->all.success_tick;
     const enum blame blame = assign_blame(p, w != NULL ? w : &p->all, d, a);
     if (blame == BLAME_NONE && d->failure_tick != 0)
         p->yield_before = a->now;
     d->failed_on |= marks_of(d->worker, d->version);
     d->failure_tick = ++p->tick;
+    if (blame != BLAME_NONE || d->counted_tick == 0)
+        d->counted_tick = p->tick;
     d->free_failures = blame == BLAME_MESSAGE ? 0 : (uint8_t)MIN(d->free_failures + 1, UINT8_MAX);
     return blame;
 }

@@ -2,16 +2,17 @@
  * inputs and no clock, and its state is bounded and not durable. One owner.
  *
  * With the policy member `protect`:
- * P1 A failure uses an attempt only if its worker has succeeded with an attempt that began after the message last failed. So must
- *    its key, once three of its messages have failed in a row. A first failure is never fatal.
+ * P1 A failure uses an attempt only if its worker has succeeded with an attempt that began after the message's first or last counted
+ *    failure. So must its key, once three of its messages have failed in a row. A first failure is never fatal.
  * P2 A worker is *suspect* after four failures in a row. It gets the newest new message and a random one in turn.
- * P3 A worker is *slowed* after twelve failures of three messages in 15 s or more, without a success. It gets probes, at intervals
- *    of 1 to 10 s. Their number doubles whenever they outlast its failures, and a success ends them.
+ * P3 A worker is *slowed* after twelve failures of three messages in 15 s or more, without a success, unless such runs are usual in
+ *    the queue. It gets probes, at intervals of 1 to 10 s. Their number doubles whenever they outlast its failures, and a success ends
+ *    them. Only a probe may pass a retry of a higher priority.
  * P4 A retry prefers a worker and a version on which it has not failed, if one has asked for work lately. Other workers skip it, and
  *    take it after 5 s if they have nothing else. Their failure is then free, until two workers and all versions have failed it.
  * P5 Free failures back off, and their retries yield to the new messages that are waiting.
- * P6 P1 and P4 do not excuse a resent letter, or a message that has been failing for an hour. P1 does not wait for a success that a
- *    message prevents by blocking its key.
+ * P6 P1 and P4 do not excuse a resent letter, or a message that has been failing for an hour. Waiting for evidence is costly if a
+ *    message blocks its key or kills its worker. P1 excuses it only once three keys have failed, or three messages were lost, in a row.
  * P7 The queue as a whole stands in for a worker without an outcome so far. A lost delivery makes no worker suspect.
  *
  * With a circuit breaker:
@@ -44,9 +45,11 @@ struct tracked_delivery {
     int64_t claimed_at;
     /* Ticks number the queue's events, which often share a millisecond. The failure is the message's previous one. 0 = none. */
     uint64_t claim_tick, failure_tick;
+    uint64_t counted_tick; /* of the first failure, or the last one that used an attempt */
     uint32_t tag;          /* for the caller */
     uint8_t free_failures; /* in a row */
     uint8_t version;       /* 1 to VERSION_MARKS, or 0 */
+    bool keeps_order;      /* its consumer does, so it is not protected */
 };
 
 /* -- claims ----------------------------------------------------------------------------------- */
@@ -55,7 +58,7 @@ struct work_request {
     int64_t now;
     uint32_t worker;
     uint8_t version;
-    bool protects;
+    bool protects, keeps_order;
     struct span name, address;
     uint16_t port;
 };
@@ -65,12 +68,13 @@ enum message_pick {
     PICK_NEWEST,   /* the newest new message, or else the next one */
     PICK_UNTRIED,  /* the newest new message, or else a random one */
     PICK_RANDOM,   /* by protection_random */
-    PICK_ONLY_NEW, /* the newest new message, or else none */
+    PICK_PROBE,    /* the newest new message even of a lower priority, or else a random one */
+    PICK_ONLY_NEW, /* the same, or else none */
     PICK_NONE,
 };
 
 void protection_note_request(struct protection *p, const struct work_request *r);
-/* The choice among the ready messages of the highest priority. `hides_new`: a new message has a lower priority. */
+/* The choice among the ready messages of the highest priority. `hides_new`: the new messages have several priorities. */
 enum message_pick protection_pick(const struct protection *p, const struct work_request *r,
                                   bool hides_new);
 /* Changes only with a delivery or an outcome, so that a claim that waits for the disk selects the same message again. */
@@ -99,7 +103,8 @@ struct failed_attempt {
     int64_t first_failed_at; /* 0 = this is the first failure */
     bool is_lost;            /* its worker may have died */
     bool is_resent;
-    bool blocks_key;        /* other messages wait until it is finished */
+    bool is_ordered;        /* its key has one message, or one batch, in flight at a time */
+    bool blocks_key;        /* and others wait until it is finished */
     struct span error, key; /* for protection_slowdown */
 };
 

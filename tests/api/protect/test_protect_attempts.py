@@ -131,12 +131,41 @@ def test_a_bad_message_with_a_key_of_its_own_dies_in_time(world):
 
 
 @pytest.mark.parametrize("order", ["block", "batch"])
-def test_a_bad_head_does_not_block_the_only_key_for_an_hour(world, order):
-    queue = world.queue(protect=True, max_retries=3, order=order)
+def test_bad_heads_do_not_block_the_only_key_for_an_hour(world, order):
+    queue = world.queue(protect=True, max_retries=2, order=order, backoff={"kind": "fixed", "base_seconds": 0})
     crew = Crew(world, queue, "a", slots=1)
-    queue.batch([keyed(payload, "k") for payload in ("bad", "1", "2")])
+    queue.batch([keyed(payload, "k") for payload in ["bad"] * 5 + ["1", "2"]])
     crew.work(20)
-    assert dead(queue) == ["bad"] and [message["payload"] for message in crew.attempts_of()][-2:] == ["1", "2"]
+    assert dead(queue) == ["bad"] * 5 and [message["payload"] for message in crew.attempts_of()][-2:] == ["1", "2"]
+
+
+def test_a_bad_message_dies_beside_jobs_that_outlast_its_backoff(world):
+    queue = world.queue(protect=True, max_retries=3, lease_seconds=900)
+    message, running = queue.enqueue("bad"), []
+    for _ in range(14):
+        queue.enqueue("good")
+        while claimed := queue.claim(worker="a"):
+            if claimed["payload"] == "good":
+                running.append(claimed)
+            else:
+                queue.fail(claimed)
+        if len(running) > 3:
+            queue.succeed(running.pop(0))
+        world.wait(120)
+    assert queue.read(message)["status"] == "dead"
+
+
+@pytest.mark.parametrize("messages, dead_letters", [(1, 1), (10, 0)])
+def test_lost_deliveries_are_free_only_if_several_messages_are_lost(world, messages, dead_letters):
+    queue = world.queue(protect=True, max_retries=3, lease_seconds=30)
+    fill(queue, messages)
+    for _ in range(3):
+        while queue.claim(worker="a"):
+            continue
+        for seconds in (30, 120):
+            world.wait(seconds)
+            queue.info()
+    assert queue.counts()["dead"] == dead_letters
 
 
 @pytest.mark.parametrize("names, is_faulty", [(["a", "b", "c"], lambda name: name == "a"),

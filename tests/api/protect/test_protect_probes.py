@@ -116,6 +116,14 @@ def test_priorities_hold_and_bad_urgent_messages_do_not_starve_the_rest(world):
     assert [message["payload"] for message in crew.attempts_of()] == ["bad"] * 100 + ["good"] * 10
 
 
+def test_a_probe_passes_urgent_retries_that_would_fill_every_slot(world):
+    queue = world.queue(protect=True, max_retries=2, backoff={"kind": "fixed", "base_seconds": 0})
+    queue.batch([{"payload": "good"}] * 10 + [{"payload": "bad", "priority": 5}] * 25)
+    crew = Crew(world, queue, "a", slots=1)
+    crew.work(110)
+    assert queue.counts()["succeeded"] == 10 and [message["payload"] for message in crew.attempts_of()][:25] == ["bad"] * 25
+
+
 def test_the_order_of_each_key_holds_through_an_outage(world):
     queue = world.queue(protect=True, order="block")
     queue.batch([{"payload": str(n), "key": f"k{n % 8}"} for n in range(40)])
