@@ -13,6 +13,7 @@ enum {
     SLOWED_FAILURES = 12, /* P3 */
     SEVERAL_MESSAGES = 3, /* P1, P3, P6 */
     UNUSUAL_FACTOR = 6,   /* P3: times the usual number of failing messages between two successes */
+    UNUSUAL_MS = 120 * 1000,
     USUAL_RUN_MAX = 32,
     USUAL_SCALE = 256,
     SLOWED_AFTER_MS = 15 * 1000,
@@ -22,8 +23,9 @@ enum {
     ACTIVE_PERIOD_MS = 30 * 1000, /* P4 */
     BACKOFF_MIN_MS = 2000,        /* P5 */
     BACKOFF_MAX_MS = 120 * 1000,
-    FORGOTTEN_MS = 60 * 60 * 1000, /* a worker or key without an outcome */
-    SCOPES_MAX = 1024,             /* of each kind; the least recently used one is replaced */
+    FORGOTTEN_MS = 60 * 60 * 1000,   /* a worker or key without an outcome */
+    COSTLY_FREE_MS = 15 * 60 * 1000, /* P6 */
+    SCOPES_MAX = 1024,               /* of each kind; the least recently used one is replaced */
     TEXT_MAX = 64,
     WORKER_MARKS = 64 - VERSION_MARKS,
     RUNS = 32,               /* B2 */
@@ -317,8 +319,9 @@ bool protection_note_success(struct protection *p, const struct tracked_delivery
     scope_note_success(p, &p->all, d, now);
     if (d->worker != 0) {
         struct scope *w = scope_use(&p->workers, d->worker, now);
-        p->usual_run =
-            (7 * p->usual_run + MIN(w->streak.messages, USUAL_RUN_MAX) * USUAL_SCALE) / 8;
+        if (!w->streak.is_slowed)
+            p->usual_run =
+                (7 * p->usual_run + MIN(w->streak.messages, USUAL_RUN_MAX) * USUAL_SCALE) / 8;
         scope_note_success(p, w, d, now);
     }
     if (d->key != 0 && scope_find(&p->keys, d->key) != NULL)
@@ -352,7 +355,8 @@ static void scope_note_failure(struct protection *p, struct scope *scope,
     s->last_at = a->now;
     s->attempt_ms = MAX(a->now - d->claimed_at, s->attempt_ms / 2);
     s->open_probes = 0;
-    const bool is_unusual = s->messages >= UNUSUAL_FACTOR * p->usual_run / USUAL_SCALE;
+    const bool is_unusual = s->messages >= UNUSUAL_FACTOR * p->usual_run / USUAL_SCALE ||
+                            a->now - s->since >= UNUSUAL_MS;
     s->is_slowed = s->failures >= SLOWED_FAILURES && fails_several(scope) && is_unusual &&
                    a->now - s->since >= SLOWED_AFTER_MS;
     if (!s->is_slowed)
@@ -393,8 +397,8 @@ static bool is_key_cleared(const struct protection *p, const struct tracked_deli
 /* `w` is the worker as it was known before this failure. */
 static enum blame assign_blame(const struct protection *p, const struct scope *w,
                                const struct tracked_delivery *d, const struct failed_attempt *a) {
-    const bool is_overdue =
-        a->first_failed_at != 0 && a->now - a->first_failed_at >= FREE_FAILURES_MS;
+    const int64_t free_ms = a->blocks_key || a->is_lost ? COSTLY_FREE_MS : FREE_FAILURES_MS;
+    const bool is_overdue = a->first_failed_at != 0 && a->now - a->first_failed_at >= free_ms;
     if (a->is_resent || is_overdue)
         return w->streak.is_slowed && !p->all.streak.is_slowed ? BLAME_NONE : BLAME_MESSAGE;
     if (!is_worker_cleared(p, w, d, a) || !is_key_cleared(p, d) ||

@@ -12,7 +12,8 @@
  *    take it after 5 s if they have nothing else. Their failure is then free, until two workers and all versions have failed it.
  * P5 Free failures back off, and their retries yield to the new messages that are waiting.
  * P6 P1 and P4 do not excuse a resent letter, or a message that has been failing for an hour. Waiting for evidence is costly if a
- *    message blocks its key or kills its worker. P1 excuses it only once three keys have failed, or three messages were lost, in a row.
+ *    message blocks its key or kills its worker. P1 excuses it only once three keys have failed, or three messages were lost, in a row,
+ *    and only for 15 minutes.
  * P7 The queue as a whole stands in for a worker without an outcome so far. A lost delivery makes no worker suspect.
  *
  * With a circuit breaker:

@@ -120,7 +120,7 @@ def test_a_probe_passes_urgent_retries_that_would_fill_every_slot(world):
     queue = world.queue(protect=True, max_retries=2, backoff={"kind": "fixed", "base_seconds": 0})
     queue.batch([{"payload": "good"}] * 10 + [{"payload": "bad", "priority": 5}] * 25)
     crew = Crew(world, queue, "a", slots=1)
-    crew.work(110)
+    crew.work(140)
     assert queue.counts()["succeeded"] == 10 and [message["payload"] for message in crew.attempts_of()][:25] == ["bad"] * 25
 
 
