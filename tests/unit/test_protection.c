@@ -66,7 +66,7 @@ static void workers_without_an_outcome_share_the_probes_of_the_queue(void) {
 static void the_backoff_stays_within_its_limits(void) {
     for (uint32_t failures = 0; failures < 100; failures++) {
         const int64_t ms = protection_backoff_ms(failures, failures * UINT64_C(7919));
-        CHECK(ms > (failures < 7 ? 1000 : 60000) && ms <= 120000);
+        CHECK(ms > (failures < 6 ? 2000 : 60000) && ms <= 120000);
     }
 }
 

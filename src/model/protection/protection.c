@@ -21,7 +21,7 @@ enum {
     PROBE_INTERVAL_MIN_MS = 1000,
     PROBE_INTERVAL_MAX_MS = 10 * 1000,
     ACTIVE_PERIOD_MS = 30 * 1000, /* P4 */
-    BACKOFF_MIN_MS = 2000,        /* P5 */
+    BACKOFF_MIN_MS = 4000,        /* P5 */
     BACKOFF_MAX_MS = 120 * 1000,
     FORGOTTEN_MS = 60 * 60 * 1000,   /* a worker or key without an outcome */
     COSTLY_FREE_MS = 15 * 60 * 1000, /* P6 */
@@ -46,10 +46,10 @@ struct streak {
     uint32_t failures, messages;
     uint32_t keys[SEVERAL_MESSAGES - 1]; /* of the first ordered messages */
     int64_t since, last_at;
-    int64_t attempt_ms; /* how long they take */
-    bool is_slowed;
-    bool wants_random;  /* P2 */
-    bool may_interrupt; /* the last probe was a retry for lack of a new message */
+    int64_t attempt_ms;             /* how long they take */
+    bool limits_retries, is_slowed; /* the two stages of P3 */
+    bool wants_random;              /* P2 */
+    bool may_interrupt;             /* the last probe was a retry for lack of a new message */
     int64_t probe_at, interval_ms;
     uint32_t open_probes; /* delivered since the last failure */
     int64_t open_since;
@@ -256,8 +256,9 @@ enum message_pick protection_pick(const struct protection *p, const struct work_
         return p->is_front_failing ? PICK_NEWEST : PICK_NEXT;
     const struct streak *s = &w->streak;
     /* No probe passes a new message of a higher priority, so those are tried at full speed. */
-    const bool may_try_new = s->may_interrupt || (hides_new && p->all.streak.is_slowed);
-    if (s->is_slowed && !is_probe_due(s, r->now))
+    const bool may_try_new =
+        !s->is_slowed || s->may_interrupt || (hides_new && p->all.streak.is_slowed);
+    if (s->limits_retries && !is_probe_due(s, r->now))
         return may_try_new ? PICK_ONLY_NEW : PICK_NONE;
     if (s->wants_random)
         return PICK_RANDOM;
@@ -297,7 +298,7 @@ void protection_note_delivery(struct protection *p, const struct work_request *r
         return;
     w->streak.may_interrupt = !is_new && !w->streak.wants_random;
     w->streak.wants_random = is_new && !w->streak.wants_random;
-    if (w->streak.is_slowed)
+    if (w->streak.is_slowed || (w->streak.limits_retries && !is_new))
         note_probe(&w->streak, r->now);
 }
 
@@ -357,8 +358,8 @@ static void scope_note_failure(struct protection *p, struct scope *scope,
     s->open_probes = 0;
     const bool is_unusual = s->messages >= UNUSUAL_FACTOR * p->usual_run / USUAL_SCALE ||
                             a->now - s->since >= UNUSUAL_MS;
-    s->is_slowed = s->failures >= SLOWED_FAILURES && fails_several(scope) && is_unusual &&
-                   a->now - s->since >= SLOWED_AFTER_MS;
+    s->limits_retries = s->failures >= SLOWED_FAILURES && fails_several(scope) && is_unusual;
+    s->is_slowed = s->limits_retries && a->now - s->since >= SLOWED_AFTER_MS;
     if (!s->is_slowed)
         return;
     text_set(&scope->error, a->error);
@@ -444,7 +445,8 @@ int64_t protection_spread_ms(int64_t delay_ms, uint64_t random) {
 
 static void review_scope(struct protection *p, struct scope *s, int64_t now) {
     const int64_t ends_at = s->streak.last_at + SLOWED_KEPT_MS;
-    s->streak.is_slowed &= ends_at > now;
+    if (ends_at <= now)
+        s->streak.limits_retries = s->streak.is_slowed = false;
     if (s->streak.is_slowed && (p->review_at == 0 || ends_at < p->review_at))
         p->review_at = MAX(ends_at, now + PROBE_INTERVAL_MAX_MS);
 }

@@ -191,21 +191,21 @@ def test_a_retry_goes_to_another_worker_and_version(world, names, is_faulty):
 
 
 def test_a_retry_waits_only_briefly_for_a_worker_that_has_left(world):
-    queue = world.queue(protect=True, backoff={"kind": "fixed", "base_seconds": 2, "jitter": "none"})
+    queue = world.queue(protect=True, backoff={"kind": "fixed", "base_seconds": 4, "jitter": "none"})
     assert queue.claim(worker="left") is None
     fill(queue, 1)
     queue.fail(queue.claim(worker="a"))
-    world.wait(6)
+    world.wait(8)
     assert queue.claim(worker="a") is None
     world.wait(1)
     assert queue.claim(worker="a")
 
 
 def test_the_only_worker_does_not_wait_for_another(world):
-    queue = world.queue(protect=True, backoff={"kind": "fixed", "base_seconds": 2, "jitter": "none"})
+    queue = world.queue(protect=True, backoff={"kind": "fixed", "base_seconds": 4, "jitter": "none"})
     fill(queue, 1)
     queue.fail(queue.claim(worker="a"))
-    world.wait(2)
+    world.wait(4)
     assert queue.claim(worker="a")
 
 
