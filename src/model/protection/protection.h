@@ -22,7 +22,7 @@
  * B2 One worker or key does not open it while the others succeed. P1 to P7 apply instead, for one window and while it is slowed.
  * B3 If it reopens without a success after its probes, the oldest messages are bad, and the newest of a long backlog go first.
  *
- * See docs/design/protection.md. */
+ * See docs/design/protection.md#evidence. */
 #pragma once
 
 #include "model/message.h"
