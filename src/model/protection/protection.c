@@ -46,10 +46,10 @@ struct streak {
     uint32_t failures, messages;
     uint32_t keys[SEVERAL_MESSAGES - 1]; /* of the first ordered messages */
     int64_t since, last_at;
-    int64_t attempt_ms;             /* how long they take */
-    bool limits_retries, is_slowed; /* the two stages of P3 */
-    bool wants_random;              /* P2 */
-    bool may_interrupt;             /* the last probe was a retry for lack of a new message */
+    int64_t attempt_ms; /* how long they take */
+    bool is_slowed;
+    bool wants_random;  /* P2 */
+    bool may_interrupt; /* the last probe was a retry for lack of a new message */
     int64_t probe_at, interval_ms;
     uint32_t open_probes; /* delivered since the last failure */
     int64_t open_since;
@@ -256,9 +256,8 @@ enum message_pick protection_pick(const struct protection *p, const struct work_
         return p->is_front_failing ? PICK_NEWEST : PICK_NEXT;
     const struct streak *s = &w->streak;
     /* No probe passes a new message of a higher priority, so those are tried at full speed. */
-    const bool may_try_new =
-        !s->is_slowed || s->may_interrupt || (hides_new && p->all.streak.is_slowed);
-    if (s->limits_retries && !is_probe_due(s, r->now))
+    const bool may_try_new = s->may_interrupt || (hides_new && p->all.streak.is_slowed);
+    if (s->is_slowed && !is_probe_due(s, r->now))
         return may_try_new ? PICK_ONLY_NEW : PICK_NONE;
     if (s->wants_random)
         return PICK_RANDOM;
@@ -298,7 +297,7 @@ void protection_note_delivery(struct protection *p, const struct work_request *r
         return;
     w->streak.may_interrupt = !is_new && !w->streak.wants_random;
     w->streak.wants_random = is_new && !w->streak.wants_random;
-    if (w->streak.is_slowed || (w->streak.limits_retries && !is_new))
+    if (w->streak.is_slowed)
         note_probe(&w->streak, r->now);
 }
 
@@ -358,8 +357,8 @@ static void scope_note_failure(struct protection *p, struct scope *scope,
     s->open_probes = 0;
     const bool is_unusual = s->messages >= UNUSUAL_FACTOR * p->usual_run / USUAL_SCALE ||
                             a->now - s->since >= UNUSUAL_MS;
-    s->limits_retries = s->failures >= SLOWED_FAILURES && fails_several(scope) && is_unusual;
-    s->is_slowed = s->limits_retries && a->now - s->since >= SLOWED_AFTER_MS;
+    s->is_slowed = s->failures >= SLOWED_FAILURES && fails_several(scope) && is_unusual &&
+                   a->now - s->since >= SLOWED_AFTER_MS;
     if (!s->is_slowed)
         return;
     text_set(&scope->error, a->error);
@@ -445,8 +444,7 @@ int64_t protection_spread_ms(int64_t delay_ms, uint64_t random) {
 
 static void review_scope(struct protection *p, struct scope *s, int64_t now) {
     const int64_t ends_at = s->streak.last_at + SLOWED_KEPT_MS;
-    if (ends_at <= now)
-        s->streak.limits_retries = s->streak.is_slowed = false;
+    s->streak.is_slowed &= ends_at > now;
     if (s->streak.is_slowed && (p->review_at == 0 || ends_at < p->review_at))
         p->review_at = MAX(ends_at, now + PROBE_INTERVAL_MAX_MS);
 }

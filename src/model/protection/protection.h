@@ -5,9 +5,9 @@
  * P1 A failure uses an attempt only if its worker has succeeded with an attempt that began after the message's first or last counted
  *    failure. So must its key, once three of its messages have failed in a row. A first failure is never fatal.
  * P2 A worker is *suspect* after four failures in a row. It gets the newest new message and a random one in turn.
- * P3 After twelve failures of three messages in a row, unless such runs are usual in the queue, a worker gets retries only as probes.
- *    After 15 s it is *slowed*, and gets new messages only as probes too. Probes are 1 to 10 s apart. Their number doubles whenever they
- *    outlast its failures, and a success ends them. Only at these stages may a new message pass a retry of a higher priority.
+ * P3 A worker is *slowed* after twelve failures of three messages in 15 s or more, without a success, unless such runs are usual in
+ *    the queue. It gets probes, at intervals of 1 to 10 s. Their number doubles whenever they outlast its failures, and a success ends
+ *    them. Only a probe may pass a retry of a higher priority.
  * P4 A retry prefers a worker and a version on which it has not failed, if one has asked for work lately. Other workers skip it, and
  *    take it after 5 s if they have nothing else. Their failure is then free, until two workers and all versions have failed it.
  * P5 Free failures back off, and their retries yield to the new messages that are waiting.
