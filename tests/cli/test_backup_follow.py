@@ -49,6 +49,14 @@ def generations(folder):
     return sorted(path.name for path in folder.glob("0*"))
 
 
+def damage_silently(folder, text):
+    """Like a failing disk, it leaves the modification time alone."""
+    file, offset = locate(folder, text)
+    times = file.stat()
+    flip(file, offset)
+    os.utime(file, ns=(times.st_atime_ns, times.st_mtime_ns))
+
+
 def bytes_read(follower):
     with open(f"/proc/{follower.process.pid}/io") as file:
         return int(file.readline().split()[1])
@@ -264,10 +272,7 @@ def test_silent_damage_is_repaired_before_anything_is_deleted(timed, folder):
     with follow(timed, folder, "--keep", 1) as follower:
         follower.wait(lambda: audited(timed))
         follower.kill()
-        file, offset = locate(folder, "q-00000-")
-        times = file.stat()
-        flip(file, offset)
-        os.utime(file, ns=(times.st_atime_ns, times.st_mtime_ns))
+        damage_silently(folder, "q-00000-")
         restore(folder, expect=1)
         Client(timed).queue("q").enqueue(now=at(3600))
         follower.start().wait(lambda: [name[:6] for name in generations(folder)] == ["000002"])
@@ -313,24 +318,17 @@ def test_the_doctor_advises_a_first_backup(server, folder):
     assert findings(client) == {}
 
 
-# -- frequent ordinary runs -----------------------------------------------------------------------------------------------
+# -- ordinary runs --------------------------------------------------------------------------------------------------------
 
 
-def test_a_large_backup_is_read_completely_every_ten_minutes(start, folder):
+def test_an_ordinary_run_repairs_silent_damage_in_a_large_recent_backup(start, folder):
     server = start("--segment-bytes", "8M")
     client = Client(server)
-    client.queue("q").enqueue(now=T0)
+    client.queue("q").enqueue("PRECIOUS", now=T0)
     body = json.dumps({"payload": "x" * 1_000_000}).encode()
     for _ in range(68):
         assert client.raw("POST", "/queues/large/messages", body).status == 201
-
-    def is_complete(seconds):
-        client.queue("q").enqueue(now=at(seconds))
-        backup(server, folder)
-        manifest = json.loads((folder / "backup.json").read_text())
-        return manifest["replayed_at_ms"] == manifest["at_ms"]
-
-    assert [is_complete(seconds) for seconds in (1, 600, 601)] == [True, False, True]
-    flip(folder / f"segment-{1:016}", 100)
-    assert is_complete(602) and not is_complete(603) and audited(server) == 5
-    assert "queue q: 6 accepted" in restore(folder)
+    backup(server, folder)
+    damage_silently(folder, "PRECIOUS")
+    backup(server, folder)
+    assert "69 messages" in restore(folder)

@@ -1,5 +1,5 @@
 /* nixie backup: copies and verifies the log of a running server. */
-#include "cli/backup/tail.h"
+#include "cli/backup/folder.h"
 #include "cli/backup/targets.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
@@ -11,8 +11,6 @@
 #include <string.h>
 
 enum { MEGABYTE = 1000 * 1000, KEEP_MAX = 10000 };
-/* A run skips the complete verification of a backup of this size, for this long after the last one. */
-enum { LARGE_BYTES = 64 * 1024 * 1024, REPLAY_VALID_MS = 10 * 60 * 1000 };
 
 static void add_megabytes(uint64_t bytes, struct buf *out) {
     buf_printf(out, "%" PRIu64 ".%" PRIu64 " MB", bytes / MEGABYTE, bytes / (MEGABYTE / 10) % 10);
@@ -33,31 +31,10 @@ static void print_summary(const struct source *s, const char *target) {
     buf_release(&text);
 }
 
-static bool may_extend(const struct backup *old, const struct backup *log) {
-    return backup_is_verified(old) && log->log_id == old->log_id &&
-           log->generation == old->generation && log->first_segment == old->first_segment &&
-           log->at >= old->replayed_at && log->at - old->replayed_at < REPLAY_VALID_MS;
-}
-
-/* NEEDS_COPY if the run has to verify everything. */
-static int extend_recent(struct folder *f) {
-    if (f->keep > 0 || f->previous.last_segment == 0 || backup_bytes(&f->previous) < LARGE_BYTES)
-        return NEEDS_COPY;
-    int code = source_describe(f->source);
-    if (code >= 0 || !may_extend(&f->previous, &f->source->log))
-        return code >= 0 ? code : NEEDS_COPY;
-    struct tail tail;
-    code = tail_open(&tail, f) ? tail_extend(&tail) : NEEDS_COPY;
-    tail_close(&tail);
-    return code;
-}
-
 static int backup_to_folder(struct source *source, const char *path, size_t keep_count) {
     struct folder f;
     int code = folder_open(&f, source, path, keep_count);
     if (code == -1)
-        code = extend_recent(&f);
-    if (code == NEEDS_COPY)
         code = folder_copy(&f);
     if (code == -1)
         code = folder_record(&f);

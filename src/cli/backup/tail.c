@@ -134,7 +134,7 @@ static int download_new_frames(struct tail *t) {
     buf_clear(&stream->pending); /* of a download that was cut off */
     int code = -1;
     for (uint64_t number = first; code == -1 && number <= s->log.last_segment; number++) {
-        if (s->follows && first < s->log.last_segment) /* otherwise the download renews the pin */
+        if (first < s->log.last_segment) /* otherwise the download renews the pin */
             source_advance(s, number);
         code = source_download(s, number, d.position % stream->segment_bytes, sink);
         if (code == -1 && !verifier_end_segment(t->verifier))
@@ -174,7 +174,7 @@ int tail_extend(struct tail *t) {
         log->segment_bytes != old->segment_bytes || backup_end(log) < t->verifier->stream.position)
         return folder_refuse_other_log(f);
     const bool is_idle = backup_end(log) == backup_end(old);
-    if (is_idle && f->source->follows && log->at >= old->at && log->at - old->at < IDLE_MANIFEST_MS)
+    if (is_idle && log->at >= old->at && log->at - old->at < IDLE_MANIFEST_MS)
         return -1;
     int code = download_new_frames(t);
     return code == -1 ? commit(t) : code;
