@@ -267,6 +267,21 @@ def test_a_removed_segment_is_copied_again(server, folder):
         assert "600 messages" in restore(folder)
 
 
+@pytest.mark.parametrize("server_is_damaged", [False, True])
+def test_a_start_repairs_the_last_segment_if_it_can(server, folder, server_is_damaged):
+    fill(server, "q", 10)
+    backup(server, folder)
+    flip(*locate(folder, "q-00003-"))
+    if server_is_damaged:
+        flip(*locate(server.data, "q-00003-"))
+    with follow(server, folder) as follower:
+        follower.wait(lambda: "following" in follower.stderr())
+        fill(server, "new", 1)
+        follower.catch_up(server)
+    assert ("damaged data" in follower.stderr()) == server_is_damaged
+    assert "11 messages" in restore(folder, expect=int(server_is_damaged))
+
+
 def test_silent_damage_is_repaired_before_anything_is_deleted(timed, folder):
     fill(timed, "q", 600)
     with follow(timed, folder, "--keep", 1) as follower:

@@ -243,7 +243,7 @@ static int run_session(struct follower *w) {
     w->first_needed = 0;
     /* Only a complete run can find that this program is no longer older than the log. */
     w->needs_copy |= !backup_is_verified(&w->folder.previous);
-    if (code == -1 && (w->needs_copy || !tail_open(&w->tail, &w->folder))) {
+    if (code == -1 && (w->needs_copy || !tail_open(&w->tail, &w->folder) || w->tail.found_damage)) {
         tail_close(&w->tail);
         code = copy_all(w);
         if (code == -1 && !tail_open(&w->tail, &w->folder))

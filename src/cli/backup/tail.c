@@ -53,7 +53,8 @@ bool tail_open(struct tail *t, struct folder *f) {
     if (!verifier_add_file(t->verifier, f->dir, b->last_segment, b->last_segment_bytes) ||
         stream->position != backup_end(b) || stream->anchor.sum != b->id)
         return false;
-    stream->damaged.count = 0; /* reported by the run that copied them */
+    t->found_damage = stream->damaged.count > 0;
+    stream->damaged.count = 0; /* not the damage of a download */
     folder_prune(f);
     return open_last_segment(t);
 }

@@ -13,6 +13,7 @@ struct tail {
         *verifier; /* has read the files up to their end, which may be beyond the manifest's */
     int fd;        /* of the segment `number`, or -1 */
     uint64_t number;
+    bool found_damage; /* tail_open read a damaged payload, which the server may have intact */
 };
 
 /* Reads the last segment. False, without a message, if the folder has no identified backup, or a segment was changed since. Call
