@@ -125,6 +125,18 @@ def test_a_frozen_follower_costs_the_server_bounded_space(server, folder):
     assert "queue q: 1 accepted" in restore(folder)
 
 
+def test_it_waits_for_another_backup_in_its_folder(server, folder):
+    backup(server, folder)
+    fill(server, "q", 10)
+    writer = os.open(folder, os.O_RDONLY)
+    fcntl.flock(writer, fcntl.LOCK_EX)
+    with follow(server, folder) as follower:
+        follower.wait(lambda: "another backup" in follower.stderr())
+        os.close(writer)
+        follower.catch_up(server)
+    assert "10 messages" in restore(folder)
+
+
 def test_a_reader_postpones_the_deletion_of_segments(server, folder):
     fill(server, "q", 10)
     with follow(server, folder) as follower:

@@ -384,9 +384,10 @@ static bool is_generation(const struct folder *f) {
 }
 
 static int load_previous(struct folder *f) {
-    bool is_busy = flock(f->dir, LOCK_EX | LOCK_NB) != 0; /* a server locks its directory too */
+    bool is_locked = flock(f->dir, LOCK_EX | LOCK_NB) != 0; /* a server locks its directory too */
     int e = directory_visit(f->dir, note_entry, f);
-    if (is_busy && f->other_file[0] == '\0')
+    f->is_busy = is_locked && f->other_file[0] == '\0';
+    if (f->is_busy)
         return refuse(f, "another backup is being written there");
     if (e == 0)
         e = generations_load(&f->generations, f->dir);

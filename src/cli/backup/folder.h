@@ -15,6 +15,7 @@ struct folder {
     struct generations generations;
     struct backup previous; /* the manifest; zeros when no backup was finished */
     bool has_leftovers;     /* a reader prevented the deletion of segments */
+    bool is_busy;           /* another process has locked the folder */
     bool is_full;           /* a write has failed for lack of space */
 
     /* For folder_copy: */

@@ -262,7 +262,8 @@ int backup_follow(struct source *source, const char *path, size_t keep) {
     source->ticker.is_shown = false;
     for (;;) {
         const int code = run_session(&w);
-        if (code == CLI_CONFLICT || code == CLI_DENIED || code == CLI_USAGE || w.folder.dir < 0)
+        const bool is_refused = code == CLI_CONFLICT && !w.folder.is_busy;
+        if (is_refused || code == CLI_DENIED || code == CLI_USAGE || w.folder.dir < 0)
             return code;
         if (is_outage(&w, code)) {
             wait_for_server(&w);
