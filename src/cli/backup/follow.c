@@ -243,7 +243,7 @@ static int run_session(struct follower *w) {
     w->first_needed = 0;
     /* Only a complete run can find that this program is no longer older than the log. */
     w->needs_copy |= !backup_is_verified(&w->folder.previous);
-    if (code == -1 && (w->needs_copy || !tail_open(&w->tail, &w->folder))) {
+    if (code == -1 && (w->needs_copy || !tail_open(&w->tail, &w->folder) || w->tail.found_damage)) {
         tail_close(&w->tail);
         code = copy_all(w);
         if (code == -1 && !tail_open(&w->tail, &w->folder))
@@ -262,7 +262,8 @@ int backup_follow(struct source *source, const char *path, size_t keep) {
     source->ticker.is_shown = false;
     for (;;) {
         const int code = run_session(&w);
-        if (code == CLI_CONFLICT || code == CLI_DENIED || code == CLI_USAGE || w.folder.dir < 0)
+        const bool is_refused = code == CLI_CONFLICT && !w.folder.is_busy;
+        if (is_refused || code == CLI_DENIED || code == CLI_USAGE || w.folder.dir < 0)
             return code;
         if (is_outage(&w, code)) {
             wait_for_server(&w);
