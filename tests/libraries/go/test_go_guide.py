@@ -28,14 +28,14 @@ func main() {
 
 
 @pytest.mark.parametrize("block", [0, 1], ids=["clone", "package"])
-def test_the_guide(clone, version, orders, tmp_path, block):
+def test_the_guide(clone, version, orders, refusing, tmp_path, block):
     server, app, source = orders(), tmp_path / "app", tmp_path / "clone"
     (app / "producer").mkdir(parents=True)
     _, enqueue, report = guides.samples("go.md", "go")
     files = {"go.mod": "module shop\n\ngo 1.22\n", "producer/main.go": PRODUCER % (enqueue, report)}
     for name, text in (files | guides.files("go.md", "go") | guides.files("testing-handlers.md", "go")).items():
         (app / name).write_text(text)
-    env = {"PATH": libraries.GO_PATH, "GOMODCACHE": tmp_path / "cache", "GOFLAGS": "-modcacherw -buildvcs=false", "GOPROXY": "off",
+    env = {"PATH": libraries.GO_PATH, "GOMODCACHE": tmp_path / "cache", "GOFLAGS": "-modcacherw -buildvcs=false", "GOPROXY": f"http://{refusing}",
            "NIXIE_SERVER": server.url}
     runbook.run_commands(f"git clone -q {clone} {source}")
     runbook.run("Install", block=block, page="docs/workers/go.md", cwd=app, env=env, replace={"CLONE": source})
