@@ -1,9 +1,12 @@
 """Outside the checkout, the module installs with the commands of docs/workers/go.md, and that page's code runs."""
 import shutil
+import signal
+import threading
 
 import pytest
 
 from lib import guides, libraries, runbook, sdk
+from lib.observe import eventually
 
 PRODUCER = """package main
 
@@ -28,7 +31,7 @@ func main() {
 
 
 @pytest.mark.parametrize("block", [0, 1], ids=["clone", "package"])
-def test_the_guide(clone, version, orders, refusing, tmp_path, block):
+def test_the_guide(clone, version, orders, proxy, refusing, tmp_path, block):
     server, app, source = orders(), tmp_path / "app", tmp_path / "clone"
     (app / "producer").mkdir(parents=True)
     _, enqueue, report = guides.samples("go.md", "go")
@@ -52,3 +55,13 @@ def test_the_guide(clone, version, orders, refusing, tmp_path, block):
         worker.process.terminate()
         assert worker.process.wait(120) == 0 and "sending to ada@example.com" in worker.output.read_text()
     assert (queue.read(invalid)["reason"], queue.read(invalid)["death"]["worker_version"]) == ("permanent", "1.4.2")
+
+    claimed, end = threading.Event(), threading.Event()
+    proxy.intercept = lambda _path, _forward: claimed.set() or end.wait() and None  # the shutdown waits for this claim
+    with sdk.running([app / "worker"], app, {"NIXIE_SERVER": proxy.address}) as worker:
+        try:
+            worker.until(claimed.is_set, lambda: "no claim")
+            eventually(lambda: worker.process.terminate() or worker.process.poll() is not None, 120)
+        finally:
+            end.set()
+        assert worker.process.returncode == -signal.SIGTERM
