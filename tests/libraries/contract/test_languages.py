@@ -37,6 +37,9 @@ def test_java(work, queue):
         "java chain": ("max_retries", "java.lang.IllegalStateException", "Program.charge (Program.java)"),
         "java unprintable": ("max_retries", "Program$1", None),
         "java json": ("permanent", "com.fasterxml.jackson.core.JsonParseException", misbehave),
+        "java joined": ("permanent", "Program$PaymentError", "Program.charge (Program.java)"),
+        "java awaited": ("pending", None, False),
+        "java rethrown": ("max_retries", "java.lang.IllegalStateException", misbehave),
         "java interrupt": ("succeeded", None, False),
     }
     assert run(work, queue, expected) == expected

@@ -75,7 +75,7 @@ public final class Program {
 
     /** The failures that only Java has. */
     @SuppressWarnings("serial")
-    static void misbehave(String kind, Message m) {
+    static void misbehave(String kind, Message m) throws Exception {
         switch (kind) {
             case "error" -> throw new AssertionError("not an Exception");
             case "listed" -> throw new NumberFormatException("not a number");
@@ -86,6 +86,9 @@ public final class Program {
                     throw new UnsupportedOperationException();
                 }
             };
+            case "joined" -> CompletableFuture.failedFuture(new PermanentException(charge("no such card"))).join();
+            case "awaited" -> CompletableFuture.failedFuture(new PostponeException(Duration.ofHours(1))).get();
+            case "rethrown" -> throw new IllegalStateException("try again", new PermanentException("no such order"));
             case "interrupt" -> Thread.currentThread().interrupt();
             case "exit" -> System.exit(3);
             case "close" -> worker.close();

@@ -60,11 +60,13 @@ final class Delivery {
         try {
             session.handler.handle(new Message(claimed, session.mapper));
             outcome = action("succeed");
-        } catch (PostponeException e) {
-            outcome.put("delay_seconds", Arguments.roundUp(e.delay()));
         } catch (Throwable e) {
-            if (!isCancelled()) { // an exception that follows the interruption is not the message's fault
-                outcome = failure(Failures.describe(e)).put("permanent", session.permanent.stream().anyMatch(type -> type.isInstance(e)));
+            Throwable cause = Failures.unwrap(e);
+            if (cause instanceof PostponeException postponement) {
+                outcome.put("delay_seconds", Arguments.roundUp(postponement.delay()));
+            } else if (!isCancelled()) { // an exception that follows the interruption is not the message's fault
+                boolean isPermanent = session.permanent.stream().anyMatch(type -> type.isInstance(e) || type.isInstance(cause));
+                outcome = failure(Failures.describe(e)).put("permanent", isPermanent);
             }
         } finally {
             end(outcome);

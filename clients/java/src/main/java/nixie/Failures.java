@@ -3,6 +3,8 @@ package nixie;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.PrintWriter;
 import java.io.StringWriter;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
 import java.util.regex.Pattern;
 
 /** Converts exceptions and stacks to the error fields of the HTTP API. */
@@ -16,9 +18,16 @@ final class Failures {
 
     private Failures() {}
 
+    /** Removes the wrappers that a future adds. Any other wrapper is the application's decision, and stays. */
+    static Throwable unwrap(Throwable error) {
+        boolean isWrapper = error.getClass() == CompletionException.class || error.getClass() == ExecutionException.class;
+        return isWrapper && error.getCause() != null ? unwrap(error.getCause()) : error;
+    }
+
     /** Succeeds even if the exception cannot be printed. A plain PermanentException only marks its cause, which describes it better. */
     static ObjectNode describe(Throwable error) {
-        Throwable subject = error.getClass() == PermanentException.class && error.getCause() != null ? error.getCause() : error;
+        Throwable thrown = unwrap(error);
+        Throwable subject = thrown.getClass() == PermanentException.class && thrown.getCause() != null ? thrown.getCause() : thrown;
         String name = subject.getClass().getName();
         try {
             StringWriter trace = new StringWriter();
