@@ -37,6 +37,7 @@ def test_java(work, queue):
         "java chain": ("max_retries", "java.lang.IllegalStateException", "Program.charge (Program.java)"),
         "java unprintable": ("max_retries", "Program$1", None),
         "java json": ("permanent", "com.fasterxml.jackson.core.JsonParseException", misbehave),
+        "java two-documents": ("permanent", "com.fasterxml.jackson.databind.exc.MismatchedInputException", misbehave),
         "java joined": ("permanent", "Program$PaymentError", "Program.charge (Program.java)"),
         "java awaited": ("pending", None, False),
         "java rethrown": ("max_retries", "java.lang.IllegalStateException", misbehave),

@@ -89,6 +89,7 @@ public final class Program {
             case "joined" -> CompletableFuture.failedFuture(new PermanentException(charge("no such card"))).join();
             case "awaited" -> CompletableFuture.failedFuture(new PostponeException(Duration.ofHours(1))).get();
             case "rethrown" -> throw new IllegalStateException("try again", new PermanentException("no such order"));
+            case "two-documents" -> Message.builder("{} {}").build().json(Object.class);
             case "interrupt" -> Thread.currentThread().interrupt();
             case "exit" -> System.exit(3);
             case "close" -> worker.close();
