@@ -112,7 +112,11 @@ func (d *delivery) handle(ctx context.Context) {
 }
 
 func (d *delivery) failWith(f failure, isPermanent bool) action {
-	d.logger.Warn("nixie: the attempt failed", "id", d.message.ID, "attempt", d.message.Attempt, "class", f.Class, "error", f.Error)
+	attributes := []any{"id", d.message.ID, "attempt", d.message.Attempt, "class", f.Class, "error", f.Error}
+	if f.Detail != "" {
+		attributes = append(attributes, "stack", f.Detail)
+	}
+	d.logger.Warn("nixie: the attempt failed", attributes...)
 	return action{Action: "fail", failure: f, Permanent: isPermanent}
 }
 

@@ -28,6 +28,14 @@ def test_go(work, queue):
     assert run(work, queue, expected) == expected
 
 
+@pytest.mark.parametrize("language", ["go"])
+def test_a_panic_is_logged_with_its_stack(work, queue):
+    queue.enqueue("go panic")
+    worker = work()
+    worker.wait_for(lambda: "no exchange rate" in worker.output.read_text())
+    assert "main.misbehave" in worker.output.read_text()
+
+
 @pytest.mark.parametrize("language", ["java"])
 def test_java(work, queue):
     misbehave = "Program.misbehave (Program.java)"
