@@ -109,7 +109,7 @@ func (s *settler) settle(batch []item) {
 		if r.sentAt = sentAt; item.reply != nil {
 			item.reply <- r
 		} else if r.Error != nil {
-			s.logger.Warn("nixie: an outcome was a repetition, or was refused", "id", item.action.ID, "reason", r.Error.Title)
+			s.logger.Warn("nixie: an outcome was not confirmed", "id", item.action.ID, "reason", r.Error.Title)
 		}
 	}
 	s.accept(reply.Messages, outcomes)

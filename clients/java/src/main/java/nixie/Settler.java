@@ -109,7 +109,7 @@ final class Settler {
             item.delivery.applyExtension(result, sentAt);
         } else if (result.has("error")) {
             String reason = result.get("error").path("title").asText();
-            NixieClient.LOG.log(WARNING, "the outcome of message " + item.delivery.id + " was a repetition, or was refused: " + reason);
+            NixieClient.LOG.log(WARNING, "the outcome of message " + item.delivery.id + " was not confirmed: " + reason);
         }
     }
 
