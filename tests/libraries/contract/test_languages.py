@@ -28,6 +28,14 @@ def test_go(work, queue):
     assert run(work, queue, expected) == expected
 
 
+@pytest.mark.parametrize("language", ["go"])
+def test_a_panic_is_logged_with_its_stack(work, queue):
+    queue.enqueue("go panic")
+    worker = work()
+    worker.wait_for(lambda: "no exchange rate" in worker.output.read_text())
+    assert "main.misbehave" in worker.output.read_text()
+
+
 @pytest.mark.parametrize("language", ["java"])
 def test_java(work, queue):
     misbehave = "Program.misbehave (Program.java)"
@@ -37,6 +45,10 @@ def test_java(work, queue):
         "java chain": ("max_retries", "java.lang.IllegalStateException", "Program.charge (Program.java)"),
         "java unprintable": ("max_retries", "Program$1", None),
         "java json": ("permanent", "com.fasterxml.jackson.core.JsonParseException", misbehave),
+        "java two-documents": ("permanent", "com.fasterxml.jackson.databind.exc.MismatchedInputException", misbehave),
+        "java joined": ("permanent", "Program$PaymentError", "Program.charge (Program.java)"),
+        "java awaited": ("pending", None, False),
+        "java rethrown": ("max_retries", "java.lang.IllegalStateException", misbehave),
         "java interrupt": ("succeeded", None, False),
     }
     assert run(work, queue, expected) == expected
