@@ -63,6 +63,19 @@ def consume_rabbitmq(url):
 def consume_pulsar(port, namespace):
     """A delayed copy. Nothing in the dead letter shows the delay."""
     from lib.pulsar_wire import SHARED, Connection, entry
+    producers = {}
+
+    def publish(topic, data):
+        """A connection per message is too slow, and the broker closes an idle one, which answers no pings."""
+        producer, expires_at = producers.get(topic, (None, 0))
+        if time.monotonic() > expires_at:
+            if producer:
+                producer.socket.close()
+            producer = Connection(int(port))
+            producer.producer(f"{namespace}/{topic}")
+        producers[topic] = producer, time.monotonic() + 20
+        producer.send([data])
+
     consumer = Connection(int(port))
     consumer.subscribe(f"{namespace}/orders", "billing", SHARED)
     while True:
@@ -70,10 +83,8 @@ def consume_pulsar(port, namespace):
         if error := error_of(message["value"]):
             is_last = "error" in message["properties"]
             properties = {**message["properties"], "error": error, "topic": f"{namespace}/orders", "consumer": "billing"}
-            with Connection(int(port)) as producer:
-                producer.producer(f"{namespace}/orders.dead" if is_last else f"{namespace}/orders")
-                due_at = None if is_last else int(time.time() + RETRY_SECONDS) * 1000
-                producer.send([entry(message["value"], properties, deliver_at=due_at)])
+            due_at = None if is_last else int(time.time() + RETRY_SECONDS) * 1000
+            publish("orders.dead" if is_last else "orders", entry(message["value"], properties, deliver_at=due_at))
         consumer.acknowledge(message)
 
 
