@@ -24,7 +24,7 @@ class Scenario:
     def __init__(self, incident, seed):
         self.incident, self.random = incident, random.Random(f"{incident}/{seed}")
         draw = self.random
-        # A flood in a smaller fleet can have no healthy message for 15 s, and is then indistinguishable from an outage.
+        # A flood in a smaller fleet can have no healthy message for 12 s, and is then indistinguishable from an outage.
         self.workers = draw.randint(3 if incident in ("host", "canary", "flood") else 1, 6)
         self.slots = draw.randint(3 if incident == "flood" else 2, 4)  # of each worker
         self.rate = draw.uniform(0.2, 0.35) * self.workers * self.slots  # messages per second

@@ -11,7 +11,7 @@ from lib.webhooks import Endpoint
 BAD_CURRENCY, BAD_SHIPPING = "XTS", "drone"
 WORKER_DIED = re.compile(r"died|crash|killed|signal|exit|(worker|consumer) ?(was )?lost", re.IGNORECASE)
 FREE_RETRY_PATIENCE_SECONDS = 150  # `protect` delays a free retry by up to two minutes, and no setting shortens that
-ROUNDS, MAX_ROUNDS = 20, 90  # of a second or more each; `protect` reacts after 15 s of failures
+ROUNDS, MAX_ROUNDS = 20, 90  # of a second or more each; `protect` reacts after 12 s of failures
 ROUND_SECONDS_MAX = 10  # too short for a round of healthy orders that are delivered as probes
 
 

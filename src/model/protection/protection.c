@@ -16,7 +16,7 @@ enum {
     UNUSUAL_MS = 120 * 1000,
     USUAL_RUN_MAX = 32,
     USUAL_SCALE = 256,
-    SLOWED_AFTER_MS = 15 * 1000,
+    SLOWED_AFTER_MS = 12 * 1000,
     SLOWED_KEPT_MS = 3 * 60 * 1000, /* without a further failure */
     PROBE_INTERVAL_MIN_MS = 1000,
     PROBE_INTERVAL_MAX_MS = 10 * 1000,

@@ -5,7 +5,7 @@
  * P1 A failure uses an attempt only if its worker has succeeded with an attempt that began after the message's first or last counted
  *    failure. So must its key, once three of its messages have failed in a row. A first failure is never fatal.
  * P2 A worker is *suspect* after four failures in a row. It gets the newest new message and a random one in turn.
- * P3 A worker is *slowed* after twelve failures of three messages in 15 s or more, without a success, unless such runs are usual in
+ * P3 A worker is *slowed* after twelve failures of three messages in 12 s or more, without a success, unless such runs are usual in
  *    the queue. It gets probes, at intervals of 1 to 10 s. Their number doubles whenever they outlast its failures, and a success ends
  *    them. Only a probe may pass a retry of a higher priority.
  * P4 A retry prefers a worker and a version on which it has not failed, if one has asked for work lately. Other workers skip it, and
