@@ -251,8 +251,8 @@ static bool is_probe_due(const struct streak *s, int64_t now) {
 
 enum message_pick protection_pick(const struct protection *p, const struct work_request *r,
                                   bool hides_new) {
-    const struct scope *w = r->protects ? worker_of(p, r->worker) : NULL;
-    if (w == NULL || !is_suspect(w))
+    const struct scope *w = worker_of(p, r->worker);
+    if (!r->protects || !is_suspect(w))
         return p->is_front_failing ? PICK_NEWEST : PICK_NEXT;
     const struct streak *s = &w->streak;
     /* No probe passes a new message of a higher priority, so those are tried at full speed. */
@@ -454,11 +454,11 @@ void protection_review(struct protection *p, int64_t now) {
         return;
     p->review_at = 0;
     review_scope(p, &p->all, now);
-    struct scope *s;
-    TAILQ_FOREACH(s, &p->workers.in_order, in_order)
-    review_scope(p, s, now);
-    TAILQ_FOREACH(s, &p->keys.in_order, in_order)
-    review_scope(p, s, now);
+    for (struct scope *s = TAILQ_FIRST(&p->workers.in_order); s != NULL;
+         s = TAILQ_NEXT(s, in_order))
+        review_scope(p, s, now);
+    for (struct scope *s = TAILQ_FIRST(&p->keys.in_order); s != NULL; s = TAILQ_NEXT(s, in_order))
+        review_scope(p, s, now);
 }
 
 int64_t protection_review_at(const struct protection *p) {
@@ -484,17 +484,18 @@ struct slowdown protection_slowdown(const struct protection *p) {
     if (p->review_at == 0)
         return out;
     const bool is_outage = p->all.streak.is_slowed;
-    const struct scope *s;
-    TAILQ_FOREACH(s, &p->workers.in_order, in_order)
-    add_slowed(&out, SLOWDOWN_WORKER, s);
+    for (const struct scope *s = TAILQ_FIRST(&p->workers.in_order); s != NULL;
+         s = TAILQ_NEXT(s, in_order))
+        add_slowed(&out, SLOWDOWN_WORKER, s);
     if (is_outage && out.count != 1 && (out.count > 0 || p->all.streak.interval_ms > 0)) {
         out = (struct slowdown){0};
         add_slowed(&out, SLOWDOWN_OUTAGE, &p->all);
     }
     if (out.count > 0 || is_outage)
         return out;
-    TAILQ_FOREACH(s, &p->keys.in_order, in_order)
-    add_slowed(&out, SLOWDOWN_KEY, s);
+    for (const struct scope *s = TAILQ_FIRST(&p->keys.in_order); s != NULL;
+         s = TAILQ_NEXT(s, in_order))
+        add_slowed(&out, SLOWDOWN_KEY, s);
     return out;
 }
 

@@ -104,7 +104,12 @@ function ServiceBusFacts({ of: bus }: { of: Schema['ServiceBusQueue'] }) {
   );
 }
 
-export function PolicyCard({ effective, settings, hasDefaultAlerts, isProtected }: Props & { hasDefaultAlerts: boolean; isProtected: boolean }) {
+export function PolicyCard({
+  effective,
+  settings,
+  hasDefaultAlerts,
+  isProtected,
+}: Props & { hasDefaultAlerts: boolean; isProtected: boolean }) {
   const { breaker, retention, ttl_seconds } = settings;
   const { servicebus: bus, rules, pubsub_subscription } = effective;
   const waits = effective.retry_waits_seconds ?? [];

@@ -173,7 +173,11 @@ function actionsOf(data: Data): (Action | false)[] {
         </StateDialog>
       ),
     },
-    Boolean(job.outbound && job.not_returned) && { name: 'recall', label: 'Recall', dialog: <RecallDialog queue={job.queue!} job={job.id} /> },
+    Boolean(job.outbound && job.not_returned) && {
+      name: 'recall',
+      label: 'Recall',
+      dialog: <RecallDialog queue={job.queue!} job={job.id} />,
+    },
     restorable > 0 && { name: 'undo', label: `Restore ${number(restorable)}`, shortcut: 'u', dialog: <RestoreDialog {...data} /> },
     isRedrive &&
       !job.filter?.includes('[masked]') && // the shown filter would select other letters
