@@ -14,7 +14,7 @@ class Crew:
         self.held = collections.defaultdict(list)
         self.attempts = []  # (second, worker, message, whether it succeeded)
 
-    def step(self, name):
+    def step(self, name, claims=True):
         results = [(message, self.succeeds(name, message)) for message in self.held[name]]
         self.attempts += [(self.world.seconds, name, *result) for result in results]
         items = [{"id": message["id"], "lease": message["lease"], "action": "succeed"} if is_success else
@@ -22,7 +22,14 @@ class Crew:
                  for message, is_success in results]
         worker, _, version = name.partition("@")
         claim = {"count": self.slots, "worker": worker, **({"worker_version": version} if version else {})}
-        self.held[name] = self.queue.settle(items, claim=claim)["messages"]
+        self.held[name] = self.queue.settle(items, **({"claim": claim} if claims else {})).get("messages", [])
+
+    def rest(self, seconds):
+        """Settles first, so that no lease expires."""
+        for name in self.names:
+            if self.held[name]:
+                self.step(name, claims=False)
+        self.world.wait(seconds)
 
     def work(self, seconds, *traffic):
         """Enqueues `traffic`, which are payloads or whole messages, every second."""

@@ -116,7 +116,7 @@ def test_a_key_that_never_recovers_dies(world):
     queue.batch([keyed("bad", "t")] * 5)
     crew.work(10, "good")
     assert not dead(queue)
-    world.wait(HOUR)
+    crew.rest(HOUR)
     crew.work(2)
     assert dead(queue) == ["bad"] * 5
 
@@ -145,7 +145,7 @@ def test_keys_that_all_have_a_bad_head_wait_for_fifteen_minutes_at_most(world):
     crew = Crew(world, queue, "a", slots=3)
     crew.work(5)
     assert not dead(queue)
-    world.wait(15 * 60)
+    crew.rest(15 * 60)
     crew.work(5)
     assert dead(queue) == ["bad"] * 3 and queue.counts()["succeeded"] == 3
 
