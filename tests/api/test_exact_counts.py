@@ -78,7 +78,7 @@ def test_a_job_that_would_exceed_the_confirmed_count_changes_nothing(client, que
     bury(queue, 2)
     other = client.post("/redrives", {"queue": queue.name, "all": True, "sample": 1}).json  # sends one letter and holds the other
     queue.claim()
-    bury(queue, 2)
+    bury(queue, 2, payload="other")
     plan = client.post(path, {**body, "dry_run": True}).json
     client.call("PATCH", f"/redrives/{other['id']}", {"state": "cancelled"})
     job = client.post(path, {**body, **confirmed(plan)}).json
