@@ -83,7 +83,8 @@ static bool was_only_held(struct engine *e, const struct slot *s) {
     if (history)
         read_event(e, history, &storage, &last, &bytes);
     buf_release(&storage);
-    return last.event == EVENT_WITHDRAWN || s->deliveries > last_attempt(e, s);
+    return last.event == EVENT_WITHDRAWN || last.event == EVENT_DEAD_LETTERED ||
+           s->deliveries > last_attempt(e, s);
 }
 
 /* The version that counts and filters use. If there is none, a consumer that did not fail the letter must not supply one. */

@@ -429,11 +429,10 @@ static void dead_letter(struct broker_run *r, struct broker_message *x, enum rea
         if (w.n > 0 && !is_same_place(x->origin, broker_queue_of(r->b, w.queues[0])->name))
             x->has_origin = false;
     }
-    if ((is_exhausted || is_evicted) && w.n == 0 && keeps_cause)
-        reason = x->reason;
-    q->deaths_by[reason]++;
+    const enum reason stored = (is_exhausted || is_evicted) && keeps_cause ? x->reason : reason;
+    q->deaths_by[stored]++;
     q->failures += has_failed;
-    rest(r, x, reason);
+    rest(r, x, stored);
     if (w.n > 0)
         move_on(r, x, reason, &w);
 }

@@ -185,7 +185,7 @@ static void die_of(struct run *r, struct model_message *x, enum reason reason, i
     x->is_alone = false;
     x->error_worker = x->worker;
     x->error_version = x->version;
-    if (is_at_limit && to < 0 && x->dead_seq)
+    if (is_at_limit && x->dead_seq)
         die_in_dlq(r, x, to < 0);
     else
         die(r, x, reason, x->version, to < 0);
@@ -266,7 +266,7 @@ void die_waiting(struct run *r, struct model_message *x, enum reason reason) {
     int to = target_with_room(r, x, reason);
     if (reason == REASON_EXPIRED && to >= 0 && end_delay(r, x, to))
         return;
-    if (to < 0 && x->dead_seq)
+    if (x->dead_seq)
         die_in_dlq(r, x, to < 0);
     else
         die(r, x, reason, x->has_error ? x->error_version : 0, to < 0);

@@ -180,7 +180,7 @@ void make_way(struct run *r);
 
 /* It is dead; `stays`: and does not move on. */
 void die(struct run *r, struct model_message *x, enum reason reason, uint8_t version, bool stays);
-/* A letter reaches a limit of its dead-letter queue, and stays there with its reason, cause and version. */
+/* A letter reaches a limit of its dead-letter queue, and keeps its reason, cause and version. */
 void die_in_dlq(struct run *r, struct model_message *x, bool stays);
 /* It moved on, and is a letter there, too. */
 void letter_lies_in(struct run *r, const struct model_message *x, int queue);

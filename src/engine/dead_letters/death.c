@@ -98,6 +98,19 @@ static void emit_letter(struct engine *e, struct record_state *r, uint32_t slot,
     log_frame_end(e->log);
 }
 
+/* The same for a letter that keeps its reason, cause and version. */
+static void emit_same_letter(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
+                             struct failure_facts facts, struct target *t) {
+    set_dead(&r->image, now, facts.reason);
+    r->image.next_at = t->is_deferred ? now : 0;
+    t->keeps_cause = true;
+    log_frame_begin(e->log, state_bytes(r) + t->bytes);
+    append_state(e, r);
+    if (t->count)
+        target_append(e, slot, now, &facts, r, t);
+    log_frame_end(e->log);
+}
+
 /* True if a newer message has inherited the position of `s` in a queue that parks. In a session, equal ranks are only equal times. */
 static bool shares_position(const struct engine_state *st, const struct slot *s) {
     const struct line_place *p = slot_line_place(st, s);
@@ -105,8 +118,8 @@ static bool shares_position(const struct engine_state *st, const struct slot *s)
            line_place_at(st, p->behind)->rank == p->rank;
 }
 
-/* `is_at_limit`: a limit of the queue ends the message, and no consumer reported a new error. A letter that stays in its dead-letter
- * queue then keeps its reason, cause and version. */
+/* `is_at_limit`: a limit of the queue ends the message, and no consumer reported a new error. A letter in a dead-letter queue
+ * then keeps its reason, cause and version. */
 static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
                        const struct failure_facts *reported, bool is_at_limit) {
     const struct slot *s = slot_at(&e->st, slot);
@@ -136,12 +149,10 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
         end_note(q, false, r->image.deliveries);
         message_transition(e, r, trigger);
         image_set_unroutable(&r->image, t.is_unroutable);
-        if (is_at_limit && t.count == 0 && !t.is_deferred && letter_keeps_cause(e, s)) {
-            set_dead(&r->image, now, r->image.reason);
-            emit_state(e, r);
-        } else {
+        if (is_at_limit && letter_keeps_cause(e, s))
+            emit_same_letter(e, r, slot, now, with_stored_reason(e, s, facts), &t);
+        else
             emit_letter(e, r, slot, now, &facts, &t);
-        }
     }
     target_release(&t);
     buf_release(&version);

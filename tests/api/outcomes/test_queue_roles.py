@@ -100,3 +100,21 @@ def test_a_declared_delay_may_be_read(world, declared, listed):
     delay.enqueue()
     world.wait(11)
     assert len(delay.letters()) == listed
+
+
+@pytest.mark.parametrize("ending", ["release", "lease expiry"])
+def test_a_letter_that_is_only_read_keeps_its_cause_in_the_next_dlq(world, ending):
+    lot = world.queue(max_retries=3)
+    dlq = world.queue(max_deliveries=1, dead_target={"queue": lot.name})
+    orders = world.queue(dead_target={"queue": dlq.name})
+    reject(orders)
+
+    def causes():
+        return [(m["reason"], m["error_class"], m["death"]["group"], m["death"].get("worker_version")) for m in orders.letters()]
+
+    before, message = causes(), dlq.claim(lease_seconds=10, worker_version="reader")
+    if ending == "release":
+        dlq.release(message)
+    world.wait(11)
+    assert dlq.claim() is None
+    assert (causes(), lot.counts()["pending"]) == (before, 1)
