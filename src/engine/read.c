@@ -74,8 +74,8 @@ static void view_holder(struct engine *e, const struct extra *x, struct message_
         v->worker_version = claim.worker_version;
 }
 
-/* True if the letter's last consumer only read it in a dead-letter queue, or held it when it was withdrawn. */
-static bool was_only_held(struct engine *e, const struct slot *s) {
+/* True if the letter's last consumer only read it, in this dead-letter queue or an earlier one, or held it when it was withdrawn. */
+static bool was_only_held(struct engine *e, const struct slot *s, const struct record_message *m) {
     const uint64_t history = slot_extra(&e->st, s)->history;
     struct record_event last = {0};
     struct buf storage = {.max = SIZE_MAX};
@@ -83,19 +83,21 @@ static bool was_only_held(struct engine *e, const struct slot *s) {
     if (history)
         read_event(e, history, &storage, &last, &bytes);
     buf_release(&storage);
-    return last.event == EVENT_WITHDRAWN || last.event == EVENT_DEAD_LETTERED ||
-           s->deliveries > last_attempt(e, s);
+    const size_t moves = m->trail.n / TRAIL_ENTRY_BYTES;
+    const bool has_left_dlq = last.event == EVENT_DEAD_LETTERED && m->source.queue && moves > 1 &&
+                              trail_queue(m->trail, moves - 1) != m->source.queue;
+    return last.event == EVENT_WITHDRAWN || has_left_dlq || s->deliveries > last_attempt(e, s);
 }
 
 /* The version that counts and filters use. If there is none, a consumer that did not fail the letter must not supply one. */
 static void view_version(struct engine *e, const struct slot *s, const struct letter *l,
-                         struct message_view *v) {
+                         const struct record_message *m, struct message_view *v) {
     const struct record_group *g = &group_at(&e->st, l->group)->image;
     const struct span listed = record_group_version_name(g, l->version);
     if (listed.n > 0)
         v->worker_version = listed;
     else if (g->version_count < GROUP_VERSIONS_STORED && v->worker_version.n > 0 &&
-             was_only_held(e, s))
+             was_only_held(e, s, m))
         v->worker_version = (struct span){0};
 }
 
@@ -227,7 +229,7 @@ void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
     if (s->state != STATE_PROCESSING || ret->has_error) /* nobody gave it up yet */
         view_holder(e, x, ret);
     if (l && ret->is_letter)
-        view_version(e, s, l, ret);
+        view_version(e, s, l, &m, ret);
 }
 
 void view_slot(struct engine *e, const struct slot *s, size_t payload_most,
