@@ -450,6 +450,8 @@ static void same_message(struct sight *s, struct broker *b, struct engine *e,
         number(s, "is_unroutable", v.is_unroutable, x->is_unroutable);
     }
     number(s, "is_letter", v.is_letter, broker_is_letter(b, x));
+    if (x->has_moved && !broker_rests(x)) /* tells a spare copy from a released one */
+        number(s, "has_cause", v.group_key != 0, true);
     number(s, "retry_count", v.retry_count, x->retry_count);
     number(s, "max_retries", v.max_retries, x->max_retries);
     number(s, "priority", v.priority, x->priority);
