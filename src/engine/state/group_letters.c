@@ -10,6 +10,20 @@ static bool comes_first(struct letter_place a, struct letter_place b) {
     return a.died_at != b.died_at ? a.died_at < b.died_at : a.dead_seq < b.dead_seq;
 }
 
+/* Copies of one failure share a place. Only a deleted queue has several of them in a set (letter_copies.h). */
+struct letter_key {
+    struct letter_place place;
+    uint32_t slot;
+};
+
+static struct letter_key key_of(const struct letter *l) {
+    return (struct letter_key){place_of(l), l->slot};
+}
+
+static bool precedes(struct letter_key a, struct letter_key b) {
+    return comes_first(a.place, b.place) || (!comes_first(b.place, a.place) && a.slot < b.slot);
+}
+
 static void *at(const struct engine_state *st, uint32_t i) {
     return letter_at(st, i);
 }
@@ -25,19 +39,20 @@ static uint64_t number(const void *item) {
 
 static bool is_before(const struct engine_state *st, const void *item, const void *key) {
     (void)st;
-    return comes_first(place_of(item), *(const struct letter_place *)key);
+    return precedes(key_of(item), *(const struct letter_key *)key);
 }
 
 static bool is_behind(const struct engine_state *st, const void *item, const void *key) {
     (void)st;
-    return comes_first(*(const struct letter_place *)key, place_of(item));
+    return precedes(*(const struct letter_key *)key, key_of(item));
 }
 
 static const struct treap_kind letters = {at, links, number, is_before, is_behind};
 
 void letters_add(struct engine_state *st, struct letter_set *set, uint32_t i) {
-    const struct letter_place p = place_of(letter_at(st, i));
-    treap_add_near_end(&letters, st, &set->root, &set->last, i, &p);
+    const struct letter_key key = key_of(letter_at(st, i));
+    const struct letter_place p = key.place;
+    treap_add_near_end(&letters, st, &set->root, &set->last, i, &key);
     if (set->count == 0 || p.died_at < set->earliest)
         set->earliest = p.died_at;
     if (set->count == 0 || p.died_at > set->latest)
@@ -46,8 +61,8 @@ void letters_add(struct engine_state *st, struct letter_set *set, uint32_t i) {
 }
 
 void letters_remove(struct engine_state *st, struct letter_set *set, uint32_t i) {
-    const struct letter_place p = place_of(letter_at(st, i));
-    treap_remove(&letters, st, &set->root, i, &p);
+    const struct letter_key key = key_of(letter_at(st, i));
+    treap_remove(&letters, st, &set->root, i, &key);
     if (set->last == i)
         set->last = 0;
     set->count--;
@@ -61,14 +76,20 @@ uint32_t letters_last(const struct engine_state *st, const struct letter_set *se
     return treap_last(&letters, st, set->root);
 }
 
+uint32_t letters_successor(const struct engine_state *st, const struct letter_set *set,
+                           uint32_t i) {
+    const struct letter_key key = key_of(letter_at(st, i));
+    return treap_behind(&letters, st, set->root, &key);
+}
+
 uint32_t letters_above(const struct engine_state *st, const struct letter_set *set,
                        struct letter_place p) {
-    return treap_behind(&letters, st, set->root, &p);
+    return treap_behind(&letters, st, set->root, &(struct letter_key){p, UINT32_MAX});
 }
 
 uint32_t letters_below(const struct engine_state *st, const struct letter_set *set,
                        struct letter_place p) {
-    return treap_before(&letters, st, set->root, &p);
+    return treap_before(&letters, st, set->root, &(struct letter_key){p, 0});
 }
 
 /* -- pending letters --------------------------------------------------------------------------- */

@@ -19,6 +19,7 @@ void moved_letters_remove(struct engine_state *st, struct group *g, uint32_t i);
 uint32_t moved_letters_first_to_expire(const struct engine_state *st, const struct group *g);
 uint32_t letters_first(const struct engine_state *st, const struct letter_set *set);
 uint32_t letters_last(const struct engine_state *st, const struct letter_set *set);
+uint32_t letters_successor(const struct engine_state *st, const struct letter_set *set, uint32_t i);
 /* The nearest above, or below, a place; 0 = none. */
 uint32_t letters_above(const struct engine_state *st, const struct letter_set *set,
                        struct letter_place p);

@@ -78,11 +78,13 @@ static bool verify_order(const struct engine *e, const struct group *g,
     for (uint32_t i = letters_first(&e->st, set); i; n++) {
         const struct letter *l = letter_at(&e->st, i);
         struct letter_place p = {l->died_at, l->dead_seq};
-        if (n > 0 && (p.died_at < last.died_at ||
-                      (p.died_at == last.died_at && p.dead_seq <= last.dead_seq)))
+        const bool is_repeated = p.died_at == last.died_at && p.dead_seq == last.dead_seq;
+        const struct queue *q = queue_at(&e->st, slot_at(&e->st, l->slot)->queue);
+        if (p.died_at < last.died_at || (p.died_at == last.died_at && p.dead_seq < last.dead_seq) ||
+            (is_repeated && queue_keeps_copies(q)))
             return complain(c, "group %u is out of order", g->number);
         last = p;
-        i = letters_above(&e->st, set, p);
+        i = letters_successor(&e->st, set, i);
     }
     return n == set->count || complain(c, "group %u counts %llu letters and holds %llu", g->number,
                                        (unsigned long long)set->count, (unsigned long long)n);
@@ -98,11 +100,8 @@ static int64_t ttl_end(const struct engine_state *st, uint32_t letter) {
 static bool verify_expiry(const struct engine_state *st, const struct group *g,
                           const struct complaint *c) {
     int64_t soonest = TIME_NEVER;
-    for (uint32_t i = letters_first(st, &g->moved); i;) {
-        const struct letter *l = letter_at(st, i);
+    for (uint32_t i = letters_first(st, &g->moved); i; i = letters_successor(st, &g->moved, i))
         soonest = MIN(soonest, ttl_end(st, i));
-        i = letters_above(st, &g->moved, (struct letter_place){l->died_at, l->dead_seq});
-    }
     return soonest == ttl_end(st, moved_letters_first_to_expire(st, g)) ||
            complain(c, "group %u has the wrong soonest expiry", g->number);
 }
