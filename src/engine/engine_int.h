@@ -236,7 +236,8 @@ struct failure {
     bool had_neighbors;  /* another message of that worker may be the cause */
     bool permanent;
     bool is_rejection;
-    int64_t delay_ms; /* -1 = the backoff */
+    bool has_retry_route; /* see struct attempt */
+    int64_t delay_ms;     /* -1 = the backoff */
     int64_t delay_min_ms;
     enum pushback pushback;
     struct span error_class, error, detail, fingerprint;
@@ -257,7 +258,8 @@ void release_message(struct engine *e, struct slot *s, int64_t now, int64_t dela
 void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
 void reject_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
 /* Replaces both in a queue with `retry_rejected`. */
-void fail_rejected(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
+void fail_rejected(struct engine *e, struct slot *s, int64_t now, const struct settle *item,
+                   bool has_retry_route);
 /* The masked error class, copied because the message may be gone when the breaker opens. Empty if it cannot open. */
 struct span breaker_cause(struct engine *e, const struct slot *s, struct span error_class,
                           uint8_t storage[static LIMIT_ERROR_CLASS]);

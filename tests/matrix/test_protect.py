@@ -95,3 +95,47 @@ def test_tasks_that_poll_by_republishing_do_not_slow_their_worker(node):
         worker.ack(queue, delivery)
         node.advance(2)
     assert "slowdown" not in node.call("GET", f"/queues/{queue}")
+
+
+def retry_loop(node, *settings):
+    """Returns a queue whose rejected messages come back after 10 s."""
+    queue, channel = f"protect-{next(numbers)}", node.adapter(Amqp).channel
+    for name, target, more in (queue, queue + "-wait", {}), (queue + "-wait", queue, {"x-message-ttl": 10000}):
+        channel.queue_declare(name, durable=True, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target, **more})
+    node.cli("queues", queue, "--set=protect=true", *settings)
+    return queue
+
+
+def reject_bad(node, queue):
+    """Returns how often each rejected message had been through the loop."""
+    worker, rounds = node.adapter(Amqp), []
+    while (delivery := worker.channel.basic_get(queue))[0]:
+        method, properties, body = delivery
+        if body == b"good":
+            worker.channel.basic_ack(method.delivery_tag)
+        else:
+            rounds.append(max((death["count"] for death in (properties.headers or {}).get("x-death", [])), default=0))
+            worker.channel.basic_reject(method.delivery_tag, requeue=False)
+    return rounds
+
+
+@pytest.mark.parametrize("settings, is_multiplied", [([], False), (["--set=retry_rejected=true"], True)])
+@pytest.mark.parametrize("has_traffic", [True, False])
+def test_a_retry_loop_keeps_its_own_count_and_delay(node, settings, is_multiplied, has_traffic):
+    queue, rounds = retry_loop(node, *settings), []
+    send(node, queue, "good", "bad")
+    for _ in range(4):
+        rounds += reject_bad(node, queue)
+        if has_traffic:
+            send(node, queue, "good")
+        node.advance(11)
+    assert (rounds != [0, 1, 2, 3]) == is_multiplied, rounds
+
+
+def test_an_outage_uses_few_rounds_of_a_retry_loop(node):
+    queue, rounds = retry_loop(node), []
+    send(node, queue, "good", *["bad"] * 14)
+    for _ in range(20):
+        rounds += reject_bad(node, queue)
+        node.advance(11)
+    assert max(rounds) <= 2 and node.call("GET", f"/queues/{queue}")["slowdown"], rounds

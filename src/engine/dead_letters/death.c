@@ -356,6 +356,7 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
         r.image.first_failed_at = now;
     struct attempt attempt = {.outcome = outcome_of(e, s, now, f),
                               .rule = rule,
+                              .has_retry_route = f->has_retry_route,
                               .is_batched = f->had_neighbors,
                               .is_worker_lost = f->is_worker_lost,
                               .is_timeout = span_equal_str(f->error_class, "attempt_timeout"),
@@ -499,13 +500,15 @@ static struct record_state change_by_receiver(struct engine *e, const struct slo
     return r;
 }
 
-void fail_rejected(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
+void fail_rejected(struct engine *e, struct slot *s, int64_t now, const struct settle *item,
+                   bool has_retry_route) {
     struct record_event error = change_by_receiver(e, s, now, EVENT_FAILED, item).event;
     if (item->error_class.n == 0 && !use_specific_error(e, s, false, &error) && !tells_error(item))
         read_facts(e, s, &error);
     const struct failure f = {.event = EVENT_FAILED,
                               .is_generic = error.error_class.n + error.error.n == 0,
                               .is_rejection = true,
+                              .has_retry_route = has_retry_route,
                               .delay_ms = -1,
                               .error_class = error.error_class,
                               .error = error.error.n > 0 ? error.error : span_str("rejected"),

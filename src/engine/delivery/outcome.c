@@ -101,10 +101,13 @@ static struct decision decide_failure(const struct effective_policy *p, const st
     bool is_sign = action == RULE_PAUSE ||
                    (a->matches_breaker && a->outcome != OUTCOME_PUSHED_BACK) ||
                    (is_outage && a->outcome == OUTCOME_LEASE_EXPIRED);
-    struct decision d =
-        action == RULE_PAUSE || (is_outage && is_sign) ? free_retry(a) : apply_limits(p, a);
+    /* The application has its own delays and limit, which retries in the queue would multiply. */
+    const bool takes_route = a->has_retry_route && !a->rule;
+    struct decision d = action == RULE_PAUSE || (is_outage && is_sign) ? free_retry(a)
+                        : takes_route ? dead_letter(REASON_REJECTED, a->retry_count + 1U)
+                                      : apply_limits(p, a);
     d.is_outage_sign = is_sign;
-    return apply_blame(a, d, d.action == DECISION_DEAD_LETTER);
+    return apply_blame(a, d, d.action == DECISION_DEAD_LETTER && !takes_route);
 }
 
 static struct decision decide_return(const struct effective_policy *p, const struct attempt *a) {

@@ -22,6 +22,7 @@ struct attempt {
     enum breaker_state breaker;
     bool matches_breaker; /* the breaker's filter accepts the error class */
     enum blame blame;
+    bool has_retry_route; /* it was rejected, and the dead-letter route brings it back */
     /* Of the message: */
     uint8_t retry_count, max_retries;
     uint32_t deliveries; /* that count against the limits, including this one */

@@ -44,11 +44,29 @@ bool note_handled_failure(struct engine *e, const struct slot *s, int64_t now) {
     return true;
 }
 
+/* False if only `protect` implies the member. */
+static bool sets_retry_rejected(const struct queue *q) {
+    return policy_extension(q->extensions, "retry_rejected") != NULL;
+}
+
 /* `protect` alone does not take a requeued message out of a promised order. */
 static bool retries_rejected(const struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
-    return q->effective.retries_rejected &&
-           (!tracking_keeps_order(e, s) || policy_extension(q->extensions, "retry_rejected"));
+    return q->effective.retries_rejected && (!tracking_keeps_order(e, s) || sets_retry_rejected(q));
+}
+
+/* True if `protect` leaves the retries to a dead-letter route that returns, as through a delay queue. */
+static bool has_retry_route(struct engine *e, const struct slot *s, int64_t now) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    if (sets_retry_rejected(q))
+        return false;
+    const struct failure_facts facts = {.reason = REASON_REJECTED};
+    struct target t;
+    target_begin(&t);
+    target_find(e, q, s, now, &facts, &t);
+    const bool returns = !target_keeps_letter(e, q, now, &t);
+    target_release(&t);
+    return returns;
 }
 
 void settle_rejection(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
@@ -57,7 +75,7 @@ void settle_rejection(struct engine *e, struct slot *s, int64_t now, const struc
         !(item->action == SETTLE_RETURN && holder_flags(&e->st, s) & HOLDER_IS_LOST);
     /* Symfony rejects a message after republishing it, so a retry would duplicate it. */
     if (is_failure && !s->has_successor) {
-        fail_rejected(e, s, now, item);
+        fail_rejected(e, s, now, item, item->action == SETTLE_REJECT && has_retry_route(e, s, now));
     } else if (item->action == SETTLE_RETURN) {
         return_message(e, s, now, item);
     } else {
