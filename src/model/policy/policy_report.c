@@ -124,6 +124,14 @@ static void report_flag(struct report *r, const char *name, enum compiled_settin
     report_compiled(r, name, setting);
 }
 
+/* Reports a member that the server setting `protect`, or the policy's, turns on. */
+static void report_implied(struct report *r, const char *name, bool is_on) {
+    if (!is_on || json_get(r->own, name) != NULL)
+        return;
+    buf_add_str(&r->value, "true");
+    emit(r, (struct reported_setting){.name = name});
+}
+
 static void report_all_compiled(struct report *r) {
     static const char *const overflows[] = {[READY_DROP_OLDEST] = "drop_oldest",
                                             [READY_REJECT] = "reject",
@@ -174,6 +182,8 @@ void policy_report(const struct policy_sources *from,
         else
             report_field(&r, name, name);
     }
+    report_implied(&r, "protect", e->protects);
+    report_implied(&r, "retry_rejected", e->retries_rejected);
     report_all_compiled(&r);
     buf_release(&r.value);
     json_free(r.own);

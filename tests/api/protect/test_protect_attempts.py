@@ -251,6 +251,8 @@ def test_the_server_setting_is_the_default(start, flags, env):
             fill(queue, 1)
         assert [queue.fail(queue.claim())["retry_count"] for queue in (implicit, exempt)] == [0, 1]
         assert implicit.info()["protected"] and "protected" not in exempt.info()
+        settings = [{s["name"]: s["value"] for s in q.client.get(q.path + "/effective").json["settings"]} for q in (implicit, exempt)]
+        assert [(s["protect"], s.get("retry_rejected")) for s in settings] == [(True, True), (False, None)]
         world.restart()
     world.close()
 
