@@ -66,10 +66,6 @@ struct search {
     uint8_t priority;
 };
 
-static unsigned line_in(const struct search *s, unsigned lane) {
-    return lane * LANE_LINES + (unsigned)(PRIORITY_MOST - s->priority);
-}
-
 static bool is_new(const struct search *s, const struct slot *m) {
     (void)s;
     return slot_is_new(m);
@@ -87,7 +83,7 @@ static uint32_t find(const struct search *s, bool is_newest,
     for (unsigned lane = 0; lane < LANE_COUNT; lane++) {
         if (s->q->ready_in[lane] == 0)
             continue;
-        const unsigned line = line_in(s, lane);
+        const unsigned line = line_number(lane, s->priority);
         uint32_t i = is_newest ? set_before(st, s->q, SET_READY, line + 1, 0)
                                : set_after(st, s->q, SET_READY, line, 0);
         for (unsigned n = 0; i && n < LANE_CANDIDATES && slot_line(slot_at(st, i)) == line; n++) {
@@ -106,8 +102,8 @@ static uint32_t find_random(const struct search *s) {
     const uint64_t random = protection_random(protection_of(s->q));
     uint32_t firsts[LANE_BEHIND], count = 0;
     for (unsigned lane = 0; lane < LANE_BEHIND; lane++) {
-        const uint32_t i = set_after(st, s->q, SET_READY, line_in(s, lane), 0);
-        if (i && slot_line(slot_at(st, i)) == line_in(s, lane))
+        const uint32_t i = set_after(st, s->q, SET_READY, line_number(lane, s->priority), 0);
+        if (i && slot_line(slot_at(st, i)) == line_number(lane, s->priority))
             firsts[count++] = i;
     }
     if (count == 0)

@@ -15,7 +15,7 @@ enum lane slot_lane(const struct slot *s) {
 }
 
 unsigned slot_line(const struct slot *s) {
-    return (unsigned)(PRIORITY_MOST - s->priority) + slot_lane(s) * LANE_LINES;
+    return line_number(slot_lane(s), s->priority);
 }
 
 uint64_t slot_arrival(const struct engine_state *st, const struct slot *s) {
