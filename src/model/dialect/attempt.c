@@ -13,6 +13,7 @@
 #include <sys/param.h>
 
 #define DRAMATIQ_MEMBER "\"actor_name\""
+#define SHORT_PAYLOAD_MAX 4096
 #define COUNTER_MAX 1000000 /* a larger number is a time */
 
 /* Besides applications' own counters, these match Celery's `retries`, NServiceBus.Retries, MT-Redelivery-Count and rbs2-defer-count. */
@@ -35,7 +36,14 @@ static bool json_object_contains(struct span payload, const char *part) {
     size_t at = 0;
     while (at < payload.n && payload.p[at] <= ' ')
         at++;
-    return at < payload.n && payload.p[at] == '{' && text_contains(payload, part);
+    if (at == payload.n || payload.p[at] != '{')
+        return false;
+    char text[SHORT_PAYLOAD_MAX + 1];
+    if (payload.n > SHORT_PAYLOAD_MAX)
+        return text_contains(payload, part);
+    memcpy(text, payload.p, payload.n); /* glibc vectorizes strstr, but not memmem */
+    text[payload.n] = '\0';
+    return strstr(text, part) != NULL;
 }
 
 static bool may_wrap_headers(struct span payload) {
