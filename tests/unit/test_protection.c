@@ -41,7 +41,7 @@ static void a_failing_key_is_kept_among_many_that_fail_once(void) {
         succeed(p, WORKER, i);
         CHECK_EQ(fail_once(p, WORKER, i, i), BLAME_LIKELY);
         if (i % 500 == 0)
-            CHECK_EQ(fail_once(p, WORKER, TENANT, i), i < 1500 ? BLAME_LIKELY : BLAME_NONE);
+            CHECK_EQ(fail_once(p, WORKER, TENANT, i), i < 12500 ? BLAME_LIKELY : BLAME_NONE);
     }
     protection_free(p);
 }

@@ -169,17 +169,25 @@ static uint32_t find_pick(const struct search *s, enum message_pick pick, uint32
     return i ? i : head;
 }
 
-static uint32_t replace_unsuitable(const struct search *s, uint32_t i) {
+static bool has_waited(const struct search *s, uint32_t i) {
     const struct slot *m = slot_at(&s->e->st, i);
-    const uint32_t other = is_suitable(s, m) ? i : find(s, false, is_suitable);
+    const int64_t due_at = MAX(slot_extra(&s->e->st, m)->next_at, (int64_t)m->updated_at);
+    return s->request->now - due_at >= OTHER_WORKER_WAIT_MS;
+}
+
+static uint32_t replace_unsuitable(const struct search *s, uint32_t i) {
+    const uint32_t other = is_suitable(s, slot_at(&s->e->st, i)) ? i : find(s, false, is_suitable);
     if (other)
         return other;
+    /* The search has seen only the front of a backlog. */
+    const uint32_t further = s->q->ready > LANE_CANDIDATES ? find_random(s) : 0;
+    if (further && (is_suitable(s, slot_at(&s->e->st, further)) || has_waited(s, further)))
+        return further;
     /* A worker does not idle beside messages of a lower priority, and may not take them either. */
     for (unsigned lane = 0; lane < LANE_COUNT; lane++)
         if (has_lower(s, lane))
             return i;
-    const int64_t due_at = MAX(slot_extra(&s->e->st, m)->next_at, (int64_t)m->updated_at);
-    return s->request->now - due_at >= OTHER_WORKER_WAIT_MS ? i : 0;
+    return has_waited(s, i) ? i : 0;
 }
 
 /* A failed retry says little about new messages, so the newest of them is next. */

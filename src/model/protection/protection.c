@@ -162,6 +162,12 @@ static bool fails_several(const struct scope *s) {
     return s->streak.messages >= SEVERAL_MESSAGES;
 }
 
+static bool is_key_cleared(const struct protection *p, const struct tracked_delivery *d) {
+    const struct scope *key = scope_find(&p->keys, d->key);
+    return key == NULL || !fails_several(key) ||
+           (d->counted_tick != 0 ? key->proof_tick > d->counted_tick : !key->streak.is_slowed);
+}
+
 struct protection *protection_new(void) {
     struct protection *p = mem_alloc(sizeof *p);
     TAILQ_INIT(&p->workers.in_order);
@@ -237,7 +243,7 @@ bool protection_avoids(const struct protection *p, const struct work_request *r,
         return false;
     const uint64_t marks = marks_of(r->worker, r->version);
     return has_untried(p, d, marks, WORKER_BITS, r->now) ||
-           has_untried(p, d, marks, VERSION_BITS, r->now);
+           has_untried(p, d, marks, VERSION_BITS, r->now) || !is_key_cleared(p, d);
 }
 
 /* -- claims ----------------------------------------------------------------------------------- */
@@ -312,6 +318,13 @@ static void scope_note_success(const struct protection *p, struct scope *s,
         s->streak = (struct streak){0};
 }
 
+/* The average falls more slowly than it rises, because successes come in bursts. */
+static void note_run(struct protection *p, uint32_t messages) {
+    const uint32_t run = MIN(messages, USUAL_RUN_MAX) * USUAL_SCALE;
+    const uint32_t weight = run > p->usual_run ? 4 : 16;
+    p->usual_run = ((weight - 1) * p->usual_run + run) / weight;
+}
+
 bool protection_note_success(struct protection *p, const struct tracked_delivery *d, int64_t now) {
     const bool was_slowed =
         p->review_at != 0 && (p->all.streak.is_slowed || worker_of(p, d->worker)->streak.is_slowed);
@@ -320,8 +333,7 @@ bool protection_note_success(struct protection *p, const struct tracked_delivery
     if (d->worker != 0) {
         struct scope *w = scope_use(&p->workers, d->worker, now);
         if (!w->streak.is_slowed)
-            p->usual_run =
-                (7 * p->usual_run + MIN(w->streak.messages, USUAL_RUN_MAX) * USUAL_SCALE) / 8;
+            note_run(p, w->streak.messages);
         scope_note_success(p, w, d, now);
     }
     if (d->key != 0 && scope_find(&p->keys, d->key) != NULL)
@@ -386,12 +398,6 @@ static bool is_worker_cleared(const struct protection *p, const struct scope *w,
     if (a->is_lost && p->lost_messages < SEVERAL_MESSAGES && !fails_several(&p->all))
         return true;
     return !w->streak.is_slowed && w->proof_tick > d->counted_tick;
-}
-
-static bool is_key_cleared(const struct protection *p, const struct tracked_delivery *d) {
-    const struct scope *key = scope_find(&p->keys, d->key);
-    return key == NULL || !fails_several(key) ||
-           (d->counted_tick != 0 && key->proof_tick > d->counted_tick);
 }
 
 /* `w` is the worker as it was known before this failure. */

@@ -3,13 +3,15 @@
  *
  * With the policy member `protect`:
  * P1 A failure uses an attempt only if its worker has succeeded with an attempt that began after the message's first or last counted
- *    failure. So must its key, once three of its messages have failed in a row. A first failure is never fatal.
+ *    failure. So must its key, once three of its messages have failed in a row. A first failure counts unless its worker has never
+ *    succeeded, or its worker or key is slowed (P3). It is never fatal.
  * P2 A worker is *suspect* after four failures in a row. It gets the newest new message and a random one in turn.
  * P3 A worker is *slowed* after twelve failures of three messages in 12 s or more, without a success, unless such runs are usual in
  *    the queue. It gets probes, at intervals of 1 to 10 s. Their number doubles whenever they outlast its failures, and a success ends
  *    them. Only a probe may pass a retry of a higher priority.
  * P4 A retry prefers a worker and a version on which it has not failed, if one has asked for work lately. Other workers skip it, and
- *    take it after 5 s if they have nothing else. Their failure is then free, until two workers and all versions have failed it.
+ *    take it after 5 s if they have nothing else. Their failure is then free, until two workers and all versions have failed it. All
+ *    workers skip a retry in this way while its key lacks the success that P1 needs.
  * P5 Free failures back off, and their retries yield to the new messages that are waiting.
  * P6 P1 and P4 do not excuse a resent letter, or a message that has been failing for an hour. Waiting for evidence is costly if a
  *    message blocks its key or kills its worker. P1 excuses it only once three keys have failed, or three messages were lost, in a row,
@@ -80,7 +82,7 @@ enum message_pick protection_pick(const struct protection *p, const struct work_
                                   bool hides_new);
 /* Changes only with a delivery or an outcome, so that a claim that waits for the disk selects the same message again. */
 uint64_t protection_random(const struct protection *p);
-/* P4: the retry is better left to another worker. */
+/* P4: the retry is better left to another worker, or until its key has succeeded. */
 bool protection_avoids(const struct protection *p, const struct work_request *r,
                        const struct tracked_delivery *d);
 /* P5: a retry goes behind a new message that arrived at `new_at`. For a webhook it also yields to those that it has overtaken. */
