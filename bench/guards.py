@@ -2,11 +2,13 @@
 import json
 import statistics
 import urllib.parse
+from typing import Any
 
 from dead_letters import dead
 from harness import Nixie, Trouble, count, note, pairs, rates, settle_down, spread
 
 KEYS = 100000
+KEYS_PER_ROUND = 20000
 # All of them at once. Rules are asked only about failures; they are here because a queue with guards has some.
 GUARDS = {
     "max_deliveries": 10,
@@ -94,6 +96,31 @@ def parked_lines(settings, table):
             once("parked"), once("free")
             ours, peers = pairs(settings, lambda: once("parked"), lambda: once("free"))
             add_lines(table, f"{what} with {count(keys)} parked keys; peer: with none", ours, peers, 1.2)
+
+
+# -- `protect` with many keys -----------------------------------------------------------------------------
+
+
+def memory_after_failures(settings: Any, protect: bool, keys: int) -> int:
+    """Resident bytes after one failure each of messages with distinct keys."""
+    with Nixie(settings) as server:
+        put(server, "keys", {"protect": protect})
+        for first in range(0, keys, KEYS_PER_ROUND):
+            # A worker without a success would be slowed.
+            server.request("POST", "/queues/keys/messages", {"payload": "healthy"})
+            healthy = json.loads(server.request("POST", "/queues/keys/claim", {"worker": "bench"}))["message"]
+            server.request("POST", f"/queues/keys/messages/{healthy['id']}/succeed", {"lease": healthy["lease"]})
+            server.load("batch-enqueue", 4, KEYS_PER_ROUND, queue="keys", batch=500, keys=KEYS_PER_ROUND, first_key=first)
+            dead(server, "retry", queue="keys", messages=KEYS_PER_ROUND, batch=500, hold=KEYS_PER_ROUND, connections=4, detail=600)
+        settle_down(server)
+        return int(server.memory()["RssAnon"])
+
+
+def point_protect_keys(settings: Any, table: Any) -> None:
+    keys = max(settings.scaled(1000000) // KEYS_PER_ROUND, 1) * KEYS_PER_ROUND
+    ours, peer = (memory_after_failures(settings, protect, keys) / keys for protect in (True, False))
+    table.add("8", f"Memory per retrying message, with `protect` and {count(keys)} keys; peer: without", f"{ours:.0f} bytes",
+              f"{peer:.0f} bytes", f"{ours - peer:+.0f} bytes", "<= 64", ours - peer <= 64)
 
 
 def point_guards(settings, table):
