@@ -197,17 +197,17 @@ class Drill:
         if not is_met:
             raise Missed(expectation, detail)
 
-    def expect_processed(self, expectation, ids):
-        self.expect(expectation, self.wait(lambda: ids <= self.ledger.applied()),
+    def expect_processed(self, expectation, ids, patience=None):
+        self.expect(expectation, self.wait(lambda: ids <= self.ledger.applied(), patience),
                     f"{len(ids - self.ledger.applied())} of {len(ids)} orders were not processed")
 
     def expect_no_pause(self):
         """A fleet has kept processing orders since the ledger's last switch. A single worker may pause, if only to restart."""
 
-    def audit(self, dead, expired=frozenset()):
+    def audit(self, dead, expired=frozenset(), patience=None):
         """Ends every drill: exactly these orders are dead, all others were processed, and Nixie's counts agree."""
         self._stop_traffic()
-        self.expect_processed("nothing-lost", self.ledger.orders.keys() - dead - expired)
+        self.expect_processed("nothing-lost", self.ledger.orders.keys() - dead - expired, patience)
         self.wait(lambda: self.dead_count() == len(dead))
         listed = self.dead()
         self.expect("true-counts", listed == sorted(dead), f"{len(listed)} letters are listed, and the ledger has {len(dead)}")

@@ -362,7 +362,7 @@ def expect_prompt(drill, ids):
 def expect_all_survive(drill):
     drill.wait(lambda: drill.orders <= drill.ledger.applied() or drill.dead_count(), FREE_RETRY_PATIENCE_SECONDS)
     drill.expect("none-dead", drill.dead_count() == 0, f"{drill.dead_count()} healthy messages are dead")
-    drill.audit(set())
+    drill.audit(set(), patience=FREE_RETRY_PATIENCE_SECONDS)  # the background traffic has free retries too
 
 
 def frequent_bug(drill):
