@@ -139,3 +139,19 @@ def test_an_outage_uses_few_rounds_of_a_retry_loop(node):
         rounds += reject_bad(node, queue)
         node.advance(11)
     assert max(rounds) <= 2 and node.call("GET", f"/queues/{queue}")["slowdown"], rounds
+
+
+@pytest.mark.parametrize("do_others_succeed", [True, False])
+def test_a_worker_that_alone_republishes_every_task_is_slowed(node, do_others_succeed):
+    queue, suspect, other = protected(node, places.exchange), node.adapter(Amqp), node.adapter(Http)
+    for n in range(16):
+        send(node, queue, f"a{n}", f"b{n}")
+        delivery = other.receive(queue)
+        if not do_others_succeed:
+            suspect.send(queue, delivery.body, headers={"retries": delivery.headers.get("retries", 0) + 1})
+        other.ack(queue, delivery)
+        if delivery := suspect.receive(queue):
+            suspect.send(queue, delivery.body, headers={"retries": delivery.headers.get("retries", 0) + 1})
+            suspect.ack(queue, delivery)
+        node.advance(2)
+    assert ("slowdown" in node.call("GET", f"/queues/{queue}")) == do_others_succeed

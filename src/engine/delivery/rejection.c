@@ -33,8 +33,10 @@ bool note_handled_failure(struct engine *e, const struct slot *s, int64_t now) {
     uint8_t storage[LIMIT_ERROR_CLASS];
     const struct span cause = breaker_cause(e, s, error.error_class, storage);
     const struct failure_source source = tracking_failure_source(e, s);
-    if (may_count && has_error) /* a task may republish itself to poll */
+    if (may_count && has_error)
         (void)tracking_note_failure(e, s, now, cause, false);
+    else if (may_count)
+        tracking_note_republish(e, s, now, cause);
     if (rule.action == RULE_PAUSE && !breaker_predates(q, source))
         breaker_open(e, q, now, cause);
     else if (is_seen)

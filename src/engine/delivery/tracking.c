@@ -148,6 +148,17 @@ enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t
     return blame;
 }
 
+void tracking_note_republish(struct engine *e, const struct slot *s, int64_t now,
+                             struct span cause) {
+    struct queue *q = queue_at(&e->st, s->queue);
+    const struct tracked_delivery *d = tracking_find(e, s);
+    if (d == NULL || d->keeps_order || !queue_protects_now(q, now))
+        return;
+    protection_note_republish(protection_of(q), d,
+                              &(struct failed_attempt){.now = now, .error = cause});
+    plan_review(e, q);
+}
+
 void tracking_due(struct engine *e, struct queue *q, int64_t now) {
     if (q->guard == NULL || q->guard->review_at == 0)
         return;

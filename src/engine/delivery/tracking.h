@@ -42,6 +42,9 @@ struct failure_source tracking_failure_source(const struct engine *e, const stru
 /* `cause` is the masked error class. Unless the queue protects now, the result is BLAME_MESSAGE. */
 enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t now,
                                  struct span cause, bool is_lost);
+/* The consumer has published a retry of the message, and has reported no error. */
+void tracking_note_republish(struct engine *e, const struct slot *s, int64_t now,
+                             struct span cause);
 
 /* Call when the queue's timer is due. */
 void tracking_due(struct engine *e, struct queue *q, int64_t now);

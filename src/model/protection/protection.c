@@ -432,6 +432,14 @@ enum blame protection_note_failure(struct protection *p, struct tracked_delivery
     return blame;
 }
 
+void protection_note_republish(struct protection *p, const struct tracked_delivery *d,
+                               const struct failed_attempt *a) {
+    const struct scope *w = scope_find(&p->workers, d->worker);
+    const int64_t outcome_at = w != NULL ? MAX(w->succeeded_at, w->streak.last_at) : 0;
+    if (d->worker != 0 && p->all.succeeded_at > outcome_at)
+        scope_note_failure(p, scope_use(&p->workers, d->worker, a->now), d, a, true);
+}
+
 void protection_note_slow_retry(struct protection *p, int64_t now) {
     p->yield_before = now;
 }

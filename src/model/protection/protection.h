@@ -17,6 +17,8 @@
  *    message blocks its key or kills its worker. P1 excuses it only once three keys have failed, or three messages were lost, in a row,
  *    and only for 15 minutes.
  * P7 The queue as a whole stands in for a worker without an outcome so far. A lost delivery makes no worker suspect.
+ * P8 A task that is republished without an error may only be polling. It counts against its worker alone, and only if another worker
+ *    has succeeded since that worker's last outcome.
  *
  * With a circuit breaker:
  * B1 It ignores an attempt that began before its current state. It ignores a retry or resent letter if another message has succeeded
@@ -116,6 +118,9 @@ bool protection_note_success(struct protection *p, const struct tracked_delivery
 /* Records the failure, also in `d`. */
 enum blame protection_note_failure(struct protection *p, struct tracked_delivery *d,
                                    const struct failed_attempt *a);
+/* P8 */
+void protection_note_republish(struct protection *p, const struct tracked_delivery *d,
+                               const struct failed_attempt *a);
 /* A webhook's retry has timed out, so the other retries are probably slow too (P5). */
 void protection_note_slow_retry(struct protection *p, int64_t now);
 /* The minimum wait after so many free failures in a row. */
