@@ -27,7 +27,7 @@ VERBS = {"engine/dead_letters/letter_leases.h", "engine/key_locks.h", "engine/lo
          "engine/time/clock_guard.h", "engine/alert_state.h", "engine/dead_letters/group_list.h", "engine/storage/prefetch.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/connections.h", "service/consumers/consumer.h", "service/consumers/long_poll.h", "service/consumers/settler.h",
-                    "service/consumers/reply_limit.h",
+                    "service/consumers/reply_limit.h", "service/consumers/auto_acks.h",
                     "service/http_call.h", "service/service.h", "service/setting.h", "service/settings.h", "service/principal.h",
                     "service/topic_access.h"}
 MAY_INCLUDE = {
@@ -104,7 +104,7 @@ STANDARD = set("""
     assert.h complex.h ctype.h errno.h fenv.h float.h inttypes.h iso646.h limits.h locale.h math.h
     setjmp.h signal.h stdalign.h stdarg.h stdatomic.h stdbool.h stddef.h stdint.h stdio.h stdlib.h
     stdnoreturn.h string.h tgmath.h threads.h time.h uchar.h wchar.h wctype.h
-    dirent.h endian.h fcntl.h fnmatch.h getopt.h glob.h grp.h libgen.h netdb.h paths.h poll.h
+    dirent.h endian.h fcntl.h fnmatch.h ftw.h getopt.h glob.h grp.h libgen.h netdb.h paths.h poll.h
     pthread.h pwd.h sched.h semaphore.h spawn.h strings.h sysexits.h syslog.h termios.h unistd.h
 """.split())
 STANDARD_FOLDERS = ("arpa/", "linux/", "net/", "netinet/", "sys/")
@@ -159,7 +159,8 @@ def includes_follow_the_layers():
             if kind == '"':
                 allowed = MAY_INCLUDE.get(folder, set()) | {folder}
                 is_allowed = any(header == a or header.startswith(a + "/") for a in allowed)
-                if not (is_allowed and (ROOT / "src" / header.replace(".pb-c.h", ".proto")).is_file()):
+                sources = header.replace(".pb-c.h", ".proto"), header + ".in"
+                if not (is_allowed and any((ROOT / "src" / source).is_file() for source in sources)):
                     yield f"{name}:{number}: src/{folder}/ may not include \"{header}\""
                 continue
             where = next((w for start, w in FOREIGN.items() if header.startswith(start)), None)

@@ -1,5 +1,6 @@
 /* basic.consume and basic.get, on top of service/consumers/consumer.h. */
 #include "amqp/front.h"
+#include "service/consumers/auto_acks.h"
 #include "engine/queues.h"
 
 #include "base/mem.h"
@@ -233,6 +234,7 @@ enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bo
         send_empty(c);
     } else if (no_ack) { /* the settlement takes over the reference */
         delivery_settle(c, &d, SETTLE_SUCCEED, WAS_TRIED);
+        auto_acks_add(s->consumers, 1);
     } else {
         delivery_add(c, &d);
         delivery_source_unref(d.source);

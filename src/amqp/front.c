@@ -142,7 +142,9 @@ static unsigned gauges(const void *self, struct gauge gauges[FRONT_GAUGES]) {
     gauges[0] =
         (struct gauge){"nixie_amqp_connections", "Open AMQP connections.", a->session_count};
     gauges[1] = (struct gauge){"nixie_amqp_channels", "Open AMQP channels.", channels};
-    return 2;
+    gauges[2] = (struct gauge){"nixie_amqp_unroutable_total",
+                               "Published messages that reached no queue.", a->unroutable_total};
+    return 3;
 }
 
 static void release(void *self) {

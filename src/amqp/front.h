@@ -43,6 +43,7 @@ struct amqp {
     struct connection_directory directory;
     struct session *sessions; /* all */
     unsigned session_count;
+    uint64_t unroutable_total;
     unsigned inflight;
     bool is_draining, is_blocked;  /* blocked: the disk is full */
     struct channel *going_on;      /* channels whose publishing goes to more queues (publish.c) */

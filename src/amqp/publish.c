@@ -379,7 +379,9 @@ static enum published_how publish(struct channel *c, const struct publication *p
         publish_resume_later(c);
         return PUBLISH_GOES_ON;
     }
-    if (p->mandatory && !is_refused && done.queues == 0 && !done.duplicate)
+    const bool is_unroutable = !is_refused && done.queues == 0 && !done.duplicate;
+    a->unroutable_total += is_unroutable;
+    if (p->mandatory && is_unroutable)
         handout_return(c, p);
     confirm(c, p->seq, is_refused);
     return is_refused ? PUBLISH_REFUSED : PUBLISH_DONE;

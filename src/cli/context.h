@@ -23,8 +23,9 @@ struct command {
     /* The first argument must be one of these, and cli->subcommand is its index. Ends with NULL; NULL: none. */
     const char *const *subcommands;
     int args_min;
-    int args_max;     /* -1: any number */
-    bool takes_queue; /* the first argument, if there is one, is a queue's name */
+    int args_max;      /* -1: any number */
+    bool takes_queue;  /* the first argument, if there is one, is a queue's name */
+    bool runs_program; /* "--" ends its arguments too, and is followed by cli->program */
     /* Is called when all options are read and checked, and the arguments as far as the members above
      * say; these end with NULL. Returns the exit code. NULL for a command that main() runs itself. */
     int (*run)(struct cli *cli, char **args);
@@ -35,6 +36,7 @@ enum format { FORMAT_AUTO, FORMAT_TABLE, FORMAT_JSON, FORMAT_NDJSON };
 struct cli {
     const struct command *command; /* NULL before it is known */
     int subcommand;                /* index in command->subcommands */
+    char **program;                /* with command->runs_program; ends with NULL */
     const char *server;            /* the value of --server; once parsed, its first URL */
     struct servers *servers;       /* cli/servers.h */
     const char *token;             /* NULL: none */

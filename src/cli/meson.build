@@ -114,10 +114,18 @@ core_sources += files(
   'guard/isolate.c',
   'guard/journal.c',
   'guard/trial.c',
+  'try/environment.c',
+  'try/outcome.c',
+  'try/sample.c',
+  'try/server.c',
+  'try/supervisor.c',
+  'try/try.c',
   'work/talk.c',
   'work/task.c',
   'work/work.c',
 )
+
+configure_file(input: 'build_options.h.in', output: 'build_options.h', configuration: {'amqp': get_option('amqp').to_int()})
 
 # The shells' scripts are in the program, and are installed where the shells look for them.
 core_sources += custom_target('completion',

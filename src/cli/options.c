@@ -225,6 +225,9 @@ static int bad_option(const struct cli *cli, const struct option_spec *specs, si
     const char *hint = "";
     if (cli->command != NULL && strcmp(cli->command->name, "work") == 0)
         hint = " (put -- before the COMMAND to run)";
+    else if (cli->command != NULL && cli->command->runs_program)
+        hint =
+            " (put -- before the COMMAND to run, and a filter that begins with - in parentheses)";
     else if (cli->command != NULL && strstr(cli->command->usage, "FILTER") != NULL)
         hint = " (put -- before a filter that begins with -)";
     else if (cli->command != NULL && strstr(cli->command->usage, "QUEUE") != NULL)
@@ -318,8 +321,20 @@ static int check_texts(const struct cli *cli, const struct option_spec *specs) {
     return code;
 }
 
+/* Moves the arguments after "--" to cli->program, and returns the number of those before it. */
+static int split_program(struct cli *cli, int argc, char **argv) {
+    int n = 0;
+    while (n < argc && strcmp(argv[n], "--") != 0)
+        n++;
+    cli->program = argv + n + (n < argc);
+    argv[n] = NULL;
+    return n;
+}
+
 int options_parse(struct cli *cli, int argc, char **argv, char ***ret_args) {
     const struct command *command = cli->command;
+    if (command->runs_program)
+        argc = split_program(cli, argc, argv);
     struct option_spec specs[OPTION_SPECS_MAX];
     bool is_help = false;
     size_t n = 0;

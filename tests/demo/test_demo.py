@@ -51,6 +51,10 @@ def test_the_server_was_killed_half_way_and_forgot_nothing(facts):
     assert after["dead"] >= before["dead"]
 
 
+def test_the_fix_was_tried_before_it_was_deployed(facts):
+    assert facts["tried_before"].count("failing as before") == facts["tried_after"].count("fixed") == 3
+
+
 def test_exactly_the_expected_letters_died_for_the_expected_reasons(facts):
     dead = {m["id"]: m for m in facts["dead"]}
     assert set(dead) == {facts["truncated"], facts["poison"], facts["unknown"]} | facts["affected"]

@@ -13,6 +13,7 @@
 #include "engine/upkeep.h"
 #include "log/log_damage.h"
 #include "service/cluster.h"
+#include "service/consumers/auto_acks.h"
 
 #include <dirent.h>
 #include <stdio.h>
@@ -235,6 +236,9 @@ void metrics_put_server(const struct call *c, const struct engine_stats *stats, 
     error_reports_put_metrics(c->service->engine, out);
     put_http(out, c->api);
     put_fronts(out, c->service);
+    put_one(out, "nixie_auto_acknowledged_total", "counter",
+            "Messages that were acknowledged automatically at their delivery.",
+            auto_acks_total(c->service->consumers));
     put_log(out, c->service, stats);
     backup_metrics_put(c->api, c->now, out);
     scrub_metrics_put(&c->service->scrub, out);

@@ -1,5 +1,5 @@
 /* All commands, in the order of `nixie --help`. Each is a `const struct command NAME_command`, defined
- * beside its code: in a file of this folder, in cli/work/, cli/guard/ or cli/bench/. */
+ * beside its code: in a file of this folder, in cli/work/, cli/guard/, cli/try/ or cli/bench/. */
 #pragma once
 
 #include "cli/context.h"
@@ -50,6 +50,7 @@
     X(attempts)                                                                                    \
     X(diff)                                                                                        \
     TASK("Resolve dead letters")                                                                   \
+    X(try)                                                                                         \
     X(replay)                                                                                      \
     X(redrive)                                                                                     \
     X(jobs)                                                                                        \

@@ -35,7 +35,7 @@ static int search_state(struct search *s, struct remote *r, const char *queue, e
     for (int64_t after = 0; !s->is_stopped;) {
         remote_begin_queue(r, queue);
         buf_add_str(&r->path, "/messages");
-        remote_query(r, "q", subject_filter(s->subject));
+        remote_query(r, "q", subject_has_filter(s->subject) ? subject_filter(s->subject) : NULL);
         remote_query(r, "status", state_name(state));
         remote_query_number(r, "limit", PAGE);
         remote_query_number(r, "after", after);

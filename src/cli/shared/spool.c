@@ -25,10 +25,13 @@ static int open_and_unlink(const char *directory) {
     return fd;
 }
 
-int spool_open(const struct cli *cli) {
+const char *spool_directory(void) {
     const char *directory = getenv("TMPDIR");
-    if (directory == NULL || directory[0] == '\0')
-        directory = "/tmp";
+    return directory != NULL && directory[0] != '\0' ? directory : "/tmp";
+}
+
+int spool_open(const struct cli *cli) {
+    const char *directory = spool_directory();
     int fd = open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
     if (fd < 0 && (errno == EOPNOTSUPP || errno == EISDIR || errno == EINVAL))
         fd = open_and_unlink(directory);

@@ -4,6 +4,8 @@
 
 #include "cli/context.h"
 
+const char *spool_directory(void);
+
 /* A descriptor for reading and writing, which the caller closes; -1 and said when there is no room
  * for it. */
 int spool_open(const struct cli *cli);

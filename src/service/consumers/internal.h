@@ -54,6 +54,7 @@ struct consumers {
     struct settler *settler;
     uint64_t withdrawn[LIMIT_BATCH]; /* from the current presettled delivery, in its order */
     size_t withdrawn_count;
+    uint64_t auto_ack_count;
 
     TAILQ_HEAD(consumer_queue_tailq, consumer_queue) due;
     unsigned due_count;

@@ -7,6 +7,7 @@
  * S4 In the other modes, each consumer sees different messages, so it is scheduled on its own.
  * S5 A consumer that gets nothing because of a suspect (isolation.h) or its queue's protection is `held_back` until the queue's
  *    next step, until the isolation changes, or for HELD_BACK_MS. */
+#include "service/consumers/auto_acks.h"
 #include "service/consumers/internal.h"
 
 #include "base/hash.h"
@@ -249,6 +250,7 @@ void consumer_withdraw(struct consumer *c, uint64_t id) {
 
 static void settle_delivered(struct consumer *c, const uint64_t *ids, size_t n) {
     struct consumers *all = c->all;
+    auto_acks_add(all, n - all->withdrawn_count);
     for (size_t i = 0, skipped = 0; i < n; i++) {
         if (skipped < all->withdrawn_count && all->withdrawn[skipped] == ids[i])
             skipped++;
@@ -581,4 +583,12 @@ enum err consumers_fetch_deferred(struct consumers *all, struct span queue,
     struct service *s = all->service;
     return engine_claim_deferred(s->engine, service_now(s), queue, claim, is_letters, sequences,
                                  ret_ids);
+}
+
+void auto_acks_add(struct consumers *all, uint64_t count) {
+    all->auto_ack_count += count;
+}
+
+uint64_t auto_acks_total(const struct consumers *all) {
+    return all->auto_ack_count;
 }

@@ -1,0 +1,148 @@
+#include "base/mem.h"
+#include "cli/build_options.h"
+#include "cli/servers.h"
+#include "cli/text.h"
+#include "cli/try/try.h"
+#include "model/differences/mentions.h"
+#include "model/scope.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* The variables that tell workers where their broker is. */
+enum address_form { HTTP_URL, HTTP_ADDRESS, AMQP_URL, SERVICEBUS_STRING };
+static const struct {
+    const char *name;
+    enum address_form form;
+} ADDRESSES[] = {
+    {"NIXIE_SERVER", HTTP_URL},
+    {"AWS_ENDPOINT_URL_SQS", HTTP_URL},
+    {"PUBSUB_EMULATOR_HOST", HTTP_ADDRESS},
+    {"AMQP_URL", AMQP_URL},
+    {"CELERY_BROKER_URL", AMQP_URL},
+    {"CELERY_BROKER_READ_URL", AMQP_URL},
+    {"CELERY_BROKER_WRITE_URL", AMQP_URL},
+    {"SERVICEBUS_CONNECTION_STRING", SERVICEBUS_STRING},
+};
+#define ADDRESS_COUNT (sizeof ADDRESSES / sizeof *ADDRESSES)
+#define CELERY_EVENTS "CELERY_WORKER_TASK_EVENTS"
+
+static bool has_name(const char *variable, const char *name) {
+    return strncmp(variable, name, strlen(name)) == 0 && variable[strlen(name)] == '=';
+}
+
+static bool has_prefix(const char *variable, const char *prefix) {
+    return span_starts_with(span_str(variable), prefix);
+}
+
+/* A host without a port may be an ordinary word, so it counts only in a URL. */
+static struct span address_of(const char *url) {
+    const char *host = strstr(url, "//") + 2;
+    const size_t n = strcspn(host, "/");
+    return memchr(host, ':', n) != NULL ? span_of(host, n) : span_of(host - 2, n + 2);
+}
+
+bool environment_reveals_server(const struct cli *cli, const char *text) {
+    for (unsigned i = 0; i < cli->servers->count; i++)
+        if (text_quotes(span_str(text), address_of(cli->servers->urls[i])))
+            return true;
+    return cli->token != NULL && text_quotes(span_str(text), span_str(cli->token));
+}
+
+static char **environment_new(size_t added_count) {
+    size_t n = 0;
+    while (environ[n] != NULL)
+        n++;
+    return mem_alloc((n + added_count + 1) * sizeof(char *));
+}
+
+char **environment_for_server(const char *directory, size_t payload_bytes_max) {
+    char data[PATH_MAX + sizeof "NIXIE_DATA="], payload_max[48];
+    (void)snprintf(data, sizeof data, "NIXIE_DATA=%s", directory);
+    (void)snprintf(payload_max, sizeof payload_max, "NIXIE_PAYLOAD_MAX=%zu", payload_bytes_max);
+    const char *amqp = NIXIE_HAS_AMQP ? "NIXIE_AMQP=127.0.0.1:0" : "NIXIE_AMQP=off";
+    const char *settings[] = {data,
+                              payload_max,
+                              amqp,
+                              "NIXIE_HTTP=127.0.0.1:0",
+                              "NIXIE_OUTBOUND=off",
+                              "NIXIE_DURABILITY=none",
+                              "NIXIE_LOG_LEVEL=error"};
+    const size_t count = sizeof settings / sizeof *settings;
+    char **env = environment_new(count), **next = env;
+    for (size_t i = 0; i < count; i++)
+        *next++ = mem_strdup(settings[i]);
+    for (char **v = environ; *v != NULL; v++)
+        if (!has_prefix(*v, "NIXIE_") && !has_name(*v, "NOTIFY_SOCKET"))
+            *next++ = mem_strdup(*v);
+    return env;
+}
+
+static void add_amqp_url(const struct try_server *t, const char *queue, struct buf *out) {
+    struct span vhost, name;
+    uint8_t plain[SCOPE_VHOST_BYTES];
+    scope_split(span_str(queue), &vhost, &name);
+    vhost = scope_vhost_plain(vhost, plain);
+    char *text = strndup((const char *)vhost.p, vhost.n);
+    buf_printf(out, "amqp://guest:guest@%s/", t->amqp);
+    text_add_segment(text, out);
+    free(text);
+}
+
+static char *address_variable(size_t i, const struct try_server *t, const char *queue) {
+    struct buf out = {.max = SIZE_MAX};
+    buf_printf(&out, "%s=", ADDRESSES[i].name);
+    switch (ADDRESSES[i].form) {
+    case HTTP_URL:
+        buf_printf(&out, "http://%s", t->http);
+        break;
+    case HTTP_ADDRESS:
+        buf_add_str(&out, t->http);
+        break;
+    case AMQP_URL:
+        add_amqp_url(t, queue, &out);
+        break;
+    case SERVICEBUS_STRING:
+        buf_printf(&out,
+                   "Endpoint=sb://%s;SharedAccessKeyName=any;SharedAccessKey=any;"
+                   "UseDevelopmentEmulator=true",
+                   t->amqp);
+        break;
+    }
+    buf_add_byte(&out, '\0');
+    return (char *)out.p;
+}
+
+static bool is_replaced(const char *variable) {
+    for (size_t i = 0; i < ADDRESS_COUNT; i++)
+        if (has_name(variable, ADDRESSES[i].name))
+            return true;
+    return has_prefix(variable, "NIXIE_TOKEN") || has_name(variable, "NIXIE_CACERT") ||
+           has_name(variable, CELERY_EVENTS);
+}
+
+char **environment_for_worker(const struct cli *cli, const struct try_server *t,
+                              const char *queue) {
+    char **env = environment_new(ADDRESS_COUNT + 1), **next = env;
+    for (size_t i = 0; i < ADDRESS_COUNT; i++)
+        *next++ = address_variable(i, t, queue);
+    *next++ = mem_strdup(CELERY_EVENTS "=true");
+    for (char **v = environ; *v != NULL; v++) {
+        const size_t name_bytes = strcspn(*v, "=");
+        if (is_replaced(*v))
+            continue;
+        if (environment_reveals_server(cli, *v + name_bytes))
+            cli_note(cli, "%.*s is not passed on: it has the real server's address or token",
+                     (int)name_bytes, *v);
+        else
+            *next++ = mem_strdup(*v);
+    }
+    return env;
+}
+
+void environment_free(char **env) {
+    for (char **v = env; *v != NULL; v++)
+        free(*v);
+    free(env);
+}

@@ -1,0 +1,83 @@
+/* nixie try (docs/design/tools.md#nixie-try). sample.c reads letters from the real server, and is the only file that talks to it.
+ * server.c redrives them on a temporary server, and outcome.c judges the results. Main thread only.
+ *
+ * A function that returns int gives -1, or the exit code after an error message. */
+#pragma once
+
+#include "cli/shared/subject.h"
+#include "cli/try/supervisor.h"
+
+#include <limits.h>
+
+#define TRY_LETTERS_MAX LIMIT_JOBS_ACTIVE /* each has its own redrive job */
+#define TRY_SERVER_NAME "the temporary server"
+
+enum try_result {
+    TRY_FIXED,
+    TRY_FAILING_AS_BEFORE,
+    TRY_FAILING_DIFFERENTLY,
+    TRY_UNVERIFIED, /* acknowledged, but perhaps not processed */
+    TRY_NO_OUTCOME,
+};
+#define TRY_RESULT_COUNT 5
+
+struct try_letter {
+    struct json *exported; /* owned */
+    struct json *queue;    /* owned; the real server's object of `queue_name`, or NULL */
+    char queue_name[LIMIT_QUEUE_NAME + 1]; /* where the worker expects it */
+
+    /* On the temporary server, where it keeps its id. */
+    int64_t job;
+    struct json *cause; /* owned; before the redrive */
+
+    /* Set by outcome.c. */
+    bool is_settled, was_delivered, has_copy;
+    enum { TASK_UNKNOWN, TASK_SUCCEEDED, TASK_FAILED } celery_state;
+    enum try_result result;
+    struct buf detail;
+};
+
+struct try_sample {
+    struct try_letter letters[TRY_LETTERS_MAX];
+    size_t count;
+    size_t letter_bytes_max; /* as JSON */
+    bool is_partial;         /* more letters match */
+};
+
+/* Takes up to `limit` matching letters, divided evenly among their causes. `to` overrides their queues, unless it is NULL. */
+int sample_read(struct try_sample *s, struct remote *r, const struct subject *subject, size_t limit,
+                const char *to);
+void sample_release(struct try_sample *s);
+
+enum { TRY_ADDRESS_BYTES = 64, TRY_NAME_BYTES = 2 * LIMIT_QUEUE_NAME };
+
+struct try_server {
+    struct supervisor process;
+    char directory[PATH_MAX];
+    char http[TRY_ADDRESS_BYTES], amqp[TRY_ADDRESS_BYTES]; /* HOST:PORT */
+    char events_queue[TRY_NAME_BYTES]; /* receives the events of Celery workers */
+    struct cli cli;
+    struct remote remote;
+};
+
+/* Release it in any case. */
+int try_server_start(struct try_server *t, const struct cli *cli, size_t payload_bytes_max);
+void try_server_release(struct try_server *t);
+/* Imports the letters, and makes them ready for a worker. */
+int try_server_load(struct try_server *t, struct try_sample *s);
+/* Leaves the letter's current state in t->remote.reply. */
+int try_server_read_letter(struct try_server *t, const struct try_letter *l);
+/* Reads a letter's cause group; the caller frees it. */
+int try_server_read_cause(struct try_server *t, const struct json *letter, struct json **ret);
+
+/* True if the text contains the real server's token or one of its addresses. */
+bool environment_reveals_server(const struct cli *cli, const char *text);
+/* The caller frees the results with environment_free. */
+char **environment_for_server(const char *directory, size_t payload_bytes_max);
+char **environment_for_worker(const struct cli *cli, const struct try_server *t, const char *queue);
+void environment_free(char **env);
+
+/* Counts the letters whose outcome is final. */
+int outcomes_poll(struct try_server *t, struct try_sample *s, size_t *ret_settled);
+/* Sets each letter's result. */
+int outcomes_judge(struct try_server *t, struct try_sample *s, bool has_worker_crashed);
