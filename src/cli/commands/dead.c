@@ -99,6 +99,8 @@ static int explain_nothing(struct remote *r, const struct listing *l) {
         cli_note(r->cli,
                  "consumers of the dead-letter queue hold %lld; see nixie ls %s --status dead",
                  (long long)held, queue);
+    if (code < 0)
+        subject_suggest_class(&l->subject, r);
     return code;
 }
 

@@ -145,9 +145,11 @@ static int list(struct remote *r, struct listing *l) {
             n = l->offset < l->total ? n : 0;
         }
     }
-    if (code < 0 && o.items == 0)
+    if (code < 0 && o.items == 0) {
         cli_note(r->cli, "no causes%s",
                  subject_has_filter(&l->subject) ? " that match the filter" : "");
+        subject_suggest_class(&l->subject, r);
+    }
     bool has_more = code < 0 && l->offset < l->total && r->cli->format == FORMAT_TABLE;
     code = out_finish_list(&o, code);
     if (has_more)

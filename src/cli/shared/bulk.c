@@ -353,6 +353,8 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
     code = check_count(b, cli, r->reply);
     if (code >= 0 && json_get(json_get(r->reply, "skipped_by"), "unsendable") != NULL)
         warnings_say(warnings, cli, r->reply); /* they give the reason */
+    if (code == CLI_NOT_FOUND && b->planned == 0)
+        subject_suggest_class(&b->subject, r);
     if (code < 0 && !b->is_sure) {
         code = bulk_require_exact(cli, r->reply);
         b->count_max = reply_number(r->reply, "max_count", OPTION_NOT_GIVEN);

@@ -1,5 +1,7 @@
 #include "cli/shared/subject.h"
 
+#include "base/clock.h"
+#include "base/json_member.h"
 #include "cli/input.h"
 #include "cli/text.h"
 #include "model/filter/filter.h"
@@ -99,6 +101,47 @@ void subject_note_unjudged(const struct cli *cli, uint64_t count) {
     if (count > 0)
         cli_note(cli, "the filter could not be evaluated for %llu message%s, which may match too",
                  (unsigned long long)count, count == 1 ? "" : "s");
+}
+
+static enum verdict find_class(void *ret_name, const struct filter_term *term) {
+    if (term->word == WORD_ERROR && !term->is_negated && !term->has_wildcard)
+        *(struct span *)ret_name = term->pattern;
+    return VERDICT_MAYBE; /* so that all terms are visited */
+}
+
+static void note_longer_class(const struct subject *s, struct remote *r, struct span name) {
+    struct buf filter = {.max = SIZE_MAX};
+    buf_printf(&filter, "error:*%.*s%c", (int)name.n, (const char *)name.p, '\0');
+    remote_begin(r);
+    buf_add_str(&r->path, "/groups?sort=count&limit=1000");
+    remote_query(r, "q", (const char *)filter.p);
+    remote_run(r, "GET", 0);
+    const struct json *groups = member_array(r->reply, "groups");
+    struct span longer = {0};
+    bool is_known = false;
+    for (size_t i = json_count(groups); i-- > 0;) {
+        const struct json *g = json_at(groups, i);
+        if (s->queue == NULL || span_equal_str(reply_text(g, "queue"), s->queue) ||
+            span_equal_str(reply_text(g, "stored_in"), s->queue)) {
+            longer = reply_text(g, "error_class");
+            is_known |= longer.n == name.n;
+        }
+    }
+    if (longer.n > 0 && !is_known)
+        cli_note(r->cli, "error: matches the whole class; did you mean error:%.*s, or '%s'?",
+                 (int)longer.n, (const char *)longer.p, (const char *)filter.p);
+    buf_release(&filter);
+}
+
+void subject_suggest_class(const struct subject *s, struct remote *r) {
+    struct filter *filter = filter_parse(span_str(subject_filter(s)), FILTER_LETTERS,
+                                         clock_now_ms(), &(struct filter_error){0});
+    struct span name = {0};
+    if (filter != NULL)
+        (void)filter_eval(filter, find_class, &name);
+    if (name.n > 0)
+        note_longer_class(s, r, name);
+    filter_free(filter);
 }
 
 /* -- what was wrong -------------------------------------------------------------------------- */

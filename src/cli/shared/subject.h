@@ -33,6 +33,9 @@ void subject_add_query(const struct subject *s, struct remote *r);
 /* Reports the messages that a search could not evaluate, if there are any. */
 void subject_note_unjudged(const struct cli *cli, uint64_t count);
 
+/* After a search without a match: if the filter names only the end of an error class, suggests the whole class. Replaces r->reply. */
+void subject_suggest_class(const struct subject *s, struct remote *r);
+
 /* As remote_check; when the filter is what was wrong, it is shown with marks under the place, and
  * that is CLI_USAGE. */
 int subject_check(const struct subject *s, const struct remote *r, const char *what);

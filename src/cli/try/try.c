@@ -192,6 +192,7 @@ static int run_try(struct cli *cli, char **args) {
         code = sample_read(&sample, cli->remote, &subject, (size_t)limit, to);
     if (code < 0 && sample.count == 0) {
         cli_error(cli, "%s: no dead letter matches", subject.queue);
+        subject_suggest_class(&subject, cli->remote);
         code = CLI_NOT_FOUND;
     }
     if (code < 0)
