@@ -1,5 +1,6 @@
 #include "engine/search/comparison.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "engine/dead_letters/envelopes.h"
 #include "engine/engine_int.h"
@@ -498,12 +499,39 @@ static void parse_item(struct parser *p, const struct item *item, enum sample_si
     differences_add(d, side, &m, item->payload_bytes, &p->reader);
 }
 
+/* A hash of where a collected letter failed. */
+static uint64_t origin_of(const struct item *item) {
+    struct source_origin o;
+    if (!item->has_content || !source_origin_unpack(item->stored.provenance, &o))
+        return 0;
+    return hash64(o.topic.n > 0 ? o.topic : o.read_from, hash64(o.consumer, 0));
+}
+
+static uint64_t commonest_origin(const struct sample *letters) {
+    uint64_t origins[DIFFERENCES_LETTERS_MAX], best = 0;
+    for (size_t i = 0, best_count = 0; i < letters->count; i++) {
+        size_t count = 0;
+        origins[i] = origin_of(&letters->items[i]);
+        for (size_t k = 0; k <= i; k++)
+            count += origins[k] != 0 && origins[k] == origins[i];
+        if (count > best_count) {
+            best_count = count;
+            best = origins[i];
+        }
+    }
+    return best;
+}
+
+/* Several queues may share a dead-letter queue, and their messages differ in ways that have nothing to do with a failure. */
 void comparison_parse(struct comparison *c, struct differences *d) {
     struct parser p = {.headers.max = SIZE_MAX};
+    const uint64_t origin = commonest_origin(&c->sides[SAMPLE_LETTERS]);
     differences_set_baseline(d, c->baseline);
     for (enum sample_side side = 0; side < SAMPLE_SIDES; side++)
         for (size_t i = 0; i < c->sides[side].count; i++)
-            parse_item(&p, &c->sides[side].items[i], side, d);
+            if (c->baseline != BASELINE_OTHER_CAUSES ||
+                origin_of(&c->sides[side].items[i]) == origin)
+                parse_item(&p, &c->sides[side].items[i], side, d);
     reader_release(&p.reader);
     payload_decoder_release(&p.decoder);
     buf_release(&p.headers);

@@ -118,7 +118,9 @@ struct visit {
     struct differences *d;
     uint16_t message;
     bool is_masked;
+    bool is_collected;             /* from the dead-letter queue of another broker */
     struct span error, root_error; /* the reported message, and that of the innermost exception */
+    struct span error_class, trace;
 };
 
 static void note_type(const struct visit *v, struct sampled_field *f, enum field_type type) {
@@ -158,10 +160,24 @@ static struct span string_json(const struct visit *v, struct span text) {
     return buf_span(&v->d->scratch);
 }
 
+static bool contains_copy(struct span text, struct span error) {
+    return error.n >= ERROR_COPY_BYTES_MIN && text_quotes(text, error);
+}
+
+/* A consumer that writes its own dead letters puts the error there, often in an object with further facts about the failure. */
+static void note_error_copy(const struct visit *v, struct sampled_field *f, struct span text) {
+    const bool is_copy = contains_copy(text, v->error) || contains_copy(text, v->trace) ||
+                         (v->is_collected && text.n > 0 &&
+                          (span_equal(text, v->error) || span_equal(text, v->error_class)));
+    f->is_failure |= is_copy;
+    if (is_copy && v->is_collected && f->depth > 1)
+        f->parent->is_failure = true;
+}
+
 static void add_string(const struct visit *v, struct sampled_field *f, struct span text,
                        bool is_json) {
     f->is_masked |= v->is_masked && mask_has_placeholder(text);
-    f->is_failure |= v->error.n >= ERROR_COPY_BYTES_MIN && text_quotes(text, v->error);
+    note_error_copy(v, f, text);
     note_quote(v, f, text);
     struct shape shape = shape_of(text);
     if (is_json)
@@ -318,6 +334,10 @@ static bool is_failure_header(struct span name) {
         "MT-Host-*",
         "NServiceBus.Processing*",
         "$.diagnostics.*",
+        "REAL_*", /* this one and the next three are Pulsar's */
+        "ORIGIN_MESSAGE_*",
+        "RECONSUMETIMES",
+        "DELAY_TIME",
     };
     for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
         if (glob_match(span_str(patterns[i]), name))
@@ -339,7 +359,24 @@ static bool is_retry_header(struct differences *d, struct span name) {
 
 /* Returns true if the message is a copy for another attempt. */
 static bool add_headers(const struct visit *v, const struct json *headers) {
-    static const char *const set_by_celery_retry[] = {"eta", "parent_id", "origin", NULL};
+    /* A retry writes all headers of the task protocol anew, and a sender may have omitted any of them. */
+    static const char *const set_by_celery_retry[] = {"lang",
+                                                      "shadow",
+                                                      "eta",
+                                                      "group",
+                                                      "group_index",
+                                                      "timelimit",
+                                                      "root_id",
+                                                      "parent_id",
+                                                      "argsrepr",
+                                                      "kwargsrepr",
+                                                      "origin",
+                                                      "ignore_result",
+                                                      "replaced_task_nesting",
+                                                      "stamped_headers",
+                                                      "stamps",
+                                                      "compression",
+                                                      NULL};
     struct sampled_field *root = begin_root(v, ROOT_HEADER);
     bool is_retry = false;
     for (size_t i = 0; json_is(headers, JSON_OBJECT) && i < json_count(headers); i++) {
@@ -350,9 +387,13 @@ static bool add_headers(const struct visit *v, const struct json *headers) {
         else if (!is_failure_header(name) && !mask_is_summary(name))
             add_json(v, child_of(v->d, root, name, false), value);
     }
-    if (is_retry && json_get(headers, "task") != NULL)
-        for (struct sampled_field *f = root->first_child; f != NULL; f = f->next_sibling)
-            f->is_failure |= span_is_one_of(sampled_field_name(f), set_by_celery_retry);
+    if (!is_retry || json_get(headers, "task") == NULL)
+        return is_retry;
+    for (const char *const *name = set_by_celery_retry; *name != NULL; name++) {
+        struct sampled_field *f = child_of(v->d, root, span_str(*name), false);
+        if (f != NULL)
+            f->is_failure = true;
+    }
     return is_retry;
 }
 
@@ -381,6 +422,8 @@ static void add_error(struct visit *v, const struct message_view *m, struct trac
     const enum sample_side side = sample_side_of(v->message);
     const bool has_trace = trace_parse(m->detail, trace) || trace_parse(m->error, trace);
     v->error = span_cut_utf8(m->error, ERROR_BYTES_MAX);
+    v->error_class = m->error_class;
+    v->trace = span_cut_utf8(m->detail, ERROR_BYTES_MAX);
     if (has_trace)
         v->root_error = span_cut_utf8(trace->chain[0].message, ERROR_BYTES_MAX);
     const bool is_searched = d->sample_sizes[side] <= ERRORS_MAX;
@@ -388,13 +431,14 @@ static void add_error(struct visit *v, const struct message_view *m, struct trac
         words_add(v->error, &d->error_words[side]);
         words_add(v->root_error, &d->error_words[side]);
     }
-    if (side != SAMPLE_LETTERS)
-        return;
     /* Only the root cause counts: a wrapper may list the exceptions that a method declares. */
     buf_clear(&d->scratch);
     words_add(v->root_error.n > 0 ? v->root_error : v->error, &d->scratch);
     words_add(has_trace ? trace->chain[0].type : m->error_class, &d->scratch);
-    d->outage_balance += words_describe_outage(buf_span(&d->scratch)) ? 1 : -1;
+    d->outage_balance[side] += words_describe_outage(buf_span(&d->scratch)) ? 1 : -1;
+    if (side != SAMPLE_LETTERS)
+        return;
+    d->bad_data_balance += words_describe_bad_data(buf_span(&d->scratch)) ? 1 : -1;
     /* A helper's caller often has the field's name. */
     for (size_t i = 0; is_searched && has_trace && i < trace->count; i++)
         for (size_t k = 0; k < MIN(trace->chain[i].application.count, 2); k++)
@@ -430,8 +474,8 @@ static void add_content(const struct visit *v, const struct message_view *m,
     add_optional(v, ROOT_CONTENT_TYPE,
                  metadata_unpack(m->envelope).properties[STANDARD_CONTENT_TYPE]);
     struct source_origin origin;
-    /* Neighbors are chosen by their topic and partition. */
-    if (v->d->baseline == BASELINE_NEIGHBORS || !source_origin_unpack(m->provenance, &origin))
+    /* The other baselines are chosen by their origin. */
+    if (v->d->baseline != BASELINE_SUCCEEDED || !source_origin_unpack(m->provenance, &origin))
         return;
     if (origin.topic.n > 0)
         add_string(v, begin_root(v, ROOT_TOPIC), origin.topic, false);
@@ -444,13 +488,20 @@ bool differences_wants_content(const struct differences *d, enum sample_side sid
            d->parsed_bytes[side] < PARSED_BYTES_MAX;
 }
 
-/* Of equal ids, the one that is added later counts as earlier. */
-static void note_arrival(struct differences *d, uint16_t message, uint64_t id) {
+static bool arrived_before(const struct differences *d, size_t a, size_t b) {
+    return d->streams[a] != d->streams[b] ? d->streams[a] < d->streams[b] : d->ids[a] < d->ids[b];
+}
+
+/* Neighbors have no ids, so they and their letters are ordered by their offsets. */
+static void note_arrival(struct differences *d, uint16_t message, uint64_t id,
+                         const struct source_origin *origin) {
+    const bool has_offset = d->baseline == BASELINE_NEIGHBORS && origin->offset >= 0;
+    d->ids[message] = has_offset ? (uint64_t)origin->offset : id;
+    d->streams[message] = has_offset ? hash64(origin->topic, (uint64_t)origin->partition) : 0;
     size_t i = d->sample_sizes[SAMPLE_LETTERS] + d->sample_sizes[SAMPLE_SUCCESSES] - 1;
-    for (; i > 0 && d->ids[d->by_arrival[i - 1]] >= id; i--)
+    for (; i > 0 && !arrived_before(d, d->by_arrival[i - 1], message); i--)
         d->by_arrival[i] = d->by_arrival[i - 1];
     d->by_arrival[i] = message;
-    d->ids[message] = id;
 }
 
 void differences_add(struct differences *d, enum sample_side side, const struct message_view *m,
@@ -461,7 +512,9 @@ void differences_add(struct differences *d, enum sample_side side, const struct 
         d->sample_sizes[side]++ + (side == SAMPLE_SUCCESSES ? DIFFERENCES_LETTERS_MAX : 0);
     assert(index < SAMPLE_MAX && sample_side_of(index) == side);
     struct visit v = {.d = d, .message = (uint16_t)index, .is_masked = m->is_masked};
-    note_arrival(d, v.message, m->id);
+    struct source_origin origin = SOURCE_ORIGIN_UNKNOWN;
+    v.is_collected = source_origin_unpack(m->provenance, &origin) && !origin.is_live;
+    note_arrival(d, v.message, m->id, &origin);
     d->cause_keys[index] = m->group_key;
     add_integer(&v, begin_root(&v, ROOT_SIZE), (int64_t)payload_bytes);
     if (side == SAMPLE_LETTERS) {

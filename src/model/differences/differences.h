@@ -15,7 +15,7 @@ enum sample_side { SAMPLE_LETTERS, SAMPLE_SUCCESSES };
 enum baseline {
     BASELINE_SUCCEEDED,
     BASELINE_NEIGHBORS,    /* records of the broker that the consumer passed without a failure */
-    BASELINE_OTHER_CAUSES, /* the queue's other dead letters */
+    BASELINE_OTHER_CAUSES, /* other dead letters from the same queue of the broker */
     BASELINE_NONE,         /* the results are the fields that the error names */
 };
 

@@ -4,6 +4,7 @@
 #include "model/differences/differences.h"
 #include "model/differences/shape.h"
 
+#define NEARLY_ALL 0.9
 #define ERROR_RATE 0.001 /* the chance of any finding in samples that do not differ */
 
 /* A message is known by its index. The letters come first. */
@@ -74,7 +75,7 @@ struct sampled_field {
     bool is_item;     /* it stands for every item of its parent, an array */
     bool is_repeated; /* it or an ancestor is an item */
     bool is_masked;   /* in any message */
-    bool is_failure;  /* it was added because a message failed */
+    bool is_failure;  /* it was added, with its members, because a message failed */
     bool is_on_side[SAMPLE_SIDES];
     struct message_set quoted; /* the messages whose error contains the field's value */
     struct message_set plain;  /* the messages in which it is a string without embedded JSON */
@@ -90,14 +91,16 @@ struct differences {
     enum baseline baseline;
     size_t field_count, observation_count[SAMPLE_SIDES], parsed_bytes[SAMPLE_SIDES];
     size_t sample_sizes[SAMPLE_SIDES];
-    uint64_t ids[SAMPLE_MAX], cause_keys[SAMPLE_MAX];
+    /* Ids give the order of arrival within a stream. Only neighbors have several streams: their partitions. */
+    uint64_t ids[SAMPLE_MAX], streams[SAMPLE_MAX], cause_keys[SAMPLE_MAX];
     uint16_t by_arrival[SAMPLE_MAX];
     uint64_t
         retried[DIFFERENCES_LETTERS_MAX]; /* the content hashes of letters that were republished */
     size_t retried_count;
     /* From the first few errors of each side, as words_add writes them. */
     struct buf error_words[SAMPLE_SIDES], line_words;
-    int outage_balance; /* the letters whose error describes an outage, minus the others */
+    /* The messages whose error describes an outage, minus the others; the same for letters that report bad data. */
+    int outage_balance[SAMPLE_SIDES], bad_data_balance;
     /* The messages in which the fields of a root could be read, and the successes that were only counted. */
     bool is_compared[ROOT_COUNT][SAMPLE_MAX];
     uint64_t tallied[ROOT_COUNT];
@@ -136,6 +139,9 @@ static inline struct span sampled_field_name(const struct sampled_field *f) {
 
 /* The types that the field has in any message, one bit for each. */
 unsigned sampled_field_types(const struct sampled_field *field);
+
+/* True if nearly all of the successes' values of the field are equal. */
+bool sampled_field_is_uniform(const struct sampled_field *field);
 
 /* Appends the findings within the messages of `among`, or within all if it is NULL. Their p-values are corrected for the other
  * statements of their family; the result is the number of families. With BASELINE_NONE, it appends frequent statements, untested. */

@@ -8,19 +8,22 @@ static bool is_word_byte(uint8_t c) {
     return isalnum(c) || c >= 0x80;
 }
 
-/* In these phrases of runtimes and databases, "type" is no field. */
-static void drop_generic_type(struct buf *out) {
-    static const char *const phrases[] = {" none type", " unhashable type", " operand type",
-                                          " of type",   " for type",        " to type"};
+/* In these phrases of runtimes, databases and HTTP clients, the last word is no field. */
+static void drop_generic_word(struct buf *out) {
+    static const char *const phrases[] = {
+        " none type", " unhashable type", " operand type",   " of type",
+        " for type",  " to type",         " memory address", " object reference",
+        " for url",   " http status",     " exit status",    " with status",
+        " exit code", " error code",      " status code",    " with code"};
     for (size_t i = 0; i < sizeof phrases / sizeof *phrases; i++) {
         const size_t n = strlen(phrases[i]);
         if (out->n >= n && memcmp(out->p + out->n - n, phrases[i], n) == 0)
-            out->n -= strlen("type");
+            out->n -= strlen(strrchr(phrases[i], ' ') + 1);
     }
 }
 
 static void end_word(struct buf *out) {
-    drop_generic_type(out);
+    drop_generic_word(out);
     if (out->n == 0 || out->p[out->n - 1] != ' ')
         buf_add_byte(out, ' ');
 }
@@ -65,30 +68,23 @@ bool words_contain_number(struct span words, double min, double max) {
 }
 
 bool words_describe_outage(struct span words) {
-    static const char *const phrases[] = {"connection",
-                                          "connections",
-                                          "connect",
-                                          "econnrefused",
-                                          "econnreset",
-                                          "etimedout",
-                                          "enotfound",
-                                          "timeout",
-                                          "timed out",
-                                          "deadline exceeded",
-                                          "unavailable",
-                                          "unreachable",
-                                          "bad gateway",
-                                          "server error",
-                                          "too many requests",
-                                          "rate limit",
-                                          "throttling",
-                                          "broken pipe",
-                                          "socket",
-                                          "unknown host",
-                                          "name resolution",
-                                          "deadlock",
-                                          "no space left",
-                                          NULL};
+    static const char *const phrases[] = {
+        "connection",      "connections", "connect",       "econnrefused", "econnreset",
+        "etimedout",       "enotfound",   "timeout",       "timed out",    "deadline exceeded",
+        "unavailable",     "unreachable", "bad gateway",   "server error", "too many requests",
+        "rate limit",      "throttling",  "broken pipe",   "socket",       "unknown host",
+        "name resolution", "deadlock",    "no space left", "unauthorized", NULL};
+    return words_contain_any(words, phrases);
+}
+
+bool words_describe_bad_data(struct span words) {
+    static const char *const phrases[] = {
+        "invalid",    "unknown",   "unsupported", "unexpected",    "unrecognized",    "illegal",
+        "malformed",  "bad",       "expected",    "must",          "required",        "missing",
+        "not found",  "no",        "not valid",   "not supported", "not allowed",     "too",
+        "range",      "parse",     "convert",     "decode",        "encode",          "format",
+        "validation", "key error", "value error", "type error",    "attribute error", "index error",
+        NULL};
     return words_contain_any(words, phrases);
 }
 

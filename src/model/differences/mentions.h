@@ -13,6 +13,8 @@ bool words_contain_any(struct span words, const char *const *names);
 bool words_contain_number(struct span words, double min, double max);
 /* True if the words of an error say that another system was unreachable or overloaded. */
 bool words_describe_outage(struct span words);
+/* True if they object to a value. */
+bool words_describe_bad_data(struct span words);
 
 /* True if the value occurs in the text, and not just as a part of a word or number. */
 bool text_quotes(struct span text, struct span value);

@@ -6,7 +6,6 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define NEARLY_ALL 0.9
 #define FEW 0.1
 #define LEAD_GAP_MIN 0.5
 #define SUBSET_SHARE_MIN 0.4 /* of the letters, for one of several triggers of a cause */
@@ -16,9 +15,10 @@ enum { BURST_LETTERS_MIN = 8, ONSET_LETTERS_MIN = 3, NAMED_FAMILIES = 10 };
 
 struct ranking {
     const struct differences *d;
-    bool is_outage; /* by the text of the errors */
-    bool is_burst;  /* hardly any message succeeded between the letters */
-    bool is_varied; /* no cause has half of the baseline */
+    bool is_outage;             /* by the text of the errors */
+    bool is_burst;              /* hardly any message succeeded between the letters */
+    bool is_varied;             /* no cause has half of the baseline */
+    bool is_baseline_explained; /* its errors describe an outage, or name a field */
     struct buf findings;
     struct finding condition; /* of the second comparison */
 };
@@ -158,15 +158,18 @@ static int compare_findings(const void *pa, const void *pb) {
 /* True if the letters arrived in a few runs among the successes of the set. NULL stands for all messages. */
 static bool is_burst(const struct differences *d, const struct message_set *set) {
     const size_t letters = d->sample_sizes[SAMPLE_LETTERS];
-    size_t changes = 0, previous = SAMPLE_MAX;
+    size_t changes = 0, streams = 0, previous = SAMPLE_MAX;
     for (size_t i = 0; i < letters + d->sample_sizes[SAMPLE_SUCCESSES]; i++) {
         const size_t m = d->by_arrival[i];
         if (set != NULL && !message_set_has(set, m))
             continue;
-        changes += previous != SAMPLE_MAX && sample_side_of(m) != sample_side_of(previous);
+        if (previous == SAMPLE_MAX || d->streams[m] != d->streams[previous])
+            streams++;
+        else
+            changes += sample_side_of(m) != sample_side_of(previous);
         previous = m;
     }
-    return changes <= 2 || changes * BURST_LETTERS_MIN <= letters;
+    return changes <= 2 * streams || changes * BURST_LETTERS_MIN <= letters;
 }
 
 /* True if the failures began before the first letter that matches the finding. */
@@ -205,6 +208,14 @@ static bool is_varied(const struct differences *d) {
     return true;
 }
 
+static bool is_baseline_explained(const struct differences *d) {
+    for (const struct sampled_field *f = d->first; f != NULL; f = f->next)
+        if (f->root == ROOT_PAYLOAD && !f->is_failure &&
+            is_mentioned(&d->error_words[SAMPLE_SUCCESSES], f))
+            return true;
+    return d->outage_balance[SAMPLE_SUCCESSES] > 0;
+}
+
 /* If the letters of another cause lack an address, then "address is present" sets these apart, but is no trigger. Several
  * causes rarely have the same trigger. */
 static bool may_mirror_other_cause(const struct ranking *r, const struct finding *f) {
@@ -212,8 +223,25 @@ static bool may_mirror_other_cause(const struct ranking *r, const struct finding
         is_absence(f) || f->kind == DIFFERENCE_VALUE ||
         (f->kind == DIFFERENCE_TRAIT && f->trait <= TRAIT_PADDED) ||
         (r->is_varied && f->kind != DIFFERENCE_PRESENT && f->kind != DIFFERENCE_TYPE);
-    return !is_unusual || !is_clear(f) ||
+    /* Of two causes with one value each, either may have the usual one. */
+    const bool is_symmetric =
+        !r->is_varied && !r->is_baseline_explained && !error_suggests(r->d, f) &&
+        (is_absence(f) || (f->kind == DIFFERENCE_VALUE && sampled_field_is_uniform(f->field)));
+    return !is_unusual || !is_clear(f) || is_symmetric || r->is_burst ||
            is_mentioned(&r->d->error_words[SAMPLE_SUCCESSES], f->field);
+}
+
+/* True for a field such as `failed-at`, unless a success has it too. Only a source's letters can have one in their payload. */
+static bool describes_failure(const struct differences *d, const struct sampled_field *field) {
+    static const char *const words[] = {"error",    "exception",  "fail", "failed", "failure",
+                                        "fault",    "dead",       "dlq",  "dlt",    "poison",
+                                        "rejected", "stacktrace", NULL};
+    const bool has_successes =
+        d->baseline == BASELINE_SUCCEEDED || d->baseline == BASELINE_NEIGHBORS;
+    while (field->depth > 1)
+        field = field->parent;
+    return name_has_word(field, words) &&
+           (!has_successes || (field->root == ROOT_HEADER && !field->is_on_side[SAMPLE_SUCCESSES]));
 }
 
 static bool suits_baseline(const struct ranking *r, const struct finding *f) {
@@ -226,14 +254,16 @@ static bool suits_baseline(const struct ranking *r, const struct finding *f) {
     case BASELINE_OTHER_CAUSES:
         return !r->is_outage && (f->is_named || !may_mirror_other_cause(r, f));
     case BASELINE_NONE:
+        /* Many errors mention a value only as context. */
         return !r->is_outage && f->is_named && is_clear(f) &&
-               (is_absence(f) || f->kind == DIFFERENCE_VALUE || f->kind == DIFFERENCE_QUOTED);
+               (is_absence(f) || (r->d->bad_data_balance > 0 &&
+                                  (f->kind == DIFFERENCE_VALUE || f->kind == DIFFERENCE_QUOTED)));
     }
     return true;
 }
 
 static bool is_plausible(const struct ranking *r, const struct finding *f) {
-    if (!suits_baseline(r, f))
+    if (!suits_baseline(r, f) || describes_failure(r->d, f->field))
         return false;
     if (is_about_consumer(f))
         return f->field->root == ROOT_VERSION || share(f, SAMPLE_SUCCESSES) <= FEW;
@@ -242,6 +272,10 @@ static bool is_plausible(const struct ranking *r, const struct finding *f) {
         (share(f, SAMPLE_SUCCESSES) > FEW || f->type == FIELD_OBJECT))
         return false;
     if (r->is_outage ? error_names(r->d, f) && is_absence(f) : f->is_named)
+        return true;
+    /* Values drift with time, but types do not. */
+    if (f->kind == DIFFERENCE_TYPE && f->type != FIELD_NULL && is_clear(f) &&
+        f->matching[SAMPLE_SUCCESSES] == 0)
         return true;
     if (r->is_burst && (r->is_outage || follows_onset(r->d, f)))
         return false;
@@ -301,17 +335,18 @@ static const struct finding *find_condition(const struct ranking *r) {
 }
 
 /* Drops the findings that hold for most successes of the letters' kind too: they describe the kind, not the failure. An outage often
- * affects only one kind, so then the kind itself is dropped. */
+ * affects only one kind, and different kinds have different causes, so in these cases the kind itself is dropped. */
 static void drop_descriptions_of_kind(struct ranking *r) {
     const struct finding *kind = &r->condition;
     const double successes = (double)kind->matching[SAMPLE_SUCCESSES];
+    const bool drops_kind = r->is_outage || r->d->baseline == BASELINE_OTHER_CAUSES;
     size_t count, kept = 0;
     struct finding *all = findings_of(&r->findings, &count);
     for (size_t i = 0; i < count; i++) {
         const bool is_typical = successes > 0 && count_shared(&all[i].messages, &kind->messages,
                                                               SAMPLE_SUCCESSES) > successes / 2;
         if (is_about_consumer(&all[i]) ||
-            (!r->is_outage && (!is_typical || all[i].is_named || all[i].field == kind->field)))
+            (!drops_kind && (!is_typical || all[i].is_named || all[i].field == kind->field)))
             all[kept++] = all[i];
     }
     r->findings.n = kept * sizeof *all;
@@ -371,9 +406,10 @@ static size_t select_findings(struct ranking *r) {
 
 size_t differences_rank(struct differences *d, const struct difference **ret) {
     struct ranking r = {.d = d,
-                        .is_outage = d->outage_balance > 0,
+                        .is_outage = d->outage_balance[SAMPLE_LETTERS] > 0,
                         .is_burst = is_burst(d, NULL),
                         .is_varied = is_varied(d),
+                        .is_baseline_explained = is_baseline_explained(d),
                         .findings.max = SIZE_MAX};
     compare_within(&r, NULL);
     compare_like_with_like(&r);

@@ -30,6 +30,23 @@ static const struct observation *observations_of(const struct sampled_field *f, 
     return (const void *)f->observations.p;
 }
 
+bool sampled_field_is_uniform(const struct sampled_field *field) {
+    size_t count, lead = 0, total = 0, same = 0;
+    const struct observation *all = observations_of(field, &count);
+    uint64_t majority = 0; /* by Boyer and Moore's vote */
+    for (size_t i = 0; i < count; i++) {
+        if (sample_side_of(all[i].message) != SAMPLE_SUCCESSES)
+            continue;
+        majority = lead == 0 ? all[i].hashes[FACET_VALUE] : majority;
+        lead = all[i].hashes[FACET_VALUE] == majority ? lead + 1 : lead - 1;
+        total++;
+    }
+    for (size_t i = 0; i < count; i++)
+        same += sample_side_of(all[i].message) == SAMPLE_SUCCESSES &&
+                all[i].hashes[FACET_VALUE] == majority;
+    return (double)same >= NEARLY_ALL * (double)total;
+}
+
 static bool is_included(const struct tester *t, size_t message) {
     if (t->d->baseline == BASELINE_NONE)
         return sample_side_of(message) == SAMPLE_LETTERS;
@@ -318,7 +335,7 @@ static bool follows_arrival(const struct differences *d, const struct point *poi
                 continue;
             const size_t a = points[i].message, b = points[k].message;
             const bool is_between = sample_side_of(a) != sample_side_of(b);
-            if (d->ids[a] == d->ids[b])
+            if (d->streams[a] != d->streams[b] || d->ids[a] == d->ids[b])
                 continue;
             agreement[is_between] += d->ids[a] > d->ids[b] ? 1 : -1;
             pairs[is_between]++;
@@ -392,7 +409,7 @@ static bool is_testable(const struct tester *t, const struct sampled_field *f) {
         (f->depth > 1 && !f->parent->is_on_side[SAMPLE_LETTERS]))
         return false;
     for (const struct sampled_field *outer = f->parent; outer != NULL; outer = outer->parent)
-        if (outer->is_masked)
+        if (outer->is_masked || outer->is_failure)
             return false;
     return !f->is_failure;
 }

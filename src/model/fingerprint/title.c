@@ -40,11 +40,20 @@ static bool add_lexeme(const struct lexeme *x, bool hides_value, struct buf *out
     return text.n <= room;
 }
 
-/* Writes the type, unless the message begins with it. */
+/* Go's packages errors, fmt and pkg/errors give all errors the same few types. */
+static bool is_anonymous_type(struct span type) {
+    return span_starts_with(type, "*errors.errorString") ||
+           span_starts_with(type, "*errors.joinError") ||
+           span_starts_with(type, "*errors.fundamental") ||
+           span_starts_with(type, "*errors.with") || span_starts_with(type, "*fmt.wrapError");
+}
+
+/* Writes the type, unless the message begins with it or the type says nothing. */
 static void begin_title(const struct failure_cause *c, struct span message, struct buf *out) {
     buf_clear(out);
     add_line(c->type, FINGERPRINT_TITLE_MAX, out);
-    if (message.n >= out->n && span_equal(span_of(message.p, out->n), buf_span(out)))
+    if ((message.n >= out->n && span_equal(span_of(message.p, out->n), buf_span(out))) ||
+        (message.n > 0 && is_anonymous_type(c->type)))
         buf_clear(out);
     if (out->n > 0 && message.n > 0 && out->n + 2 <= FINGERPRINT_TITLE_MAX)
         buf_add_str(out, ": ");
@@ -134,8 +143,8 @@ void cause_title_merge(const struct failure_cause *c, struct span title, bool is
     title = span_cut_utf8(title, FINGERPRINT_TITLE_MAX);
     add_line(c->message, LINE_BYTES_MAX, &message);
     begin_title(c, buf_span(&message), out);
-    if (title.n < out->n || !span_equal(span_of(title.p, out->n), buf_span(out)) ||
-        message.n == 0) {
+    if (title.n < out->n || is_anonymous_type(title) || /* as release 0.5 wrote it */
+        !span_equal(span_of(title.p, out->n), buf_span(out)) || message.n == 0) {
         /* Letters with one fingerprint can have different types, or no message. */
         const uint8_t *colon =
             title.n > 0 && message.n > 0 ? memmem(title.p, title.n, ": ", 2) : NULL;
