@@ -28,12 +28,12 @@ static const struct {
 #define ADDRESS_COUNT (sizeof ADDRESSES / sizeof *ADDRESSES)
 #define CELERY_EVENTS "CELERY_WORKER_TASK_EVENTS"
 
-static bool has_name(const char *variable, const char *name) {
-    return strncmp(variable, name, strlen(name)) == 0 && variable[strlen(name)] == '=';
+static bool has_prefix(const char *variable, const char *prefix) {
+    return strncmp(variable, prefix, strlen(prefix)) == 0;
 }
 
-static bool has_prefix(const char *variable, const char *prefix) {
-    return span_starts_with(span_str(variable), prefix);
+static bool has_name(const char *variable, const char *name) {
+    return has_prefix(variable, name) && variable[strlen(name)] == '=';
 }
 
 /* A host without a port may be an ordinary word, so it counts only in a URL. */
