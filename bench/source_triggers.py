@@ -29,7 +29,7 @@ OUTAGES = {
               'if 400 <= n < 460: raise RuntimeError(f"cannot store this {kind} record: the index is being rebuilt")',
               'if chance < 0.05: raise RuntimeError("the row was changed by another transaction")'],
 }
-MAPPINGS = {
+MAPPINGS: dict[str, list[str]] = {
     "spring": [],
     "headers": ["header-topic=failed-queue", "header-error=failure-text", "header-error-class=kind-of-failure", "header-stack-trace=trace"],
     "body": ["body-topic=queue", "body-error=problem.text", "body-error-class=problem.class", "body-stack-trace=problem.trace",
@@ -68,6 +68,7 @@ class Broker(Nixie):
         return ["127.0.0.1:0" if argument == "off" else argument for argument in super().command()]
 
     def read_amqp_address(self) -> str:
+        assert self.process
         return str(self.process.stdout.readline().split()[2].decode())
 
 
