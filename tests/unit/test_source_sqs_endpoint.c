@@ -35,7 +35,18 @@ static void other_servers_get_the_default(void) {
     CHECK(has_region("sqs://my-queue-1.example.com", "us-east-1", false));
 }
 
+static int64_t count_lag_ms(const char *url) {
+    struct source_context context = {.config = &(struct source_config){.url = url}};
+    return sqs_count_lag_ms(&context);
+}
+
+static void the_counts_of_aws_may_lag_by_a_minute(void) {
+    CHECK_EQ(count_lag_ms("sqs://sqs.eu-west-1.amazonaws.com"), 60000);
+    CHECK_EQ(count_lag_ms("sqs+http://127.0.0.1:9324"), 5000);
+}
+
 int main(void) {
+    RUN(the_counts_of_aws_may_lag_by_a_minute);
     RUN(the_region_is_read_from_every_form_of_host);
     RUN(a_region_of_aws_is_never_guessed);
     RUN(other_servers_get_the_default);

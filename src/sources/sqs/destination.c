@@ -12,14 +12,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-enum { AWS_LAG_MS = 60000, LAG_MS = 5000 };
-
-/* The time until a queue's counts are taken to include a sent letter. */
-static int64_t count_lag_ms(struct source_context *context) {
-    struct sqs_endpoint endpoint;
-    return sqs_endpoint_read(context, &endpoint) && endpoint.is_aws ? AWS_LAG_MS : LAG_MS;
-}
-
 /* -- the check before a send ----------------------------------------------------------------- */
 
 /* False if a service of AWS moved the letter, or if nothing shows who did. */
@@ -136,7 +128,7 @@ static void inspect_queue(struct source_context *context, const struct sqs_queue
     const struct source_config *config = context->config;
     const bool is_busy = q->attributes.messages != 0;
     d->forecast = (struct source_forecast){.lacks_proof = is_busy,
-                                           .delay_ms = count_lag_ms(context),
+                                           .delay_ms = sqs_count_lag_ms(context),
                                            .retry_ms = is_busy ? q->attributes.retry_ms : 0};
     if (q->error[0] != '\0' && q->failure == SQS_NO_QUEUE) {
         report_missing(q, d);
@@ -196,7 +188,8 @@ struct observation {
 
 static struct observation *observation_of(struct sqs_writer *w, struct source_cohort *cohort) {
     if (cohort->state.n == 0) {
-        struct observation o = {.started_at = clock_awake_ms(), .lag_ms = count_lag_ms(w->context)};
+        struct observation o = {.started_at = clock_awake_ms(),
+                                .lag_ms = sqs_count_lag_ms(w->context)};
         sqs_queue_init(&o.queue, cohort->destination->topic);
         buf_add(&cohort->state, &o, sizeof o);
     }

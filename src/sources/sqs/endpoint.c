@@ -55,3 +55,9 @@ bool sqs_endpoint_read(struct source_context *context, struct sqs_endpoint *e) {
     memcpy(e->host, host, n);
     return read_region(context, e);
 }
+
+int64_t sqs_count_lag_ms(struct source_context *context) {
+    enum { AWS_LAG_MS = 60000, LAG_MS = 5000 };
+    struct sqs_endpoint endpoint;
+    return sqs_endpoint_read(context, &endpoint) && endpoint.is_aws ? AWS_LAG_MS : LAG_MS;
+}

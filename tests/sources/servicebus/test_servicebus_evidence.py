@@ -1,4 +1,6 @@
 """The check before a redrive, the evidence for its sample, and the identity of a second death."""
+import time
+
 import pytest
 
 from lib.collector import numbered
@@ -35,6 +37,17 @@ def test_a_partitioned_entity_is_counted(nixie, broker):
     assert "still holds" not in nixie.wait_for_job(job, lambda job: broker.work in str(job["waiting_for"]))["waiting_for"]
     broker.take(broker.work, 1)
     nixie.wait_for_job(job, lambda job: "has taken" in str(job["waiting_for"]))
+
+
+def test_counts_that_may_predate_the_send_prove_nothing(nixie, broker):
+    broker.declare(broker.work, {"partitioning": True})
+    broker.put(broker.dlq, ["a"])
+    nixie.collect(1, observe_seconds=3600, options=broker.with_settings)
+    earliest_proof = time.monotonic() + 10
+    job = nixie.redrive()
+    broker.take(broker.work, 1)
+    nixie.wait_for_job(job, lambda job: "has taken" in str(job["waiting_for"]))
+    assert time.monotonic() >= earliest_proof
 
 
 def test_a_sample_without_a_consumer_waits(nixie, broker):

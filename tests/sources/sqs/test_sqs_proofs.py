@@ -1,4 +1,6 @@
 """An empty queue proves that letters were processed, and a standing backlog only slows a job down."""
+import time
+
 from lib.collector import numbered
 from lib.observe import eventually
 
@@ -17,6 +19,16 @@ def test_an_empty_queue_ends_the_wait_before_the_visibility_timeout(nixie, broke
     broker.consume(broker.work, 3)
     eventually(lambda: job()["state"] == "done", 120)
     assert job()["not_returned"] == 3 and job()["unverified"] == 0
+
+
+def test_counts_that_may_predate_the_send_prove_nothing(nixie, broker):
+    broker.put(broker.dlq, numbered(1))
+    nixie.collect(1, observe_seconds=3600)
+    earliest_proof = time.monotonic() + 5
+    job = nixie.redrive(topic=broker.work)
+    broker.consume(broker.work, 1)
+    nixie.wait_for_job(job, lambda job: "has taken" in str(job["waiting_for"]))
+    assert time.monotonic() >= earliest_proof
 
 
 def test_a_standing_backlog_gives_an_unverified_result(nixie, broker):
