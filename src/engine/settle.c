@@ -18,7 +18,7 @@ static void emit_success(struct engine *e, const struct slot *s, int64_t now, st
     const bool has_copy =
         s->is_resent && (s->has_successor || slot_letter(&e->st, s)->has_doubtful_copy);
     message_transition(e, &r, has_copy ? ON_ACK_REPLACED : ON_ACK);
-    late_failure_note_ack(e, s, &r);
+    republish_note_ack(e, s, &r);
     emit_state(e, &r);
 }
 

@@ -37,7 +37,8 @@ def check_members(j):
     assert isinstance(j["selecting"], bool) and isinstance(j["force"], bool), j
 
 
-TO_A_BROKER = {"outbound", "not_returned", "unsent", "waiting_for", "refusal", "topic", "return", "without_evidence", "unverified"}
+TO_A_BROKER = {"outbound", "not_returned", "unsent", "waiting_for", "refusal", "topic", "return", "without_evidence", "unverified",
+               "suspected_failure"}
 PACE = {"window", "estimated_seconds"}
 
 

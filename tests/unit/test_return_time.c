@@ -207,6 +207,50 @@ static void a_new_letter_with_the_content_of_a_sent_one_counts_against_the_job(v
     end();
 }
 
+static void content_that_several_sent_records_share_needs_a_mark(void) {
+    begin();
+    for (int64_t offset = 0; offset < 30; offset++)
+        store(keyed("tick", offset), 1);
+    const uint32_t number = redrive((struct job_new){.sample = 4, .stop_if_ppm = 200000});
+    observe(EVIDENCE_PROVEN, 1);
+    struct source_record r = keyed("tick", 100);
+    r.origin.topic = span_str("orders.retry");
+    store(r, 4);
+    observe(EVIDENCE_PROVEN, 10);
+    CHECK(job(number).state == JOB_RUNNING && job(number).suspected_failure.n == 0);
+    store_marked(r, 5);
+    CHECK(job(number).suspected_failure.n > 0);
+    end();
+}
+
+/* The letters from `first_bad` up to `bad_end` return, a second after their send. */
+static struct job_view redrive_with_failures(uint64_t count, uint64_t first_bad, uint64_t bad_end) {
+    begin();
+    store_aged("Timeout", 0, (unsigned)count);
+    const uint32_t number =
+        redrive((struct job_new){.sample = 10, .stop_if_ppm = 200000, .rate_milli = 20000});
+    for (int seconds = 0; seconds < 600 && job(number).state != JOB_DONE; seconds++) {
+        observe(EVIDENCE_PROVEN, 1);
+        for (uint64_t id = first_bad; id < bad_end; id++)
+            if (has_status(id, "sent"))
+                store_marked(record_of(id, "orders"), id);
+        if (job(number).state == JOB_STOPPED && job(number).counts.open == 0)
+            break;
+    }
+    const struct job_view v = job(number);
+    end();
+    return v;
+}
+
+/* In both cases, the failures stay below the share of the whole job. */
+static void a_late_outage_stops_the_job_and_a_run_of_bad_letters_does_not(void) {
+    const struct job_view outage = redrive_with_failures(2000, 1621, 2001);
+    CHECK(outage.state == JOB_STOPPED && outage.counts.succeeded == 1620);
+    CHECK(outage.counts.died_again <= 200);
+    const struct job_view run = redrive_with_failures(2000, 1001, 1201);
+    CHECK(run.state == JOB_DONE && run.counts.died_again == 200);
+}
+
 static void store_from_broker(struct source_record r, bool is_copy, unsigned count) {
     while (count-- > 0)
         source_batch_add(&batch, &r);
@@ -255,6 +299,8 @@ int main(void) {
     RUN(letters_that_the_broker_shows_unfinished_are_no_success);
     RUN(a_source_that_reaches_its_max_proves_nothing);
     RUN(a_new_letter_with_the_content_of_a_sent_one_counts_against_the_job);
+    RUN(content_that_several_sent_records_share_needs_a_mark);
+    RUN(a_late_outage_stops_the_job_and_a_run_of_bad_letters_does_not);
     RUN(each_original_takes_the_place_of_one_copy_of_a_trial);
     RUN(equal_content_does_not_take_the_place_of_a_copy_that_was_redriven);
     return check_done();

@@ -228,11 +228,11 @@ void view_job(const struct job_view *j, enum job_shown shown, struct json_writer
         view_number(w, "unsent", j->unsent);
         view_text_or_null(w, "waiting_for", j->waiting_for);
         view_text_or_null(w, "refusal", j->refusal);
-        if (j->suspected_failure.n > 0)
-            view_text_or_null(w, "suspected_failure", j->suspected_failure);
     } else if (j->state == JOB_WAITING || j->waiting_for.n > 0) {
         view_text_or_null(w, "waiting_for", j->waiting_for);
     }
+    if (j->suspected_failure.n > 0)
+        view_text_or_null(w, "suspected_failure", j->suspected_failure);
     if (shown != SHOWN_LISTED) {
         view_number(w, "new_since", j->new_since);
         view_flag(w, "new_since_complete", j->new_since_is_complete);

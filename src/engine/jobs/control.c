@@ -97,9 +97,13 @@ static void change_state(struct engine *e, struct job *j, int64_t now, enum job_
 
 static void finish(struct engine *e, struct job *j, int64_t now) {
     const struct job_counts *c = &j->image.counts;
-    char result[160];
-    snprintf(result, sizeof result, "%s %s, %s died again, %s discarded, %s skipped",
-             number_grouped(c->succeeded).text, j->image.is_outbound ? "not returned" : "succeeded",
+    const uint64_t passed_on = j->image.is_outbound ? 0 : c->unverified;
+    char unverified[48] = "", result[208];
+    if (passed_on > 0)
+        snprintf(unverified, sizeof unverified, ", %s unverified", number_grouped(passed_on).text);
+    snprintf(result, sizeof result, "%s %s%s, %s died again, %s discarded, %s skipped",
+             number_grouped(c->succeeded - passed_on).text,
+             j->image.is_outbound ? "not returned" : "succeeded", unverified,
              number_grouped(c->died_again).text, number_grouped(c->discarded).text,
              number_grouped(job_skipped(c)).text);
     change_state(e, j, now, JOB_DONE, result);
@@ -108,7 +112,8 @@ static void finish(struct engine *e, struct job *j, int64_t now) {
 static const char *describe_failures(const struct engine *e, const struct job *j,
                                      char ret[static FAILURE_TEXT_MAX]) {
     const struct failure_share share = job_failure_share(e, j);
-    const char *others = " or led to a new dead letter";
+    const char *others = j->image.is_outbound ? " or led to a new dead letter"
+                                              : " or were passed on after a failure";
     snprintf(ret, FAILURE_TEXT_MAX, "%s of %s died again%s: %.3g %%, more than %.3g %%",
              number_grouped(share.failed).text, number_grouped(share.total).text,
              j->sending.suspects > 0 ? others : "",

@@ -11,12 +11,12 @@
 #define ENTRIES_MAX 100000
 #define RECENT_MS (60 * 60 * 1000)
 
-/* Equal letters share an entry, which keeps the chains short. */
+/* Equal letters share an entry. Their producer repeats that content, so it identifies none of them. */
 struct acked_letter {
     uint64_t content, queue;
     int64_t at;
-    uint32_t job, count, next;
-    bool is_unverified;
+    uint32_t job, next;
+    bool is_unverified, can_fail;
 };
 
 static uint64_t hash_of(void *ctx, uint32_t i) {
@@ -52,8 +52,7 @@ static void add(struct acked_letters *x, const struct acked_letter *letter) {
         struct acked_letter *known = &x->entries[i];
         if (known->content == letter->content && known->job == letter->job &&
             known->queue == letter->queue && known->is_unverified == letter->is_unverified) {
-            known->count++;
-            known->at = letter->at;
+            known->can_fail = false;
             return;
         }
     }
@@ -92,7 +91,7 @@ void late_failure_note_ack(struct engine *e, const struct slot *s, const struct 
                                         .queue = ack->queue,
                                         .at = ack->image.updated_at,
                                         .job = ack->image.letter.job,
-                                        .count = 1,
+                                        .can_fail = true,
                                         .is_unverified = outcome == JOB_OUTCOME_UNVERIFIED};
     add(&e->acked_letters, &letter);
 }
@@ -122,7 +121,7 @@ void late_failure_attribute(struct engine *e, const struct slot *s, struct recor
     struct acked_letter *latest = NULL;
     for (uint32_t i = hash_index_first(&x->by_content, content); i; i = x->entries[i].next) {
         struct acked_letter *letter = &x->entries[i];
-        if (letter->content != content || letter->count == 0 || now - letter->at > RECENT_MS)
+        if (letter->content != content || !letter->can_fail || now - letter->at > RECENT_MS)
             continue;
         const struct job *j = job_by_number(&e->st, letter->job);
         const bool is_newer_than_job = j && created_at >= j->image.created_at;
@@ -132,6 +131,6 @@ void late_failure_attribute(struct engine *e, const struct slot *s, struct recor
     }
     if (!latest)
         return;
-    latest->count--;
+    latest->can_fail = false;
     change_count_late_failure(death, latest->job);
 }

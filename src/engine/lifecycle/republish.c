@@ -79,8 +79,11 @@ void republish_note_claim(struct engine *e, struct slot *s) {
     s->has_successor = false;
     if (s->is_resent) {
         struct letter *l = slot_letter(&e->st, s);
-        l->has_doubtful_copy = false;
-        l->repeats = l->died_at ? 0 : l->repeats; /* each redrive counts anew */
+        l->has_doubtful_copy = l->has_suspect_copy = false;
+        if (l->died_at) { /* each redrive counts anew */
+            l->repeats = 0;
+            l->has_failed = false;
+        }
     }
     x->has_had_retry_rejected |= queue_at(&e->st, s->queue)->effective.retries_rejected;
     if (x->count == x->cap)
@@ -118,6 +121,7 @@ static bool read_noted(struct engine *e, struct republish_index *x, enum prefetc
         entry->marks = attempt_marks_read(&(struct message_new){
             .payload = m.payload, .headers = m.headers, .key = m.key, .envelope = m.envelope});
         entry->marks.is_in_error_queue = queue_is_declared_dlq(queue_at(&e->st, s->queue));
+        entry->marks.is_retry = s->is_resent && slot_letter(&e->st, s)->has_failed;
         hash_index_add(&x->by_content, x->indexed);
     }
     return true;
@@ -153,6 +157,12 @@ static bool may_write(const struct engine *e, const struct publisher *publisher,
            publisher->may_write(publisher, span_of(q->name, q->name_bytes));
 }
 
+/* NULL unless `s` is open in a job. */
+static struct job *job_of(const struct engine *e, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    return l && l->job_part == JOB_PART_OPEN ? job_by_number(&e->st, l->job) : NULL;
+}
+
 /* Only a job is affected by a copy that shows no failure. It must neither open a breaker nor hold a key. */
 static enum copy_kind classify(const struct engine *e, const struct copy_query *query,
                                const struct in_flight *entry, const struct slot *s) {
@@ -160,11 +170,14 @@ static enum copy_kind classify(const struct engine *e, const struct copy_query *
     const enum copy_kind kind = attempt_classify(&query->marks, &entry->marks, route);
     if (kind == COPY_FAILURE || attempt_shows_new_failure(&query->marks, &entry->marks))
         return kind;
+    const struct job *j = job_of(e, s);
+    if (!j || kind != COPY_REPEAT)
+        return j ? kind : COPY_UNRELATED;
     const struct letter *l = slot_letter(&e->st, s);
-    if (!l || l->job_part != JOB_PART_OPEN)
-        return COPY_UNRELATED;
-    const bool may_be_periodic = l->repeats == REPEATS_MAX || route.wait_ms > REPEAT_WAIT_MAX_MS;
-    return kind == COPY_REPEAT && may_be_periodic ? COPY_PASSED_ON : kind;
+    const bool ends_wait = l->repeats == REPEATS_MAX || route.wait_ms > REPEAT_WAIT_MAX_MS;
+    if (l->has_failed)
+        return ends_wait ? COPY_SUSPECT : COPY_REPEAT;
+    return ends_wait || j->sending.has_periodic_letters ? COPY_PASSED_ON : COPY_REPEAT;
 }
 
 /* Among messages with equal content the kind decides, then equal ids, and then the lack of an earlier copy. */
@@ -203,9 +216,25 @@ struct copy_match republish_match(struct engine *e, const struct copy_query *que
     }
     if (!best)
         return match;
-    if (match.kind != COPY_PASSED_ON)
+    if (match.kind != COPY_PASSED_ON && match.kind != COPY_SUSPECT)
         best->id = 0;
-    if (match.original->is_resent && (match.kind == COPY_PASSED_ON || match.kind == COPY_REPEAT))
-        slot_letter(&e->st, match.original)->has_doubtful_copy = true;
+    if (match.original->is_resent && match.kind != COPY_FAILURE && match.kind != COPY_RETRY) {
+        struct letter *l = slot_letter(&e->st, match.original);
+        l->has_doubtful_copy = true;
+        l->has_suspect_copy |= match.kind == COPY_SUSPECT;
+    }
     return match;
+}
+
+void republish_note_ack(struct engine *e, const struct slot *s, const struct record_state *ack) {
+    struct job *j = job_of(e, s);
+    if (!j)
+        return;
+    const struct letter *l = slot_letter(&e->st, s);
+    if (l->has_suspect_copy) {
+        job_add_suspect(&e->st, j, "their consumer passed them on after a failure");
+        return;
+    }
+    j->sending.has_periodic_letters |= l->has_doubtful_copy && l->repeats == REPEATS_MAX;
+    late_failure_note_ack(e, s, ack);
 }

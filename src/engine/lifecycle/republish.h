@@ -11,6 +11,7 @@
 struct engine;
 struct publisher;
 struct queue;
+struct record_state;
 struct slot;
 
 struct republish_index {
@@ -49,3 +50,5 @@ struct copy_match {
 /* Finds the message in flight that the copy follows. Unless it was only passed on, no further copy can follow it.
  * A doubtful copy sets `has_doubtful_copy` in the original's letter, so that its acknowledgement is no success of its job. */
 struct copy_match republish_match(struct engine *e, const struct copy_query *query);
+/* Tells the job of `s` what its copies have shown. `ack` is its acknowledgement, after the transition. */
+void republish_note_ack(struct engine *e, const struct slot *s, const struct record_state *ack);

@@ -192,11 +192,13 @@ void successor_join_job(const struct engine *e, struct predecessor *p, struct re
 
 void successor_count_repeats(struct engine *e, const struct predecessor *p,
                              const struct record_message *m) {
-    if (m->image.letter.job_part != JOB_PART_OPEN || p->kind == SUCCESSOR_RETRY)
+    if (m->image.letter.job_part != JOB_PART_OPEN)
         return;
-    const unsigned repeats =
-        slot_letter(&e->st, p->slot)->repeats + (p->kind == SUCCESSOR_REPEAT ? 1U : 0);
-    slot_letter(&e->st, slot_at(&e->st, slot_find(&e->st, m->id)))->repeats = repeats & 7U;
+    const struct letter *from = slot_letter(&e->st, p->slot);
+    struct letter *to = slot_letter(&e->st, slot_at(&e->st, slot_find(&e->st, m->id)));
+    to->has_failed = from->has_failed || p->kind == SUCCESSOR_RETRY;
+    if (p->kind != SUCCESSOR_RETRY)
+        to->repeats = (from->repeats + (p->kind == SUCCESSOR_REPEAT ? 1U : 0)) & 7U;
 }
 
 void message_derive_letter(const struct engine *e, const struct predecessor *p, struct span owner,

@@ -49,7 +49,7 @@ void successor_join_job(const struct engine *e, struct predecessor *p, struct re
 /* After that, makes `m` a copy of the predecessor's dead letter, without a cause group. `owner` is the queue where it failed. */
 void message_derive_letter(const struct engine *e, const struct predecessor *p, struct span owner,
                            struct record_message *m);
-/* Once `m` is appended, sets its letter's number of repeats in a row. successor_append includes this. */
+/* Once `m` is appended, sets its letter's `repeats` and `has_failed`. successor_append includes this. */
 void successor_count_repeats(struct engine *e, const struct predecessor *p,
                              const struct record_message *m);
 /* Appends `m` to the open frame. If the predecessor is a dead letter, `m` carries its death, cause and error, which takes COPY_ROOM. */

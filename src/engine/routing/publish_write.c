@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/dead_letters/error_queue.h"
+#include "engine/jobs/jobs.h"
 #include "engine/key_hashes.h"
 #include "engine/lifecycle/role.h"
 #include "engine/lifecycle/successor.h"
@@ -128,8 +129,12 @@ static struct copy_route route_of(void *ctx, const struct queue *home) {
         if (c->returns)
             n->route.wait_ms = MAX(n->route.wait_ms, moves_at - n->batch->now);
         n->route.returns |= c->returns;
+        n->route.is_direct |= c->queue == home && moves_at <= n->batch->now;
         n->route.enters_error_queue |= queue_is_declared_dlq(c->queue);
-        n->route.reaches_workers |= role.role == QUEUE_ROLE_WORK && role.has_workers;
+        if (role.role == QUEUE_ROLE_WORK && role.has_workers) {
+            n->route.reaches_workers = true;
+            n->route.is_awaited |= queue_has_worker(c->queue, n->batch->now);
+        }
     }
     return n->route;
 }
@@ -176,6 +181,7 @@ static void hand_over(struct succession *n, enum successor_kind kind, const stru
 /* Finds the predecessor of the message of `first`, the first of its copies to be written, and hands over. */
 static struct succession *succession_new(const struct batch *b, const struct copy *first) {
     static const enum successor_kind kinds[] = {[COPY_PASSED_ON] = SUCCESSOR_PASSED_ON,
+                                                [COPY_SUSPECT] = SUCCESSOR_PASSED_ON,
                                                 [COPY_FAILURE] = SUCCESSOR_FAILURE_COPY,
                                                 [COPY_REPEAT] = SUCCESSOR_REPEAT,
                                                 [COPY_RETRY] = SUCCESSOR_RETRY};

@@ -478,21 +478,32 @@ bool identity_is_suspected(const struct engine *e, const struct slot *s) {
     return find(e, suspect_hash(e, s)) != NULL;
 }
 
-/* A retry by the application can change a record's topic, consumer and position, and drop its headers. */
+/* A retry by the application can change a record's topic, consumer and position, and drop its headers. But if several sent records
+ * have the content, their producer repeats it, and only a mark shows that the item stems from one. */
 static const struct slot *find_suspect(struct engine *e, const struct queue *q, int64_t now,
                                        const struct source_intake *in,
                                        const struct source_item *item) {
     const bool has_sent = q->count[STATE_PROCESSING] > q->unsent || q->not_returned > 0;
     const struct topic_key *key;
+    const struct slot *suspect = NULL, *previous = NULL;
+    uint64_t position = 0;
     for (uint64_t i = 0; has_sent && (key = find(e, content_hash(q, item->digest, i))); i++) {
         const struct slot *s = find_slot(e, q, key->image.id);
         const bool is_recent = is_observed(e, s) || (may_return_late(e, s) &&
                                                      now - (int64_t)s->updated_at < SUSPECTED_MS);
-        if (is_recent && !existed_before_send(item, s) && !identity_is_suspected(e, s) &&
-            compare(e, s, in, item).is_same_content)
-            return s;
+        if (!is_recent || s == previous || existed_before_send(item, s))
+            continue;
+        const struct comparison c = compare(e, s, in, item);
+        if (!c.is_same_content)
+            continue;
+        if (previous && item->mark.id == 0 && (position == 0 || c.position != position))
+            return NULL;
+        previous = s;
+        position = c.position;
+        if (!suspect && !identity_is_suspected(e, s))
+            suspect = s;
     }
-    return NULL;
+    return suspect;
 }
 
 static struct lineage with_returned(struct lineage lineage, const struct slot *s) {

@@ -333,10 +333,7 @@ static void append_suspicion(const struct frame *f, const struct source_item *it
     if (s->is_kept_copy)
         late_returns_add(e, s, f->now, item->died_at);
     identity_append_suspected(e, f->now, s);
-    j->sending.suspects++;
-    text_replace(&j->sending.suspected_failure,
-                 span_str("a new dead letter has the content or the mark of a sent letter"));
-    job_wake(&e->st, j);
+    job_add_suspect(&e->st, j, "a new dead letter has the content or the mark of a sent letter");
 }
 
 /* False for a duplicate, which is dropped. */

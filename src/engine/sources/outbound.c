@@ -304,8 +304,7 @@ void outbound_append_late_return(struct engine *e, const struct slot *s) {
     if (j == NULL || j->image.is_return)
         return;
     if (!log_allows_format(e->log, LIFECYCLE_FORMAT)) {
-        j->sending.suspects++;
-        job_wake(&e->st, j);
+        job_add_suspect(&e->st, j, "a sent letter has returned late");
         return;
     }
     struct record_state counted = change_of(e, s, (int64_t)s->updated_at, EVENT_NONE),

@@ -72,8 +72,9 @@ struct job_sending {
     struct death_times death_times;
     struct buf closings;
 
-    /* New letters that stem from its own (struct lineage). They count for `stop_if`. */
+    /* Its letters that have probably failed, although they have not died again. They count for `stop_if`. */
     uint64_t suspects;
+    bool has_periodic_letters; /* one has repeated until the job stopped following it */
     uint64_t resent; /* confirmed letters whose earlier attempt may also have reached the broker */
     char *refusal;   /* the broker's latest */
 };

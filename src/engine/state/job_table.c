@@ -59,6 +59,12 @@ void job_wake(struct engine_state *st, struct job *j) {
         timers_set(&st->timers, TIMER_OF_JOB | j->number, INT64_MIN);
 }
 
+void job_add_suspect(struct engine_state *st, struct job *j, const char *reason) {
+    j->sending.suspects++;
+    text_replace(&j->sending.suspected_failure, span_str(reason));
+    job_wake(st, j);
+}
+
 void jobs_wake_for_room(struct engine_state *st, const struct queue *q) {
     for (uint32_t i = 0; st->jobs_active > 0 && i < st->job_count; i++)
         if (st->jobs[i]->full && (!q || st->jobs[i]->full == q->number))

@@ -22,6 +22,8 @@ uint64_t letter_rank(const struct engine_state *st, const struct slot *s, uint64
 void job_unload(struct job *j);
 /* Schedules a step of the job. */
 void job_wake(struct engine_state *st, struct job *j);
-/* The same for the jobs that wait for room in the queue; NULL: in any. */
+/* Counts a letter that has probably failed (job_sending.h). */
+void job_add_suspect(struct engine_state *st, struct job *j, const char *reason);
+/* Wakes the jobs that wait for room in the queue; NULL: in any. */
 void jobs_wake_for_room(struct engine_state *st, const struct queue *q);
 void jobs_release(struct engine_state *st);

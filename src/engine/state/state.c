@@ -379,7 +379,7 @@ static void take_letter(struct engine_state *st, uint32_t i, const struct letter
     struct queue *q = queue_at(st, slot_at(st, i)->queue);
     l->died_at = m->died_at;
     l->dead_seq = m->dead_seq;
-    l->edited_to = m->edited_to;
+    l->edited_to = m->edited_to & LIMIT_ID;
     l->group = m->group ? group_of_record(st, m->group, q)->place : 0;
     l->job = m->job;
     l->job_part = (unsigned)m->job_part & 3;

@@ -159,7 +159,9 @@ struct crowd_of_key {
 struct letter {
     int64_t died_at;
     uint64_t dead_seq;
-    uint64_t edited_to;
+    uint64_t edited_to : 53;
+    /* Not durable, and only for a message that is open in a job (lifecycle/republish.h): */
+    uint64_t has_doubtful_copy : 1, has_suspect_copy : 1, has_failed : 1, repeats : 3;
     uint32_t slot;
     union {
         struct {
@@ -176,8 +178,6 @@ struct letter {
     uint16_t redrive_count;
     uint8_t version, job_part : 2, is_spare : 1; /* letter_copies.h */
     uint8_t is_in_fan_out : 1;                   /* fan_outs.h */
-    /* Not durable, and only for a message that is open in a job (lifecycle/republish.h): */
-    uint8_t has_doubtful_copy : 1, repeats : 3;
 };
 
 /* A known idempotency key. */

@@ -19,15 +19,23 @@
 static const char *const COUNTER_WORDS[] = {"retry", "retrie", "attempt", "redeliver",
                                             "defer-count"};
 
-static bool has_counter_word(struct span text) {
-    for (size_t i = 0; i < sizeof COUNTER_WORDS / sizeof *COUNTER_WORDS; i++) {
-        const char *word = COUNTER_WORDS[i];
-        for (size_t at = 0, n = strlen(word); at + n <= text.n; at++)
-            if ((text.p[at] | ' ') == word[0] &&
-                strncasecmp((const char *)text.p + at, word, n) == 0)
-                return true;
-    }
+static bool has_word(struct span text, const char *word) {
+    for (size_t at = 0, n = strlen(word); at + n <= text.n; at++)
+        if ((text.p[at] | ' ') == word[0] && strncasecmp((const char *)text.p + at, word, n) == 0)
+            return true;
     return false;
+}
+
+static bool has_counter_word(struct span text) {
+    for (size_t i = 0; i < sizeof COUNTER_WORDS / sizeof *COUNTER_WORDS; i++)
+        if (has_word(text, COUNTER_WORDS[i]))
+            return true;
+    return false;
+}
+
+/* A header such as x-max-retries is a limit. */
+static bool is_counter(struct span name) {
+    return has_counter_word(name) && !has_word(name, "max");
 }
 
 /* Every publish to a protected queue asks this, so other payloads are not searched. */
@@ -51,7 +59,7 @@ bool attempt_may_be_retry(const struct message_new *m) {
 static uint64_t count_retries(struct dialect_headers headers) {
     uint64_t sum = 0;
     for (const struct typed_header *h = headers.items; headers.count-- > 0; h++) {
-        const int64_t n = has_counter_word(h->name) ? dialect_number(h->value, COUNTER_MAX) : -1;
+        const int64_t n = is_counter(h->name) ? dialect_number(h->value, COUNTER_MAX) : -1;
         sum += n > 0 ? (uint64_t)n : 0;
     }
     return sum;
@@ -85,6 +93,7 @@ struct attempt_marks attempt_marks_read(const struct message_new *m) {
     const struct attempt_marks marks = {
         .content = hash64(m->key, task_id.n > 0 ? hash64(task_id, 0) : republished_digest(m)),
         .ids = hash64(message_id, hash64(dialect_text(&r.view, REDRIVE_MARK_HEADER), 0)),
+        .message_id = message_id.n > 0 ? hash64(message_id, 0) : 0,
         .retries = count_retries(r.view.headers),
         .error = hash_error(&r),
         .has_retry_stamp =
@@ -113,6 +122,10 @@ bool attempt_shows_new_failure(const struct attempt_marks *copy,
            has_new_error(copy, original) || (copy->is_failure && !original->is_failure);
 }
 
+static bool has_other_id(const struct attempt_marks *copy, const struct attempt_marks *original) {
+    return copy->message_id && original->message_id && copy->message_id != original->message_id;
+}
+
 enum copy_kind attempt_classify(const struct attempt_marks *copy,
                                 const struct attempt_marks *original, struct copy_route route) {
     const bool has_failed = attempt_shows_new_failure(copy, original);
@@ -120,16 +133,21 @@ enum copy_kind attempt_classify(const struct attempt_marks *copy,
         return COPY_FAILURE;
     if (copy->is_audit && !original->is_audit)
         return COPY_UNRELATED;
+    if (route.returns && has_failed)
+        return COPY_RETRY;
+    /* Producers take the direct route too, and may send equal contents. */
     if (route.returns)
-        return has_failed ? COPY_RETRY : COPY_REPEAT;
+        return route.is_direct && has_other_id(copy, original) ? COPY_UNRELATED : COPY_REPEAT;
     if (route.enters_error_queue)
         return has_failed || !original->is_in_error_queue ? COPY_FAILURE : COPY_UNRELATED;
     /* Dramatiq's delay queue has no route: its worker returns the message. */
     if (copy->has_retry_stamp)
         return COPY_RETRY;
-    if (route.reaches_workers)
-        return has_failed ? COPY_PASSED_ON : COPY_UNRELATED;
-    return has_new_error(copy, original) ? COPY_FAILURE : COPY_PASSED_ON;
+    if (!route.reaches_workers && has_new_error(copy, original))
+        return COPY_FAILURE;
+    if (!route.is_awaited && (has_failed || original->is_retry))
+        return COPY_SUSPECT;
+    return route.reaches_workers && !has_failed ? COPY_UNRELATED : COPY_PASSED_ON;
 }
 
 /* -- the duration of retries ------------------------------------------------------------------- */
@@ -158,7 +176,7 @@ static int64_t nservicebus_retry_ms(int64_t retries, int64_t scheduled_at, int64
 int64_t attempt_retry_ms(struct span headers, int64_t age_ms) {
     int64_t ms = 0, retries = 0, scheduled_at = 0, failed_at = 0;
     for (struct typed_header h; typed_header_next(&headers, &h);) {
-        const int64_t count = has_counter_word(h.name) ? dialect_number(h.value, COUNTER_MAX) : 0;
+        const int64_t count = is_counter(h.name) ? dialect_number(h.value, COUNTER_MAX) : 0;
         if (span_equal_str(h.name, "NServiceBus.Retries.Timestamp"))
             scheduled_at = nservicebus_time(h.value.bytes);
         else if (span_equal_str(h.name, "NServiceBus.TimeOfFailure"))

@@ -5,14 +5,17 @@
 #include "model/message.h"
 
 struct attempt_marks {
-    uint64_t content; /* a hash of the key and of the application's message, or of its task id */
-    uint64_t ids;     /* a hash of ids that a copy may keep or replace */
-    uint64_t retries; /* the sum of the headers that count attempts */
-    uint64_t error;   /* a hash of the error in its headers; 0 if they have none */
-    bool has_retry_stamp;   /* Symfony's or Dramatiq's, whose count is not read */
-    bool is_audit;          /* NServiceBus has processed it */
-    bool is_failure;        /* it has a framework's headers for an error queue */
-    bool is_in_error_queue; /* set by the caller */
+    uint64_t content;    /* a hash of the key and of the application's message, or of its task id */
+    uint64_t ids;        /* a hash of ids that a copy may keep or replace */
+    uint64_t message_id; /* its hash; 0 without one */
+    uint64_t retries;    /* the sum of the headers that count attempts */
+    uint64_t error;      /* a hash of the error in its headers; 0 if they have none */
+    bool has_retry_stamp; /* Symfony's or Dramatiq's, whose count is not read */
+    bool is_audit;        /* NServiceBus has processed it */
+    bool is_failure;      /* it has a framework's headers for an error queue */
+    /* Set by the caller: */
+    bool is_in_error_queue;
+    bool is_retry; /* an earlier copy in its job has shown a failure */
 };
 
 /* A quick check: if it is false, the message has neither `retries` nor a stamp. */
@@ -28,15 +31,18 @@ int64_t attempt_retry_ms(struct span headers, int64_t age_ms);
 /* The destinations of a copy. */
 struct copy_route {
     bool returns;            /* one leads back to the original's queue */
-    int64_t wait_ms;         /* the first delay on that way */
+    bool is_direct;          /* one is that queue, without a delay */
+    int64_t wait_ms;         /* the first delay on the way back */
     bool enters_error_queue; /* one is declared to be an error queue or a DLQ */
     bool reaches_workers;    /* one is a work queue that has had consumers */
+    bool is_awaited;         /* and has one now */
 };
 
 /* If several originals fit, the highest kind wins. */
 enum copy_kind {
     COPY_UNRELATED, /* an audit record, or the next stage of a pipeline */
     COPY_PASSED_ON, /* it may be in a parking lot, or in the next stage */
+    COPY_SUSPECT,   /* the same after a failure, so a parking lot is more likely */
     COPY_FAILURE,
     COPY_REPEAT, /* it returns without a sign of a new failure: a retry, or the next run of a periodic job */
     COPY_RETRY,

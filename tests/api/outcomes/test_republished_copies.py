@@ -100,6 +100,23 @@ def test_the_redrive_of_a_periodic_job_ends(shop, way):
     assert shop.work.claim()
 
 
+def test_only_the_first_round_waits_for_periodic_jobs(shop):
+    shop.redrive(2, sample=1)
+    for _ in range(REPEATS_MAX + 1):
+        shop.world.wait(46)
+        shop.copy(shop.wait)
+    assert shop.outcome() == {"unverified": 1, "open": 1}
+    shop.copy(shop.wait)
+    assert shop.outcome() == {"unverified": 2}
+
+
+def test_an_endless_retry_with_one_error_is_no_periodic_job(shop):
+    shop.redrive(2, sample=1)
+    for _ in range(REPEATS_MAX + 2):
+        shop.copy(shop.work, ERROR)
+    assert (shop.jobs.read(shop.job)["state"], shop.outcome()) == ("stopped", {"unverified": 1})
+
+
 @pytest.mark.parametrize("headers, outcome", [({}, {"unverified": 1}), ({"retries": 1}, {"open": 1})])
 def test_a_job_waits_an_hour_only_for_a_copy_that_has_failed(shop, headers, outcome):
     shop.redrive()
@@ -133,6 +150,21 @@ def test_a_copy_that_returns_is_a_retry(shop, way, headers):
     shop.fail()
     shop.work.succeed(shop.work.claim())
     assert shop.outcome() == {"succeeded": 1, "died_again": 1}
+
+
+@pytest.mark.parametrize("way, fields, outcome", [
+    ("same queue", {"properties": {"message_id": "other"}}, "succeeded"),
+    ("same queue", {"properties": {"message_id": "first"}}, "open"),
+    ("same queue", {}, "open"),
+    ("same queue", {"properties": {"message_id": "other"}, "headers": {"retries": 1}}, "open"),
+    ("same queue", {"properties": {"message_id": "other"}, "delay_seconds": 45}, "open"),
+    ("delay queue", {"properties": {"message_id": "other"}}, "open")])
+def test_a_producer_may_send_the_same_content_with_another_id(shop, way, fields, outcome):
+    shop.work.enqueue("tick", properties={"message_id": "first"})
+    shop.fail()
+    shop.job = shop.jobs.redrive(queue=shop.work.name)
+    shop.copy(route_back(shop, way), **fields)
+    assert shop.outcome() == {outcome: 1}
 
 
 def test_a_sample_waits_for_a_plain_retry(shop):
@@ -190,7 +222,8 @@ def test_a_retry_that_shows_its_failure_reaches_the_breaker(shop, headers):
 
 @pytest.mark.parametrize("destination, headers, outcome, breaker", [
     ("consumed", {}, "succeeded", "closed"),
-    ("consumed", {"x-max-retries": 3}, "unverified", "closed"),
+    ("consumed", {"x-max-retries": 3}, "succeeded", "closed"),
+    ("consumed", {"x-retry-count": 2}, "unverified", "closed"),
     ("consumed", ERROR, "unverified", "closed"),
     ("unread", {}, "unverified", "closed"),
     ("unread", {"x-retry-count": 2}, "unverified", "closed"),
@@ -209,13 +242,42 @@ def test_a_copy_that_does_not_return(shop, destination, headers, outcome, breake
     assert (shop.outcome(), shop.breaker()) == ({outcome: 2}, breaker)
 
 
-def test_letters_that_are_passed_on_do_not_stop_their_job(shop):
+@pytest.mark.parametrize("is_consumed, headers", [(False, {}), (False, {"x-max-retries": 3}), (True, {"x-attempt": 1})])
+def test_letters_that_are_passed_on_do_not_stop_their_job(shop, is_consumed, headers):
     shop.redrive(3, sample=1)
-    reporting = shop.world.queue()
+    reporting = shop.consumed_queue() if is_consumed else shop.world.queue()
     for _ in range(3):
-        shop.copy(reporting, {"x-retry-count": 2})
+        shop.copy(reporting, headers)
+    assert "suspected_failure" not in shop.jobs.read(shop.job)
     shop.world.restart()
     assert (shop.outcome(), shop.jobs.is_done(shop.job)) == ({"unverified": 3}, True)
+    assert "0 succeeded, 3 unverified" in str(shop.world.client.get(f"/audit?queue={shop.work.name}").json)
+
+
+@pytest.mark.parametrize("was_read", [False, True])
+@pytest.mark.parametrize("retries", [0, 2])
+def test_a_sample_that_is_parked_after_a_failure_stops_its_job(shop, retries, was_read):
+    parking_lot = shop.consumed_queue() if was_read else shop.world.queue()
+    shop.world.wait(3600)
+    shop.redrive(3, sample=1)
+    for n in range(retries):
+        shop.copy(shop.work, {"x-retry-count": n + 1})
+    shop.copy(parking_lot, {"x-retry-count": 2})
+    job = shop.jobs.read(shop.job)
+    assert (job["state"], shop.outcome()) == ("stopped", {"unverified": 1})
+    assert "after a failure" in job["stop_reason"] and "after a failure" in job["suspected_failure"]
+
+
+def test_a_few_letters_that_needed_a_retry_do_not_stop_a_pipeline(shop):
+    reporting = shop.world.queue()
+    shop.redrive(30, sample=10)
+    shop.copy(shop.work, {"x-retry-count": 1})
+    for _ in range(30):
+        shop.jobs.read(shop.job)
+        message = shop.work.claim()
+        reporting.enqueue(message["payload"], headers=message.get("headers", {}))
+        shop.work.succeed(message)
+    assert (shop.outcome(), shop.jobs.is_done(shop.job)) == ({"unverified": 30}, True)
 
 
 def test_an_original_that_fails_after_it_was_passed_on_has_died_again(shop):
@@ -273,6 +335,15 @@ def test_other_letters_do_not_count(shop, difference):
         queue.enqueue("other" if difference == "content" else "order 0", **({"key": "a"} if difference == "key" else {}))
     shop.fail(queue)
     assert shop.outcome() == {"succeeded": 1}
+
+
+def test_content_that_several_letters_share_identifies_none(shop):
+    bury(shop.work, 2, payload="tick")
+    shop.job = shop.jobs.redrive(queue=shop.work.name)
+    for _ in range(2):
+        shop.work.succeed(shop.work.claim())
+    bury(shop.work, 1, payload="tick")
+    assert shop.outcome() == {"succeeded": 2}
 
 
 def test_a_letter_that_was_passed_on_may_die_in_another_queue(shop):
