@@ -173,25 +173,48 @@ static void save_state(const struct observation *o) {
 
 /* -- groups ---------------------------------------------------------------------------------- */
 
-/* Many consumers commit only after a record, and so never pass the transaction markers and aborted records at the end of
- * a partition. An open transaction hides the records behind it, so they count as waiting. */
-static bool has_only_markers(struct observation *o, struct kafka_position from, int64_t end) {
-    if (end - from.offset > MARKERS_MAX)
-        return false;
+/* Many consumers commit only after a record, and so never pass the transaction markers and aborted records at the end of a partition. */
+enum next_record { NEXT_UNKNOWN, NEXT_NONE, NEXT_REDRIVEN, NEXT_OTHER };
+
+static bool is_redriven(const rd_kafka_message_t *message) {
+    rd_kafka_headers_t *headers;
+    const void *value;
+    size_t size;
+    return !rd_kafka_message_headers(message, &headers) &&
+           !rd_kafka_header_get_last(headers, SOURCE_REDRIVE_HEADER, &value, &size);
+}
+
+/* The first record that a consumer at `from` would receive before `end`. It is unknown behind an open transaction. */
+static enum next_record read_next(const struct observation *o, struct kafka_position from,
+                                  int64_t end) {
     struct source_context *context = o->client->context;
     char group[SOURCE_TEXT_MAX];
     kafka_options_group(context->config, group);
     struct kafka_client client = {0};
     struct kafka_records records = {.count = 0};
     int64_t low, stable;
-    bool result = kafka_group_open(&client, context, group) &&
-                  kafka_client_watermarks(&client, from.topic, from.partition, &low, &stable) &&
-                  stable >= end && low <= from.offset &&
-                  kafka_records_read(&client, from, 1, &records) &&
-                  (records.count == 0 || records.items[0]->offset >= end);
+    enum next_record next = NEXT_UNKNOWN;
+    if (kafka_group_open(&client, context, group) &&
+        kafka_client_watermarks(&client, from.topic, from.partition, &low, &stable) &&
+        stable >= end && low <= from.offset && kafka_records_read(&client, from, 1, &records))
+        next = records.count == 0 || records.items[0]->offset >= end ? NEXT_NONE
+               : is_redriven(records.items[0])                       ? NEXT_REDRIVEN
+                                                                     : NEXT_OTHER;
     kafka_records_release(&records);
     kafka_client_close(&client);
-    return result;
+    return next;
+}
+
+static bool has_only_markers(const struct observation *o, struct kafka_position from, int64_t end) {
+    return end - from.offset <= MARKERS_MAX && read_next(o, from, end) == NEXT_NONE;
+}
+
+/* `end` is the first offset with a later timestamp than the deaths. Redriven records precede it if they keep their timestamps. */
+static bool was_behind_at(const struct observation *o, struct kafka_position commit, int64_t end) {
+    if (commit.offset < 0 || commit.offset >= end)
+        return false;
+    const enum next_record next = read_next(o, commit, end);
+    return next != NEXT_NONE && next != NEXT_REDRIVEN;
 }
 
 static bool has_read_original(const struct observation *o,
@@ -224,7 +247,8 @@ static bool seems_abandoned(const struct observation *o,
         const rd_kafka_topic_partition_t *commit = rd_kafka_topic_partition_list_find(
             offsets->committed, o->topic, then->elems[i].partition);
         o->cohort->progress = MAX(o->cohort->progress, commit->offset);
-        was_behind |= commit->offset >= 0 && commit->offset < then->elems[i].offset;
+        const struct kafka_position at = {o->topic, commit->partition, commit->offset};
+        was_behind = was_behind || was_behind_at(o, at, then->elems[i].offset);
     }
     rd_kafka_topic_partition_list_destroy(then);
     return was_behind;

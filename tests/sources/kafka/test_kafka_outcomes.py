@@ -88,3 +88,13 @@ def test_an_abandoned_group_does_not_hold_letters_that_name_no_offset(kafka, col
     eventually(lambda: f"the group {group} has not committed" in str(source.wait_job(job)["waiting_for"]))
     kafka.commit(group, topic, 5)
     source.wait_job(job, state="done", unverified=3)
+
+
+def test_records_that_keep_their_timestamps_do_not_make_a_stopped_group_seem_abandoned(kafka, collect, topic):
+    produced_at, group = int(time.time() * 1000) - 60000, unique("g")
+    kafka.produce(topic, [{"value": "earlier", "timestamp": produced_at}])
+    kafka.commit(group, topic, 1)
+    letters = [{"value": b"%d" % n, "headers": [("origin", topic), ("produced", str(produced_at))]} for n in range(2)]
+    source = collect(letters, options={"timestamp": "original", "header-topic": "origin", "header-timestamp": "produced"})
+    job = source.redrive(sample=1)
+    assert f"the group {group} has not committed offset 2" in eventually(lambda: source.wait_job(job)["waiting_for"])
