@@ -25,9 +25,9 @@ def test_counts_that_may_predate_the_send_prove_nothing(nixie, broker):
     broker.put(broker.dlq, numbered(1))
     nixie.collect(1, observe_seconds=3600)
     earliest_proof = time.monotonic() + 5
-    job = nixie.redrive(topic=broker.work)
+    path = f"/redrives/{nixie.redrive(topic=broker.work)['id']}"
     broker.consume(broker.work, 1)
-    nixie.wait_for_job(job, lambda job: "has taken" in str(job["waiting_for"]))
+    eventually(lambda: "has taken" in str(nixie.call("GET", path)["waiting_for"]), 120)
     assert time.monotonic() >= earliest_proof
 
 
