@@ -197,8 +197,8 @@ struct source_destination {
     /* Some of the letters, as stored; they differ in dialect, dead-letter topic or routing key. Values may be left out. */
     const struct source_record *examples;
     size_t example_count;
-    int64_t framework_retry_ms, original_partition, original_offset,
-        last_died_at;                 /* see struct send_target */
+    /* See struct send_target. */
+    int64_t framework_retry_ms, original_partition, original_offset, last_died_at;
     int64_t death_ms, late_return_ms; /* see engine/sources/return_time.h */
 
     /* Set by inspect(), for the duration of a plan. */
@@ -237,13 +237,12 @@ struct source_cohort {
     /* Unless proven: a clause such as "the queue orders has no consumer". */
     char reason[SOURCE_TEXT_MAX];
     int64_t retry_ms; /* how much longer retries can delay a second death; 0: unknown or none */
-    int64_t
-        settled_retry_ms; /* the same for a letter that `depth` or `is_proven` shows to be settled */
+    int64_t settled_retry_ms; /* the same for a letter that `depth` or `is_proven` covers */
     /* Any number that changes when the consumer advances, or while that cannot be known yet. Kept between calls. */
     int64_t progress;
     uint64_t depth; /* unless proven: all messages of the queue, also those in flight; 0: unknown */
-    bool *
-        is_proven; /* optional output: one for each sent id. Initially false, and kept between calls */
+    /* Optional output: one for each sent id. Initially false, and kept between calls. */
+    bool *is_proven;
 };
 /* Sets the evidence and the reason. */
 void source_cohort_conclude(struct source_cohort *cohort, enum evidence evidence,
@@ -261,9 +260,8 @@ struct connector {
     /* The URL is not the address that receives the credentials, so the connector validates that address itself. */
     bool derives_endpoint;
     bool removes_records; /* collecting removes them from the broker */
-    bool
-        hides_retries; /* a consumer may settle a record that it will retry later, which no proof shows */
-    bool writes_back; /* supports `dlt` */
+    bool hides_retries;   /* a consumer may settle a record that it will retry later */
+    bool writes_back;     /* supports `dlt` */
     bool
         is_log; /* all consumers of a topic read the same record, so their letters of it are sent once */
     const char

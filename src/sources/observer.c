@@ -113,19 +113,19 @@ static void remove_decided(struct source_observer *o) {
 }
 
 static void report(const struct runner *r, const struct observation *v) {
-    char reason[SOURCE_TEXT_MAX];
-    source_text_copy(v->cohort.reason, reason);
     const struct source_cohort *c = &v->cohort;
+    char reason[SOURCE_TEXT_MAX];
+    source_text_copy(c->reason, reason);
     const int64_t retry_ms =
         MAX(c->retry_ms, c->follows_sample ? 0 : c->destination->forecast.sample_retry_ms);
     const int64_t wait_ms = destination_wait_ms(r->definition, c->destination,
                                                 c->evidence == EVIDENCE_PROVEN, retry_ms);
     const struct cohort_report result = {
-        .evidence = v->cohort.evidence,
+        .evidence = c->evidence,
         .reason = span_str(reason),
         .wait_ms = wait_ms,
         .has_advanced = v->has_advanced,
-        .depth = v->cohort.depth,
+        .depth = c->depth,
         .proven = span_of(c->is_proven, c->evidence == EVIDENCE_BEHIND ? c->sent_id_count : 0),
         .return_ms = destination_wait_ms(r->definition, c->destination, true, c->settled_retry_ms)};
     engine_cohort_report(r->service->engine, loop_now(r->service->loop), v->id, &result);

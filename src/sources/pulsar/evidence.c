@@ -67,6 +67,11 @@ static size_t partition_count(const struct observation *o) {
     return (o->cohort->state.n - sizeof(struct watch)) / sizeof(struct partition);
 }
 
+static void select_subscription(struct observation *o, const char *name) {
+    snprintf(o->subscription, sizeof o->subscription, "%.*s", (int)sizeof o->subscription - 1,
+             name);
+}
+
 static void select_partition(struct observation *o, int64_t number) {
     snprintf(o->partition, sizeof o->partition, "%s-partition-%d", o->topic, (int)number);
     if (number < 0)
@@ -164,8 +169,7 @@ static bool ask_admin_api(struct observation *o, const struct partition *p, stru
     ret->cursor.ledger = INT64_MAX;
     for (const char *name = watch_of(o)->subscriptions; ok && *name != '\0';
          name += strlen(name) + 1) {
-        snprintf(o->subscription, sizeof o->subscription, "%.*s", (int)sizeof o->subscription - 1,
-                 name);
+        select_subscription(o, name);
         if (!pulsar_position_read(s.internal, "lastConfirmedEntry", &ret->last) ||
             !add_subscription(o, &s, p, ret))
             ok = conclude_missing(o);
@@ -424,8 +428,7 @@ static bool observe(struct observation *o) {
     read_letters(o);
     bool was_read = o->cohort->state.n > 0 || start_watch(o);
     if (was_read) {
-        snprintf(o->subscription, sizeof o->subscription, "%.*s", (int)sizeof o->subscription - 1,
-                 watch_of(o)->subscriptions);
+        select_subscription(o, watch_of(o)->subscriptions);
         was_read = read_partitions(o);
     }
     pulsar_disconnect(o->pool);

@@ -8,9 +8,7 @@
 /* The queue reports its figures at intervals, and the API collects the reports at intervals. The second snapshot that is seen may therefore
  * still be older than the first reading. */
 enum { CURRENT_SNAPSHOT = 3 };
-enum {
-    SNAPSHOTS_MAX_MS = 180000
-}; /* after that, the reading is treated as one without statistics */
+enum { SNAPSHOTS_MAX_MS = 180000 }; /* after that, the statistics are ignored */
 
 struct figures {
     int64_t ready, unacknowledged;

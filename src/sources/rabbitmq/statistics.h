@@ -9,8 +9,7 @@
 /* All zeros before the first reading. */
 struct rabbit_statistics {
     int64_t current_at; /* until then, the statistics are not taken to include the cohort */
-    int64_t
-        reductions; /* at the latest reading; it differs in each snapshot of a queue that is being read */
+    int64_t reductions; /* at the latest reading; it differs in each snapshot */
     unsigned snapshots; /* the different values seen */
     int64_t deliveries; /* at the latest reading; the counter falls when the broker restarts */
     int64_t goal;       /* the count of settled messages that can include the cohort; 0: unknown */
