@@ -126,7 +126,8 @@ def test_listeners_of_retry_topics_must_commit_too(kafka, collect, behind):
     for suffix in ("-retry-500", "-retry-10000", "-dlt"):
         kafka.produce(kafka.create_topic(topic + suffix), ["failed"])
         kafka.commit(group + suffix, topic + suffix, 0 if suffix in (behind, "-dlt") else 1)
-    source = collect(topic, letters(lambda n: [("kafka_original-topic", topic), ("kafka_dlt-original-consumer-group", group)]))
+    source = collect(topic, letters(lambda n: [("kafka_original-topic", topic), ("kafka_dlt-original-consumer-group", group)]),
+                     observe_seconds=3600 if behind else 1)  # after ten periods, the job would stop waiting
     job = source.wait_job(source.redrive(sample=1), state="sampling" if behind else "done")
     eventually(lambda: not behind or f"the group {group}{behind} has not committed offset 1" in str(source.wait_job(job)["waiting_for"]))
 
