@@ -1,7 +1,7 @@
 /* basic.consume and basic.get, on top of service/consumers/consumer.h. */
 #include "amqp/front.h"
-#include "service/consumers/auto_acks.h"
 #include "engine/queues.h"
+#include "service/consumers/auto_acks.h"
 
 #include "base/mem.h"
 #include "service/consumers/reply_limit.h"

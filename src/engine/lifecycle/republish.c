@@ -226,6 +226,26 @@ struct copy_match republish_match(struct engine *e, const struct copy_query *que
     return match;
 }
 
+static struct copy_route no_route(void *ctx, const struct queue *home) {
+    (void)ctx;
+    (void)home;
+    return (struct copy_route){0};
+}
+
+void republish_note_unrouted(struct engine *e, const struct publisher *publisher,
+                             const struct message_new *m) {
+    if (e->st.resent_in_flight == 0 || !publisher->may_write || !republish_has_content(e, m))
+        return;
+    const struct copy_query query = {
+        .publisher = publisher, .marks = attempt_marks_read(m), .route = no_route};
+    const struct copy_match match = republish_match(e, &query);
+    if (!match.original || !match.original->is_resent)
+        return;
+    struct letter *l = slot_letter(&e->st, match.original);
+    l->has_doubtful_copy = true;
+    l->has_suspect_copy |= match.kind != COPY_PASSED_ON;
+}
+
 void republish_note_ack(struct engine *e, const struct slot *s, const struct record_state *ack) {
     struct job *j = job_of(e, s);
     if (!j)

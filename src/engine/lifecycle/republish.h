@@ -50,5 +50,8 @@ struct copy_match {
 /* Finds the message in flight that the copy follows. Unless it was only passed on, no further copy can follow it.
  * A doubtful copy sets `has_doubtful_copy` in the original's letter, so that its acknowledgement is no success of its job. */
 struct copy_match republish_match(struct engine *e, const struct copy_query *query);
+/* The message has reached no queue. If it is a copy, it is doubtful. */
+void republish_note_unrouted(struct engine *e, const struct publisher *publisher,
+                             const struct message_new *m);
 /* Tells the job of `s` what its copies have shown. `ack` is its acknowledgement, after the transition. */
 void republish_note_ack(struct engine *e, const struct slot *s, const struct record_state *ack);

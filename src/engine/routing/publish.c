@@ -245,7 +245,10 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
             add_copy(b, &c);
     }
     enum err err = plan_rule_copies(b, &c, v);
-    b->needs_ids |= r->n == 0 && b->count == planned && !p->is_partial && !p->trial;
+    const bool is_dropped = r->n == 0 && b->count == planned && !p->trial;
+    b->needs_ids |= is_dropped && !p->is_partial;
+    if (is_dropped && err == OK)
+        republish_note_unrouted(e, &p->publisher, m);
     return err;
 }
 

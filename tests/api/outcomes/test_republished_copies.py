@@ -242,6 +242,20 @@ def test_a_copy_that_does_not_return(shop, destination, headers, outcome, breake
     assert (shop.outcome(), shop.breaker()) == ({outcome: 2}, breaker)
 
 
+@pytest.mark.parametrize("is_copy, headers, outcome, state", [
+    (True, {}, "unverified", "running"), (True, {"x-retry-count": 1}, "unverified", "stopped"), (True, ERROR, "unverified", "stopped"),
+    (False, ERROR, "succeeded", "running")])
+def test_a_copy_that_reaches_no_queue(shop, is_copy, headers, outcome, state):
+    topic = f"/topics/{shop.work.name}-unbound"
+    shop.world.client.put(topic, {})
+    shop.redrive(2, sample=1)
+    message = shop.work.claim()
+    published = {"payload": message["payload"] if is_copy else "event", "headers": headers}
+    assert shop.world.client.post(topic + "/messages", published).status < 300
+    shop.work.succeed(message)
+    assert (shop.outcome()[outcome], shop.jobs.read(shop.job)["state"]) == (1, state)
+
+
 @pytest.mark.parametrize("is_consumed, headers", [(False, {}), (False, {"x-max-retries": 3}), (True, {"x-attempt": 1})])
 def test_letters_that_are_passed_on_do_not_stop_their_job(shop, is_consumed, headers):
     shop.redrive(3, sample=1)
