@@ -12,13 +12,21 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
+
+struct placeholder {
+    uint64_t key; /* a message id, or the number of a shared payload */
+    bool is_payload;
+    uint64_t position;
+    uint64_t damaged_segment;
+};
 
 static bool is_backup_entry(const struct any_record *r) {
     return r->type == RECORD_AUDIT && r->audit.action == AUDIT_BACKUP;
 }
 
 /* Collects the facts that need no replay. */
-static void note_record(struct verifier *v, const struct any_record *r) {
+static void note_record(struct verifier *v, const struct any_record *r, uint64_t position) {
     if (r->type == RECORD_CLEANED)
         v->compacted = r->number;
     if (is_backup_entry(r) || (r->type == RECORD_AUDIT && r->audit.action == AUDIT_RESTORE))
@@ -29,8 +37,10 @@ static void note_record(struct verifier *v, const struct any_record *r) {
                                                             : 0;
     if (damaged_at == 0)
         return;
-    const uint64_t segment = damaged_at / v->stream.segment_bytes;
-    buf_add(&v->damaged_segments, &segment, sizeof segment);
+    const bool is_payload = r->type == RECORD_PAYLOAD;
+    const struct placeholder p = {is_payload ? r->number : r->message.id, is_payload, position,
+                                  damaged_at / v->stream.segment_bytes};
+    buf_add(&v->placeholders, &p, sizeof p);
 }
 
 static enum err replay_record(void *ctx, const struct log_record *r) {
@@ -39,7 +49,7 @@ static enum err replay_record(void *ctx, const struct log_record *r) {
     struct any_record decoded;
     const bool is_known = v->stream.newer_version == 0 && decode_record(r, ids, &decoded) == OK;
     if (is_known)
-        note_record(v, &decoded);
+        note_record(v, &decoded, r->position);
     else
         v->unknown_records[r->type]++;
     if (!is_known || (r->type != RECORD_ENGINE && !is_backup_entry(&decoded)))
@@ -57,7 +67,7 @@ static struct verifier *create(const struct backup *b, uint64_t first_segment) {
     v->reader = (struct log_reader){.ctx = v, .record = replay_record};
     frame_stream_init(&v->stream, b->segment_bytes, first_segment, &v->reader);
     v->stream.tolerates_damage = true;
-    buf_init(&v->damaged_segments, SIZE_MAX);
+    buf_init(&v->placeholders, SIZE_MAX);
     return v;
 }
 
@@ -75,7 +85,7 @@ void verifier_free(struct verifier *v) {
     if (v == NULL)
         return;
     frame_stream_release(&v->stream);
-    buf_release(&v->damaged_segments);
+    buf_release(&v->placeholders);
     engine_free(v->engine);
     free(v);
 }
@@ -207,13 +217,15 @@ bool verifier_continues(const struct verifier *v, const struct backup *next,
 
 bool verifier_needs_for_repair(const struct verifier *v, const struct backup *old,
                                const struct backup *next) {
-    if (v->unreplayed_from == 0)
-        return engine_has_damage_between(v->engine, old->at, next->at);
-    /* The time of the damage is unknown without the state. The last backup that has the segment may still have it intact. */
-    for (size_t at = 0; at < v->damaged_segments.n; at += sizeof(uint64_t)) {
-        uint64_t segment;
-        memcpy(&segment, v->damaged_segments.p + at, sizeof segment);
-        if (old->first_segment <= segment && segment < next->first_segment)
+    const bool has_state = v->unreplayed_from == 0;
+    if (has_state && engine_has_damage_between(v->engine, old->at, next->at))
+        return true;
+    /* Otherwise the time of the damage is unknown. The last backup that has the segment may still have it intact. */
+    for (size_t at = 0; at < v->placeholders.n; at += sizeof(struct placeholder)) {
+        struct placeholder p;
+        memcpy(&p, v->placeholders.p + at, sizeof p);
+        if (old->first_segment <= p.damaged_segment && p.damaged_segment < next->first_segment &&
+            (!has_state || engine_damage_is_pending(v->engine, p.key, p.is_payload, p.position)))
             return true;
     }
     return false;

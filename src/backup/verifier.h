@@ -22,7 +22,7 @@ struct verifier {
     bool accepts_newer;       /* set by the caller: an incomplete replay is no error */
     uint64_t unreplayed_from; /* the position at which the replay ended; 0 = it has not */
     uint64_t unknown_records[UINT8_MAX + 1]; /* by type */
-    struct buf damaged_segments; /* uint64_t numbers: where messages lost their content */
+    struct buf placeholders; /* the records that compaction wrote in place of damaged ones */
     /* Optionally set by the caller: receives the pieces that are read from files. */
     void (*copy)(void *ctx, uint64_t position, struct span piece);
     void *copy_ctx;
@@ -53,7 +53,7 @@ void verifier_describe_unreplayed(const struct verifier *v, struct buf *out);
  * have no segment in common. `contents` is `previous` replayed; it may be NULL if that has a log id. */
 bool verifier_continues(const struct verifier *v, const struct backup *next,
                         const struct backup *previous, const struct verifier *contents);
-/* True if `old`, which `next` followed, is the last backup from before the damage to a message that is still set aside in the
- * verified log. */
+/* True if `old`, which `next` followed, is the last backup from before the damage to a message that is set aside in the
+ * verified log, or is about to be. */
 bool verifier_needs_for_repair(const struct verifier *v, const struct backup *old,
                                const struct backup *next);

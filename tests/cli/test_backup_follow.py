@@ -190,6 +190,23 @@ def test_the_intact_copy_of_a_damaged_message_outlives_compaction(server, folder
         assert "1 of 1 messages repaired" in run("repair", folder, env=server_env(server)).stderr
 
 
+def test_the_intact_copy_is_kept_before_the_server_sets_the_message_aside(server, folder):
+    """The server waits for the consumer. Without one, a round can still come between the compaction and that step."""
+    q = Client(server).queue("q")
+    with follow(server, folder) as follower:
+        follower.wait(lambda: audited(server))
+        message = q.enqueue("PRECIOUS" * 20)
+        delivery = q.claim()
+        follower.catch_up(server)
+        flip(*locate(server.data, "PRECIOUS"))
+        compact_past(server, 2)
+        follower.wait(lambda: follower.manifest()["first_segment"] > 1)
+        assert q.read(message)["status"] == "processing"
+        q.release(delivery)
+        follower.wait(lambda: q.read(message)["status"] == "dead")
+        assert "1 of 1 messages repaired" in run("repair", folder, env=server_env(server)).stderr
+
+
 # -- other logs -----------------------------------------------------------------------------------------------------------
 
 

@@ -7,7 +7,7 @@
  * B4 The manifest is replaced only if the new backup passed the verifier and continues the previous one.
  * B5 A segment is deleted only if a durable manifest omits it, and no reader holds an earlier one.
  * B6 An old generation is deleted only after a new one is durable.
- * B7 The last backup from before a message was damaged stays while that message is set aside.
+ * B7 The last backup from before a message was damaged stays while that message needs a repair.
  * B8 The last verified backup stays while the later ones, of a newer server, are unverified.
  * B9 tail.c appends to the last segment in place. It changes no byte of the backup, and deletes nothing. */
 #include "cli/backup/folder.h"

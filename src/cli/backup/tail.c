@@ -159,7 +159,7 @@ static int commit(struct tail *t) {
         return fail(t, errno);
     source_warn_of_damage(f->source, t->verifier);
     stream->damaged.count = 0;
-    buf_clear(&t->verifier->damaged_segments);
+    buf_clear(&t->verifier->placeholders);
     next.last_segment = log->last_segment;
     next.last_segment_bytes = log->last_segment_bytes;
     next.at = log->at;

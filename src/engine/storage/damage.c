@@ -334,6 +334,23 @@ bool engine_has_damage_between(const struct engine *e, int64_t from, int64_t unt
     return false;
 }
 
+bool engine_damage_is_pending(const struct engine *e, uint64_t key, bool is_payload,
+                              uint64_t position) {
+    if (!is_payload) {
+        const uint32_t slot = slot_find(&e->st, key);
+        return slot && slot_position(slot_at(&e->st, slot)) == position &&
+               may_need_setting_aside(e, slot_at(&e->st, slot));
+    }
+    const struct shared_payload *p = payload_by_number(&e->st.payloads, key);
+    for (uint32_t i = 1; p != NULL && p->position == position && i <= e->st.slot_count; i++) {
+        const struct slot *s = slot_at(&e->st, i);
+        if (s->is_shared && slot_find(&e->st, s->id) == i && slot_shared_payload(&e->st, s) == p &&
+            may_need_setting_aside(e, s))
+            return true;
+    }
+    return false;
+}
+
 static struct damaged_message describe(struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
     struct damaged_message m = {

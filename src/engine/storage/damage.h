@@ -26,6 +26,10 @@ void engine_damaged_messages(struct engine *e, void (*f)(void *ctx, const struct
 uint64_t engine_damaged_count(const struct engine *e);
 /* True if one of them was set aside between these times, inclusive. From memory. */
 bool engine_has_damage_between(const struct engine *e, int64_t from, int64_t until);
+/* True if the record at `position` is the current one of that message or shared payload, and a message that needs it is not set aside
+ * yet, but may be. Compaction can replace a damaged record before that. From memory. */
+bool engine_damage_is_pending(const struct engine *e, uint64_t key, bool is_payload,
+                              uint64_t position);
 
 /* Compaction discards damaged bytes, which ends the chance of a repair in place. With this, it pauses for up to `grace_ms`
  * after new damage is found, unless space is short. */
