@@ -37,6 +37,7 @@ struct api {
     struct work *scans[LIMIT_SCANS]; /* suspended (work.c); NULL = free */
     uint64_t scans_started;
     struct backup_pins *backup_pins;
+    int64_t followed_at; /* the time of a follower's backup, as last reported; 0 = no report yet */
 
     /* Memory of the request at work: there is one at a time, from dispatch to its reply, however
      * long that then waits for the disk. */

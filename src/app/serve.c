@@ -22,6 +22,7 @@
 #include "engine/leader_audit.h"
 #include "engine/queues.h"
 #include "engine/routing/topology.h"
+#include "engine/storage/lineage.h"
 #include "engine/storage/memory.h"
 #include "engine/upkeep.h"
 #include "history/history.h"
@@ -398,6 +399,17 @@ static bool begin_serving(struct serve *v) {
     return fronts_start(&v->fronts, &v->service, v->tls);
 }
 
+/* A cluster node records no start, because the topic returns the data that its disk has lost. */
+static bool begin_standalone(struct serve *v) {
+    if (!open_log(v))
+        return false;
+    const uint64_t position = log_end(v->service.log);
+    if (!begin_serving(v))
+        return false;
+    engine_record_start(v->service.engine, service_now(&v->service), position);
+    return true;
+}
+
 /* -- in a cluster ---------------------------------------------------------------------------- */
 
 static void stop(struct serve *v, bool has_failed) {
@@ -561,8 +573,7 @@ static bool run(struct serve *v, bool is_first) {
                         .leadership = v->leadership};
     init(v);
     bool is_node = v->config->cluster.brokers != NULL;
-    bool ok =
-        (!is_first || open_tls(v)) && (is_node ? stand_by(v) : open_log(v) && begin_serving(v));
+    bool ok = (!is_first || open_tls(v)) && (is_node ? stand_by(v) : begin_standalone(v));
     v->has_failed = !ok;
     if (ok && is_first) {
         loop_on_signal(v->service.loop, SIGTERM, on_signal, v);

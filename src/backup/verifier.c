@@ -32,6 +32,9 @@ static void note_record(struct verifier *v, const struct any_record *r, uint64_t
     if (is_backup_entry(r) || (r->type == RECORD_AUDIT && r->audit.action == AUDIT_RESTORE))
         v->has_ancestor |= r->audit.target == v->ancestor_id;
     v->has_audited |= is_backup_entry(r) && r->audit.target == v->audited_id;
+    if (is_backup_entry(r) && span_equal_str(r->audit.reason, BACKUP_REASON_START) &&
+        r->audit.at > v->ancestor_at)
+        v->first_start = MIN(v->first_start, r->audit.target);
     const uint64_t damaged_at = r->type == RECORD_MESSAGE   ? r->message.damaged_at
                                 : r->type == RECORD_PAYLOAD ? r->damaged_at
                                                             : 0;
@@ -67,6 +70,7 @@ static struct verifier *create(const struct backup *b, uint64_t first_segment) {
     v->reader = (struct log_reader){.ctx = v, .record = replay_record};
     frame_stream_init(&v->stream, b->segment_bytes, first_segment, &v->reader);
     v->stream.tolerates_damage = true;
+    v->first_start = UINT64_MAX;
     buf_init(&v->placeholders, SIZE_MAX);
     return v;
 }
@@ -203,6 +207,9 @@ bool verifier_continues(const struct verifier *v, const struct backup *next,
                         const struct backup *previous, const struct verifier *contents) {
     if (v->has_ancestor)
         return true;
+    /* The server started without the backup's last frame. */
+    if (v->first_start <= previous->anchor)
+        return false;
     /* The backup was audited and the entry is too recent to have expired: this log never had it. */
     if (backup_is_verified(next) && previous->audit_entry != 0 && !v->has_audited &&
         engine_stats(v->engine).audit_first <= previous->audit_entry)

@@ -19,6 +19,8 @@ struct verifier {
     bool has_ancestor;        /* the log was backed up to it, or restored from it */
     uint64_t audited_id;      /* set by the caller: an earlier state of that backup */
     bool has_audited;         /* the log was backed up to it */
+    int64_t ancestor_at;      /* set by the caller: the time of that backup */
+    uint64_t first_start;     /* log position of the first start since; UINT64_MAX = none */
     bool accepts_newer;       /* set by the caller: an incomplete replay is no error */
     uint64_t unreplayed_from; /* the position at which the replay ended; 0 = it has not */
     uint64_t unknown_records[UINT8_MAX + 1]; /* by type */

@@ -5,8 +5,9 @@
 
 #include "base/bytes.h"
 
-#define LOG_IDENTITY_BYTES 32     /* without a clock state */
-#define LOG_IDENTITY_BYTES_MAX 72 /* with one */
+#define LOG_IDENTITY_BYTES 32       /* without a clock state */
+#define LOG_IDENTITY_CLOCK_BYTES 72 /* with one */
+#define LOG_IDENTITY_BYTES_MAX 80   /* with a follower */
 
 /* See engine/time/clock_guard.h. In each member, 0 = none. */
 struct clock_state {
@@ -23,9 +24,10 @@ struct log_identity {
     int64_t forked_at;   /* time of the newest message change inherited by this generation */
     int64_t backup_at;   /* snapshot time of the newest verified backup; 0 = none */
     struct clock_state clock;
+    int64_t followed_at; /* like backup_at, for the audited backups of `nixie backup --follow` */
 };
 
-/* Returns the size. An empty clock state is left out. */
+/* Returns the size. Empty parts at the end are left out. */
 size_t log_identity_put(uint8_t out[static LOG_IDENTITY_BYTES_MAX],
                         const struct log_identity *identity);
 /* False when the data holds no identity. Trailing bytes are left to later versions. */

@@ -42,7 +42,7 @@ def follow(server, folder, *flags, **options):
 
 
 def audited(server):
-    return len(Client(server).get("/audit?action=backup").json["entries"])
+    return sum(entry["reason"] == "follow" for entry in Client(server).get("/audit?action=backup").json["entries"])
 
 
 def generations(folder):
@@ -211,7 +211,7 @@ def test_the_intact_copy_is_kept_before_the_server_sets_the_message_aside(server
 
 
 @pytest.mark.parametrize("has_compacted", [False, True])
-@pytest.mark.parametrize("other", ["empty", "restored", "restored from the latest", "rolled back"])
+@pytest.mark.parametrize("other", ["empty", "restored", "restored from the latest", "rolled back", "rolled back briefly"])
 def test_another_log_at_the_address_stops_it(server, folder, tmp_path, other, has_compacted):
     data = tmp_path / "other"
     fill(server, "q", 10)
@@ -224,10 +224,15 @@ def test_another_log_at_the_address_stops_it(server, folder, tmp_path, other, ha
         server.start()
     with follow(server, folder) as follower:
         follower.wait(lambda: (follower.manifest() or {}).get("audit_entry"))
+        if other == "rolled back briefly":  # to a state that has the follower's audit entry
+            server.stop()
+            shutil.copytree(server.data, data)
+            server.start()
         fill(server, "q", 10)
         follower.catch_up(server)
+        outages = follower.stderr().count("cannot reach")
         server.kill()
-        follower.wait(lambda: "cannot reach" in follower.stderr())
+        follower.wait(lambda: follower.stderr().count("cannot reach") > outages)
         before = contents(folder)
         if other == "restored from the latest":
             restore(folder, data)
@@ -239,6 +244,31 @@ def test_another_log_at_the_address_stops_it(server, folder, tmp_path, other, ha
             assert follower.process.wait(60) == 5 and "another log" in follower.stderr()
             assert follower.start().process.wait(60) == 5
     assert contents(folder) == before and "queue q: 20 accepted" in restore(folder)
+
+
+@pytest.mark.parametrize("kill", [False, True])
+def test_restarts_before_and_after_the_backup_are_no_rollback(server, folder, kill):
+    with follow(server, folder) as follower:
+        follower.wait(lambda: (follower.manifest() or {}).get("audit_entry"))
+        server.restart(kill=kill)
+        fill(server, "q", 10)
+        follower.catch_up(server)
+        follower.kill()
+        server.restart(kill=kill)
+        compact_past(server, 2)
+        server.restart(kill=kill)
+        follower.start().catch_up(server)
+    assert "queue q: 10 accepted" in restore(folder) and generations(folder) == []
+
+
+def test_a_failed_audit_request_is_repeated_soon(timed, folder):
+    with contextlib.closing(Network()) as network:
+        network.edit_request = lambda data: data.replace(b'"backup_id"', b'"backup_xx"')
+        with Follower(f"http://127.0.0.1:{network.route(timed.port)}", folder) as follower:
+            follower.wait(lambda: "did not record it" in follower.stderr())
+            network.edit_request = bytes
+            Client(timed).queue("q").enqueue(now=at(30))
+            follower.wait(lambda: audited(timed))
 
 
 def test_a_refused_token_stops_it(start, folder):
@@ -340,15 +370,25 @@ def test_the_lag_of_a_dead_follower_is_shown_also_after_a_restart(timed, folder)
     backup(timed, folder)
     client = Client(timed.restart(kill=True))
     client.queue("q").enqueue(now=at(300))
-    eventually(lambda: metric(client, LAG) == 300)
+    assert metric(client, LAG) == 300
     client.get("/queues", now=at(27 * 3600))
     assert metric(client, LAG) == 0 and "D151" not in findings(client)
 
 
-def test_ordinary_backups_have_no_lag(timed, folder):
+def test_a_restored_server_has_no_follower(server, folder, tmp_path):
+    with follow(server, folder) as follower:
+        follower.wait(lambda: audited(server))
+        follower.catch_up(server)
+    restore(folder, tmp_path / "restored")
+    with Server(tmp_path / "restored", *SMALL, test_clock=False) as restored:
+        assert audited(restored) == 1 and metric(Client(restored), LAG) == 0
+
+
+def test_ordinary_backups_have_no_lag_and_no_audited_starts(timed, folder):
     backup(timed, folder)
-    Client(timed).queue("q").enqueue(now=at(600))
-    assert metric(Client(timed), LAG) == 0
+    client = Client(timed.restart())
+    client.queue("q").enqueue(now=at(600))
+    assert metric(client, LAG) == 0 and len(client.get("/audit?action=backup").json["entries"]) == 1
 
 
 def test_the_doctor_advises_a_first_backup(server, folder):

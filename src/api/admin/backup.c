@@ -217,17 +217,18 @@ static uint64_t field_id(const struct fields *f, const char *name) {
 }
 
 static void record(struct call *c, const struct backup *b, bool is_follower, bool is_audited,
-                   const struct act *act) {
+                   struct span actor) {
     struct engine *engine = call_engine(c);
     if (b->log_id != engine_identity(engine).log_id) {
         reply_problem(&c->reply, 409, "another log", "the backup is not of this server's log");
         return;
     }
-    struct follower_status *follower = backup_pins_follower(c->api->backup_pins);
     if (is_follower) /* of several, the most current one counts */
-        follower->at = MIN(MAX(follower->at, b->at), c->now);
+        c->api->followed_at = MIN(MAX(c->api->followed_at, b->at), c->now);
     uint64_t entry = 0;
-    enum err e = is_audited ? engine_record_backup(engine, c->now, b->id, b->at, act, &entry) : OK;
+    enum err e =
+        is_audited ? engine_record_backup(engine, c->now, b->id, b->at, is_follower, actor, &entry)
+                   : OK;
     if (e != OK) {
         reply_error(&c->reply, e);
         return;
@@ -255,8 +256,8 @@ void handle_backup_record(struct call *c) {
     if (!is_follower)
         field_require(&f, "backup_id");
     field_require(&f, "at_ms");
-    struct act act = {.reason = span_str(is_follower ? FOLLOWER_REASON : "")};
-    if (call_actor(c, &act.actor) && call_is_valid(c))
-        record(c, &b, is_follower, json_get(json, "backup_id") != NULL, &act);
+    struct span actor;
+    if (call_actor(c, &actor) && call_is_valid(c))
+        record(c, &b, is_follower, json_get(json, "backup_id") != NULL, actor);
     json_free(json);
 }

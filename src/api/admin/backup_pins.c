@@ -26,7 +26,6 @@ struct held_segment {
 
 struct backup_pins {
     struct service *service;
-    struct follower_status follower;
     struct pin pins[PINS_MAX];
     struct held_segment *held; /* newest first */
     uint64_t evicted;          /* the newest segment that was given up for lack of space */
@@ -46,10 +45,6 @@ void backup_pins_free(struct backup_pins *p) {
         free(h);
     }
     free(p);
-}
-
-struct follower_status *backup_pins_follower(struct backup_pins *p) {
-    return &p->follower;
 }
 
 /* -- pins -------------------------------------------------------------------------------------- */

@@ -3,7 +3,6 @@
  * its segments are given up when the log needs their space. Loop thread. */
 #pragma once
 
-#include "api/admin/backup_status.h"
 #include "log/log_copy.h"
 #include "service/service.h"
 
@@ -11,8 +10,6 @@
 
 struct backup_pins *backup_pins_new(struct service *s);
 void backup_pins_free(struct backup_pins *p);
-
-struct follower_status *backup_pins_follower(struct backup_pins *p);
 
 /* Creates or replaces a pin on a range of segment numbers. */
 void backup_pins_set(struct backup_pins *p, int64_t now, struct span name, uint64_t first,

@@ -1,12 +1,9 @@
 #include "api/admin/backup_status.h"
 
-#include "api/admin/backup_pins.h"
 #include "api/admin/metrics.h"
 #include "api/front.h"
-#include "engine/dead_letters/letters.h"
 #include "engine/queues.h"
 #include "engine/storage/lineage.h"
-#include "engine/storage/prefetch.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,46 +13,11 @@
 #define LAGGING_MS INT64_C(60000)
 #define FORGOTTEN_MS (26 * INT64_C(3600000))
 
-struct search {
-    struct follower_status *status;
-    int64_t since;
-};
-
-static void note_entry(void *ctx, const struct audit_entry *entry) {
-    const struct search *s = ctx;
-    const bool is_follower =
-        entry->action == AUDIT_BACKUP && span_equal_str(entry->reason, FOLLOWER_REASON);
-    if (is_follower)
-        s->status->at = MAX(s->status->at, entry->at);
-    if (is_follower || entry->at < s->since)
-        s->status->is_searching = false;
-}
-
-/* Reads one page of cached entries. The next call continues. */
-static void search_audit(struct engine *e, int64_t now, struct follower_status *f) {
-    const int64_t backup_at = engine_identity(e).backup_at;
-    if (backup_at > f->at && backup_at != f->searched_for)
-        *f = (struct follower_status){.at = f->at, .searched_for = backup_at, .is_searching = true};
-    if (!f->is_searching)
-        return;
-    const struct audit_query query = {
-        .newest_first = true, .before = f->search_before, .limit = LIMIT_BATCH};
-    struct search search = {f, now - FORGOTTEN_MS};
-    const uint64_t misses = engine_prefetch_misses(e);
-    uint64_t next;
-    engine_audit(e, &query, note_entry, &search, &next);
-    if (next != 0)
-        f->search_before = next;
-    else if (engine_prefetch_misses(e) == misses)
-        f->is_searching = false;
-}
-
-/* 0 without a follower. */
-static int64_t follower_lag_ms(struct api *api, int64_t now) {
-    struct follower_status *f = backup_pins_follower(api->backup_pins);
-    if (!service_is_hung(api->service))
-        search_audit(api->service->engine, now, f);
-    return f->at == 0 || now - f->at > FORGOTTEN_MS ? 0 : MAX(now - f->at, 1);
+/* 0 without a follower. After a restart or a failover, its last audited backup stands in until it reports. */
+static int64_t follower_lag_ms(const struct api *api, int64_t now) {
+    const int64_t at = api->followed_at != 0 ? api->followed_at
+                                             : engine_identity(api->service->engine).followed_at;
+    return at == 0 || now - at > FORGOTTEN_MS ? 0 : MAX(now - at, 1);
 }
 
 void backup_metrics_put(struct api *api, int64_t now, struct buf *out) {

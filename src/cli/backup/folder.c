@@ -319,6 +319,7 @@ static int copy_snapshot(void *ctx) {
     struct folder *f = ctx;
     const struct backup *log = &f->source->log;
     f->source->verifier->ancestor_id = f->previous.id;
+    f->source->verifier->ancestor_at = f->previous.at;
     f->source->verifier->audited_id = f->previous.audited_id;
     int code = f->is_same_history ? -1 : check_lineage(f);
     if (code == -1 && f->owns_leftovers && !backup_is_held(f->dir))

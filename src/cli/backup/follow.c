@@ -34,7 +34,7 @@ struct follower {
     struct tail tail;
     struct replay replay;
     uint64_t first_needed; /* the backup's segments before this one are obsolete */
-    int64_t recorded_at;   /* server time of the last attempt to be audited */
+    int64_t recorded_at;   /* server time from which the next audit entry is a period away */
     int64_t retry_ms;
     bool needs_copy;   /* the tail cannot continue */
     bool is_following; /* the last round succeeded */
@@ -139,8 +139,11 @@ static int report(struct follower *w) {
     w->is_following = true;
     if (!is_period_over(w->recorded_at, current.at))
         return -1;
-    w->recorded_at = current.at;
-    return folder_record(f);
+    const uint64_t entry = f->previous.audit_entry;
+    const int code = folder_record(f);
+    const bool is_recorded = f->previous.audit_entry != entry;
+    w->recorded_at = is_recorded ? current.at : current.at - PERIOD_MS + RETRY_MAX_MS;
+    return code;
 }
 
 /* A proxy can answer anything while its server is away. */

@@ -50,8 +50,11 @@ void emit_identity(struct engine *e, const struct log_identity *identity,
 }
 
 enum err engine_record_backup(struct engine *e, int64_t now, uint64_t backup_id,
-                              int64_t snapshot_at, const struct act *act, uint64_t *ret_entry) {
-    const struct act cut = act_cut(act);
+                              int64_t snapshot_at, bool is_follower, struct span actor,
+                              uint64_t *ret_entry) {
+    const struct act act = {.actor = actor,
+                            .reason = span_str(is_follower ? BACKUP_REASON_FOLLOW : "")};
+    const struct act cut = act_cut(&act);
     const struct audit_entry entry = {.at = now,
                                       .action = AUDIT_BACKUP,
                                       .target = backup_id,
@@ -62,13 +65,24 @@ enum err engine_record_backup(struct engine *e, int64_t now, uint64_t backup_id,
         return ERR_DISK_FULL;
     struct log_identity identity = e->st.identity;
     /* Concurrent backups finish in any order. */
-    if (snapshot_at > identity.backup_at)
-        identity.backup_at = snapshot_at;
-    if (identity.backup_at > now)
-        identity.backup_at = now;
+    identity.backup_at = MIN(MAX(identity.backup_at, snapshot_at), now);
+    if (is_follower)
+        identity.followed_at = MIN(MAX(identity.followed_at, snapshot_at), now);
     *ret_entry = e->st.next_audit;
     emit_identity(e, &identity, &entry);
     return OK;
+}
+
+void engine_record_start(struct engine *e, int64_t now, uint64_t position) {
+    const struct audit_entry entry = {
+        .at = now,
+        .action = AUDIT_BACKUP,
+        .target = position,
+        .actor = span_str("nixie"),
+        .reason = span_str(BACKUP_REASON_START),
+        .result = span_str("server started; log position noted for followers")};
+    if (e->st.identity.followed_at != 0)
+        (void)!emit_audit_entry(e, LOG_USE_OPTIONAL, &entry);
 }
 
 static uint64_t skip_ids(uint64_t next, int64_t now) {

@@ -7,13 +7,21 @@
 
 struct engine;
 
+/* The reasons in AUDIT_BACKUP entries. An ordinary backup has none. */
+#define BACKUP_REASON_FOLLOW "follow"
+#define BACKUP_REASON_START "start"
+
 struct log_identity engine_identity(const struct engine *e);
 
 /* Records that a backup of the state at `snapshot_at` was verified and stored. *ret_entry is the
  * number of its audit entry. ERR_DISK_FULL. */
 enum err engine_record_backup(struct engine *e, int64_t now, uint64_t backup_id,
-                              int64_t snapshot_at, const struct act *act,
+                              int64_t snapshot_at, bool is_follower, struct span actor,
                               uint64_t *ret_entry) MUST_CHECK;
+
+/* Audits that the server started with a log that ended at `position`, if the log has ever had a follower and the disk has room.
+ * The entry outlives compaction, and shows a follower with later data that the disk was rolled back. */
+void engine_record_start(struct engine *e, int64_t now, uint64_t position);
 
 /* Starts a new generation at entry->at, in a log that may lack changes which clients have seen, and
  * audits it. Message ids, death numbers, job numbers and lease tokens issued from now on differ
