@@ -1,5 +1,5 @@
 // The types that were rewritten for OpenAPI Generator, as release 0.5 had them. This file compiles only if they are unchanged.
-import type { components } from "./nixie.js";
+import type { components, operations } from "./nixie.js";
 
 type Schemas = components["schemas"];
 type Same<A, B> = [A, B] extends [B, A] ? true : false;
@@ -13,4 +13,6 @@ export const unchanged: true[] = [
   true as Same<Schemas["Message"]["retry_after"], string | null>,
   true as Same<Schemas["Job"]["ended_at"], string | null>,
   true as Same<Schemas["ClientXDeath"], "opaque" | "read">,
+  true as Same<operations["enqueue"]["responses"][200]["content"]["application/json"], Schemas["Message"]>,
+  true as Same<operations["redrive"]["responses"][200]["content"]["application/json"], Schemas["JobPlan"]>,
 ];

@@ -53,4 +53,4 @@ def test_a_cycle_with_large_ids(start, tmp_path, language, build):
     output = run(tmp_path / "client", *build(tmp_path / "client"), f"http://127.0.0.1:{server.port}")
     first, second = LAST_ID + 1, LAST_ID + 2
     assert output.splitlines() == [f"enqueued {first} {second}", f"succeeded {first} dead {second}", f"found {second}",
-                                   f"settled {second}", "succeeded 2"]
+                                   f"settled {second}", "succeeded 2", f"batch {second + 2}", "job 1"]

@@ -1,3 +1,4 @@
+import java.util.List;
 import org.openapitools.client.ApiClient;
 import org.openapitools.client.ApiException;
 import org.openapitools.client.api.*;
@@ -9,11 +10,11 @@ public final class Cycle {
     private static final ApiClient CLIENT = new ApiClient().setReadTimeout(60_000);
 
     private static Message enqueue(String payload) throws ApiException {
-        return new ProduceApi(CLIENT).enqueue(QUEUE, new EnqueueRequest(new MessageInput().payload(payload)), null);
+        return new ProduceApi(CLIENT).enqueue(QUEUE, new EnqueueRequest(new MessageInput().payload(payload)), null).getMessage();
     }
 
     private static Message claim() throws ApiException {
-        return new ConsumeApi(CLIENT).claim(QUEUE, new ClaimRequest().waitSeconds(20)).getMessage();
+        return new ConsumeApi(CLIENT).claim(QUEUE, new ClaimRequest().waitSeconds(20L)).getMessage();
     }
 
     public static void main(String[] args) throws ApiException {
@@ -22,7 +23,7 @@ public final class Cycle {
         var settle = new SettleApi(CLIENT);
         var dead = new DeadLettersApi(CLIENT);
 
-        queues.putQueue(QUEUE, null, null, null, null, new Policy().maxRetries(1));
+        queues.putQueue(QUEUE, null, null, null, null, new Policy().maxRetries(1L));
         System.out.println("enqueued " + enqueue("first").getId() + " " + enqueue("second").getId());
 
         Message first = claim();
@@ -39,6 +40,11 @@ public final class Cycle {
         Settled settled = settle.settle(QUEUE, new SettleRequest().addItemsItem(new SettleRequestItemsInner(item)));
         System.out.println("settled " + settled.getResults().get(0).getId());
         System.out.println("succeeded " + queues.queue(QUEUE).getCounts().getSucceeded());
+
+        var batch = new EnqueueRequest(List.of(new MessageInput().payload("third"), new MessageInput().payload("fourth")));
+        System.out.println("batch " + new ProduceApi(CLIENT).enqueue(QUEUE, batch, null).getBatch().getIds().get(1));
+        var redrive = new RedriveRequest().queue("old").all(true).patch(null); // by default, it sends an empty list
+        System.out.println("job " + dead.redrive(redrive, null).getJob().getId());
         System.exit(0); // OkHttp's threads would delay it
     }
 }

@@ -24,7 +24,7 @@ func main() {
 	enqueue := func(payload string) *api.Message {
 		input := api.MessageInput{}
 		input.SetPayload(payload)
-		return must(client.ProduceAPI.Enqueue(ctx, queue).EnqueueRequest(api.MessageInputAsEnqueueRequest(&input)).Execute())
+		return must(client.ProduceAPI.Enqueue(ctx, queue).EnqueueRequest(api.MessageInputAsEnqueueRequest(&input)).Execute()).Message
 	}
 	claim := func() *api.Message {
 		request := api.ClaimRequest{}
@@ -51,4 +51,10 @@ func main() {
 	request := api.SettleRequest{Items: []api.SettleRequestItemsInner{item}}
 	fmt.Println("settled", must(client.SettleAPI.Settle(ctx, queue).SettleRequest(request).Execute()).Results[0].Id)
 	fmt.Println("succeeded", must(client.QueuesAPI.Queue(ctx, queue).Execute()).Counts.Succeeded)
+
+	batch := []api.MessageInput{{Payload: api.PtrString("third")}, {Payload: api.PtrString("fourth")}}
+	accepted := must(client.ProduceAPI.Enqueue(ctx, queue).EnqueueRequest(api.ArrayOfMessageInputAsEnqueueRequest(&batch)).Execute())
+	fmt.Println("batch", accepted.Batch.Ids[1])
+	redrive := api.RedriveRequest{Queue: "old", All: api.PtrBool(true)}
+	fmt.Println("job", must(client.DeadLettersAPI.Redrive(ctx).RedriveRequest(redrive).Execute()).Job.Id)
 }
