@@ -15,16 +15,11 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from harness import PAYLOAD_BYTES, Nixie, Table, Trouble, note, pairs, spread
+from harness import PAYLOAD_BYTES, Nixie, Table, Trouble, note, pairs, process_cpu_seconds, spread
 
 RATE, BATCH, BATCHES_PER_CLAIM, CONNECTIONS = 2000, 10, 10, 31
 STORED_PAYLOAD_BYTES = 256 * 1024
 WINDOW_SECONDS = 8
-
-
-def cpu_seconds(pid: int) -> float:
-    """Reads the process's CPU clock, since the ticks of /proc are too coarse for a follower."""
-    return time.clock_gettime(~pid << 3 | 2)
 
 
 class Load:
@@ -97,11 +92,11 @@ class Rig:
     def costs(self) -> tuple[list[float], list[float], list[float]]:
         """Processor seconds per second of load: the follower's, the server's, and the server's without a follower."""
         def window(*pids: int) -> list[float]:
-            before, load = [cpu_seconds(pid) for pid in pids], Load(server)
+            before, load = [process_cpu_seconds(pid) for pid in pids], Load(server)
             time.sleep(WINDOW_SECONDS)
             accepted = load.stop()
             note(f"{accepted / WINDOW_SECONDS:.0f} messages/s")
-            return [(cpu_seconds(pid) - start) * RATE / accepted for pid, start in zip(pids, before, strict=True)]
+            return [(process_cpu_seconds(pid) - start) * RATE / accepted for pid, start in zip(pids, before, strict=True)]
 
         def followed() -> list[float]:
             with self.following(server) as follower:
@@ -133,7 +128,7 @@ class Rig:
         with Nixie(self.settings, data) as server:
             if not json.loads(server.request("POST", "/queues/stored/claim", {"count": 1}))["messages"]:
                 raise Trouble("the server has no message")
-            result = used + cpu_seconds(server.pid), time.monotonic() - begin
+            result = used + process_cpu_seconds(server.pid), time.monotonic() - begin
         shutil.rmtree(self.target)
         return result
 

@@ -248,6 +248,11 @@ def settle_down(server, seconds_max=20):
             return
 
 
+def process_cpu_seconds(pid: int) -> float:
+    """Reads the process's CPU clock, since the ticks of /proc are too coarse for short intervals."""
+    return time.clock_gettime(~pid << 3 | 2)
+
+
 def disk_busy_seconds() -> float:
     """The time for which the block devices have had requests in progress, including discards."""
     return sum(int(line.split()[12]) for line in pathlib.Path("/proc/diskstats").read_text().splitlines()) / 1000

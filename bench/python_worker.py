@@ -64,12 +64,8 @@ class Result(NamedTuple):
 
 
 def measure(settings: Any, source: str, packages: pathlib.Path, address: str, concurrency: int, jobs: int) -> Result:
-    variables = {"PYTHONPATH": str(packages), "C_FORCE_ROOT": "1"}
-    return measure_command(settings, [sys.executable, "-c", COMMON + source], variables, address, concurrency, jobs)
-
-
-def measure_command(settings: Any, program: list[Any], variables: dict[str, str], address: str, concurrency: int, jobs: int) -> Result:
-    command, env = [*program, address, str(concurrency), str(jobs)], {"PATH": os.environ["PATH"], **variables}
+    command = [sys.executable, "-c", COMMON + source, address, str(concurrency), str(jobs)]
+    env = {"PATH": os.environ["PATH"], "PYTHONPATH": str(packages), "C_FORCE_ROOT": "1"}
     with tempfile.TemporaryFile("w+") as errors, subprocess.Popen(
             command, cwd=settings.dir, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors, text=True,
             start_new_session=True) as process:
