@@ -16,9 +16,9 @@ from typing import Any
 from harness import Nixie, Table, Trouble, count, process_cpu_seconds, spread
 from python_worker import ROOT, RUN_SECONDS_MAX, Result
 
-# The concurrency, the kind of Python handler that is faster at it, the jobs in a round, and the rounds that warm the JVM up. Its
-# optimizing compiler reaches the HTTP client only after about 15,000 requests.
-ROWS = [(8, "def", 3000, 60), (100, "async def", 10000, 15)]
+# The concurrency, the kind of Python handler that is faster at it, and the jobs in a round.
+ROWS = [(8, "def", 3000), (100, "async def", 10000)]
+JVM_WARM_UP_ROUNDS = 20
 PYTHON = """
 import sys, nixie
 {} handle(message):
@@ -50,11 +50,11 @@ def run_round(server: Nixie, queue: str, worker: subprocess.Popen[bytes], jobs: 
     return Result(jobs / (time.monotonic() - begin), (process_cpu_seconds(worker.pid) - cpu) / jobs * 1e6)
 
 
-def measure(settings: Any, commands: dict[str, list[Any]], concurrency: int, jobs: int, jvm_rounds: int) -> dict[str, list[Result]]:
+def measure(settings: Any, commands: dict[str, list[Any]], concurrency: int, jobs: int) -> dict[str, list[Result]]:
     with Nixie(settings) as server, contextlib.ExitStack() as stack:
         workers = [(name, stack.enter_context(running(server, name, command, concurrency))) for name, command in commands.items()]
         for name, worker in workers:
-            for _ in range(jvm_rounds if name == "Java" else 1):
+            for _ in range(JVM_WARM_UP_ROUNDS if name == "Java" else 1):
                 run_round(server, name, worker, jobs)
         results: dict[str, list[Result]] = {name: [] for name in commands}
         for i in range(2 * settings.pairs):
@@ -67,9 +67,9 @@ def point_libraries(settings: Any, table: Table) -> None:
     from lib import libraries  # needs pytest, unlike the other points
 
     go, java = libraries.go(ROOT / "bench/workers/go"), libraries.java(ROOT / "bench/workers/java/Jobs.java", ["java"])
-    for concurrency, handler, jobs, jvm_rounds in ROWS:
+    for concurrency, handler, jobs in ROWS:
         commands = {"Go": go, "Python": [sys.executable, "-c", PYTHON.format(handler)], "Java": java}
-        results = measure(settings, commands, concurrency, settings.scaled(jobs), jvm_rounds)
+        results = measure(settings, commands, concurrency, settings.scaled(jobs))
         for language in "Go", "Java":
             for field, unit in ("rate", "jobs/s"), ("cpu_us", "µs of CPU per job"):
                 new, old = ([getattr(result, field) for result in results[name]] for name in (language, "Python"))
