@@ -4,8 +4,10 @@
 #include "backup/bounded_io.h"
 #include "backup/files.h"
 #include "base/clock.h"
+#include "engine/checkpoint/checkpoint.h"
 #include "engine/upkeep.h"
 #include "history/file.h"
+#include "log/checkpoint_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,6 +19,7 @@
 #include <unistd.h>
 
 #define WRITEBACK_BYTES (4 * 1024 * 1024)
+#define IDLE_MS 60000
 #define WORK_DIRECTORY "incomplete"
 /* Every release refuses a directory that has a spare but no segment. */
 #define MARKER "spare-0000000000000001"
@@ -207,6 +210,16 @@ bool staging_flush(struct staging *s) {
     return true;
 }
 
+/* Spares the first start a second pass over the log, if an idle server would write a checkpoint too. A failure only loses that. */
+static void write_checkpoint(const struct staging *s) {
+    struct checkpointer *c = checkpointer_new(s->engine, s->log);
+    (void)checkpointer_turn(c, 0); /* begins its measurement of the traffic */
+    for (enum checkpointer_next next; (next = checkpointer_turn(c, IDLE_MS)) != CHECKPOINTER_WAIT;)
+        if (next == CHECKPOINTER_WORK)
+            checkpointer_work(c);
+    checkpointer_free(c);
+}
+
 /* Files that root creates are given to the directory's owner, who runs the server. 0 or -errno. */
 static int publish(const struct staging *s, const char *name) {
     struct stat st;
@@ -222,6 +235,8 @@ bool staging_commit(struct staging *s) {
     log_mark(s->log); /* in a batch of its own, so that it covers all the data */
     if (!staging_flush(s))
         return false;
+    if (s->verified_end != 0)
+        write_checkpoint(s);
     log_free(s->log);
     s->log = NULL;
     char error[256];
@@ -237,7 +252,8 @@ bool staging_commit(struct staging *s) {
         if (!check(s, publish(s, name)))
             return false;
     }
-    (void)publish(s, HISTORY_FILE); /* optional */
+    (void)publish(s, HISTORY_FILE); /* optional, like the checkpoint */
+    (void)publish(s, CHECKPOINT_FILE);
     if (fsync(s->target) != 0)
         return check(s, -errno);
     (void)unlinkat(s->target, MARKER, 0);

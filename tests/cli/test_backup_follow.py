@@ -57,8 +57,8 @@ def damage_silently(folder, text):
     os.utime(file, ns=(times.st_atime_ns, times.st_mtime_ns))
 
 
-def bytes_read(follower):
-    with open(f"/proc/{follower.process.pid}/io") as file:
+def bytes_read(program):
+    with open(f"/proc/{program.process.pid}/io") as file:
         return int(file.readline().split()[1])
 
 
@@ -83,6 +83,18 @@ def test_it_continues_through_restarts_and_compaction(server, folder):
         follower.start().catch_up(server)
     assert "queue q: 401 accepted" in restore(folder)
     backup(server, folder)  # it is an ordinary backup
+
+
+def test_the_start_after_a_restore_does_not_read_the_log_again(server, folder, tmp_path):
+    for _ in range(25):
+        Client(server).queue("q").batch([{"payload": "x" * 60000}] * 4)
+    backup(server, folder)
+    restore(folder, tmp_path / "restored")
+    check = run("log", "check", tmp_path / "restored")
+    assert check.returncode == 0 and "checkpoint" in check.stdout, check
+    with Server(tmp_path / "restored", *SMALL, test_clock=False) as restored:
+        assert bytes_read(restored) < 2_000_000 < metric(Client(restored), "nixie_log_bytes") / 3
+        assert Client(restored).queue("q").claim()["payload"] == "x" * 60000
 
 
 def test_a_restart_reads_only_the_last_segment(server, folder):
