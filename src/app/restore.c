@@ -52,6 +52,7 @@ struct copy {
     struct staging *to;
     uint64_t segment_bytes;
     struct staging_file file;
+    struct staging_file previous; /* is synced one segment later, when the disk has written it */
     bool has_failed;
 };
 
@@ -61,15 +62,17 @@ static void copy_piece(void *ctx, uint64_t position, struct span piece) {
     if (!c->has_failed && position % c->segment_bytes == 0) {
         char name[BACKUP_NAME_BYTES];
         backup_segment_name(name, position / c->segment_bytes);
-        c->has_failed = !staging_file_close(&c->file) ||
-                        !staging_file_create(c->to, name, c->segment_bytes, &c->file);
+        const bool is_synced = staging_file_close(&c->previous);
+        c->previous = c->file;
+        c->file.fd = -1;
+        c->has_failed = !is_synced || !staging_file_create(c->to, name, c->segment_bytes, &c->file);
     }
     c->has_failed = c->has_failed || !staging_file_append(&c->file, piece);
 }
 
 /* One pass verifies the backup, copies it, and leaves its state in the staging's engine. */
 static bool copy_backup(int dir, struct backup *b, struct staging *to) {
-    struct copy c = {.to = to, .segment_bytes = b->segment_bytes, .file.fd = -1};
+    struct copy c = {.to = to, .segment_bytes = b->segment_bytes, .file.fd = -1, .previous.fd = -1};
     struct verifier *v = verifier_new(b);
     engine_free(v->engine);
     v->engine = staging_new_engine(to);
@@ -78,6 +81,7 @@ static bool copy_backup(int dir, struct backup *b, struct staging *to) {
     const bool is_usable = verify(v, dir, b) != CHECK_UNUSABLE;
     v->engine = NULL;
     verifier_free(v);
+    c.has_failed |= !staging_file_close(&c.previous);
     return staging_file_close(&c.file) && is_usable && !c.has_failed;
 }
 

@@ -78,6 +78,7 @@ int file_read_pieces(int dir, const char *name, uint64_t bytes,
     int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return -errno;
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_SEQUENTIAL);
     uint8_t *piece = mem_grow(NULL, PIECE_BYTES);
     int e = 0;
     while (e == 0 && bytes > 0) {
