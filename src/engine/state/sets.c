@@ -14,6 +14,10 @@ enum lane slot_lane(const struct slot *s) {
                                     : LANE_NEW;
 }
 
+unsigned line_number(unsigned lane, unsigned priority) {
+    return lane * LANE_LINES + (PRIORITY_MOST - priority);
+}
+
 unsigned slot_line(const struct slot *s) {
     return line_number(slot_lane(s), s->priority);
 }

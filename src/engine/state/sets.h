@@ -56,9 +56,7 @@ uint32_t set_sample(const struct engine_state *st, const struct queue *q, enum s
 /* In SET_READY: one for each lane and priority, falling. */
 #define LANE_LINES (PRIORITY_MOST + 1)
 #define LINES (LANE_COUNT * LANE_LINES)
-static inline unsigned line_number(unsigned lane, unsigned priority) {
-    return lane * LANE_LINES + (PRIORITY_MOST - priority);
-}
+unsigned line_number(unsigned lane, unsigned priority);
 enum lane slot_lane(const struct slot *s);
 unsigned slot_line(const struct slot *s);
 
