@@ -46,9 +46,11 @@ def test_a_letter_that_is_published_again_is_not_fixed(broker):
     assert (done.returncode, done.results) == (3, list(expected.values())), done
 
 
-def test_a_message_for_an_undeclared_queue_may_be_the_letter(broker):
-    done = run_pika(broker, ["publish('', 'errors'); ack()"])
-    assert (done.returncode, done.results) == (3, ["unverified"]) and "not declared" in done.rows[0]["detail"], done
+@pytest.mark.parametrize("action, detail", [("publish('', 'errors')", "published it again"),
+                                            ("channel.basic_publish('', 'errors', b'failed: ' + body)", "not declared")])
+def test_a_message_for_an_undeclared_queue_may_be_the_letter(broker, action, detail):
+    done = run_pika(broker, [f"{action}; ack()"])
+    assert (done.returncode, done.results) == (3, ["unverified"]) and detail in done.rows[0]["detail"], done
 
 
 def test_an_automatic_acknowledgement_is_not_a_fix(broker):
