@@ -167,6 +167,7 @@ void handle_edit(struct call *c);
 void handle_discard(struct call *c);
 void handle_cancel(struct call *c);
 void handle_hurry(struct call *c);
+void handle_hurry_many(struct call *c);
 void handle_undiscard(struct call *c);
 
 /* letters.c: finding, taking in */

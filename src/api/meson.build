@@ -73,6 +73,7 @@ core_sources += files(
   'messages/bodies.c',
   'messages/claims.c',
   'messages/error_report.c',
+  'messages/hurry.c',
   'messages/list.c',
   'messages/messages.c',
   'messages/metadata_json.c',

@@ -65,6 +65,8 @@ static const struct route routes[] = {
     {METHOD_POST, "/queues/{queue}/seek", handle_seek, ACCESS_WORK, ACTION_OPERATE, ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/recall", handle_recall, ACCESS_WORK, ACTION_OPERATE, ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/purge", handle_purge, ACCESS_WORK, ACTION_OPERATE, ON_QUEUE},
+    {METHOD_POST, "/queues/{queue}/hurry", handle_hurry_many, ACCESS_WORK, ACTION_OPERATE,
+     ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/cancel", handle_cancels, ACCESS_WORK, ACTION_OPERATE, ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/messages/{id}/edit", handle_edit, ACCESS_WORK, ACTION_OPERATE,
      ON_QUEUE},

@@ -457,6 +457,12 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
         view_queue_settings(q, more->amqp, w);
     }
     put_counts(w, q);
+    if (q->retrying > 0)
+        view_number(w, "retrying", q->retrying);
+    if (q->scheduled > 0)
+        view_number(w, "scheduled", q->scheduled);
+    if (more->failing_causes > 0)
+        view_number(w, "failing_causes", more->failing_causes);
     put_letters(w, q);
     json_name(w, "deaths_by_hour");
     json_begin(w, '[');

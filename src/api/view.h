@@ -26,6 +26,7 @@ void view_message_members(const struct message_view *m, unsigned flags, int64_t 
 
 /* What is told of a queue beside its view. */
 struct queue_more {
+    uint64_t failing_causes;
     struct span default_alerts;         /* JSON; empty unless the server's default applies */
     int64_t snoozed_until;              /* its alerts; 0 = they are not */
     int64_t unattended_since;           /* engine_queue_unattended */

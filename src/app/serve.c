@@ -32,6 +32,7 @@
 #include "net/tls.h"
 #include "replica/files.h"
 #include "service/consumers/consumer.h"
+#include "service/diagnosis.h"
 #include "service/dispatcher.h"
 #include "service/failures.h"
 #include "sources/budget.h"
@@ -127,6 +128,8 @@ static void on_serving_turn(struct serve *v) {
     plan_due(v, now, MIN(MIN(due, fronts_due), MIN(MIN(dispatch_due, consumers_due), v->trim_at)));
     history_turn(v->service.history, now);
     if (engine_upgrade_letters(v->service.engine) || engine_regroup_step(v->service.engine, now))
+        loop_again(v->service.loop);
+    if (engine_sort_retrying(v->service.engine, now))
         loop_again(v->service.loop);
     if (engine_evict(v->service.engine))
         loop_again(v->service.loop);
@@ -393,6 +396,7 @@ static bool begin_serving(struct serve *v) {
     v->service.consumers = consumers_new(&v->service);
     conn_observe_closes(v->service.loop, on_disconnect, v->service.consumers);
     v->service.dispatcher = dispatcher_new(&v->service);
+    v->service.diagnoses = diagnoses_new(&v->service);
     v->service.alerts = alerts_new(&v->service, &v->config->alerts);
     v->service.history = history_new(&v->service);
     v->is_serving = true;
@@ -552,8 +556,10 @@ static void release(struct serve *v) {
     loop_timer_close(&v->due);
     loop_timer_close(&v->housekeeping);
     loop_timer_close(&v->drain);
+    diagnoses_stop(v->service.diagnoses);
     loop_finish_asides(v->service.loop);
     checkpoints_release(&v->checkpoints);
+    diagnoses_free(v->service.diagnoses);
     history_free(v->service.history);
     workers_release(&v->service.workers);
     engine_free(v->service.engine);

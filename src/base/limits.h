@@ -127,8 +127,11 @@
 #define LIMIT_PATCH (16 * 1024) /* of a job, as JSON; 422 */
 #define LIMIT_REDRIVES 1000     /* of a queue's redrive_limit */
 #define LIMIT_GROUPS                                                                               \
-    10000 /* over it the longest quiet empty one is forgotten; when none is
+    10000                       /* over it the longest quiet empty one is forgotten; when none is
                                       empty, new causes of a queue go into one group "other" */
+#define LIMIT_RETRY_CAUSES 4096 /* over it, retrying messages have no cause */
+#define LIMIT_QUEUE_RETRY_CAUSES 100    /* over it, they go to "(other causes)" */
+#define LIMIT_DIAGNOSES 1000            /* stored comparisons; over it the oldest is forgotten */
 #define LIMIT_TIME_MS 253402300799999LL /* the year 9999; 422 */
 #define LIMIT_SCANS 64                  /* suspended; further scans run without progress replies */
 #define LIMIT_SCAN_IDLE_MS 30000        /* then a suspended scan is dropped: 404 */

@@ -53,6 +53,7 @@ core_sources += files(
   'commands/groups.c',
   'commands/regroup.c',
   'commands/help.c',
+  'commands/hurry.c',
   'commands/import.c',
   'commands/import_rabbitmq.c',
   'commands/import_servicebus.c',

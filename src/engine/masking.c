@@ -423,6 +423,7 @@ bool mask_prefetch_causes(struct engine *e, const struct queue *q) {
 enum err mask_stored_causes(struct engine *e, const struct queue *q) {
     enum err err = OK;
     size_t read_bytes = 0;
+    retry_causes_invalidate(&e->st, NULL); /* its messages may be retrying in any queue */
     for (uint32_t i = 1; i <= e->st.group_count && err == OK; i++) {
         const struct group *g = e->st.groups[i];
         if (g == NULL || g->position == 0 || has_fixed_title(g))

@@ -169,6 +169,25 @@ enum err engine_cancel(struct engine *e, int64_t now, struct span queue, uint64_
 enum err engine_hurry(struct engine *e, int64_t now, struct span queue, uint64_t id,
                       const struct act *act) MUST_CHECK;
 
+/* The same for the scheduled messages and retries that match a filter, in order of arrival. None is delayed by it. */
+struct filter; /* model/filter/filter.h */
+struct hurry {
+    const struct filter *filter; /* of FILTER_WAITING */
+    struct span filter_text;
+    uint64_t rate_milli; /* messages in 1000 seconds; 0 = all at once */
+    int64_t began_at;
+    uint64_t fence, count_max; /* UINT64_MAX = none; the first step sets the fence */
+    bool is_dry_run;
+    /* -- progress */
+    uint64_t count, unjudged, after;
+    bool is_done;
+};
+/* One step, with its own audit entry. ERR_NO_QUEUE, ERR_DISK_FULL. */
+enum err engine_hurry_some(struct engine *e, int64_t now, struct span queue, const struct act *act,
+                           struct hurry *h) MUST_CHECK;
+/* When the message with this index is due, after `began_at`. */
+int64_t hurry_offset_ms(const struct hurry *h, uint64_t index);
+
 /* -- reading --------------------------------------------------------------------------------- */
 
 /* For deliveries. ERR_NO_QUEUE, ERR_NO_MESSAGE; ERR_CORRUPT if it is damaged, where other functions set `is_damaged`. */
@@ -201,7 +220,6 @@ enum err engine_history(struct engine *e, struct span queue, uint64_t id,
                         uint32_t *ret_omitted) MUST_CHECK;
 
 /* A search, and what it has cost so far. */
-struct filter; /* model/filter/filter.h */
 struct message_search {
     const struct filter *filter; /* of FILTER_WAITING */
     struct scan *scan;           /* engine/search/scan.h, or NULL */

@@ -22,7 +22,7 @@ void view_deleted(const struct queue *q, struct queue_view *v) {
     for (int i = 0; i < STATE_COUNT; i++)
         if (i != STATE_DEAD && i != STATE_DISCARDED)
             v->count[i] = i == STATE_PENDING ? q->unrouted : 0;
-    v->ready = v->held = v->parked_keys = v->moved_letters = 0;
+    v->ready = v->held = v->parked_keys = v->moved_letters = v->retrying = v->scheduled = 0;
     v->bytes = q->bytes[STATE_DEAD];
 }
 
@@ -100,6 +100,8 @@ static void view_brief(const struct queue *q, struct queue_view *v) {
         .protocols = q->extras,
         .alert_state = q->alert_state,
         .ready = q->ready,
+        .retrying = q->retrying,
+        .scheduled = q->scheduled,
         .bytes = q->bytes[STATE_PENDING] + q->bytes[STATE_PROCESSING] + q->bytes[STATE_PARKED] +
                  q->bytes[STATE_DEAD],
         .ledger = q->ledger,

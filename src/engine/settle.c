@@ -1,6 +1,7 @@
 #include "engine/settle.h"
 
 #include "base/clock.h"
+#include "engine/dead_letters/retrying.h"
 #include "engine/delivery/attempt_time.h"
 #include "engine/delivery/rejection.h"
 #include "engine/guard.h"
@@ -31,6 +32,8 @@ static void succeed(struct engine *e, struct slot *s, int64_t now, const struct 
     const bool has_failed = q->effective.retries_rejected && note_handled_failure(e, s, now);
     const bool is_noted = !has_failed && queue_is_tracked(q);
     const struct tracked_delivery *delivery = is_noted ? tracking_note_success(e, s, now) : NULL;
+    if (!has_failed && s->deliveries > 1)
+        retrying_note_success(e, s);
     if (!detail && slot_has_no_story(&e->st, s))
         emit_run(e, s->id,
                  &(struct record_run){.queue = q->number, .event = EVENT_SUCCEEDED, .at = now});

@@ -39,6 +39,9 @@ bool engine_upgrade_letters(struct engine *e);
 /* One bounded step of moving dead letters after a merge, split or regroup; true as for engine_clean. */
 bool engine_regroup_step(struct engine *e, int64_t now);
 
+/* Finds the causes of retrying messages after a start, or after masks or rules have changed. True if it has more to do at once. */
+bool engine_sort_retrying(struct engine *e, int64_t now);
+
 /* -- the surroundings ----------------------------------------------------------------------- */
 
 /* The server was away for so long (frozen, asleep, or the clock has jumped; 0 after a start: nobody

@@ -5,6 +5,7 @@ core_sources += files(
   'export_cursor.c',
   'export_manifest.c',
   'expression.c',
+  'failure_trend.c',
   'fields.c',
   'log_identity.c',
   'mask.c',

@@ -21,6 +21,7 @@
 
 struct alerts;        /* alerts/alerts.h */
 struct cluster_calls; /* service/cluster.h */
+struct diagnoses;     /* service/diagnosis.h */
 struct dispatcher;    /* service/dispatcher.h */
 struct engine;        /* engine/engine.h */
 struct failures;      /* service/failures.h */
@@ -78,6 +79,7 @@ struct service {
     struct service_listener listeners[SERVICE_LISTENERS]; /* unused entries have port 0 */
     struct alerts *alerts;                                /* NULL: none are told */
     struct history *history;
+    struct diagnoses *diagnoses;
     struct http_server *http; /* of Nixie's own API: others may share its port */
     struct amqp_guest amqp_guest;
     struct span amqp_product;            /* the name that both AMQP versions report */

@@ -171,7 +171,7 @@ def check_queue(q):
             "expired_total", "deaths_total", "deaths_by_hour", "consumers", "breaker", "parked_keys", "alone_claims", "paused", "alerts_snoozed_until", "bytes",
             "dead_letters", "amqp", "conservation", "fence"} == set(q) - {"deleted_at", "no_worker_since", "keys_parked_by_hand", "etag", "protocols",
             "attention", "dead_letters_by_reason", "dead_letters_in_flight", "throttled", "default_alerts", "protected", "slowdown",
-            "role", "role_reason"} | {"policy"}, q
+            "role", "role_reason", "retrying", "scheduled", "failing_causes"} | {"policy"}, q
     check_amqp(q["amqp"])
     c, n = q["conservation"], q["counts"]
     assert set(n) - {"not_returned"} == {"pending", "ready", "held", "processing", "parked", "dead", "succeeded", "discarded"}, q
@@ -245,12 +245,12 @@ def check_group(g):
     assert (len(minutes), len(hours), sum(minutes), sum(hours)) == (60, 24, g["last_hour"], g["last_day"]), g
     rules = {"muted", "regrouping", "merged_into", "split_by", "split_from", "moved_to"}
     g = {name: value for name, value in g.items() if name not in rules}
-    assert set(g) - {"source_queue", "stored_in", "culprit", "distinction"} == GROUP, g
+    assert set(g) - {"source_queue", "stored_in", "culprit", "distinction", "retrying"} == GROUP, g
     assert GROUP_KEY.match(g["key"]) and g["title"] and g["queue"] and g["reason"] in REASONS, g
     check_times(g, ("first_seen", "last_seen", "state_at", "regressed_at"))
     assert g["first_seen"] <= g["last_seen"] and g["last_hour"] <= g["last_day"] <= g["total"], g
     assert g["state"] in ("open", "acknowledged", "resolved"), g
-    assert g["count"] + g["open"] > 0 or g["state"] == "resolved", g
+    assert g["count"] + g["open"] > 0 or g["state"] == "resolved" or ("retrying" in g and g["total"] == 0), g
     assert (g["newest_id"] is not None) == (g["oldest_id"] is not None) == (g["count"] > 0), g
     assert (g["regressed_at"] is None) == (g["quiet_seconds"] is None), g
     for v in g["versions"]:

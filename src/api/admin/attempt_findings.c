@@ -1,12 +1,60 @@
 #include "api/admin/attempt_findings.h"
 
+#include "engine/dead_letters/letters.h"
 #include "engine/messages.h"
+#include "model/fingerprint/fingerprint.h"
+#include "model/fingerprint/title.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
 
 enum { SUCCESSES_MIN = 5, UNUSUAL_FACTOR = 10, UNUSUAL_SECONDS_MIN = 60 };
+
+enum { FAILING_CAUSES_SHOWN = 3 };
+
+struct failing_walk {
+    doctor_found *found;
+    void *ctx;
+    int64_t now;
+};
+
+/* The doctor needs no access to messages, so the title hides its values. */
+static void add_failing_cause(void *ctx, const struct group_view *g) {
+    const struct failing_walk *walk = ctx;
+    if (!g->retrying.is_failing || g->rules->is_muted)
+        return;
+    char key[GROUP_KEY_SIZE], fix[160];
+    group_key_write(g->key, key);
+    struct buf title = {.max = SIZE_MAX}, fact = {.max = SIZE_MAX};
+    title_hide_values(g->title, &title);
+    buf_printf(&fact,
+               "a cause has been failing for %" PRId64 " s (%" PRIu64 " retrying, %" PRIu64
+               " dead): ",
+               (walk->now - g->retrying.failing_since) / 1000, g->retrying.count, g->count);
+    buf_add_span(&fact, buf_span(&title));
+    snprintf(fix, sizeof fix, "nixie group %s shows its trace and trigger", key);
+    walk->found(walk->ctx, &(struct finding){.code = "D131",
+                                             .severity = SEVERITY_WARN,
+                                             .is_advisory = true,
+                                             .queue = g->queue,
+                                             .fact = buf_span(&fact),
+                                             .fix = span_str(fix)});
+    buf_release(&title);
+    buf_release(&fact);
+}
+
+void failing_cause_findings(struct engine *e, int64_t now, struct span queue, doctor_found *found,
+                            void *ctx) {
+    const struct group_query query = {.queue = queue,
+                                      .order = GROUPS_BY_FAILING,
+                                      .with_retrying = true,
+                                      .limit = FAILING_CAUSES_SHOWN};
+    uint64_t total;
+    if (engine_failing_causes(e, now, queue) > 0)
+        engine_groups(e, now, &query, add_failing_cause, &(struct failing_walk){found, ctx, now},
+                      &total);
+}
 
 void attempt_findings(struct engine *e, int64_t now, struct span queue, doctor_found *found,
                       void *ctx) {

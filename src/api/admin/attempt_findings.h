@@ -7,3 +7,6 @@ struct engine;
 
 void attempt_findings(struct engine *e, int64_t now, struct span queue, doctor_found *found,
                       void *ctx);
+/* D131, for the largest failing causes of the queue. */
+void failing_cause_findings(struct engine *e, int64_t now, struct span queue, doctor_found *found,
+                            void *ctx);

@@ -492,6 +492,7 @@ static void check_patient(struct round *d, const struct patient *p) {
     if (s.use == USE_WORK && q.protocols.n == 0) /* other protocols have their own setting */
         check_unordered_keys(d, name);
     attempt_findings(d->engine, s.now, name, put_finding, d);
+    failing_cause_findings(d->engine, s.now, name, put_finding, d);
     mask_findings(d->engine, name, &d->mask_bytes, put_finding, d);
     check_source(d, name, &q);
 }

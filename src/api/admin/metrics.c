@@ -33,6 +33,7 @@ struct numbers {
     struct queue_view view;     /* its pointers are not for use: they are the engine's */
     struct queue_tally tally;   /* zeros when nothing happened since the start */
     int64_t keep_dead_ms;
+    uint64_t failing_causes;
     struct push_stats push;
     bool holds, needs_consumers, is_push, was_temporary;
 };
@@ -74,6 +75,7 @@ static bool copy_queue(void *ctx, const struct queue_view *q) {
         .name_at = m->names.n,
         .view = *q,
         .keep_dead_ms = q->policy->keep_dead_ms,
+        .failing_causes = engine_failing_causes(m->engine, m->now, q->name),
         .was_temporary = engine_queue_was_temporary(m->engine, q->name),
         .holds = queue_view_holds(q),
         .needs_consumers = role_needs_workers(engine_queue_role(m->engine, q->name)),
@@ -264,6 +266,8 @@ enum series {
     SERIES_CLAIMS,
     SERIES_REDELIVERIES,
     SERIES_RETRIES,
+    SERIES_RETRYING,
+    SERIES_FAILING_CAUSES,
     SERIES_FAILING_OLDEST,
     SERIES_DEAD_OLDEST,
     SERIES_DEAD_LETTERS,
@@ -333,6 +337,10 @@ static uint64_t series_value(enum series series, const struct numbers *n, int64_
     case SERIES_REDELIVERIES:
     case SERIES_RETRIES:
         return tally_value(series, &n->tally);
+    case SERIES_RETRYING:
+        return q->retrying;
+    case SERIES_FAILING_CAUSES:
+        return n->failing_causes;
     case SERIES_FAILING_OLDEST:
         return age_s(q->failing_since, now);
     case SERIES_DEAD_OLDEST:
@@ -402,6 +410,10 @@ static const struct {
     [SERIES_REDELIVERIES] = {"nixie_redeliveries_total", "counter",
                              "Claims of previously delivered messages."},
     [SERIES_RETRIES] = {"nixie_retries_total", "counter", "Claims of previously failed messages."},
+    [SERIES_RETRYING] = {"nixie_queue_retrying", "gauge",
+                         "Messages that have failed, and are pending or in processing again."},
+    [SERIES_FAILING_CAUSES] = {"nixie_queue_failing_causes", "gauge",
+                               "Causes that are not muted, and whose retries keep failing."},
     [SERIES_FAILING_OLDEST] =
         {"nixie_failing_oldest_age_seconds", "gauge",
          "Time since the first failure of the longest-failing known message."},

@@ -80,6 +80,30 @@ static void put_deaths(struct json_writer *w, const char *name, const uint32_t *
     json_end(w, ']');
 }
 
+static void put_retrying(struct json_writer *w, const struct retry_view *r) {
+    if (r->count == 0 && !r->is_failing)
+        return;
+    json_name(w, "retrying");
+    json_begin(w, '{');
+    view_number(w, "count", r->count);
+    view_flag(w, "failing", r->is_failing);
+    view_time_or_null(w, "failing_since", r->failing_since);
+    view_time(w, "first_failed_at", r->first_failed_at);
+    view_time(w, "last_failed_at", r->last_failed_at);
+    put_deaths(w, "failures_by_minute", r->minutes, GROUP_VIEW_MINUTES);
+    json_name(w, "versions");
+    json_begin(w, '[');
+    for (size_t i = 0; i < r->version_count; i++) {
+        json_begin(w, '{');
+        view_text(w, "version", r->versions[i].name);
+        view_number(w, "failures", r->versions[i].failures);
+        json_end(w, '}');
+    }
+    json_end(w, ']');
+    view_number_or_null(w, "newest_id", r->newest);
+    json_end(w, '}');
+}
+
 static void put_title(struct json_writer *w, struct span title, bool hides_values) {
     struct buf text = {.max = SIZE_MAX};
     if (hides_values)
@@ -118,6 +142,7 @@ void view_group(const struct group_view *g, bool hides_values, struct distinctio
     put_rules(w, g->rules);
     view_number_or_null(w, "newest_id", g->newest);
     view_number_or_null(w, "oldest_id", g->oldest);
+    put_retrying(w, &g->retrying);
     json_end(w, '}');
 }
 
@@ -237,6 +262,18 @@ static const char *refusal_title(const struct group_change *change) {
     return "cannot mute";
 }
 
+static void change_group(struct call *c, uint64_t key, const struct group_change *change,
+                         const struct act *act) {
+    enum err e = engine_group_store(call_engine(c), key, change);
+    const char *refusal = e == OK ? engine_group_refusal(call_engine(c), key, change) : NULL;
+    if (refusal != NULL)
+        reply_problem(&c->reply, 409, refusal_title(change), "%s", refusal);
+    else if (e == OK && (e = engine_group_change(call_engine(c), c->now, key, change, act)) == OK)
+        reply_group(c, key);
+    else
+        reply_error(&c->reply, e);
+}
+
 void handle_group_change(struct call *c) {
     uint64_t key;
     struct json *json;
@@ -246,19 +283,11 @@ void handle_group_change(struct call *c) {
     const struct group_change change = read_change(json, &c->api->errors, &act.reason);
     bool is_current = is_as_expected(c, key, json_get(json, "expected"));
     bool is_valid = call_actor(c, &act.actor) && call_is_valid(c);
-    const char *refusal = is_valid ? engine_group_refusal(call_engine(c), key, &change) : NULL;
-    if (is_valid && !is_current) {
+    if (is_valid && !is_current)
         reply_problem(&c->reply, 412, "the group has changed",
                       "its owner or note was changed after it was read; read it again and retry");
-    } else if (refusal != NULL) {
-        reply_problem(&c->reply, 409, refusal_title(&change), "%s", refusal);
-    } else if (is_valid) {
-        enum err e = engine_group_change(call_engine(c), c->now, key, &change, &act);
-        if (e == OK)
-            reply_group(c, key);
-        else
-            reply_error(&c->reply, e);
-    }
+    else if (is_valid)
+        change_group(c, key, &change, &act);
     json_free(json);
 }
 
@@ -325,13 +354,17 @@ static void reply_groups(struct call *c, const struct group_query *query) {
 }
 
 void handle_groups(struct call *c) {
-    static const char *const names[] = {"q", "sort", "limit", "offset", "all", NULL};
+    static const char *const names[] = {"q", "sort", "limit", "offset", "all", "retrying", NULL};
     static const char *const orders[] = {
-        [GROUPS_BY_LAST_SEEN] = "last_seen",   [GROUPS_BY_COUNT] = "count",
-        [GROUPS_BY_FIRST_SEEN] = "first_seen", [GROUPS_BY_TITLE] = "title",
-        [GROUPS_BY_HOUR] = "last_hour",        NULL,
+        [GROUPS_BY_LAST_SEEN] = "last_seen",
+        [GROUPS_BY_COUNT] = "count",
+        [GROUPS_BY_FIRST_SEEN] = "first_seen",
+        [GROUPS_BY_TITLE] = "title",
+        [GROUPS_BY_HOUR] = "last_hour",
+        [GROUPS_BY_FAILING] = "failing",
+        NULL,
     };
-    struct span values[5];
+    struct span values[6];
     struct field_errors *errors = &c->api->errors;
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     struct group_query query = {
@@ -340,6 +373,8 @@ void handle_groups(struct call *c) {
         .offset = parameter_number(values[3], "offset", 0, LIMIT_OFFSET, 0, errors),
         .with_empty = parameter_flag(values[4], "all", errors),
     };
+    query.with_retrying =
+        parameter_flag(values[5], "retrying", errors) || query.order == GROUPS_BY_FAILING;
     struct filter *filter = values[0].n > 0 ? topic_groups_filter(values[0], c->now) : NULL;
     if (filter) { /* it can test the content of letters */
         if (call_is_valid(c) && call_require_role(c, ACTION_READ))

@@ -116,8 +116,7 @@ static struct span read_filter(const struct fields *f, bool is_required, enum fi
     return text;
 }
 
-/* Letters in 1000 seconds; 0 when it is null or not given: as fast as it can. */
-static uint64_t read_rate(const struct fields *f) {
+uint64_t rate_read(const struct fields *f) {
     const struct json *v = json_get(f->object, "rate");
     if (v == NULL || json_is(v, JSON_NULL))
         return 0;
@@ -261,7 +260,7 @@ void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
         field_error_add(errors, "", "topic", "conflict",
                         "must not be given together with to or home");
     job->hold = field_bool(&f, "hold", false);
-    job->rate_milli = read_rate(&f);
+    job->rate_milli = rate_read(&f);
     job->sample = read_sample(&f);
     job->bypass_pause = field_bool(&f, "bypass_pause", false);
     if (job->bypass_pause && job->sample != SAMPLE_BY_DEFAULT && job->sample > BYPASS_SAMPLE_MAX)
@@ -294,7 +293,7 @@ void return_body_read(struct job_body *b, struct span source, const struct json 
     b->job.queue = source;
     b->job.is_return = true;
     read_job(b, &f, FILTER_LETTERS, now);
-    b->job.rate_milli = read_rate(&f);
+    b->job.rate_milli = rate_read(&f);
     b->job.force = field_bool(&f, "force", false);
     fields_known(&f, names);
 }
@@ -367,7 +366,7 @@ void job_change_read(struct job_change *change, struct span *ret_reason, bool is
     const struct json *stop_if = json_get(v, "stop_if");
     change->has_rate = json_get(v, "rate") != NULL;
     change->has_stop_if = stop_if != NULL;
-    change->rate_milli = read_rate(&f);
+    change->rate_milli = rate_read(&f);
     if (stop_if != NULL)
         change->stop_if_ppm = stop_if_read(stop_if, errors);
     *ret_reason = read_reason(&f);

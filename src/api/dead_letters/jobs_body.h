@@ -57,6 +57,9 @@ void discard_body_read(struct discard_body *b, const struct json *v, struct fiel
 /* Why something is discarded, by its name: 0 (DISCARD_NONE) and an error when it is none. */
 enum discard_reason why_read(struct span name, struct field_errors *errors);
 
+/* The member `rate`, as messages in 1000 seconds; 0 if it is null or missing. */
+uint64_t rate_read(const struct fields *f);
+
 /* A body of `reason` alone; v may be NULL. */
 struct span reason_body_read(const struct json *v, struct field_errors *errors);
 

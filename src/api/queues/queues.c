@@ -46,6 +46,7 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
         .unattended_since = engine_queue_unattended(s->engine, now, q),
         .role = engine_queue_role(s->engine, q->name),
         .attention = queue_attention(s, now, q),
+        .failing_causes = engine_failing_causes(s->engine, now, q->name),
         .amqp = has_amqp ? &amqp : NULL,
         .has_no_policy = has_no_policy,
     };

@@ -1,4 +1,4 @@
-/* nixie discard, cancel, hurry and undiscard: by ids, by a filter, by the job that took them. */
+/* nixie discard, cancel and undiscard: by ids, by a filter, by the job that took them. */
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/shared/bulk.h"
@@ -219,27 +219,6 @@ const struct command cancel_command = {
     .takes_queue = true,
     .options = cancel_options,
     .run = run_cancel,
-};
-
-static const struct option_spec hurry_options[] = {OPTION_REASON(&bulk.reason), OPTION_END};
-
-static int run_hurry(struct cli *cli, char **args) {
-    verb.columns = verb_columns;
-    verb.column_count = VERB_COLUMN_COUNT;
-    return verb_run(&verb, cli, args);
-}
-
-const struct command hurry_command = {
-    .name = "hurry",
-    .summary = "Deliver scheduled messages or pending retries now",
-    .usage = "QUEUE ID... [options]",
-    .help = "Use - as the id to read ids from standard input, one per line.\n",
-    .examples = "  nixie hurry reminders 42\n",
-    .args_min = 2,
-    .args_max = -1,
-    .takes_queue = true,
-    .options = hurry_options,
-    .run = run_hurry,
 };
 
 static const struct option_spec undiscard_options[] = {

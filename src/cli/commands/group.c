@@ -1,4 +1,5 @@
 /* nixie group: one cause on one page, and what people say of it. */
+#include "base/json_member.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
@@ -41,17 +42,25 @@ static int say_ambiguous(const struct cli *cli, const char *key, const struct js
     return CLI_USAGE;
 }
 
-/* Asks for the only group whose key begins with `key`: -1 when r's reply holds a list of it alone,
- * else the exit code. */
-static int find_by_prefix(struct remote *r, const char *key) {
+static void list_by_prefix(struct remote *r, const char *key, bool with_retrying) {
     char filter[KEY_BYTES_MAX + 16];
     remote_begin(r);
     buf_add_str(&r->path, "/groups");
     (void)snprintf(filter, sizeof filter, "group:%s*", key);
     remote_query(r, "q", filter);
     remote_query(r, "all", "yes");
+    remote_query(r, "retrying", with_retrying ? "yes" : NULL);
     remote_query_number(r, "limit", KEYS_SHOWN + 1);
-    int code = remote_call(r, "GET", key);
+    remote_run(r, "GET", 0);
+}
+
+/* Asks for the only group whose key begins with `key`: -1 when r's reply holds a list of it alone,
+ * else the exit code. */
+static int find_by_prefix(struct remote *r, const char *key) {
+    list_by_prefix(r, key, true);
+    if (r->status == 422) /* an older server */
+        list_by_prefix(r, key, false);
+    int code = remote_check(r, key);
     if (code >= 0)
         return code;
     const struct json *groups = json_get(r->reply, "groups");
@@ -88,8 +97,8 @@ static void begin(struct remote *r, const char *key) {
 struct page {
     const char *key;
     struct json *group;
-    struct json *letters;    /* reply with the newest ones; NULL: not asked for */
-    struct json *newest;     /* the newest letter with its detail; NULL: there is none */
+    struct json *letters; /* reply with the newest ones; NULL: not asked for */
+    struct json *newest;  /* the newest letter, or else a retrying message; NULL: there is none */
     struct json *comparison; /* with succeeded messages; NULL if it is not available */
 };
 
@@ -130,6 +139,24 @@ static void print_counts(const struct json *group) {
     buf_release(&text);
 }
 
+static void print_retrying(const struct json *retrying) {
+    if (retrying == NULL)
+        return;
+    struct buf text = {.max = TEXT_BYTES_MAX};
+    text_add_counted(count_of(retrying, "count"), "message", "messages", &text);
+    if (member_is_true(retrying, "failing")) {
+        buf_add_str(&text, ", failing since ");
+        when_add(reply_text(retrying, "failing_since"), &text);
+    }
+    const struct json *versions = member_array(retrying, "versions");
+    for (size_t i = 0; i < json_count(versions); i++) {
+        buf_add_str(&text, i == 0 ? ", on version " : ", ");
+        buf_add_span(&text, reply_text(json_at(versions, i), "version"));
+    }
+    out_fact("retrying", buf_span(&text));
+    buf_release(&text);
+}
+
 static void print_state(const struct json *group) {
     struct buf text;
     struct span since = reply_text(group, "state_at"),
@@ -138,7 +165,7 @@ static void print_state(const struct json *group) {
     bool is_empty = count_of(group, "count") + count_of(group, "open") == 0;
     buf_init(&text, TEXT_BYTES_MAX);
     buf_add_span(&text, reply_text(group, "state"));
-    if (is_empty)
+    if (is_empty && span_equal_str(reply_text(group, "state"), "resolved"))
         buf_add_str(&text, ": no dead letters left");
     else if (since.n > 0) {
         buf_add_str(&text, ", since ");
@@ -225,7 +252,7 @@ static const struct baseline *baseline_of(const struct json *comparison) {
 }
 
 static void print_difference(const struct json *difference, const struct baseline *b,
-                             struct buf *text) {
+                             bool has_retries, struct buf *text) {
     const struct span among = reply_text(difference, "among");
     buf_clear(text);
     buf_add_str(text, "  ");
@@ -234,7 +261,7 @@ static void print_difference(const struct json *difference, const struct baselin
     buf_add_span(text, reply_text(difference, "description"));
     buf_add_str(text, " in ");
     add_share(json_get(difference, "letters"), text);
-    buf_add_str(text, " of these letters");
+    buf_add_str(text, has_retries ? " of these messages" : " of these letters");
     if (b->member != NULL) {
         buf_add_str(text, " and ");
         add_share(json_get(difference, b->member), text);
@@ -245,7 +272,7 @@ static void print_difference(const struct json *difference, const struct baselin
 }
 
 static void add_comparison_title(const struct json *comparison, const struct baseline *b,
-                                 bool has_differences, struct buf *text) {
+                                 bool has_differences, bool has_retries, struct buf *text) {
     if (b->member == NULL) {
         buf_add_str(text, "There are no succeeded messages to compare with. ");
         buf_add_str(text, has_differences ? "The error points to these fields:"
@@ -255,14 +282,19 @@ static void add_comparison_title(const struct json *comparison, const struct bas
     } else {
         buf_add_str(text, has_differences ? "Differences between "
                                           : "No significant difference between ");
-        text_add_counted(count_of(comparison, "letters"), "dead letter and ", "dead letters and ",
-                         text);
+        text_add_counted(count_of(comparison, "letters"),
+                         has_retries ? "failed message and " : "dead letter and ",
+                         has_retries ? "failed messages and " : "dead letters and ", text);
         text_add_counted(count_of(comparison, b->member), b->singular, b->plural, text);
+        if (reply_text(comparison, "computed_at").n > 0) {
+            buf_add_str(text, ", as of ");
+            when_add(reply_text(comparison, "computed_at"), text);
+        }
         buf_add_byte(text, has_differences ? ':' : '.');
     }
 }
 
-static void print_comparison(const struct json *comparison) {
+static void print_comparison(const struct json *comparison, bool has_retries) {
     if (count_of(comparison, "letters") == 0)
         return;
     const struct json *hints = json_get(comparison, "hints");
@@ -271,13 +303,13 @@ static void print_comparison(const struct json *comparison) {
     const struct baseline *b = baseline_of(comparison);
     const struct span error = reply_text(comparison, "neighbors_error");
     struct buf text = {.max = TEXT_BYTES_MAX}, correlated = {.max = TEXT_BYTES_MAX};
-    add_comparison_title(comparison, b, n > 0, &text);
+    add_comparison_title(comparison, b, n > 0, has_retries, &text);
     out_line(span_str(""));
     out_line(buf_span(&text));
     for (size_t i = 0; i < n; i++) {
         const struct json *difference = json_at(differences, i);
         if (json_get(difference, "correlated") == NULL) {
-            print_difference(difference, b, &text);
+            print_difference(difference, b, has_retries, &text);
         } else {
             buf_add_str(&correlated, correlated.n == 0 ? "  Correlated fields: " : ", ");
             buf_add_span(&correlated, reply_text(difference, "field"));
@@ -302,8 +334,11 @@ static void print_newest(const struct json *letter) {
                 version = reply_text(json_get(letter, "death"), "worker_version"),
                 error = reply_text(letter, "last_error"), detail = reply_text(letter, "detail");
     buf_init(&text, TEXT_BYTES_MAX);
-    buf_printf(&text, "Newest dead letter %lld, from ", (long long)reply_number(letter, "id", 0));
-    when_add(reply_text(letter, "died_at"), &text);
+    const bool is_dead = json_get(letter, "death") != NULL;
+    buf_printf(&text, is_dead ? "Newest dead letter %lld, from " : "Retrying message %lld",
+               (long long)reply_number(letter, "id", 0));
+    if (is_dead)
+        when_add(reply_text(letter, "died_at"), &text);
     if (count_of(letter, "deliveries") > 0) {
         buf_add_str(&text, " after ");
         text_add_counted(count_of(letter, "deliveries"), "attempt", "attempts", &text);
@@ -342,6 +377,19 @@ static void print_ids(const struct page *p) {
     buf_release(&text);
 }
 
+static void print_retry_commands(const struct page *p) {
+    if (count_of(json_get(p->group, "retrying"), "count") == 0)
+        return;
+    struct buf text = {.max = TEXT_BYTES_MAX};
+    buf_printf(
+        &text,
+        "To list the retrying messages, or to retry them now, give the filter group:%s to nixie ls or nixie hurry.",
+        p->key);
+    out_line(span_str(""));
+    out_line(buf_span(&text));
+    buf_release(&text);
+}
+
 /* Adds the line number if the newest letter has the same culprit. */
 static void print_culprit(const struct page *p) {
     struct failure_cause newest;
@@ -365,16 +413,18 @@ static void print_page(const struct cli *cli, const struct page *p) {
     out_fact("queue", reply_text(group, "queue"));
     out_fact("reason", reply_text(group, "reason"));
     print_text("error class", reply_text(group, "error_class"));
+    print_retrying(json_get(group, "retrying"));
     print_counts(group);
     print_time("first seen", reply_text(group, "first_seen"));
     print_time("last seen", reply_text(group, "last_seen"));
     print_state(group);
     print_rules(group);
     print_versions(cli, json_get(group, "versions"));
-    print_comparison(p->comparison);
+    print_comparison(p->comparison, json_get(group, "retrying") != NULL);
     if (p->newest != NULL)
         print_newest(p->newest);
     print_ids(p);
+    print_retry_commands(p);
 }
 
 /* -- as JSON --------------------------------------------------------------------------------- */
@@ -408,7 +458,7 @@ static void print_document(const struct cli *cli, const struct page *p) {
         text.n--; /* the bracket */
         buf_add_str(&text, ",\"newest_letter\":");
         json_writer_init(&w, &text);
-        if (p->newest != NULL) {
+        if (json_get(p->newest, "death") != NULL) {
             json_begin(&w, '{');
             put_members(&w, p->newest, names, sizeof names / sizeof names[0]);
             json_end(&w, '}');
@@ -459,10 +509,13 @@ static int get_letters(struct remote *r, struct page *p) {
     p->letters = r->reply;
     r->reply = NULL;
     const struct json *letters = json_get(p->letters, "letters");
-    if (!json_is(letters, JSON_ARRAY) || json_count(letters) == 0)
+    const int64_t id = json_is(letters, JSON_ARRAY) && json_count(letters) > 0
+                           ? reply_number(json_at(letters, 0), "id", 0)
+                           : reply_number(json_get(p->group, "retrying"), "newest_id", 0);
+    if (id == 0)
         return -1;
     remote_begin(r);
-    buf_printf(&r->path, "/messages/%lld", (long long)reply_number(json_at(letters, 0), "id", 0));
+    buf_printf(&r->path, "/messages/%lld", (long long)id);
     remote_run(r, "GET", 0);
     if (r->status == 404) /* gone meanwhile */
         return -1;

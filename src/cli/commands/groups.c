@@ -1,5 +1,6 @@
 /* nixie groups: the causes, one a line. */
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
@@ -44,6 +45,11 @@ static void add_versions(struct out *o, const struct json *group) {
     }
     out_cell(o, text.n > 0 ? buf_span(&text) : span_str("-"));
     buf_release(&text);
+}
+
+static void add_retrying_versions(struct out *o, const struct json *group) {
+    const struct json *retrying = json_get(group, "retrying");
+    add_versions(o, retrying != NULL ? retrying : group);
 }
 
 /* "5m02s ago": leaves more of a line for the cause than the time would. */
@@ -102,11 +108,30 @@ static const struct column columns[] = {
     {.title = "CAUSE", .cell = add_cause, .width_max = 80},
 };
 
+static void add_retrying(struct out *o, const struct json *group) {
+    const struct json *retrying = json_get(group, "retrying");
+    struct buf text = {.max = TEXT_BYTES_MAX};
+    buf_add_str(&text, member_is_true(retrying, "failing") ? "failing: " : "");
+    buf_add_u64(&text, (uint64_t)reply_number(retrying, "count", 0));
+    out_cell(o, buf_span(&text));
+    buf_release(&text);
+}
+
+static const struct column retrying_columns[] = {
+    {.title = "RETRYING", .cell = add_retrying, .is_right = true},
+    {.title = "DEAD", .member = "count", .is_right = true},
+    {.title = "FIRST SEEN", .cell = add_first_seen, .is_right = true, .spare = 3},
+    {.title = "QUEUE", .cell = add_queue, .is_name = true},
+    {.title = "VERSIONS", .cell = add_retrying_versions, .width_max = 24, .spare = 2},
+    {.title = "KEY", .member = "key"},
+    {.title = "CAUSE", .cell = add_cause, .width_max = 80},
+};
+
 struct listing {
     struct subject subject;
     const char *sort;
     int64_t limit, offset, total;
-    bool with_empty;
+    bool with_empty, with_retrying;
 };
 
 /* -1 and the number of groups in the page, or the exit code. */
@@ -116,7 +141,9 @@ static int list_page(struct remote *r, struct listing *l, int64_t limit, struct 
     buf_add_str(&r->path, "/groups");
     if (subject_has_filter(&l->subject))
         remote_query(r, "q", subject_filter(&l->subject));
-    remote_query(r, "sort", l->sort);
+    remote_query(r, "sort", l->sort == NULL && l->with_retrying ? "failing" : l->sort);
+    if (l->with_retrying)
+        remote_query(r, "retrying", "yes");
     if (l->with_empty)
         remote_query(r, "all", "yes");
     remote_query_number(r, "limit", limit);
@@ -131,9 +158,27 @@ static int list_page(struct remote *r, struct listing *l, int64_t limit, struct 
     return -1;
 }
 
+/* An older server refuses the request, and then there is no note. */
+static void note_failing(struct remote *r, const struct listing *l) {
+    remote_begin(r);
+    buf_add_str(&r->path, "/groups");
+    if (subject_has_filter(&l->subject))
+        remote_query(r, "q", subject_filter(&l->subject));
+    remote_query(r, "sort", "failing");
+    remote_query_number(r, "limit", 1);
+    remote_run(r, "GET", 0);
+    const struct json *groups = remote_is_success(r) ? member_array(r->reply, "groups") : NULL;
+    if (json_count(groups) > 0 &&
+        member_is_true(json_get(json_at(groups, 0), "retrying"), "failing"))
+        cli_note(r->cli, "some retries keep failing; --retrying shows their causes");
+}
+
 static int list(struct remote *r, struct listing *l) {
     struct out o;
-    out_begin(&o, r->cli, true, OUT_COLUMNS(columns));
+    if (l->with_retrying)
+        out_begin(&o, r->cli, true, OUT_COLUMNS(retrying_columns));
+    else
+        out_begin(&o, r->cli, true, OUT_COLUMNS(columns));
     int code = -1;
     int64_t left = l->limit;
     size_t n = 1;
@@ -155,6 +200,8 @@ static int list(struct remote *r, struct listing *l) {
     if (has_more)
         cli_note(r->cli, "%lld of %lld causes; raise --limit for more", (long long)l->offset,
                  (long long)l->total);
+    if (code == CLI_DONE && !l->with_retrying && r->cli->format == FORMAT_TABLE)
+        note_failing(r, l);
     return code;
 }
 
@@ -190,6 +237,9 @@ static const struct option_spec options[] = {
      .letter = 'a',
      .flag = &given.with_empty,
      .help = "include groups that have no dead letters left"},
+    {.name = "retrying",
+     .flag = &given.with_retrying,
+     .help = "include messages that are still being retried; failing causes come first"},
     OPTION_END,
 };
 
@@ -211,6 +261,7 @@ const struct command groups_command = {
         "An argument that contains a colon is a filter, unless a queue has that name. Any other argument\n"
         "is the queue.\n",
     .examples = "  nixie groups\n"
+                "  nixie groups --retrying\n"
                 "  nixie groups emails state:open --sort count\n",
     .args_max = -1,
     .options = options,

@@ -168,10 +168,12 @@ static bool is_valid(const struct engine_state *st, const uint64_t *c) {
 }
 
 static void get_extra(const uint64_t *c, struct extra *x) {
-    x->idempotency_until = get_time(c, COLUMN_IDEMPOTENCY_UNTIL, HAS_IDEMPOTENCY_UNTIL);
+    x->idempotency_until = (uint64_t)get_time(c, COLUMN_IDEMPOTENCY_UNTIL, HAS_IDEMPOTENCY_UNTIL) &
+                           IDEMPOTENCY_UNTIL_MAX;
     x->history = c[COLUMN_HISTORY8] * 8;
     x->history_bytes = (uint32_t)c[COLUMN_HISTORY_BYTES];
     x->error = has_flag(c, HAS_ERROR) ? (c[COLUMN_ERROR8] + c[COLUMN_HISTORY8]) * 8 : 0;
+    x->retry_cause = x->error ? RETRY_UNSORTED : RETRY_NONE;
     x->has_story = has_flag(c, HAS_STORY);
     x->destination = (uint8_t)c[COLUMN_DESTINATION];
 }

@@ -3,6 +3,7 @@
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/error_report.h"
 #include "engine/dead_letters/letter_source.h"
+#include "engine/dead_letters/retrying.h"
 #include "engine/delivery/outcome.h"
 #include "engine/delivery/throttle.h"
 #include "engine/guard.h"
@@ -44,18 +45,11 @@ static void set_dead(struct message_image *m, int64_t now, enum reason reason) {
     m->letter.died_at = now;
 }
 
-/* The text of a rejection without an error is not part of the cause. */
-static struct failure_facts without_placeholder(struct failure_facts facts) {
-    if (facts.reason == REASON_REJECTED && span_equal_str(facts.error, "rejected"))
-        facts.error.n = 0;
-    return facts;
-}
-
 /* The facts with the reason for which the message became a dead letter. */
 static struct failure_facts with_stored_reason(const struct engine *e, const struct slot *s,
                                                struct failure_facts facts) {
     facts.reason = (enum reason)slot_extra(&e->st, s)->reason;
-    return without_placeholder(facts);
+    return facts_without_placeholder(facts);
 }
 
 /* The worker version at the last failure, which is `death` itself unless a limit ends the message. A failure that names none has that
@@ -125,6 +119,8 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
     const struct slot *s = slot_at(&e->st, slot);
     const struct failure_facts facts = mask_cause(e, s, error_group_by(e, s, *reported));
     struct queue *q = queue_at(&e->st, s->queue);
+    if (s->state == STATE_PROCESSING)
+        retrying_note_death(e, s, now);
     r->image.is_deferred = false;
     /* It must not park its own republished retry. An edited letter parks nothing in any case. */
     if (shares_position(&e->st, s) && !r->image.letter.edited_to) {
@@ -192,18 +188,6 @@ void arrival_append(struct engine *e, int64_t now, const struct record_message *
     target_release(&a->target);
 }
 
-static struct failure_facts facts_of(const struct engine *e, const struct slot *s,
-                                     const struct record_event *ev, enum reason reason) {
-    return (struct failure_facts){
-        .queue = letter_owner(e, s),
-        .reason = reason,
-        .fingerprint = ev->fingerprint,
-        .error_class = ev->error_class,
-        .error = ev->error,
-        .detail = ev->detail,
-    };
-}
-
 void append_unroutable(struct engine *e, uint32_t slot, int64_t now, struct span error_class,
                        struct span error, bool may_move) {
     const struct slot *s = slot_at(&e->st, slot);
@@ -213,7 +197,7 @@ void append_unroutable(struct engine *e, uint32_t slot, int64_t now, struct span
     r.event.error = error;
     if (!r.image.first_failed_at)
         r.image.first_failed_at = now;
-    const struct failure_facts facts = facts_of(e, s, &r.event, REASON_UNROUTABLE);
+    const struct failure_facts facts = facts_of_failure(e, s, &r.event, REASON_UNROUTABLE);
     message_transition(e, &r, ON_FAILURE);
     set_dead(&r.image, now, facts.reason);
     if (may_move && (q->effective.dead_topic.is_set || q->effective.texts.target.n > 0))
@@ -252,13 +236,13 @@ static void die_of_failure(struct engine *e, struct record_state *r, uint32_t sl
         r->event.worker = claim.worker;
     if (r->event.worker_version.n == 0)
         r->event.worker_version = claim.worker_version;
-    struct failure_facts facts = facts_of(e, slot_at(&e->st, slot), &r->event, reason);
-    facts = without_placeholder(facts);
+    struct failure_facts facts = facts_of_failure(e, slot_at(&e->st, slot), &r->event, reason);
+    facts = facts_without_placeholder(facts);
     emit_death(e, r, slot, now, &facts,
                is_generic && reason != REASON_PERMANENT && reason != REASON_REJECTED);
 }
 
-/* Decides, and puts the decision into the change `r`. For a dead letter, the caller does the rest. */
+/* Decides, and puts the decision into the change `r`. For a dead letter, the caller does the rest. A retry has its final reason. */
 static struct decision decide(const struct engine *e, struct slot *s, struct attempt attempt,
                               struct record_state *r) {
     const struct queue *q = queue_at(&e->st, s->queue);
@@ -273,9 +257,11 @@ static struct decision decide(const struct engine *e, struct slot *s, struct att
     const unsigned holder = attempt.is_worker_lost ? holder_flags(&e->st, s) : 0;
     attempt.had_neighbors = holder & HOLDER_HAD_OTHERS;
     attempt.had_suspects = holder & HOLDER_HAD_SUSPECTS;
-    const struct decision d = outcome_decide(&q->effective, &attempt);
-    if (d.action != DECISION_DEAD_LETTER)
+    struct decision d = outcome_decide(&q->effective, &attempt);
+    if (d.action != DECISION_DEAD_LETTER) {
+        d.reason = outcome_final_reason(&q->effective, &attempt);
         message_transition(e, r, ON_RETURN);
+    }
     r->image.next_at = 0;
     r->image.in_company = false;
     r->image.retry_count = d.retry_count;
@@ -332,6 +318,14 @@ static enum outcome outcome_of(const struct engine *e, const struct slot *s, int
     return pushback_excuses(e, s, now, f->pushback) ? OUTCOME_PUSHED_BACK : OUTCOME_FAILED;
 }
 
+/* The rules, and the history of a retried attempt, have the usual text of an expired lease. */
+static struct span error_for_cause(const struct failure *f) {
+    if (!f->is_worker_lost || !span_equal_str(f->error_class, "lease_expired"))
+        return f->error;
+    return span_str(
+        "the worker died or stopped responding, and the lease ran out before the message was settled");
+}
+
 static void count_failure(struct engine *e, struct slot *s, int64_t now, const struct failure *f) {
     struct queue *q = queue_at(&e->st, s->queue);
     struct rule found;
@@ -364,24 +358,23 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     if (outcome_needs_blame(&attempt))
         attempt.blame = tracking_note_failure(e, s, now, cause, f->is_worker_lost);
     const struct decision d = decide(e, s, attempt, &r);
+    const enum reason reason = f->is_rejection ? REASON_REJECTED : d.reason;
+    const bool is_evidence = d.action == DECISION_RETRY || d.is_excused;
     if (d.action == DECISION_DEAD_LETTER) {
-        if (f->is_worker_lost &&
-            span_equal_str(f->error_class,
-                           "lease_expired")) /* the rules have seen the usual text */
-            r.event.error = span_str(
-                "the worker died or stopped responding, and the lease ran out before the message was settled");
+        r.event.error = error_for_cause(f);
         if (f->is_generic)
             (void)use_specific_error(e, s, true, &r.event);
-        die_of_failure(e, &r, slot_find(&e->st, s->id), now,
-                       f->is_rejection ? REASON_REJECTED : d.reason, f->is_generic);
+        die_of_failure(e, &r, slot_find(&e->st, s->id), now, reason, f->is_generic);
     } else {
         const int64_t delay_ms = retry_delay_ms(e, q, f, rule, &d, is_probe);
         const int64_t min_ms = d.is_excused ? excused_delay_ms(e, s) : 0;
         r.image.next_at = now + MAX(delay_ms, min_ms);
         r.image.is_retry = true;
         emit_state(e, &r);
+        r.event.error = error_for_cause(f);
+        retrying_note_failure(e, s, &r.event, reason, is_evidence || d.is_outage_sign);
     }
-    if (d.action == DECISION_RETRY || d.is_excused)
+    if (is_evidence)
         failing_note(&e->st, q, s->id, r.image.first_failed_at);
     if (d.is_outage_sign)
         breaker_note_failure(e, q, now, source, cause);
@@ -450,7 +443,7 @@ static struct record_event read_failure(struct engine *e, const struct slot *s) 
 struct failure_facts letter_facts(struct engine *e, const struct slot *s,
                                   struct record_event *ret_failure) {
     *ret_failure = read_failure(e, s);
-    return with_stored_reason(e, s, facts_of(e, s, ret_failure, REASON_NONE));
+    return with_stored_reason(e, s, facts_of_failure(e, s, ret_failure, REASON_NONE));
 }
 
 static void die_unclaimed(struct engine *e, struct slot *s, int64_t now, enum event event,
@@ -458,7 +451,7 @@ static void die_unclaimed(struct engine *e, struct slot *s, int64_t now, enum ev
     uint32_t i = slot_find(&e->st, s->id);
     struct record_state r = change_of(e, s, now, event);
     struct record_event failure = read_failure(e, s);
-    struct failure_facts facts = facts_of(e, s, &failure, reason);
+    struct failure_facts facts = facts_of_failure(e, s, &failure, reason);
     if (reason == REASON_DELIVERY_LIMIT && slot_extra(&e->st, s)->reason == REASON_NONE)
         r.event.worker_version = failure.worker_version; /* if it was reported with the error */
     emit_death(e, &r, i, now, &facts, true);
@@ -528,7 +521,7 @@ void reject_message(struct engine *e, struct slot *s, int64_t now, const struct 
     bool has_error = item->error_class.n > 0 ||
                      use_specific_error(e, s, !tells_error(item), &r.event) || tells_error(item);
     struct record_event failure = has_error ? r.event : read_failure(e, s);
-    struct failure_facts facts = facts_of(e, s, &failure, d.reason);
+    struct failure_facts facts = facts_of_failure(e, s, &failure, d.reason);
     if (!has_error) {
         r.event.error_class = failure.error_class;
         r.event.error = failure.error.n ? failure.error : span_str("rejected");
@@ -599,13 +592,15 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
         is_failure = blame_lost_worker(e, s, &r);
     if (is_fatal) {
         struct record_event failure = is_failure ? r.event : read_failure(e, s);
-        struct failure_facts facts = facts_of(e, s, &failure, d.reason);
+        struct failure_facts facts = facts_of_failure(e, s, &failure, d.reason);
         if (!is_failure)
             r.event.event = EVENT_EXPIRED;
         emit_death(e, &r, i, now, &facts, true);
     } else {
         r.image.next_at = d.is_excused ? now + excused_delay_ms(e, s) : due_at;
         emit_state(e, &r);
+        if (is_failure)
+            retrying_note_failure(e, s, &r.event, d.reason, true);
     }
     if (q->breaker == BREAKER_HALF_OPEN && d.is_outage_sign)
         breaker_note_failure(e, q, now, source, cause.n ? cause : span_str("requeued"));

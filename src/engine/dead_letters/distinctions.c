@@ -168,7 +168,7 @@ static size_t find_twins(const struct engine_state *st, const struct group_view 
 
 struct span distinction_of(struct distinctions *d, const struct group_view *g) {
     const struct group *own = cause_primary(&d->engine->st, g->key), *twins[TWINS_MAX + 1];
-    size_t count = find_twins(&d->engine->st, g, twins);
+    size_t count = own != NULL ? find_twins(&d->engine->st, g, twins) : 0;
     d->text.max = SIZE_MAX;
     buf_clear(&d->text);
     struct span value, other;

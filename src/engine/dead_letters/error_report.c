@@ -1,6 +1,7 @@
 #include "engine/dead_letters/error_report.h"
 
 #include "engine/dead_letters/envelopes.h"
+#include "engine/dead_letters/letter_source.h"
 #include "engine/mask_scope.h"
 #include "engine/sources/schemas.h"
 #include "model/fingerprint/group_by.h"
@@ -93,6 +94,24 @@ enum err engine_attach_error(struct engine *e, int64_t now, struct delivery_ref 
         return ERR_WRONG_STATE;
     const struct record_event error = error_of_report(e, report);
     return error_attach(e, now, s, &error);
+}
+
+struct failure_facts facts_of_failure(const struct engine *e, const struct slot *s,
+                                      const struct record_event *ev, enum reason reason) {
+    return (struct failure_facts){
+        .queue = letter_owner(e, s),
+        .reason = reason,
+        .fingerprint = ev->fingerprint,
+        .error_class = ev->error_class,
+        .error = ev->error,
+        .detail = ev->detail,
+    };
+}
+
+struct failure_facts facts_without_placeholder(struct failure_facts facts) {
+    if (facts.reason == REASON_REJECTED && span_equal_str(facts.error, "rejected"))
+        facts.error.n = 0;
+    return facts;
 }
 
 /* Returns the owner's `group_by` field, or an empty span if none applies to this failure. */

@@ -23,3 +23,8 @@ struct failure_facts error_group_by(struct engine *e, const struct slot *s,
 /* The same for a message that is not stored yet. Overwrites the payload and headers of `m`. */
 struct failure_facts error_group_by_content(struct engine *e, struct message_view *m,
                                             struct failure_facts facts);
+
+struct failure_facts facts_of_failure(const struct engine *e, const struct slot *s,
+                                      const struct record_event *ev, enum reason reason);
+/* The text of a rejection without an error is not part of the cause. */
+struct failure_facts facts_without_placeholder(struct failure_facts facts);

@@ -45,22 +45,50 @@ static bool is_evidence(const struct engine_state *st, int64_t now, const struct
     return is_recent || (has_same_lines && r->lines != 0) || group_must_stay(st, g);
 }
 
+static struct cause_signature signature_of(const struct record_group *r) {
+    return (struct cause_signature){r->site, r->lines, r->pattern};
+}
+
+/* True if the search is over. */
+static bool offer_groups(const struct engine_state *st, int64_t now, const struct queue *q,
+                         struct cause_search *search) {
+    const struct cause_signature *own = &search->cause->signature;
+    uint32_t place = q->first_group;
+    for (size_t n = 0; place != 0 && n < GROUPS_COMPARED_MAX; n++) {
+        const struct group *g = group_at(st, place);
+        const struct cause_signature signature = signature_of(&g->image);
+        if (cause_is_same_site(&signature, own) && is_evidence(st, now, g, own) &&
+            cause_search_offer(search, g->image.key, &signature))
+            return true;
+        place = g->next_of_queue;
+    }
+    return false;
+}
+
+/* The causes that have no group yet take part too, so that their first dead letter keeps the key and the learned pattern. */
 static struct group_search_result search_similar(const struct engine_state *st, int64_t now,
                                                  const struct queue *q,
                                                  struct failure_cause *cause) {
     struct cause_search search = {.cause = cause};
-    uint32_t place = q->first_group;
-    for (size_t n = 0; place != 0 && n < GROUPS_COMPARED_MAX; n++) {
-        const struct group *g = group_at(st, place);
-        const struct cause_signature signature = {g->image.site, g->image.lines, g->image.pattern};
-        if (cause_is_same_site(&signature, &cause->signature) &&
-            is_evidence(st, now, g, &cause->signature) &&
-            cause_search_offer(&search, g->image.key, &signature))
-            break;
-        place = g->next_of_queue;
-    }
-    return (struct group_search_result){.has_variable = cause_search_finish(&search),
+    const struct retry_cause *match = NULL;
+    if (!offer_groups(st, now, q, &search))
+        while ((match = retry_cause_next(st, q, match)) != NULL) {
+            const struct cause_signature signature = signature_of(&match->image);
+            if (cause_primary(st, match->image.key) == NULL &&
+                cause_search_offer(&search, match->image.key, &signature))
+                break;
+        }
+    const bool has_variable = cause_search_finish(&search);
+    if (match != NULL)
+        cause->signature.pattern = match->image.pattern;
+    return (struct group_search_result){.has_variable = has_variable,
                                         .replaces_pattern = search.is_new_variable};
+}
+
+/* True if the failure's own key needs no search. */
+static bool is_known(const struct engine_state *st, const struct failure_cause *cause) {
+    return cause->signature.site == 0 || cause_primary(st, cause->key) != NULL ||
+           retry_cause_by_key(st, cause->key) != NULL;
 }
 
 /* True if release 0.4 read the failure differently, and the group that it made is still in use. */
@@ -80,7 +108,7 @@ struct group_search_result group_search(const struct engine *e, int64_t now, con
                                         const struct failure_facts *facts,
                                         struct failure_cause *cause) {
     const bool is_supported = log_allows_format(e->log, GROUP_SIGNATURE_FORMAT);
-    if (cause->signature.site == 0 || cause_primary(&e->st, cause->key) != NULL)
+    if (is_known(&e->st, cause))
         return (struct group_search_result){0};
     const uint64_t v1 = fingerprint_v1(facts);
     const uint64_t old = cause_primary(&e->st, v1) != NULL ? v1 : fingerprint_v2(facts);
@@ -99,4 +127,45 @@ struct group_search_result group_search(const struct engine *e, int64_t now, con
             return (struct group_search_result){0};
     }
     return search_similar(&e->st, now, owner, cause);
+}
+
+struct group_search_result group_search_for_retry(const struct engine *e, int64_t now,
+                                                  const struct queue *q,
+                                                  const struct failure_facts *facts,
+                                                  struct failure_cause *cause) {
+    if (is_known(&e->st, cause))
+        return (struct group_search_result){0};
+    for (const struct retry_cause *c = NULL; (c = retry_cause_next(&e->st, q, c));) {
+        const struct cause_signature signature = signature_of(&c->image);
+        if (cause_is_same_site(&signature, &cause->signature) &&
+            pattern_matches(signature.pattern, cause->signature.pattern)) {
+            cause->key = c->image.key;
+            return (struct group_search_result){.has_variable = true};
+        }
+    }
+    return group_search(e, now, q, facts, cause);
+}
+
+void group_describe(struct engine *e, const struct failure_cause *cause,
+                    struct record_group *image) {
+    cause_title(cause, false, &e->title);
+    image->title = buf_span(&e->title);
+    if (!log_allows_format(e->log, GROUP_SIGNATURE_FORMAT))
+        return;
+    image->site = cause->signature.site;
+    image->lines = cause->signature.lines;
+    if (cause->signature.pattern.n <= PATTERN_STORED_MAX)
+        image->pattern = cause->signature.pattern;
+    image->culprit = cause->culprit;
+}
+
+bool group_widen(struct engine *e, const struct failure_cause *cause,
+                 struct group_search_result match, struct record_group *image) {
+    cause_title_merge(cause, image->title, match.has_variable, &e->title);
+    const bool is_new_title = !span_equal(image->title, buf_span(&e->title));
+    if (is_new_title)
+        image->title = buf_span(&e->title);
+    if (match.replaces_pattern && image->site != 0)
+        image->pattern = cause->signature.pattern;
+    return is_new_title || match.replaces_pattern;
 }

@@ -17,3 +17,15 @@ struct group_search_result {
 struct group_search_result group_search(const struct engine *e, int64_t now, const struct queue *q,
                                         const struct failure_facts *facts,
                                         struct failure_cause *cause);
+/* The same, but faster for a failure that fits a cause of the queue's retrying messages. */
+struct group_search_result group_search_for_retry(const struct engine *e, int64_t now,
+                                                  const struct queue *q,
+                                                  const struct failure_facts *facts,
+                                                  struct failure_cause *cause);
+
+/* Sets the texts of a new group. Its title is in e->title. */
+void group_describe(struct engine *e, const struct failure_cause *cause,
+                    struct record_group *image);
+/* Makes the texts of a group cover one more failure. Returns true if they change. */
+bool group_widen(struct engine *e, const struct failure_cause *cause,
+                 struct group_search_result match, struct record_group *image);

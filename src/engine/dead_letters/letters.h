@@ -183,12 +183,27 @@ enum err engine_letter_stored(struct engine *e, uint64_t id, struct message_view
 /* The highest dead_seq given out; a fence of this moment. */
 uint64_t engine_fence(const struct engine *e);
 
-/* -- cause groups (groups.c) ----------------------------------------------------------------- */
+/* -- causes (group_views.c, group_change.c) -------------------------------------------------------------- */
 
 #define GROUP_VERSIONS 16
 
 #define GROUP_VIEW_MINUTES 60 /* as GROUP_MINUTES, GROUP_HOURS of the log */
 #define GROUP_VIEW_HOURS 24
+
+/* The retrying messages of a cause. Zeros unless it has some, or is failing. Times and counts begin at the server's start. */
+struct retry_view {
+    uint64_t count;
+    bool is_failing; /* model/failure_trend.h */
+    int64_t failing_since, first_failed_at, last_failed_at;
+    uint32_t minutes[GROUP_VIEW_MINUTES]; /* failed attempts that were retried, the newest last */
+    size_t version_count;
+    struct {
+        struct span name;
+        uint64_t failures;
+    } versions[GROUP_VERSIONS];
+    uint64_t newest; /* an id, or 0 */
+};
+
 struct group_view {
     uint64_t key;
     struct span
@@ -220,6 +235,7 @@ struct group_view {
         [GROUP_VERSIONS];    /* of workers, by first appearance; further ones are not told apart */
     uint64_t newest, oldest; /* ids of letters, 0 = none */
     const struct group_rules *rules;
+    struct retry_view retrying;
 };
 
 enum group_order {
@@ -227,7 +243,8 @@ enum group_order {
     GROUPS_BY_COUNT,
     GROUPS_BY_FIRST_SEEN,
     GROUPS_BY_TITLE,
-    GROUPS_BY_HOUR, /* deaths in the last 60 minutes */
+    GROUPS_BY_HOUR,    /* deaths in the last 60 minutes */
+    GROUPS_BY_FAILING, /* unmuted failing causes first, then by retrying and dead messages */
 };
 struct group_query {
     struct span permitted;       /* queue patterns (model/access.h); empty = all */
@@ -235,7 +252,8 @@ struct group_query {
     struct span queue;           /* empty = of all queues */
     enum group_order order;      /* times and counts: the greatest first */
     bool with_empty;             /* also those without a letter, dead or open */
-    size_t offset, limit;        /* limit: at least 1 */
+    bool with_retrying;   /* sets `retrying`, and also lists the causes that have only that */
+    size_t offset, limit; /* limit: at least 1 */
 };
 /* Calls f for each group of the page; *ret_total is the number of those that match. */
 void engine_groups(struct engine *e, int64_t now, const struct group_query *query,
@@ -248,6 +266,9 @@ void engine_stored_groups(struct engine *e, int64_t now,
 enum err engine_group(struct engine *e, int64_t now, uint64_t key,
                       struct group_view *ret) MUST_CHECK;
 
+/* The queue's failing causes that are not muted. */
+uint64_t engine_failing_causes(const struct engine *e, int64_t now, struct span queue);
+
 struct group_change {
     bool has_state, has_owner, has_note;
     enum group_state state;
@@ -258,6 +279,10 @@ struct group_change {
     uint64_t merge_into;
     struct span split_by; /* has passed group_by_check */
 };
+/* Call before the next two. Stores the causes of a change that have only retrying messages. ERR_OLD_NODE, ERR_DISK_FULL;
+ * ERR_WRONG_STATE if there are too many causes. */
+enum err engine_group_store(struct engine *e, uint64_t key,
+                            const struct group_change *change) MUST_CHECK;
 /* Why the merge or split of an existing cause is impossible, or NULL. */
 const char *engine_group_refusal(const struct engine *e, uint64_t key,
                                  const struct group_change *change);

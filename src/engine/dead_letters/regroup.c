@@ -275,6 +275,7 @@ enum err engine_regroup(struct engine *e, int64_t now, struct span queue, const 
         emit_group(e, &image);
     }
     e->regroup = (struct regroup_cursor){0};
+    retry_causes_invalidate(&e->st, q);
     *ret_causes = count;
     return OK;
 }

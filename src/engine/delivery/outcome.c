@@ -162,3 +162,15 @@ struct decision outcome_decide(const struct effective_policy *p, const struct at
         return d;
     return apply_blame(a, d, is_last_delivery(p, a->deliveries, true));
 }
+
+enum reason outcome_final_reason(const struct effective_policy *p, const struct attempt *a) {
+    if (a->outcome == OUTCOME_RETURNED || a->outcome == OUTCOME_CONSUMER_LOST ||
+        a->outcome == OUTCOME_NEVER_ATTEMPTED)
+        return REASON_DELIVERY_LIMIT;
+    const uint32_t limit = retry_limit(p, a), count = a->retry_count + 1U;
+    if (limit == RETRIES_UNLIMITED ||
+        (count < limit &&
+         is_last_delivery(p, a->deliveries + limit - count - 1, p->failures_are_returns)))
+        return REASON_DELIVERY_LIMIT;
+    return a->outcome == OUTCOME_LEASE_EXPIRED ? REASON_LEASE_EXPIRED : REASON_MAX_RETRIES;
+}

@@ -43,7 +43,7 @@ struct decision {
         DECISION_FREE_RETRY, /* costs no attempt */
         DECISION_DEAD_LETTER
     } action;
-    enum reason reason;  /* of a dead letter */
+    enum reason reason;  /* of a dead letter; see also outcome_final_reason */
     uint8_t retry_count; /* the new value */
     bool is_isolated; /* the next delivery is not batched, so that poison kills no other message */
     bool is_exempt;   /* this delivery counts against no limit */
@@ -55,3 +55,5 @@ struct decision {
 bool outcome_needs_blame(const struct attempt *a);
 /* The order of precedence is: a permanent failure or rejection, the rule, pushback, the breaker, the blame, the limits. */
 struct decision outcome_decide(const struct effective_policy *p, const struct attempt *a);
+/* The reason of the dead letter that the message becomes if this outcome is repeated until a limit ends it. */
+enum reason outcome_final_reason(const struct effective_policy *p, const struct attempt *a);

@@ -1,4 +1,4 @@
-/* Messages that wait: taken back, one or many, let go before their time, or made letters for a redrive
+/* Messages that wait: taken back, one or many, or made letters for a redrive
  * that takes them, too. What is taken back ends as if somebody had killed and discarded it in one act: no
  * death is counted, and undiscarding makes it a dead letter, which does nothing until it is sent again. */
 #include "engine/dead_letters/error_report.h"
@@ -90,29 +90,6 @@ enum err engine_cancel(struct engine *e, int64_t now, struct span queue, uint64_
     append_audit(e, &entry);
     log_frame_end(e->log);
     return OK;
-}
-
-enum err engine_hurry(struct engine *e, int64_t now, struct span queue, uint64_t id,
-                      const struct act *act) {
-    uint32_t i;
-    enum err err = find_message_in(e, queue, id, STATE_PENDING, &i);
-    if (err != OK)
-        return err;
-    const struct slot *s = slot_at(&e->st, i);
-    if (is_unrouted(s, slot_extra(&e->st, s)))
-        return ERR_WRONG_STATE; /* it died, and waits for a route: it is no worker's */
-    if (!s->aside)
-        return OK; /* its time has come already */
-    const struct act who = act_cut(act);
-    const struct audit_entry entry =
-        entry_about(queue_at(&e->st, s->queue), now, AUDIT_HURRY, id, &who, "due now");
-    struct record_state r = change_of(e, s, now, EVENT_NONE);
-    r.image.next_at = now; /* not 0: it has waited, and no length limit may take it */
-    r.image.is_retry = r.image.is_deferred = false;
-    err = emit_state_audited(e, LOG_USE_OPTIONAL, &r, &entry);
-    if (err == OK)
-        (void)relieve(e, now);
-    return err;
 }
 
 /* -- many ------------------------------------------------------------------------------------ */

@@ -5,6 +5,7 @@
 #include "engine/dead_letters/error_report.h"
 #include "engine/dead_letters/group_versions.h"
 #include "engine/dead_letters/regroup.h"
+#include "engine/dead_letters/retrying.h"
 #include "engine/masking.h"
 #include "engine/records/types.h"
 #include "engine/reports/match.h"
@@ -297,5 +298,7 @@ enum report_outcome late_error_attach(struct engine *e, int64_t now, const struc
     log_frame_end(e->log);
     if (moves)
         amend_further_copies(e, s, attempt, error, &m);
+    else if (end.becomes_error)
+        retrying_note_late_error(e, s);
     return REPORT_ATTACHED;
 }

@@ -3,9 +3,10 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "engine/dead_letters/envelopes.h"
-#include "engine/engine_int.h"
+#include "engine/dead_letters/retrying.h"
 #include "engine/mask_scope.h"
 #include "engine/masking.h"
+#include "engine/search/comparison_basis.h"
 #include "engine/search/neighbors.h"
 #include "engine/sources/schemas.h"
 #include "engine/sources/sources.h"
@@ -24,6 +25,7 @@ enum {
     EARLIER_FAILURES_MAX = 2000,
     FAILURE_BYTES_MAX = 32 * 1024 * 1024, /* in each direction */
     NEIGHBORS_MIN = 5,
+    PERIOD_MARGIN_MS = 3600000, /* around the failures, or half of their period if that is longer */
 };
 
 enum part { PART_MESSAGE, PART_SHARED_PAYLOAD, PART_COUNT };
@@ -35,6 +37,7 @@ struct positions {
 struct item {
     uint64_t id, group_key;
     uint32_t payload_bytes;
+    int64_t failed_at; /* for the first time; only on the side of the letters */
     struct positions positions;
     size_t bytes[PART_COUNT];
     bool wants_content, wants_worker, has_history;
@@ -68,6 +71,7 @@ struct comparison {
     struct span schema; /* the last one that was copied; most messages of a queue share it */
     int64_t first_death, last_death; /* of the items that want their worker */
     struct log_fetch *fetch;
+    struct comparison_basis basis;
 };
 
 /* -- choosing -------------------------------------------------------------------------------- */
@@ -118,21 +122,57 @@ static size_t find_letters(struct engine *e, int64_t now, uint64_t cause, bool i
     return page.n;
 }
 
-static void choose_letters(struct comparison *c, struct engine *e, int64_t now, uint64_t cause,
-                           struct span permitted, int64_t workers_since) {
-    uint64_t ids[DIFFERENCES_LETTERS_MAX];
+/* Successes are only kept for a time, so an older failure has none of its own time left. */
+static bool has_contemporaries(const struct queue *owner, int64_t failed_at, int64_t now) {
+    return owner != NULL && now - failed_at <= owner->effective.base.keep_succeeded_ms;
+}
+
+/* A redrive keeps the time of the first failure. */
+static int64_t failure_time(const struct engine_state *st, const struct slot *s) {
+    const struct letter *l = slot_letter(st, s);
+    const int64_t first = slot_extra(st, s)->first_failed_at;
+    return first != 0 ? first : l != NULL ? l->died_at : (int64_t)s->updated_at;
+}
+
+/* The newest dead and retrying messages of the cause, in descending order. */
+static size_t find_failed(struct engine *e, int64_t now, uint64_t cause, struct span permitted,
+                          uint64_t ret_ids[static 2 * DIFFERENCES_LETTERS_MAX]) {
     const struct letter_query query = {.permitted = permitted, .limit = DIFFERENCES_LETTERS_MAX};
-    const size_t count = find_letters(e, now, cause, false, query, ids);
+    size_t count = find_letters(e, now, cause, false, query, ret_ids);
+    const struct retry_cause *retries = retry_cause_by_key(&e->st, cause);
+    if (retries != NULL)
+        count += retrying_sample(e, retries, ret_ids + count, DIFFERENCES_LETTERS_MAX);
+    qsort(ret_ids, count, sizeof *ret_ids, compare_descending);
+    return MIN(count, DIFFERENCES_LETTERS_MAX);
+}
+
+/* If the queue has successes and some of the messages have contemporaries, only those are taken. Returns true if they were. */
+static bool choose_letters(struct comparison *c, struct engine *e, int64_t now,
+                           const struct queue *owner, const uint64_t *ids, size_t count,
+                           int64_t workers_since) {
+    bool has_recent = false;
+    for (size_t i = 0; i < count && owner != NULL && queue_has_successes(owner); i++)
+        has_recent |= has_contemporaries(
+            owner, failure_time(&e->st, slot_at(&e->st, slot_find(&e->st, ids[i]))), now);
     for (size_t i = 0; i < count; i++) {
         const struct slot *s = slot_at(&e->st, slot_find(&e->st, ids[i]));
+        const int64_t failed_at = failure_time(&e->st, s);
+        if (has_recent && !has_contemporaries(owner, failed_at, now))
+            continue;
         struct item *item = add_item(e, &c->sides[SAMPLE_LETTERS], s);
-        const int64_t died_at = slot_letter(&e->st, s)->died_at;
+        const bool is_retrying = slot_retry_cause(&e->st, s) != NULL;
+        const int64_t died_at =
+            is_retrying ? (int64_t)s->updated_at : slot_letter(&e->st, s)->died_at;
+        item->failed_at = failed_at;
+        item->group_key = c->basis.cause;
         item->wants_worker = died_at >= workers_since && item->has_history;
         if (item->wants_worker) {
             c->first_death = MIN(c->first_death, died_at);
             c->last_death = MAX(c->last_death, died_at);
         }
+        c->basis.ids[c->basis.id_count++] = s->id;
     }
+    return has_recent;
 }
 
 static void choose_other_causes(struct comparison *c, struct engine *e, int64_t now, uint64_t cause,
@@ -153,6 +193,7 @@ struct cursor {
     bool is_forward;
     uint64_t arrival;
     unsigned looks;
+    int64_t from, to; /* the period in which successes count */
 };
 
 /* The next message in any of the sets, which end with SET_COUNT. NULL at the end. */
@@ -171,12 +212,13 @@ static const struct slot *next_in(struct cursor *k, const enum set *sets) {
     return next;
 }
 
-/* Skips messages that were redriven: they resemble the letters. NULL at the end. */
+/* Skips messages that were redriven or retried: after a fix, they resemble the letters. NULL at the end. */
 static const struct slot *next_success(struct cursor *k) {
     static const enum set sets[] = {SET_SUCCEEDED, SET_KEPT, SET_COUNT};
     while (k->looks++ < LOOKS_MAX) {
         const struct slot *s = next_in(k, sets);
-        if (s == NULL || slot_letter(k->st, s) == NULL)
+        if (s == NULL || (slot_letter(k->st, s) == NULL && slot_extra(k->st, s)->error == 0 &&
+                          (int64_t)s->updated_at >= k->from && (int64_t)s->updated_at <= k->to))
             return s;
     }
     return NULL;
@@ -204,7 +246,14 @@ static bool choose_failures(struct comparison *c, struct cursor k, size_t count_
 static void choose_successes(struct comparison *c, const struct engine *e, const struct queue *q) {
     const struct sample *letters = &c->sides[SAMPLE_LETTERS];
     struct sample *sample = &c->sides[SAMPLE_SUCCESSES];
-    struct cursor k = {.st = &e->st, .queue = q, .arrival = LIMIT_ID};
+    struct cursor k = {.st = &e->st, .queue = q, .arrival = LIMIT_ID, .from = INT64_MAX};
+    for (size_t i = 0; i < letters->count; i++) {
+        k.from = MIN(k.from, letters->items[i].failed_at);
+        k.to = MAX(k.to, letters->items[i].failed_at);
+    }
+    const int64_t margin_ms = MAX(PERIOD_MARGIN_MS, (k.to - k.from) / 2);
+    k.from -= margin_ms;
+    k.to += margin_ms;
     const struct slot *s;
     for (size_t i = 0; i < letters->count; i++) {
         const size_t quota = DIFFERENCES_SUCCESSES_MAX * (i + 1) / letters->count;
@@ -213,7 +262,9 @@ static void choose_successes(struct comparison *c, const struct engine *e, const
             (void)add_item(e, sample, s);
     }
     size_t taken = sample->count; /* this pass meets them in reverse */
-    k = (struct cursor){.st = &e->st, .queue = q, .is_forward = true, .arrival = k.arrival - 1};
+    k.is_forward = true;
+    k.arrival--;
+    k.looks = 0;
     while (sample->count < DIFFERENCES_SUCCESSES_MAX && (s = next_success(&k)) != NULL) {
         if (taken > 0 && sample->items[taken - 1].id == s->id)
             taken--;
@@ -232,14 +283,15 @@ struct comparison *comparison_new(struct engine *e, int64_t now, uint64_t cause,
     c->failures.max = SIZE_MAX;
     c->neighbors = neighbors_new();
     c->fetch = log_fetch_new(e->log);
-    choose_letters(c, e, now, cause, permitted, workers_since);
-    if (c->sides[SAMPLE_LETTERS].count == 0)
+    c->basis = (struct comparison_basis){.cause = cause, .queues.max = SIZE_MAX};
+    uint64_t ids[2 * DIFFERENCES_LETTERS_MAX];
+    const size_t count = find_failed(e, now, cause, permitted, ids);
+    const struct queue *q = cause_owner(&e->st, cause);
+    if (choose_letters(c, e, now, q, ids, count, workers_since))
+        choose_successes(c, e, q);
+    if (count == 0 || q == NULL)
         return c;
-    const struct span owner = group_owner(&e->st, cause_primary(&e->st, cause));
-    const struct queue *q = queue_by_name(&e->st, owner);
-    if (q == NULL)
-        return c;
-    choose_successes(c, e, q);
+    const struct span owner = span_of(q->name, q->name_bytes);
     if (!engine_source(e, owner, &(struct source_view){0}))
         return c;
     if (c->sides[SAMPLE_SUCCESSES].count == 0)
@@ -269,6 +321,7 @@ void comparison_free(struct comparison *c) {
         free(side->items);
     }
     buf_release(&c->failures);
+    buf_release(&c->basis.queues);
     neighbors_free(c->neighbors);
     log_fetch_free(c->fetch);
     free(c);
@@ -398,6 +451,7 @@ size_t comparison_neighbors(const struct comparison *c, const struct record_addr
 static void set_mask_and_codec(struct comparison *c, struct engine *e, struct item *item,
                                const struct message_view *m) {
     item->mask = mask_compile(e, m);
+    basis_add_masks(&c->basis, e, m);
     item->codec = engine_codec(e, m);
     if (!span_equal(item->codec.schema, c->schema)) {
         c->schema = item->codec.schema;
@@ -463,6 +517,10 @@ void comparison_prepare(struct comparison *c, struct engine *e) {
     prepare_sample(c, e, &c->sides[SAMPLE_LETTERS]);
     if (c->baseline != BASELINE_NEIGHBORS)
         prepare_sample(c, e, &c->sides[SAMPLE_SUCCESSES]);
+}
+
+const struct comparison_basis *comparison_basis(const struct comparison *c) {
+    return &c->basis;
 }
 
 /* -- parsing --------------------------------------------------------------------------------- */

@@ -1,4 +1,4 @@
-/* Samples the dead letters of a cause and the messages to compare them with, for model/differences/differences.h.
+/* Samples the dead letters and retrying messages of a cause, and the messages to compare them with, for model/differences/differences.h.
  * The event loop only works on what is in memory. Call these in order:
  *
  *   comparison_new      loop        chooses the messages
@@ -11,6 +11,7 @@
 #include "model/differences/differences.h"
 
 struct comparison;
+struct comparison_basis;
 struct engine;
 struct record_address;
 struct source_intake;
@@ -28,6 +29,8 @@ size_t comparison_neighbors(const struct comparison *c, const struct record_addr
 void comparison_add_neighbors(struct comparison *c, struct engine *e, struct span queue,
                               const struct source_intake *records);
 void comparison_prepare(struct comparison *c, struct engine *e);
+/* Complete after comparison_prepare. */
+const struct comparison_basis *comparison_basis(const struct comparison *c);
 void comparison_parse(struct comparison *c, struct differences *d);
 
 /* When the letters whose workers are compared died. False if there are none. */

@@ -153,11 +153,26 @@ static enum verdict ask(void *ctx, const struct filter_term *t) {
 
 /* -- of messages that wait ------------------------------------------------------------------- */
 
+/* The cause of a retrying message, or else of a letter that waits in a dead-letter queue. */
+static enum verdict ask_waiting_group(const struct look *k, const struct filter_term *t) {
+    if (slot_is_unsorted(k->st, k->slot))
+        return VERDICT_MAYBE;
+    const struct retry_cause *c = slot_retry_cause(k->st, k->slot);
+    char key[GROUP_KEY_SIZE] = "";
+    if (c != NULL)
+        group_key_write(c->image.key, key);
+    else if (k->letter && slot_is_letter(k->slot, k->letter))
+        group_key_write(group_at(k->st, k->letter->group)->image.key, key);
+    return known(term_matches_text(t, span_str(key)));
+}
+
 static enum verdict ask_waiting(void *ctx, const struct filter_term *t) {
     struct look *k = ctx;
     const struct queue *q = queue_at(k->st, k->slot->queue);
     if (t->word == WORD_QUEUE)
         return known(term_matches_text(t, span_of(q->name, q->name_bytes)));
+    if (t->word == WORD_GROUP)
+        return ask_waiting_group(k, t);
     if (t->word == WORD_REDRIVES && !k->letter)
         return known(term_matches_number(t, 0));
     if (t->word == WORD_AGE || t->word == WORD_ERROR || t->word == WORD_VERSION) {

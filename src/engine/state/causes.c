@@ -71,6 +71,14 @@ const struct group *cause_primary(const struct engine_state *st, uint64_t key) {
     return oldest;
 }
 
+const struct queue *cause_owner(const struct engine_state *st, uint64_t key) {
+    const struct group *g = cause_primary(st, key);
+    if (g != NULL)
+        return queue_by_name(st, group_owner(st, g));
+    const struct retry_cause *c = retry_cause_by_key(st, key);
+    return c != NULL ? queue_at(st, c->queue) : NULL;
+}
+
 bool cause_is_empty(const struct engine_state *st, uint64_t key) {
     for (const struct group *g = NULL; (g = cause_next_in(st, key, NULL, g));)
         if (!group_is_empty(g))

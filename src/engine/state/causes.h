@@ -27,6 +27,8 @@ const struct group *cause_next_in(const struct engine_state *st, uint64_t key,
 /* The group that keeps the cause's totals, state and notes: the owner's, or else the oldest. NULL if
  * there is no such cause. */
 const struct group *cause_primary(const struct engine_state *st, uint64_t key);
+/* The queue in which its messages fail, also if it has only retrying ones. NULL if that is gone. */
+const struct queue *cause_owner(const struct engine_state *st, uint64_t key);
 bool cause_is_empty(const struct engine_state *st, uint64_t key);
 
 /* Dead letters that the queue owns or stores. */

@@ -84,24 +84,22 @@ static void unlink_from_queue(struct engine_state *st, struct group *g) {
         group_at(st, g->next_of_queue)->previous_of_queue = g->previous_of_queue;
 }
 
-/* Copies the texts of an image into one piece of memory that the group owns. */
-static void keep_texts(struct group *g, const struct record_group *r) {
+void group_keep_texts(struct record_group *r, char **memory) {
     struct span spans[GROUP_SPANS];
     char *texts = spans_keep(spans, record_group_spans(r, spans));
-    g->image = *r;
-    g->image.title = spans[0];
-    g->image.error_class = spans[1];
-    g->image.owner = spans[2];
-    g->image.note = spans[3];
+    r->title = spans[0];
+    r->error_class = spans[1];
+    r->owner = spans[2];
+    r->note = spans[3];
     for (unsigned i = 0; i < r->version_count; i++)
-        g->image.versions[i].name = spans[4 + i];
+        r->versions[i].name = spans[4 + i];
     if (r->source.n > 0)
-        g->image.source = spans[4 + r->version_count];
-    g->image.pattern = spans[5 + r->version_count];
-    g->image.culprit = spans[6 + r->version_count];
-    g->image.rules.split_by = spans[7 + r->version_count];
-    free(g->texts); /* r may point into the old ones */
-    g->texts = texts;
+        r->source = spans[4 + r->version_count];
+    r->pattern = spans[5 + r->version_count];
+    r->culprit = spans[6 + r->version_count];
+    r->rules.split_by = spans[7 + r->version_count];
+    free(*memory);
+    *memory = texts;
 }
 
 void apply_group(struct engine_state *st, const struct record_group *r, uint64_t position,
@@ -115,7 +113,8 @@ void apply_group(struct engine_state *st, const struct record_group *r, uint64_t
     st->cause_events += g->position == 0 || r->regressed_at != g->image.regressed_at ||
                         r->announce_at != g->image.announce_at;
     st->may_regroup |= r->rules.task != REGROUP_NONE;
-    keep_texts(g, r);
+    g->image = *r;
+    group_keep_texts(&g->image, &g->texts);
     if (g->position == 0)
         hash_index_add(&st->groups_by_key, g->place);
     if (is_new_source && r->source.n > 0)

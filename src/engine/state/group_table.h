@@ -34,6 +34,8 @@ struct group *group_by_number(const struct engine_state *st, uint32_t number); /
 struct group *group_by_key(const struct engine_state *st, uint64_t key, uint32_t queue);
 /* The group a record of that queue speaks of; made without an image when it is not there yet. */
 struct group *group_of_record(struct engine_state *st, uint32_t number, struct queue *q);
+/* Moves the texts of an image to one new allocation, which replaces `*memory`. They may point into the old one. */
+void group_keep_texts(struct record_group *r, char **memory);
 /* One more death at that time, and one less. */
 void group_count_death(struct record_group *r, int64_t at, uint8_t version);
 /* Adds `delta` messages to the counts of a version id, which may be VERSION_NONE. */

@@ -246,12 +246,17 @@ static bool has_waited(const struct slot *s, const struct extra *x) {
     return x->next_at > 0 && x->next_at >= (int64_t)s->updated_at;
 }
 
+static bool is_scheduled(const struct engine_state *st, const struct slot *s, enum set set) {
+    return set == SET_WAITING && !slot_extra(st, s)->is_retry && !slot_extra(st, s)->is_deferred;
+}
+
 static void enter_set(struct engine_state *st, struct queue *q, uint32_t i) {
     struct slot *s = slot_at(st, i);
     enum set set = slot_set(s);
     set_add(st, q, set, i);
     footprint_add(&st->footprint, st, s);
     q->held += set == SET_HELD;
+    q->scheduled += is_scheduled(st, s, set);
     if (set == SET_READY) {
         q->ready++;
         q->ready_bytes += s->payload_bytes;
@@ -282,6 +287,7 @@ static void leave_set(struct engine_state *st, struct queue *q, uint32_t i) {
     set_remove(st, q, set, i);
     footprint_remove(&st->footprint, st, s);
     q->held -= set == SET_HELD;
+    q->scheduled -= is_scheduled(st, s, set);
     if (set == SET_READY) {
         q->ready--;
         q->ready_bytes -= s->payload_bytes;
@@ -339,6 +345,8 @@ void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time) {
     if (l && slot_is_letter_copy(s, l) && queue_keeps_copies(q))
         invert_spare(st, copies_add(st, slot_letter(st, s)));
     enter_group(st, q, s);
+    if (x->retry_cause)
+        retry_causes_enter(st, s);
     line_follow(st, i);
     if (l && l->is_in_fan_out)
         hash_index_add(&st->fan_outs, x->letter);
@@ -357,6 +365,8 @@ void slot_detach(struct engine_state *st, uint32_t i) {
     if (s->extra && slot_is_letter_copy(s, slot_letter(st, s)) && queue_keeps_copies(q))
         invert_spare(st, copies_remove(st, slot_letter(st, s)));
     leave_set(st, q, i);
+    if (slot_extra(st, s)->retry_cause)
+        retry_causes_leave(st, s);
     if (s->is_resent)
         count_resent(st, q, s, -1);
     if (s->behind && slot_letter(st, s)->is_in_fan_out)

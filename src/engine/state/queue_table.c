@@ -171,6 +171,8 @@ void queue_remove(struct engine_state *st, struct queue *q) {
     queue_keep_unseen(st, q);
     queue_leave_order(st, q);
     keys_leave(st, q);
+    while (q->first_retry_cause)
+        retry_cause_free(st, q->first_retry_cause);
     timers_clear(&st->timers, TIMER_OF_QUEUE | q->place);
     hash_index_remove(&st->queues_by_number, q->place);
     if (q->parked_keys)

@@ -131,6 +131,7 @@ void state_release(struct engine_state *st) {
     topology_release(st);
     queues_release(st);
     groups_release(st);
+    retry_causes_release(st);
     jobs_release(st);
     lines_release(st);
     crowds_release(st);
@@ -498,6 +499,8 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
     if (r->how == MESSAGE_MOVED) { /* it stood in the other queue's */
         line_clear(st, i);
         crowd_leave(st, i);
+        if (s->extra)
+            extra_at(st, s->extra)->retry_cause = RETRY_NONE;
     }
     st->live_bytes += bytes - slot_record_bytes(s);
     s->queue = q->place;
@@ -512,7 +515,8 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
     if (s->crowd)
         crowd_join(st, i, r->crowd_key);
     if (r->idempotency_until) {
-        slot_need_extra(st, s)->idempotency_until = r->idempotency_until;
+        slot_need_extra(st, s)->idempotency_until =
+            (uint64_t)r->idempotency_until & IDEMPOTENCY_UNTIL_MAX;
         if (r->how == MESSAGE_ACCEPTED) /* a standby and recovery run no timers */
             keys_forget_until(st, q, r->created_at);
         key_add(st, q, r->idempotency_hash, r->id, r->idempotency_until);
@@ -542,6 +546,11 @@ static void remember(struct engine_state *st, struct slot *s, const struct recor
         x->error = position;
     x->history_bytes += (uint32_t)bytes;
     st->live_bytes += bytes;
+}
+
+static void mark_retrying(struct engine_state *st, struct slot *s) {
+    if (slot_extra(st, s)->retry_cause == RETRY_NONE)
+        slot_set_retry_cause(st, s, RETRY_UNSORTED);
 }
 
 void apply_state(struct engine_state *st, const struct record_state *r, uint64_t position,
@@ -585,6 +594,8 @@ void apply_state(struct engine_state *st, const struct record_state *r, uint64_t
             slot_drop_extra(st, s);
     }
     slot_attach(st, i);
+    if (is_error)
+        mark_retrying(st, s);
 }
 
 void apply_history(struct engine_state *st, const struct record_history *r, uint64_t position,
@@ -601,6 +612,10 @@ void apply_history(struct engine_state *st, const struct record_history *r, uint
     footprint_add(&st->footprint, st, slot_at(st, i));
     if (slot_is_succeeded(slot_at(st, i)))
         st->succeeded_bytes += bytes;
+    /* An error that is reported during an attempt may yet be followed by a success. */
+    struct slot *s = slot_at(st, i);
+    if (r->is_error && (s->state != STATE_PROCESSING || r->event.attempt != s->deliveries))
+        mark_retrying(st, s);
 }
 
 void apply_gone(struct engine_state *st, const struct record_gone *r) {

@@ -46,6 +46,7 @@
 #include "engine/state/phase.h"
 #include "engine/state/renumbered.h"
 #include "engine/state/report_table.h"
+#include "engine/state/retry_causes.h"
 #include "engine/state/seen.h"
 #include "engine/state/send_order.h"
 #include "engine/state/sets.h"
@@ -93,11 +94,14 @@ struct slot {
     uint8_t has_no_grace : 1; /* its claim lacked `knows_time_limit` */
 };
 #define UPDATED_AT_MOST ((UINT64_C(1) << 42) - 1)
+#define IDEMPOTENCY_UNTIL_MAX ((UINT64_C(1) << 48) - 1) /* above LIMIT_TIME_MS */
 #define POSITION8_MOST ((UINT64_C(1) << 56) - 1)
 _Static_assert(sizeof(struct slot) == 56, "the memory of a pending message is a promise");
 
 struct extra {
-    int64_t next_at, expires_at, idempotency_until, first_failed_at; /* 0 = none */
+    int64_t next_at, expires_at, first_failed_at; /* 0 = none */
+    uint64_t idempotency_until : 48;              /* the same */
+    uint64_t retry_cause : 16;                    /* retry_causes.h; not durable */
     uint64_t history; /* position of the newest line of its story, 0 = none */
     uint64_t arrival; /* its place among those of its queue, 0 = its id */
     uint64_t error;   /* position of the newest failure since the last replay */
@@ -322,8 +326,11 @@ struct queue {
     uint64_t unsent;                /* the size of SET_UNSENT */
     uint64_t not_returned;          /* outbound letters in STATE_SUCCEEDED */
     uint32_t first_group, groups;   /* place, count */
-    struct claimer *claimers;       /* CLAIMERS, or NULL */
-    int64_t claimed_at;             /* since the start */
+    struct retry_cause *first_retry_cause;
+    uint64_t retrying;        /* retry_causes.h */
+    uint64_t scheduled;       /* in SET_WAITING, and neither a retry nor deferred */
+    struct claimer *claimers; /* CLAIMERS, or NULL */
+    int64_t claimed_at;       /* since the start */
     uint64_t count[STATE_COUNT];
     uint64_t ready, ready_in[LANE_COUNT];
     uint64_t isolated_until[LANE_COUNT]; /* see lane_first_not_isolated; not durable */
@@ -391,6 +398,7 @@ struct engine_state {
     uint32_t *free_groups;
     uint32_t free_group_count, free_group_cap;
     struct hash_index groups_by_number, groups_by_key, groups_by_source;
+    struct retry_causes retries;
 
     struct line_place **line_place_pages;
     uint32_t line_place_count, free_line_place;
@@ -587,6 +595,9 @@ uint64_t queue_kept(const struct queue *q);
 uint64_t queue_dead(const struct queue *q);
 uint64_t queue_undead(const struct queue *q);
 uint64_t queue_rest(const struct queue *q);
+static inline bool queue_has_successes(const struct queue *q) {
+    return q->count[STATE_SUCCEEDED] > q->not_returned;
+}
 /* Deleted, and it has something that has to go, or nothing to stay for. */
 bool queue_is_emptying(const struct queue *q);
 struct queue *queue_new(struct engine_state *st, uint64_t number); /* nameless */

@@ -138,6 +138,29 @@ static bool verify_moved(const struct engine *e, const struct complaint *c) {
     return true;
 }
 
+static bool verify_retries(const struct engine *e, const struct complaint *c) {
+    const struct engine_state *st = &e->st;
+    uint64_t linked = 0, unsorted = 0, sorted = 0;
+    for (uint32_t i = 1; i <= st->slot_count; i++) {
+        const struct slot *s = slot_at(st, i);
+        const struct retry_cause *cause = slot_retry_cause(st, s);
+        if (cause != NULL && cause->queue != s->queue)
+            return complain(c, "message %llu has a retry cause of another queue",
+                            (unsigned long long)s->id);
+        linked += slot_extra(st, s)->retry_cause != RETRY_NONE;
+        unsorted += slot_is_unsorted(st, s);
+        sorted += cause != NULL;
+    }
+    for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer) {
+        const struct queue *q = queue_at(st, i);
+        linked -= q->retrying;
+        for (const struct retry_cause *k = q->first_retry_cause; k; k = k->next_of_queue)
+            sorted -= k->is_stale ? 0 : k->count;
+    }
+    return (linked == 0 && sorted == 0 && unsorted == st->retries.unsorted) ||
+           complain(c, "retrying messages are counted wrong");
+}
+
 static bool verify_jobs(const struct engine *e, const struct recount *r,
                         const struct complaint *c) {
     uint32_t active = 0;
@@ -166,7 +189,7 @@ bool verify_letters(const struct engine *e, const struct complaint *c) {
                         .remaining = memory + 3 * groups,
                         .job_open = memory + 3 * groups + jobs};
     bool holds = count_all(e, &r, c) && verify_groups(e, &r, c) && verify_moved(e, c) &&
-                 verify_jobs(e, &r, c);
+                 verify_retries(e, c) && verify_jobs(e, &r, c);
     free(memory);
     return holds;
 }

@@ -17,7 +17,7 @@ static const struct {
     [WORD_QUEUE] = {"queue", KIND_TEXT, true, true, true},
     [WORD_REASON] = {"reason", KIND_TEXT, true, true, false},
     [WORD_ERROR] = {"error", KIND_TEXT, true, true, true},
-    [WORD_GROUP] = {"group", KIND_TEXT, true, true, false},
+    [WORD_GROUP] = {"group", KIND_TEXT, true, true, true},
     [WORD_AGE] = {"age", KIND_DURATION, true, false, true},
     [WORD_DIED] = {"died", KIND_TIME, true, false, false},
     [WORD_REDRIVES] = {"redrives", KIND_NUMBER, true, false, true},

@@ -75,6 +75,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D119: ['Credentials of a source cannot be renewed'],
   D120: ['Credentials for Kafka cannot be renewed'],
   D130: ['An attempt runs far longer than usual', 'max_attempt_seconds'],
+  D131: ['A cause keeps failing'],
   D70: ['Short webhook retry period'],
   D71: ['No alert for a failing webhook'],
   D72: ['Webhook endpoint is gone'],

@@ -1,0 +1,152 @@
+/* Makes one diagnosis, and writes it as the reply of GET /groups/{key}/differences. */
+#include "service/diagnosis/cache.h"
+
+#include "base/json_member.h"
+#include "engine/dead_letters/letters.h"
+#include "engine/search/comparison.h"
+#include "service/service.h"
+
+#include <sys/param.h>
+
+static void add_worker(void *differences, struct worker_successes successes) {
+    differences_add_worker(differences, successes);
+}
+
+void diagnosis_begin(struct diagnosis *d, struct service *s, uint64_t key, struct span permitted) {
+    const struct success_tally *tally = &s->workers.successes;
+    const int64_t now = service_now(s);
+    *d = (struct diagnosis){
+        .comparison = comparison_new(s->engine, now, key, permitted, success_tally_start(tally)),
+        .differences = differences_new(),
+        .began_at = now};
+    int64_t from, to;
+    struct group_view g;
+    if (comparison_worker_period(d->comparison, &from, &to) &&
+        engine_group(s->engine, now, key, &g) == OK)
+        success_tally_each(tally, g.source, from, to, add_worker, d->differences);
+}
+
+void diagnosis_rank(struct diagnosis *d) {
+    comparison_parse(d->comparison, d->differences);
+    d->result_count = differences_rank(d->differences, &d->results);
+}
+
+void diagnosis_release(struct diagnosis *d) {
+    comparison_free(d->comparison);
+    differences_free(d->differences);
+}
+
+static bool compares_successes(const struct diagnosis *d) {
+    const enum baseline baseline = differences_baseline(d->differences);
+    return baseline == BASELINE_SUCCEEDED || baseline == BASELINE_NEIGHBORS;
+}
+
+static void put_true(struct json_writer *w, const char *name) {
+    json_name(w, name);
+    json_put_bool(w, true);
+}
+
+static void put_share(struct json_writer *w, const char *name, uint64_t matching,
+                      uint64_t compared) {
+    json_name(w, name);
+    json_begin(w, '{');
+    member_put_number(w, "matching", matching);
+    member_put_number(w, "compared", compared);
+    json_end(w, '}');
+}
+
+static void put_difference(struct json_writer *w, const struct difference *d, bool has_others) {
+    json_begin(w, '{');
+    member_put_text(w, "field", d->field);
+    member_put_text(w, "kind", span_str(difference_kind_name(d->kind)));
+    json_name(w, "value");
+    json_put_raw(w, d->value.n > 0 ? d->value : span_str("null"));
+    member_put_text(w, "description", d->description);
+    json_name(w, "filter");
+    if (d->filter.n > 0)
+        json_put_string(w, d->filter);
+    else
+        json_put_null(w);
+    put_share(w, "letters", d->matching[SAMPLE_LETTERS], d->compared[SAMPLE_LETTERS]);
+    if (has_others)
+        put_share(w, "succeeded", 0, 0);
+    put_share(w, has_others ? "others" : "succeeded", d->matching[SAMPLE_SUCCESSES],
+              d->compared[SAMPLE_SUCCESSES]);
+    if (d->among.n > 0)
+        member_put_text(w, "among", d->among);
+    if (d->is_named)
+        put_true(w, "named");
+    if (d->is_correlated)
+        put_true(w, "correlated");
+    json_end(w, '}');
+}
+
+static void write_report(const struct diagnosis *k, struct buf *out) {
+    static const char *const names[] = {[BASELINE_NEIGHBORS] = "neighbors",
+                                        [BASELINE_OTHER_CAUSES] = "other_causes",
+                                        [BASELINE_NONE] = "none"};
+    const enum baseline baseline = differences_baseline(k->differences);
+    const bool has_successes = compares_successes(k);
+    const size_t compared = differences_sample_size(k->differences, SAMPLE_SUCCESSES);
+    struct json_writer w;
+    json_writer_init(&w, out);
+    json_begin(&w, '{');
+    member_put_number(&w, "letters", differences_sample_size(k->differences, SAMPLE_LETTERS));
+    member_put_number(&w, "succeeded", has_successes ? compared : 0);
+    if (!has_successes)
+        member_put_number(&w, "others", compared);
+    if (baseline != BASELINE_SUCCEEDED)
+        member_put_text(&w, "baseline", span_str(names[baseline]));
+    if (k->neighbors_error != NULL)
+        member_put_text(&w, "neighbors_error", span_str(k->neighbors_error));
+    json_name(&w, "differences");
+    if (!has_successes) { /* programs divide by the successes of a difference */
+        json_put_raw(&w, span_str("[]"));
+        json_name(&w, "hints");
+    }
+    json_begin(&w, '[');
+    for (size_t i = 0; i < k->result_count; i++)
+        put_difference(&w, &k->results[i], baseline == BASELINE_OTHER_CAUSES);
+    json_end(&w, ']');
+    json_end(&w, '}');
+}
+
+static void write_trigger(const struct difference *first, struct buf *out) {
+    buf_add_span(out, first->field);
+    buf_add_byte(out, ' ');
+    buf_add_span(out, first->description);
+    buf_add_str(out, first->among.n > 0 ? " where " : "");
+    buf_add_span(out, first->among);
+}
+
+static void store(const struct diagnosis *d, struct service *s, uint64_t size, struct span report) {
+    struct buf trigger = {.max = SIZE_MAX};
+    if (d->result_count > 0)
+        write_trigger(&d->results[0], &trigger);
+    const struct stored_diagnosis stored = {
+        .computed_at = d->began_at, .size = size, .trigger = buf_span(&trigger), .report = report};
+    diagnosis_cache_put(diagnoses_cache(s->diagnoses), comparison_basis(d->comparison), &stored);
+    buf_release(&trigger);
+}
+
+void diagnosis_finish(const struct diagnosis *d, struct service *s, struct buf *reply) {
+    const uint64_t size = !compares_successes(d)
+                              ? 0
+                              : MIN(differences_sample_size(d->differences, SAMPLE_LETTERS),
+                                    differences_sample_size(d->differences, SAMPLE_SUCCESSES));
+    const struct stored_diagnosis *stored = diagnosis_cache_get(
+        diagnoses_cache(s->diagnoses), s->engine, comparison_basis(d->comparison)->cause);
+    if (stored != NULL && 2 * size < stored->size) {
+        char time[TIME_TEXT_SIZE];
+        time_format(stored->computed_at, time);
+        buf_add(reply, stored->report.p, stored->report.n - 1); /* reopens the object */
+        buf_printf(reply, ",\"computed_at\":\"%s\"}", time);
+        return;
+    }
+    const size_t start = reply->n;
+    write_report(d, reply);
+    /* The largest size stays the measure, so that a shrinking sample cannot replace the result step by step. */
+    if (size > 0)
+        store(d, s, MAX(size, stored != NULL ? stored->size : 0),
+              span_of(reply->p + start, reply->n - start));
+}
