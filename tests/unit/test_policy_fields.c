@@ -1,14 +1,8 @@
-/* The table of policy fields: its rows are complete, it covers struct policy, and the manual and openapi.json
- * agree with it. With --write, this program regenerates the reference in the manual. */
+/* The table of policy fields: its rows are complete, it covers struct policy, and openapi.json agrees with it. */
 #include "check.h"
 #include "model/policy/fields.h"
 
-#include <ctype.h>
-
-#define MANUAL SOURCE_ROOT "/docs/protocols/http-api/queues.md"
 #define OPENAPI SOURCE_ROOT "/src/api/openapi.json"
-
-static bool should_write;
 
 /* The contents are followed by a NUL. */
 static struct buf read_file(const char *path) {
@@ -35,7 +29,7 @@ static bool is_numeric(const struct policy_field *f) {
 static void check_rows(const struct policy_field *fields, struct policy_values *covered) {
     for (const struct policy_field *f = fields; f->name; f++) {
         bool is_extension = f->storage == POLICY_AS_EXTENSION;
-        CHECK(f->type != 0 && f->help && f->help[0]);
+        CHECK(f->type != 0);
         CHECK(!is_numeric(f) || f->min < f->max);
         CHECK((f->type == POLICY_CHOICE) == (f->choices != NULL));
         CHECK(f->type != POLICY_ARRAY || (f->check && f->expected));
@@ -64,78 +58,6 @@ static void rows_are_complete_and_cover_every_member(void) {
         {SET, SET, SET, SET, SET, SET, /* extensions */ {NULL, 0}}};
     for (size_t i = 0; i < sizeof all; i++)
         CHECK(((const uint8_t *)&all)[i] == 0 || ((const uint8_t *)&covered)[i] != 0);
-}
-
-/* -- the manual ------------------------------------------------------------------------------ */
-
-static void add_range(const struct policy_field *f, struct buf *out) {
-    if (is_numeric(f) && f->max >= (double)LIMIT_ID)
-        buf_printf(out, "%.10g or more", f->min);
-    else if (is_numeric(f))
-        buf_printf(out, "%.10g..%.10g", f->min, f->max);
-    else if (f->type == POLICY_WAITS)
-        buf_printf(out, "1 to %d entries of %.10g..%.10g", LIMIT_BACKOFF_LIST, f->min, f->max);
-    else if (f->expected)
-        buf_printf(out, "%c%s", toupper(f->expected[0]), f->expected + 1);
-    else if (!f->choices)
-        buf_add_str(out, f->type == POLICY_BOOL   ? "Boolean"
-                         : f->type == POLICY_TEXT ? "Text"
-                                                  : "An object");
-    for (size_t i = 0; f->choices && f->choices[i]; i++)
-        buf_printf(out, "%s`%s`", i ? ", " : "", f->choices[i]);
-    if (f->type == POLICY_TEXT || f->type == POLICY_ARRAY)
-        buf_printf(out, ", at most %.0f%s", f->max, f->type == POLICY_TEXT ? " bytes" : "");
-    if (f->is_nullable)
-        buf_add_str(out, ", or null");
-}
-
-static void add_default(const struct policy_field *f, struct buf *out) {
-    if (f->storage == POLICY_AS_EXTENSION)
-        buf_add_str(out, "omitted");
-    else if (f->is_nullable)
-        buf_add_str(out, "null");
-    else if (f->choices)
-        buf_printf(out, "`%s`", f->choices[(int)f->fallback]);
-    else if (is_numeric(f))
-        buf_printf(out, "%.10g", f->fallback);
-    else
-        buf_add_str(out, f->type == POLICY_BOOL ? "false" : "-");
-}
-
-static void add_rows(const struct policy_field *fields, const char *parent, struct buf *out) {
-    for (const struct policy_field *f = fields; f->name; f++) {
-        buf_printf(out, "| `%s%s%s` | ", parent, parent[0] ? "." : "", f->name);
-        add_range(f, out);
-        buf_add_str(out, " | ");
-        add_default(f, out);
-        buf_printf(out, " | %s |\n", f->help);
-        if (f->members)
-            add_rows(f->members, f->name, out);
-    }
-}
-
-static void the_manual_is_current(void) {
-    struct buf page = read_file(MANUAL), wanted;
-    const char *text = (const char *)page.p, *mark = strstr(text, "<!-- policy fields");
-    const char *end = mark ? strstr(mark, "<!-- end -->") : NULL;
-    CHECK(end != NULL);
-    buf_init(&wanted, SIZE_MAX);
-    if (end) {
-        buf_add(&wanted, text, (size_t)(strchr(mark, '\n') + 1 - text));
-        buf_add_str(&wanted,
-                    "| Field | Range | Default | Description |\n| --- | --- | --- | --- |\n");
-        add_rows(policy_fields, "", &wanted);
-        buf_add_str(&wanted, end);
-    }
-    FILE *file = should_write && end ? fopen(MANUAL, "w") : NULL;
-    if (file) {
-        CHECK_EQ(fwrite(wanted.p, 1, wanted.n, file), wanted.n);
-        CHECK_EQ(fclose(file), 0);
-    } else { /* after a change of the table, run this test with --write */
-        CHECK(span_equal(buf_span(&page), buf_span(&wanted)));
-    }
-    buf_release(&wanted);
-    buf_release(&page);
 }
 
 /* -- openapi.json ---------------------------------------------------------------------------- */
@@ -174,15 +96,31 @@ static bool describes(const struct json *schema, const struct policy_field *f) {
     return n == json_count(choices);
 }
 
+/* The manual takes a setting's default from its description. */
+static bool states_default(const struct json *schema, const struct policy_field *f) {
+    char sentence[64];
+    if (f->is_nullable || f->storage == POLICY_AS_EXTENSION)
+        return true;
+    if (f->choices)
+        snprintf(sentence, sizeof sentence, "Default: %s.", f->choices[(int)f->fallback]);
+    else if (is_numeric(f))
+        snprintf(sentence, sizeof sentence, "Default: %.10g.", f->fallback);
+    else
+        return true;
+    const struct span text = json_string(json_get(schema, "description"));
+    return memmem(text.p, text.n, sentence, strlen(sentence)) != NULL;
+}
+
 static void check_schema(const struct json *schemas, const struct json *object,
                          const struct policy_field *fields) {
     const struct json *properties = json_get(object, "properties");
     size_t count = fields == policy_fields; /* `protocols` */
     for (const struct policy_field *f = fields; f->name; f++, count++) {
         const struct json *schema = resolve(schemas, json_get(properties, f->name));
-        if (!describes(schema, f))
+        const bool agrees = describes(schema, f) && states_default(schema, f);
+        if (!agrees)
             printf("# openapi.json differs in %s\n", f->name);
-        CHECK(describes(schema, f));
+        CHECK(agrees);
         if (f->members)
             check_schema(schemas, schema, f->members);
     }
@@ -198,10 +136,8 @@ static void openapi_agrees(void) {
     buf_release(&text);
 }
 
-int main(int argc, char **argv) {
-    should_write = argc > 1 && strcmp(argv[1], "--write") == 0;
+int main(void) {
     RUN(rows_are_complete_and_cover_every_member);
-    RUN(the_manual_is_current);
     RUN(openapi_agrees);
     return check_done();
 }

@@ -44,26 +44,30 @@ static uint64_t node_has_aside_log(const struct cluster_node *n) {
     return n->has_aside_log;
 }
 
-static void put_confirmed_age(struct buf *out, const struct cluster_view *v, const char *name) {
-    put_head(out, name, "gauge",
-             "Age of the newest confirmation by Kafka; above 1.5 on the leader, requests wait.");
+static void put_confirmed_age(struct buf *out, const struct cluster_view *v, const char *name,
+                              const char *help) {
+    put_head(out, name, "gauge", help);
     buf_printf(out, "%s ", name);
     add_seconds(out, v->confirmed_ms_ago > 0 ? (uint64_t)v->confirmed_ms_ago * 1000 : 0);
     buf_add_byte(out, '\n');
 }
 
-static void put_errors(struct buf *out, const struct cluster_view *v, const char *total,
-                       const char *failing) {
-    put_head(out, total, "counter", "Errors that Kafka reported to this node.");
+static void put_error_totals(struct buf *out, const struct cluster_view *v, const char *name,
+                             const char *help) {
+    put_head(out, name, "counter", help);
     for (const struct cluster_error *e = v->errors; e < v->errors + v->error_count; e++)
-        buf_printf(out, "%s{kind=\"%s\"} %" PRIu64 "\n", total, e->kind, e->count);
-    put_head(out, failing, "gauge", "1 while an error of this kind is unresolved.");
+        buf_printf(out, "%s{kind=\"%s\"} %" PRIu64 "\n", name, e->kind, e->count);
+}
+
+static void put_current_errors(struct buf *out, const struct cluster_view *v, const char *name,
+                               const char *help) {
+    put_head(out, name, "gauge", help);
     for (const struct cluster_error *e = v->errors; e < v->errors + v->error_count; e++)
-        buf_printf(out, "%s{kind=\"%s\"} %d\n", failing, e->kind, e->is_current);
+        buf_printf(out, "%s{kind=\"%s\"} %d\n", name, e->kind, e->is_current);
 }
 
 void cluster_metrics_put(const struct cluster_view *v, struct buf *out) {
-    put_nodes(out, v, "nixie_cluster_leader", "1 for the leader.", node_leads);
+    put_nodes(out, v, "nixie_cluster_leader", "1 for the node that leads.", node_leads);
     put_nodes(out, v, "nixie_cluster_node_up", "0 if the node has not been seen recently.",
               node_is_up);
     put_nodes(out, v, "nixie_cluster_behind_bytes",
@@ -82,8 +86,13 @@ void cluster_metrics_put(const struct cluster_view *v, struct buf *out) {
               node_is_hung);
     put_nodes(out, v, "nixie_cluster_log_moved_aside",
               "1 if the node holds a log that it moved aside.", node_has_aside_log);
-    put_confirmed_age(out, v, "nixie_cluster_confirmed_age_seconds");
-    put_errors(out, v, "nixie_cluster_kafka_errors_total", "nixie_cluster_kafka_failing");
+    put_confirmed_age(
+        out, v, "nixie_cluster_confirmed_age_seconds",
+        "Age of the newest confirmation by Kafka; above 1.5, requests wait and only cluster metrics are served.");
+    put_error_totals(out, v, "nixie_cluster_kafka_errors_total",
+                     "Kafka errors on the leader, by kind.");
+    put_current_errors(out, v, "nixie_cluster_kafka_failing",
+                       "1 while an error of this kind is unresolved.");
     put_one(out, "nixie_cluster_foreign_records_total", "counter",
             "Records in the topic that were skipped because no node wrote them.",
             v->foreign_records);
@@ -104,6 +113,10 @@ void cluster_metrics_put_node(const struct cluster_view *v, struct buf *out) {
     put_one(out, "nixie_node_connections", "gauge", "Client connections, served or relayed.",
             v->connections);
     scrub_metrics_put_node(v, out);
-    put_confirmed_age(out, v, "nixie_node_confirmed_age_seconds");
-    put_errors(out, v, "nixie_node_kafka_errors_total", "nixie_node_kafka_failing");
+    put_confirmed_age(out, v, "nixie_node_confirmed_age_seconds",
+                      "Age of the newest confirmation by Kafka.");
+    put_error_totals(out, v, "nixie_node_kafka_errors_total",
+                     "Kafka errors on this node, by kind.");
+    put_current_errors(out, v, "nixie_node_kafka_failing",
+                       "1 while an error of this kind is unresolved.");
 }

@@ -9,7 +9,6 @@
 enum { RECENT_MS = 3600 * 1000 };
 
 void error_reports_put_metrics(const struct engine *e, struct buf *out) {
-    static const char dropped[] = "nixie_error_reports_dropped_total";
     static const char *const reasons[REPORT_OUTCOME_COUNT] = {[REPORT_DUPLICATE] = "duplicate",
                                                               [REPORT_OBSOLETE] = "obsolete",
                                                               [REPORT_AMBIGUOUS] = "ambiguous",
@@ -22,8 +21,8 @@ void error_reports_put_metrics(const struct engine *e, struct buf *out) {
             stats.waiting_bytes);
     put_one(out, "nixie_error_reports_attached_total", "counter",
             "Errors attached by message id or trace context.", stats.outcomes[REPORT_ATTACHED]);
-    buf_printf(out, "# HELP %s Reported errors that were not attached.\n# TYPE %s counter\n",
-               dropped, dropped);
+    static const char dropped[] = "nixie_error_reports_dropped_total";
+    put_head(out, dropped, "counter", "Reported errors that were not attached, by reason.");
     for (size_t i = 0; i < REPORT_OUTCOME_COUNT; i++)
         if (reasons[i] != NULL)
             buf_printf(out, "%s{reason=\"%s\"} %" PRIu64 "\n", dropped, reasons[i],

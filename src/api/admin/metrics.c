@@ -120,7 +120,8 @@ static void put_states(const struct metrics *m) {
     static const enum state states[] = {STATE_PENDING, STATE_PROCESSING, STATE_PARKED, STATE_DEAD,
                                         STATE_SUCCEEDED};
     const char *name = "nixie_queue_messages";
-    put_head(m->out, name, "gauge", "Messages by state; succeeded counts only retained messages.");
+    put_head(m->out, name, "gauge",
+             "Messages by state; succeeded counts only retained ones, and discarded is left out.");
     for (size_t i = 0; i < m->count; i++) {
         for (size_t s = 0; s < sizeof states / sizeof states[0]; s++)
             put_sample(m, name, &m->queues[i], "state", state_name(states[s]),
@@ -191,13 +192,13 @@ static void put_dead(const struct metrics *m) {
     put_head(m->out, name, "counter", "Messages that became dead letters, by reason.");
     put_reasons(m, name, true);
     name = "nixie_redrive_outcome_total";
-    put_head(m->out, name, "counter", "Outcomes of redriven messages.");
+    put_head(m->out, name, "counter", "Redriven messages by outcome: succeeded or died_again.");
     put_outcomes(m, name);
     name = "nixie_dead_min_ttl_seconds";
-    put_head(m->out, name, "gauge", "Time until retention discards the next dead letter.");
+    put_head(m->out, name, "gauge", "Time until retention discards the next dead letter, if any.");
     put_min_ttl(m, name);
     name = "nixie_dead_retention_seconds";
-    put_head(m->out, name, "gauge", "Retention period for dead letters.");
+    put_head(m->out, name, "gauge", "Retention period for dead letters; absent without one.");
     put_retention(m, name);
 }
 
@@ -232,7 +233,7 @@ static void put_histogram(const struct metrics *m, const struct numbers *n, cons
 
 static void put_deliveries(const struct metrics *m) {
     put_head(m->out, "nixie_message_deliveries", "histogram",
-             "Deliveries per message at success or dead-lettering, since server start.");
+             "Deliveries per message by outcome, succeeded or died, since server start.");
     for (size_t i = 0; i < m->count; i++) {
         if (m->queues[i].was_temporary)
             continue;
@@ -370,8 +371,9 @@ static const struct {
     [SERIES_READY] = {"nixie_queue_ready", "gauge", "Pending messages that can be claimed now."},
     [SERIES_BYTES] = {"nixie_queue_bytes", "gauge",
                       "Payload and headers of pending, processing, parked and dead messages."},
-    [SERIES_OLDEST] = {"nixie_queue_oldest_ready_age_seconds", "gauge",
-                       "Age of the oldest message that can be claimed now, 0 when there is none."},
+    [SERIES_OLDEST] =
+        {"nixie_queue_oldest_ready_age_seconds", "gauge",
+         "Longest wait of a ready message, without delays and backoff. Samples the first 8 per priority."},
     [SERIES_PAUSED] = {"nixie_queue_paused", "gauge", "1 if the queue is paused."},
     [SERIES_HOLDS] = {"nixie_queue_conservation_holds", "gauge",
                       "1 when every accepted message is accounted for."},
@@ -400,11 +402,12 @@ static const struct {
     [SERIES_CLAIMS] = {"nixie_claims_total", "counter",
                        "Messages delivered to workers since server start."},
     [SERIES_REDELIVERIES] = {"nixie_redeliveries_total", "counter",
-                             "Claims of previously delivered messages."},
-    [SERIES_RETRIES] = {"nixie_retries_total", "counter", "Claims of previously failed messages."},
+                             "Claims of previously delivered messages, since server start."},
+    [SERIES_RETRIES] = {"nixie_retries_total", "counter",
+                        "Claims of previously failed messages, since server start."},
     [SERIES_FAILING_OLDEST] =
         {"nixie_failing_oldest_age_seconds", "gauge",
-         "Time since the first failure of the longest-failing known message."},
+         "Time since the first failure of the longest-failing message; when it ends, 0 until the next retry."},
     [SERIES_DEAD_OLDEST] = {"nixie_dead_oldest_age_seconds", "gauge",
                             "Age of the oldest dead letter; 0 if there is none."},
     [SERIES_DEAD_LETTERS] = {"nixie_dead_letters", "gauge",
@@ -465,13 +468,14 @@ static void put_push(const struct metrics *m) {
         const char *name, *type, *help;
         void (*put)(const struct metrics *m, const char *name, const struct numbers *n);
     } series[] = {
-        {"nixie_push_calls_total", "counter", "Calls of the push endpoint, by response.",
-         put_push_calls},
-        {"nixie_push_call_seconds_total", "counter", "Total duration of the calls.",
-         put_push_seconds},
-        {"nixie_push_throttled", "gauge", "1 while the queue waits because of a response.",
+        {"nixie_push_calls_total", "counter",
+         "Calls of the push endpoint by response, since server start.", put_push_calls},
+        {"nixie_push_call_seconds_total", "counter",
+         "Total duration of the push calls, since server start.", put_push_seconds},
+        {"nixie_push_throttled", "gauge", "1 while a push queue waits because of a response.",
          put_throttled},
-        {"nixie_push_throttles_total", "counter", "Times the queue began to wait.", put_throttles},
+        {"nixie_push_throttles_total", "counter",
+         "Times a push queue began to wait, since server start.", put_throttles},
     };
     for (size_t s = 0; s < sizeof series / sizeof *series; s++) {
         size_t shown = 0;

@@ -196,14 +196,14 @@ static void put_fronts(struct buf *out, const struct service *s) {
 
 static void put_http(struct buf *out, const struct api *api) {
     const char *name = "nixie_http_requests_total";
-    put_head(out, name, "counter", "HTTP responses by status class.");
+    put_head(out, name, "counter", "HTTP responses by code, such as 5xx.");
     for (unsigned i = 2; i <= 5; i++) {
         if (i != 3)
             buf_printf(out, "%s{code=\"%uxx\"} %llu\n", name, i,
                        (unsigned long long)api->http.reply_counts[i]);
     }
-    put_one(out, "nixie_http_connections", "gauge", "Open connections.",
-            api->http.connection_count);
+    put_one(out, "nixie_http_connections", "gauge",
+            "Open HTTP connections, including those of gRPC.", api->http.connection_count);
     put_one(out, "nixie_http_inflight", "gauge", "Requests waiting for the disk or for a message.",
             api->http.inflight);
 }

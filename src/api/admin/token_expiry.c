@@ -17,7 +17,7 @@ void token_expiry_metrics_put(const struct engine *e, struct buf *out) {
         if (t->expires_at == 0)
             continue;
         if (!has_head)
-            put_head(out, EXPIRY_METRIC, "gauge", "When a named token expires, since the epoch.");
+            put_head(out, EXPIRY_METRIC, "gauge", "When a token expires, by name, as Unix time.");
         has_head = true;
         buf_printf(out, EXPIRY_METRIC "{name=\"%.*s\"} %" PRId64 "\n", (int)t->name.n,
                    (const char *)t->name.p, t->expires_at / 1000);

@@ -17,7 +17,7 @@ const char *severity_name(enum severity s);
 int severity_parse(struct span name); /* -1 when it is none */
 
 struct finding {
-    const char *code; /* "D04"; the table is in docs/reference/doctor.md */
+    const char *code; /* "D04"; a row of checks.tsv */
     enum severity severity;
     struct span queue; /* empty: it is about the server */
     struct span fact;  /* a sentence, with the numbers */

@@ -49,8 +49,7 @@ struct policy_field {
     const struct policy_field *members; /* ends with a row without a name */
     /* Validates an array, or an extension instead of its type. It must bound the size of the value. */
     void (*check)(const struct json *value, struct field_errors *errors);
-    const char *expected; /* what an error message and the manual say that the value must be */
-    const char *help;     /* Markdown for docs/protocols/http-api/queues.md */
+    const char *expected; /* what an error message says that the value must be */
 };
 
 /* In the order of the JSON form. Each ends with a row without a name. */
