@@ -259,6 +259,7 @@ struct connector {
     const char *(*default_auth)(const struct source_config *config);
     /* The URL is not the address that receives the credentials, so the connector validates that address itself. */
     bool derives_endpoint;
+    bool is_stable;       /* as in docs/reference/stability.md */
     bool removes_records; /* collecting removes them from the broker */
     bool hides_retries;   /* a consumer may settle a record that it will retry later */
     bool writes_back;     /* supports `dlt` */

@@ -308,6 +308,7 @@ bool source_request_poll(struct source_request *r, struct source_reply *ret) {
                               .is_refused = r->is_refused,
                               .topics = buf_span(&r->report.topics),
                               .notes = buf_span(&r->report.notes),
+                              .experimental_dialect = r->proposal.experimental_dialect,
                               .object = buf_span(&r->object),
                               .records = &r->batch.intake,
                               .return_time = inspection_return_time(&r->inspection, r->definition),

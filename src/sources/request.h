@@ -30,7 +30,8 @@ struct source_reply {
      * findings: [{code, message}]}. Notes: {code, message}; of a plan, the distinct findings of all topics. The codes are
      * broker (a warning) and broker_note; a finding has `blind: true` if no sample can pass. */
     struct span topics, notes;
-    struct span object;             /* of a skip */
+    const char *experimental_dialect; /* of a letter that a probe examined, or NULL */
+    struct span object;               /* of a skip */
     int64_t round_ms;               /* of a plan: the expected time from a send until its outcome */
     struct return_time return_time; /* of a plan */
     const struct source_intake *records; /* of a peek */

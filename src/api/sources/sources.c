@@ -358,6 +358,15 @@ static bool store(struct broker_work *b) {
     return e == OK;
 }
 
+static void name_experimental_parts(struct reply *reply, const struct connector *connector,
+                                    const char *dialect) {
+    const char *const header = "Nixie-Experimental";
+    if (!connector->is_stable && dialect != NULL)
+        reply_header(reply, header, "%s, %s", connector->name, dialect);
+    else if (!connector->is_stable || dialect != NULL)
+        reply_header_text(reply, header, dialect != NULL ? dialect : connector->name);
+}
+
 static bool put_step(struct work *work) {
     struct broker_work *b = (struct broker_work *)work;
     struct source_reply found = {0};
@@ -371,6 +380,7 @@ static bool put_step(struct work *work) {
     if (!store(b))
         return true;
     const struct source_definition *d = b->definition;
+    name_experimental_parts(&work->reply, d->connector, found.experimental_dialect);
     struct source_view v = {
         .name = span_str(d->name), .text = buf_span(&d->text), .definition = d->json};
     struct json_writer w;

@@ -269,6 +269,10 @@ static int add_source(struct remote *r, const char *name, const char *url) {
     else
         out_document(r->cli, r->reply);
     code = out_check(r->cli, CLI_DONE);
+    struct curl_header *parts;
+    if (curl_easy_header(r->easy, "Nixie-Experimental", 0, CURLH_HEADER, -1, &parts) == CURLHE_OK)
+        cli_note(r->cli, "support for %s is experimental; see docs/reference/stability.md",
+                 parts->value);
     if (given.is_dry_run)
         cli_note(r->cli, "dry run: nothing was changed");
     else

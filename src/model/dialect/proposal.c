@@ -125,6 +125,8 @@ void dialect_proposal_add(struct dialect_proposal *p, const struct dialect_lette
         if ((s.taken & ERROR_FIELDS) == 0)
             consider_body(&s);
         *p = s.found;
+    } else if (!s.view.dialect->is_stable) {
+        p->experimental_dialect = s.view.dialect->name;
     }
     dialect_view_release(&s.view);
 }

@@ -13,6 +13,7 @@ struct dialect_proposal {
         bool is_in_body;
     } fields[DIALECT_MAPPED_COUNT];
     char unwrap[PROPOSED_NAME_SIZE];
+    const char *experimental_dialect; /* of a letter that needs no mapping, or NULL */
 };
 
 /* Fills gaps of the proposal. `known` has the bit of each field that the letter has without it. */

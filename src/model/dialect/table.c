@@ -34,6 +34,7 @@ const struct dialect dialect_plain = {
 const struct dialect dialects[] = {
     {
         .name = "spring-kafka",
+        .is_stable = true,
         .brokers = DIALECT_KAFKA,
         .prefix = "kafka_dlt-",
         .fields = {SPRING_FIELDS},
@@ -61,6 +62,7 @@ const struct dialect dialects[] = {
     },
     {
         .name = "connect",
+        .is_stable = true,
         .brokers = DIALECT_KAFKA,
         .prefix = "__connect.errors.",
         .fields = {POSITION_FIELDS, [DIALECT_CONSUMER] = "connector.name",
@@ -71,6 +73,7 @@ const struct dialect dialects[] = {
     },
     {
         .name = "streams",
+        .is_stable = true,
         .brokers = DIALECT_KAFKA,
         .prefix = "__streams.errors.",
         .fields = {POSITION_FIELDS, [DIALECT_ERROR_CLASS] = "exception",
@@ -100,6 +103,7 @@ const struct dialect dialects[] = {
     },
     {
         .name = "share-group",
+        .is_stable = true,
         .brokers = DIALECT_KAFKA,
         .prefix = "__dlq.errors.",
         .fields = {POSITION_FIELDS, [DIALECT_CONSUMER] = "group",
@@ -168,6 +172,7 @@ const struct dialect dialects[] = {
     },
     {
         .name = "symfony",
+        .is_stable = true,
         .brokers = ALL_BROKERS,
         .marks = "X-Message-Stamp-*",
         .matches_value = symfony_is_envelope,
@@ -179,6 +184,7 @@ const struct dialect dialects[] = {
     },
     {
         .name = "spring",
+        .is_stable = true,
         .brokers = QUEUES,
         .marks = "x-original-routingKey|x-exception-*",
         .is_generic = true,
@@ -193,6 +199,7 @@ const struct dialect dialects[] = {
     },
     {
         .name = "rascal",
+        .is_stable = true,
         .brokers = DIALECT_RABBITMQ,
         .marks = "rascal",
         .fields = {[DIALECT_EXCHANGE] = "rascal.originalExchange",
@@ -249,6 +256,7 @@ const struct dialect dialects[] = {
     },
     {
         .name = "celery",
+        .is_stable = true,
         .brokers = QUEUES,
         .marks = "",
         .signs = "argsrepr",

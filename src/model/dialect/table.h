@@ -12,6 +12,7 @@
 struct dialect {
     const char *name;
     unsigned brokers; /* enum dialect_broker */
+    bool is_stable;   /* as in docs/reference/stability.md */
 
     /* Locations that show a failure. NULL: any of `fields`. */
     const char *marks;

@@ -24,6 +24,7 @@ static bool probe(struct source_context *context, struct source_report *report) 
 const struct connector kafka_connector = {
     .name = "kafka",
     .schemes = {"kafka", "kafka+ssl"},
+    .is_stable = true,
     .options = kafka_options,
     .auth_methods = {"aws", "google", "azure", "oauth2"},
     .writes_back = true,

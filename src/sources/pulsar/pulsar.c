@@ -46,6 +46,7 @@ static bool check(struct source_context *context) {
 const struct connector pulsar_connector = {
     .name = "pulsar",
     .schemes = {"pulsar", "pulsar+ssl"},
+    .is_stable = true,
     .options = options,
     .auth_methods = {"oauth2"},
     .removes_records = true,

@@ -36,6 +36,7 @@ static bool check(struct source_context *context) {
 const struct connector rabbitmq_connector = {
     .name = "rabbitmq",
     .schemes = {"amqp", "amqps"},
+    .is_stable = true,
     .options = options,
     .auth_methods = {"oauth2"},
     .removes_records = true,
