@@ -3,8 +3,7 @@
     PEER=rabbitmq python3 -m pytest tests/conformance
 
 At the end stands a table of clients and what they can do. A test that is known to come out otherwise on a peer carries @differs(rabbitmq="why"). It still runs there, and must fail: a
-difference that has gone away is news, too. docs/protocols/amqp.md has the table of them (`pytest --differences tests/conformance` prints
-it).
+difference that has gone away is news, too. `pytest --differences tests/conformance` lists them.
 """
 import itertools
 import re

@@ -1,4 +1,4 @@
-"""What RabbitMQ's own tests say of dead letters, one by one. The numbers are those of docs/protocols/amqp.md.
+"""What RabbitMQ's own tests say of dead letters, one by one.
 
 Where RabbitMQ would lose a message, it is gone from AMQP's counts in Nixie, too, but kept as a dead letter of its queue.
 """
