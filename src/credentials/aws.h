@@ -1,4 +1,4 @@
-/* The method `aws` (docs/sources/credentials-aws.md). Any thread. */
+/* The method `aws` (docs/sources/credentials.md#aws). Any thread. */
 #pragma once
 
 #include "credentials/method.h"

@@ -1,4 +1,4 @@
-/* The method `azure`: Entra ID tokens for Service Bus and Event Hubs (docs/sources/credentials-azure.md). */
+/* The method `azure`: Entra ID tokens for Service Bus and Event Hubs (docs/sources/credentials.md#azure). */
 #pragma once
 
 #include "credentials/method.h"

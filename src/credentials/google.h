@@ -1,5 +1,5 @@
 /* The method `google`: application default credentials, or the key file that the option `credentials` names
- * (docs/sources/credentials-google.md). */
+ * (docs/sources/credentials.md#google-cloud). */
 #pragma once
 
 #include "credentials/method.h"

@@ -1,4 +1,4 @@
-/* The OAuth 2.0 client (RFC 6749) of all methods, and the method `oauth2` (docs/sources/credentials-oauth2.md). A function that
+/* The OAuth 2.0 client (RFC 6749) of all methods, and the method `oauth2` (docs/sources/credentials.md#oauth-20). A function that
  * returns false or NULL has called credential_fail(). One thread at a time. */
 #pragma once
 

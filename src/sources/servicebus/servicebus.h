@@ -1,4 +1,4 @@
-/* Azure Service Bus as a source (docs/sources/servicebus.md). */
+/* Azure Service Bus as a source (docs/sources/azure-servicebus.md). */
 #pragma once
 
 #include "sources/connector.h"

@@ -1,4 +1,4 @@
-/* The connector for Amazon SQS (docs/sources/sqs.md). */
+/* The connector for Amazon SQS (docs/sources/amazon-sqs.md). */
 #pragma once
 
 #include "sources/connector.h"

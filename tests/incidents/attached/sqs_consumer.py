@@ -1,4 +1,4 @@
-"""sqs-consumer with the hook (docs/workers/sqs-consumer.md) on ElasticMQ, whose dead-letter queue is a source (docs/sources/sqs.md)."""
+"""sqs-consumer with the hook (docs/workers/hooks.md) on ElasticMQ, whose dead-letter queue is a source (docs/sources/amazon-sqs.md)."""
 import json
 import pathlib
 import types
