@@ -1,4 +1,4 @@
-"""Runs the manual's recipes for an outbox, periodic jobs, unique jobs, results and Docker Compose."""
+"""Runs the manual's recipes for an outbox, periodic jobs, unique jobs, results, moving a queue and Docker Compose."""
 import importlib
 import json
 import sqlite3
@@ -28,7 +28,7 @@ def payloads(env, *command):
 def test_outbox_sends_each_committed_message_once(env, monkeypatch):
     monkeypatch.syspath_prepend(ROOT / "clients/python")
     nixie = importlib.import_module("nixie")
-    blocks, recipe = dict(code_blocks("docs/guides/outbox.md")), {}
+    blocks, recipe = dict(code_blocks(PATTERNS)), {}
     exec(blocks["python"], recipe)
     db, client = sqlite3.connect(":memory:"), nixie.Client(env["NIXIE_SERVER"])
     db.executescript(blocks["sql"])
@@ -70,6 +70,17 @@ def test_caller_reads_and_removes_a_result(env):
     assert payloads(env, "ls", "results") == [runbook.run_commands(read, env)] == ["3\n"]
     runbook.run_commands(remove, env)
     assert payloads(env, "ls", "results", "--status", "pending") == []
+
+
+def test_queue_moves_to_another_server(env, start):
+    new = {"NIXIE_SERVER": f"http://127.0.0.1:{start(test_clock=False).port}"}
+    runbook.run_commands("nixie enqueue orders bad && nixie claim orders -o ndjson | nixie fail orders - --permanent\n"
+                         "nixie enqueue orders good && nixie queues orders --set max_retries=7", env)
+    runbook.run("Moving a queue to another server", page="docs/guides/export-import.md",
+                replace={"OLD": env["NIXIE_SERVER"], "NEW": new["NIXIE_SERVER"]})
+    assert payloads(new, "ls", "orders", "--status", "dead") == ["bad"]
+    assert payloads(new, "claim", "orders") == ["good"]
+    assert "max_retries: 7" in run("dump", "orders", env=new).stdout
 
 
 def test_compose_worker_receives_a_message(start):

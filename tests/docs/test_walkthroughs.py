@@ -1,4 +1,4 @@
-"""Runs the examples of the README, the tutorial, the concepts page, the delivery reference and the worker guide against an empty server."""
+"""Runs the examples of the README, the tutorial, the delivery reference and the worker guide against an empty server."""
 import pathlib
 import subprocess
 import sys
@@ -15,7 +15,7 @@ def server_env(start):
     return {"NIXIE_SERVER": f"http://127.0.0.1:{start(test_clock=False).port}"}
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/guides/tutorial.md", "docs/guides/concepts.md", "docs/reference/delivery.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/guides/tutorial.md", "docs/reference/delivery.md"])
 def test_commands_print_the_documented_output(page, server_env, tmp_path):
     build = tmp_path / "build"
     build.mkdir()

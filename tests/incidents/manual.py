@@ -12,13 +12,13 @@ TITLES = {
     "go": "[Go library](go.md)",
     "java": "[Java library](java.md)",
     "celery": "[Celery](celery.md)",
-    "pika": "[pika](pika.md) with delay queues",
-    "boto3": "[boto3](boto3.md)",
-    "pubsub": "[Pub/Sub SDK](pubsub-sdk.md)",
-    "servicebus": "[Service Bus SDK](servicebus-sdk.md)",
+    "pika": "[pika](hooks.md#pika) with delay queues",
+    "boto3": "[boto3](hooks.md#boto3)",
+    "pubsub": "[Pub/Sub SDK](hooks.md#pubsub-sdk)",
+    "servicebus": "[Service Bus SDK](hooks.md#service-bus-sdk)",
     "kafka": "Spring on [Kafka](../sources/kafka.md)",
     "rabbitmq": "[Celery](celery.md) on [RabbitMQ](../sources/rabbitmq.md)",
-    "elasticmq": "[sqs-consumer](sqs-consumer.md) on ElasticMQ ([SQS](../sources/sqs.md))",
+    "elasticmq": "[sqs-consumer](hooks.md#sqs-consumer) on ElasticMQ ([SQS](../sources/amazon-sqs.md))",
 }
 
 # The settings that scenarios.py applies for every consumer.
@@ -113,7 +113,7 @@ def setup_row(consumer):
 
 def render(failing=FAILING):
     results = {pair: f"**Fails** `{failing[cell]}`" if cell in failing else "Yes" for cell, pair in CELLS.items()}
-    lacking = {number: [TITLES[consumer] for consumer in CONSUMERS if (consumer, number) not in results] for number in INCIDENTS}
+    lacking = [number for number in INCIDENTS if any((consumer, number) not in results for consumer in CONSUMERS)]
 
     def result_row(consumer):
         return [TITLES[consumer], *(results.get((consumer, number), "[No](#impossible-results)") for number in INCIDENTS)]
@@ -122,8 +122,7 @@ def render(failing=FAILING):
         incidents=table(["#", "Incident", "Result", "Setup"], map(incident_row, INCIDENTS)),
         results=table(["Consumer", *map(str, INCIDENTS)], map(result_row, CONSUMERS)),
         setup=table(["Consumer", "For all incidents", "For single incidents"], map(setup_row, CONSUMERS)),
-        impossible=table(["#", "Consumers", "Reason"],
-                         [[str(number), ", ".join(titles), IMPOSSIBLE[number]] for number, titles in lacking.items() if titles]))
+        impossible=table(["#", "Reason"], [[str(number), IMPOSSIBLE[number]] for number in lacking]))
 
 
 if __name__ == "__main__":

@@ -4,8 +4,18 @@ import re
 from lib.server import ROOT
 
 
-def samples(page, language):
-    return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / "docs/workers" / page).read_text(), re.MULTILINE | re.DOTALL)
+def read(address, folder="docs/workers"):
+    """Returns a page, or for PAGE#ANCHOR its section with that second-level heading."""
+    page, _, anchor = address.partition("#")
+    text = (ROOT / folder / page).read_text()
+    if not anchor:
+        return text
+    sections = {section.partition("\n")[0].lower().replace("/", "").replace(" ", "-"): section for section in text.split("\n## ")}
+    return sections[anchor]
+
+
+def samples(address, language, folder="docs/workers"):
+    return re.findall(rf"^```{language}\n(.*?)^```$", read(address, folder), re.MULTILINE | re.DOTALL)
 
 
 def files(page, language):

@@ -1,10 +1,9 @@
 """Installs clients/python from a wheel, and runs the programs of its guides."""
-import re
 import shutil
 import subprocess
 import sys
 
-from lib import sdk
+from lib import guides, sdk
 from lib.server import ROOT, environment
 
 # The application that the guides import. It fails for the order "bad".
@@ -38,7 +37,7 @@ def install(folder):
 
 
 def samples(page):
-    return re.findall(r"^```python\n(.*?)^```$", (ROOT / "docs/workers" / page).read_text(), re.MULTILINE | re.DOTALL)
+    return guides.samples(page, "python")
 
 
 def running(source, folder, paths, server, **variables):

@@ -65,7 +65,8 @@ def test_every_exemption_applies(release):
 
 
 def test_released_tests_pass(release, tree):
-    paths = [path for suite in SUITES for path in release.glob(f"tests/{suite}/**/test_*.py")]
+    # Today's TypeScript fixtures cannot read a released manual. test_libraries.py runs that whole suite with its own.
+    paths = [path for suite in SUITES for path in release.glob(f"tests/{suite}/**/test_*.py") if path.parent.name != "typescript"]
     assert_pass(tree, restore_tests(release, tree, paths), workers=4)
 
 

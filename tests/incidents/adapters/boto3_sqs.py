@@ -1,4 +1,4 @@
-"""boto3 as in docs/workers/boto3.md, on a queue with a redrive policy."""
+"""boto3 as in docs/workers/hooks.md, on a queue with a redrive policy."""
 import json
 
 from incidents.adapter import Adapter

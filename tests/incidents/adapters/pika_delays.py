@@ -1,4 +1,4 @@
-"""pika as in docs/workers/pika.md, with the delay queues and the dead-letter queue of a typical RabbitMQ application."""
+"""pika as in docs/workers/hooks.md, with the delay queues and the dead-letter queue of a typical RabbitMQ application."""
 import json
 
 import pika

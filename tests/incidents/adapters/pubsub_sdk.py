@@ -1,4 +1,4 @@
-"""The Pub/Sub SDK as in docs/workers/pubsub-sdk.md, on a subscription with a dead-letter topic."""
+"""The Pub/Sub SDK as in docs/workers/hooks.md, on a subscription with a dead-letter topic."""
 import base64
 import contextlib
 import json

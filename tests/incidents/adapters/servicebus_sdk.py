@@ -1,4 +1,4 @@
-"""The Service Bus SDK, as in docs/workers/servicebus-sdk.md."""
+"""The Service Bus SDK, as in docs/workers/hooks.md."""
 import json
 
 from incidents.adapter import Adapter

@@ -10,7 +10,7 @@ from lib.access import SERVER_TOKEN
 from lib.otel_worker import cause_of, replace, running, sample, server_with_token
 
 SOURCE = pathlib.Path(__file__).resolve().parent / "spring"
-GUIDE = "docs/workers/spring.md"
+GUIDE = "docs/workers/opentelemetry.md"
 
 
 @pytest.fixture(scope="module")
@@ -45,7 +45,7 @@ def worker(admin, tmp_path_factory):
     (folder / "opentelemetry-javaagent.jar").symlink_to(agent)
     properties = replace(replace(sample(GUIDE, "properties"), "8072", admin.server.port), "5672", admin.server.amqp_port)
     (folder / "application.properties").write_text(properties)
-    command, = runbook.blocks("Report exceptions", GUIDE)
+    command, = runbook.blocks("Spring", GUIDE)
     command = replace(command, "-jar worker.jar", " ".join(f"'{option}'" for option in options) + " shop.Worker")
     variables = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_SESSION_TOKEN": SERVER_TOKEN,
                  "AWS_REGION": "eu-west-1", "AWS_EC2_METADATA_DISABLED": "true"}

@@ -190,7 +190,7 @@ def test_redriven_members_complete_a_failed_chord_on_request(chord, tasks, callb
 
 def test_dramatiq(program, broker):
     main = 'bill.send("bad")\nbill.send("good")\ndramatiq.Worker(broker).start()\nimport signal\nsignal.pause()\n'
-    worker = program(PATIENT + samples("dramatiq.md")[0] + main, broker, packages("libraries/python/tasks"), AMQP_URL=broker.amqp_url,
+    worker = program(PATIENT + samples("hooks.md#dramatiq")[0] + main, broker, packages("libraries/python/tasks"), AMQP_URL=broker.amqp_url,
                      NIXIE_WORKER_VERSION="7")
     queue = broker.client.queue("default")
     hooks.expect(worker, queue, SHOP_CAUSE, succeeded=3)

@@ -53,7 +53,7 @@ def test_boto3(program, broker):
     client, url = sqs_queue(broker, "orders")
     for order in "bad", "good":
         client.send_message(QueueUrl=url, MessageBody=order)
-    worker = program(*samples("boto3.md"), broker, SQS_ENDPOINT=broker.url, QUEUE_URL=url, NIXIE_WORKER_VERSION="2.1", **AWS)
+    worker = program(*samples("hooks.md#boto3"), broker, SQS_ENDPOINT=broker.url, QUEUE_URL=url, NIXIE_WORKER_VERSION="2.1", **AWS)
     queue = broker.client.queue("orders")
     end_visibility(worker, queue, lambda: queue.counts()["succeeded"] == 1)
     expect(worker, queue, SHOP_CAUSE)
@@ -66,7 +66,7 @@ def test_pika(program, broker):
         channel.queue_declare("orders", durable=True)
         for order, message_id in ("bad", "reused"), ("bad", "reused"), ("bad", "1"), ("bad", b"\xff"), ("bad", None), ("good", "a"):
             channel.basic_publish("", "orders", order, pika.BasicProperties(message_id=message_id))
-    worker = program(PATIENT + samples("pika.md")[0], broker, AMQP_URL=broker.amqp_url)
+    worker = program(PATIENT + samples("hooks.md#pika")[0], broker, AMQP_URL=broker.amqp_url)
     expect(worker, broker.client.queue("orders"), *[SHOP_CAUSE] * 5)
 
 
@@ -92,7 +92,7 @@ def test_pubsub(program, broker):
             ("POST", "/topics/orders:publish", {"messages": [{"data": "YmFk"}, {"data": "Z29vZA=="}]})]:
         assert broker.client.raw(method, api + path, json.dumps(body).encode()).status == 200
     address = f"127.0.0.1:{broker.port}"
-    worker = program(*samples("pubsub-sdk.md"), broker, packages("pubsub/clients/python"), PUBSUB_EMULATOR_HOST=address,
+    worker = program(*samples("hooks.md#pubsub-sdk"), broker, packages("pubsub/clients/python"), PUBSUB_EMULATOR_HOST=address,
                      NO_GCE_CHECK="true", GCE_METADATA_HOST=address, GCE_METADATA_IP=address)
     expect(worker, broker.client.queue("//shop/billing"), SHOP_CAUSE)
 
@@ -115,7 +115,7 @@ def test_servicebus(program, broker, name, receiver):
     queue = broker.client.queue(name)
     queue.put(max_deliveries=2, backoff={"kind": "fixed", "base_seconds": 0})
     address = f"Endpoint=sb://127.0.0.1:{broker.amqp_port};SharedAccessKeyName=Root;SharedAccessKey=secret;UseDevelopmentEmulator=true"
-    source = SERVICEBUS_SENDER + samples("servicebus-sdk.md")[0].replace('get_queue_receiver("orders")', receiver)
+    source = SERVICEBUS_SENDER + samples("hooks.md#service-bus-sdk")[0].replace('get_queue_receiver("orders")', receiver)
     worker = program(source, broker, packages("servicebus/clients/python", "-7.15"), SERVICEBUS_CONNECTION_STRING=address)
     expect(worker, queue, SHOP_CAUSE)
 
@@ -222,7 +222,7 @@ def test_lambda(program, broker):
               {"Records": [record(str(i), order, "orders.fifo") for i, order in enumerate(["good", "bad", "good"])]}]
     failed = client.receive_message(QueueUrl=url)["Messages"][0]
     runtime = f"import json, signal\nprint(json.dumps([handler(event, None) for event in {events}]), flush=True)\nsignal.pause()\n"
-    worker = program(samples("lambda.md")[0] + runtime, broker)
+    worker = program(samples("hooks.md#aws-lambda")[0] + runtime, broker)
     response = json.dumps([
         {"batchItemFailures": [{"itemIdentifier": ids[0]}]}, {"batchItemFailures": [{"itemIdentifier": "1"}, {"itemIdentifier": "2"}]}])
     worker.until(lambda: response in worker.output.read_text(), lambda: f"expected {response}")

@@ -40,7 +40,7 @@ def charges(start):
 def recipe(program, tmp_path):
     sdk.python(WEB)
     app = shutil.copytree(WEB / "app", tmp_path / "recipe")
-    for name, text in (guides.files("fastapi.md", "python") | guides.files("django.md", "python")).items():
+    for name, text in (guides.files("web-frameworks.md#fastapi", "python") | guides.files("web-frameworks.md#django", "python")).items():
         (app / name).parent.mkdir(parents=True, exist_ok=True)
         (app / name).write_text(text)
     return lambda source, server: program(source, server, app, WEB / "build", DJANGO_SETTINGS_MODULE="store.settings")

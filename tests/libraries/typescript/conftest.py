@@ -28,10 +28,10 @@ def project(tmp_path_factory):
     assert [path.name for path in (app / "node_modules").glob("[!.]*")] == ["nixie"]
     (app.parent / "node_modules").symlink_to(modules(HERE).parent)
 
-    for page in ("typescript.md", "sqs-consumer.md", "amqplib.md", "express.md", "testing-handlers.md"):
+    for page in ("typescript.md", "hooks.md#sqs-consumer", "hooks.md#amqplib", "web-frameworks.md", "testing-handlers.md"):
         for name, text in guides.files(page, "ts").items():
             (app / name).write_text(text)
-    (app / "lambda.ts").write_text(guides.samples("lambda.md", "ts")[0])
+    (app / "lambda.ts").write_text(guides.samples("hooks.md#aws-lambda", "ts")[0])
     shutil.copy(ROOT / "examples/workers/worker.mjs", app / "example.mjs")
     options = {"strict": True, "exactOptionalPropertyTypes": True, "skipLibCheck": True, "module": "nodenext", "target": "es2022",
                "lib": ["es2022"], "types": ["node"]}

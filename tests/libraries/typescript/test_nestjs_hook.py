@@ -1,4 +1,4 @@
-"""The sample of docs/workers/nestjs.md, with NestJS as the publisher too."""
+"""The sample of docs/workers/hooks.md, with NestJS as the publisher too."""
 import pathlib
 import shutil
 import subprocess
@@ -19,7 +19,7 @@ def test_letters_without_a_message_id_get_their_exception(orders, node, project,
     shutil.copytree(project / "node_modules", app / "node_modules")
     for name in "package.json", "orders.ts":
         shutil.copy(project / name, app)
-    (app / "nest.ts").write_text(guides.samples("nestjs.md", "ts")[0] + PUBLISHER)
+    (app / "nest.ts").write_text(guides.samples("hooks.md#nestjs", "ts")[0] + PUBLISHER)
     subprocess.run([commands / "tsc", "--strict", "--experimentalDecorators", "--skipLibCheck", "--module", "nodenext", "--target", "es2022",
                     "nest.ts"], cwd=app, check=True, timeout=300)
     queue = orders(amqp="127.0.0.1:0")

@@ -1,4 +1,4 @@
-"""The samples of docs/workers/sqs-consumer.md, docs/workers/amqplib.md and docs/workers/lambda.md, with the real frameworks."""
+"""The samples of docs/workers/hooks.md for sqs-consumer, amqplib and Lambda, with the real frameworks."""
 import json
 
 import pika

@@ -122,7 +122,7 @@ class TestElasticMq(SqsTests):
         broker.client.set_queue_attributes(QueueUrl=url, Attributes={"VisibilityTimeout": "1"})
         broker.put(broker.work, ["bad"])
         nixie.add()
-        with (python_library.running(*python_library.samples("boto3.md"), tmp_path / "app", [python_library.install(tmp_path)], nixie.server,
+        with (python_library.running(*python_library.samples("hooks.md#boto3"), tmp_path / "app", [python_library.install(tmp_path)], nixie.server,
                                      SQS_ENDPOINT=f"http://127.0.0.1:{broker.server.port}", QUEUE_URL=url, **python_library.AWS) as worker,
               contextlib.closing(Client(nixie.server, timeout=120)) as client):
             worker.until(lambda: python_library.causes(client.queue("orders")) == [python_library.SHOP_CAUSE], nixie.letters)
