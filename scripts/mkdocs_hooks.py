@@ -14,7 +14,7 @@ log = logging.getLogger("mkdocs.hooks")
 def read_index(config: Any) -> dict[str, list[tuple[str, str]]]:
     """Returns the sections of the manual's index, each with the title and path of its pages."""
     sections = pathlib.Path(config["docs_dir"], "README.md").read_text().split("\n## ")[1:]
-    return {text.partition("\n")[0]: re.findall(r"^\| \[(.+?)\]\((\S+?\.md)\)", text, re.MULTILINE) for text in sections}
+    return {text.partition("\n")[0]: re.findall(r"\[([^]]+)\]\(([^)]+\.md)\)", text) for text in sections}
 
 
 def github_anchor(heading: str, separator: str) -> str:
@@ -73,7 +73,7 @@ def check_links(site: pathlib.Path) -> None:
 
 
 def limit_search(site: pathlib.Path, config: Any) -> None:
-    """Keeps only the pages of the index searchable, so that design pages do not crowd out the guides."""
+    """Keeps only the pages of the index searchable, so that design pages and formats do not crowd out the guides."""
     listed = {path.removesuffix(".md") + ".html" for pages in read_index(config).values() for _, path in pages}
     file = site / "search/search_index.json"
     index = json.loads(file.read_text())

@@ -16,6 +16,8 @@ PRINTED_ALERTS = """BackupStale BalanceBroken BreakerOpen CertificateExpires Con
     SourceWarning ClockAhead ClockJumped ClockSkew CredentialsFailing DataDamaged DiskHung RestoreHold ScrubStale""".split()
 PRINTED_IN_FOLDERS = """operations/cluster-recovery.md operations/damaged-data.md operations/kafka-for-clusters.md operations/scrub.md
     reference/doctor.md reference/settings.md sources/kafka.md""".split()
+# Listed with the design pages instead of the users' pages.
+FORMATS = ["storage-format.md", "reference/cluster-format.md"]
 
 
 def prose(page):
@@ -71,6 +73,7 @@ def test_references_to_design_pages_name_a_section():
 def test_design_index_lists_every_page():
     index = ROOT / "docs/design/README.md"
     assert {page.name for page in index.parent.glob("*.md")} - set(relative_links(index)) == {index.name}
+    assert {f"../{page}" for page in FORMATS} <= set(relative_links(index))
 
 
 def test_addresses_that_releases_print_resolve():
@@ -80,4 +83,4 @@ def test_addresses_that_releases_print_resolve():
 
 def test_index_lists_every_page():
     pages = {str(page.relative_to(ROOT / "docs")) for page in ROOT.glob("docs/**/*.md") if page.parent.name != "design"}
-    assert pages - {"README.md", *PRINTED_PAGES} - set(relative_links(ROOT / "docs/README.md")) == set()
+    assert pages - {"README.md", *PRINTED_PAGES, *FORMATS} - set(relative_links(ROOT / "docs/README.md")) == set()

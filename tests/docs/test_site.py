@@ -1,5 +1,6 @@
 """The site that `make docs` builds."""
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -20,8 +21,11 @@ def test_manual_builds_and_is_searchable(tmp_path):
     result = build(ROOT, tmp_path)
     assert result.returncode == 0, result.stdout
     entries = json.loads((tmp_path / "search/search_index.json").read_text())["docs"]
-    assert any(entry["location"].endswith("concepts.html#attempt-limits") for entry in entries)
-    assert not any(entry["location"].startswith("design/") for entry in entries)
+    assert any(entry["location"].endswith("delivery.html#attempt-limits") for entry in entries)
+    for_developers = ("design/", "storage-format.html", "reference/cluster-format.html")
+    assert not any(entry["location"].startswith(for_developers) for entry in entries)
+    navigation = re.findall(r'<a href="([^"]+)" class="md-(?:nav|tabs)__link', (tmp_path / "index.html").read_text())
+    assert "reference/stability.html" in navigation and not any(link.startswith(for_developers) for link in navigation)
 
 
 def test_broken_links_and_remote_resources_fail_the_build(tmp_path):
