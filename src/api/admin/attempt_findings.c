@@ -9,9 +9,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-enum { SUCCESSES_MIN = 5, UNUSUAL_FACTOR = 10, UNUSUAL_SECONDS_MIN = 60 };
-
-enum { FAILING_CAUSES_SHOWN = 3 };
+enum { SUCCESSES_MIN = 5, UNUSUAL_FACTOR = 10, UNUSUAL_SECONDS_MIN = 60, FAILING_CAUSES_SHOWN = 3 };
 
 struct failing_walk {
     doctor_found *found;
@@ -44,8 +42,8 @@ static void add_failing_cause(void *ctx, const struct group_view *g) {
     buf_release(&fact);
 }
 
-void failing_cause_findings(struct engine *e, int64_t now, struct span queue, doctor_found *found,
-                            void *ctx) {
+static void find_failing_causes(struct engine *e, int64_t now, struct span queue,
+                                doctor_found *found, void *ctx) {
     const struct group_query query = {.queue = queue,
                                       .order = GROUPS_BY_FAILING,
                                       .with_retrying = true,
@@ -56,8 +54,8 @@ void failing_cause_findings(struct engine *e, int64_t now, struct span queue, do
                       &total);
 }
 
-void attempt_findings(struct engine *e, int64_t now, struct span queue, doctor_found *found,
-                      void *ctx) {
+static void find_long_attempt(struct engine *e, int64_t now, struct span queue, doctor_found *found,
+                              void *ctx) {
     const struct longest_attempt a = engine_longest_attempt(e, now, queue);
     const int64_t usual_s = MAX(1, (a.usual_ms + 999) / 1000);
     const int64_t limit_s = MAX(UNUSUAL_SECONDS_MIN, UNUSUAL_FACTOR * usual_s);
@@ -82,4 +80,10 @@ void attempt_findings(struct engine *e, int64_t now, struct span queue, doctor_f
                                  .queue = queue,
                                  .fact = span_str(fact),
                                  .fix = span_str(fix)});
+}
+
+void attempt_findings(struct engine *e, int64_t now, struct span queue, doctor_found *found,
+                      void *ctx) {
+    find_long_attempt(e, now, queue, found, ctx);
+    find_failing_causes(e, now, queue, found, ctx);
 }

@@ -1,4 +1,4 @@
-/* The doctor's finding about an attempt that runs far longer than usual. Loop thread. */
+/* The doctor's findings about an attempt that runs far longer than usual, and about failing causes. Loop thread. */
 #pragma once
 
 #include "model/doctor/doctor.h"
@@ -7,6 +7,3 @@ struct engine;
 
 void attempt_findings(struct engine *e, int64_t now, struct span queue, doctor_found *found,
                       void *ctx);
-/* D131, for the largest failing causes of the queue. */
-void failing_cause_findings(struct engine *e, int64_t now, struct span queue, doctor_found *found,
-                            void *ctx);

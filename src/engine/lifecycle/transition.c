@@ -241,6 +241,7 @@ struct record_state change_of(const struct engine *e, const struct slot *s, int6
         .image = slot_image(&e->st, s),
         .job_was = slot_job_part(e, s),
         .event = {.event = event,
+                  .at = now,
                   .attempt = (uint32_t)s->deliveries,
                   .previous = slot_extra(&e->st, s)->history},
     };
