@@ -461,6 +461,7 @@ def provoke_jobs(queue, one):
     yield one("post", "/queues/{queue}/cancel", {"filter": "id:1"})
     yield one("post", "/queues/{queue}/cancel", {"filter": "colour:red"})
     yield one("post", "/queues/{queue}/cancel", {"all": True}, queue_name="no-such-queue")
+    yield one("post", "/queues/{queue}/hurry", {"filter": "id:1"}, queue_name="no-such-queue")
     yield one("post", "/queues/{queue}/purge", {"confirm": "another"})
     yield one("post", "/queues/{queue}/purge", {"dry_run": True})
     yield one("post", "/queues/{queue}/purge", {"confirm": "no-such-queue"}, queue_name="no-such-queue")

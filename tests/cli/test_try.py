@@ -63,6 +63,20 @@ def test_nixie_work_before_and_after_a_fix(cli, trials):
     assert (cli.tmp / "seen").read_text() == "ab" and "noise" in done.stderr
 
 
+def test_a_fix_is_tried_before_the_first_death(cli, trials):
+    cli.policy(max_retries=25, backoff={"kind": "fixed", "base_seconds": 3600})
+    cli.put("a", "b")
+    broken = trials.work("echo no template >&2; exit 1")
+    with subprocess.Popen(broken, cwd=cli.tmp, env=environment({**cli.env, **trials.env})) as worker:
+        wait_until(lambda: cli.api("GET").json().get("retrying") == 2, 120)
+        worker.terminate()
+    done = trials.run(broken, 'error:"exit 1"')
+    assert (done.returncode, done.results) == (3, ["failing as before"] * 2), done
+    done = trials.run(trials.work("cat >> seen"))
+    assert (done.returncode, done.results, (cli.tmp / "seen").read_text()) == (0, ["fixed"] * 2, "ab"), done
+    assert cli.api("GET").json()["retrying"] == 2
+
+
 def test_the_sample_obeys_the_filter_and_the_limit_and_covers_each_cause(cli, trials):
     rare, = bury(cli, 1, error="Rare", text="rare")
     common = bury(cli, 30, error="Common", text="common")

@@ -1,4 +1,4 @@
-/* GET /groups/{key}/differences (docs/guides/failure-analysis.md). */
+/* GET /groups/{key}/differences (docs/guides/causes.md#finding-the-trigger). */
 #include "api/access.h"
 #include "api/kept.h"
 #include "api/sources/sources.h"

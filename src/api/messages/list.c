@@ -23,6 +23,7 @@ struct listing {
     struct json_writer w;
     struct list list; /* what is still to come; its limit: so many are wanted */
     size_t count, bytes, preview_bytes;
+    unsigned flags; /* of the view */
     bool is_search; /* by filter or kind: the reply has a cursor */
     size_t queue_bytes;
     uint8_t queue[LIMIT_QUEUE_NAME];
@@ -47,9 +48,9 @@ static int read_status(struct span value, struct field_errors *errors) {
 
 static void read_query(struct call *c, struct listing *l) {
     static const char *const names[] = {"status",  "limit", "offset", "after", "q",
-                                        "preview", "kind",  "moved",  NULL};
+                                        "preview", "kind",  "moved",  "exact", NULL};
     static const char *const kinds[] = {"ready", "retry", "scheduled", "held", "deferred", NULL};
-    struct span values[8];
+    struct span values[9];
     struct field_errors *errors = &c->api->errors;
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     l->list = (struct list){
@@ -69,6 +70,9 @@ static void read_query(struct call *c, struct listing *l) {
     l->list.with_moved = parameter_flag(values[7], "moved", errors);
     if (l->list.with_moved && l->list.state != STATE_DEAD)
         field_error_add(errors, "", "moved", "not_allowed", "requires status=dead");
+    l->flags = parameter_flag(values[8], "exact", errors) ? VIEW_EXACT | VIEW_DETAIL : 0;
+    if (l->flags != 0 && l->preview_bytes > 0)
+        field_error_add(errors, "", "preview", "conflict", "must not be given together with exact");
     l->is_search = values[4].p != NULL || values[6].p != NULL;
     if (!l->is_search)
         return;
@@ -81,7 +85,7 @@ static void read_query(struct call *c, struct listing *l) {
 /* False: the reply has become too large for it. */
 static bool write_message(struct listing *l, struct span queue, uint64_t id) {
     struct message_view m;
-    unsigned flags = 0;
+    unsigned flags = l->flags;
     enum err e = preview_message(l->work.api, queue, id, l->preview_bytes, &flags, &m);
     assert(e == OK); /* it was found a moment ago */
     l->bytes += m.payload.n + m.headers.n + m.envelope.n + m.key.n +

@@ -88,6 +88,47 @@ static int read_letter(struct try_sample *s, struct remote *r, const char *queue
     return -1;
 }
 
+/* Adds the members that make a retrying message importable as a dead letter. */
+static void add_retrying(struct try_sample *s, const struct json *message, const char *to) {
+    const int64_t at = reply_number(message, "updated_at_ms", 0);
+    struct buf text = {.max = SIZE_MAX};
+    json_dump_exact(message, &text);
+    text.n--; /* reopens the object */
+    buf_printf(&text,
+               ",\"reason\":\"manual\",\"died_at_ms\":%" PRId64
+               ",\"death\":{\"last_failed_at_ms\":%" PRId64 "}}",
+               at, at);
+    struct json *letter = json_parse_foreign(buf_span(&text), &(struct json_error){0});
+    if (letter != NULL)
+        add_letter(s, letter, to);
+    json_free(letter);
+    buf_release(&text);
+}
+
+/* Takes the oldest matches that wait for a retry. A filter that only applies to dead letters matches none. */
+static int read_retrying(struct try_sample *s, struct remote *r, const struct subject *subject,
+                         size_t limit, const char *to) {
+    size_t bytes = 0;
+    for (int64_t after = 0; after >= 0 && s->count < limit && bytes < SAMPLE_BYTES_MAX;) {
+        remote_begin_queue(r, subject->queue);
+        buf_add_str(&r->path, "/messages?status=pending&kind=retry&exact=yes&limit=1");
+        remote_query(r, "q", subject_has_filter(subject) ? subject_filter(subject) : NULL);
+        remote_query_number(r, "after", after);
+        remote_run(r, "GET", 0);
+        const int code = r->status == 422 ? -1 : remote_check(r, subject->queue);
+        if (code >= 0)
+            return code;
+        const struct json *messages = member_array(r->reply, "messages");
+        const struct json *message = json_count(messages) > 0 ? json_at(messages, 0) : NULL;
+        if (message != NULL && !member_is_true(message, "damaged"))
+            add_retrying(s, message, to);
+        bytes += r->received.n;
+        after = reply_number(r->reply, "next", -1);
+        s->is_partial = after >= 0;
+    }
+    return -1;
+}
+
 /* The token may not cover the queue, or it may be on another broker. */
 static void read_queue(struct try_letter *l, struct remote *r) {
     remote_begin_queue(r, l->queue_name);
@@ -121,6 +162,8 @@ int sample_read(struct try_sample *s, struct remote *r, const struct subject *su
         }
     }
     s->is_partial = s->count < count;
+    if (code < 0 && count == 0)
+        code = read_retrying(s, r, subject, limit, to);
     buf_release(&list);
     qsort(s->letters, s->count, sizeof *s->letters, compare_ids);
     for (size_t i = 0; code < 0 && i < s->count; i++)

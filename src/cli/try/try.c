@@ -191,7 +191,8 @@ static int run_try(struct cli *cli, char **args) {
     if (code < 0)
         code = sample_read(&sample, cli->remote, &subject, (size_t)limit, to);
     if (code < 0 && sample.count == 0) {
-        cli_error(cli, "%s: no dead letter matches", subject.queue);
+        cli_error(cli, "%s: no dead letter matches, and no message that waits for a retry",
+                  subject.queue);
         subject_suggest_class(&subject, cli->remote);
         code = CLI_NOT_FOUND;
     }
@@ -231,6 +232,7 @@ const struct command try_command = {
     .help =
         "Copies a sample of the dead letters to a temporary server, and runs COMMAND as its worker. The real\n"
         "server is only read, but the handler's side effects are real. Exits with 0 only if all are fixed.\n"
+        "If no dead letter matches, it takes messages that wait for a retry.\n"
         "\n"
         "The worker must take its address from NIXIE_SERVER, AMQP_URL, CELERY_BROKER_URL,\n"
         "AWS_ENDPOINT_URL_SQS, PUBSUB_EMULATOR_HOST or SERVICEBUS_CONNECTION_STRING.\n",

@@ -44,7 +44,8 @@ struct try_sample {
     bool is_partial;         /* more letters match */
 };
 
-/* Takes up to `limit` matching letters, divided evenly among their causes. `to` overrides their queues, unless it is NULL. */
+/* Takes up to `limit` matching letters, divided evenly among their causes, or else messages that wait for a retry. `to` overrides their
+ * queues, unless it is NULL. */
 int sample_read(struct try_sample *s, struct remote *r, const struct subject *subject, size_t limit,
                 const char *to);
 void sample_release(struct try_sample *s);
