@@ -7,7 +7,8 @@ from lib.server import run
 # A page or one of its sections, and a part of the output of its commands.
 GUIDES = {
     "alerts": '"format":"pagerduty"',
-    "causes": '"group_by":"header.task"',
+    "causes#application-frames": '"!com.shop.retry."',
+    "causes#workers-that-cannot-report-an-error": '"group_by":"header.task"',
     "dead-letter-queues": '"dead_target":{"queue":"orders.dead"',
     "filters": "",
     "ordering": '"fair":true',
@@ -19,7 +20,6 @@ GUIDES = {
     "retries": '"max_deliveries":20',
     "scheduling": '"ttl_seconds":86400',
     "seek": '{\\"order\\": 17}',
-    "stack-traces": '"!com.shop.retry."',
     "topics#forwarding": '{\\"order\\": 17}',
     "topics#routing-rules": '"review":true',
 }

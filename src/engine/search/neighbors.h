@@ -1,4 +1,4 @@
-/* Chooses records of a broker's log that a consumer passed without a failure (docs/guides/failure-analysis.md).
+/* Chooses records of a broker's log that a consumer passed without a failure (docs/guides/causes.md#finding-the-trigger).
  *
  * 1. A record was passed if the same consumer failed on a later record of its partition, and no letter has its offset.
  * 2. Records are read in a few windows. Each ends at a sampled letter, its anchor, and counts only if the broker's record at that offset

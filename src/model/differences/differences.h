@@ -1,4 +1,4 @@
-/* Finds what distinguishes a sample of dead letters from a sample of succeeded messages (docs/guides/failure-analysis.md).
+/* Finds what distinguishes a sample of dead letters from a sample of succeeded messages (docs/guides/causes.md#finding-the-trigger).
  * It needs no engine. A comparison belongs to one thread at a time. */
 #pragma once
 

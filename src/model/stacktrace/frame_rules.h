@@ -1,4 +1,4 @@
-/* The policy field `application_frames`, which corrects the origin of frames (docs/guides/stack-traces.md). Pure
+/* The policy field `application_frames`, which corrects the origin of frames (docs/guides/causes.md#stack-traces). Pure
  * functions; any thread. */
 #pragma once
 
