@@ -46,9 +46,12 @@ def test_every_payload_of_the_package_was_taken_and_is_accounted_for(facts):
 def test_the_server_was_killed_half_way_and_forgot_nothing(facts):
     assert facts["killed_pid"] != facts["pid"]
     before, after = facts["before_kill"], facts["after_kill"]
-    assert before["accepted"] == after["accepted"] == facts["enqueued"]
-    assert 0 < before["succeeded_total"] <= after["succeeded_total"] < facts["enqueued"] - 3
-    assert after["dead"] >= before["dead"]
+    assert before["accepted"] == after["accepted"] == facts["enqueued_first"]
+    assert 0 < before["succeeded_total"] <= after["succeeded_total"] < facts["enqueued_first"] - len(facts["retrying"])
+
+
+def test_the_alert_came_before_the_first_death_and_the_retrying_messages_recovered(facts):
+    assert facts["deaths_at_alert"] == 0 and facts["recovered"] == facts["retrying"] != set()
 
 
 def test_the_fix_was_tried_before_it_was_deployed(facts):
@@ -114,6 +117,7 @@ def small(monkeypatch):
     monkeypatch.setattr(demo, "OUTAGE_S", 1)
     monkeypatch.setattr(demo, "DOWNTIME_S", 0)
     monkeypatch.setattr(demo, "QUIET_S", 1)
+    monkeypatch.setattr(demo.Scenario, "show_alert", quiet)  # it takes 45 s
     return monkeypatch
 
 
