@@ -208,6 +208,21 @@ groups:
         annotations:
           summary: '{{ $labels.queue }}: messages have been ready for more than ten minutes, but no worker is claiming them'
           runbook_url: 'docs/runbook.md#nixienobodyclaims'
+      - alert: NixieWorkersBehind
+        expr: '(nixie_queue_oldest_ready_age_seconds > 900 and increase(nixie_claims_total[10m]) > 0 and predict_linear(nixie_queue_ready[10m], 9000) > 0) unless (nixie_queue_needs_consumers == 0 or nixie_queue_paused == 1 or nixie_queue_breaker_state == 1)'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.queue }}: messages have been ready for more than 15 minutes, and the workers are not catching up'
+          runbook_url: 'docs/runbook.md#nixieworkersbehind'
+      - alert: NixieFailingCause
+        expr: 'nixie_queue_failing_causes > 0'
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.queue }}: messages keep failing when they are retried'
+          runbook_url: 'docs/runbook.md#nixiefailingcause'
       - alert: NixieBalanceBroken
         expr: 'nixie_queue_conservation_holds == 0'
         labels:

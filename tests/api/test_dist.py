@@ -186,6 +186,11 @@ SCENARIOS = {
     "NixieLogFull": disk, "NixieServerErrors": disk}
 
 
+def backlog(ready, claims="0+1000x60", **gauges):
+    values = {"queue_ready": ready, "claims_total": claims, "queue_oldest_ready_age_seconds": "0+60x60", **gauges}
+    return {f'nixie_{name}{{queue="q"}}': value for name, value in values.items()}
+
+
 # What cannot be had in a test's time, or must not: values a minute, before and after.
 ROOM = {"nixie_log_bytes{}": "64000000+0x120"}
 READY = {'nixie_claims_total{queue="q"}': "7+0x20", 'nixie_queue_paused{queue="q"}': "0+0x20", 'nixie_queue_breaker_state{queue="q"}': "0+0x20"}
@@ -210,6 +215,8 @@ VALUES = {
     "NixieNobodyClaims": ({**READY, 'nixie_queue_oldest_ready_age_seconds{queue="q"}': "900+60x20",
                            'nixie_claims_total{queue="q"}': "7+1x20"}, 15,
                           {**READY, 'nixie_queue_oldest_ready_age_seconds{queue="q"}': "0+60x20"}, 15),
+    "NixieWorkersBehind": (backlog("100000-1000x60"), 40, backlog("100000-10x60"), 40),
+    "NixieFailingCause": ({'nixie_queue_failing_causes{queue="q"}': "0+0x9"}, 5, {'nixie_queue_failing_causes{queue="q"}': "0+0x4 1"}, 5),
     "NixieBalanceBroken": ({'nixie_queue_conservation_holds{queue="q"}': "1+0x9"}, 5,
                            {'nixie_queue_conservation_holds{queue="q"}': "1+0x3 0+0x9"}, 5),
     "NixieDataDamaged": ({"nixie_damaged_messages{}": "0+0x9", "nixie_damaged_records{}": "0+0x9"}, 5,
@@ -272,6 +279,13 @@ def test_the_rule_fires_for_these_values(tmp_path, name):
     before, minute, after, later = VALUES[name]
     assert firing(tmp_path, before, minute) == set()
     assert firing(tmp_path, after, later) == {name}
+
+
+@pytest.mark.parametrize("values, expected", [
+    (backlog("500+0x60", claims="7+0x60"), {"NixieNobodyClaims"}), (backlog("500+0x60", queue_needs_consumers="0+0x60"), set()),
+    (backlog("500+0x60", queue_paused="1+0x60"), set())])
+def test_a_backlog_that_is_not_due_to_slow_workers(tmp_path, values, expected):
+    assert firing(tmp_path, values, 40) == expected
 
 
 def test_a_delay_queue_needs_no_consumers(start, tmp_path):
