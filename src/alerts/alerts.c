@@ -80,7 +80,7 @@ static bool has_default(const struct alerts *a, const struct queue_view *q) {
 }
 
 static struct incident_context incident_context_of(const struct alerts *a) {
-    return (struct incident_context){a->watches, a->count, a->post};
+    return (struct incident_context){a->service->engine, a->watches, a->count, a->post};
 }
 
 static void sample_deaths(const struct alerts *a, struct watch *w, const struct queue_view *q,
@@ -129,16 +129,33 @@ struct sweep {
     size_t left;
 };
 
-static bool needs_watch(const struct alerts *a, const struct queue_view *q) {
+/* True if a default alert about work that has not died yet is due, or has to measure the backlog. */
+static bool needs_early_watch(const struct alerts *a, const struct queue_view *brief, int64_t now) {
+    struct engine *e = a->service->engine;
+    for (size_t i = 0; i < a->defaults->count; i++) {
+        const struct alert *alert = &a->defaults->items[i];
+        struct queue_view q;
+        if (alert->kind == ALERT_FAILING && engine_failing_causes(e, now, brief->name) > 0)
+            return true;
+        if (alert->kind == ALERT_WAITING && brief->ready > 0 &&
+            engine_queue(e, brief->name, &q) == OK &&
+            waiting_exceeds(e, &q, alert->after_ms / 2, now))
+            return true;
+    }
+    return false;
+}
+
+static bool needs_watch(const struct alerts *a, const struct queue_view *q, int64_t now) {
     struct source_view source;
     return q->deaths > 0 || q->dead_letters > 0 || q->breaker_opened > 0 || q->paused_at != 0 ||
-           q->redriven > 0 || engine_source(a->service->engine, q->name, &source);
+           q->redriven > 0 || engine_source(a->service->engine, q->name, &source) ||
+           needs_early_watch(a, q, now);
 }
 
 static bool sweep_queue(void *ctx, const struct queue_view *q) {
     struct sweep *s = ctx;
     struct alerts *a = s->alerts;
-    if (has_default(a, q) && find(a, q->name) == NULL && needs_watch(a, q))
+    if (has_default(a, q) && find(a, q->name) == NULL && needs_watch(a, q, s->now))
         (void)add_with_default(a, q, s->now);
     if (--s->left == 0) {
         buf_clear(&a->swept_to);
@@ -233,30 +250,55 @@ void alerts_note(struct alerts *a, struct span queue, int64_t now) {
 
 /* -- looking --------------------------------------------------------------------------------- */
 
+/* Enqueues a->body as alert i. After a failure, the next look tries again. */
+static bool post(struct alerts *a, struct watch *w, size_t i, uint64_t incident, int64_t now) {
+    const struct alert *alert = &w->alerts->items[i];
+    const struct alert_route route = {.is_default = w->is_default,
+                                      .incident = alert->format == ALERT_PAGERDUTY ? incident : 0};
+    save(a, w); /* first, so that no trigger is durable without the incident that resolves it */
+    enum err err = alerts_post_put(a->post, now, watch_name(w), alert, &route, buf_span(&a->body));
+    if (err != OK)
+        log_warn("cannot raise an alert: %s", err_text(err));
+    else if (digest_applies(alert))
+        digest_note_sent(&a->digests, alert->kind, w->alerts->receivers[i], now);
+    return err == OK;
+}
+
+/* Prepares the watch and a->body for an alert. False if the queue is gone. */
+static bool begin_check(struct alerts *a, struct watch *w, int64_t now, struct queue_view *ret) {
+    if (engine_queue(a->service->engine, watch_name(w), ret) != OK)
+        return false;
+    sample_deaths(a, w, ret, now);
+    w->desk_url = a->service->desk_url;
+    buf_clear(&a->body);
+    return true;
+}
+
 /* Raises alert i if its condition holds. */
 static void check(struct alerts *a, struct watch *w, size_t i, struct stopped_jobs *stopped,
                   int64_t now) {
     struct queue_view q;
-    if (engine_queue(a->service->engine, watch_name(w), &q) != OK)
+    if (!begin_check(a, w, now, &q) ||
+        !watch_ask(w, a->service->engine, i, &q, stopped, now, &a->body))
         return;
-    sample_deaths(a, w, &q, now);
-    w->desk_url = a->service->desk_url;
-    buf_clear(&a->body);
-    if (!watch_ask(w, a->service->engine, i, &q, stopped, now, &a->body))
-        return;
-    const struct alert *alert = &w->alerts->items[i];
-    struct alert_route route = {.is_default = w->is_default};
-    if (alert->format == ALERT_PAGERDUTY)
-        route.incident = incident_open(w, i, buf_span(&a->body), incident_context_of(a), now);
-    save(a, w); /* first, so that no trigger is durable without the incident that resolves it */
-    enum err err = alerts_post_put(a->post, now, watch_name(w), alert, &route, buf_span(&a->body));
-    if (err != OK) {
-        log_warn("cannot raise an alert: %s", err_text(err)); /* the next look tries */
-        return;
+    uint64_t incident = 0;
+    if (w->alerts->items[i].format == ALERT_PAGERDUTY)
+        incident = incident_open(w, i, buf_span(&a->body), incident_context_of(a), now);
+    if (post(a, w, i, incident, now))
+        watch_told(w, i, &q, now);
+}
+
+/* Raises alert i once for each incident that is due. */
+static void check_failing(struct alerts *a, struct watch *w, size_t i, int64_t now) {
+    struct engine *e = a->service->engine;
+    struct queue_view q;
+    incidents_open_failing(w, i, incident_context_of(a), now);
+    for (uint64_t id; (id = incident_next_due(w, i, e, now)) != 0 && begin_check(a, w, now, &q);) {
+        watch_write_failing(w, e, i, &q, id, now, &a->body);
+        if (!post(a, w, i, id, now))
+            return;
+        incident_note_triggered(w, id, now);
     }
-    watch_told(w, i, &q, now);
-    if (digest_applies(alert))
-        digest_note_sent(&a->digests, alert->kind, w->alerts->receivers[i], now);
 }
 
 /* False: the queue has no alerts any more. */
@@ -268,10 +310,11 @@ static bool look(struct alerts *a, struct watch *w, struct stopped_jobs *stopped
     if (engine_queue_brief(e, watch_name(w), &q) == OK)
         sample_deaths(a, w, &q, now);
     for (size_t i = 0; i < w->alerts->count; i++) {
-        if (!alert_is_about_causes(w->alerts->items[i].kind))
+        const enum alert_kind kind = w->alerts->items[i].kind;
+        if (!alert_is_about_causes(kind) && kind != ALERT_FAILING)
             check(a, w, i, stopped, now);
     }
-    incidents_review(w, e, incident_context_of(a), stopped, now);
+    incidents_review(w, incident_context_of(a), stopped, now);
     if (w->state.snoozed_until != 0 && (w->state.snoozed_until <= now || w->alerts->count == 0))
         alert_state_snooze(&w->state, 0);
     save(a, w);
@@ -292,7 +335,7 @@ static void look_around(struct alerts *a, int64_t now) {
     }
 }
 
-/* -- new and regressed causes, which do not wait for the rotation ---------------------------- */
+/* -- new, regressed and failing causes, which do not wait for the rotation ------------------- */
 
 static void note_cause_event(void *ctx, struct span queue, int64_t at) {
     struct alerts *a = ctx;
@@ -319,8 +362,13 @@ void alerts_scan_causes(struct alerts *a) {
 
 static bool may_announce(const struct alerts *a, struct watch *w, size_t i, enum alert_kind kind,
                          int64_t now) {
-    return w->alerts->items[i].kind == kind && watch_has_news(w, i, now) &&
-           digest_is_due(&a->digests, kind, w->alerts->receivers[i], now);
+    if (w->alerts->items[i].kind != kind ||
+        !digest_is_due(&a->digests, kind, w->alerts->receivers[i], now))
+        return false;
+    if (kind != ALERT_FAILING)
+        return watch_has_news(w, i, now);
+    return now >= w->state.snoozed_until &&
+           engine_failing_causes(a->service->engine, now, watch_name(w)) > 0;
 }
 
 /* One kind at a time, because only consecutive alerts form a digest. */
@@ -328,7 +376,11 @@ static void announce(struct alerts *a, enum alert_kind kind, int64_t now) {
     for (size_t k = 0; k < a->count; k++) {
         struct watch *w = a->watches[k];
         for (size_t i = 0; i < w->alerts->count; i++) {
-            if (may_announce(a, w, i, kind, now))
+            if (!may_announce(a, w, i, kind, now))
+                continue;
+            if (kind == ALERT_FAILING)
+                check_failing(a, w, i, now);
+            else
                 check(a, w, i, NULL, now);
         }
         save(a, w);
@@ -346,6 +398,7 @@ void alerts_turn(struct alerts *a, int64_t now) {
     alerts_scan_causes(a);
     if (looks) {
         digest_schedule_advance(&a->digests, now);
+        announce(a, ALERT_FAILING, now);
         announce(a, ALERT_NEW_GROUP, now);
         announce(a, ALERT_REGRESSED_GROUP, now);
     }

@@ -2,12 +2,12 @@
  * thread.
  *
  * Every two seconds some of the queues with alerts in their policy are looked at (all of them, when
- * there are few), and all that have new causes.
+ * there are few), and all that have new or failing causes.
  * An alert whose condition holds, and that was not told within its repeat time,
  * becomes a message in the queue ALERTS_QUEUE. The dispatcher delivers that queue,
  * with the retries and the dead letters of any queue.
  *
- * A queue whose policy has no `alerts` has the server's default. Snoozes, open PagerDuty incidents and the progress
+ * A queue whose policy has no `alerts` has the server's default. Snoozes, open incidents and the progress
  * of announcements are durable (state.h). The time of the last alert is not, so a restart repeats the conditions that still hold. */
 #pragma once
 

@@ -6,10 +6,14 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { ENTRIES_MAX = 5, QUEUES_NAMED_MAX = 50 };
+enum { ENTRIES_MAX = 5, QUEUES_NAMED_MAX = 50, DETAIL_COUNT = 3 };
+
+/* The members that an entry has only if all its causes agree on them. */
+static const char *const detail_names[DETAIL_COUNT] = {"culprit", "versions", "trigger"};
 
 bool digest_applies(const struct alert *a) {
-    return alert_is_about_causes(a->kind) && (a->format == ALERT_SLACK || a->format == ALERT_TEAMS);
+    return (alert_is_about_causes(a->kind) || a->kind == ALERT_FAILING) &&
+           (a->format == ALERT_SLACK || a->format == ALERT_TEAMS);
 }
 
 /* -- the document ---------------------------------------------------------------------------- */
@@ -17,8 +21,8 @@ bool digest_applies(const struct alert *a) {
 struct entry {
     const struct json *cause; /* the first with its title */
     struct span first_queue, last_queue;
-    bool has_other_culprits;
-    uint64_t letters, queues;
+    bool detail_differs[DETAIL_COUNT];
+    uint64_t letters, retrying, queues;
 };
 
 struct digest {
@@ -26,6 +30,18 @@ struct digest {
     size_t count;
     uint64_t causes, merged;
 };
+
+static bool is_same_value(const struct json *a, const struct json *b) {
+    if (a == NULL || b == NULL)
+        return a == b;
+    struct buf first = {.max = SIZE_MAX}, second = {.max = SIZE_MAX};
+    json_dump(a, &first);
+    json_dump(b, &second);
+    const bool is_same = span_equal(buf_span(&first), buf_span(&second));
+    buf_release(&first);
+    buf_release(&second);
+    return is_same;
+}
 
 static void add_cause(struct digest *d, struct span queue, const struct json *cause) {
     struct entry *entry = d->entries;
@@ -38,8 +54,10 @@ static void add_cause(struct digest *d, struct span queue, const struct json *ca
         d->entries[d->count++] = (struct entry){.cause = cause, .first_queue = queue};
     else
         d->merged++;
-    entry->has_other_culprits |=
-        !span_equal(member_text(entry->cause, "culprit"), member_text(cause, "culprit"));
+    for (size_t i = 0; i < DETAIL_COUNT; i++)
+        entry->detail_differs[i] |= !is_same_value(json_get(entry->cause, detail_names[i]),
+                                                   json_get(cause, detail_names[i]));
+    entry->retrying += (uint32_t)member_integer(cause, "retrying", 0);
     entry->letters += (uint32_t)member_integer(cause, "count", 0);
     entry->queues += !span_equal(entry->last_queue, queue);
     entry->last_queue = queue;
@@ -53,12 +71,34 @@ static void put_entry(struct json_writer *w, const struct entry *entry) {
     json_begin(w, '{');
     member_put_text(w, "distinction", buf_span(&queues));
     member_put_text(w, "title", member_text(entry->cause, "title"));
-    if (!entry->has_other_culprits)
-        member_put_text(w, "culprit", member_text(entry->cause, "culprit"));
+    for (size_t i = 0; i < DETAIL_COUNT; i++) {
+        const struct json *detail = json_get(entry->cause, detail_names[i]);
+        if (detail != NULL && !entry->detail_differs[i]) {
+            json_name(w, detail_names[i]);
+            json_put_value(w, detail);
+        }
+    }
     member_put_text(w, "link", member_text(entry->cause, "link"));
     member_put_number(w, "count", entry->letters);
+    member_put_number(w, "retrying", entry->retrying);
     json_end(w, '}');
     buf_release(&queues);
+}
+
+/* Names each queue once. Its documents are consecutive. */
+static void add_queue_names(struct json *const *documents, size_t count, struct buf *out) {
+    size_t queues = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct span name = member_text(documents[i], "queue");
+        if (i > 0 && span_equal(name, member_text(documents[i - 1], "queue")))
+            continue;
+        if (++queues > QUEUES_NAMED_MAX)
+            continue;
+        buf_add_str(out, i > 0 ? ", " : "");
+        buf_add_span(out, name);
+    }
+    if (queues > QUEUES_NAMED_MAX)
+        buf_printf(out, " and %zu more", queues - QUEUES_NAMED_MAX);
 }
 
 void digest_write(enum alert_kind kind, struct json *const *documents, size_t count,
@@ -72,13 +112,10 @@ void digest_write(enum alert_kind kind, struct json *const *documents, size_t co
     }
     struct buf summary = {.max = SIZE_MAX};
     buf_printf(&summary, "%" PRIu64 " %s in ", d.causes,
-               kind == ALERT_NEW_GROUP ? "new failure causes" : "resolved causes recurred");
-    for (size_t i = 0; i < count && i < QUEUES_NAMED_MAX; i++) {
-        buf_add_str(&summary, i > 0 ? ", " : "");
-        buf_add_span(&summary, member_text(documents[i], "queue"));
-    }
-    if (count > QUEUES_NAMED_MAX)
-        buf_printf(&summary, " and %zu more", count - QUEUES_NAMED_MAX);
+               kind == ALERT_NEW_GROUP ? "new failure causes"
+               : kind == ALERT_FAILING ? "failing causes"
+                                       : "resolved causes recurred");
+    add_queue_names(documents, count, &summary);
     struct json_writer w;
     json_writer_init(&w, out);
     json_begin(&w, '{');

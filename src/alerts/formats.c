@@ -24,7 +24,8 @@ enum {
 /* -- the content, which all formats share ---------------------------------------------------- */
 
 struct cause {
-    char title[TEXT_MAX + 1], count[80];
+    char title[TEXT_MAX + 1], count[TEXT_MAX + 1];
+    char trigger[TEXT_MAX + 1]; /* may be empty */
     struct span culprit, link;
 };
 
@@ -61,6 +62,27 @@ static struct span read_link(const struct json *object, struct span desk_url) {
     return is_own ? link : span_of(NULL, 0);
 }
 
+/* "3 dead letters, 20 retrying, versions 1.5 and 1.4" */
+static void read_counts(const struct json *v, struct cause *c) {
+    const int64_t dead = member_integer(v, "count", 0), retrying = member_integer(v, "retrying", 0);
+    if (dead != 0 || retrying == 0)
+        add_text(c->count, sizeof c->count, "%" PRId64 " dead letter%s", dead,
+                 dead == 1 ? "" : "s");
+    if (retrying != 0)
+        add_text(c->count, sizeof c->count, "%s%" PRId64 " retrying", dead != 0 ? ", " : "",
+                 retrying);
+    const struct json *versions = member_array(v, "versions");
+    for (size_t i = 0, n = json_count(versions); i < n; i++) {
+        const struct json *version = json_at(versions, i);
+        if (json_is(version, JSON_STRING))
+            add_text(c->count, sizeof c->count, "%s %.*s",
+                     i > 0   ? " and"
+                     : n > 1 ? ", versions"
+                             : ", version",
+                     SPAN_ARGS(json_string(version)));
+    }
+}
+
 /* A cause group, a stopped redrive or a stalled partition. */
 static void read_cause(const struct json *v, struct span desk_url, struct cause *c) {
     const struct span title = member_text(v, "title");
@@ -77,27 +99,34 @@ static void read_cause(const struct json *v, struct span desk_url, struct cause 
                  SPAN_ARGS(topic), member_integer(v, "partition", 0));
         add_text(c->count, sizeof c->count, "lag %" PRId64, member_integer(v, "lag", 0));
     } else {
-        const int64_t count = member_integer(v, "count", 0);
         const struct span distinction = member_text(v, "distinction");
+        const struct span trigger = member_text(v, "trigger");
         if (distinction.n > 0) /* first, so that no cut removes it */
             add_text(c->title, sizeof c->title, "[%.*s] ", SPAN_ARGS(distinction));
         add_text(c->title, sizeof c->title, "%.*s", SPAN_ARGS(title));
-        add_text(c->count, sizeof c->count, "%" PRId64 " dead letter%s", count,
-                 count == 1 ? "" : "s");
+        read_counts(v, c);
+        if (trigger.n > 0)
+            add_text(c->trigger, sizeof c->trigger, "Likely trigger: %.*s", SPAN_ARGS(trigger));
     }
+}
+
+static void read_causes(const struct json *causes, struct span desk_url, struct content *c) {
+    for (size_t i = 0; c->count < CAUSES_MAX && i < json_count(causes); i++)
+        read_cause(json_at(causes, i), desk_url, &c->causes[c->count++]);
 }
 
 /* The result borrows from the document. */
 static void read_content(const struct json *document, struct span desk_url, struct content *c) {
-    const struct json *causes = member_array(document, "causes");
+    const struct json *retrying = member_array(document, "retrying_causes");
     const struct span owner = member_text(document, "owner");
     *c = (struct content){.summary = member_text(document, "summary"),
                           .kind = member_text(document, "kind"),
                           .queue = member_text(document, "queue"),
                           .link = read_link(document, desk_url)};
-    for (; c->count < CAUSES_MAX && c->count < json_count(causes); c->count++)
-        read_cause(json_at(causes, c->count), desk_url, &c->causes[c->count]);
-    const int64_t total = member_integer(document, "causes_total", 0);
+    read_causes(retrying, desk_url, c);
+    read_causes(member_array(document, "causes"), desk_url, c);
+    const int64_t total =
+        (int64_t)json_count(retrying) + (uint32_t)member_integer(document, "causes_total", 0);
     if (total > (int64_t)c->count)
         add_text(c->footer, sizeof c->footer, "And %" PRId64 " more.%s", total - (int64_t)c->count,
                  owner.n > 0 ? " " : "");
@@ -146,11 +175,13 @@ static bool put_escaped(struct json_writer *w, const char *name, enum alert_form
     return is_whole;
 }
 
-/* "TITLE (in CULPRIT, 3 dead letters)" */
+/* "TITLE (in CULPRIT, 3 dead letters). TRIGGER" */
 static void add_cause_line(const struct cause *c, struct buf *out) {
     const struct span culprit = span_cut_utf8(c->culprit, TEXT_MAX);
     buf_printf(out, "%s (%s%.*s%s%s)", c->title, culprit.n > 0 ? "in " : "", SPAN_ARGS(culprit),
                culprit.n > 0 ? ", " : "", c->count);
+    if (c->trigger[0] != '\0')
+        buf_printf(out, ". %s", c->trigger);
 }
 
 /* One line for a notification: the summary and the first cause. */
@@ -238,6 +269,8 @@ static void write_slack(struct json_writer *w, const struct content *c) {
         slack_block(w, "section", c->summary, SLACK_TEXT_MAX);
     for (const struct cause *cause = c->causes; cause < c->causes + c->count; cause++) {
         slack_block(w, "section", span_str(cause->title), SLACK_TEXT_MAX);
+        if (cause->trigger[0] != '\0')
+            slack_block(w, "section", span_str(cause->trigger), SLACK_TEXT_MAX);
         slack_context(w, cause->culprit, span_str(cause->count), cause->link, "Details");
     }
     slack_context(w, span_str(c->footer), span_of(NULL, 0), c->link, "Open in Nixie");
@@ -290,6 +323,7 @@ static void write_teams(struct json_writer *w, const struct content *c) {
     teams_line(w, TEAMS_HEADING, c->summary, no_link);
     for (const struct cause *cause = c->causes; cause < c->causes + c->count; cause++) {
         teams_line(w, TEAMS_TITLE, span_str(cause->title), no_link);
+        teams_line(w, TEAMS_DETAIL, span_str(cause->trigger), no_link);
         teams_line(w, TEAMS_DETAIL, cause->culprit, no_link);
         teams_line(w, TEAMS_DETAIL, span_str(cause->count), cause->link);
     }

@@ -1,94 +1,154 @@
 #include "alerts/incidents.h"
 
+#include "alerts/causes.h"
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/logging.h"
-#include "model/fingerprint/title.h"
 #include "sources/sources.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 /* Bridges a redrive whose letters fail again, and the first minute after a start, when no rate is known. */
 #define CLEAR_MS 60000
 #define INCIDENTS_PER_ALERT_MAX 8
+#define PARTS_PER_ALERT_MAX 32 /* in one queue, whose record stores them */
 #define JOINABLE_MS 300000
+#define RESTORED_MS 3600000
 
 static bool belongs_to(const struct incident *incident, const struct watch *w, size_t i) {
     return incident->kind == w->alerts->items[i].kind &&
            incident->receiver == w->alerts->receivers[i];
 }
 
-/* Ignores values such as order numbers. 0 for an empty text. */
-static uint64_t hash_title(struct span title) {
-    if (title.n == 0)
-        return 0;
-    struct buf pattern = {.max = SIZE_MAX};
-    title_hide_values(title, &pattern);
-    const uint64_t hash = hash64(buf_span(&pattern), 0);
-    buf_release(&pattern);
-    return hash;
-}
-
-/* Identifies the error that an alert reports, independently of its queue. 0 if it reports none. */
-static uint64_t hash_error(const struct watch *w, enum alert_kind kind, struct span document) {
+/* The errors that an alert reports, independently of its queue. */
+static struct error_set errors_of(const struct watch *w, enum alert_kind kind,
+                                  struct span document) {
     struct json *root = json_parse_stored(document);
     const struct json *causes = member_array(root, "causes");
-    uint64_t hash = 0;
+    struct error_set errors = {0};
     if (kind == ALERT_BREAKER_OPENED) {
-        hash = hash_title(member_text(root, "breaker_cause"));
+        errors.hashes[0] = error_hash(member_text(root, "breaker_cause"));
     } else if (kind == ALERT_SOURCE_FAILING) {
-        hash = hash_title(span_str(w->source->error));
+        errors.hashes[0] = error_hash(span_str(w->source->error));
     } else if (alert_is_about_causes(kind)) {
-        for (size_t i = 0; i < json_count(causes); i++)
-            hash += hash_title(member_text(json_at(causes, i), "title"));
-    } else if ((kind == ALERT_RATE || kind == ALERT_DEAD_LETTER) && json_count(causes) > 0) {
-        hash = hash_title(member_text(json_at(causes, 0), "title")); /* the largest */
+        for (size_t i = 0; i < json_count(causes) && i < ALERT_CAUSES_SHOWN; i++)
+            errors.hashes[i] = error_hash(member_text(json_at(causes, i), "title"));
+    } else if ((kind == ALERT_RATE || kind == ALERT_DEAD_LETTER || kind == ALERT_WAITING) &&
+               json_count(causes) > 0) {
+        errors.hashes[0] = error_hash(member_text(json_at(causes, 0), "title"));
     }
     json_free(root);
-    return hash;
+    return errors;
 }
 
-/* The id of another queue's recent incident for the same error, or else a new id. */
-static uint64_t choose_id(const struct watch *w, size_t i, uint64_t error_hash,
-                          struct incident_context all, int64_t now) {
-    for (size_t k = 0; error_hash != 0 && k < all.count; k++) {
-        const struct alert_state *other = &all.watches[k]->state;
-        for (size_t n = 0; n < other->count; n++) {
-            const struct incident *incident = &other->incidents[n];
-            if (incident->error_hash == error_hash && now < incident->joinable_until &&
-                belongs_to(incident, w, i) && alert_state_find(&w->state, incident->id) == NULL)
-                return incident->id;
-        }
+static bool is_joinable(const struct incident *incident, uint64_t error, struct engine *e,
+                        int64_t now) {
+    bool has_error = false;
+    for (size_t n = 0; n < ALERT_CAUSES_SHOWN; n++)
+        has_error |= incident->errors.hashes[n] == error;
+    /* After a merge or a restart, the failures of a cause can continue under another key. */
+    return has_error && (now < incident->joinable_until ||
+                         (incident->cause != 0 && !cause_is_failing(e, now, incident->cause)));
+}
+
+/* The id of an incident of `other` that alert i of `w` can join with this error, or 0. */
+static uint64_t find_in(const struct watch *other, const struct watch *w, size_t i, uint64_t error,
+                        struct engine *e, int64_t now) {
+    for (size_t k = 0; k < other->state.count; k++) {
+        const struct incident *incident = &other->state.incidents[k];
+        if (belongs_to(incident, w, i) && is_joinable(incident, error, e, now))
+            return incident->id;
     }
-    const uint64_t parts[] = {(uint64_t)now, w->alerts->items[i].kind, w->alerts->receivers[i]};
-    return hash64(span_of(parts, sizeof parts), hash64(watch_name(w), 0)) | 1;
+    return 0;
+}
+
+static bool shares_incidents(const struct watch *w, enum alert_kind kind, uint64_t receiver) {
+    const int i = alert_list_find(w->alerts, kind, receiver);
+    return i >= 0 && w->alerts->items[i].shares_incidents;
+}
+
+static uint64_t find_joinable(const struct watch *w, size_t i, uint64_t error,
+                              struct incident_context all, int64_t now) {
+    const struct alert *alert = &w->alerts->items[i];
+    uint64_t id = find_in(w, w, i, error, all.engine, now);
+    for (size_t k = 0; id == 0 && alert->shares_incidents && k < all.count; k++) {
+        if (shares_incidents(all.watches[k], alert->kind, w->alerts->receivers[i]))
+            id = find_in(all.watches[k], w, i, error, all.engine, now);
+    }
+    return id;
+}
+
+/* The id of the first error's incident if every error has one. Otherwise 0, and only the new errors remain in the set. */
+static uint64_t match_errors(const struct watch *w, size_t i, struct error_set *errors,
+                             struct incident_context all, int64_t now) {
+    struct error_set unmatched = {0};
+    size_t count = 0;
+    uint64_t first = 0;
+    for (size_t n = 0; n < ALERT_CAUSES_SHOWN && errors->hashes[n] != 0; n++) {
+        const uint64_t id = find_joinable(w, i, errors->hashes[n], all, now);
+        if (id == 0)
+            unmatched.hashes[count++] = errors->hashes[n];
+        first = n == 0 ? id : first;
+    }
+    if (count == 0)
+        return first;
+    *errors = unmatched;
+    return 0;
+}
+
+/* The parts of one alert's incidents in its queue. */
+struct parts {
+    struct incident *newest; /* or NULL */
+    size_t count, incidents;
+};
+
+static struct parts parts_of(struct watch *w, size_t i) {
+    struct parts parts = {0};
+    for (size_t k = 0; k < w->state.count; k++) {
+        struct incident *part = &w->state.incidents[k];
+        if (!belongs_to(part, w, i))
+            continue;
+        parts.newest = part;
+        parts.count++;
+        parts.incidents += alert_state_find(&w->state, part->id) == part;
+    }
+    return parts;
+}
+
+/* Adds `part` to the incident of its errors, or to a new one. */
+static struct incident *add_part(struct watch *w, size_t i, struct incident part,
+                                 struct incident_context all, int64_t now) {
+    const struct parts parts = parts_of(w, i);
+    part.kind = w->alerts->items[i].kind;
+    part.receiver = w->alerts->receivers[i];
+    part.joinable_until = now + JOINABLE_MS;
+    part.id = match_errors(w, i, &part.errors, all, now);
+    if (part.id == 0 && parts.incidents >= INCIDENTS_PER_ALERT_MAX)
+        part.id = parts.newest->id;
+    if (part.id == 0) {
+        const uint64_t seed[] = {(uint64_t)now, part.kind, part.receiver, part.cause};
+        part.id = hash64(span_of(seed, sizeof seed), hash64(watch_name(w), 0)) | 1;
+    }
+    /* A long outage extends its part, so that room remains for other errors. */
+    if (part.cause == 0 && parts.count > 0 && parts.newest->id == part.id) {
+        parts.newest->joinable_until = part.joinable_until;
+        return parts.newest;
+    }
+    return alert_state_add(&w->state, part);
 }
 
 uint64_t incident_open(struct watch *w, size_t i, struct span document, struct incident_context all,
                        int64_t now) {
-    const enum alert_kind kind = w->alerts->items[i].kind;
-    const int64_t since = w->state.cursors[i].since;
-    struct incident *incident = NULL;
-    size_t count = 0;
-    for (size_t k = 0; k < w->state.count; k++) {
-        if (belongs_to(&w->state.incidents[k], w, i)) {
-            incident = &w->state.incidents[k];
-            count++;
-        }
-    }
+    const struct alert *alert = &w->alerts->items[i];
+    const struct parts parts = parts_of(w, i);
+    struct incident *incident = parts.newest, part = {.since = w->state.cursors[i].since};
     /* New causes get their own incident, because an acknowledged one notifies nobody. */
-    if (incident == NULL || (alert_is_about_causes(kind) && incident->since != since &&
-                             count < INCIDENTS_PER_ALERT_MAX)) {
-        const uint64_t error_hash =
-            w->alerts->items[i].shares_incidents ? hash_error(w, kind, document) : 0;
-        const uint64_t id = choose_id(w, i, error_hash, all, now);
-        incident =
-            alert_state_add(&w->state, (struct incident){.id = id,
-                                                         .receiver = w->alerts->receivers[i],
-                                                         .kind = kind,
-                                                         .since = since,
-                                                         .error_hash = error_hash,
-                                                         .joinable_until = now + JOINABLE_MS});
+    if (incident == NULL || (alert_is_about_causes(alert->kind) && incident->since != part.since &&
+                             parts.count < PARTS_PER_ALERT_MAX)) {
+        if (alert->shares_incidents)
+            part.errors = errors_of(w, alert->kind, document);
+        incident = add_part(w, i, part, all, now);
     }
     incident->until = now;
     incident->clear_since = 0;
@@ -96,12 +156,81 @@ uint64_t incident_open(struct watch *w, size_t i, struct span document, struct i
     return incident->id;
 }
 
-static enum err post_resolution(const struct watch *w, const struct alert *alert, uint64_t incident,
-                                struct incident_context all, int64_t now) {
-    for (size_t k = 0; k < all.count; k++) {
-        if (all.watches[k] != w && alert_state_find(&all.watches[k]->state, incident) != NULL)
-            return OK; /* it continues in that queue */
+/* -- failing causes -------------------------------------------------------------------------- */
+
+struct failing_search {
+    struct watch *watch;
+    size_t alert;
+    struct incident_context all;
+    int64_t now;
+};
+
+static void open_if_failing(void *ctx, const struct group_view *g) {
+    const struct failing_search *s = ctx;
+    if (!group_is_failing(g))
+        return;
+    const struct incident part = {.cause = g->key, .errors.hashes = {error_hash(g->title)}};
+    size_t count = 0;
+    bool is_known_error = false;
+    for (size_t k = 0; k < s->watch->state.count; k++) {
+        const struct incident *other = &s->watch->state.incidents[k];
+        if (!belongs_to(other, s->watch, s->alert))
+            continue;
+        if (other->cause == part.cause)
+            return;
+        count++;
+        is_known_error |= other->errors.hashes[0] == part.errors.hashes[0];
     }
+    /* An outage with many causes leaves room for other errors. */
+    if (count < PARTS_PER_ALERT_MAX - (is_known_error ? INCIDENTS_PER_ALERT_MAX : 0))
+        (void)add_part(s->watch, s->alert, part, s->all, s->now);
+}
+
+void incidents_open_failing(struct watch *w, size_t i, struct incident_context all, int64_t now) {
+    struct failing_search s = {.watch = w, .alert = i, .all = all, .now = now};
+    const struct group_query query = {
+        .queue = watch_name(w), .with_retrying = true, .limit = SIZE_MAX};
+    uint64_t ignored;
+    engine_groups(all.engine, now, &query, open_if_failing, &s, &ignored);
+}
+
+uint64_t incident_next_due(const struct watch *w, size_t i, struct engine *e, int64_t now) {
+    for (size_t k = 0; k < w->state.count; k++) {
+        const struct incident *part = &w->state.incidents[k];
+        const bool is_recent = part->until != 0 && part->until <= now &&
+                               now < part->until + w->alerts->items[i].repeat_ms;
+        if (belongs_to(part, w, i) && !is_recent && cause_is_failing(e, now, part->cause))
+            return part->id;
+    }
+    return 0;
+}
+
+void incident_note_triggered(struct watch *w, uint64_t id, int64_t now) {
+    for (size_t k = 0; k < w->state.count; k++) {
+        if (w->state.incidents[k].id == id)
+            w->state.incidents[k].until = now;
+    }
+    w->state.is_changed = true;
+}
+
+/* -- resolving ------------------------------------------------------------------------------- */
+
+static bool has_other_part(const struct incident *part, struct incident_context all) {
+    for (size_t k = 0; k < all.count; k++) {
+        const struct alert_state *state = &all.watches[k]->state;
+        for (size_t n = 0; n < state->count; n++) {
+            if (state->incidents[n].id == part->id && &state->incidents[n] != part)
+                return true;
+        }
+    }
+    return false;
+}
+
+static enum err post_resolution(const struct watch *w, const struct alert *alert,
+                                const struct incident *part, struct incident_context all,
+                                int64_t now) {
+    if (alert->format != ALERT_PAGERDUTY || has_other_part(part, all))
+        return OK;
     struct buf body = {.max = SIZE_MAX};
     struct json_writer json;
     json_writer_init(&json, &body);
@@ -109,42 +238,53 @@ static enum err post_resolution(const struct watch *w, const struct alert *alert
     /* Without the member `queue`, the event stream does not take it for an alert. */
     member_put_text(&json, "resolved", span_str(alert_kind_name(alert->kind)));
     json_end(&json, '}');
-    const struct alert_route route = {.incident = incident, .resolves = true};
+    const struct alert_route route = {.incident = part->id, .resolves = true};
     const enum err err =
         alerts_post_put(all.post, now, watch_name(w), alert, &route, buf_span(&body));
     if (err != OK)
-        log_warn("cannot resolve the incident nixie-%016" PRIx64 ": %s", incident, err_text(err));
+        log_warn("cannot resolve the incident nixie-%016" PRIx64 ": %s", part->id, err_text(err));
     buf_release(&body);
     return err;
 }
 
+/* A restart loses the evidence that a cause is failing. Until retries bring it back, messages that await one stand in for it. */
+static bool keeps_failing(const struct watch *w, struct incident *part, struct engine *e,
+                          int64_t now) {
+    const bool is_failing = cause_is_failing(e, now, part->cause);
+    part->restored_at = is_failing ? 0 : MIN(part->restored_at, now);
+    return is_failing || (part->restored_at != 0 && now - part->restored_at < RESTORED_MS &&
+                          error_is_retrying(e, now, watch_name(w), part->errors.hashes[0]));
+}
+
 /* Returns true if the incident has ended. */
-static bool review(struct watch *w, struct incident *incident, struct engine *e,
-                   struct incident_context all, struct stopped_jobs *stopped, int64_t now) {
+static bool review(struct watch *w, struct incident *incident, struct incident_context all,
+                   struct stopped_jobs *stopped, int64_t now) {
     const int i = alert_list_find(w->alerts, incident->kind, incident->receiver);
     struct queue_view q;
-    if (i < 0 || engine_queue(e, watch_name(w), &q) != OK) {
-        log_warn("the incident nixie-%016" PRIx64
-                 " must be resolved in PagerDuty: its alert is gone",
+    if (i < 0 || engine_queue(all.engine, watch_name(w), &q) != OK) {
+        log_warn("the alert of the incident nixie-%016" PRIx64
+                 " is gone: if it is open in PagerDuty, resolve it there",
                  incident->id);
         return true;
     }
-    if (watch_persists(w, e, (size_t)i, &q, incident, stopped, now))
+    if (incident->kind == ALERT_FAILING
+            ? keeps_failing(w, incident, all.engine, now)
+            : watch_persists(w, all.engine, (size_t)i, &q, incident, stopped, now))
         incident->clear_since = 0;
     else if (incident->clear_since == 0)
         incident->clear_since = now;
     if (incident->clear_since == 0 || now - incident->clear_since < CLEAR_MS ||
-        post_resolution(w, &w->alerts->items[i], incident->id, all, now) != OK)
+        post_resolution(w, &w->alerts->items[i], incident, all, now) != OK)
         return false;
     if (!alert_is_about_causes(incident->kind))
         w->told[i].at = 0; /* a recurrence must not wait for the repeat interval */
     return true;
 }
 
-void incidents_review(struct watch *w, struct engine *e, struct incident_context all,
-                      struct stopped_jobs *stopped, int64_t now) {
+void incidents_review(struct watch *w, struct incident_context all, struct stopped_jobs *stopped,
+                      int64_t now) {
     for (size_t k = w->state.count; k-- > 0;) {
-        if (review(w, &w->state.incidents[k], e, all, stopped, now))
+        if (review(w, &w->state.incidents[k], all, stopped, now))
             alert_state_remove(&w->state, k);
     }
 }
@@ -156,8 +296,9 @@ void incidents_retire(struct watch *w, const struct alert_list *next, struct inc
         const int i = alert_list_find(w->alerts, incident->kind, incident->receiver);
         if (i < 0 || alert_list_find(next, incident->kind, incident->receiver) >= 0)
             continue;
-        alerts_post_retire(all.post, &w->alerts->items[i]);
-        if (post_resolution(w, &w->alerts->items[i], incident->id, all, now) == OK)
+        if (w->alerts->items[i].format == ALERT_PAGERDUTY)
+            alerts_post_retire(all.post, &w->alerts->items[i]);
+        if (post_resolution(w, &w->alerts->items[i], incident, all, now) == OK)
             alert_state_remove(&w->state, k);
     }
 }

@@ -1,12 +1,12 @@
-/* Opens and resolves the PagerDuty incidents of a queue (docs/design/outbound.md#alerts). Internal to src/alerts/.
- * Loop thread. */
+/* Opens and resolves the incidents of a queue (docs/design/outbound.md#alerts): those in PagerDuty, and those of the kind
+ * ALERT_FAILING in any format. Internal to src/alerts/. Loop thread. */
 #pragma once
 
 #include "alerts/post.h"
 #include "alerts/watch.h"
 
-/* With `share_incidents`, queues with the same error store an incident under the same id, and the last one resolves it. */
 struct incident_context {
+    struct engine *engine;
     struct watch *const *watches; /* of all queues */
     size_t count;
     struct alerts_post *post;
@@ -15,9 +15,14 @@ struct incident_context {
 /* The incident for a trigger of alert i, which is opened or joined if necessary. Call it before watch_told. */
 uint64_t incident_open(struct watch *w, size_t i, struct span document, struct incident_context all,
                        int64_t now);
+/* Opens or joins an incident for each failing cause that alert i, of the kind ALERT_FAILING, does not know yet. */
+void incidents_open_failing(struct watch *w, size_t i, struct incident_context all, int64_t now);
+/* The id of such an incident that has a new cause or is due for a repetition, or 0. */
+uint64_t incident_next_due(const struct watch *w, size_t i, struct engine *e, int64_t now);
+void incident_note_triggered(struct watch *w, uint64_t id, int64_t now);
 /* Resolves the incidents whose conditions have been clear for a minute. */
-void incidents_review(struct watch *w, struct engine *e, struct incident_context all,
-                      struct stopped_jobs *stopped, int64_t now);
+void incidents_review(struct watch *w, struct incident_context all, struct stopped_jobs *stopped,
+                      int64_t now);
 /* Resolves the incidents of the alerts that `next` lacks. Call it before watch_set_alerts. */
 void incidents_retire(struct watch *w, const struct alert_list *next, struct incident_context all,
                       int64_t now);

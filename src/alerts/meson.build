@@ -1,5 +1,6 @@
 core_sources += files(
   'alerts.c',
+  'causes.c',
   'digest.c',
   'formats.c',
   'incidents.c',
@@ -7,5 +8,7 @@ core_sources += files(
   'sign.c',
   'source_alerts.c',
   'state.c',
+  'triggers.c',
+  'waiting.c',
   'watch.c',
 )

@@ -3,6 +3,7 @@
 #include "alerts/digest.h"
 #include "alerts/formats.h"
 #include "alerts/sign.h"
+#include "alerts/triggers.h"
 #include "base/json_member.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -33,6 +34,10 @@
 #define RECEIVER_BACKLOG_MAX 1024
 #define DIGEST_BYTES_MAX (2 * 1024 * 1024) /* of the combined documents */
 #define DEFER_MS 30000
+/* From the claim of an alert. It is then sent with the triggers that are known. */
+#define DIAGNOSIS_WAIT_MS 3000
+#define DIAGNOSIS_POLL_MS 10
+#define DIAGNOSED_PER_DIGEST 5
 #define ERROR_SIZE 600
 #define RETIRED_MAX 64
 #define REFUSAL "the address is private: only a server with --alerts-private calls it"
@@ -44,14 +49,16 @@ struct receiver {
     struct alerts_post *post;
     char *name; /* see receiver_name */
     struct dispatch *backlog[RECEIVER_BACKLOG_MAX];
+    int64_t claimed_at[RECEIVER_BACKLOG_MAX]; /* by loop_now */
     unsigned first, count;
-    unsigned sending; /* alerts in the current call, from the first */
-    int64_t retry_ms; /* if that call fails; 0 leaves the delay to the policy */
+    unsigned eligible; /* alerts that the next call may combine; 0: not decided yet */
+    unsigned sending;  /* alerts in the current call, from the first */
+    int64_t retry_ms;  /* if that call fails; 0 leaves the delay to the policy */
     int64_t paused_at, pause_ms;
 };
 
 struct alerts_post {
-    struct loop_timer retry; /* first; after a prefetch */
+    struct loop_timer retry; /* first; after a prefetch or a diagnosis */
     struct service *service;
     struct webhook_client *client;
     struct dispatch_target *target;
@@ -231,8 +238,9 @@ static struct dispatch *backlog_at(const struct receiver *r, unsigned i) {
 
 /* Valid until the next call of the engine. */
 struct queued_alert {
-    struct alert_event event; /* its `alert` is NULL if it is withdrawn */
-    const struct watch *watch;
+    struct alert_event event;  /* its `alert` is NULL if it is withdrawn */
+    const struct watch *watch; /* NULL for the resolution of a removed alert */
+    struct span queue;         /* of the watch, or empty */
     uint64_t failures;
 };
 
@@ -250,46 +258,68 @@ static struct queued_alert read_alert(const struct alerts_post *p, const struct 
                                     span_equal_str(member_text(headers, "action"), "resolve")};
     event.alert = find_alert(p, w, headers, event.resolves);
     json_free(headers);
-    return (struct queued_alert){event, w, m.retry_count};
+    const struct span queue = w != NULL ? watch_name(w) : span_of(NULL, 0);
+    return (struct queued_alert){event, w, queue, m.retry_count};
 }
 
-/* Appends one document for the alerts of this kind at the head of the backlog, and returns their number. */
-static unsigned combine(const struct receiver *r, enum alert_kind kind, struct buf *out) {
-    struct json *documents[RECEIVER_BACKLOG_MAX];
-    unsigned count = 0;
-    for (size_t bytes = 0; count < r->count && bytes < DIGEST_BYTES_MAX; count++) {
-        const struct alert_event event = read_alert(r->post, backlog_at(r, count)).event;
-        if (event.alert == NULL || event.alert->kind != kind)
+/* True while the next call waits for the triggers of its causes. */
+static bool awaits_diagnosis(const struct receiver *r) {
+    struct service *s = r->post->service;
+    bool is_ready = true;
+    if (s->draining || s->is_outbound_off || pause_left_ms(r) > 0 ||
+        loop_now(s->loop) - r->claimed_at[r->first] >= DIAGNOSIS_WAIT_MS)
+        return false;
+    for (unsigned i = 0; i < r->eligible && i < DIAGNOSED_PER_DIGEST; i++) {
+        const struct queued_alert queued = read_alert(r->post, backlog_at(r, i));
+        if (queued.event.alert == NULL)
             break;
+        is_ready &= triggers_prepare(s, queued.queue, queued.event.document);
+        if (!digest_applies(queued.event.alert))
+            break;
+    }
+    return !is_ready;
+}
+
+/* Appends the document for the next call, and returns the number of alerts in it: those of a digest, or else one. */
+static unsigned write_document(const struct receiver *r, const struct alert *alert,
+                               struct buf *out) {
+    struct json *documents[RECEIVER_BACKLOG_MAX];
+    const unsigned count_max = digest_applies(alert) ? r->eligible : 1;
+    unsigned count = 0;
+    struct buf text = {.max = SIZE_MAX};
+    for (size_t bytes = 0; count < count_max && bytes < DIGEST_BYTES_MAX; count++) {
+        const struct queued_alert queued = read_alert(r->post, backlog_at(r, count));
+        if (queued.event.alert == NULL || queued.event.alert->kind != alert->kind)
+            break;
+        buf_clear(&text);
+        triggers_add(r->post->service, queued.queue, queued.event.document, &text);
         if (count == 0)
-            buf_add_span(out, event.document);
-        documents[count] = json_parse_container(event.document);
-        bytes += event.document.n;
+            buf_add_span(out, buf_span(&text));
+        documents[count] = json_parse_container(buf_span(&text));
+        bytes += text.n;
     }
     if (count > 1) {
         buf_clear(out);
-        digest_write(kind, documents, count, out);
+        digest_write(alert->kind, documents, count, out);
     }
     for (unsigned i = 0; i < count; i++)
         json_free(documents[i]);
+    buf_release(&text);
     return count;
 }
 
 /* Returns false if the URL is invalid. */
 static bool send_first(struct receiver *r, struct queued_alert first) {
-    struct buf digest = {.max = SIZE_MAX};
-    unsigned count = 1;
-    if (digest_applies(first.event.alert)) {
-        count = combine(r, first.event.alert->kind, &digest);
-        first.event.document = buf_span(&digest);
-    }
+    struct buf document = {.max = SIZE_MAX};
+    const unsigned count = write_document(r, first.event.alert, &document);
+    first.event.document = buf_span(&document);
     const bool is_added = add_call(r->post, &r->call, on_call_done, &first.event,
                                    dispatch_message_id(backlog_at(r, 0)));
     r->sending = is_added ? count : 0;
     /* The longest backoff, because jitter would scatter a digest into single messages. */
     r->retry_ms =
         count > 1 ? MIN(BACKOFF_BASE_MS << MIN(first.failures + 1, RETRIES), BACKOFF_CAP_MS) : 0;
-    buf_release(&digest);
+    buf_release(&document);
     return is_added;
 }
 
@@ -323,6 +353,7 @@ static bool start_call(struct receiver *r, struct dispatch *d) {
 static void remove_first(struct receiver *r) {
     r->first = (r->first + 1) % RECEIVER_BACKLOG_MAX;
     r->count--;
+    r->eligible = 0;
 }
 
 static void receiver_free(struct receiver *r) {
@@ -345,6 +376,12 @@ static void advance(struct receiver *r) {
         return;
     }
     for (; r->count > 0; remove_first(r)) {
+        if (r->eligible == 0) /* alerts that arrive during the wait do not join the call */
+            r->eligible = r->count;
+        if (awaits_diagnosis(r)) {
+            loop_timer_start(&r->post->retry, DIAGNOSIS_POLL_MS);
+            return;
+        }
         if (start_call(r, r->backlog[r->first]))
             return;
     }
@@ -412,7 +449,9 @@ static void send_alert(void *ctx, int64_t now, struct dispatch *d, const struct 
             d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED, .delay_ms = DEFER_MS});
         return;
     }
-    r->backlog[(r->first + r->count++) % RECEIVER_BACKLOG_MAX] = d;
+    const unsigned place = (r->first + r->count++) % RECEIVER_BACKLOG_MAX;
+    r->backlog[place] = d;
+    r->claimed_at[place] = loop_now(r->post->service->loop);
 }
 
 /* Calls start only here, after the whole batch has arrived, so that its alerts can form a digest. */

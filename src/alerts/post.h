@@ -1,8 +1,9 @@
 /* Stores alerts in the queue ALERTS_QUEUE and delivers them: in order for each URL, and concurrently across URLs.
  * Internal to alerts.c. Loop thread.
  *
- * A message's payload is the alert as a JSON document, which formats.h translates at delivery. Its headers are kind,
- * queue, and either url or, if the destination is a secret, receiver. Those for PagerDuty add incident and action.
+ * A message's payload is the alert as a JSON document, which triggers.h completes and formats.h translates at delivery.
+ * Its headers are kind, queue, and either url or, if the destination is a secret, receiver.
+ * Those for PagerDuty add incident and action.
  * A message is sent only while the queue has such an alert. Credentials are looked up then, so that no message holds
  * one and nothing else put into that queue is ever sent. */
 #pragma once

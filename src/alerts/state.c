@@ -1,5 +1,6 @@
 #include "alerts/state.h"
 
+#include "base/clock.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "engine/queues.h"
@@ -25,20 +26,27 @@ uint64_t alert_id_get(const struct json *object, const char *name) {
     return strtoull(text, NULL, 16);
 }
 
+static void read_incident(const struct json *v, struct alert_state *s) {
+    const int kind = alert_kind_parse(member_text(v, "kind"));
+    if (kind < 0)
+        return;
+    alert_state_add(s, (struct incident){.id = alert_id_get(v, "id"),
+                                         .receiver = alert_id_get(v, "receiver"),
+                                         .kind = (enum alert_kind)kind,
+                                         .since = member_integer(v, "since", 0),
+                                         .until = member_integer(v, "until", 0),
+                                         .cause = alert_id_get(v, "cause"),
+                                         .restored_at = TIME_NEVER,
+                                         .errors.hashes = {alert_id_get(v, "error")},
+                                         .joinable_until = member_integer(v, "joinable_until", 0)});
+}
+
 void alert_state_read(struct span json, struct alert_state *ret) {
     struct json *state = json_parse_stored(json);
     const struct json *incidents = member_array(state, "incidents");
     *ret = (struct alert_state){.snoozed_until = member_integer(state, "snoozed_until", 0)};
-    for (size_t i = 0; i < json_count(incidents); i++) {
-        const struct json *v = json_at(incidents, i);
-        const int kind = alert_kind_parse(member_text(v, "kind"));
-        if (kind >= 0)
-            alert_state_add(ret, (struct incident){.id = alert_id_get(v, "id"),
-                                                   .receiver = alert_id_get(v, "receiver"),
-                                                   .kind = (enum alert_kind)kind,
-                                                   .since = member_integer(v, "since", 0),
-                                                   .until = member_integer(v, "until", 0)});
-    }
+    for (size_t i = 0; i < json_count(incidents); i++)
+        read_incident(json_at(incidents, i), ret);
     const struct json *cursors = member_array(state, "cursors");
     for (size_t i = 0; i < json_count(cursors) && i < ALERTS_MAX; i++) {
         const struct json *v = json_at(cursors, i);
@@ -90,6 +98,11 @@ static void write_state(const struct alert_state *s, struct buf *out) {
         member_put_text(&w, "kind", span_str(alert_kind_name(incident->kind)));
         member_put_number(&w, "since", (uint64_t)incident->since);
         member_put_number(&w, "until", (uint64_t)incident->until);
+        if (incident->cause != 0) {
+            alert_id_put(&w, "cause", incident->cause);
+            alert_id_put(&w, "error", incident->errors.hashes[0]);
+            member_put_number(&w, "joinable_until", (uint64_t)incident->joinable_until);
+        }
         json_end(&w, '}');
     }
     json_end(&w, ']');

@@ -1,4 +1,4 @@
-/* The part of a queue's alerting that survives a restart and a failover: its snooze, its open PagerDuty incidents and
+/* The part of a queue's alerting that survives a restart and a failover: its snooze, its open incidents and
  * the progress of its announcements. The queue's record stores it as JSON. Internal to src/alerts/. Loop thread. */
 #pragma once
 
@@ -7,15 +7,27 @@
 
 struct engine;
 
+#define ALERT_CAUSES_SHOWN 10
+
+/* Hashes of error titles without their values. The unused ones are 0. */
+struct error_set {
+    uint64_t hashes[ALERT_CAUSES_SHOWN];
+};
+
+/* A part of an incident. Parts in the same or other queues may have the same id, and the last one resolves it. */
 struct incident {
     uint64_t id;       /* the deduplication key; not 0 */
     uint64_t receiver; /* alert_receiver_id */
     enum alert_kind kind;
     /* It covers the causes that appeared in this interval, which ends with its latest trigger. */
     int64_t since, until;
+    /* ALERT_FAILING has a part for each cause, in every format. Its `until` is 0 before the first trigger. */
+    uint64_t cause;
+    /* Its first review after a start, or TIME_NEVER before that; 0 once its cause is known to fail. Not durable. */
+    int64_t restored_at;
     int64_t clear_since; /* when its condition ended; 0: it has not. Not durable */
-    /* Other queues with the same error may join it until then. Not durable. */
-    uint64_t error_hash;
+    /* Alerts about these errors may join it until then. Durable only with a `cause`. */
+    struct error_set errors;
     int64_t joinable_until;
 };
 

@@ -1,12 +1,10 @@
 #include "alerts/watch.h"
 
+#include "alerts/causes.h"
 #include "alerts/source_alerts.h"
-#include "base/clock.h"
 #include "base/json_member.h"
 #include "base/mem.h"
-#include "base/percent.h"
 #include "engine/alert_state.h"
-#include "engine/dead_letters/distinctions.h"
 #include "engine/dead_letters/letters.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/policy/push_policy.h"
@@ -21,7 +19,6 @@
 #define MINUTE_MS 60000
 #define SAMPLE_MS 2000
 #define MILLION 1000000
-enum { CAUSES_SHOWN = 10, TITLE_SHOWN = 256, CAUSES_BYTES_MAX = 48 * 1024 };
 
 struct alert_list *alert_list_new(struct span text) {
     struct alert_list *list = mem_alloc(sizeof *list);
@@ -136,130 +133,6 @@ static uint64_t unmuted_deaths_a_minute(const struct watch *w) {
     return deaths - MIN(muted, deaths);
 }
 
-/* -- causes ---------------------------------------------------------------------------------- */
-
-/* The page of the desk about a queue, a cause or a redrive. Nothing without its address. */
-static void put_link(struct json_writer *w, struct span desk, const char *screen,
-                     struct span what) {
-    if (desk.n == 0)
-        return;
-    struct buf link;
-    buf_init(&link, SIZE_MAX);
-    buf_add_span(&link, desk);
-    buf_printf(&link, "/#/%s/", screen);
-    for (size_t i = 0; i < what.n; i++) {
-        if (what.p[i] == ':') /* as in the keys of causes, which people read */
-            buf_add_byte(&link, ':');
-        else
-            percent_put(what.p[i], &link);
-    }
-    json_name(w, "link");
-    json_put_string(w, buf_span(&link));
-    buf_release(&link);
-}
-
-/* The groups of the queue that are listed: all, or those with news. */
-struct causes {
-    struct json_writer w;
-    struct buf out; /* a JSON array */
-    struct span desk;
-    struct distinctions distinctions;
-    enum alert_kind kind;
-    int64_t since, until;
-    bool is_owned_only; /* omits the causes that another queue reports */
-    size_t unresolved;  /* of the n */
-    size_t muted;
-    size_t n;                 /* all of them: CAUSES_SHOWN are written */
-    char key[GROUP_KEY_SIZE]; /* of the last group written */
-};
-
-static void put_time(struct json_writer *w, const char *name, int64_t ms) {
-    char text[TIME_TEXT_SIZE];
-    json_name(w, name);
-    if (ms == 0) {
-        json_put_null(w);
-        return;
-    }
-    time_format(ms, text);
-    json_put_str(w, text);
-}
-
-/* Warnings that letters are about to be lost cannot be muted. */
-static bool is_silenced(const struct causes *c, const struct group_view *g) {
-    return g->rules->is_muted && c->kind != ALERT_OLDEST_AGE && c->kind != ALERT_SOONEST_EXPIRY;
-}
-
-static bool is_all_muted(const struct causes *c) {
-    return c->kind == ALERT_RATE && c->n == 0 && c->muted > 0;
-}
-
-static bool has_other_owner(struct engine *e, const struct group_view *g) {
-    struct queue_view owner;
-    return !span_equal(g->source, g->queue) && engine_queue_brief(e, g->source, &owner) == OK;
-}
-
-static bool is_listed(const struct causes *c, const struct group_view *g) {
-    int64_t at = c->kind == ALERT_NEW_GROUP ? g->first_seen : g->regressed_at;
-    if (is_silenced(c, g) || (c->is_owned_only && has_other_owner(c->distinctions.engine, g)))
-        return false;
-    if ((c->kind == ALERT_NEW_GROUP) == (g->regressed_at == 0) && at > 0)
-        at = MAX(at, g->announce_at);
-    if (g->announce_at != 0 && g->total + g->count == 0) /* late errors moved all its deaths */
-        at = 0;
-    return !alert_is_about_causes(c->kind) || (at >= c->since && at < c->until && at > 0);
-}
-
-static void add_cause(void *ctx, const struct group_view *g) {
-    struct causes *c = ctx;
-    c->muted += g->rules->is_muted;
-    if (!is_listed(c, g))
-        return;
-    c->unresolved += g->state != GROUP_RESOLVED;
-    if (++c->n > CAUSES_SHOWN)
-        return;
-    group_key_write(g->key, c->key);
-    struct json_writer *w = &c->w;
-    json_begin(w, '{');
-    member_put_text(w, "key", span_str(c->key));
-    put_link(w, c->desk, "cause", span_str(c->key));
-    member_put_text(w, "title", span_cut_utf8(g->title, TITLE_SHOWN));
-    if (g->culprit.n > 0)
-        member_put_text(w, "culprit", span_cut_utf8(g->culprit, TITLE_SHOWN));
-    const struct span distinction = distinction_of(&c->distinctions, g);
-    if (distinction.n > 0)
-        member_put_text(w, "distinction", span_cut_utf8(distinction, TITLE_SHOWN));
-    member_put_text(w, "error_class", g->error_class);
-    member_put_text(w, "reason", span_str(reason_name(g->reason)));
-    member_put_number(w, "count", g->count);
-    member_put_number(w, "total", g->total);
-    put_time(w, "first_seen", g->first_seen);
-    put_time(w, "last_seen", g->last_seen);
-    json_end(w, '}');
-}
-
-static void causes_init(struct causes *c, enum alert_kind kind, int64_t since, int64_t now) {
-    *c = (struct causes){.kind = kind, .since = since, .until = now};
-    buf_init(&c->out, CAUSES_BYTES_MAX);
-    json_writer_init(&c->w, &c->out);
-    json_begin(&c->w, '[');
-}
-
-static void add_groups(struct causes *c, const struct watch *w, struct engine *e, int64_t now) {
-    const struct group_query query = {
-        .queue = watch_name(w),
-        .order = c->kind == ALERT_NEW_GROUP         ? GROUPS_BY_FIRST_SEEN
-                 : c->kind == ALERT_REGRESSED_GROUP ? GROUPS_BY_LAST_SEEN
-                                                    : GROUPS_BY_COUNT,
-        .with_empty = alert_is_about_causes(c->kind),
-        .limit = alert_is_about_causes(c->kind) ? 2 * LIMIT_GROUPS : LIMIT_BATCH,
-    };
-    uint64_t ignored;
-    c->is_owned_only = w->is_default && alert_is_about_causes(c->kind);
-    c->distinctions = (struct distinctions){.engine = e};
-    engine_groups(e, now, &query, add_cause, c, &ignored);
-    distinctions_release(&c->distinctions);
-}
-
 /* -- redrives -------------------------------------------------------------------------------- */
 
 struct job_walk {
@@ -297,18 +170,18 @@ static void add_stopped(struct causes *c, const struct watch *w, struct engine *
     for (size_t i = 0; i < stopped->n; i++) {
         engine_jobs(e, now, 0, stopped->numbers[i] + 1, copy_job,
                     &job); /* never reads uncached data */
-        if (!span_equal(job.queue, watch_name(w)) || ++c->n > CAUSES_SHOWN)
+        if (!span_equal(job.queue, watch_name(w)) || ++c->n > ALERT_CAUSES_SHOWN)
             continue;
         json_begin(&c->w, '{');
         char number[24];
         snprintf(number, sizeof number, "%" PRIu32, job.number);
         member_put_number(&c->w, "redrive", job.number);
-        put_link(&c->w, c->desk, "redrive", span_str(number));
-        member_put_text(&c->w, "title", span_cut_utf8(job.stop_reason, TITLE_SHOWN));
+        alert_put_link(&c->w, w->desk_url, "redrive", span_str(number));
+        member_put_text(&c->w, "title", span_cut_utf8(job.stop_reason, ALERT_TITLE_BYTES_MAX));
         member_put_number(&c->w, "sent", job.sent);
         member_put_number(&c->w, "died_again", job.counts.died_again);
         member_put_number(&c->w, "remaining", job.counts.remaining);
-        put_time(&c->w, "stopped_at", job.changed_at);
+        alert_put_time(&c->w, "stopped_at", job.changed_at);
         json_end(&c->w, '}');
     }
 }
@@ -317,6 +190,10 @@ static void add_stopped(struct causes *c, const struct watch *w, struct engine *
 
 static bool is_endpoint_gone(const struct queue_view *q) {
     return span_equal_str(q->pause_reason, PUSH_GONE_REASON);
+}
+
+static bool is_all_muted(const struct causes *c) {
+    return c->kind == ALERT_RATE && c->n == 0 && c->muted > 0;
 }
 
 /* Delivery has stopped or slowed down by itself, which no dead letter will report. */
@@ -353,7 +230,10 @@ static bool may_hold(const struct watch *w, const struct engine *e, const struct
     case ALERT_NEW_GROUP:
     case ALERT_REGRESSED_GROUP:
     case ALERT_REDRIVE_STOPPED:
+    case ALERT_FAILING:
         return true;
+    case ALERT_WAITING:
+        return waiting_is_due(&t->backlog, e, a, q, now);
     case ALERT_SOURCE_FAILING:
     case ALERT_SOURCE_LAG:
     case ALERT_SOURCE_LOST:
@@ -379,7 +259,8 @@ static void say_held_back(struct buf *out, const struct queue_view *q) {
 }
 
 static void say(struct buf *out, const struct watch *w, const struct alert *a,
-                const struct queue_view *q, size_t causes, int64_t now) {
+                const struct queue_view *q, const struct causes *c, int64_t now) {
+    const size_t causes = c->n;
     buf_add(out, w->name, w->name_bytes);
     int64_t age_s = (now - q->oldest_death_at) / 1000, keep_s = q->policy->keep_dead_ms / 1000;
     int64_t left_s = q->soonest_expiry > now ? (q->soonest_expiry - now) / 1000 : 0;
@@ -421,42 +302,61 @@ static void say(struct buf *out, const struct watch *w, const struct alert *a,
     case ALERT_CONSUMER_STALLED:
         source_alert_summary(a, w->source, causes, out);
         break;
+    case ALERT_FAILING:
+        buf_printf(out, ": failing causes: %zu, retrying messages: %" PRIu64, causes, c->retrying);
+        break;
+    case ALERT_WAITING:
+        buf_printf(out, ": waiting messages: %" PRIu64 ", the oldest for %" PRId64 " seconds",
+                   q->ready, (now - q->oldest_ready_at) / 1000);
+        break;
     }
 }
 
-static void write_body(struct watch *w, const struct alert *a, const struct queue_view *q,
-                       struct causes *c, int64_t now, struct buf *body) {
-    struct buf summary;
-    buf_init(&summary, LIMIT_QUEUE_NAME + 1024);
-    say(&summary, w, a, q, c->n, now);
-    struct json_writer writer, *out = &writer;
-    json_writer_init(out, body);
-    json_begin(out, '{');
-    member_put_text(out, "kind", span_str(alert_kind_name(a->kind)));
-    member_put_text(out, "queue", watch_name(w));
-    if (c->n == 1 && alert_is_about_causes(a->kind))
-        put_link(out, w->desk_url, "cause", span_str(c->key));
-    else
-        put_link(out, w->desk_url, "queue", watch_name(w));
-    json_name(out, "owner");
-    if (q->texts->owner.n > 0)
-        json_put_string(out, q->texts->owner);
-    else
-        json_put_null(out);
-    put_time(out, "at", now);
-    member_put_text(out, "summary", buf_span(&summary));
-    member_put_number(out, "dead", q->dead_letters);
-    put_time(out, "oldest_death", q->oldest_death_at);
-    put_time(out, "soonest_expiry", q->soonest_expiry);
-    member_put_number(out, "deaths_a_minute", deaths_a_minute(w));
+/* The members that only some kinds have. */
+static void put_details(const struct watch *w, struct engine *e, const struct alert *a,
+                        const struct queue_view *q, const struct causes *c, int64_t now,
+                        struct json_writer *out) {
     if (a->kind == ALERT_BREAKER_OPENED) {
         member_put_text(out, "breaker", span_str(breaker_state_name(q->breaker)));
         member_put_text(out, "breaker_cause",
                         slowdown_is_by_protect(&q->slowdown) ? q->slowdown.error
                                                              : q->breaker_cause);
-    }
-    if (alert_is_about_source(a->kind))
+        alert_causes_put_retrying(c, w, e, now, out);
+    } else if (a->kind == ALERT_WAITING) {
+        member_put_number(out, "ready", q->ready);
+        alert_put_time(out, "oldest_ready", q->oldest_ready_at);
+    } else if (alert_is_about_source(a->kind)) {
         source_alert_put_status(w->source, out);
+    }
+}
+
+static void write_body(const struct watch *w, struct engine *e, const struct alert *a,
+                       const struct queue_view *q, struct causes *c, int64_t now,
+                       struct buf *body) {
+    struct buf summary;
+    buf_init(&summary, LIMIT_QUEUE_NAME + 1024);
+    say(&summary, w, a, q, c, now);
+    struct json_writer writer, *out = &writer;
+    json_writer_init(out, body);
+    json_begin(out, '{');
+    member_put_text(out, "kind", span_str(alert_kind_name(a->kind)));
+    member_put_text(out, "queue", watch_name(w));
+    if (c->n == 1 && (alert_is_about_causes(a->kind) || a->kind == ALERT_FAILING))
+        alert_put_link(out, w->desk_url, "cause", span_str(c->key));
+    else
+        alert_put_link(out, w->desk_url, "queue", watch_name(w));
+    json_name(out, "owner");
+    if (q->texts->owner.n > 0)
+        json_put_string(out, q->texts->owner);
+    else
+        json_put_null(out);
+    alert_put_time(out, "at", now);
+    member_put_text(out, "summary", buf_span(&summary));
+    member_put_number(out, "dead", q->dead_letters);
+    alert_put_time(out, "oldest_death", q->oldest_death_at);
+    alert_put_time(out, "soonest_expiry", q->soonest_expiry);
+    member_put_number(out, "deaths_a_minute", deaths_a_minute(w));
+    put_details(w, e, a, q, c, now, out);
     member_put_number(out, "causes_total", c->n);
     json_name(out, "causes");
     json_put_raw(out, buf_span(&c->out));
@@ -474,8 +374,8 @@ void watch_write_test(struct span queue, enum alert_kind kind, struct span desk_
     json_begin(&w, '{');
     member_put_text(&w, "kind", span_str("test"));
     member_put_text(&w, "queue", queue);
-    put_link(&w, desk_url, "queue", queue);
-    put_time(&w, "at", now);
+    alert_put_link(&w, desk_url, "queue", queue);
+    alert_put_time(&w, "at", now);
     member_put_text(&w, "summary", span_str(summary));
     member_put_number(&w, "causes_total", 0);
     json_name(&w, "causes");
@@ -506,24 +406,35 @@ bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_v
     if (!may_hold(w, e, a, &w->told[i], q, now) || is_held_back(w, i, now))
         return false;
     struct causes c;
-    causes_init(&c, a->kind, w->state.cursors[i].since, now);
-    c.desk = w->desk_url;
+    alert_causes_init(&c, a->kind, w->state.cursors[i].since, now);
     if (a->kind == ALERT_REDRIVE_STOPPED)
         add_stopped(&c, w, e, stopped, now);
     else if (a->kind == ALERT_CONSUMER_STALLED)
-        c.n = source_alert_put_stalls(w->source, CAUSES_SHOWN, &c.w);
+        c.n = source_alert_put_stalls(w->source, ALERT_CAUSES_SHOWN, &c.w);
     else if (!alert_is_about_source(a->kind))
-        add_groups(&c, w, e, now);
+        alert_causes_put(&c, w, e, now);
     json_end(&c.w, ']');
     bool is_news = alert_is_about_causes(a->kind);
     bool holds = c.n > 0 || !(is_news || a->kind == ALERT_REDRIVE_STOPPED || is_all_muted(&c));
     struct queue_view again; /* looking at groups ended what q's texts were valid for */
     if (holds && engine_queue(e, watch_name(w), &again) == OK)
-        write_body(w, a, &again, &c, now, body);
+        write_body(w, e, a, &again, &c, now, body);
     else if (is_news)
         move_cursor(w, i, now);
     buf_release(&c.out);
     return holds;
+}
+
+void watch_write_failing(const struct watch *w, struct engine *e, size_t i,
+                         const struct queue_view *q, uint64_t incident, int64_t now,
+                         struct buf *body) {
+    struct causes c;
+    alert_causes_init(&c, ALERT_FAILING, 0, now);
+    c.incident = incident;
+    alert_causes_put(&c, w, e, now);
+    json_end(&c.w, ']');
+    write_body(w, e, &w->alerts->items[i], q, &c, now, body);
+    buf_release(&c.out);
 }
 
 bool watch_persists(const struct watch *w, struct engine *e, size_t i, const struct queue_view *q,
@@ -536,15 +447,17 @@ bool watch_persists(const struct watch *w, struct engine *e, size_t i, const str
         return source_alert_is_due(a, &t, w->source, now) || t.met_since != 0;
     if (a->kind == ALERT_BREAKER_OPENED)
         return is_holding_back(q);
+    if (a->kind == ALERT_WAITING)
+        return waiting_exceeds(e, q, a->after_ms, now);
     const bool is_about_queue = a->kind != ALERT_REDRIVE_STOPPED && !alert_is_about_causes(a->kind);
     if (is_about_queue && !may_hold(w, e, a, &t, q, now))
         return false;
     struct causes c;
-    causes_init(&c, a->kind, incident->since, incident->until);
+    alert_causes_init(&c, a->kind, incident->since, incident->until);
     if (a->kind == ALERT_REDRIVE_STOPPED)
         add_stopped(&c, w, e, stopped, now);
     else
-        add_groups(&c, w, e, now);
+        alert_causes_count(&c, w, e, now);
     buf_release(&c.out);
     if (is_about_queue)
         return !is_all_muted(&c);
@@ -555,7 +468,8 @@ void watch_told(struct watch *w, size_t i, const struct queue_view *q, int64_t n
     w->told[i] = (struct alert_told){.at = now,
                                      .opened = q->breaker_opened,
                                      .lost = w->source != NULL ? w->source->totals.lost : 0,
-                                     .met_since = w->told[i].met_since};
+                                     .met_since = w->told[i].met_since,
+                                     .backlog = w->told[i].backlog};
     if (alert_is_about_causes(w->alerts->items[i].kind))
         move_cursor(w, i, now);
 }

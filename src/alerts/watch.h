@@ -6,6 +6,7 @@
 #pragma once
 
 #include "alerts/state.h"
+#include "alerts/waiting.h"
 #include "base/hash_table.h"
 #include "engine/queues.h"
 #include "model/policy/alert.h"
@@ -16,6 +17,7 @@ struct alert_told {
     uint64_t opened;   /* the breaker, by then */
     uint64_t lost;     /* the source's total, by then */
     int64_t met_since; /* of a source's condition; 0 = not met */
+    struct backlog_trend backlog;
 };
 
 /* Deaths by a time: a minute of them, one each look. */
@@ -81,7 +83,11 @@ bool watch_has_news(struct watch *w, size_t i, int64_t now);
 /* True when alert i has something to tell, which is appended to `body` as JSON (ALERT_BODY_MAX). */
 bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_view *q,
                struct stopped_jobs *stopped, int64_t now, struct buf *body);
-/* Whether the condition that alert i has reported as this incident still applies. */
+/* Appends the document of alert i, of the kind ALERT_FAILING, for one of its incidents. */
+void watch_write_failing(const struct watch *w, struct engine *e, size_t i,
+                         const struct queue_view *q, uint64_t incident, int64_t now,
+                         struct buf *body);
+/* Whether the condition that alert i has reported as this incident still applies. Not for ALERT_FAILING. */
 bool watch_persists(const struct watch *w, struct engine *e, size_t i, const struct queue_view *q,
                     const struct incident *incident, struct stopped_jobs *stopped, int64_t now);
 /* Appends a document of the same form that says that it is a test. */

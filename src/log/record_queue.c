@@ -1,5 +1,6 @@
 /* The encoding of engine and queue records. */
 #include "log/record_codec.h"
+#include "model/policy/alert.h"
 
 static void code_ledger(struct codec *c, struct ledger *l) {
     CODE(c, l->accepted, 8);
@@ -94,7 +95,9 @@ static void code_amqp(struct codec *c, struct record_queue_amqp *a) {
 static void code_queue_additions(struct codec *c, struct record_queue *q) {
     struct backlog_change *change = &q->backlog_change;
     bool has_retention_start = q->legacy_retention_start.dead_seq != 0;
-    bool needs_alert_state = q->alert_state.n > 0 || has_retention_start;
+    /* Release 0.5 would abort at these alerts. The flag makes it refuse the record instead. */
+    bool has_format_6_alerts = c->out && alerts_need_format_6(q->texts.alerts);
+    bool needs_alert_state = q->alert_state.n > 0 || has_retention_start || has_format_6_alerts;
     bool needs_extensions = q->texts.extensions.n > 0 || change->is_pending || needs_alert_state;
     bool needs_extras = q->extras.n > 0 || needs_extensions;
     if (code_has_more(c, true))
@@ -119,8 +122,8 @@ static void code_queue_additions(struct codec *c, struct record_queue *q) {
     change->is_superseded |= !c->out;
     if (!code_has_more(c, needs_alert_state))
         return;
-    /* Without this part, the presence of the previous two implies these flags. */
-    CODE_FLAGS(c, &change->is_pending, &change->is_superseded);
+    /* Without this part, the presence of the previous two implies the first two flags. */
+    CODE_FLAGS(c, &change->is_pending, &change->is_superseded, &has_format_6_alerts);
     code_data(c, &q->alert_state, 4);
     if (!code_has_more(c, has_retention_start))
         return;

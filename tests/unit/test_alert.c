@@ -44,6 +44,7 @@ static void every_kind_has_its_defaults(void) {
         [ALERT_SOONEST_EXPIRY] = {.within_ms = 86400000},
         [ALERT_SOURCE_FAILING] = {.after_ms = 300000},
         [ALERT_SOURCE_LAG] = {.after_ms = 300000, .records = 10000},
+        [ALERT_WAITING] = {.after_ms = 900000},
     };
     for (int k = 0; k < ALERT_KIND_COUNT; k++) {
         char text[128];
@@ -60,7 +61,8 @@ static void every_kind_has_its_defaults(void) {
         CHECK_EQ(a.share_ppm, wanted[k].share_ppm);
         CHECK_EQ(a.within_ms, wanted[k].within_ms);
         CHECK_EQ(a.records, wanted[k].records);
-        CHECK_EQ(alerts_need_format_3(span_str(text)), k > ALERT_REDRIVE_STOPPED);
+        CHECK_EQ(alerts_need_format_3(span_str(text)),
+                 k > ALERT_REDRIVE_STOPPED && k < ALERT_FAILING);
     }
 }
 
@@ -126,7 +128,8 @@ static void members_of_another_kind_are_refused(void) {
             snprintf(text, sizeof text, "[{\"kind\": \"%s\", " URL ", \"%s\": 1}]",
                      alert_kind_name((enum alert_kind)k), members[i]);
             snprintf(field, sizeof field, "alerts[0].%s", members[i]);
-            bool is_shared = i == 0 && (k == ALERT_SOURCE_FAILING || k == ALERT_SOURCE_LAG);
+            bool is_shared = i == 0 && (k == ALERT_SOURCE_FAILING || k == ALERT_SOURCE_LAG ||
+                                        k == ALERT_WAITING);
             if ((enum alert_kind)k != kinds[i] && !is_shared) {
                 CHECK(refused(text, field, "not_allowed"));
                 continue;

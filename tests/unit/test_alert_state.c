@@ -52,8 +52,28 @@ static void it_needs_format_4_and_outlasts_a_change_of_policy(void) {
     rig_end(&rig);
 }
 
+static void the_kinds_failing_and_waiting_need_format_6(void) {
+    static const char failing[] = "[{\"kind\":\"failing\",\"url\":\"https://a\"}]";
+    static const char waiting[] = "[{\"kind\":\"waiting\",\"url\":\"https://a\"}]";
+    static const char quoted[] =
+        "[{\"kind\":\"rate\",\"url\":\"https://a\",\"secret\":\"\\\"kind\\\":\\\"failing\\\"\"}]";
+    struct rig rig;
+    struct queue_view q;
+    rig_begin(&rig);
+    log_limit_format(rig.log, 5);
+    CHECK(put_alerts(&rig, failing) == ERR_OLD_NODE);
+    CHECK(put_alerts(&rig, waiting) == ERR_OLD_NODE);
+    CHECK(put_alerts(&rig, quoted) == OK);
+    log_limit_format(rig.log, 6);
+    CHECK(put_alerts(&rig, failing) == OK);
+    rig_restart(&rig);
+    CHECK(engine_queue(rig.engine, QUEUE, &q) == OK && span_equal_str(q.texts->alerts, failing));
+    rig_end(&rig);
+}
+
 int main(void) {
     RUN(it_is_independent_of_a_backlog_change);
     RUN(it_needs_format_4_and_outlasts_a_change_of_policy);
+    RUN(the_kinds_failing_and_waiting_need_format_6);
     return check_done();
 }

@@ -288,8 +288,9 @@ static void write_title(struct span title, struct buf *out) {
     json_put_string(&w, title);
 }
 
-/* Copies the text of an alert without the values in the titles of its causes. */
-static void write_limited_alert(struct span text, const struct json *causes, struct buf *out) {
+/* Copies the text of an alert up to the last of these causes, without the values in their titles. Returns the rest. */
+static struct span write_limited_causes(struct span text, const struct json *causes,
+                                        struct buf *out) {
     struct buf member = {.max = SIZE_MAX}, hidden = {.max = SIZE_MAX};
     for (size_t i = 0; json_is(causes, JSON_ARRAY) && i < json_count(causes); i++) {
         const struct json *cause = json_at(causes, i);
@@ -307,9 +308,9 @@ static void write_limited_alert(struct span text, const struct json *causes, str
         write_title(buf_span(&hidden), out);
         text = span_of(at + member.n, text.n - (size_t)(at - text.p) - member.n);
     }
-    buf_add_span(out, text);
     buf_release(&member);
     buf_release(&hidden);
+    return text;
 }
 
 /* Anybody can put anything into the queue of alerts. */
@@ -322,7 +323,9 @@ static bool is_an_alert(struct span payload, struct buf *queue, struct buf *limi
     bool is_one = json_is(v, JSON_OBJECT) && json_is(json_get(v, "queue"), JSON_STRING);
     if (is_one) {
         buf_add_span(queue, json_string(json_get(v, "queue")));
-        write_limited_alert(payload, json_get(v, "causes"), limited);
+        const struct span rest =
+            write_limited_causes(payload, json_get(v, "retrying_causes"), limited);
+        buf_add_span(limited, write_limited_causes(rest, json_get(v, "causes"), limited));
     }
     json_free(v);
     return is_one;

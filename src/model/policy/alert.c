@@ -17,12 +17,20 @@ enum { PREFIX_SIZE = 32, DIGEST_DIGITS = 8 };
 #define REPEAT_SECONDS_LEAST 60
 
 static const char *const kind_names[ALERT_KIND_COUNT + 1] = {
-    [ALERT_DEAD_LETTER] = "dead_letter",       [ALERT_RATE] = "rate",
-    [ALERT_NEW_GROUP] = "new_group",           [ALERT_REGRESSED_GROUP] = "regressed_group",
-    [ALERT_OLDEST_AGE] = "oldest_age",         [ALERT_SOONEST_EXPIRY] = "soonest_expiry",
-    [ALERT_BREAKER_OPENED] = "breaker_opened", [ALERT_REDRIVE_STOPPED] = "redrive_stopped",
-    [ALERT_SOURCE_FAILING] = "source_failing", [ALERT_SOURCE_LAG] = "source_lag",
-    [ALERT_SOURCE_LOST] = "source_lost",       [ALERT_CONSUMER_STALLED] = "consumer_stalled",
+    [ALERT_DEAD_LETTER] = "dead_letter",
+    [ALERT_RATE] = "rate",
+    [ALERT_NEW_GROUP] = "new_group",
+    [ALERT_REGRESSED_GROUP] = "regressed_group",
+    [ALERT_OLDEST_AGE] = "oldest_age",
+    [ALERT_SOONEST_EXPIRY] = "soonest_expiry",
+    [ALERT_BREAKER_OPENED] = "breaker_opened",
+    [ALERT_REDRIVE_STOPPED] = "redrive_stopped",
+    [ALERT_SOURCE_FAILING] = "source_failing",
+    [ALERT_SOURCE_LAG] = "source_lag",
+    [ALERT_SOURCE_LOST] = "source_lost",
+    [ALERT_CONSUMER_STALLED] = "consumer_stalled",
+    [ALERT_FAILING] = "failing",
+    [ALERT_WAITING] = "waiting",
 };
 
 static const char *const format_names[] = {[ALERT_JSON] = "json",
@@ -101,6 +109,8 @@ static void read_kind(const struct fields *f, struct alert *a) {
     a->kind = (enum alert_kind)kind;
     if (a->kind == ALERT_SOURCE_FAILING || a->kind == ALERT_SOURCE_LAG)
         a->after_ms = 1000 * field_int(f, "after_seconds", 0, YEAR_SECONDS, 300);
+    else if (a->kind == ALERT_WAITING)
+        a->after_ms = 1000 * field_int(f, "after_seconds", 1, YEAR_SECONDS, 900);
     else if (is_of(f, a->kind, ALERT_DEAD_LETTER, "after_seconds"))
         a->after_ms = 1000 * field_int(f, "after_seconds", 0, YEAR_SECONDS, 3600);
     if (is_of(f, a->kind, ALERT_SOURCE_LAG, "records"))
@@ -238,6 +248,15 @@ bool alerts_need_format_4(struct span json) {
 
 bool alerts_need_format_5(struct span json) {
     return has_member(json, "share_incidents");
+}
+
+static bool contains(struct span text, const char *part) {
+    return text.n > 0 && memmem(text.p, text.n, part, strlen(part)) != NULL;
+}
+
+/* The stored form is json_dump's, which has no white space and escapes the quotes within strings. */
+bool alerts_need_format_6(struct span stored) {
+    return contains(stored, "\"kind\":\"failing\"") || contains(stored, "\"kind\":\"waiting\"");
 }
 
 static uint64_t digest(const struct span *parts, size_t count) {

@@ -27,8 +27,11 @@ enum alert_kind {
     ALERT_SOURCE_LAG,       /* at least `records`, for after_ms */
     ALERT_SOURCE_LOST,      /* the broker removed unread records */
     ALERT_CONSUMER_STALLED, /* a watched consumer group makes no progress */
+    /* From record format 6. */
+    ALERT_FAILING, /* the retries of a cause keep failing */
+    ALERT_WAITING, /* a message has been ready for after_ms */
 };
-#define ALERT_KIND_COUNT 12
+#define ALERT_KIND_COUNT 14
 #define ALERT_LAG_DEFAULT 10000
 /* The default interval between alerts about causes. With the grace period for late errors, it stays below a minute. */
 #define ALERT_CAUSES_SECONDS 40
@@ -39,7 +42,7 @@ static inline bool alert_is_about_causes(enum alert_kind k) {
 }
 
 static inline bool alert_is_about_source(enum alert_kind k) {
-    return k >= ALERT_SOURCE_FAILING;
+    return k >= ALERT_SOURCE_FAILING && k <= ALERT_CONSUMER_STALLED;
 }
 
 /* The request body. All but the first need record format 4. */
@@ -79,6 +82,8 @@ bool alerts_need_format_3(struct span json);
 /* True if it has a member that a node of record format 3 cannot read. */
 bool alerts_need_format_4(struct span json);
 bool alerts_need_format_5(struct span json);
+/* True if the stored form of a policy's alerts has a kind that release 0.5 cannot read. Does not parse it. */
+bool alerts_need_format_6(struct span stored);
 
 /* Identifies the alert's destination (format, URL and routing key) without revealing it. */
 uint64_t alert_receiver_id(const struct alert *a);

@@ -1,0 +1,42 @@
+/* Selects, ranks and writes the causes that an alert lists. Internal to src/alerts/. Loop thread. */
+#pragma once
+
+#include "alerts/watch.h"
+#include "engine/dead_letters/letters.h"
+#include "model/fingerprint/fingerprint.h"
+
+#define ALERT_TITLE_BYTES_MAX 256
+
+struct causes {
+    struct json_writer w;
+    struct buf out; /* a JSON array, which the caller ends and releases */
+    enum alert_kind kind;
+    int64_t since, until; /* of the announcements of new or regressed causes */
+    uint64_t incident;    /* of ALERT_FAILING */
+    size_t n;             /* all that are selected; ALERT_CAUSES_SHOWN are written */
+    size_t unresolved;    /* of the n */
+    uint64_t retrying;    /* messages of the n */
+    size_t muted;
+    uint64_t top_rank;
+    char key[GROUP_KEY_SIZE]; /* of the last cause written */
+};
+
+void alert_causes_init(struct causes *c, enum alert_kind kind, int64_t since, int64_t until);
+/* Sets only the counts. */
+void alert_causes_count(struct causes *c, const struct watch *w, struct engine *e, int64_t now);
+/* Sets the counts, and writes the causes that matter most. Invalidates message views. */
+void alert_causes_put(struct causes *c, const struct watch *w, struct engine *e, int64_t now);
+/* Writes the member `retrying_causes`, if causes without dead letters are failing more than the `listed` ones. */
+void alert_causes_put_retrying(const struct causes *listed, const struct watch *w, struct engine *e,
+                               int64_t now, struct json_writer *out);
+
+/* Identifies an error by its title, without values such as order numbers. 0 for an empty title. */
+uint64_t error_hash(struct span title);
+/* These three ignore muted causes. */
+bool group_is_failing(const struct group_view *g);
+bool cause_is_failing(struct engine *e, int64_t now, uint64_t key);
+bool error_is_retrying(struct engine *e, int64_t now, struct span queue, uint64_t error);
+
+/* The member `link`, to the console's page about a queue, a cause or a redrive. Nothing without the console's address. */
+void alert_put_link(struct json_writer *w, struct span desk, const char *screen, struct span name);
+void alert_put_time(struct json_writer *w, const char *name, int64_t ms); /* null for 0 */
