@@ -98,6 +98,7 @@ core_sources += files(
   'stacktrace/frame_rules.c',
   'stacktrace/heading.c',
   'stacktrace/origin.c',
+  'stacktrace/own_package.c',
   'stacktrace/read.c',
   'stacktrace/scan.c',
   'stacktrace/shorten.c',

@@ -80,9 +80,8 @@ static void read_path(struct engine *e, const struct group *g, struct call_path 
     if (!trace_parse_with(facts.masked_detail.n > 0 ? facts.masked_detail : facts.detail, rules,
                           &t))
         return;
-    const bool has_application = trace_culprit(&t) != NULL;
     for (const struct trace_exception *x = t.chain; x < t.chain + t.count; x++) {
-        const struct trace_frames *frames = has_application ? &x->application : &x->other;
+        const struct trace_frames *frames = trace_key_frames(&t, x);
         for (size_t i = 0; i < frames->count && path->count < PATH_FRAMES; i++)
             add_frame(path, &frames->items[i]);
     }

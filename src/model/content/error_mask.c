@@ -38,12 +38,11 @@ bool error_mask_write_trace(struct span trace, struct span error_class, struct b
     struct trace t;
     if (!trace_parse(trace, &t))
         return false;
-    const bool has_application = trace_culprit(&t) != NULL;
     const struct span fallback =
         error_class.n > 0 && quotes_is_class_name(error_class) ? error_class : span_str("Error");
     for (size_t i = t.count; i-- > 0;) {
         const struct trace_exception *x = &t.chain[i];
-        const struct trace_frames *frames = has_application ? &x->application : &x->other;
+        const struct trace_frames *frames = trace_shown_frames(&t, x);
         buf_add_str(out, i + 1 < t.count ? "Caused by: " : "");
         buf_add_span(out, has_certain_class(t.language, x) ? x->type : fallback);
         buf_add_str(out, ": " MASK_PLACEHOLDER "\n");

@@ -66,14 +66,14 @@ static uint64_t hash_file(struct span path, uint64_t seed) {
 /* Hashes the innermost distinct frames. Their order does not count, because a recursion can overflow in any
  * of its functions. */
 static uint64_t hash_frames(const struct trace *t, bool is_legacy, uint32_t *ret_lines) {
-    const bool has_application = trace_culprit(t) != NULL;
+    const bool has_application = trace_key_frames(t, t->chain) != &t->chain->other;
     const bool needs_file =
         t->language != TRACE_JVM && t->language != TRACE_DOTNET && t->language != TRACE_GO;
     uint64_t hashes[FRAMES_HASHED], sum = 0;
     size_t count = 0;
     uint32_t lines = 0;
     for (const struct trace_exception *x = t->chain; x < t->chain + t->count; x++) {
-        const struct trace_frames *frames = has_application ? &x->application : &x->other;
+        const struct trace_frames *frames = trace_key_frames(t, x);
         for (size_t i = 0; i < frames->count && count < FRAMES_HASHED; i++) {
             const struct trace_frame f =
                 is_legacy ? frames->items[i] : bundle_stable_frame(t, frames->items[i]);

@@ -59,20 +59,28 @@ static enum frame_origin choose(bool is_library, bool is_runtime) {
     return is_library ? FRAME_LIBRARY : is_runtime ? FRAME_RUNTIME : FRAME_APPLICATION;
 }
 
+bool frame_is_in_versioned_jar(const struct trace_frame *f) {
+    const size_t end = offset_of(f->archive, ".jar");
+    return end > 0 && end < f->archive.n && is_digit(f->archive.p[end - 1]);
+}
+
+/* Generated proxies and lambda classes have "$$" or "$Proxy" in their names. */
+bool frame_is_generated_class(const struct trace_frame *f) {
+    return contains(f->function, "$$") || contains(f->function, "_$") ||
+           contains(f->function, "Proxy$") || contains(f->function, "$Proxy");
+}
+
 /* Applications are packaged in versioned archives too, so the name must also suggest a public project. */
 static bool is_published_jar(const struct trace_frame *f) {
-    const size_t end = offset_of(f->archive, ".jar");
     return (span_starts_with(f->function, "org.") || span_starts_with(f->function, "io.")) &&
-           end > 0 && end < f->archive.n && is_digit(f->archive.p[end - 1]);
+           frame_is_in_versioned_jar(f);
 }
 
 static enum frame_origin jvm_origin(const struct trace_frame *f) {
     if (HAS_PREFIX(f->function, jvm_runtime))
         return FRAME_RUNTIME;
-    /* Generated proxies and lambda classes have "$$" or "$Proxy" in their names. */
     return choose(HAS_PREFIX(f->function, jvm_libraries) || is_published_jar(f),
-                  contains(f->function, "$$") || contains(f->function, "_$") ||
-                      contains(f->function, "Proxy$") || contains(f->function, "$Proxy"));
+                  frame_is_generated_class(f));
 }
 
 /* Only the standard library and the main package have no dot in their first path element, apart from

@@ -1,6 +1,7 @@
 /* Reads a text as it is, or else without a logger's wrapping. */
 #include "model/stacktrace/frame_rules.h"
 #include "model/stacktrace/killed.h"
+#include "model/stacktrace/own_package.h"
 #include "model/stacktrace/scan.h"
 #include "model/stacktrace/unwrap.h"
 
@@ -45,6 +46,8 @@ void trace_each_block(const struct trace *t, const struct json *rules,
     for (struct trace_entry e; trace_scan(&s, &e);) {
         const bool is_frame = e.is_frame && e.annex.n == 0;
         enum trace_block_kind kind = TRACE_BLOCK_TEXT;
+        if (is_frame && t->own_package.n > 0)
+            e.frame.origin = own_package_origin(t->own_package, &e.frame);
         if (is_frame && frame_rules_origin(rules, &e.frame) == FRAME_APPLICATION)
             kind = TRACE_BLOCK_APPLICATION;
         else if (is_frame ||

@@ -34,6 +34,9 @@ enum frame_origin frame_origin_of(enum trace_language language, const struct tra
 /* Examines further a frame that frame_origin_of attributes to the application. Release 0.4 did not. */
 enum frame_origin frame_origin_refine(enum trace_language language,
                                       const struct trace_frame *frame);
+/* Both are for frames of the JVM. */
+bool frame_is_in_versioned_jar(const struct trace_frame *frame);
+bool frame_is_generated_class(const struct trace_frame *frame);
 
 /* Parses the scanner's text as it is. */
 bool trace_read_chain(struct trace_scanner s, const struct json *rules, struct trace *ret);

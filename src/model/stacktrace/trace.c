@@ -7,6 +7,7 @@
 #include "model/stacktrace/frame_rules.h"
 #include "model/stacktrace/heading.h"
 #include "model/stacktrace/killed.h"
+#include "model/stacktrace/own_package.h"
 #include "model/stacktrace/scan.h"
 
 struct parser {
@@ -75,8 +76,7 @@ static bool is_same_line(const struct trace_frame *a, const struct trace_frame *
     return a->line == b->line && span_equal(a->file, b->file);
 }
 
-static void add_frame(struct trace_exception *x, const struct trace_frame *f, bool is_innermost) {
-    struct trace_frames *list = f->origin == FRAME_APPLICATION ? &x->application : &x->other;
+static void add_to(struct trace_frames *list, const struct trace_frame *f, bool is_innermost) {
     if (!is_innermost && list->count == TRACE_FRAMES_MAX)
         return;
     size_t i = 0;
@@ -90,6 +90,10 @@ static void add_frame(struct trace_exception *x, const struct trace_frame *f, bo
     } else if (is_new) {
         list->items[i] = *f;
     }
+}
+
+static void add_frame(struct trace_exception *x, const struct trace_frame *f, bool is_innermost) {
+    add_to(f->origin == FRAME_APPLICATION ? &x->application : &x->other, f, is_innermost);
 }
 
 /* -- headings: "Type: message" ----------------------------------------------------------------- */
@@ -531,6 +535,15 @@ static void read_frame(struct parser *p, const struct trace_entry *e, bool follo
     add_frame(x, &e->frame, language == TRACE_PYTHON);
 }
 
+static void read_own_frame(struct parser *p, struct trace_frame f) {
+    if (p->trace->own_package.n == 0 || p->is_skipping)
+        return;
+    f.origin = own_package_origin(p->trace->own_package, &f);
+    f.origin = frame_rules_origin(p->rules, &f);
+    if (f.origin == FRAME_APPLICATION)
+        add_to(&current(p)->own, &f, false);
+}
+
 /* The marks of trace_shorten do not end a run of frames. */
 static bool is_omission(struct span block) {
     size_t indent;
@@ -543,6 +556,8 @@ bool trace_read_chain(struct trace_scanner s, const struct json *rules, struct t
     const struct span text = ret->text = s.rest;
     struct span block = span_of(text.p, 0);
     ret->count = 0;
+    ret->language = TRACE_NONE;
+    ret->own_package.n = 0;
     if (ends_with(text, TRACE_KILLED_NOTE))
         s.rest.n = 0;
     for (struct trace_entry e; trace_scan(&s, &e);) {
@@ -550,10 +565,13 @@ bool trace_read_chain(struct trace_scanner s, const struct json *rules, struct t
             block.n += e.raw.n;
             continue;
         }
+        if (ret->language != s.language && s.language == TRACE_JVM)
+            ret->own_package = own_package_find(text);
         ret->language = s.language;
         const bool follows_frame = block.p != text.p && (block.n == 0 || is_omission(block));
         if (!follows_frame)
             read_block(&p, block, true);
+        read_own_frame(&p, e.frame);
         e.frame.origin = frame_rules_origin(rules, &e.frame);
         read_frame(&p, &e, follows_frame);
         block = span_of(s.rest.p, 0);
@@ -572,6 +590,7 @@ bool trace_read_chain(struct trace_scanner s, const struct json *rules, struct t
 bool trace_parse_dotnet_headings(struct span text, struct trace *ret) {
     struct parser p = {.trace = ret};
     ret->language = TRACE_DOTNET;
+    ret->own_package.n = 0;
     ret->count = 0;
     ret->text = before_word(text, "\n   at ");
     read_exceptions(&p, ret->text, true);
@@ -584,9 +603,27 @@ const struct trace_exception *trace_root(const struct trace *t) {
                      span_equal_str(t->chain[0].type, "asyncio.exceptions.CancelledError")];
 }
 
-const struct trace_frame *trace_culprit(const struct trace *t) {
+const struct trace_frames *trace_key_frames(const struct trace *t,
+                                            const struct trace_exception *x) {
     for (size_t i = 0; i < t->count; i++)
         if (t->chain[i].application.count > 0)
-            return &t->chain[i].application.items[0];
+            return &x->application;
+    return &x->other;
+}
+
+const struct trace_frames *trace_shown_frames(const struct trace *t,
+                                              const struct trace_exception *x) {
+    for (size_t i = 0; i < t->count; i++)
+        if (t->chain[i].own.count > 0)
+            return &x->own;
+    return trace_key_frames(t, x);
+}
+
+const struct trace_frame *trace_culprit(const struct trace *t) {
+    for (const struct trace_exception *x = t->chain; x < t->chain + t->count; x++) {
+        const struct trace_frames *frames = trace_shown_frames(t, x);
+        if (frames->count > 0 && frames != &x->other)
+            return &frames->items[0];
+    }
     return NULL;
 }

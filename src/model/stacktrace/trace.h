@@ -41,15 +41,18 @@ struct trace_frames {
 struct trace_exception {
     struct span
         type; /* empty if the text has only frames; "panic" or "uncaught" if there is no class */
-    struct span message; /* may have several lines */
-    struct trace_frames application, other;
+    struct span message;                    /* may have several lines */
+    struct trace_frames application, other; /* a cause's key depends on these */
+    struct trace_frames
+        own; /* with an `own_package`: `application`, corrected by each frame's archive */
 };
 
 struct trace {
     enum trace_language language;
     struct trace_exception chain[TRACE_CHAIN_MAX]; /* the root cause, then its wrappers */
     size_t count;
-    struct span text; /* the input, without a logger's wrapping */
+    struct span text;        /* the input, without a logger's wrapping */
+    struct span own_package; /* "com.shop." if a JVM logger has marked the application's classes */
     uint8_t storage[LIMIT_DETAIL];
 };
 
@@ -67,7 +70,12 @@ bool trace_parse_dotnet_headings(struct span text, struct trace *ret);
 
 /* Returns the exception that names the failure. `t` is not empty. */
 const struct trace_exception *trace_root(const struct trace *t);
-/* Returns the innermost application frame of the chain, or NULL. */
+/* Returns the frames of `x` that identify the failure: the application's, if the chain has any. */
+const struct trace_frames *trace_key_frames(const struct trace *t, const struct trace_exception *x);
+/* The same for display, which prefers the `own` frames. */
+const struct trace_frames *trace_shown_frames(const struct trace *t,
+                                              const struct trace_exception *x);
+/* Returns the innermost shown frame of the chain if it is the application's, or NULL. */
 const struct trace_frame *trace_culprit(const struct trace *t);
 
 enum trace_block_kind { TRACE_BLOCK_TEXT, TRACE_BLOCK_APPLICATION, TRACE_BLOCK_LIBRARY };
