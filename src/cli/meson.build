@@ -16,6 +16,7 @@ core_sources += files(
   'settings.c',
   'shared/sources.c',
   'text.c',
+  'titles.c',
   'when.c',
   'backup/backup.c',
   'backup/folder.c',

@@ -1,6 +1,7 @@
 #include "cli/out.h"
 
 #include "cli/text.h"
+#include "cli/titles.h"
 #include "cli/when.h"
 
 #include <assert.h>
@@ -119,16 +120,23 @@ size_t out_items(struct out *o, const struct json *items) {
 
 /* -- tables ---------------------------------------------------------------------------------- */
 
+static bool has_titles(const struct out *o, size_t column) {
+    return o->columns[column].is_title && o->terminal_columns > 0;
+}
+
 /* What stands in the cell is escaped already and clipped to its column. */
 static void add_cell(struct out *o, struct span escaped) {
     size_t column = o->cell_count % o->column_count, start = o->cells.n;
     unsigned width_max = o->columns[column].width_max;
     bool is_last = column == o->column_count - 1;
-    if (width_max > 0 && !(is_last && o->terminal_columns > 0))
+    bool is_limited = width_max > 0 && !(is_last && o->terminal_columns > 0);
+    if (is_limited && !has_titles(o, column))
         text_add_clipped(escaped, width_max, &o->cells);
     else
         buf_add_span(&o->cells, escaped);
     size_t columns = text_columns(span_of(o->cells.p + start, o->cells.n - start));
+    if (is_limited && columns > width_max)
+        columns = width_max;
     if (columns > o->widths[column])
         o->widths[column] = columns;
     buf_add_byte(&o->cells, '\0');
@@ -357,15 +365,34 @@ static void lay_out(struct out *o, size_t ret[static OUT_COLUMNS_MAX]) {
         o->terminal_columns > used + LAST_COLUMN_MIN ? o->terminal_columns - used : LAST_COLUMN_MIN;
 }
 
-static void write_cell(const struct out *o, const size_t *widths, size_t column, const char *text) {
+static void write_cell(const struct out *o, const size_t *widths, size_t column, struct span text) {
     struct buf clipped;
     if (is_hidden(o, column))
         return;
     buf_init(&clipped, TEXT_BYTES_MAX);
-    text_add_clipped(span_str(text), widths[column], &clipped);
+    text_add_clipped(text, widths[column], &clipped);
     write_padded(&o->columns[column], widths[column], column == o->column_count - 1,
                  buf_span(&clipped));
     buf_release(&clipped);
+}
+
+static void write_rows(const struct out *o, const size_t *widths) {
+    struct titles titles = {0};
+    struct buf title = {.max = TEXT_BYTES_MAX};
+    const char *p = (const char *)o->cells.p;
+    for (size_t i = 0; i < o->cell_count; i++, p += strlen(p) + 1)
+        if (has_titles(o, i % o->column_count))
+            titles_add(&titles, span_str(p));
+    p = (const char *)o->cells.p;
+    for (size_t i = 0; i < o->cell_count; i++, p += strlen(p) + 1) {
+        const size_t column = i % o->column_count;
+        buf_clear(&title);
+        if (has_titles(o, column))
+            titles_write(&titles, i / o->column_count, widths[column], &title);
+        write_cell(o, widths, column, has_titles(o, column) ? buf_span(&title) : span_str(p));
+    }
+    buf_release(&title);
+    titles_release(&titles);
 }
 
 void out_flush(struct out *o) {
@@ -375,11 +402,9 @@ void out_flush(struct out *o) {
         size_t widths[OUT_COLUMNS_MAX];
         lay_out(o, widths);
         for (size_t i = 0; !o->has_header && i < columns; i++)
-            write_cell(o, widths, i, title_of(&o->columns[i]));
+            write_cell(o, widths, i, span_str(title_of(&o->columns[i])));
         o->has_header = true;
-        const char *p = (const char *)o->cells.p;
-        for (size_t i = 0; i < o->cell_count; i++, p += strlen(p) + 1)
-            write_cell(o, widths, i % columns, p);
+        write_rows(o, widths);
         buf_clear(&o->cells);
         o->cell_count = 0;
     }

@@ -21,6 +21,7 @@ struct column {
     bool is_right;
     bool needs_terminal; /* it would shift the columns that scripts read */
     bool is_name;        /* a queue's name: everything else gives way to it, and it is cut last */
+    bool is_title;       /* an error or a cause, shortened by cli/titles.h; one column at most */
     /* In columns of the terminal; 0: any. The last column's is for when there is no terminal. */
     unsigned width_max;
     /* On a terminal that is too narrow for all, the highest is left out first; 0: it always stays. */

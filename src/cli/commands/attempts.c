@@ -25,7 +25,7 @@ static const struct column columns[] = {
     {.title = "VERSION", .member = "worker_version", .width_max = 20, .spare = 3},
     {.title = "TOOK", .cell = add_duration, .is_right = true, .spare = 4},
     {.title = "NEXT", .member = "next_at", .spare = 5},
-    {.title = "CLASS", .member = "error_class", .width_max = 40},
+    {.title = "CLASS", .member = "error_class", .is_title = true, .width_max = 40},
     {.title = "ERROR", .member = "error", .width_max = 200},
 };
 

@@ -52,7 +52,7 @@ static const struct column columns[] = {
     {.title = "DIED", .member = "died_at", .gives_way = 1},
     {.title = "EXPIRES", .cell = add_expiry, .is_right = true, .spare = 4},
     {.title = "VERSION", .member = "death.worker_version", .width_max = 20, .spare = 1},
-    {.title = "ERROR", .cell = out_cell_error, .width_max = 60},
+    {.title = "ERROR", .cell = out_cell_error, .is_title = true, .width_max = 60},
     {.title = "PAYLOAD", .cell = out_cell_payload, .width_max = 60},
 };
 

@@ -11,7 +11,7 @@ static const struct column columns[] = {
     {.title = "DISCARDED", .member = "discarded.reason", .spare = 1},
     {.title = "GONE AT", .member = "discarded.gone_at"},
     {.title = "REASON", .member = "reason"},
-    {.title = "ERROR", .cell = out_cell_error, .width_max = 80},
+    {.title = "ERROR", .cell = out_cell_error, .is_title = true, .width_max = 80},
 };
 
 /* What the options say. */

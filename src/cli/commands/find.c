@@ -24,7 +24,7 @@ static const struct column columns[] = {
     {.title = "QUEUE", .cell = letter_add_queue, .is_name = true},
     {.title = "STATUS", .cell = add_state},
     {.title = "SINCE", .cell = add_since},
-    {.title = "ERROR", .cell = out_cell_error, .width_max = 40, .spare = 1},
+    {.title = "ERROR", .cell = out_cell_error, .is_title = true, .width_max = 40, .spare = 1},
     {.title = "PAYLOAD", .cell = out_cell_payload, .width_max = 60},
 };
 

@@ -99,7 +99,7 @@ static const struct column columns[] = {
     {.title = "QUEUE", .cell = add_queue, .is_name = true},
     {.title = "VERSIONS", .cell = add_versions, .width_max = 24, .spare = 3},
     {.title = "KEY", .member = "key"},
-    {.title = "CAUSE", .cell = add_cause, .width_max = 80},
+    {.title = "CAUSE", .cell = add_cause, .is_title = true, .width_max = 80},
 };
 
 struct listing {

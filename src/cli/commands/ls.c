@@ -37,7 +37,7 @@ static const struct column columns[] = {
     {.title = "RETRIES", .cell = add_retries, .is_right = true, .spare = 1},
     {.title = "CREATED", .member = "created_at", .spare = 2},
     {.title = "RETRY AFTER", .member = "retry_after", .spare = 3},
-    {.title = "ERROR", .cell = out_cell_error, .width_max = 48},
+    {.title = "ERROR", .cell = out_cell_error, .is_title = true, .width_max = 48},
     {.title = "PAYLOAD", .cell = out_cell_payload, .width_max = 60},
 };
 

@@ -14,7 +14,7 @@ static const struct column columns[] = {
     {.title = "EVENT", .member = "event"},
     {.title = "AT", .member = "at"},
     {.title = "BY", .cell = story_add_who, .width_max = 40, .spare = 1},
-    {.title = "CLASS", .member = "error_class", .width_max = 40},
+    {.title = "CLASS", .member = "error_class", .is_title = true, .width_max = 40},
     {.title = "ERROR", .member = "error", .width_max = 200},
 };
 

@@ -5,6 +5,7 @@
 #include "cli/shared/chart.h"
 #include "cli/shared/queue_state.h"
 #include "cli/text.h"
+#include "cli/titles.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
@@ -314,7 +315,24 @@ static void draw_group(struct top *t, int y, const struct json *group) {
     draw_cell(t, y, GROUP_STATE, reply_text(group, "state"));
     draw_hours(t, y, GROUP_HOURS, group);
     draw_cell(t, y, GROUP_QUEUE, reply_text(group, "queue"));
-    draw_cell(t, y, CAUSE, reply_text(group, "title"));
+}
+
+static void draw_titles(struct top *t, const struct row *rows, size_t count) {
+    const int columns = getmaxx(stdscr) - t->places[CAUSE];
+    struct titles titles = {0};
+    struct buf text = {.max = TEXT_BYTES_MAX};
+    for (size_t i = 0; i < count && 3 + (int)i < getmaxy(stdscr); i++) {
+        buf_clear(&text);
+        text_escape(reply_text(rows[i].item, "title"), TEXT_ONE_LINE, &text);
+        titles_add(&titles, buf_span(&text));
+    }
+    for (size_t i = 0; i < titles.count && columns > 0; i++) {
+        buf_clear(&text);
+        titles_write(&titles, i, (size_t)columns, &text);
+        mvaddnstr(3 + (int)i, t->places[CAUSE], (const char *)text.p, (int)text.n);
+    }
+    buf_release(&text);
+    titles_release(&titles);
 }
 
 static void draw_heads(struct top *t) {
@@ -345,6 +363,8 @@ static void draw(struct top *t) {
             else
                 draw_group(t, 3 + (int)i, rows[i].item);
         }
+        if (t->tab == TAB_GROUPS)
+            draw_titles(t, rows, n);
         free(rows);
         if (n == 0)
             draw_text(

@@ -48,6 +48,11 @@ static bool is_anonymous_type(struct span type) {
            span_starts_with(type, "*errors.with") || span_starts_with(type, "*fmt.wrapError");
 }
 
+struct span title_without_anonymous_type(struct span title) {
+    const uint8_t *colon = is_anonymous_type(title) ? memmem(title.p, title.n, ": ", 2) : NULL;
+    return colon != NULL ? span_of(colon + 2, title.n - (size_t)(colon + 2 - title.p)) : title;
+}
+
 /* Writes the type, unless the message begins with it or the type says nothing. */
 static void begin_title(const struct failure_cause *c, struct span message, struct buf *out) {
     buf_clear(out);
