@@ -23,7 +23,8 @@ VERBS = {"engine/dead_letters/letter_leases.h", "engine/key_locks.h", "engine/lo
          "engine/sources/schemas.h", "engine/sources/sources.h", "engine/storage/memory.h", "engine/routing/vhosts.h",
          "engine/seek/archive.h", "engine/seek/seek.h", "engine/sources/kept.h", "engine/sources/lanes.h", "engine/sources/remap.h",
          "engine/dead_letters/distinctions.h", "engine/dead_letters/application_frames.h", "engine/reports.h",
-         "engine/search/comparison.h", "engine/search/scan.h", "engine/sources/cohorts.h", "engine/sources/targets.h",
+         "engine/search/comparison.h", "engine/search/comparison_basis.h",
+         "engine/search/scan.h", "engine/sources/cohorts.h", "engine/sources/targets.h",
          "engine/time/clock_guard.h", "engine/alert_state.h", "engine/dead_letters/group_list.h", "engine/storage/prefetch.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/connections.h", "service/consumers/consumer.h", "service/consumers/long_poll.h", "service/consumers/settler.h",
@@ -49,7 +50,8 @@ MAY_INCLUDE = {
     "backup": {"base", "model", "log", "engine/storage/damage.h", "engine/storage/lineage.h", "engine/upkeep.h", "api/view.h",
                "api/messages/story.h", "engine/records/decode.h"} | VERBS,
     "outbound": {"base", "net/loop.h", "wire/atom/xml.h"},
-    "alerts": {"sources/sources.h", "base", "model", "net", "outbound", "service/dispatcher.h", "service/service.h"} | VERBS,
+    "alerts": {"sources/sources.h", "base", "model", "net", "outbound", "service/diagnosis.h", "service/dispatcher.h",
+               "service/service.h"} | VERBS,
     "sources": PROTOCOL | {"amqp1", "credentials", "engine/routing/route.h", "outbound/answer.h", "outbound/proxy.h",
                            "service/dispatcher.h", "wire"},
     "push": PROTOCOL | {"engine/storage/lineage.h", "log/log_part.h", "outbound", "service/dispatcher.h", "wire/pubsub"},
@@ -58,7 +60,7 @@ MAY_INCLUDE = {
             "backup", "outbound/proxy.h", "push", "sources", "otlp/otlp.h", "pubsub/pubsub.h", "servicebus/servicebus.h"},
     "http": {"base", "net"},
     "api": PROTOCOL | {"alerts/alerts.h", "engine/upkeep.h", "history/history.h", "http", "log/log_copy.h", "service/cluster.h",
-                       "engine/storage/damage.h", "log/log_damage.h", "log/format.h",
+                       "engine/storage/damage.h", "log/log_damage.h", "log/format.h", "service/diagnosis.h",
                        "credentials", "service/session.h", "service/sso.h", "push/push.h", "engine/storage/lineage.h", "sources", "wire/amqp1/native.h", "wire/pubsub"},
     "amqp": PROTOCOL | {"wire/amqp"},
     "amqp1": {"base", "wire/amqp1"},
@@ -243,7 +245,8 @@ def only_the_consumer_service_claims():
 def only_the_transition_table_changes_messages():
     """Phases, removals and outcomes in jobs are decided in engine/lifecycle/transition.c. Apply, checkpoints and salvage only copy them."""
     may_use = {
-        r"(image\.|image->)state =(?!=)": ("dead_letters/groups.c", "dead_letters/regroup.c", "reports/late_error.c"),  # of causes
+        r"(image\.|image->)state =(?!=)": ("dead_letters/groups.c", "dead_letters/group_change.c", "dead_letters/regroup.c",
+                                          "reports/late_error.c"),  # of causes
         r"(\.|->)state =(?!=)[^;,]*\bSTATE_(?!WAITING)\w+": ("sources/sent_view.c",),
         r"(\.|->)(job_part|job_was|job_outcome) =(?!=)": ("read.c", "sources/sent_view.c"),  # these fill views
         r"(letter\.(dead_seq|redrive_count|is_outbound)|image(\.|->)is_unroutable) *([-+]{2}|[-+|]?=(?!=))": (),

@@ -448,6 +448,8 @@ def provoke_jobs(queue, one):
     yield one("get", "/queues/{queue}/classify", query="?colour=red")
     yield one("get", "/queues/{queue}/classify", queue_name="no-such-queue")
     waits = queue.enqueue("w", delay_seconds=1000)["id"]
+    for body in {"filter": f"id:{waits}", "rate": 5, "dry_run": True}, {}:
+        yield one("post", "/queues/{queue}/hurry", body)
     for mid in (waits, 999999999):
         yield one("post", "/queues/{queue}/messages/{id}/hurry", {}, mid=mid)
         yield one("delete", "/queues/{queue}/messages/{id}", mid=mid)

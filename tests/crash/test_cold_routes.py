@@ -42,6 +42,7 @@ REQUESTS = [
     (200, "POST /queues/$queue/messages/$dead/discard", {"why": "other"}),
     (200, "POST /queues/$queue/messages/$discarded/undiscard", {}),
     (200, "POST /queues/$queue/messages/$retried/hurry", {}),
+    (200, "POST /queues/$queue/hurry", {"filter": "error:*"}),
     (200, "DELETE /queues/$queue/messages/$retried"),
     *((200, f"POST /queues/$queue/{verb}", {}) for verb in ("regroup", "pause", "resume")),
     *((200, f"POST /queues/$queue/{verb}", {"key": "k"}) for verb in ("park", "unpark")),

@@ -1,4 +1,4 @@
-/* The doctor's finding about an attempt that runs far longer than usual. Loop thread. */
+/* The doctor's findings about an attempt that runs far longer than usual, and about failing causes. Loop thread. */
 #pragma once
 
 #include "model/doctor/doctor.h"
