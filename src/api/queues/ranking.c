@@ -12,7 +12,7 @@ enum {
     LOOKS = 1000, /* at queues, in a turn */
 };
 
-const char *const ranked_by_names[] = {"dead", "ready", "trouble", "name", NULL};
+const char *const ranked_by_names[] = {"dead", "ready", "trouble", "name", "harm", NULL};
 
 struct ranked {
     uint64_t value; /* 0: it isn't listed */
@@ -46,15 +46,49 @@ static bool has_part(struct span name, struct span part) {
     return false;
 }
 
+/* Equal values are in the order of their names. */
+static bool precedes(struct span name, uint64_t value, const struct ranked *other) {
+    return value != other->value ? value > other->value
+                                 : span_compare(name, kept(&other->name)) < 0;
+}
+
 static void rank(struct ranking *r, struct span name, uint64_t value) {
     uint64_t i = r->count;
-    if (value == 0 || (i == r->limit && r->first[i - 1].value >= value))
+    if (value == 0 || (i == r->limit && !precedes(name, value, &r->first[i - 1])))
         return;
     r->count += i < r->limit;
-    for (i = r->count - 1; i > 0 && r->first[i - 1].value < value; i--)
+    for (i = r->count - 1; i > 0 && precedes(name, value, &r->first[i - 1]); i--)
         r->first[i] = r->first[i - 1];
     r->first[i].value = value;
     keep(&r->first[i].name, name);
+}
+
+enum harm_level {
+    HARM_NONE = 1,
+    HARM_RETRYING,
+    HARM_DEAD_LETTERS,
+    HARM_ATTENTION,
+    HARM_STOPPED_WORK
+};
+
+/* Within a level, queues rank by their affected messages. */
+static uint64_t harm(enum harm_level level, uint64_t messages) {
+    return (uint64_t)level << 56 | messages;
+}
+
+/* A stall is a fact: messages are ready, and nothing delivers them. An old backlog is none, because a batch or long jobs have one too. */
+static uint64_t harm_of(const struct service *s, int64_t now, const struct queue_view *q) {
+    const unsigned attention = queue_attention(s, now, q);
+    const bool is_stalled =
+        q->ready > 0 && (attention & (ATTENTION_NO_WORKERS | ATTENTION_BREAKER_OPEN)) != 0;
+    if (is_stalled || engine_failing_causes(s->engine, now, q->name) > 0)
+        return harm(HARM_STOPPED_WORK,
+                    is_stalled && q->ready > q->retrying ? q->ready : q->retrying);
+    if (attention != 0)
+        return harm(HARM_ATTENTION, q->ready);
+    if (q->dead_letters > 0)
+        return harm(HARM_DEAD_LETTERS, q->dead_letters);
+    return harm(q->retrying > 0 ? HARM_RETRYING : HARM_NONE, q->retrying);
 }
 
 static bool see(void *ctx, const struct queue_view *q) {
@@ -71,8 +105,11 @@ static bool see(void *ctx, const struct queue_view *q) {
     else if (r->by == RANKED_BY_NAME) /* they come in this order */
         rank(r, q->name, r->after.n == 0 || span_compare(q->name, kept(&r->after)) > 0);
     else if (is_idle || q->paused_at != 0 || q->breaker != BREAKER_CLOSED || q->dead_letters > 0 ||
-             q->effective->protects || queue_source_needs_attention(r->work.api->service, q->name))
+             q->effective->protects || q->retrying > 0 ||
+             queue_source_needs_attention(r->work.api->service, q->name))
         keep(&r->doubtful[r->in_doubt++], q->name);
+    else if (r->by == RANKED_BY_HARM)
+        rank(r, q->name, harm(HARM_NONE, 0));
     return ++r->looks < LOOKS;
 }
 
@@ -119,6 +156,10 @@ static bool go_on(struct work *w) {
         struct queue_view q;
         if (engine_queue(e, kept(&r->doubtful[i]), &q) != OK)
             continue;
+        if (r->by == RANKED_BY_HARM) {
+            rank(r, q.name, harm_of(w->api->service, w->now, &q));
+            continue;
+        }
         uint64_t urgency = urgency_of(w->api->service, w->now, &q);
         r->attention_total += urgency > 0;
         rank(r, q.name, urgency);

@@ -9,6 +9,7 @@ enum ranked_by {
     RANKED_BY_READY,
     RANKED_BY_TROUBLE, /* only those that need attention */
     RANKED_BY_NAME,
+    RANKED_BY_HARM,
 };
 extern const char *const ranked_by_names[];
 
