@@ -124,7 +124,7 @@ static const struct column retrying_columns[] = {
     {.title = "QUEUE", .cell = add_queue, .is_name = true},
     {.title = "VERSIONS", .cell = add_retrying_versions, .width_max = 24, .spare = 2},
     {.title = "KEY", .member = "key"},
-    {.title = "CAUSE", .cell = add_cause, .width_max = 80},
+    {.title = "CAUSE", .cell = add_cause, .is_title = true, .width_max = 80},
 };
 
 struct listing {
