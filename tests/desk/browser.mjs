@@ -146,8 +146,9 @@ export class Console {
   }
 
   async signIn(token, name = 'operator') {
-    await this.fill('Your name', name);
     await this.fill('Token', token);
+    if (token.startsWith('nixie_')) await this.lacks(/Your name/);
+    else await this.fill('Your name', name);
     await this.press('Sign in');
   }
 }

@@ -28,12 +28,17 @@ export async function createExample(api) {
   const job = await api.post('/redrives', { queue: 'orders', filter: `group:${cause}`, sample: 10, hold: true, reason: 'fixed in 1.4.3' });
   await api.work('orders', 10);
   await api.enqueue('orders', 4, order);
+  await api.put('/queues/invoices', { max_retries: 25, backoff: { kind: 'fixed', base_seconds: 3600 } });
+  await api.enqueue('invoices', 53, order);
+  await api.fail('invoices', 53, { ...PAYMENT_TIMEOUT, permanent: false });
+  const [retrying] = (await api.get('/groups?retrying=true&q=queue:invoices')).groups;
   await api.enqueue('emails', 900);
   await api.post('/queues/emails/pause', { reason: 'provider maintenance' });
   return [
     '',
     'causes',
     `cause/${cause}`,
+    `cause/${retrying.key}`,
     'letters',
     `letter/${ids.at(-1)}`,
     'redrives',
@@ -51,6 +56,7 @@ export async function createExample(api) {
     'help',
     'search?q=51201',
     'search?q=nowhere',
+    `cause/${retrying.key}?do=retry`,
     `cause/${other.cause}?do=sample`,
     `letter/${other.id}?do=edit`,
     `letter/${other.id}?do=discard`,

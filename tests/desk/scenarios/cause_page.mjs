@@ -22,10 +22,11 @@ export async function rootCauseThenDifferencesThenTrace(ui, api) {
     assert.deepEqual(
       cards
         .sort((a, b) => a.y - b.y)
-        .map(({ title, width }) => [title, width])
-        .slice(0, 4),
-      ['Root cause', 'Differences', 'Stack trace', 'Common values'].map((title) => [title, cards.at(-1).width]),
+        .map(({ title }) => title)
+        .slice(0, 5),
+      ['Dead letters per minute', 'Root cause', 'Differences', 'Stack trace', 'Common values'],
     );
+    assert(cards.slice(2).every(({ width }) => width === cards.at(-1).width));
   }
   await ui.follow('payload.country is "BR"');
   await ui.sees(/^20 matching dead letters/);
@@ -45,14 +46,14 @@ export async function furtherDifferencesAreFolded(ui, api) {
 
 export async function libraryFramesAreFolded(ui, api) {
   for (const [language, root, application, library] of [
-    ['python', /^json.decoder.JSONDecodeError: Expecting/, /in fetch_rate return requests/, /models.py|decoder.py|_base.py|raw_decode/],
-    ['spring', /^java.lang.NullPointerException: Cannot/, /TaxTable.rateOf/, /at (org.springframework|java.base)|CGLIB/],
+    ['python', /^JSONDecodeError: Expecting/, /in fetch_rate return requests/, /models.py|decoder.py|_base.py|raw_decode/],
+    ['spring', /^NullPointerException: Cannot/, /TaxTable.rateOf/, /at (org.springframework|java.base)|CGLIB/],
     ['node', /^TypeError: Cannot read/, /at formatZip/, /p-limit|node:events/],
     ['go', /^panic: runtime error/, /UnmarshalJSON.* \/app\/main.go:4/, /debug.Stack|panic.go|decodeState/],
   ]) {
     const { cause } = await api.deadLetters(language, 1, {}, { detail: trace(language) });
     await ui.open(`cause/${cause}`);
-    await ui.sees(root, '.root-cause');
+    await ui.sees(root, 'h1');
     await ui.sees(application, '.stack b');
     await ui.lacks(library, '.stack');
     await ui.page.locator('.stack .fold').first().click();
@@ -73,7 +74,8 @@ export async function theRootCauseIsThatOfTheTitle(ui, api) {
   })) {
     const { cause } = await api.deadLetters(queue, 1, {}, { detail });
     await ui.open(`cause/${cause}`);
-    await ui.sees(/^ValueError: bad$/, '.root-cause');
+    await ui.sees(/^ValueError: bad New$/, 'h1');
+    await ui.lacks(/ValueError/, '.root-cause');
     await ui.sees(/Culprit pay \(a.py\), line 7/);
   }
 }
@@ -126,4 +128,27 @@ export async function aQueueShowsItsLengthLimit(ui, api) {
   await api.put('/api/queues/%2F/orders', { durable: true, arguments: { 'x-max-length': 5000, 'x-overflow': 'reject-publish' } });
   await ui.open('queue/orders');
   await ui.sees(/Length limit 5,000 messages; then new ones are rejected/);
+}
+
+export async function titlesKeepWhatTellsThemApart(ui, api) {
+  const classes = ['com.fasterxml.jackson.databind.exc.MismatchedInputException', 'com.shop.billing.Failure', 'com.shop.shipping.Failure'];
+  for (const error_class of classes) await api.deadLetters('orders', 1, {}, { error_class, error: 'no order' });
+  await ui.page.setViewportSize(PHONE);
+  await ui.open('causes?sort=title');
+  await ui.sees(/^MismatchedInputException: no order com.shop.billing.Failure: no order com.shop.shipping.Failure: no order$/, 'tbody a');
+  await api.deadLetters('go', 1, {}, { error_class: '*errors.errorString', error: 'no stock' });
+  await ui.open('letters');
+  await ui.sees(/MismatchedInputException no order/);
+  await ui.lacks(/fasterxml|errorString/);
+}
+
+export async function aClassWithoutItsPackageGetsAHint(ui, api) {
+  await api.deadLetters('orders', 2, {}, { error_class: 'java.lang.NullPointerException' });
+  for (const screen of ['letters', 'causes', 'search']) {
+    await ui.open(`${screen}?q=queue:orders error:NullPointerException`);
+    await ui.sees(/Did you mean error:java.lang.NullPointerException\?/);
+    await ui.follow('error:java.lang.NullPointerException');
+    await ui.sees(/NullPointerException.*/, 'tbody');
+    await ui.lacks(/Did you mean/);
+  }
 }

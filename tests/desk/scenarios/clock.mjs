@@ -7,15 +7,14 @@ export async function oldFailuresStayVisible(ui, api, { setClock }) {
   const { cause } = await api.deadLetters('orders', 1000);
   const { ids } = await api.enqueue('mails');
   await ui.open(`cause/${cause}`);
-  await ui.sees(/Pause orders/, '.primary');
   await setClock('2026-06-02 02:11:00');
   await api.deadLetters('orders', 2);
   await setClock('2026-06-02 02:12:00');
   await ui.refresh();
   await ui.sees(/First seen yesterday 21:11/);
-  await ui.sees(/^Send a sample$/, '.primary');
+  await ui.sees(/^Redrive 1,002$/, '.primary');
   await ui.open('');
-  await ui.sees(/1,002 dead letters in orders. First seen 5 h ago, last seen 1 min ago.*mails No worker since/);
+  await ui.sees(/mails No worker since.*1,002 dead letters in orders. First seen 5 h ago, last seen 1 min ago/);
   await api.work('mails', 1);
   await ui.open(`letter/${ids[0]}`);
   await ui.sees(/Succeeded just now/, '.lead');

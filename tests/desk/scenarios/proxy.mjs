@@ -7,7 +7,7 @@ export async function incident(ui, api, { link, queue, properties, outcome, work
   await ui.page.setViewportSize(PHONE);
   await ui.page.goto(link);
   await ui.sees(new RegExp(`25 dead letters in ${queue}.*payload.customer.id acme all`));
-  const { y, height } = await ui.button('Send a sample').boundingBox();
+  const { y, height } = await ui.button('Redrive 25').boundingBox();
   assert(y + height <= PHONE.height);
 
   await ui.page.locator('tbody a').first().click();
@@ -15,6 +15,7 @@ export async function incident(ui, api, { link, queue, properties, outcome, work
   assert((await ui.button('Redrive').isEnabled()) && (await ui.button('Edit and send').isEnabled()));
   await ui.page.goBack();
 
+  await ui.press('More actions');
   if (hasWorkers) {
     await ui.press(`Pause ${queue}`);
     await ui.confirm('Pause');

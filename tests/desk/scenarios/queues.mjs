@@ -43,7 +43,7 @@ export async function waitingMessages(ui, api) {
   await ui.press('Park a key');
   await ui.fill('Key', 'a/b & c');
   await ui.confirm('Park');
-  await ui.sees(/Ready 599 In progress 0 Delayed 0 Blocked 2/);
+  await ui.sees(/Ready 599 In progress 0 Scheduled 0 Blocked 2/);
   await ui.follow('Unpark a/b & c');
   await ui.confirm('Unpark 2 messages');
   await ui.sees(/Ready 601/);

@@ -1,5 +1,6 @@
 import type { Group, Schema } from '../api/types';
-import { humanize, secondsSince } from '../lib/format';
+import { count, humanize, secondsSince } from '../lib/format';
+import { shortTitle } from '../lib/title';
 import { Badge } from './basics';
 
 const DAY_SECONDS = 86400;
@@ -32,21 +33,33 @@ const PLACEHOLDERS: Record<string, string> = {
 };
 const PLACEHOLDER = new RegExp(`<(${Object.keys(PLACEHOLDERS).join('|').replace('*', '[*]')})>`);
 
-export function CauseTitle({ group }: { group: Group }) {
+/** `among` are the causes that are listed with it. */
+export function CauseTitle({ group, among }: { group: Group; among?: Group[] }) {
+  const parts = shortTitle(group.title, among).split(PLACEHOLDER);
   return (
-    <>
+    <span title={group.title}>
       {group.title === group.reason
         ? REASONS[group.reason]
-        : group.title.split(PLACEHOLDER).map((part, index) => (index % 2 ? <var key={index}>{PLACEHOLDERS[part]}</var> : part))}
+        : parts.map((part, index) => (index % 2 ? <var key={index}>{PLACEHOLDERS[part]}</var> : part))}
       {group.distinction && <small> [{group.distinction}]</small>}
-    </>
+    </span>
   );
 }
 
+export const retryingOf = (group: Group) => group.retrying?.count ?? 0;
+export const isFailing = (group: Group) => Boolean(group.retrying?.failing) && !group.muted;
+
+/** "530 retrying messages and 12 dead letters" */
+export function causeCounts(group: Group) {
+  const retrying = group.retrying && count(group.retrying.count, 'retrying message');
+  return [retrying, (group.count > 0 || !retrying) && count(group.count, 'dead letter')].filter(Boolean).join(' and ');
+}
+
 export function CauseBadge({ group }: { group: Group }) {
+  if (isFailing(group)) return <Badge tone="bad">Failing</Badge>;
   if (group.state === 'resolved') return <Badge tone="good">Resolved</Badge>;
   if (group.muted) return <Badge>Muted</Badge>;
-  if (group.count === 0) return <Badge tone="info">Redriven</Badge>;
+  if (group.count === 0) return <Badge tone="info">{group.retrying ? 'Retrying' : 'Redriven'}</Badge>;
   if (group.state !== 'open') return <Badge>{humanize(group.state)}</Badge>;
   if (group.regressed_at && secondsSince(group.regressed_at) < DAY_SECONDS) return <Badge tone="bad">Regressed</Badge>;
   if (secondsSince(group.first_seen) < DAY_SECONDS) return <Badge tone="bad">New</Badge>;

@@ -5,18 +5,22 @@ import { duration, exactTime, number, sum, toDate } from '../lib/format';
 import { Card, type Tone } from './basics';
 import { Tabs } from './table';
 
-export function Bars({ values, label, large }: { values: number[]; label: string; large?: boolean }) {
-  const max = Math.max(1, ...values);
-  const path = values.map((value, index) => (value ? `M${index * 4} 100v-${Math.max(6, (value / max) * 100)}h3V100z` : '')).join('');
+/** `values` are dead letters. `retried` are further failures, which are stacked on them. */
+export function Bars({ values, retried = [], label, large }: { values: number[]; retried?: number[]; label: string; large?: boolean }) {
+  const totals = values.map((value, index) => value + (retried[index] ?? 0));
+  const max = Math.max(1, ...totals);
+  const path = (heights: number[]) =>
+    heights.map((value, index) => (value ? `M${index * 4} 100v-${Math.max(6, (value / max) * 100)}h3V100z` : '')).join('');
   return (
     <svg
       className={large ? 'bars large' : 'bars'}
       viewBox={`0 0 ${values.length * 4} 100`}
       preserveAspectRatio="none"
       role="img"
-      aria-label={`${label}: ${number(sum(values))}`}
+      aria-label={`${label}: ${number(sum(totals))}`}
     >
-      <path d={path} />
+      {retried.length > 0 && <path className="warn" d={path(totals)} />}
+      <path className="bad" d={path(values)} />
     </svg>
   );
 }

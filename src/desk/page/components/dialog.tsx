@@ -20,6 +20,8 @@ export interface Action {
   disabled?: string | false;
   shortcut?: string;
   primary?: boolean;
+  /** It destroys something. */
+  danger?: boolean;
   /** A filter for the selected rows. */
   pick?: string;
 }
@@ -30,7 +32,9 @@ const OpenDialog = memo(
   (_, next) => !next.action,
 );
 
-export function Actions({ actions }: { actions: (Action | false)[] }) {
+/** With `hasOneMain`, all but the primary action are subdued, and folded on phones. */
+export function Actions({ actions, hasOneMain }: { actions: (Action | false)[]; hasOneMain?: boolean }) {
+  const [isUnfolded, setUnfolded] = useState(false);
   const { roles } = useSession();
   const query = useQuery();
   const all = actions
@@ -42,12 +46,12 @@ export function Actions({ actions }: { actions: (Action | false)[] }) {
   return (
     <>
       {buttons.length > 0 && (
-        <div className="actions">
-          {buttons.map(({ name, label, disabled, shortcut, primary, pick }) => (
+        <div className={hasOneMain ? 'actions one-main' : 'actions'}>
+          {buttons.map(({ name, label, disabled, shortcut, primary, danger, pick }) => (
             <button
               key={name}
               id={`act-${name}`}
-              className={primary ? 'primary' : undefined}
+              className={primary ? 'primary' : danger ? 'danger' : undefined}
               disabled={Boolean(disabled)}
               data-key={shortcut}
               onClick={() => navigate(withQuery({ do: name, pick }))}
@@ -55,6 +59,11 @@ export function Actions({ actions }: { actions: (Action | false)[] }) {
               {label}
             </button>
           ))}
+          {hasOneMain && (
+            <button className="narrow" aria-expanded={isUnfolded} onClick={() => setUnfolded(!isUnfolded)}>
+              {isUnfolded ? 'Fewer actions' : 'More actions'}
+            </button>
+          )}
           {Array.from(reasons, (reason) => (
             <small key={reason}>
               {buttons

@@ -1,10 +1,9 @@
-// How the dead letters of a cause differ from other messages.
+// How the messages of a cause differ from other messages.
 import { get, optional } from '../api/client';
 import type { Schema } from '../api/types';
 import { count } from '../lib/format';
 import { REFRESH_MS, useResource } from '../state/resource';
-import { href } from '../state/route';
-import { Card, type Tone } from './basics';
+import { Card, Time, type Tone } from './basics';
 import { Meter } from './charts';
 
 /** Further differences are folded, so that the stack trace stays in view. */
@@ -39,7 +38,14 @@ const Share = ({ share, of, tone }: { share: Schema['DifferenceShare']; of: stri
   </div>
 );
 
-function Difference({ difference, causeFilter, baseline }: { difference: Schema['Difference']; causeFilter: string; baseline?: string }) {
+export interface Subject {
+  /** What the compared messages of the cause are. */
+  noun: 'dead letter' | 'retrying message';
+  /** The list of those that also match the filter. */
+  link(filter: string): string;
+}
+
+function Difference({ difference, subject, baseline }: { difference: Schema['Difference']; subject: Subject; baseline?: string }) {
   const { field, description, filter, letters, succeeded, others, among, named } = difference;
   const statement = (
     <>
@@ -49,7 +55,7 @@ function Difference({ difference, causeFilter, baseline }: { difference: Schema[
   return (
     <li>
       <div>
-        {filter ? <a href={href('letters', '', { q: `${causeFilter} ${filter}` })}>{statement}</a> : statement}
+        {filter ? <a href={subject.link(filter)}>{statement}</a> : statement}
         {named && baseline && (
           <div>
             <small>Mentioned by the error or the failing line</small>
@@ -61,26 +67,26 @@ function Difference({ difference, causeFilter, baseline }: { difference: Schema[
           </div>
         )}
       </div>
-      <Share share={letters} of="these letters" tone="bad" />
+      <Share share={letters} of={subject.noun === 'dead letter' ? 'these letters' : 'these messages'} tone="bad" />
       {baseline && <Share share={others ?? succeeded} of={baseline} tone={others ? 'warn' : 'good'} />}
     </li>
   );
 }
 
-export function Differences({ comparison, queue, filter }: { comparison: Schema['Comparison']; queue: string; filter: string }) {
+export function Differences({ comparison, queue, subject }: { comparison: Schema['Comparison']; queue: string; subject: Subject }) {
   const { letters, succeeded, others, baseline = 'succeeded', neighbors_error: error } = comparison;
   const differences = comparison.hints ?? comparison.differences;
   const nouns = baseline === 'none' ? undefined : BASELINES[baseline];
   const samples =
     nouns &&
-    `${count(letters, 'dead letter')} and ${count(others ?? succeeded, nouns[0], nouns[1])}${baseline === 'neighbors' ? ' without a failure' : ''}`;
+    `${count(letters, subject.noun)} and ${count(others ?? succeeded, nouns[0], nouns[1])}${baseline === 'neighbors' ? ' without a failure' : ''}`;
   const isEmpty = differences.length === 0;
   const shown = differences.filter(({ correlated }) => !correlated).slice(0, SHOWN);
   const folded = differences.filter((difference) => !shown.includes(difference));
   const list = (items: Schema['Difference'][]) => (
     <ul className="items differences">
       {items.map((difference) => (
-        <Difference key={difference.field + difference.description} difference={difference} causeFilter={filter} baseline={nouns?.[1]} />
+        <Difference key={difference.field + difference.description} difference={difference} subject={subject} baseline={nouns?.[1]} />
       ))}
     </ul>
   );
@@ -100,6 +106,11 @@ export function Differences({ comparison, queue, filter }: { comparison: Schema[
           </summary>
           {list(folded)}
         </details>
+      )}
+      {comparison.computed_at && (
+        <small>
+          Compared at <Time at={comparison.computed_at} exact />. The succeeded messages of that time have expired.
+        </small>
       )}
       {error && <small>The neighboring records could not be read: {error}</small>}
     </Card>

@@ -6,6 +6,7 @@ import { DiscardDialog } from '../dialogs/discard';
 import { RedriveDialog } from '../dialogs/redrive';
 import { count, number, plain } from '../lib/format';
 import { describeDecoded } from '../lib/payload';
+import { withoutPackage } from '../lib/title';
 import { href, useQuery, withQuery } from '../state/route';
 import { useSession } from '../state/session';
 import { Notice, QueueLink, Time } from './basics';
@@ -47,6 +48,12 @@ export function PayloadPreview({ message }: { message: Message }) {
   return <small>{decoded?.format ?? (message.payload_gone ? 'removed' : message.payload_null ? 'null' : 'binary')}</small>;
 }
 
+export const ErrorPreview = ({ message: { error_class, reason, last_error } }: { message: Message }) => (
+  <>
+    <b title={error_class ?? undefined}>{error_class ? withoutPackage(error_class) : reason && REASONS[reason]}</b> {last_error}
+  </>
+);
+
 export const UnjudgedNotice = ({ total = 0 }: { total?: number }) =>
   total > 0 && (
     <Notice tone="warn">
@@ -82,7 +89,14 @@ export function useBulkActions(selection: Selection, all: { queue?: string; filt
   const shared = { pick: selection.filter, disabled: !queue && SEVERAL_QUEUES };
   return [
     { ...shared, name: 'redrive', label: `Redrive ${total}`, shortcut: 'r', dialog: <RedriveDialog queue={queue} filter={filter} /> },
-    { ...shared, name: 'discard', label: `Discard ${total}`, shortcut: 'd', dialog: <DiscardDialog queue={queue} filter={filter} /> },
+    {
+      ...shared,
+      name: 'discard',
+      label: `Discard ${total}`,
+      shortcut: 'd',
+      danger: true,
+      dialog: <DiscardDialog queue={queue} filter={filter} />,
+    },
   ];
 }
 
@@ -93,7 +107,11 @@ function SelectionBar({ selection }: { selection: Selection }) {
     <div className="selection">
       <b>{messages.length} selected</b>
       {canAct && <a href={withQuery({ do: 'redrive', pick })}>Redrive</a>}
-      {canAct && <a href={withQuery({ do: 'discard', pick })}>Discard</a>}
+      {canAct && (
+        <a className="bad" href={withQuery({ do: 'discard', pick })}>
+          Discard
+        </a>
+      )}
       {messages.length === 2 && <a href={href('letter', messages[0].id, { with: messages[1].id })}>Compare</a>}
       <button className="link" onClick={() => selection.set(messages, false)}>
         Clear
@@ -151,15 +169,7 @@ export function LetterTable({
           },
           { title: 'ID', cell: (m) => <a href={href('letter', m.id, { q: filter })}>{m.id}</a> },
           !isOneCause && { title: 'Queue', className: 'wide', cell: (m) => <QueueLink name={homeQueue(m)} /> },
-          !isOneCause && {
-            title: 'Error',
-            className: 'clip',
-            cell: (m) => (
-              <>
-                <b>{m.error_class ?? REASONS[m.reason!]}</b> {m.last_error}
-              </>
-            ),
-          },
+          !isOneCause && { title: 'Error', className: 'clip', cell: (m) => <ErrorPreview message={m} /> },
           letters.some((m) => m.key) && { title: 'Key', className: 'wide', cell: (m) => m.key },
           { title: 'Payload', className: isOneCause ? 'clip' : 'clip wide', cell: (m) => <PayloadPreview message={m} /> },
           { title: 'Redrives', className: 'number wide', cell: (m) => m.redrive_count ?? 0 },

@@ -1,4 +1,5 @@
 import type { Key, ReactNode } from 'react';
+import { number } from '../lib/format';
 import { useQuery, withQuery } from '../state/route';
 import { Empty } from './basics';
 
@@ -53,23 +54,31 @@ export function Table<Row>({ label, rows, rowKey, columns, empty, defaultSort }:
   );
 }
 
-/** `next` is the `after` parameter of the next page. */
-export function Pager({ next }: { next?: string | number | false | null }) {
-  const { after } = useQuery();
+/** `next` is the value of `parameter` on the next page. */
+export function Pager({ next, parameter = 'after' }: { next?: string | number | false | null; parameter?: string }) {
+  const after = useQuery()[parameter];
   if (!after && !next) return null;
   return (
     <div className="pager">
-      {after && <a href={withQuery({ after: null })}>First page</a>}
-      {next && <a href={withQuery({ after: next })}>Next page</a>}
+      {after && <a href={withQuery({ [parameter]: null })}>First page</a>}
+      {next && <a href={withQuery({ [parameter]: next })}>Next page</a>}
     </div>
   );
 }
 
-export const Tabs = ({ parameter, current, tabs }: { parameter: string; current: string; tabs: Record<string, { label: string }> }) => (
+export const Tabs = ({
+  parameter,
+  current,
+  tabs,
+}: {
+  parameter: string;
+  current: string;
+  tabs: Record<string, { label: string; total?: number }>;
+}) => (
   <div className="tabs">
-    {Object.entries(tabs).map(([value, { label }]) => (
+    {Object.entries(tabs).map(([value, { label, total }]) => (
       <a key={value} href={withQuery({ [parameter]: value, after: null })} aria-current={value === current}>
-        {label}
+        {label} {total != null && (total ? <b>{number(total)}</b> : 0)}
       </a>
     ))}
   </div>

@@ -35,10 +35,12 @@ const FILTERS = {
 
 const TERMS = {
   'Dead letter': 'A message that is no longer retried. It keeps its payload and history.',
-  Cause: 'A group of dead letters with the same error.',
+  Cause: 'A group of retrying messages and dead letters with the same error.',
   Redrive: 'A job that sends dead letters again.',
   Sample: 'The first messages of a redrive, which test a fix.',
-  Delayed: 'Scheduled for later, waiting for a retry, or deferred.',
+  Retrying: 'The latest attempt failed, and another one follows.',
+  Failing: 'The retries of a cause keep failing.',
+  Scheduled: 'Waiting for a time, without a failure.',
   Blocked: 'Parked, or behind an earlier message with the same key.',
 };
 

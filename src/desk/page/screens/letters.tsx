@@ -2,6 +2,7 @@
 import { get } from '../api/client';
 import { exportLetters, findLetters } from '../api/scans';
 import { Card, PageHeader } from '../components/basics';
+import { ClassHint } from '../components/class_hint';
 import { Actions, Download } from '../components/dialog';
 import { FilterBox, withFilterError } from '../components/forms';
 import { LetterTable, SEVERAL_QUEUES, UnjudgedNotice, usableQueues, useBulkActions, useSelection } from '../components/letters';
@@ -62,6 +63,7 @@ function View({ filter, page, error, total, queue }: Data) {
       <Card>
         <FilterBox placeholder="Text, or error:Timeout* age:<2h payload.currency:EUR" error={error} />
         <UnjudgedNotice total={page?.unjudged} />
+        {total === 0 && <ClassHint />}
         {page && <LetterTable letters={page.letters} filter={filter} selection={selection} />}
         <Pager next={page?.next} />
       </Card>

@@ -148,6 +148,7 @@ function actionsOf({ message, queue, payload, tree, parked, original, copy }: Da
       label: 'Discard',
       shortcut: 'd',
       primary: isFixed,
+      danger: true,
       dialog: <DiscardDialog queue={queue} filter={`id:${id}`} category={isFixed ? 'fixed' : undefined} />,
     },
     status === 'succeeded' &&

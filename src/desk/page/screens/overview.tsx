@@ -1,16 +1,17 @@
-// Everything that is unresolved, however old, followed by the traffic and the busiest queues.
+// Everything that is unresolved, however old and the most harmful first, followed by the traffic and the queues.
 import type { ReactNode } from 'react';
 import { get, optional } from '../api/client';
 import type { Group, Job, ListedQueue } from '../api/types';
 import { Badge, Card, PageHeader, Time } from '../components/basics';
-import { CauseBadge, CauseTitle } from '../components/causes';
+import { CauseBadge, CauseTitle, causeCounts, isFailing } from '../components/causes';
 import { History, loadHistory } from '../components/charts';
 import { Actions } from '../components/dialog';
 import { JobBadge, jobHref, jobName, jobSummary, loadRunningJobs, loadWaitingJobs } from '../components/jobs';
-import { QueueTable, slowdownSentence } from '../components/queues';
+import { QueueTable, isStalled, slowdownSentence } from '../components/queues';
 import { defineScreen, type Loaded } from '../components/screen';
 import { term } from '../lib/filter';
 import { count, number, sentence } from '../lib/format';
+import { withoutPackage } from '../lib/title';
 import { href, type Route } from '../state/route';
 import { CREATE_QUEUE } from './queues';
 import { SourceBadge, loadSources, sourceProblems } from './sources';
@@ -20,6 +21,7 @@ const LARGEST_CAUSES = 5;
 /** With more queues, the server keeps no server-wide history. */
 const HISTORY_QUEUES_MAX = 1000;
 const ATTENTION_QUEUES_MAX = 50;
+const FAILING_CAUSES_MAX = 50;
 
 /** The newest causes, preceded by the largest ones if not all fit. */
 async function causesIn(state: string) {
@@ -31,10 +33,11 @@ async function causesIn(state: string) {
   return { ...newest, groups: [...largest, ...others].slice(0, ROWS) };
 }
 
-async function load({ query: { sort = 'dead', range, rows } }: Route) {
-  const [queues, troubled, open, acknowledged, jobs, running, doctor, history, external] = await Promise.all([
+async function load({ query: { sort = 'harm', range, rows } }: Route) {
+  const [queues, troubled, { groups: ranked }, open, acknowledged, jobs, running, doctor, history, external] = await Promise.all([
     get('/queues', { sort, limit: rows ?? ROWS, policy: 'no' }),
     get('/queues', { sort: 'trouble', limit: ATTENTION_QUEUES_MAX, policy: 'no' }),
+    get('/groups', { retrying: true, sort: 'failing', limit: FAILING_CAUSES_MAX }),
     causesIn('open'),
     causesIn('acknowledged'),
     loadWaitingJobs(),
@@ -45,7 +48,13 @@ async function load({ query: { sort = 'dead', range, rows } }: Route) {
   ]);
   const findings = doctor.findings.filter(({ queue, severity }) => !queue && severity === 'critical');
   const sources = external?.sources.filter((source) => sourceProblems(source).length > 0) ?? [];
-  return { queues, sources, troubled, open, acknowledged, jobs, running, findings, history };
+  const failing = ranked.filter(isFailing);
+  const withoutFailing = ({ groups, total }: typeof open, state: string) => ({
+    groups: groups.filter((group) => !failing.some(({ key }) => key === group.key)),
+    total: total - failing.filter((group) => group.state === state && group.count > 0).length,
+  });
+  const causes = { failing, open: withoutFailing(open, 'open'), acknowledged: withoutFailing(acknowledged, 'acknowledged') };
+  return { queues, sources, troubled, ...causes, jobs, running, findings, history };
 }
 
 const Item = ({ badge, link, title, children }: { badge: ReactNode; link: string; title: ReactNode; children: ReactNode }) => (
@@ -58,15 +67,28 @@ const Item = ({ badge, link, title, children }: { badge: ReactNode; link: string
   </li>
 );
 
+const CauseItem = ({ group, among }: { group: Group; among: Group[] }) => (
+  <Item badge={<CauseBadge group={group} />} link={href('cause', group.key)} title={<CauseTitle group={group} among={among} />}>
+    {causeCounts(group)} in {group.queue}
+    {group.culprit && `, ${withoutPackage(group.culprit)}`}.{' '}
+    {isFailing(group) ? (
+      <>
+        Failing since <Time at={group.retrying?.failing_since} exact />.
+      </>
+    ) : (
+      <>
+        First seen <Time at={group.first_seen} />, last seen <Time at={group.last_seen} />.
+      </>
+    )}{' '}
+    {group.owner ? `Assigned to ${group.owner}.` : 'Unassigned.'}
+  </Item>
+);
+
 function CauseItems({ groups, total, state }: { groups: Group[]; total: number; state: string }) {
   return (
     <>
       {groups.map((group) => (
-        <Item key={group.key} badge={<CauseBadge group={group} />} link={href('cause', group.key)} title={<CauseTitle group={group} />}>
-          {count(group.count, 'dead letter')} in {group.queue}
-          {group.culprit && `, ${group.culprit}`}. First seen <Time at={group.first_seen} />, last seen <Time at={group.last_seen} />.{' '}
-          {group.owner ? `Assigned to ${group.owner}.` : 'Unassigned.'}
-        </Item>
+        <CauseItem key={group.key} group={group} among={groups} />
       ))}
       {total > groups.length && (
         <li>
@@ -97,7 +119,7 @@ function QueueItem({ queue: listed }: { queue: ListedQueue }) {
   const label = ATTENTION[attention[0]];
   const link = attention[0] === 'expiring' ? href('letters', '', { q: `${term('queue', queue)} expires:<24h` }) : href('queue', queue);
   return (
-    <Item badge={<Badge tone="warn">{label}</Badge>} link={link} title={queue}>
+    <Item badge={<Badge tone={isStalled(listed) ? 'bad' : 'warn'}>{label}</Badge>} link={link} title={queue}>
       {paused && (
         <>
           Paused by {paused.by} <Time at={paused.since} />.{' '}
@@ -131,13 +153,14 @@ const Welcome = () => (
   </>
 );
 
-function View({ queues, sources, troubled, open, acknowledged, jobs, running, findings, history }: Loaded<typeof load>) {
+function View({ queues, sources, troubled, failing, open, acknowledged, jobs, running, findings, history }: Loaded<typeof load>) {
   // Only administrators can list sources. Other roles see the source's queue instead.
   const isListedAsSource = ({ queue, attention }: ListedQueue) =>
     attention?.join() === 'source' && sources.some(({ name }) => name === queue);
   const listed = troubled.queues.filter((queue) => queue.attention && !isListedAsSource(queue));
   const troubledTotal = (troubled.attention_total ?? 0) - troubled.queues.filter(isListedAsSource).length;
-  const total = open.total + acknowledged.total + troubledTotal + jobs.length + findings.length + sources.length;
+  const queueItems = (shown: ListedQueue[]) => shown.map((queue) => <QueueItem key={queue.queue} queue={queue} />);
+  const total = failing.length + open.total + acknowledged.total + troubledTotal + jobs.length + findings.length + sources.length;
   if (!queues.total && !total) return <Welcome />;
   return (
     <>
@@ -152,6 +175,10 @@ function View({ queues, sources, troubled, open, acknowledged, jobs, running, fi
                 {sentence(fact)}
               </Item>
             ))}
+            {failing.map((group) => (
+              <CauseItem key={group.key} group={group} among={failing} />
+            ))}
+            {queueItems(listed.filter(isStalled))}
             {sources.map((source) => (
               <Item key={source.name} badge={<SourceBadge {...source} />} link={href('sources')} title={`Source ${source.name}`}>
                 {sourceProblems(source).join(' ')}
@@ -161,9 +188,7 @@ function View({ queues, sources, troubled, open, acknowledged, jobs, running, fi
             {jobs.map((job) => (
               <JobItem key={job.id} job={job} />
             ))}
-            {listed.map((queue) => (
-              <QueueItem key={queue.queue} queue={queue} />
-            ))}
+            {queueItems(listed.filter((queue) => !isStalled(queue)))}
             {troubledTotal > listed.length && (
               <li>
                 <a href={href('queues', '', { sort: 'trouble' })}>{count(troubledTotal - listed.length, 'more queue')}</a>
@@ -184,7 +209,7 @@ function View({ queues, sources, troubled, open, acknowledged, jobs, running, fi
       )}
       {history && queues.total! <= HISTORY_QUEUES_MAX && <History {...history} />}
       <Card title="Queues" aside={<a href={href('queues')}>View all {number(queues.total ?? 0)}</a>}>
-        <QueueTable queues={queues.queues} defaultSort="dead" />
+        <QueueTable queues={queues.queues} />
       </Card>
     </>
   );

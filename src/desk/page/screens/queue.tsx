@@ -6,7 +6,7 @@ import { Card, Empty, PageHeader, Stat, Stats, Time } from '../components/basics
 import { History, loadHistory } from '../components/charts';
 import { Actions, RowAction, type Action } from '../components/dialog';
 import { FilterBox, withFilterError } from '../components/forms';
-import { PayloadPreview, UnjudgedNotice } from '../components/letters';
+import { ErrorPreview, PayloadPreview, UnjudgedNotice } from '../components/letters';
 import { DeadLetterRoute, PolicyCard, loadPolicy } from '../components/policy';
 import { QueueBadge, causesHref, isBreakerOpen, slowdownSentence } from '../components/queues';
 import { defineScreen, type Loaded } from '../components/screen';
@@ -35,7 +35,7 @@ const PAGE = 25;
 const TABS: Record<string, { label: string; params: Params; timeLabel?: string; time?(message: Message): string | null | undefined }> = {
   ready: { label: 'Ready', params: { status: 'pending', kind: 'ready' } },
   work: { label: 'In progress', params: { status: 'processing' }, timeLabel: 'Lease ends', time: (m) => m.lease_expires_at },
-  retry: { label: 'Retrying', params: { status: 'pending', kind: 'retry' }, timeLabel: 'Next attempt', time: (m) => m.retry_after },
+  retry: { label: 'Waiting to retry', params: { status: 'pending', kind: 'retry' }, timeLabel: 'Next attempt', time: (m) => m.retry_after },
   scheduled: { label: 'Scheduled', params: { status: 'pending', kind: 'scheduled' }, timeLabel: 'Due', time: (m) => m.available_at },
   deferred: { label: 'Deferred', params: { status: 'pending', kind: 'deferred' } },
   held: { label: 'Behind a key', params: { status: 'pending', kind: 'held' } },
@@ -67,7 +67,10 @@ async function load({ id, query: { show = '', q, after, range } }: Route, task: 
 type Data = Loaded<typeof load>;
 
 function Summary({ queue }: { queue: Queue }) {
-  const { paused, no_worker_since, dead_letters = 0 } = queue;
+  const { paused, no_worker_since, dead_letters = 0, retrying = 0 } = queue;
+  const failed = [retrying > 0 && count(retrying, 'retrying message'), dead_letters > 0 && count(dead_letters, 'dead letter')].filter(
+    Boolean,
+  );
   return (
     <>
       {paused && (
@@ -82,9 +85,9 @@ function Summary({ queue }: { queue: Queue }) {
           No worker has polled since <Time at={no_worker_since} exact />.{' '}
         </>
       )}
-      {dead_letters > 0 && (
+      {failed.length > 0 && (
         <>
-          <a href={causesHref(queue.queue)}>View the causes of {count(dead_letters, 'dead letter')}</a>.
+          <a href={causesHref(queue.queue)}>View the causes of {failed.join(' and ')}</a>.
         </>
       )}
     </>
@@ -115,12 +118,19 @@ function actionsOf({ queue, parkedKeys, isCollecting }: Data, id?: string): (Act
     },
     { name: 'alerts', label: 'Alerts', role: 'admin', dialog: <AlertsDialog queue={queue} /> },
     { name: 'settings', label: 'Settings', shortcut: 'e', role: 'admin', dialog: <SettingsDialog queue={queue} /> },
-    { name: 'empty', label: 'Empty', dialog: <EmptyQueueDialog queue={queue} /> },
-    { name: 'delete', label: 'Delete', role: 'admin', dialog: <DeleteQueueDialog queue={queue} /> },
+    { name: 'empty', label: 'Empty', danger: true, dialog: <EmptyQueueDialog queue={queue} /> },
+    { name: 'delete', label: 'Delete', danger: true, role: 'admin', dialog: <DeleteQueueDialog queue={queue} /> },
     { name: 'cancel', dialog: <CancelMessageDialog queue={name} id={id} /> },
     { name: 'hurry', dialog: <DeliverNowDialog queue={name} id={id} /> },
     { name: 'unpark', dialog: parked && <UnparkDialog queue={name} parked={parked} /> },
   ];
+}
+
+/** A retrying message that is due or in progress is in those tabs. The server does not count deferred messages apart from waiting retries. */
+function totalsOf({ counts, scheduled = 0, retrying = 0 }: Queue, canDefer: boolean): Record<string, number | undefined> {
+  const { pending, ready, processing, held, parked } = counts;
+  const retry = canDefer && retrying > 0 ? undefined : Math.min(retrying, pending - ready - held - scheduled);
+  return { ready, work: processing, retry, scheduled, held, parked };
 }
 
 function Messages({ queue, tab, page }: Data) {
@@ -132,7 +142,12 @@ function Messages({ queue, tab, page }: Data) {
     );
   const { params, timeLabel = 'Enqueued', time = (m) => m.created_at } = TABS[tab];
   const canDefer = tab === 'deferred' || queue.protocols?.servicebus != null;
-  const tabs = Object.fromEntries(Object.entries(TABS).filter(([name]) => name !== 'deferred' || canDefer));
+  const totals = totalsOf(queue, canDefer);
+  const tabs = Object.fromEntries(
+    Object.entries(TABS)
+      .filter(([name]) => name !== 'deferred' || canDefer)
+      .map(([name, { label }]) => [name, { label, total: totals[name] }]),
+  );
   return (
     <Card title="Messages" aside={<Tabs parameter="show" current={tab} tabs={tabs} />}>
       <FilterBox placeholder="Text, or key:acme payload.order:4711" error={page.error} />
@@ -146,7 +161,8 @@ function Messages({ queue, tab, page }: Data) {
           columns={[
             { title: 'ID', cell: (m) => <a href={href('letter', m.id)}>{m.id}</a> },
             page.result.messages.some((m) => m.key) && { title: 'Key', className: 'wide', cell: (m) => m.key },
-            { title: 'Payload', className: 'clip', cell: (m) => <PayloadPreview message={m} /> },
+            { title: 'Payload', className: tab === 'retry' ? 'clip wide' : 'clip', cell: (m) => <PayloadPreview message={m} /> },
+            tab === 'retry' && { title: 'Error', className: 'clip', cell: (m) => <ErrorPreview message={m} /> },
             tab === 'retry' && { title: 'Failures', className: 'number wide', cell: (m) => m.retry_count },
             tab === 'work' && { title: 'Worker', className: 'wide', cell: (m) => m.worker },
             { title: timeLabel, cell: (m) => <Time at={time(m)} /> },
@@ -218,8 +234,14 @@ function View(data: Data) {
         <Stats>
           <Stat label="Ready" value={counts.ready} />
           <Stat label="In progress" value={counts.processing} />
-          <Stat label="Delayed" value={counts.pending - counts.ready - counts.held} />
+          <Stat label="Scheduled" value={queue.scheduled ?? 0} />
           <Stat label="Blocked" value={counts.held + counts.parked} />
+          <Stat
+            label="Retrying"
+            value={queue.retrying ?? 0}
+            tone={queue.failing_causes ? 'bad' : undefined}
+            link={causesHref(queue.queue)}
+          />
           <Stat label="Dead" value={queue.dead_letters ?? 0} tone="bad" link={causesHref(queue.queue)} />
           <Stat label="Size" value={bytes(queue.bytes)} />
         </Stats>

@@ -8,7 +8,7 @@ import { Pager } from '../components/table';
 import { useWithoutTemporary } from '../components/temporary';
 import { CreateQueueDialog } from '../dialogs/queue';
 import { count } from '../lib/format';
-import type { Route } from '../state/route';
+import { withQuery, type Route } from '../state/route';
 
 const PAGE = 50;
 /** Only the order by name has further pages. */
@@ -16,7 +16,7 @@ const RANKED_MAX = 200;
 
 export const CREATE_QUEUE: Action = { name: 'create', label: 'Create queue', role: 'admin', primary: true, dialog: <CreateQueueDialog /> };
 
-async function load({ query: { sort = 'name', name, after } }: Route) {
+async function load({ query: { sort = 'harm', name, after } }: Route) {
   const limit = sort === 'name' ? PAGE : RANKED_MAX;
   const { queues, total = 0 } = await get('/queues', { sort, name, after, limit: limit + 1, policy: 'no' });
   const hasMore = queues.length > limit;
@@ -28,11 +28,15 @@ function View({ queues, total, next, hasMore }: Loaded<typeof load>) {
   return (
     <>
       <PageHeader title={count(total, 'queue')} actions={<Actions actions={[CREATE_QUEUE]} />}>
-        {hasMore && !next && `Showing the top ${RANKED_MAX}.`}
+        {hasMore && !next && (
+          <>
+            Showing the top {RANKED_MAX}. <a href={withQuery({ sort: 'name' })}>List all by name</a>
+          </>
+        )}
       </PageHeader>
       <Card>
         <FilterBox parameter="name" placeholder="Queue name" />
-        <QueueTable queues={shown} defaultSort="name" />
+        <QueueTable queues={shown} />
         {temporaryLink}
         <Pager next={next} />
       </Card>

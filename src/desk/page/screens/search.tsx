@@ -4,6 +4,7 @@ import { findLetters, findMessages, getMessages } from '../api/scans';
 import type { ListedQueue, Message } from '../api/types';
 import { Card, Notice, PageHeader, QueueLink, Time } from '../components/basics';
 import { withFilterError } from '../components/forms';
+import { ClassHint } from '../components/class_hint';
 import { PayloadPreview, UnjudgedNotice, homeQueue } from '../components/letters';
 import { MessageBadge, isDead } from '../components/message';
 import { QueueTable } from '../components/queues';
@@ -172,6 +173,7 @@ function Coverage({ q, dead, waiting, finished, searched }: Data) {
           and can lose their payload when the disk is full.
         </Notice>
       )}
+      {isEmpty && <ClassHint />}
       <UnjudgedNotice total={sum(sections.map(({ unjudged }) => unjudged))} />
     </>
   );
