@@ -23,6 +23,8 @@ type Threshold = keyof typeof THRESHOLDS;
 
 /** Each kind's thresholds, with the server's defaults. */
 const KINDS: Record<Alert['kind'], { label: string; defaults?: Partial<Record<Threshold, number>> }> = {
+  failing: { label: 'A cause keeps failing' },
+  waiting: { label: 'A message waits too long', defaults: { after_seconds: 900 } },
   new_group: { label: 'A new cause appears' },
   regressed_group: { label: 'A resolved cause recurs' },
   dead_letter: { label: 'A dead letter is waiting', defaults: { after_seconds: 3600 } },
