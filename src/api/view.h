@@ -38,9 +38,14 @@ struct queue_more {
 };
 /* The secrets of its alerts are masked. */
 void view_queue(const struct queue_view *q, const struct queue_more *more, struct json_writer *w);
+struct queue_options {
+    bool has_no_policy;
+    bool with_failing; /* which a restart may change, unlike the rest */
+};
 /* The same, with all that the service knows of it. (queues.c) */
 void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
-                      const struct queue_view *q, bool has_no_policy, struct json_writer *w);
+                      const struct queue_view *q, struct queue_options options,
+                      struct json_writer *w);
 /* What AMQP has to say of a queue; null when that is nothing. (view_amqp.c, as the next) */
 void view_queue_amqp(const struct queue_amqp_view *q, struct json_writer *w);
 /* What AMQP knows of a message, as packed (model/metadata/envelope.h); null when it came another way. */

@@ -40,7 +40,9 @@ def causes(queue):
 
 def is_failing(queue, seconds):
     queue.client.now = at(seconds)
-    return queue.info().get("failing_causes", 0) > 0
+    listed = queue.client.get(f"/queues?name={queue.name}&limit=1").json["queues"][0]
+    assert listed["queue"] == queue.name and "failing_causes" not in queue.info()
+    return "failing_causes" in listed
 
 
 @pytest.fixture

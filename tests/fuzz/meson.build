@@ -13,6 +13,7 @@ fuzz_targets = [
   'checkpoint',
   'credentials',
   'damaged_log',
+  'diagnoses',
   'dialect',
   'differences',
   'envelope',

@@ -38,7 +38,8 @@ static struct policy_texts visible_texts(const struct service *s, const struct p
 }
 
 void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
-                      const struct queue_view *q, bool has_no_policy, struct json_writer *w) {
+                      const struct queue_view *q, struct queue_options options,
+                      struct json_writer *w) {
     struct queue_amqp_view amqp;
     bool has_amqp = engine_queue_amqp(s->engine, q->name, &amqp) == OK;
     struct queue_more more = {
@@ -46,9 +47,9 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
         .unattended_since = engine_queue_unattended(s->engine, now, q),
         .role = engine_queue_role(s->engine, q->name),
         .attention = queue_attention(s, now, q),
-        .failing_causes = engine_failing_causes(s->engine, now, q->name),
+        .failing_causes = options.with_failing ? engine_failing_causes(s->engine, now, q->name) : 0,
         .amqp = has_amqp ? &amqp : NULL,
-        .has_no_policy = has_no_policy,
+        .has_no_policy = options.has_no_policy,
     };
     history_deaths(s->history, now, q->name, more.deaths);
     more.default_alerts = alerts_default_of(s->alerts, q);
@@ -81,7 +82,7 @@ void reply_queue(struct call *c, unsigned status) {
     c->reply.status = status;
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
-    view_whole_queue(c->service, &c->principal, c->now, &q, false, &w);
+    view_whole_queue(c->service, &c->principal, c->now, &q, (struct queue_options){0}, &w);
     buf_release(&storage);
 }
 
@@ -297,7 +298,7 @@ static bool add_queue(void *ctx, const struct queue_view *q) {
     if (!call_permits(page->call, ACTION_INSPECT, q->name))
         return true;
     view_whole_queue(page->call->service, &page->call->principal, page->call->now, q,
-                     page->has_no_policy, &page->w);
+                     (struct queue_options){.has_no_policy = page->has_no_policy}, &page->w);
     return ++page->count < page->limit;
 }
 

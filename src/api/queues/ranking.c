@@ -134,8 +134,9 @@ static void write(struct ranking *r) {
     for (uint64_t i = 0; i < r->count; i++) {
         if (engine_queue(r->work.api->service->engine, kept(&r->first[i].name), &q) != OK)
             continue; /* it is gone since */
-        view_whole_queue(r->work.api->service, &r->work.principal, r->work.now, &q,
-                         r->has_no_policy, &w);
+        view_whole_queue(
+            r->work.api->service, &r->work.principal, r->work.now, &q,
+            (struct queue_options){.has_no_policy = r->has_no_policy, .with_failing = true}, &w);
         count++;
     }
     json_end(&w, ']');

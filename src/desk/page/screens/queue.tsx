@@ -61,7 +61,9 @@ async function load({ id, query: { show = '', q, after, range } }: Route, task: 
     optional(get('/doctor', params)),
     onlyCollects(id),
   ]);
-  return { queue, policy, tab, page, history, isCollecting, parkedKeys: parked?.keys ?? [], findings: doctor?.findings ?? [] };
+  const findings = doctor?.findings ?? [];
+  queue.failing_causes = findings.filter(({ code }) => code === 'D131').length; // only lists have the member
+  return { queue, policy, tab, page, history, isCollecting, parkedKeys: parked?.keys ?? [], findings };
 }
 
 type Data = Loaded<typeof load>;
