@@ -8,5 +8,6 @@ const browser = await launch();
 const ui = await Console.start(browser, url);
 await ui.page.setViewportSize({ width: Number(width), height: Number(height) });
 await ui.open(`cause/${groups[0].key}`);
+await ui.page.locator('.differences').first().waitFor();
 await ui.page.screenshot({ path });
 await browser.close();

@@ -117,7 +117,7 @@ function RootCause({ group, letter, failure }: { group: Group; letter?: Message;
   const facts = {
     error: !isRepeated && root,
     culprit: trace?.culprit ? describeFrame(trace.culprit) : group.culprit,
-    reported: reported && !root?.endsWith(reported) && withoutPackage(reported),
+    reported: reported && root && !root.endsWith(reported) && !reported.endsWith(root) && withoutPackage(reported),
   };
   if (!Object.values(facts).some(Boolean)) return null;
   return (
