@@ -3,14 +3,13 @@
 #include "model/stacktrace/scan.h"
 
 /* The folders of Maven, Gradle, and Spring Boot's JAR before and since 3.2. Other folders may hold a launcher. */
-static bool has_own_location(struct span text) {
-    static const char *const folders[] = {"classes", "main", "classes!", "!", NULL};
-    const struct span location = after_word(text, "[");
-    return contains(location, "/:") && span_is_one_of(before_word(location, "/:"), folders);
+static bool ends_with_own_folder(struct span text) {
+    return ends_with(text, "[classes") || ends_with(text, "[main") ||
+           ends_with(text, "[classes!") || ends_with(text, "[!");
 }
 
 static bool is_own_class(const struct trace_frame *f) {
-    return has_own_location(f->archive) && f->origin != FRAME_RUNTIME &&
+    return ends_with_own_folder(before_word(f->archive, "/:")) && f->origin != FRAME_RUNTIME &&
            !frame_is_generated_class(f);
 }
 
@@ -24,10 +23,14 @@ static struct span organization_of(struct span function) {
 }
 
 struct span own_package_find(struct span text) {
-    for (struct span rest = contains(text, "/:") ? text : (struct span){0}; rest.n > 0;) {
-        struct trace_scanner s = {.rest = take_line(&rest), .language = TRACE_JVM};
+    for (struct span before; (before = before_word(text, "/:")).n < text.n;
+         (void)take_line(&text)) {
+        const uint8_t *newline = memrchr(before.p, '\n', before.n);
+        text = skip_bytes(text, newline != NULL ? (size_t)(newline + 1 - before.p) : 0);
+        struct trace_scanner s = {.rest = text, .language = TRACE_JVM};
         struct trace_entry e;
-        if (has_own_location(s.rest) && trace_scan(&s, &e) && e.is_frame && is_own_class(&e.frame))
+        if (ends_with_own_folder(before) && trace_scan(&s, &e) && e.is_frame &&
+            is_own_class(&e.frame))
             return organization_of(e.frame.function);
     }
     return (struct span){0};
