@@ -57,9 +57,12 @@ static void list_by_prefix(struct remote *r, const char *key, bool with_retrying
 /* Asks for the only group whose key begins with `key`: -1 when r's reply holds a list of it alone,
  * else the exit code. */
 static int find_by_prefix(struct remote *r, const char *key) {
-    list_by_prefix(r, key, true);
-    if (r->status == 422) /* an older server */
-        list_by_prefix(r, key, false);
+    list_by_prefix(r, key, false);
+    if (remote_is_success(r) && reply_number(r->reply, "total", -1) == 0) {
+        list_by_prefix(r, key, true);
+        if (r->status == 422) /* an older server */
+            list_by_prefix(r, key, false);
+    }
     int code = remote_check(r, key);
     if (code >= 0)
         return code;
