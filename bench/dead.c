@@ -101,16 +101,23 @@ static void add_request(const struct dead *d, struct buf *out, const char *verb,
 }
 
 /* A failure as its fields; as long for either kind. */
-static void add_failure(const struct dead *d, struct buf *out, uint64_t id) {
-    buf_add_str(out, d->is_kill ? "\"permanent\":true           " : "\"retry_after_seconds\":3600");
-    buf_add_str(out, ",\"error\":\"customer ");
+static void add_message(struct buf *out, uint64_t id) {
+    buf_add_str(out, "customer ");
     buf_add_u64(out, id * 7919 % 1000003);
     buf_add_str(out, ": the upstream host-");
     buf_add_u64(out, id % 17);
     buf_add_str(out, " did not answer within ");
     buf_add_u64(out, 100 + id % 900);
     buf_add_str(out, " ms");
+}
+
+static void add_failure(const struct dead *d, struct buf *out, uint64_t id) {
+    buf_add_str(out, d->is_kill ? "\"permanent\":true           " : "\"retry_after_seconds\":3600");
+    buf_add_str(out, ",\"error\":\"");
+    add_message(out, id);
     buf_add_span(out, buf_span(&d->words[id % d->causes]));
+    add_message(out, id);
+    buf_add_str(out, "\\n\"");
 }
 
 static void add_items(struct dead *d, struct buf *out) {
@@ -182,7 +189,7 @@ static enum load_verdict get_reply(void *ctx, unsigned connection, unsigned step
 
 /* -- set-up ---------------------------------------------------------------------------------------------- */
 
-/* The end of an item, as JSON: its class, and a stack trace of about so many bytes. */
+/* The end of an item, as JSON: its class, and a stack trace of about so many bytes, up to its message. */
 static void make_words(struct dead *d, unsigned cause) {
     static const char *const classes[] = {"TimeoutError", "ConnectionRefused", "KeyError",
                                           "ValidationError"};
@@ -203,7 +210,7 @@ static void make_words(struct dead *d, unsigned cause) {
         buf_printf(b,
                    "  File \\\"/srv/app/jobs/%s.py\\\", line %u, in %s_%c\\n    return call(x)\\n",
                    name, 20 + 9 * i, name, (char)('a' + i));
-    buf_printf(b, "%s: gave up\\n\"", class);
+    buf_printf(b, "%s: ", class);
 }
 
 static void dead_init(struct dead *d, size_t ids_max) {

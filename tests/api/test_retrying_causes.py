@@ -114,6 +114,24 @@ def test_a_message_follows_its_latest_error(broken):
     assert {cause["error_class"]: cause["retrying"]["count"] for cause in causes(broken)} == {"KeyError": 15, "Timeout": 5}
 
 
+def test_failures_that_look_like_frequent_ones_keep_their_own_causes(queue):
+    def error(kind, message, function="render", root=""):
+        trace = TRACE.replace("render", function).replace("KeyError: 'locale'", f"{kind}: {message}")
+        cause = TRACE.replace("KeyError: 'locale'", root) + "\nThe above exception was the direct cause of the following exception:\n\n"
+        return {"error_class": kind, "error": message, "detail": (cause if root else "") + trace}
+
+    kinds = [lambda n: error("HTTPError", f"order {n}001 returned 503"), lambda n: error("HTTPError", f"order {n}001 returned 404"),
+             lambda n: error("HTTPError", f"order {n}001 returned 503", "send"), lambda n: error("KeyError", "'zip'"),
+             lambda n: error("KeyError", "'city'"), lambda n: error("JobError", "failed", root=f"OSError: errno 28 in job {n}"),
+             lambda n: error("JobError", "failed", root=f"OSError: errno 13 in job {n}")]
+    queue.put(max_retries=2, backoff=PATIENT["backoff"])
+    send(queue, range(280))
+    work(queue, lambda n: kinds[n // 40](n))
+    retrying = {cause["key"]: cause["retrying"]["count"] for cause in causes(queue)}
+    work(queue, lambda n: kinds[n // 40](n), 10)
+    assert retrying == {cause["key"]: cause["count"] for cause in queue.groups()} and len(retrying) >= 6
+
+
 def test_a_filter_lists_the_retrying_messages_with_their_errors(broken):
     key = causes(broken)[0]["key"]
     send(broken, [{"n": 40}])

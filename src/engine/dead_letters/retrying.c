@@ -16,6 +16,7 @@ enum {
     /* An empty cause remembers for this long that its messages recovered. */
     EMPTY_KEEP_MS = 600000,
     EXPIRE_INTERVAL_MS = 10000,
+    TITLE_SAMPLES = 16, /* the first failures of a cause, which show the values that vary */
 };
 
 /* -- choosing the cause ------------------------------------------------------------------------ */
@@ -82,20 +83,30 @@ static struct retry_cause *need_other_causes(struct engine *e, struct queue *q,
 static struct retry_cause *choose_cause(struct engine *e, const struct slot *s,
                                         const struct failure_facts *facts, int64_t now) {
     struct queue *q = queue_at(&e->st, s->queue);
+    /* The extensions include the rules for frames. */
+    const uint64_t hash = hash64(q->effective.texts.extensions, failure_shape_hash(facts));
+    struct retry_cause *c = retry_cause_by_shape(&e->st, hash);
+    if (c != NULL && c->image.total >= TITLE_SAMPLES)
+        return c;
     struct failure_cause *cause = &e->chosen_cause;
     group_read_cause(e, *facts, cause);
     const struct group_search_result match = group_search_for_retry(e, now, q, facts, cause);
-    struct retry_cause *c = retry_cause_by_key(&e->st, cause->key);
+    c = retry_cause_by_key(&e->st, cause->key);
     struct group_route route;
     if (group_route(e, cause->key, (struct group_subject){.slot = s}, &route)) {
-        c = need_routed_cause(e, q, &route, now);
-    } else if (c == NULL) {
+        c = need_routed_cause(e, q, &route, now); /* which may depend on the payload */
+        return c != NULL ? c : need_other_causes(e, q, facts, now);
+    }
+    if (c == NULL) {
         const struct record_group image = image_of(e, facts, cause, now);
         c = need_cause(e, q, &image);
     } else if (group_widen(e, cause, match, &c->image)) {
         group_keep_texts(&c->image, &c->texts);
     }
-    return c != NULL ? c : need_other_causes(e, q, facts, now);
+    if (c == NULL)
+        return need_other_causes(e, q, facts, now);
+    retry_cause_add_shape(&e->st, c, hash);
+    return c;
 }
 
 /* -- noting outcomes --------------------------------------------------------------------------- */

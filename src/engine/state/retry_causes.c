@@ -70,6 +70,19 @@ struct retry_cause *retry_cause_by_key(const struct engine_state *st, uint64_t k
     return (struct retry_cause *)link;
 }
 
+struct retry_cause *retry_cause_by_shape(const struct engine_state *st, uint64_t hash) {
+    const struct retry_shape *set = st->retries.shapes[hash % RETRY_SHAPE_SETS];
+    const struct retry_shape *shape = set[0].hash == hash ? &set[0] : &set[1];
+    return shape->hash == hash ? retry_cause_by_key(st, shape->key) : NULL;
+}
+
+void retry_cause_add_shape(struct engine_state *st, const struct retry_cause *c, uint64_t hash) {
+    struct retry_shape *set = st->retries.shapes[hash % RETRY_SHAPE_SETS];
+    if (set[0].hash != hash)
+        set[1] = set[0];
+    set[0] = (struct retry_shape){hash, c->image.key};
+}
+
 struct retry_cause *retry_cause_next(const struct engine_state *st, const struct queue *scope,
                                      const struct retry_cause *previous) {
     if (scope != NULL) {
@@ -136,6 +149,7 @@ void retry_cause_free(struct engine_state *st, struct retry_cause *c) {
 }
 
 void retry_causes_invalidate(struct engine_state *st, const struct queue *scope) {
+    memset(st->retries.shapes, 0, sizeof st->retries.shapes);
     for (struct retry_cause *c = NULL; (c = retry_cause_next(st, scope, c));) {
         c->is_stale = true;
         st->retries.unsorted += c->count;

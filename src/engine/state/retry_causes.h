@@ -36,6 +36,8 @@ struct retry_cause {
     struct failure_trend trend;
 };
 
+#define RETRY_SHAPE_SETS 1024
+
 struct retry_causes {
     struct retry_cause **items; /* by index - RETRY_FIRST_INDEX; NULL = free */
     uint32_t item_count;
@@ -43,6 +45,10 @@ struct retry_causes {
     uint64_t unsorted;    /* messages with RETRY_UNSORTED or a stale cause */
     uint32_t sort_cursor; /* a slot */
     int64_t expire_at;
+    /* A two-way cache of the causes of recent failures, by failure_shape_hash. */
+    struct retry_shape {
+        uint64_t hash, key;
+    } shapes[RETRY_SHAPE_SETS][2];
 };
 
 /* NULL unless the message has a current cause. */
@@ -55,6 +61,9 @@ void retry_causes_enter(struct engine_state *st, const struct slot *s);
 void retry_causes_leave(struct engine_state *st, const struct slot *s);
 
 struct retry_cause *retry_cause_by_key(const struct engine_state *st, uint64_t key); /* or NULL */
+/* NULL if the cache has no cause for `hash`. */
+struct retry_cause *retry_cause_by_shape(const struct engine_state *st, uint64_t hash);
+void retry_cause_add_shape(struct engine_state *st, const struct retry_cause *c, uint64_t hash);
 /* Iterates over the current causes of `scope`, or of all queues if that is NULL. Pass NULL to get the first. */
 struct retry_cause *retry_cause_next(const struct engine_state *st, const struct queue *scope,
                                      const struct retry_cause *previous);

@@ -10,6 +10,7 @@
 enum {
     FRAMES_HASHED = 5,
     FUNCTION_BYTES_MAX = 200,
+    HEADINGS_MAX = 16, /* unindented lines whose values failure_shape_hash ignores */
     /* A position becomes a variable when this many groups differ only there. */
     WORD_VALUES = 3,
     NAME_VALUES = 8,
@@ -225,6 +226,51 @@ uint64_t failure_hash(const struct failure_facts *f) {
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         hash = hash64(texts[i], hash);
     return hash;
+}
+
+/* As in a key. */
+static uint64_t hash_message(struct span message, bool quotes_are_names, uint64_t seed) {
+    uint8_t bytes[PATTERN_BYTES_MAX];
+    struct buf pattern = {.p = bytes, .cap = sizeof bytes, .max = sizeof bytes};
+    message = span_cut_utf8(message, FINGERPRINT_MESSAGE_MAX);
+    seed += pattern_write(message, quotes_are_names, &pattern) + validation_hash_field(message);
+    return hash64(buf_span(&pattern), seed);
+}
+
+static bool names_key_error(struct span text) {
+    return text.n > 0 && memmem(text.p, text.n, "KeyError", strlen("KeyError")) != NULL;
+}
+
+/* A line such as "Type: message". Most often the message is the reported error. */
+static uint64_t hash_heading(struct span line, struct span error, uint64_t seed) {
+    const uint8_t *colon = memmem(line.p, line.n, ": ", 2);
+    if (colon == NULL)
+        return hash64(line, seed);
+    const struct span type = span_of(line.p, (size_t)(colon - line.p));
+    const struct span message = span_of(colon + 2, line.n - type.n - 2);
+    seed = hash64(type, seed);
+    return span_equal(message, error) ? seed : hash_message(message, names_key_error(line), seed);
+}
+
+uint64_t failure_shape_hash(const struct failure_facts *f) {
+    const struct span detail = f->masked_detail.n > 0 ? f->masked_detail : f->detail;
+    uint64_t hash = hash64(f->queue, hash64(f->fingerprint, hash64(f->error_class, f->reason)));
+    hash = hash_message(f->error,
+                        names_key_error(f->error_class) || names_key_error(f->error) ||
+                            names_key_error(detail),
+                        hash);
+    size_t hashed = 0;
+    for (size_t at = 0, end, headings = 0; at < detail.n && headings < HEADINGS_MAX; at = end + 1) {
+        const uint8_t *newline = memchr(detail.p + at, '\n', detail.n - at);
+        end = newline != NULL ? (size_t)(newline - detail.p) : detail.n;
+        if (detail.p[at] <= ' ')
+            continue;
+        hash = hash64(span_of(detail.p + hashed, at - hashed), hash);
+        hash = hash_heading(span_of(detail.p + at, end - at), f->error, hash);
+        hashed = end;
+        headings++;
+    }
+    return hashed < detail.n ? hash64(span_of(detail.p + hashed, detail.n - hashed), hash) : hash;
 }
 
 /* -- learning ---------------------------------------------------------------------------------- */

@@ -43,6 +43,8 @@ void cause_read_legacy(const struct failure_facts *f, struct failure_cause *ret)
 
 /* A hash of the exact facts. Failures with the same hash have the same cause and title. */
 uint64_t failure_hash(const struct failure_facts *f);
+/* The same without the values in the messages, so the titles may differ. It does not parse the trace. */
+uint64_t failure_shape_hash(const struct failure_facts *f);
 
 /* -- learning ---------------------------------------------------------------------------------- */
 
