@@ -3,7 +3,7 @@
 #include "alerts/state.h"
 #include "base/json_member.h"
 #include "engine/dead_letters/letters.h"
-#include "model/fingerprint/cause.h"
+#include "model/fingerprint/fingerprint.h"
 #include "service/diagnosis.h"
 #include "service/service.h"
 
@@ -51,21 +51,18 @@ static void copy_member(const struct json *object, size_t i, struct json_writer 
 static bool put_cause(struct service *s, struct span queue, const struct json *cause,
                       struct json_writer *w) {
     const uint64_t key = key_of(s, queue, cause);
-    struct failure_cause sentence = {0};
+    struct span trigger = {0};
     if (key != 0 && json_get(cause, "trigger") == NULL)
-        sentence.message = diagnosis_trigger(s, key);
-    if (sentence.message.n == 0) {
+        trigger = diagnosis_trigger(s, key);
+    if (trigger.n == 0) {
         json_put_value(w, cause);
         return false;
     }
-    struct buf trigger = {.max = SIZE_MAX};
-    cause_title(&sentence, false, &trigger);
     json_begin(w, '{');
     for (size_t i = 0; i < json_count(cause); i++)
         copy_member(cause, i, w);
-    member_put_text(w, "trigger", buf_span(&trigger));
+    member_put_text(w, "trigger", trigger);
     json_end(w, '}');
-    buf_release(&trigger);
     return true;
 }
 

@@ -57,5 +57,6 @@ int64_t trend_failing_since(const struct failure_trend *t, struct trend_context 
         rarely_recovers(t) && t->first_failures >= FIRST_FAILURES_MIN &&
         SUCCESSES_PER_FAILURE * t->first_failures >= c.queue_successes - t->successes_before;
     const int64_t since = is_widespread ? t->began_at : t->repeating_since;
-    return since != 0 && until - since >= TREND_HOLD_MS ? since : 0;
+    const int64_t hold_ms = t->retry_count > 0 ? TREND_HOLD_MS : TREND_UNRETRIED_HOLD_MS;
+    return since != 0 && until - since >= hold_ms ? since : 0;
 }

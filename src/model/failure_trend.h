@@ -2,13 +2,15 @@
  *
  * A cause is failing when either condition has held for TREND_HOLD_MS:
  * F1 At least two of its latest retries failed, and at most a fifth of them succeeded.
- * F2 No more than that succeeded, and it has failed at least ten messages and a quarter of the queue's work. This covers long backoffs. */
+ * F2 No more than that succeeded, and it has failed at least ten messages and a quarter of the queue's work. This covers long backoffs.
+ * Until a retry has run, TREND_UNRETRIED_HOLD_MS applies, because a recovery may be about to come. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #define TREND_HOLD_MS 45000
+#define TREND_UNRETRIED_HOLD_MS 90000
 #define TREND_QUIET_MS 60000 /* without a message or a failure, after which an episode is over */
 
 /* Zeros are the initial state. */

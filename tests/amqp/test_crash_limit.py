@@ -56,6 +56,33 @@ def test_only_the_poison_dies(broker, tasks, bodies, policy, crashes):
     assert tasks.counts()["succeeded"] == len(bodies) - 1
 
 
+@pytest.mark.parametrize("has_limit, policy, dead", [(False, {}, 0), (True, {}, 1), (False, {"max_deliveries": 8}, 1)])
+def test_a_crash_loop_has_a_cause_before_any_death(broker, tasks, has_limit, policy, dead):
+    tasks.put(**policy)
+    tasks.enqueue("poison")
+    causes = []
+    for _ in range(3):
+        channel = open_channel(broker, has_limit)
+        assert take_all(channel, tasks.name)
+        crash(channel.connection)
+        eventually(lambda: tasks.counts()["processing"] == 0)
+        causes.append(tasks.groups(retrying="yes"))
+    assert [[(cause["error_class"], cause["retrying"]["count"]) for cause in listed] for listed in causes] == [
+        [], [("connection_lost", 1)], [("connection_lost", 1)]]
+    count_restarts(broker, tasks, has_limit=has_limit)
+    assert [(cause["key"], cause["count"]) for cause in tasks.groups(retrying="yes")] == [(causes[-1][0]["key"], dead)]
+
+
+def test_a_consumer_that_requeues_has_no_cause(broker, tasks):
+    tasks.enqueue("not yet")
+    channel = open_channel(broker)
+    for _ in range(5):
+        channel.basic_nack(channel.basic_get(tasks.name)[0].delivery_tag)
+        eventually(lambda: tasks.counts()["processing"] == 0)
+    assert tasks.groups(retrying="yes") == []
+    channel.connection.close()
+
+
 def test_a_scheduled_task_is_no_suspect(broker, tasks):
     tasks.enqueue("scheduled", headers={"eta": "2999-01-01T00:00:00.250000+01:00"})
     tasks.enqueue("poison", headers={"eta": "2001-01-01T00:00:00+00:00"})

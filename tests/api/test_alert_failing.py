@@ -177,10 +177,10 @@ def test_a_restart_neither_resolves_nor_repeats_an_incident(serve, endpoint, att
     for n in range(attempts):
         advance(client, 10 * n)
         work(queue)
-    advance(client, 70)
+    advance(client, 110)
     key = take(endpoint)["dedup_key"]
     delivered(client)
-    restart(client, 80)
+    restart(client, 120)
     for seconds in (200, 400):
         advance(client, seconds)
     assert actions(client) == ["trigger"]
@@ -246,11 +246,11 @@ def test_an_open_breaker_names_the_failing_cause_and_hides_its_values_from_a_mon
 def diagnosed(client, endpoint, form, kind, good, bad, **policy):
     """Returns the body of an alert about messages that fail because of one field."""
     queue = retried(client, alerts=[alert(endpoint, form, kind)], max_retries=25 if kind == "failing" else 1, **policy)
-    assert client.post(queue.path + "/alerts/snooze", {"seconds": 70}).status == 200
+    assert client.post(queue.path + "/alerts/snooze", {"seconds": 110}).status == 200
     send(queue, None, 30, field=good)
     send(queue, "RateError", 12, field=bad)
     work(queue)
-    advance(client, 70)
+    advance(client, 110)
     return take(endpoint)
 
 
@@ -276,6 +276,13 @@ def test_a_trigger_hides_sensitive_values(serve, endpoint, value, mask):
     body = diagnosed(serve(), endpoint, "json", "failing", 7 if isinstance(value, int) else "x", value, mask=mask)
     assert str(value) not in json.dumps(body)
     assert mask or body["causes"][0]["trigger"].startswith("payload.field ")
+
+
+@pytest.mark.parametrize("good, bad, trigger", [([{"currency": "EUR"}], [{"currency": "JPY"}], 'payload.field.*.currency is "JPY"'),
+                                                ({"ann@example.org": 1}, {"ann@example.org": 2}, None)])
+def test_a_trigger_keeps_its_path_unless_that_is_sensitive(serve, endpoint, good, bad, trigger):
+    body = diagnosed(serve(), endpoint, "json", "failing", good, bad)
+    assert "ann@" not in json.dumps(body) and trigger in (None, body["causes"][0].get("trigger"))
 
 
 def test_a_cause_of_another_queue_gets_no_trigger(serve, endpoint):

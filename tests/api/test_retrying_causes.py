@@ -165,7 +165,7 @@ def test_a_widespread_failure_needs_no_retry(queue):
     queue.put(max_retries=25, backoff={"kind": "fixed", "base_seconds": 3600})
     send(queue, [{}, {"locale": "de"}] * 10)
     work(queue, needs_locale)
-    assert not is_failing(queue, 44) and is_failing(queue, 45)
+    assert not is_failing(queue, 89) and is_failing(queue, 90)
     (finding,) = [f for f in queue.client.get(f"/doctor?queue={queue.name}").json["findings"] if f["code"] == "D131"]
     assert "KeyError" in finding["fact"] and finding["advisory"]
 
@@ -179,7 +179,7 @@ def test_a_crash_loop_is_failing(queue):
     assert is_failing(queue, 100) and [cause["reason"] for cause in causes(queue)] == ["lease_expired"]
 
 
-@pytest.mark.parametrize("backoff, every, failures", [(10, 20, 1), (10, 3, 1), (10, 10, 3), (600, 20, 1)])
+@pytest.mark.parametrize("backoff, every, failures", [(10, 20, 1), (10, 3, 1), (60, 3, 1), (10, 10, 3), (600, 20, 1)])
 def test_failures_that_succeed_on_retry_are_not_failing(queue, backoff, every, failures):
     queue.put(max_retries=25, backoff={"kind": "fixed", "base_seconds": backoff, "jitter": "none"})
     seen = {}
@@ -195,11 +195,12 @@ def test_failures_that_succeed_on_retry_are_not_failing(queue, backoff, every, f
     assert causes(queue)[0]["retrying"]["count"] > 0
 
 
-def test_a_short_outage_is_not_failing(queue):
-    queue.put(**PATIENT)
-    for seconds in range(0, 120, 10):
+@pytest.mark.parametrize("backoff, end", [(10, 50), (120, 30)])
+def test_a_short_outage_is_not_failing(queue, backoff, end):
+    queue.put(max_retries=25, backoff={**PATIENT["backoff"], "base_seconds": backoff})
+    for seconds in range(0, 160, 10):
         send(queue, range(20))
-        work(queue, lambda _, seconds=seconds: TIMEOUT if 20 <= seconds <= 50 else None, seconds)
+        work(queue, lambda _, seconds=seconds: TIMEOUT if 20 <= seconds <= end else None, seconds)
         assert not is_failing(queue, seconds + 9)
 
 
@@ -213,10 +214,10 @@ def test_throttling_that_a_rule_releases_is_not_failing(queue):
 
 def test_a_cause_can_be_muted_before_its_first_death(broken):
     key = causes(broken)[0]["key"]
-    assert is_failing(broken, 45)
+    assert is_failing(broken, 90)
     assert broken.client.change_group(key, muted=True, note="ticket 7")["muted"]
-    assert not is_failing(broken, 46)
-    for seconds in range(50, 300, 10):
+    assert not is_failing(broken, 91)
+    for seconds in range(100, 350, 10):
         work(broken, needs_locale, seconds)
     (dead,) = broken.groups()
     assert (dead["key"], dead["count"], dead["muted"], dead["note"], dead["regressed_at"]) == (key, 20, True, "ticket 7", None)
@@ -261,7 +262,19 @@ def test_a_restart_finds_the_causes_again(start, end):
     getattr(server, end)()
     queue = Client(start(data=server.data), now=at(130)).queue("mail")
     eventually(lambda: [cause["retrying"]["count"] for cause in causes(queue)] == [2])
-    assert (causes(queue)[0]["key"], causes(queue)[0]["retrying"]["failing"]) == (before["key"], True)
+    assert causes(queue)[0]["key"] == before["key"]
+    assert is_failing(queue, 180)
+
+
+def test_stored_failures_are_not_failing_before_recoveries_have_had_their_chance(queue):
+    queue.put(**PATIENT)
+    send(queue, [{}])
+    for seconds in range(0, 40, 10):
+        work(queue, needs_locale, seconds)
+    queue.client.now = at(200)
+    queue.put(**PATIENT, mask=["payload.card"])  # like a start, this has the stored errors sorted again
+    eventually(lambda: causes(queue))
+    assert not is_failing(queue, 244) and is_failing(queue, 245)
 
 
 # -- retrying now -----------------------------------------------------------------------------------------------------------

@@ -12,7 +12,7 @@ def test_a_cause_is_listed_shown_and_retried_before_its_first_death(cli):
     ids = cli.put("a", "b", "c")
     cli.api("POST", "/claim", {"count": 3, "worker": "w", "worker_version": "2.0"})
     cli.api("POST", "/settle", {"items": [{"id": i, "action": "fail", "error_class": "KeyError", "error": "'zip'"} for i in ids]})
-    assert cli.run("groups", cli.queue, "-o", "json").stdout == ""
+    assert cli.run("groups", cli.queue, "-o", "json").stdout == "[]\n"
     header, row = cli.run("groups", cli.queue, "--retrying", "-o", "table").stdout.splitlines()
     assert header.split()[:2] == ["RETRYING", "DEAD"] and row.split()[:2] == ["3", "0"] and "KeyError: 'zip'" in row
     key = next(word for word in row.split() if word.startswith("v3:"))

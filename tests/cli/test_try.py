@@ -77,6 +77,19 @@ def test_a_fix_is_tried_before_the_first_death(cli, trials):
     assert cli.api("GET").json()["retrying"] == 2
 
 
+@pytest.mark.parametrize("is_claimed", [False, True], ids=["due", "in processing"])
+def test_a_retrying_message_is_tried_after_its_backoff(cli, trials, is_claimed):
+    cli.put("failed", "fresh")
+    claimed = cli.api("POST", "/claim").json()["message"]
+    cli.api("POST", f"/messages/{claimed['id']}/fail", {"lease": claimed["lease"], "error": "boom", "retry_after_seconds": 0})
+    while is_claimed and cli.api("GET").json()["counts"]["pending"] > 0:
+        cli.api("POST", "/claim")
+    done = trials.run(trials.work("cat >> seen"))
+    assert done.returncode == 0 and (cli.tmp / "seen").read_text() == "failed", done
+    done = trials.run(["true"], "reason:rejected")
+    assert done.returncode == 4 and "cannot be searched with this filter" in done.stderr, done
+
+
 def test_the_sample_obeys_the_filter_and_the_limit_and_covers_each_cause(cli, trials):
     rare, = bury(cli, 1, error="Rare", text="rare")
     common = bury(cli, 30, error="Common", text="common")

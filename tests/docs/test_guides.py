@@ -7,7 +7,7 @@ from lib.server import run
 # A page or one of its sections, and a part of the output of its commands.
 GUIDES = {
     "alerts": '"format":"pagerduty"',
-    "causes#application-frames": '"!com.shop.retry."',
+    "causes#stack-traces": '"!com.shop.retry."',
     "causes#workers-that-cannot-report-an-error": '"group_by":"header.task"',
     "dead-letter-queues": '"dead_target":{"queue":"orders.dead"',
     "filters": "",

@@ -60,6 +60,7 @@ static const struct column columns[] = {
 struct listing {
     struct out out;
     struct buf slowdowns; /* a line for each of the first queues that hold work back */
+    int64_t retrying;
 };
 
 static void add_slowdown(struct buf *lines, const struct json *queue) {
@@ -85,6 +86,7 @@ static bool list_queue(void *ctx, const struct json *queue) {
     out_item(&l->out, queue);
     out_flush_many(&l->out);
     add_slowdown(&l->slowdowns, queue);
+    l->retrying += reply_number(queue, "retrying", 0);
     return true;
 }
 
@@ -98,6 +100,9 @@ static int list(struct remote *r) {
     code = out_finish(&l.out, code < 0 ? CLI_DONE : code);
     if (is_table)
         note_slowdowns(r->cli, buf_span(&l.slowdowns));
+    if (is_table && l.retrying > 0 && isatty(STDOUT_FILENO))
+        cli_note(r->cli, "retrying messages: %lld. `nixie groups --retrying` shows their causes",
+                 (long long)l.retrying);
     buf_release(&l.slowdowns);
     return code;
 }

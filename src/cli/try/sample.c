@@ -88,14 +88,21 @@ static int read_letter(struct try_sample *s, struct remote *r, const char *queue
     return -1;
 }
 
-/* Adds the members that make a retrying message importable as a dead letter. */
+/* Makes a retrying message importable as a dead letter. */
 static void add_retrying(struct try_sample *s, const struct json *message, const char *to) {
     const int64_t at = reply_number(message, "updated_at_ms", 0);
     struct buf text = {.max = SIZE_MAX};
-    json_dump_exact(message, &text);
-    text.n--; /* reopens the object */
+    buf_add_byte(&text, '{');
+    for (size_t i = 0; i < json_count(message); i++) {
+        const struct span name = json_name_at(message, i);
+        if (span_equal_str(name, "status") || span_starts_with(name, "lease_"))
+            continue;
+        buf_printf(&text, "\"%.*s\":", (int)name.n, (const char *)name.p);
+        json_dump_exact(json_member_at(message, i), &text);
+        buf_add_byte(&text, ',');
+    }
     buf_printf(&text,
-               ",\"reason\":\"manual\",\"died_at_ms\":%" PRId64
+               "\"reason\":\"manual\",\"died_at_ms\":%" PRId64
                ",\"death\":{\"last_failed_at_ms\":%" PRId64 "}}",
                at, at);
     struct json *letter = json_parse_foreign(buf_span(&text), &(struct json_error){0});
@@ -105,17 +112,28 @@ static void add_retrying(struct try_sample *s, const struct json *message, const
     buf_release(&text);
 }
 
-/* Takes the oldest matches that wait for a retry. A filter that only applies to dead letters matches none. */
+static void add_retrying_filter(struct remote *r, const struct subject *subject) {
+    struct buf filter = {.max = SIZE_MAX};
+    buf_add_str(&filter, "group:v*");
+    if (subject_has_filter(subject))
+        buf_printf(&filter, " (%s)", subject_filter(subject));
+    buf_add_byte(&filter, '\0');
+    remote_query(r, "q", (const char *)filter.p);
+    buf_release(&filter);
+}
+
+/* Takes the oldest retrying matches with that status. A live message has a group only if it has failed. */
 static int read_retrying(struct try_sample *s, struct remote *r, const struct subject *subject,
-                         size_t limit, const char *to) {
+                         const char *status, size_t limit, const char *to) {
     size_t bytes = 0;
     for (int64_t after = 0; after >= 0 && s->count < limit && bytes < SAMPLE_BYTES_MAX;) {
         remote_begin_queue(r, subject->queue);
-        buf_add_str(&r->path, "/messages?status=pending&kind=retry&exact=yes&limit=1");
-        remote_query(r, "q", subject_has_filter(subject) ? subject_filter(subject) : NULL);
+        buf_printf(&r->path, "/messages?status=%s&exact=yes&limit=1", status);
+        add_retrying_filter(r, subject);
         remote_query_number(r, "after", after);
         remote_run(r, "GET", 0);
-        const int code = r->status == 422 ? -1 : remote_check(r, subject->queue);
+        s->lacks_retrying = r->status == 422;
+        const int code = s->lacks_retrying ? -1 : remote_check(r, subject->queue);
         if (code >= 0)
             return code;
         const struct json *messages = member_array(r->reply, "messages");
@@ -163,7 +181,9 @@ int sample_read(struct try_sample *s, struct remote *r, const struct subject *su
     }
     s->is_partial = s->count < count;
     if (code < 0 && count == 0)
-        code = read_retrying(s, r, subject, limit, to);
+        code = read_retrying(s, r, subject, "pending", limit, to);
+    if (code < 0 && s->count == 0)
+        code = read_retrying(s, r, subject, "processing", limit, to);
     buf_release(&list);
     qsort(s->letters, s->count, sizeof *s->letters, compare_ids);
     for (size_t i = 0; code < 0 && i < s->count; i++)

@@ -191,8 +191,9 @@ static int run_try(struct cli *cli, char **args) {
     if (code < 0)
         code = sample_read(&sample, cli->remote, &subject, (size_t)limit, to);
     if (code < 0 && sample.count == 0) {
-        cli_error(cli, "%s: no dead letter matches, and no message that waits for a retry",
-                  subject.queue);
+        cli_error(cli, "%s: no dead letter matches%s", subject.queue,
+                  sample.lacks_retrying ? "; retrying messages cannot be searched with this filter"
+                                        : ", and no retrying message");
         subject_suggest_class(&subject, cli->remote);
         code = CLI_NOT_FOUND;
     }

@@ -42,6 +42,7 @@ struct try_sample {
     size_t count;
     size_t letter_bytes_max; /* as JSON */
     bool is_partial;         /* more letters match */
+    bool lacks_retrying;     /* the server refused the filter for retrying messages */
 };
 
 /* Takes up to `limit` matching letters, divided evenly among their causes, or else messages that wait for a retry. `to` overrides their

@@ -569,6 +569,13 @@ static struct attempt returned_attempt(struct engine *e, const struct slot *s, i
                             .is_crash = is_crash};
 }
 
+/* One lost connection is routine, for example in a deployment. */
+static bool is_repeated_crash(const struct engine *e, const struct slot *s,
+                              struct attempt attempt) {
+    return attempt.outcome != OUTCOME_NEVER_ATTEMPTED && tries_of(&e->st, s) >= 2 &&
+           holder_flags(&e->st, s) & HOLDER_IS_DISCONNECTED;
+}
+
 void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
     uint32_t i = slot_find(&e->st, s->id);
     struct queue *q = queue_at(&e->st, s->queue);
@@ -585,6 +592,7 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
     if (outcome_needs_blame(&attempt))
         attempt.blame = tracking_note_failure(e, s, now, cause, true);
     const struct decision d = decide(e, s, attempt, &r);
+    const bool has_crashed_again = is_repeated_crash(e, s, attempt);
     bool is_fatal = d.action == DECISION_DEAD_LETTER;
     if (is_failure)
         (void)use_specific_error(e, s, is_fatal, &r.event);
@@ -601,6 +609,8 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
         emit_state(e, &r);
         if (is_failure)
             retrying_note_failure(e, s, &r.event, d.reason, true);
+        else if (has_crashed_again && blame_lost_worker(e, s, &r))
+            retrying_note_crash(e, s, &r.event, d.reason);
     }
     if (q->breaker == BREAKER_HALF_OPEN && d.is_outage_sign)
         breaker_note_failure(e, q, now, source, cause.n ? cause : span_str("requeued"));

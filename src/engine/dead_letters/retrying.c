@@ -145,19 +145,23 @@ static uint32_t deliveries_of(const struct engine *e, const struct slot *s) {
     return tries_of(&e->st, s) + s->untried;
 }
 
-/* The trend gets `evidence` failures. */
 static void sort(struct engine *e, const struct slot *s, const struct record_event *failure,
-                 enum reason reason, unsigned evidence) {
+                 enum reason reason, bool is_evidence) {
     struct failure_facts facts = facts_without_placeholder(facts_of_failure(e, s, failure, reason));
     facts = mask_cause(e, s, error_group_by(e, s, facts));
+    /* A letter that was sent to another queue keeps its owner, but a retry cause counts the messages of one queue. */
+    const struct queue *q = queue_at(&e->st, s->queue);
+    facts.queue = span_of(q->name, q->name_bytes);
     struct retry_cause *c = choose_cause(e, s, &facts, failure->at);
+    if (c != NULL && c->queue != s->queue)
+        c = NULL;
     if (c != NULL) {
         const struct span version =
             failure->worker_version.n > 0
                 ? failure->worker_version
                 : read_claim(e, failure->previous, &e->title).worker_version;
         group_count_death(&c->image, failure->at, need_version(c, version));
-        while (evidence-- > 0)
+        if (is_evidence)
             trend_note_failure(&c->trend, context_of(e, c, failure->at), deliveries_of(e, s) > 1);
         c->arrivals += slot_retry_cause(&e->st, s) != c;
         remember_id(c, s->id);
@@ -171,6 +175,12 @@ void retrying_note_failure(struct engine *e, const struct slot *s,
                            bool is_evidence) {
     if (slot_extra(&e->st, s)->retry_cause != RETRY_NONE)
         sort(e, s, failure, reason, is_evidence);
+}
+
+void retrying_note_crash(struct engine *e, struct slot *s, const struct record_event *failure,
+                         enum reason reason) {
+    slot_set_retry_cause(&e->st, s, MAX(slot_extra(&e->st, s)->retry_cause, RETRY_UNSORTED));
+    retrying_note_failure(e, s, failure, reason, true);
 }
 
 void retrying_note_success(struct engine *e, const struct slot *s) {
@@ -225,14 +235,17 @@ void retrying_note_late_error(struct engine *e, const struct slot *s) {
         placeholder != NULL ? placeholder->image.reason : guess_reason(e, s, &failure);
     if (placeholder != NULL)
         trend_note_recovery(&placeholder->trend);
-    sort(e, s, &failure, reason, 1);
+    sort(e, s, &failure, reason, true);
 }
 
-/* The messages that have recovered are unknown, so only three counted failures are evidence: they are two failed retries. */
-static void sort_stored(struct engine *e, const struct slot *s) {
+/* The messages that have recovered are unknown, so only three counted failures are evidence: they are two failed retries. They count
+ * from now, so that the next recoveries can outweigh them. */
+static void sort_stored(struct engine *e, const struct slot *s, int64_t now) {
     const struct record_event failure = read_error(e, s);
-    sort(e, s, &failure, guess_reason(e, s, &failure),
-         slot_extra(&e->st, s)->retry_count >= 3 ? 2 : 0);
+    sort(e, s, &failure, guess_reason(e, s, &failure), false);
+    struct retry_cause *c = slot_retry_cause(&e->st, s);
+    for (int i = 0; i < 2 && c != NULL && slot_extra(&e->st, s)->retry_count >= 3; i++)
+        trend_note_failure(&c->trend, context_of(e, c, MAX(now, failure.at)), true);
 }
 
 static void expire_empty(struct engine_state *st, int64_t now) {
@@ -259,7 +272,7 @@ bool engine_sort_retrying(struct engine *e, int64_t now) {
         if (slot_is_unsorted(st, s)) {
             if (!message_may_read(e, s, PREFETCH_VIEW, &budget))
                 break;
-            sort_stored(e, s);
+            sort_stored(e, s, now);
         }
         all->sort_cursor = i;
     }

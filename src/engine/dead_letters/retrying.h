@@ -8,6 +8,9 @@
 void retrying_note_failure(struct engine *e, const struct slot *s,
                            const struct record_event *failure, enum reason reason,
                            bool is_evidence);
+/* The same for a lost connection, which is recorded as a release. The message has no cause after a restart, until its next failure. */
+void retrying_note_crash(struct engine *e, struct slot *s, const struct record_event *failure,
+                         enum reason reason);
 /* Call after a report has replaced the message's error. */
 void retrying_note_late_error(struct engine *e, const struct slot *s);
 /* Call these before the outcome is recorded. */

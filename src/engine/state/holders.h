@@ -13,9 +13,10 @@ typedef void claim_told(void *ctx, uint32_t holder, uint64_t id, enum event even
                         int64_t until, uint32_t bytes);
 
 enum holder_flag {
-    HOLDER_IS_LOST = 1,      /* nothing shows that its process is still alive */
-    HOLDER_HAD_OTHERS = 2,   /* it has had other messages in flight since `since` */
-    HOLDER_HAD_SUSPECTS = 4, /* another isolated message may have killed its process */
+    HOLDER_IS_LOST = 1,         /* nothing shows that its process is still alive */
+    HOLDER_HAD_OTHERS = 2,      /* it has had other messages in flight since `since` */
+    HOLDER_HAD_SUSPECTS = 4,    /* another isolated message may have killed its process */
+    HOLDER_IS_DISCONNECTED = 8, /* it is lost because its connection has ended */
 };
 /* Returns enum holder_flag bits, for a holder that has left message `id` unsettled. */
 typedef unsigned holder_query(void *ctx, uint32_t holder, uint64_t id, int64_t since);

@@ -310,7 +310,7 @@ static unsigned on_query(void *ctx, uint32_t number, uint64_t id, int64_t since)
     const struct suspect *suspect = h->suspects > 0 ? suspect_find(all, id) : NULL;
     unsigned flags = 0;
     if (h->is_named || h->process == NULL)
-        flags |= HOLDER_IS_LOST;
+        flags |= HOLDER_IS_LOST | (h->is_named ? 0 : HOLDER_IS_DISCONNECTED);
     if (l->in_flight > 1 || l->expired_at > since)
         flags |= HOLDER_HAD_OTHERS;
     /* A client without keep-alive closes each connection at once, which says nothing about its process. */

@@ -4,8 +4,10 @@
 #include "base/json_member.h"
 #include "engine/dead_letters/letters.h"
 #include "engine/search/comparison.h"
+#include "model/fingerprint/cause.h"
 #include "service/service.h"
 
+#include <ctype.h>
 #include <sys/param.h>
 
 static void add_worker(void *differences, struct worker_successes successes) {
@@ -111,12 +113,43 @@ static void write_report(const struct diagnosis *k, struct buf *out) {
     json_end(&w, '}');
 }
 
+/* A trigger leaves the server in alerts, so it hides the values that a title hides. */
+static void add_public_text(struct span text, struct buf *out) {
+    const struct failure_cause sentence = {.message = text};
+    struct buf title = {.max = SIZE_MAX};
+    cause_title(&sentence, false, &title);
+    buf_add_span(out, buf_span(&title));
+    buf_release(&title);
+}
+
+/* A path can contain a value too, as the key of a map. As a whole, "payload.args.0.currency" would pass for an ID. */
+static void add_public_field(struct span field, struct buf *out) {
+    size_t digits = 0, plain = 0;
+    for (; plain < field.n && digits <= 4; plain++) {
+        const uint8_t c = field.p[plain];
+        digits += isdigit(c) != 0;
+        if (!isalnum(c) && c != '.' && c != '_' && c != '-' && c != '*')
+            break;
+    }
+    if (plain == field.n && digits <= 4 && field.n <= FINGERPRINT_TITLE_MAX)
+        buf_add_span(out, field);
+    else
+        add_public_text(field, out);
+}
+
 static void write_trigger(const struct difference *first, struct buf *out) {
-    buf_add_span(out, first->field);
+    add_public_field(first->field, out);
     buf_add_byte(out, ' ');
-    buf_add_span(out, first->description);
-    buf_add_str(out, first->among.n > 0 ? " where " : "");
-    buf_add_span(out, first->among);
+    add_public_text(first->description, out);
+    const struct span among = first->among;
+    const uint8_t *space = among.n > 0 ? memchr(among.p, ' ', among.n) : NULL;
+    if (space == NULL)
+        return;
+    const size_t n = (size_t)(space - among.p);
+    buf_add_str(out, " where ");
+    add_public_field(span_of(among.p, n), out);
+    buf_add_byte(out, ' ');
+    add_public_text(span_of(space, among.n - n), out);
 }
 
 static void store(const struct diagnosis *d, struct service *s, uint64_t size, struct span report) {
