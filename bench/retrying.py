@@ -43,7 +43,7 @@ def add_cost(settings: Any, table: Any, line: str, messages: int, connections: i
 
     older = baseline_of(settings)
     ours, peers = pairs(settings, lambda: measure(settings), lambda: measure(older))
-    ratios = [a / b for a, b in zip(ours, peers)]
+    ratios = [a / b for a, b in zip(ours, peers, strict=True)]
     table.add("", f"CPU per claim and failure with a 4 KiB trace, {line}; peer: the baseline", f"{statistics.median(ours):.1f} us",
               f"{statistics.median(peers):.1f} us", spread(ratios), "<= 1.5", statistics.median(ratios) <= 1.5)
 

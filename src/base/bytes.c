@@ -68,8 +68,8 @@ bool span_starts_with_nocase(struct span s, const char *prefix) {
 }
 
 bool span_is_one_of(struct span s, const char *const names[]) {
-    const char first = s.n > 0 ? (char)s.p[0] : '\0'; /* saves most calls of strlen */
-    while (*names != NULL && (**names != first || !span_equal_str(s, *names)))
+    const int first = s.n > 0 ? s.p[0] : 0; /* saves most calls of strlen */
+    while (*names != NULL && ((uint8_t) * *names != first || !span_equal_str(s, *names)))
         names++;
     return *names != NULL;
 }

@@ -22,7 +22,8 @@ def work(queue, handler, seconds=0, version="1"):
     claimed = queue.claim_many(1000, worker="w", worker_version=version)
     errors = [handler(json.loads(m["payload"])) for m in claimed]
     if claimed:
-        queue.settle([{"id": m["id"], "action": "fail" if error else "succeed", **(error or {})} for m, error in zip(claimed, errors)])
+        queue.settle([{"id": m["id"], "action": "fail" if error else "succeed", **(error or {})}
+                      for m, error in zip(claimed, errors, strict=True)])
     return len(claimed)
 
 

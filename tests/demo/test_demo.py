@@ -77,7 +77,8 @@ def test_exactly_the_expected_letters_died_for_the_expected_reasons(facts):
 
 def test_the_bug_leads_from_the_alert_to_the_culprit_and_the_field(facts):
     title = "AttributeError: 'NoneType' object has no attribute 'get'"
-    assert facts["alert"][facts["alert"].index(title) + 1].startswith("sender_of (worker.py), ")
+    trigger, culprit = facts["alert"][facts["alert"].index(title) + 1:][:2]
+    assert trigger == "Likely trigger: payload.sender is missing" and culprit.startswith("sender_of (worker.py), ")
     assert (facts["cause"]["title"], facts["cause"]["culprit"]) == (title, "sender_of (worker.py)")
     assert [(d["field"], d["kind"]) for d in facts["differences"]][0] == ("payload.sender", "missing")
 

@@ -149,7 +149,7 @@ void message_row_of(const struct engine_state *st, const struct slot *s, struct 
     put_flag(c, HAS_EXTRA, s->extra != 0);
     put_flag(c, HAS_STORY, x->has_story);
     put_flag(c, HAS_ERROR, x->error != 0);
-    put_time(c, COLUMN_IDEMPOTENCY_UNTIL, HAS_IDEMPOTENCY_UNTIL, x->idempotency_until);
+    put_time(c, COLUMN_IDEMPOTENCY_UNTIL, HAS_IDEMPOTENCY_UNTIL, idempotency_until(x));
     c[COLUMN_HISTORY8] = x->history / 8;
     c[COLUMN_HISTORY_BYTES] = x->history_bytes;
     c[COLUMN_ERROR8] = x->error ? x->error / 8 - c[COLUMN_HISTORY8] : 0;

@@ -72,6 +72,10 @@ static const struct record_group *image_of(struct cause c) {
     return c.group != NULL ? &c.group->image : &c.retries->image;
 }
 
+static const struct queue *home_of(const struct engine_state *st, struct cause c) {
+    return queue_at(st, c.group != NULL ? c.group->queue : c.retries->queue);
+}
+
 /* A retry cause without messages is only shown while it is failing. */
 static struct cause find_cause(const struct engine *e, uint64_t key, int64_t now) {
     const struct retry_cause *retries = retry_cause_by_key(&e->st, key);
@@ -109,7 +113,7 @@ static void add_retries(const struct engine *e, const struct retry_cause *c, int
 static struct group_view brief_of(const struct engine *e, struct cause c, const struct queue *scope,
                                   int64_t now) {
     const struct record_group *r = image_of(c);
-    const struct queue *home = queue_at(&e->st, c.group ? c.group->queue : c.retries->queue);
+    const struct queue *home = home_of(&e->st, c);
     const struct queue *q = scope || r->source.n == 0 ? scope : queue_by_name(&e->st, r->source);
     if (!q)
         q = home;

@@ -125,8 +125,8 @@ static uint32_t trim_group(struct engine *e, struct queue *q, int64_t now, uint3
         const struct slot *s = slot_at(st, l->slot);
         int64_t over_at = l->died_at + q->effective.base.keep_dead_ms;
         bool is_last = over_at > now; /* those behind it may be due as soon, whatever keeps it */
-        if (!is_last && slot_extra(st, s)->idempotency_until > over_at)
-            over_at = slot_extra(st, s)->idempotency_until;
+        if (!is_last && idempotency_until(slot_extra(st, s)) > over_at)
+            over_at = idempotency_until(slot_extra(st, s));
         if (!is_last && !is_covered(q->retention_start, s, l)) /* the clock has moved back */
             over_at = TIME_NEVER;
         looked++;
@@ -180,8 +180,8 @@ static bool expire_oldest(struct engine *e, struct queue *owner, const struct le
     const struct letter *l = letter_at(&e->st, i);
     const struct slot *s = slot_at(&e->st, l->slot);
     int64_t due_at = l->died_at + owner->effective.base.keep_dead_ms;
-    if (due_at < slot_extra(&e->st, s)->idempotency_until)
-        due_at = slot_extra(&e->st, s)->idempotency_until;
+    if (due_at < idempotency_until(slot_extra(&e->st, s)))
+        due_at = idempotency_until(slot_extra(&e->st, s));
     if (due_at > now || !may_remove || !log_has_room(e->log, LOG_USE_REMOVE, LOG_STATE_ROOM) ||
         copies_release(e, s, now, LOG_USE_REMOVE, LOG_STATE_ROOM) != OK) {
         if (due_at < owner->moved_trim_at)

@@ -63,9 +63,9 @@ static void make_copy(struct engine *e, int64_t now, const struct slot *s,
     if (ret->image.is_ordered)
         ret->image.order_rank = ret->publish_id;
     ret->trail = old->trail;
-    if (is_own && x->idempotency_until > now) {
+    if (is_own && idempotency_until(x) > now) {
         ret->idempotency_hash = old->idempotency_hash;
-        ret->idempotency_until = x->idempotency_until;
+        ret->idempotency_until = idempotency_until(x);
     }
 }
 

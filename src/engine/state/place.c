@@ -63,9 +63,9 @@ static int64_t timer_at(const struct engine_state *st, const struct slot *s,
     case SET_PROCESSING:
         return x->next_at || x->is_outbound ? x->next_at : held_until(st, s);
     case SET_KEPT:
-        return x->idempotency_until;
+        return idempotency_until(x);
     case SET_DISCARDED:
-        return x->next_at < x->idempotency_until ? x->idempotency_until : x->next_at;
+        return x->next_at < idempotency_until(x) ? idempotency_until(x) : x->next_at;
     case SET_DEAD:
     case SET_DEAD_ASIDE: /* letter_lease_set starts the timer of a lease */
     case SET_SUCCEEDED:
@@ -315,7 +315,7 @@ void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time) {
     const struct extra *x = slot_extra(st, s);
     int64_t updated_at = (int64_t)s->updated_at;
     s->aside = !was_on_time && ((s->state == STATE_PENDING && x->next_at > updated_at) ||
-                                (s->state == STATE_SUCCEEDED && x->idempotency_until > updated_at));
+                                (s->state == STATE_SUCCEEDED && idempotency_until(x) > updated_at));
     const struct letter *l = slot_letter(st, s);
     s->is_kept_copy = l && x->is_outbound && s->state == STATE_SUCCEEDED;
     if (l && x->is_outbound && s->state == STATE_PROCESSING)

@@ -109,7 +109,7 @@ static uint32_t take_position(struct engine_state *st) {
     uint32_t i = 0;
     while (i < all->item_count && all->items[i] != NULL && !(is_full && all->items[i]->count == 0))
         i++;
-    if (is_full && i < all->item_count)
+    if (i < all->item_count && all->items[i] != NULL)
         retry_cause_free(st, all->items[i]);
     return i;
 }

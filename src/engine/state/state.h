@@ -123,6 +123,10 @@ struct extra {
     bool is_deferred : 1;
 };
 
+static inline int64_t idempotency_until(const struct extra *x) {
+    return (int64_t)x->idempotency_until;
+}
+
 /* A message of an ordered queue in the line of its key: while it is pending or in processing, and,
  * where later ones are parked, while it is dead. Derived from the images. In other queues what is held
  * by hand has such a place, too, of which the image knows nothing. */

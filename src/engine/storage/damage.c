@@ -63,7 +63,7 @@ static struct record_message message_from_memory(const struct engine_state *st,
         .queue = queue_at(st, s->queue)->number,
         .image = slot_image(st, s),
         .created_at = (int64_t)s->updated_at,
-        .idempotency_until = x->idempotency_until,
+        .idempotency_until = idempotency_until(x),
         .shared_payload = s->is_shared ? slot_shared_payload(st, s)->number : 0,
     };
     if (m.idempotency_until)

@@ -20,7 +20,7 @@ static uint64_t sum_message(const struct engine *e, const struct slot *s, uint64
         sum = hash64(span_of(hold, offsetof(struct key_hold, slot)), sum);
     if (s->is_shared)
         sum += slot_shared_payload(&e->st, s)->number;
-    int64_t more[2] = {slot_extra(&e->st, s)->idempotency_until, (int64_t)s->payload_bytes};
+    int64_t more[2] = {idempotency_until(slot_extra(&e->st, s)), (int64_t)s->payload_bytes};
     return hash64(span_of(more, sizeof more), sum);
 }
 
