@@ -13,7 +13,7 @@ enum err amend_message(struct engine *e, const struct slot *s, const struct amen
     m.how = MESSAGE_CARRIED;
     m.queue = queue_at(&e->st, s->queue)->number;
     m.image = slot_image(&e->st, s);
-    m.idempotency_until = slot_extra(&e->st, s)->idempotency_until;
+    m.idempotency_until = idempotency_until(slot_extra(&e->st, s));
     m.headers = a->headers;
     m.envelope = a->envelope;
     if (message_bytes(&m) + LOG_DEATH_ROOM > log_frame_bytes_max(e->log))

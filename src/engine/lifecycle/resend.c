@@ -396,7 +396,7 @@ static struct record_state build_in_place(struct engine *e, struct resend_plan *
     m->how = MESSAGE_CARRIED;
     m->queue = p->to->number;
     m->image = slot_image(&e->st, p->slot);
-    m->idempotency_until = slot_extra(&e->st, p->slot)->idempotency_until;
+    m->idempotency_until = idempotency_until(slot_extra(&e->st, p->slot));
     return build_change(e, p);
 }
 

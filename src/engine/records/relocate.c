@@ -46,7 +46,7 @@ enum err relocate_message(struct engine *e, struct any_record *r) {
     m.how = MESSAGE_CARRIED;
     m.queue = queue_at(&e->st, s->queue)->number;
     m.image = slot_image(&e->st, s);
-    m.idempotency_until = slot_extra(&e->st, s)->idempotency_until;
+    m.idempotency_until = idempotency_until(slot_extra(&e->st, s));
     bool drops_history = is_evicted ? space_evicts(e, s) : space_drops_history(e, s);
     struct carry c = {.bytes = message_bytes(&m)};
     if (!drops_history)

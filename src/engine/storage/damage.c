@@ -426,7 +426,7 @@ static enum err restore_message(struct engine *e, int64_t now, struct record_mes
     m->how = MESSAGE_CARRIED;
     m->queue = q->number;
     m->image = slot_image(&e->st, s);
-    m->idempotency_until = slot_extra(&e->st, s)->idempotency_until;
+    m->idempotency_until = idempotency_until(slot_extra(&e->st, s));
     m->crowd_key = current.crowd_key;
     m->source = current.source;
     struct carry carry;

@@ -294,7 +294,7 @@ static void write_message(struct salvage *v, struct engine *to, const struct slo
     m.how = MESSAGE_CARRIED;
     m.queue = queue_at(&v->st, s->queue)->number;
     m.image = slot_image(&v->st, s);
-    m.idempotency_until = slot_extra(&v->st, s)->idempotency_until;
+    m.idempotency_until = idempotency_until(slot_extra(&v->st, s));
     repair_letter(v, s, &m.image.letter);
     log_frame_begin(to->log, message_bytes(&m));
     append_message(to, &m);

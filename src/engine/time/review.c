@@ -57,7 +57,7 @@ static bool correct_message_times(const struct step *t, const struct slot *s,
     const struct queue *q = queue_at(t->st, s->queue);
     struct message_image *image = &m->image;
     *image = slot_image(t->st, s);
-    m->idempotency_until = slot_extra(t->st, s)->idempotency_until;
+    m->idempotency_until = idempotency_until(slot_extra(t->st, s));
     const int64_t updated_ms = correct(t, &image->updated_at);
     const int64_t created_ms = correct(t, &m->created_at);
     const int64_t other_ms =
