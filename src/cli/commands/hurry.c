@@ -1,6 +1,7 @@
 /* nixie hurry: by ids, or by a filter after a confirmation. */
 #include "cli/ask.h"
 #include "cli/commands/commands.h"
+#include "cli/input.h"
 #include "cli/options.h"
 #include "cli/out.h"
 #include "cli/shared/job.h"
@@ -94,6 +95,9 @@ static int hurry_matches(const struct cli *cli, const struct subject *s) {
 
 static int run_hurry(struct cli *cli, char **args) {
     const bool has_args = args[1] != NULL;
+    uint64_t id;
+    if (!has_args && filter == NULL && input_parse_id(span_str(args[0]), &id))
+        return cli_usage_error(cli, "too few arguments: QUEUE is missing");
     if (has_args == (filter != NULL))
         return cli_usage_error(cli, has_args ? "ids or --filter, not both"
                                              : "too few arguments: give ids or a filter");

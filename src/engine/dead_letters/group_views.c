@@ -150,8 +150,8 @@ static struct group_view brief_of(const struct engine *e, struct cause c, const 
         q = queue_at(&e->st, largest->queue);
         v.stored_in = span_of(q->name, q->name_bytes);
     }
-    const bool awaits_first_death = c.retries && v.total == 0;
-    v.state = v.count + v.open == 0 && !awaits_first_death ? GROUP_RESOLVED : r->state;
+    const bool awaits_first_letter = c.retries && v.total == 0 && v.announce_at == TIME_NEVER;
+    v.state = v.count + v.open == 0 && !awaits_first_letter ? GROUP_RESOLVED : r->state;
     return v;
 }
 
