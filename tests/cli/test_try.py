@@ -83,7 +83,7 @@ def test_a_retrying_message_is_tried_after_its_backoff(cli, trials, is_claimed):
     claimed = cli.api("POST", "/claim").json()["message"]
     cli.api("POST", f"/messages/{claimed['id']}/fail", {"lease": claimed["lease"], "error": "boom", "retry_after_seconds": 0})
     while is_claimed and cli.api("GET").json()["counts"]["pending"] > 0:
-        cli.api("POST", "/claim")
+        cli.api("POST", "/claim", {"worker": "w", "worker_version": "1.0"})
     done = trials.run(trials.work("cat >> seen"))
     assert done.returncode == 0 and (cli.tmp / "seen").read_text() == "failed", done
     done = trials.run(["true"], "reason:rejected")

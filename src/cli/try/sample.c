@@ -95,7 +95,8 @@ static void add_retrying(struct try_sample *s, const struct json *message, const
     buf_add_byte(&text, '{');
     for (size_t i = 0; i < json_count(message); i++) {
         const struct span name = json_name_at(message, i);
-        if (span_equal_str(name, "status") || span_starts_with(name, "lease_"))
+        if (span_equal_str(name, "status") || span_starts_with(name, "lease_") ||
+            span_starts_with(name, "worker"))
             continue;
         buf_printf(&text, "\"%.*s\":", (int)name.n, (const char *)name.p);
         json_dump_exact(json_member_at(message, i), &text);
