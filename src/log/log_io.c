@@ -32,7 +32,9 @@ struct log_dir {
     int lock_fd;
     struct stat lock_stat;
     bool is_for_looking;
-    long file_system; /* its magic number; 0 = unknown */
+    bool
+        may_call_mincore; /* not in a systemd unit: the filter @system-service would kill the process */
+    long file_system;     /* its magic number; 0 = unknown */
     _Atomic uint64_t progress;
     char lock_path[];
 };
@@ -61,6 +63,7 @@ int log_dir_look(const char *path, struct log_dir **ret_dir) {
     dir->lock_fd = -1;
     dir->lock_stat = (struct stat){0};
     dir->is_for_looking = true;
+    dir->may_call_mincore = getenv("INVOCATION_ID") == NULL;
     struct statfs disk;
     dir->file_system = fstatfs(fd, &disk) == 0 ? disk.f_type : 0;
     *ret_dir = dir;
@@ -153,10 +156,10 @@ static bool is_resident(int handle, int64_t offset, size_t n) {
     return is_all;
 }
 
-/* mincore is not used everywhere: it does not see the cache of ZFS, and a systemd unit that allows only @system-service would be killed. */
+/* mincore is not used everywhere: it does not see the cache of ZFS. */
 static bool is_cached_without_nowait(const struct log_dir *dir, int handle, int64_t offset,
                                      size_t n) {
-    if (dir->file_system == OVERLAYFS_SUPER_MAGIC)
+    if (dir->file_system == OVERLAYFS_SUPER_MAGIC && dir->may_call_mincore)
         return is_resident(handle, offset, n);
     return dir->file_system == TMPFS_MAGIC;
 }

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <linux/magic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/statfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -51,7 +52,13 @@ static void tmpfs_has_everything_and_others_have_nothing(void) {
     CHECK(!is_cached_on(NFS_SUPER_MAGIC, 0, 1));
 }
 
+static void a_systemd_unit_does_not_call_mincore(void) {
+    setenv("INVOCATION_ID", "1", 1);
+    CHECK(!is_cached_on(OVERLAYFS_SUPER_MAGIC, 0, WRITTEN_BYTES));
+}
+
 int main(void) {
+    unsetenv("INVOCATION_ID");
     static const uint8_t bytes[WRITTEN_BYTES];
     FILE *file = tmpfile();
     if (file == NULL)
@@ -60,6 +67,7 @@ int main(void) {
     CHECK(ftruncate(handle, 8 * MIB) == 0 && write(handle, bytes, sizeof bytes) == sizeof bytes);
     RUN(overlayfs_has_the_written_pages_and_not_the_hole);
     RUN(tmpfs_has_everything_and_others_have_nothing);
+    RUN(a_systemd_unit_does_not_call_mincore);
     fclose(file);
     return check_done();
 }
