@@ -233,7 +233,7 @@ const struct command try_command = {
     .help =
         "Copies a sample of the dead letters to a temporary server, and runs COMMAND as its worker. The real\n"
         "server is only read, but the handler's side effects are real. Exits with 0 only if all are fixed.\n"
-        "If no dead letter matches, it takes messages that wait for a retry.\n"
+        "If no dead letter matches, it takes messages that are being retried.\n"
         "\n"
         "The worker must take its address from NIXIE_SERVER, AMQP_URL, CELERY_BROKER_URL,\n"
         "AWS_ENDPOINT_URL_SQS, PUBSUB_EMULATOR_HOST or SERVICEBUS_CONNECTION_STRING.\n",

@@ -45,7 +45,7 @@ struct try_sample {
     bool lacks_retrying;     /* the server refused the filter for retrying messages */
 };
 
-/* Takes up to `limit` matching letters, divided evenly among their causes, or else messages that wait for a retry. `to` overrides their
+/* Takes up to `limit` matching letters, divided evenly among their causes, or else messages that are being retried. `to` overrides their
  * queues, unless it is NULL. */
 int sample_read(struct try_sample *s, struct remote *r, const struct subject *subject, size_t limit,
                 const char *to);
