@@ -45,7 +45,7 @@ def test_newer_dead_letters_survive_a_rollback(release, tmp_path):
         Client(new).queue("welcome").claim(lease_seconds=3600)
         payloads = make_letters(new)
         option = f"--release {release.name}"
-        output = runbook.run("Roll back", page=PAGE, env=server_env(new), cwd=tmp_path, replace={"--release 0.4": option})
+        output = runbook.run("Roll back", page=PAGE, env=server_env(new), cwd=tmp_path, replace={"--release 0.5": option})
         assert ("cannot store: 1" in output) == (release.name in ("0d395d0", "5a42c74"))
     # tests/package runs this block with systemd and apt.
     runbook.run("Roll back", page=PAGE, block=1, replace={"sudo systemctl": ":", "sudo apt": ":", "sudo mv": "mv", "/var/lib": tmp_path})

@@ -6,6 +6,6 @@ from ._message import Message
 from ._reporter import Reporter
 from ._worker import Worker
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 __all__ = ["ApiError", "Client", "Duplicate", "Message", "NixieError", "PermanentError", "Postpone", "Reporter", "UnavailableError",
            "Worker", "hooks"]
