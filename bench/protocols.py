@@ -104,9 +104,9 @@ def run_row(settings: Any, server: Any, protocol: str, row: Row, ms: int) -> Rep
     return run_cycles(settings.build, protocol, port, ms=QUICK_MS if settings.quick else ms, **payload, **row.options)
 
 
-def measure(settings: Any, server: Any, protocol: str, row: Row) -> Report:
+def measure(settings: Any, server: Any, protocol: str, row: Row, ms: int = RUN_MS) -> Report:
     cpu_before = server.cpu_seconds()
-    report = run_row(settings, server, protocol, row, RUN_MS)
+    report = run_row(settings, server, protocol, row, ms)
     report["cpu_us"] = (server.cpu_seconds() - cpu_before) / report["messages"] * 1e6
     note(f"{row.title}, {row.payload}, {server.name}: {count(report['messages_per_second'])} cycles/s, p99 {report['p99_ms']:.1f} ms; "
          f"CPU per cycle: server {report['cpu_us']:.1f} us, generator {report['generator_cpu_seconds'] / report['messages'] * 1e6:.1f} us")
