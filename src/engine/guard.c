@@ -38,29 +38,34 @@ struct guard *guard_of(struct queue *q) {
     return &both_of(q)->guard;
 }
 
-/* The place in a ring of time for `now`, cleared when it last stood for another time. */
-static unsigned bucket(int64_t now, int64_t window_ms, int64_t at[static GUARD_BUCKETS],
-                       uint32_t *a, uint32_t *b) {
-    int64_t width = window_ms / GUARD_BUCKETS > 0 ? window_ms / GUARD_BUCKETS : 1;
-    int64_t number = now / width;
-    unsigned i = (unsigned)(number % GUARD_BUCKETS);
-    if (at[i] != number) {
-        at[i] = number;
-        a[i] = b[i] = 0;
-    }
-    return i;
+static int64_t bucket_number(int64_t now, int64_t window_ms) {
+    return now / MAX(window_ms / GUARD_BUCKETS, 1);
 }
 
-static void sum(int64_t now, int64_t window_ms, const int64_t at[static GUARD_BUCKETS],
-                const uint32_t *a, const uint32_t *b, uint64_t *ret_a, uint64_t *ret_b) {
-    int64_t width = window_ms / GUARD_BUCKETS > 0 ? window_ms / GUARD_BUCKETS : 1;
-    int64_t number = now / width;
-    *ret_a = *ret_b = 0;
-    for (int i = 0; i < GUARD_BUCKETS; i++)
-        if (at[i] > number - GUARD_BUCKETS && at[i] <= number) {
-            *ret_a += a[i];
-            *ret_b += b[i];
+static void window_add(struct sliding_window *w, int64_t now, int64_t window_ms, bool is_marked) {
+    const int64_t number = bucket_number(now, window_ms);
+    struct window_bucket *b = &w->buckets[number % GUARD_BUCKETS];
+    if (b->number != number)
+        *b = (struct window_bucket){.number = number};
+    b->events++;
+    b->marked += is_marked;
+}
+
+struct window_totals {
+    uint64_t events, marked;
+};
+
+static struct window_totals window_sum(const struct sliding_window *w, int64_t now,
+                                       int64_t window_ms) {
+    const int64_t number = bucket_number(now, window_ms);
+    struct window_totals totals = {0};
+    for (const struct window_bucket *b = w->buckets; b < w->buckets + GUARD_BUCKETS; b++) {
+        if (b->number > number - GUARD_BUCKETS && b->number <= number) {
+            totals.events += b->events;
+            totals.marked += b->marked;
         }
+    }
+    return totals;
 }
 
 /* -- the breaker ----------------------------------------------------------------------------- */
@@ -83,8 +88,7 @@ void breaker_state_changed(struct engine *e, struct queue *q) {
     g->opened_at = 0;
     g->probe_search = (struct probe_search){0};
     protection_breaker_forget(protection_of(q));
-    for (int i = 0; i < GUARD_BUCKETS; i++)
-        g->succeeded[i] = g->failed[i] = 0;
+    g->outcomes = g->all_outcomes = (struct sliding_window){0};
 }
 
 static void turn(struct engine *e, struct queue *q, int64_t now, enum breaker_state state,
@@ -142,12 +146,23 @@ static void note_source(struct queue *q, int64_t now, const struct tracked_deliv
         protection_breaker_note(protection_of(q), &facts, d, is_success);
 }
 
-static void window_add(struct queue *q, int64_t now, bool is_success) {
+static bool reaches_share(const struct breaker_policy *p, struct window_totals outcomes) {
+    return outcomes.events >= p->outcomes_min &&
+           outcomes.marked * MILLION >= p->share_ppm * outcomes.events;
+}
+
+static void count_outcome(struct queue *q, int64_t now, bool is_failure) {
     struct guard *g = guard_of(q);
-    unsigned i =
-        bucket(now, q->effective.base.breaker.window_ms, g->outcome_at, g->succeeded, g->failed);
-    g->succeeded[i] += is_success;
-    g->failed[i] += !is_success;
+    window_add(&g->outcomes, now, q->effective.base.breaker.window_ms, is_failure);
+    window_add(&g->all_outcomes, now, q->effective.base.breaker.window_ms, is_failure);
+}
+
+/* B2: the breaker stays closed, so without the protection these retries would use up their attempts. */
+static void count_ignored_retry(struct queue *q, const struct breaker_facts *facts) {
+    struct sliding_window *all = &guard_of(q)->all_outcomes;
+    window_add(all, facts->now, facts->window_ms, true);
+    if (reaches_share(&q->effective.base.breaker, window_sum(all, facts->now, facts->window_ms)))
+        protection_stand_in(protection_of(q), facts);
 }
 
 /* The window can fill with the fast failures of one worker or key before another one has finished its first message. */
@@ -163,7 +178,7 @@ void breaker_note_success(struct engine *e, struct queue *q, int64_t now,
     note_source(q, now, d, true);
     if (q->breaker == BREAKER_CLOSED) {
         if (q->effective.base.breaker.is_on)
-            window_add(q, now, true);
+            count_outcome(q, now, false);
         return;
     }
     breaker_probe_back(e, q); /* a waiting consumer may have the next one */
@@ -190,6 +205,8 @@ void breaker_note_failure(struct engine *e, struct queue *q, int64_t now,
     if (source.delivery != NULL &&
         protection_breaker_ignores(protection_of(q), &facts, source.delivery, source.repeated_since,
                                    queue_has_new(q))) {
+        if (q->breaker == BREAKER_CLOSED && !breaker_predates(q, source))
+            count_ignored_retry(q, &facts);
         breaker_probe_back(e, q);
         return;
     }
@@ -197,15 +214,12 @@ void breaker_note_failure(struct engine *e, struct queue *q, int64_t now,
         breaker_open(e, q, now, cause);
         return;
     }
-    window_add(q, now, false);
+    count_outcome(q, now, true);
     note_source(q, now, source.delivery, false);
-    uint64_t succeeded, failed;
-    sum(now, p->window_ms, g->outcome_at, g->succeeded, g->failed, &succeeded, &failed);
-    if (succeeded + failed < p->outcomes_min ||
-        failed * MILLION < (uint64_t)p->share_ppm * (succeeded + failed) ||
-        protection_breaker_yields(protection_of(q), &facts))
+    const struct window_totals outcomes = window_sum(&g->outcomes, now, p->window_ms);
+    if (!reaches_share(p, outcomes) || protection_breaker_yields(protection_of(q), &facts))
         return;
-    protection_breaker_trips(protection_of(q), &facts, succeeded, q->ready);
+    protection_breaker_trips(protection_of(q), &facts, outcomes.events - outcomes.marked, q->ready);
     breaker_open(e, q, now, cause);
     g->is_tripped = true;
 }
@@ -300,19 +314,16 @@ bool budget_is_spent(const struct queue *q, int64_t now) {
     const struct guard *g = q->guard;
     if (!q->effective.base.retry_budget_ppm || !g)
         return false;
-    uint64_t claims, retries;
-    sum(now, BUDGET_WINDOW_MS, g->claim_at, g->claims, g->retries, &claims, &retries);
-    return claims >= BUDGET_CLAIMS_MIN &&
-           (retries + 1) * MILLION > (uint64_t)q->effective.base.retry_budget_ppm * (claims + 1);
+    const struct window_totals claims = window_sum(&g->claims, now, BUDGET_WINDOW_MS);
+    return claims.events >= BUDGET_CLAIMS_MIN &&
+           (claims.marked + 1) * MILLION >
+               (uint64_t)q->effective.base.retry_budget_ppm * (claims.events + 1);
 }
 
 void budget_note(struct queue *q, int64_t now, bool is_retry) {
     if (!q->effective.base.retry_budget_ppm)
         return;
-    struct guard *g = guard_of(q);
-    unsigned i = bucket(now, BUDGET_WINDOW_MS, g->claim_at, g->claims, g->retries);
-    g->claims[i]++;
-    g->retries[i] += is_retry;
+    window_add(&guard_of(q)->claims, now, BUDGET_WINDOW_MS, is_retry);
 }
 
 /* -- the limits ------------------------------------------------------------------------------ */

@@ -30,14 +30,22 @@ struct throttle {
 };
 
 #define GUARD_BUCKETS 16
+
+/* Counts recent events, and the failures or retries among them. */
+struct sliding_window {
+    struct window_bucket {
+        int64_t number; /* the time, divided by the bucket's width */
+        uint32_t events, marked;
+    } buckets[GUARD_BUCKETS];
+};
+
 struct guard {
-    /* outcomes of the breaker's window, claims and retries of the budget's, by time */
-    int64_t outcome_at[GUARD_BUCKETS], claim_at[GUARD_BUCKETS];
-    uint32_t succeeded[GUARD_BUCKETS], failed[GUARD_BUCKETS];
-    uint32_t claims[GUARD_BUCKETS], retries[GUARD_BUCKETS];
-    uint32_t probes_out, probes_good; /* half open */
-    uint64_t durations[32];           /* of attempts: 2^n milliseconds, since the start */
-    int64_t usual_attempt_ms;         /* see struct longest_attempt */
+    struct sliding_window outcomes;     /* that can open the breaker */
+    struct sliding_window all_outcomes; /* with the failed retries that it ignores */
+    struct sliding_window claims;       /* for the retry budget */
+    uint32_t probes_out, probes_good;   /* half open */
+    uint64_t durations[32];             /* of attempts: 2^n milliseconds, since the start */
+    int64_t usual_attempt_ms;           /* see struct longest_attempt */
     uint64_t timed_successes;
     /* the rate: millionths of a message that could go at that time (0 = none went yet) */
     int64_t tokens, tokens_at;

@@ -581,10 +581,14 @@ static bool is_local(const struct runs *runs, const struct breaker_facts *b) {
            other_failures * MILLION < b->share_ppm * others;
 }
 
+void protection_stand_in(struct protection *p, const struct breaker_facts *b) {
+    p->stands_in_until = b->now + b->window_ms;
+}
+
 bool protection_breaker_yields(struct protection *p, const struct breaker_facts *b) {
     if (!is_local(&p->by_worker, b) && !is_local(&p->by_key, b))
         return false;
-    p->stands_in_until = b->now + b->window_ms;
+    protection_stand_in(p, b);
     return true;
 }
 

@@ -23,7 +23,8 @@
  * With a circuit breaker:
  * B1 It ignores an attempt that began before its current state. It ignores a retry or resent letter if another message has succeeded
  *    since its first failure, and either that success is recent or a new message can be the next probe.
- * B2 One worker or key does not open it while the others succeed. P1 to P7 apply instead, for one window and while it is slowed.
+ * B2 One worker or key does not open it while the others succeed. Whenever this or B1 keeps it closed although the failures reach its
+ *    share, P1 to P7 apply instead, for one window and while a worker or key is slowed.
  * B3 If it reopens without a success after its probes, the oldest messages are bad, and the newest of a long backlog go first.
  *
  * See docs/design/protection.md#evidence. */
@@ -154,6 +155,7 @@ void protection_breaker_note(struct protection *p, const struct breaker_facts *b
                              const struct tracked_delivery *d, bool is_success);
 /* B2: the noted failures are mostly of one worker or key, and the others stay below the share. If so, the protection stands in. */
 bool protection_breaker_yields(struct protection *p, const struct breaker_facts *b);
+void protection_stand_in(struct protection *p, const struct breaker_facts *b);
 bool protection_stands_in(const struct protection *p, int64_t now);
 /* Call before the breaker opens because of its window, which has `successes` (B3). */
 void protection_breaker_trips(struct protection *p, const struct breaker_facts *b,

@@ -101,6 +101,39 @@ def test_a_bad_worker_that_does_not_open_it_kills_nothing_either(world):
     assert queue.counts()["succeeded"] == 39
 
 
+def test_a_bad_worker_beside_busy_ones_is_slowed_although_most_of_its_failures_are_retries(world):
+    queue = world.queue(breaker={}, max_retries=3, backoff={"kind": "fixed", "base_seconds": 2, "jitter": "none"})
+    crew = Crew(world, queue, "a", "b", "bad", slots=1, succeeds=lambda *_: True)
+    crew.work(10, "x", "x", "x")
+    crew.succeeds = lambda worker, _: worker != "bad"
+    for _ in range(50):
+        crew.work(1, "x", "x", "x")
+        for _ in range(5):
+            crew.step("bad")
+    assert openings(queue) == 0 and queue.counts()["dead"] <= 8 and 'worker "bad"' in queue.info()["slowdown"]["summary"]
+
+
+def test_long_jobs_that_succeed_into_an_outage_do_not_convict_the_others(world):
+    queue = world.queue(breaker={"min_outcomes": 8}, max_retries=3, backoff=NO_BACKOFF)
+    fill(queue, 6)
+    long_jobs = queue.claim_many(2)
+    for _ in range(5):
+        for message in queue.claim_many(4):
+            queue.fail(message)
+        world.wait(1)
+        if long_jobs:
+            queue.succeed(long_jobs.pop())
+    assert queue.counts()["dead"] == 0
+
+
+def test_failed_retries_below_its_share_use_exactly_their_attempts(world):
+    queue = world.queue(breaker={}, max_retries=3, backoff=NO_BACKOFF)
+    crew = Crew(world, queue, "a", "b", slots=10)
+    crew.work(20, "bad", *["good"] * 9)
+    crew.work(5, "good")
+    assert queue.counts()["dead"] == 20 and len(crew.attempts_of(payload="bad")) == 20 * 3
+
+
 def test_a_late_success_does_not_close_it_in_an_outage_of_all_workers(world):
     queue = world.queue(breaker={"min_outcomes": 6})
     fill(queue, 20)
