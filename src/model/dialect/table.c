@@ -36,6 +36,7 @@ const struct dialect dialects[] = {
         .name = "spring-kafka",
         .is_stable = true,
         .brokers = DIALECT_KAFKA,
+        .is_proof_final = true,
         .prefix = "kafka_dlt-",
         .fields = {SPRING_FIELDS},
         .parse_error = exception_unwrap_java,
@@ -45,6 +46,7 @@ const struct dialect dialects[] = {
     {
         .name = "spring-retry-topics",
         .brokers = DIALECT_KAFKA,
+        .is_proof_final = true,
         .prefix = "kafka_",
         .fields = {SPRING_FIELDS},
         .parse_error = exception_unwrap_java,
@@ -283,3 +285,11 @@ const struct dialect dialects[] = {
 };
 
 const size_t dialect_count = sizeof dialects / sizeof dialects[0];
+
+bool dialect_is_proof_final(struct span name) {
+    for (const struct dialect *d = dialects; d < dialects + dialect_count; d++) {
+        if (d->is_proof_final && span_equal_str(name, d->name))
+            return true;
+    }
+    return false;
+}

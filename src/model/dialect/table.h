@@ -26,6 +26,8 @@ struct dialect {
     bool is_prepended; /* the first of repeated headers is the newest */
     /* A producer may use the same names, so `reset` applies only to letters of this dialect. */
     bool is_generic;
+    bool
+        is_proof_final; /* the broker's proof that a record was taken also covers all of its retries */
     bool needs_no_broker_origin; /* never applies to what the broker itself dead-lettered */
 
     const char *prefix; /* of the headers in `fields` */
@@ -49,6 +51,7 @@ extern const size_t dialect_count;
 /* x-error and its companions, which supply the error if the dialect has none. */
 extern const struct dialect dialect_plain;
 
+bool dialect_is_proof_final(struct span name);
 bool dialect_names_match(const char *names, struct span name);
 /* Of the view's dialect; VALUE_NULL or a NULL pointer if there is none. */
 struct value dialect_value(struct dialect_view *view, const char *prefix, const char *locations);

@@ -25,9 +25,12 @@ def collect(kafka, start, topic):
     return factory
 
 
-def aged(topic, seconds, group="billing"):
+def aged(topic, seconds, group="billing", prefix="kafka_dlt-"):
+    """The prefix "x-" does not identify Spring Kafka."""
     died_at = int(time.time() * 1000) - 1000
-    return [{"value": b"%d" % n, "timestamp": died_at, "headers": spring(topic, 100 + n, timestamp=died_at - 1000 * age, group=group)}
+    return [{"value": b"%d" % n, "timestamp": died_at,
+             "headers": [(name.replace("kafka_dlt-", prefix), value)
+                         for name, value in spring(topic, 100 + n, timestamp=died_at - 1000 * age, group=group)]}
             for n, age in enumerate(seconds)]
 
 
@@ -36,12 +39,13 @@ def redrive(source, *options):
     return server.run("--server", url, "redrive", source.name, "--all", "-o", "table", *options, timeout=120)
 
 
-@pytest.mark.parametrize("ages, definition, seconds, basis", [
-    ([300, 45, 120], {}, 59, "the time that these letters took to die"),
-    ([3600, 86400], {}, 29, "a default"),
-    ([45], {"observe_seconds": 7}, 7, "the source's setting")])
-def test_the_plan_shows_the_time_and_names_the_option(collect, topic, ages, definition, seconds, basis):
-    source = collect(aged(topic, ages), **definition)
+@pytest.mark.parametrize("ages, prefix, definition, seconds, basis", [
+    ([300, 45, 120], "x-", {}, 59, "the time that these letters took to die"),
+    ([3600, 86400], "x-", {}, 29, "a default"),
+    ([600, 600], "kafka_dlt-", {}, 29, "a default"),
+    ([45], "x-", {"observe_seconds": 7}, 7, "the source's setting")])
+def test_the_plan_shows_the_time_and_names_the_option(collect, topic, ages, prefix, definition, seconds, basis):
+    source = collect(aged(topic, ages, prefix=prefix), **definition)
     plan = source.redrive(dry_run=True)
     assert plan["observe_seconds"] == seconds and f"based on {basis}; nixie source add --observe" in plan["observe_note"]
     done = redrive(source, "--yes", "--no-wait")
