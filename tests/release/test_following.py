@@ -3,8 +3,11 @@ import subprocess
 
 import pytest
 
+from lib.client import Client
 from lib.follower import Follower
-from lib.server import environment
+from lib.http_proxy import reserved_port
+from lib.observe import metric
+from lib.server import Server, environment
 from lib.storage import SMALL, compact_past, fill
 
 from .conftest import Released, releases_since
@@ -24,3 +27,13 @@ def test_a_released_server_is_followed(release, tmp_path):
         for arguments in ["restore", folder], ["backup", folder, "--server", url]:
             done = subprocess.run([program, *arguments], env=environment(), capture_output=True, text=True)
             assert done.returncode == 0, done
+
+
+@pytest.mark.parametrize("release", ["2b1f3a20"], indirect=True)
+def test_the_lag_is_reported_once_the_server_is_upgraded(release, tmp_path):
+    data = tmp_path / "data"
+    with reserved_port() as port, Follower(f"http://127.0.0.1:{port}", tmp_path / "backup") as follower:
+        with Released(release / "build/nixie", data, http=f"127.0.0.1:{port}", test_clock=False):
+            follower.wait(lambda: "too old to show the lag" in follower.stderr())
+        with Server(data, http=f"127.0.0.1:{port}", test_clock=False) as server:
+            follower.wait(lambda: metric(Client(server), "nixie_backup_lag_seconds") > 0)

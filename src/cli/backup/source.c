@@ -314,19 +314,21 @@ static struct remote *post_backup(const struct source *s, const struct backup *b
     if (is_audited)
         backup_id_put(&w, "backup_id", b->id);
     body_put_number(&w, "at_ms", b->at);
-    body_put_flag(&w, "follow", s->follows && !s->server_lacks_follow);
+    body_put_flag(&w, "follow", s->follows && !(is_audited && s->server_lacks_follow));
     json_end(&w, '}');
     remote_run(r, "POST", 0);
     return r;
 }
 
+/* An older server is asked again each time, because it may have been upgraded. */
 void source_report_progress(struct source *s, const struct backup *b) {
-    if (!backup_is_verified(b) || s->server_lacks_follow)
+    if (!backup_is_verified(b))
         return;
     const long status = post_backup(s, b, false)->status;
-    s->server_lacks_follow = status == 405 || status == 422;
-    if (s->server_lacks_follow)
+    const bool is_older_server = status == 405 || status == 422;
+    if (is_older_server && !s->server_lacks_follow)
         cli_error(s->cli, "warning: the server is too old to show the lag of this backup");
+    s->server_lacks_follow = is_older_server;
 }
 
 uint64_t source_record(struct source *s, const struct backup *b) {
