@@ -225,7 +225,9 @@ bool verifier_continues(const struct verifier *v, const struct backup *next,
 bool verifier_needs_for_repair(const struct verifier *v, const struct backup *old,
                                const struct backup *next) {
     const bool has_state = v->unreplayed_from == 0;
-    if (has_state && engine_has_damage_between(v->engine, old->at, next->at))
+    /* A followed backup still has every segment that it had at its last replay. */
+    const int64_t intact_at = old->replayed_at != 0 ? old->replayed_at : old->at;
+    if (has_state && engine_has_damage_between(v->engine, intact_at, next->at))
         return true;
     /* Otherwise the time of the damage is unknown. The last backup that has the segment may still have it intact. */
     for (size_t at = 0; at < v->placeholders.n; at += sizeof(struct placeholder)) {

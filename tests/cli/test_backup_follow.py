@@ -202,6 +202,20 @@ def test_the_intact_copy_of_a_damaged_message_outlives_compaction(server, folder
         assert "1 of 1 messages repaired" in run("repair", folder, env=server_env(server)).stderr
 
 
+def test_a_generation_that_is_kept_for_repair_has_the_time_of_its_contents(timed, folder):
+    q = Client(timed).queue("q")
+    with follow(timed, folder) as follower:
+        follower.wait(lambda: audited(timed))
+        message = q.enqueue("PRECIOUS" * 20, now=at(100))
+        enqueued_at_ms = Client(timed).get("/backup").json["at_ms"]
+        follower.catch_up(timed)
+        flip(*locate(timed.data, "PRECIOUS"))
+        compact_past(timed, 2)
+        follower.wait(lambda: q.read(message)["status"] == "dead" and follower.manifest()["first_segment"] > 1)
+    [kept] = generations(folder)
+    assert json.loads((folder / kept / "backup.json").read_text())["at_ms"] >= enqueued_at_ms
+
+
 def test_the_intact_copy_is_kept_before_the_server_sets_the_message_aside(server, folder):
     """The server waits for the consumer. Without one, a round can still come between the compaction and that step."""
     q = Client(server).queue("q")

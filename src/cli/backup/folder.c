@@ -253,18 +253,14 @@ static int preserve_previous(struct folder *f, const struct verifier *v,
                              const struct backup *next) {
     const struct source *s = f->source;
     struct generations *g = &f->generations;
-    struct backup newest, kept = f->previous, replayed = f->previous;
+    struct backup newest, kept = f->previous;
     if (kept.last_segment == 0)
         return -1;
-    if (replayed.replayed_at != 0) /* it still has every segment that it had then */
-        replayed.at = replayed.replayed_at;
     const char *reason = NULL;
-    if (verifier_needs_for_repair(v, &replayed, next)) {
+    if (verifier_needs_for_repair(v, &kept, next))
         reason = FOR_REPAIR;
-        kept = replayed;
-    } else if (backup_is_verified(&kept) && !backup_is_verified(next)) {
+    else if (backup_is_verified(&kept) && !backup_is_verified(next))
         reason = AS_LAST_VERIFIED;
-    }
     if (((f->keep < 2 || s->follows) && reason == NULL) ||
         (g->count > 0 && generations_manifest(g, g->count - 1, &newest) == 0 &&
          backup_is_same(&newest, &kept)))
