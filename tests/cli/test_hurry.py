@@ -1,4 +1,5 @@
 """nixie hurry, and the commands that lead to it."""
+from deadtools import Terminal
 
 
 def test_the_table_describes_a_pending_message(cli):
@@ -26,3 +27,11 @@ def test_a_cause_is_listed_shown_and_retried_before_its_first_death(cli):
     assert cli.api("GET").json()["counts"]["ready"] == 0
     done = cli.run("hurry", cli.queue, f"group:{key}", "--yes", "-o", "table")
     assert (done.stdout, cli.api("GET").json()["counts"]["ready"]) == (f"Delivering 3 messages of {cli.queue} now\n", 3)
+
+
+def test_the_list_of_queues_points_to_the_causes_of_retrying_messages(cli):
+    cli.policy(backoff={"kind": "fixed", "base_seconds": 3600})
+    [message] = cli.put("a")
+    cli.ok("claim", cli.queue)
+    cli.ok("fail", cli.queue, str(message), "--error", "no connection")
+    Terminal(cli, "queues").until("`nixie groups --retrying` shows their causes")

@@ -32,3 +32,4 @@ def test_letters_that_were_passed_on_are_no_successes(start):
     work.succeed(message)
     report = nixie(server, "jobs", job["id"], "--watch", "-o", "table")
     assert "1 passed on" in report and "succeeded" not in report
+    assert "0, 1 passed on" in nixie(server, "jobs", "-o", "table")

@@ -168,8 +168,9 @@ static void note_failing(struct remote *r, const struct listing *l) {
     remote_query_number(r, "limit", 1);
     remote_run(r, "GET", 0);
     const struct json *groups = remote_is_success(r) ? member_array(r->reply, "groups") : NULL;
-    if (json_count(groups) > 0 &&
-        member_is_true(json_get(json_at(groups, 0), "retrying"), "failing"))
+    const struct json *retrying =
+        json_count(groups) > 0 ? json_get(json_at(groups, 0), "retrying") : NULL;
+    if (member_is_true(retrying, "failing") && reply_number(retrying, "count", 0) > 0)
         cli_note(r->cli, "some retries keep failing; --retrying shows their causes");
 }
 
