@@ -265,7 +265,7 @@ static void print_help(const struct settings *settings) {
            "      --tls-cert cert.pem --tls-key key.pem\n"
            "  nixie serve --config /etc/nixie/nixie.conf --check\n\n"
            "exit status: 0 clean shutdown; 1 startup or runtime error; 2 invalid configuration;\n"
-           "70 disk failure or corrupt data\n");
+           "70 disk failure or corrupt data while serving\n");
 }
 
 static bool set_token(struct config *c, struct span text, struct trouble *t) {
