@@ -35,8 +35,12 @@ class SmallNixie(NixieAmqp):
         return [*super().command(), "--data-max-bytes", "2G"]
 
 
+def log_metric(server: NixieAmqp, name: str) -> float:
+    return float(server.metrics()[f"nixie_log_{name}"])
+
+
 def compacted_segments(server: NixieAmqp) -> float:
-    return float(server.metrics()["nixie_log_segments_removed_total"])
+    return log_metric(server, "segments_removed_total")
 
 
 def run_until(settings: Any, server: NixieAmqp, row: Row, is_done: Callable[[], bool]) -> int:
@@ -50,7 +54,7 @@ def run_until(settings: Any, server: NixieAmqp, row: Row, is_done: Callable[[], 
 
 def run_pass(settings: Any, server: NixieAmqp, row: Row) -> int:
     """Runs until compaction has removed every segment that exists now. Returns the milliseconds."""
-    segments = server.metrics()["nixie_log_segments_made_total"]
+    segments = log_metric(server, "segments_made_total")
     return run_until(settings, server, row, lambda: compacted_segments(server) >= segments)
 
 
@@ -63,10 +67,10 @@ def age(settings: Any, server: NixieAmqp, row: Row) -> int:
     run_row(settings, server, "amqp", row, AGING_RUN_MS)  # declares the queues
     server.request("PATCH", "/queues/cycles", {"retention": {"succeeded_max": SUCCEEDED_MAX}})
     run_until(settings, server, replace(row, options={"reject-every": 2}),
-              lambda: server.metrics()["nixie_log_retained_bytes"] >= LETTER_BYTES)
+              lambda: log_metric(server, "retained_bytes") >= LETTER_BYTES)
     run_pass(settings, server, row)  # packs the letters as earlier passes would have
     ms = run_pass(settings, server, row)
-    note(f"a pass over {server.metrics()['nixie_log_bytes'] / 1e9:.1f} GB took {ms / 1000:.0f} s")
+    note(f"a pass over {log_metric(server, 'bytes') / 1e9:.1f} GB took {ms / 1000:.0f} s")
     return ms * math.ceil(RUN_MS / ms)
 
 
