@@ -393,7 +393,7 @@ def test_into_a_server_that_has_been_used(cli, dead, fresh, tmp_path):
     cli.run("export", cli.queue, "--to", file)
     fresh.queue = "mine"
     while fresh.put("x")[-1] < second:
-        pass
+        fresh.api("POST", "/messages", [{"payload": "x"}] * 100).raise_for_status()
     fresh.queue = cli.queue
     done = fresh.run("import", file, "--yes")
     assert done.returncode == 0 and "2 of them have new ids" in done.stderr

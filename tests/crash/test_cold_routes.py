@@ -174,13 +174,21 @@ def send(server, values, request, body=None):
         return reply.status, b"" if path == "/events" else reply.read()
 
 
+def count_retrying(client):
+    """The retrying messages that have a cause. A start reads them all in the background, which an eviction must not overtake."""
+    return sum(group.get("retrying", {}).get("count", 0) for group in client.get("/groups?retrying=yes&limit=1000").json["groups"])
+
+
 def test_no_route_blocks(start, tmp_path):
     cold = ColdServer(start, tmp_path, "--push-allow", "127.0.0.1", "--alerts-private", amqp="127.0.0.1:0")
     with Endpoint(200) as endpoint:
         values = prepare(cold, start(amqp="127.0.0.1:0", test_clock=False), endpoint)
         queues = [fill(cold.client, f"q{n}") if "$queue" in str(row) else {} for n, row in enumerate(REQUESTS)]
         eventually(lambda: cold.client.queue("orders").counts().get("not_returned") == 3, 60)
+        retrying = count_retrying(cold.client)
         restart_cold(cold)
+        eventually(lambda: count_retrying(cold.client) == retrying > 0)
+        cold.evict()
         with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", cold.server.amqp_port)):
             values["port"] = cold.server.amqp_port
             for name in ("node", "connection"):

@@ -90,9 +90,9 @@ def test_a_rebuilt_cluster_may_reuse_entry_ids(namespace, proxy, source):
 
 @pytest.mark.parametrize("ledger, publish_time", [(5, 1000), (4, 2000)])
 def test_another_cluster_may_have_older_messages_with_lower_ids(namespace, proxy, source, ledger, publish_time):
-    ids = iter([{1: 5, 2: 7}, {1: ledger, 2: 0}])
+    ids = {True: {1: 5, 2: 7}, False: {1: ledger, 2: 0}}
     proxy.drop(wire.ACK)
-    proxy.rules[wire.MESSAGE] = lambda body, data: wire.frame(wire.MESSAGE, {**body, 2: next(ids)}, data)
+    proxy.rules[wire.MESSAGE] = lambda body, data: wire.frame(wire.MESSAGE, {**body, 2: ids[b"first" in data]}, data)
     namespace.publish(DLQ, entry(b"first", publish_time=2000), entry(b"other", publish_time=publish_time))
     source.add(url=proxy.url)
     assert source.payloads(2) == [b"first", b"other"]
