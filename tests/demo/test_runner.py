@@ -65,7 +65,7 @@ def test_a_failed_build_ends_the_run(runner, monkeypatch):
 
 
 def test_a_failed_linter_does_not_hide_the_tests(runner, monkeypatch):
-    assert "api" in events_of(runner, monkeypatch, "gate", failing="quick_lint")
+    assert "quick_api" in events_of(runner, monkeypatch, "gate", failing="quick_lint")
 
 
 def test_processor_time_includes_descendants(runner):
