@@ -1,6 +1,10 @@
 """nixie hurry, and the commands that lead to it."""
 from deadtools import Terminal
 
+from lib.client import T0, Client, at
+from lib.server import run
+from lib.storage import server_env
+
 
 def test_the_table_describes_a_pending_message(cli):
     [message] = cli.put("a", delay_seconds=3600)
@@ -35,3 +39,17 @@ def test_the_list_of_queues_points_to_the_causes_of_retrying_messages(cli):
     cli.ok("claim", cli.queue)
     cli.ok("fail", cli.queue, str(message), "--error", "no connection")
     Terminal(cli, "queues").until("`nixie groups --retrying` shows their causes")
+
+
+def test_the_list_of_causes_mentions_failing_retries_only_while_there_are_some(start):
+    server = start()
+    queue = Client(server, now=T0).queue("orders")
+    queue.put(max_retries=2, backoff={"kind": "fixed", "base_seconds": 100, "jitter": "none"})
+    queue.batch([{"payload": "x"}] * 20)
+    mentions = []
+    for seconds in 0, 100:
+        for message in queue.claim_many(20, now=at(seconds)):
+            queue.fail(message, now=at(seconds), error_class="KeyError")
+        queue.info(now=at(max(seconds, 95)))
+        mentions.append("keep failing" in run("groups", "orders", "-o", "table", env=server_env(server)).stderr)
+    assert mentions == [True, False]
