@@ -8,6 +8,7 @@ import time
 import pika
 
 from lib.client import Client
+from lib.observe import eventually
 from lib.preload import preload
 from lib.source_client import SourceClient
 
@@ -17,10 +18,11 @@ PERIOD_SECONDS = 0.11  # PERIOD_MS in log_prefetch.c
 
 class ColdServer:
     def __init__(self, start, folder, *flags, env=None, **options):
-        self.log = folder / "blocking-reads"
+        self.log, self.probes = folder / "blocking-reads", folder / "cache-probes"
+        self.probes.touch()
         env, disk = env or {}, preload("cold_disk")
         env = {**env, **disk, "LD_PRELOAD": f"{disk['LD_PRELOAD']} {env.get('LD_PRELOAD', '')}",
-               "COLD_DISK_LOG": str(self.log), "COLD_DISK_US": "500"}
+               "COLD_DISK_LOG": str(self.log), "COLD_DISK_PROBES": str(self.probes), "COLD_DISK_US": "500"}
         self.server = start("--scrub-rate", "0", *flags, env=env, test_clock=False, **options)
         self.client = Client(self.server)
         self.read_before = None
@@ -37,14 +39,27 @@ class ColdServer:
     def bytes_read(self):
         return int(re.search(r"^read_bytes: (\d+)", pathlib.Path(f"/proc/{self.server.process.pid}/io").read_text(), re.M)[1])
 
-    def evict(self):
-        for _ in range(3):  # until the server no longer assumes that recently used data is cached
+    def segments(self):
+        return sorted(pathlib.Path(self.server.data).glob("segment-*"))
+
+    def activity(self):
+        """Changes whenever the server writes to the log or probes the cache."""
+        return self.probes.stat().st_size, [path.stat().st_mtime_ns for path in self.segments()]
+
+    def try_evict(self):
+        """The server assumes that recently used data is cached, so an eviction counts only after three idle periods."""
+        before = self.activity()
+        for _ in range(3):
             time.sleep(PERIOD_SECONDS)
             self.client.raw("GET", "/healthz")
-        for path in pathlib.Path(self.server.data).glob("segment-*"):
+        for path in self.segments():
             with path.open("rb") as file:
                 os.fdatasync(file)
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        return self.activity() == before
+
+    def evict(self):
+        eventually(self.try_evict, 60)
         self.log.write_text("")
         self.read_before = self.bytes_read()
 

@@ -1,7 +1,8 @@
 /* A preloaded library that imitates a network volume. A read of uncached data takes COLD_DISK_US microseconds, and all threads share
  * 125 MB/s. Each such read by the main thread, which runs the event loop, appends a line to the file COLD_DISK_LOG, as does each of
  * its calls that sync, rename or remove a file. The line has the callers' addresses, for addr2line. The kernel's read-ahead is disabled,
- * because it would load data at no cost. With COLD_DISK_LACKS_NOWAIT, RWF_NOWAIT is refused, as on overlayfs. */
+ * because it would load data at no cost. With COLD_DISK_LACKS_NOWAIT, RWF_NOWAIT is refused, as on overlayfs. Each call with that flag
+ * appends a byte to the file COLD_DISK_PROBES. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -61,6 +62,15 @@ static void log_blocking_call(const char *name) {
     fclose(file);
 }
 
+static void count_probe(void) {
+    const char *path = getenv("COLD_DISK_PROBES");
+    FILE *file = path != NULL ? fopen(path, "ae") : NULL;
+    if (file == NULL)
+        return;
+    fputc('.', file);
+    fclose(file);
+}
+
 int fsync(int fd) {
     log_blocking_call(__func__);
     return (int)syscall(SYS_fsync, fd);
@@ -96,6 +106,7 @@ ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off64_t at, int
     (void)count;
     if (!(flags & RWF_NOWAIT))
         return pread64(fd, parts->iov_base, parts->iov_len, at);
+    count_probe();
     if (getenv("COLD_DISK_LACKS_NOWAIT") != NULL) {
         errno = EOPNOTSUPP;
         return -1;
