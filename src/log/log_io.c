@@ -32,9 +32,9 @@ struct log_dir {
     int lock_fd;
     struct stat lock_stat;
     bool is_for_looking;
-    bool
-        may_call_mincore; /* not in a systemd unit: the filter @system-service would kill the process */
-    long file_system;     /* its magic number; 0 = unknown */
+    /* False in a systemd unit, where the filter @system-service would kill the process. */
+    bool may_call_mincore;
+    long file_system; /* its magic number; 0 = unknown */
     _Atomic uint64_t progress;
     char lock_path[];
 };

@@ -15,13 +15,14 @@
 enum { PAGE = 100 };
 
 static void add_good(struct out *o, const struct json *job) {
-    const unsigned long long not_returned = job_number(job, "not_returned");
+    const unsigned long long passed_on = job_passed_on(job);
     char text[64];
     if (json_get(job, "outbound") != NULL) {
-        (void)snprintf(text, sizeof text, "%llu %s", not_returned, job_done_words(job));
-    } else if (not_returned > 0) {
+        (void)snprintf(text, sizeof text, "%llu %s",
+                       (unsigned long long)job_number(job, "not_returned"), job_done_words(job));
+    } else if (passed_on > 0) {
         (void)snprintf(text, sizeof text, "%llu, %llu passed on",
-                       (unsigned long long)job_number(job, "succeeded"), not_returned);
+                       (unsigned long long)job_number(job, "succeeded"), passed_on);
     } else {
         out_cell_member(o, job, job_done_member(job));
         return;

@@ -35,8 +35,7 @@ const char *job_done_words(const struct json *job) {
                                              : "ok";
 }
 
-/* The unverified letters of a job for a local queue. */
-static uint64_t count_passed_on(const struct json *job) {
+uint64_t job_passed_on(const struct json *job) {
     return json_get(job, "outbound") ? 0 : job_number(job, "unverified");
 }
 
@@ -83,7 +82,7 @@ void job_add_counts(const struct json *job, struct buf *out) {
         add_count(job_number(job, "sent"), "sent", out);
         add_rare(job_number(job, "unsent"), "unsent", out);
         add_count(job_number(job, job_done_member(job)), job_done_words(job), out);
-        add_rare(count_passed_on(job), "passed on", out);
+        add_rare(job_passed_on(job), "passed on", out);
         add_count(job_number(job, "died_again"), "died", out);
         add_rare(sent_and_open(job), "open", out);
         add_rare(job_number(job, "discarded"), "discarded", out);
@@ -151,7 +150,7 @@ int job_exit_code(const struct json *job) {
         return CLI_PARTLY;
     if (selected == 0)
         return CLI_NOT_FOUND;
-    const uint64_t done = job_number(job, job_done_member(job)) + count_passed_on(job);
+    const uint64_t done = job_number(job, job_done_member(job)) + job_passed_on(job);
     return done == selected ? CLI_DONE : CLI_PARTLY;
 }
 
@@ -185,9 +184,9 @@ static void add_rows(const struct json *job, struct buf *out) {
         {job_number(job, "succeeded"), "succeeded"},
         {job_number(job, "not_returned") - job_number(job, "unverified"),
          member_is_true(job, "return") ? "put back" : "sent and not returned"},
-        {job_number(job, "unverified") - count_passed_on(job),
+        {job_number(job, "unverified") - job_passed_on(job),
          "sent and not returned, but unverified: no proof that a consumer took them"},
-        {count_passed_on(job), "passed on, so unverified: the consumer published them again"},
+        {job_passed_on(job), "passed on, so unverified: the consumer published them again"},
         {job_number(job, "died_again"), "died again"},
         {sent_and_open(job), "sent, and not finished yet"},
         {job_number(job, "unsent"), "unsent: not confirmed by the broker"},

@@ -26,8 +26,8 @@ struct dialect {
     bool is_prepended; /* the first of repeated headers is the newest */
     /* A producer may use the same names, so `reset` applies only to letters of this dialect. */
     bool is_generic;
-    bool
-        is_proof_final; /* the broker's proof that a record was taken also covers all of its retries */
+    /* The broker's proof that a record was taken also covers all of its retries. */
+    bool is_proof_final;
     bool needs_no_broker_origin; /* never applies to what the broker itself dead-lettered */
 
     const char *prefix; /* of the headers in `fields` */
