@@ -144,11 +144,17 @@ static bool forgive(struct window *w, int *ret_error) {
     return true;
 }
 
+/* The next offset at which a frame may start. Most of the last segment is usually zeros, and no frame kind is zero. */
+static uint64_t next_candidate(const struct window *w, uint64_t at) {
+    return window_skip_zeros(w, at + 8);
+}
+
 bool scan_finds_later(struct window *w, uint64_t segment_begin, uint64_t offset, uint64_t position,
                       uint64_t *ret_offset) {
     int error = 0; /* it counts only if nothing is found: the bad block may hide the frame */
     (void)forgive(w, &error);
-    for (uint64_t at = align8(offset); at + FRAME_HEADER_BYTES <= w->file_bytes; at += 8) {
+    for (uint64_t at = align8(offset); at + FRAME_HEADER_BYTES <= w->file_bytes;
+         at = next_candidate(w, at)) {
         const uint8_t *p = window_at(w, at, FRAME_HEADER_BYTES);
         if (!p && !forgive(w, &error))
             return false;
@@ -175,7 +181,8 @@ bool scan_finds_later(struct window *w, uint64_t segment_begin, uint64_t offset,
 uint64_t scan_last_frame_end(struct window *w, uint64_t segment_begin, uint64_t offset) {
     uint64_t end = offset;
     const uint8_t *p;
-    for (uint64_t at = offset; (p = window_at(w, at, FRAME_HEADER_BYTES)) != NULL; at += 8) {
+    for (uint64_t at = offset; (p = window_at(w, at, FRAME_HEADER_BYTES)) != NULL;
+         at = next_candidate(w, at)) {
         struct frame_header h = frame_header_get(p);
         if (frame_header_plausible(&h, segment_begin + at, w->file_bytes - at))
             end = at + FRAME_HEADER_BYTES + h.body_bytes;

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* Read ahead: more each time while reading goes straight on, little after a jump over what is not
  * wanted. */
@@ -58,4 +59,12 @@ const uint8_t *window_at(struct window *w, uint64_t offset, size_t n) {
     w->begin = offset;
     w->n = want;
     return w->p;
+}
+
+uint64_t window_skip_zeros(const struct window *w, uint64_t offset) {
+    static const uint8_t zeros[512];
+    while (offset >= w->begin && offset + sizeof zeros <= w->begin + w->n &&
+           memcmp(w->p + (offset - w->begin), zeros, sizeof zeros) == 0)
+        offset += sizeof zeros;
+    return offset;
 }

@@ -25,3 +25,6 @@ void window_file(struct window *w, int handle, uint64_t file_bytes);
 /* n bytes at an offset, valid until the next call; NULL past the end of the file or on a read error
  * (w->error). */
 const uint8_t *window_at(struct window *w, uint64_t offset, size_t n);
+
+/* Advances `offset` over whole blocks of zeros that the window already holds. Reads nothing. */
+uint64_t window_skip_zeros(const struct window *w, uint64_t offset);

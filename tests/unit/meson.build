@@ -92,6 +92,7 @@ unit_tests = [
   'log_removed',
   'log_residency',
   'log_reuse',
+  'log_scan',
   'log_shared',
   'log_small',
   'loop',
