@@ -124,9 +124,11 @@ build/build.ninja:
 build-asan/build.ninja:
 	@$(MESON) setup $(FOR_TESTS) -Db_sanitize=address,undefined build-asan
 
-# For the gate's short sample, where optimization costs more time than it saves.
+# For the gate's short sample, where optimization costs more time than it saves. Undefined behavior traps, and AddressSanitizer prints the
+# stack: UBSan's own messages need tables that slow down every start.
 build-asan-quick/build.ninja:
-	@$(MESON) setup $(FOR_TESTS) -Doptimization=0 -Db_sanitize=address,undefined build-asan-quick
+	@$(MESON) setup -Doptimization=0 -Ddebug=false -Dc_args="-g1 -fsanitize-undefined-trap-on-error" -Db_sanitize=address,undefined \
+		build-asan-quick
 
 build-without-amqp/build.ninja:
 	@$(MESON) setup $(FOR_TESTS) -Doptimization=0 -Damqp=false build-without-amqp
