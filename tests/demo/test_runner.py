@@ -31,10 +31,10 @@ def events_of(runner, monkeypatch, *arguments, failing=None):
     return events
 
 
-def test_the_gate_builds_and_lints_before_any_test(runner, monkeypatch):
+def test_the_gate_builds_before_any_test(runner, monkeypatch):
     events = events_of(runner, monkeypatch, "gate")
-    assert events[:6:2] == events[1:6:2] == ["build_asan_quick", "build_quick_drills", "quick_lint"]
-    assert set(events[4:]) == {layer.__name__ for layer in runner["GATE"]}
+    assert events[:6:2] == events[1:6:2] == ["build", "build_asan_quick", "build_quick_drills"]
+    assert set(events[6:]) == {layer.__name__ for layer in runner["GATE"]}
 
 
 def test_a_full_run_has_every_layer_of_the_gate(runner, monkeypatch):
@@ -61,7 +61,7 @@ def test_another_layer_runs_beside_a_broker_layer(runner):
 
 
 def test_a_failed_build_ends_the_run(runner, monkeypatch):
-    assert set(events_of(runner, monkeypatch, "gate", failing="build_asan_quick")) == {"build_asan_quick"}
+    assert set(events_of(runner, monkeypatch, "gate", failing="build_asan_quick")) == {"build", "build_asan_quick"}
 
 
 def test_a_failed_linter_does_not_hide_the_tests(runner, monkeypatch):
