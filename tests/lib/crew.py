@@ -12,13 +12,15 @@ class Crew:
     def __init__(self, world, queue, *names, slots=2, succeeds=is_good):
         self.world, self.queue, self.names, self.slots, self.succeeds = world, queue, list(names), slots, succeeds
         self.held = collections.defaultdict(list)
+        self.error_classes = {}  # by payload
         self.attempts = []  # (second, worker, message, whether it succeeded)
 
     def step(self, name, claims=True):
         results = [(message, self.succeeds(name, message)) for message in self.held[name]]
         self.attempts += [(self.world.seconds, name, *result) for result in results]
         items = [{"id": message["id"], "lease": message["lease"], "action": "succeed"} if is_success else
-                 {"id": message["id"], "lease": message["lease"], "action": "fail", "error": "failed", "error_class": "Boom"}
+                 {"id": message["id"], "lease": message["lease"], "action": "fail", "error": "failed",
+                  "error_class": self.error_classes.get(message["payload"], "Boom")}
                  for message, is_success in results]
         worker, _, version = name.partition("@")
         claim = {"count": self.slots, "worker": worker, **({"worker_version": version} if version else {})}

@@ -106,7 +106,8 @@ struct failure_source tracking_failure_source(const struct engine *e, const stru
     const bool is_repeated =
         s->is_resent || x->retry_count > 0 || (x->first_failed_at && !x->letter);
     return (struct failure_source){.delivery = tracking_find(e, s),
-                                   .repeated_since = is_repeated ? MAX(x->first_failed_at, 1) : 0};
+                                   .repeated_since = is_repeated ? MAX(x->first_failed_at, 1) : 0,
+                                   .had_free_attempt = s->untried > 0};
 }
 
 /* A death parks the key of a queue with `order: park`, and so would unblock nothing. */
@@ -137,6 +138,7 @@ enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t
                                      .first_failed_at = x->first_failed_at,
                                      .is_lost = is_lost,
                                      .is_resent = s->is_resent,
+                                     .matches_breaker = breaker_sees(q, cause),
                                      .is_ordered = is_ordered(&e->st, s),
                                      .error = cause,
                                      .key = read_key(e, s)};

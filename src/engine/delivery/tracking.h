@@ -8,9 +8,10 @@
 
 /* Where a failure came from. */
 struct failure_source {
-    const struct tracked_delivery
-        *delivery;          /* NULL if it was not tracked; valid until the next claim */
+    /* NULL if it was not tracked. Valid until the next claim. */
+    const struct tracked_delivery *delivery;
     int64_t repeated_since; /* the first failure of a retry or resent letter, or 0 */
+    bool had_free_attempt;
 };
 
 static inline bool queue_is_tracked(const struct queue *q) {

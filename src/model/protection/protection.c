@@ -24,7 +24,7 @@ enum {
     BACKOFF_MIN_MS = 4000,        /* P5 */
     BACKOFF_MAX_MS = 120 * 1000,
     FORGOTTEN_MS = 60 * 60 * 1000,   /* a worker or key without an outcome */
-    COSTLY_FREE_MS = 15 * 60 * 1000, /* P6 */
+    COSTLY_FREE_MS = 15 * 60 * 1000, /* P6, B4 */
     SCOPES_MAX = 1024,               /* of each kind; the least recently used one is replaced */
     TEXT_MAX = 64,
     WORKER_MARKS = 64 - VERSION_MARKS,
@@ -400,6 +400,12 @@ static bool is_worker_cleared(const struct protection *p, const struct scope *w,
     return !w->streak.is_slowed && w->proof_tick > d->counted_tick;
 }
 
+/* B4 */
+static bool may_be_partial_outage(const struct protection *p, const struct failed_attempt *a) {
+    return a->matches_breaker && a->now < p->stands_in_until && !a->blocks_key && !a->is_lost &&
+           a->now - a->first_failed_at < COSTLY_FREE_MS;
+}
+
 /* `w` is the worker as it was known before this failure. */
 static enum blame assign_blame(const struct protection *p, const struct scope *w,
                                const struct tracked_delivery *d, const struct failed_attempt *a) {
@@ -410,7 +416,7 @@ static enum blame assign_blame(const struct protection *p, const struct scope *w
     if (!is_worker_cleared(p, w, d, a) || !is_key_cleared(p, d) ||
         lacks_second_opinion(p, d, a->now))
         return BLAME_NONE;
-    return d->failure_tick != 0 ? BLAME_MESSAGE : BLAME_LIKELY;
+    return d->failure_tick == 0 || may_be_partial_outage(p, a) ? BLAME_LIKELY : BLAME_MESSAGE;
 }
 
 enum blame protection_note_failure(struct protection *p, struct tracked_delivery *d,
@@ -422,7 +428,7 @@ enum blame protection_note_failure(struct protection *p, struct tracked_delivery
         w->streak.open_probes = 0;
     p->lost_messages += a->is_lost && d->failure_tick <= p->all.success_tick;
     const enum blame blame = assign_blame(p, w != NULL ? w : &p->all, d, a);
-    if (blame == BLAME_NONE && d->failure_tick != 0)
+    if (blame != BLAME_MESSAGE && d->failure_tick != 0)
         p->yield_before = a->now;
     d->failed_on |= marks_of(d->worker, d->version);
     d->failure_tick = ++p->tick;

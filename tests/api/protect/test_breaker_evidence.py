@@ -18,7 +18,7 @@ def state(queue):
 def test_retries_of_bad_messages_do_not_open_it(world):
     queue = world.queue(breaker={}, max_retries=10, backoff={"kind": "fixed", "base_seconds": 2, "jitter": "none"})
     Crew(world, queue, "a", slots=20).work(35, "good", "good", "good", "good", "bad")
-    assert openings(queue) == 0 and queue.counts()["dead"] > 0
+    assert openings(queue) == 0 and queue.counts()["succeeded"] == 34 * 4
 
 
 def test_resent_letters_do_not_open_it(world):
@@ -132,6 +132,52 @@ def test_failed_retries_below_its_share_use_exactly_their_attempts(world):
     crew.work(20, "bad", *["good"] * 9)
     crew.work(5, "good")
     assert queue.counts()["dead"] == 20 and len(crew.attempts_of(payload="bad")) == 20 * 3
+
+
+def fail_two_in_five(world, breaker=None, **policy):
+    """For 20 s. The first failures alone stay below the breaker's share, and all failures together exceed it."""
+    queue = world.queue(breaker=breaker or {}, max_retries=3, backoff={"kind": "fixed", "base_seconds": 1, "jitter": "none"}, **policy)
+    crew = Crew(world, queue, "a", "b", slots=20)
+    crew.work(20, "good", "good", "good", "bad", "bad")
+    return queue, crew
+
+
+def test_a_dependency_that_only_some_messages_need_kills_none_after_the_share_is_reached(world):
+    queue, crew = fail_two_in_five(world)
+    early = queue.counts()["dead"]
+    crew.work(100, "good", "good", "good", "bad", "bad")
+    assert queue.counts()["succeeded"] == 119 * 3
+    crew.succeeds = lambda *_: True
+    crew.work(125, "good")
+    assert openings(queue) == 0 and queue.counts()["dead"] == early <= 4
+    assert len({message["id"] for _, _, message, is_success in crew.attempts if is_success and message["payload"] == "bad"}) == 240 - early
+
+
+def test_if_it_is_a_bug_instead_the_messages_die_after_a_quarter_of_an_hour(world):
+    queue, crew = fail_two_in_five(world, {"window_seconds": 3600})
+    for _ in range(35):
+        crew.rest(28)
+        crew.work(2, "good", "good")
+    assert openings(queue) == 0 and queue.counts()["dead"] == 40
+
+
+def a_bad_message_dies_within_a_minute(queue, crew, *traffic):
+    probe = queue.enqueue("bad probe")
+    crew.work(60, *traffic)
+    return queue.read(probe)["status"] == "dead"
+
+
+def test_the_added_attempts_do_not_spare_the_messages_of_a_smaller_bug(world):
+    queue, crew = fail_two_in_five(world, {"window_seconds": 20})
+    traffic = ["bad", *["good"] * 5]
+    crew.work(120, *traffic)
+    assert a_bad_message_dies_within_a_minute(queue, crew, *traffic)
+
+
+def test_an_error_that_the_breaker_does_not_watch_keeps_no_attempt(world):
+    queue, crew = fail_two_in_five(world, {"error": "Boom"})
+    crew.error_classes["bad probe"] = "Other"
+    assert a_bad_message_dies_within_a_minute(queue, crew, "good", "good", "good", "bad", "bad")
 
 
 def test_a_late_success_does_not_close_it_in_an_outage_of_all_workers(world):
