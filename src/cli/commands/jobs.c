@@ -313,7 +313,7 @@ static const struct option_spec options[] = {
     {.name = "watch",
      .letter = 'w',
      .flag = &given.watches,
-     .help = "follow the job until it ends; exit 0 if all its messages succeeded"},
+     .help = "follow the job until it ends; its result is the exit status"},
     {.name = "pause", .flag = &given.change.pauses, .help = "pause the job"},
     {.name = "resume",
      .flag = &given.change.resumes,
@@ -359,7 +359,7 @@ const struct command jobs_command = {
     .usage = "[ID [--watch] [--pause | --resume | --cancel | --undo] [options]]",
     .help =
         "Ctrl-C stops watching but does not stop the job. With --watch, the exit status is 0 if all messages\n"
-        "succeeded (or were discarded), and 3 if some did not or the job stopped automatically.\n",
+        "succeeded, were passed on or were discarded, and 3 otherwise or if the job stopped automatically.\n",
     .examples = "  nixie jobs\n"
                 "  nixie jobs 7 --watch\n"
                 "  nixie jobs 7 --rate 10 --reason 'the provider is slow'\n",

@@ -203,8 +203,8 @@ const struct command redrive_command = {
         "a server-side job. The job sends a sample first, then the rest unless too many are dead-lettered\n"
         "again. Later dead letters are excluded.\n"
         "--set and --remove send modified copies; removals are applied first. Ctrl-C stops\n"
-        "watching but does not stop the job. The exit status is 0 if all messages succeeded, 3 if some did\n"
-        "not, and 4 if none matched. See nixie-redrive(1).\n",
+        "watching but does not stop the job. The exit status is 0 if all messages succeeded or were\n"
+        "passed on, 4 if none matched, and 3 otherwise. See nixie-redrive(1).\n",
     .examples =
         "  nixie redrive emails 42 43\n"
         "  nixie redrive emails error:Timeout --sample 10 --rate 50 --stop-if 5% --reason 'fixed in 1.4.3'\n"
