@@ -13,6 +13,7 @@ from fleet.simulation import simulate
     ("amqp", "outage", 5, 10),
     ("sqs", "outage", 5, 10),
     ("sqs", "tenant", 5, 3),
+    ("sqs", "flood", 5, 3),
     ("sqs", "crash", 3, 2),
 ])
 def test_limits(tmp_path, protocol, incident, attempts, seed):

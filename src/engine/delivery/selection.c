@@ -176,10 +176,12 @@ static bool has_waited(const struct search *s, uint32_t i) {
 }
 
 static uint32_t replace_unsuitable(const struct search *s, uint32_t i) {
-    const uint32_t other = is_suitable(s, slot_at(&s->e->st, i)) ? i : find(s, false, is_suitable);
+    uint32_t other = is_suitable(s, slot_at(&s->e->st, i)) ? i : find(s, false, is_suitable);
+    /* In a fair queue, the new messages of a busy key are behind its retries. */
+    other = other ? other : find(s, true, is_suitable);
     if (other)
         return other;
-    /* The search has seen only the front of a backlog. */
+    /* The searches have seen only the ends of a backlog. */
     const uint32_t further = s->q->ready > LANE_CANDIDATES ? find_random(s) : 0;
     if (further && (is_suitable(s, slot_at(&s->e->st, further)) || has_waited(s, further)))
         return further;
