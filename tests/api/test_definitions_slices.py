@@ -26,7 +26,7 @@ def server(start):
 
 def begun(server, client, big):
     """Its request is out, and some of it is done."""
-    raw = Raw(server)
+    raw = Raw(server, timeout=60)
     raw.send(request("POST", "/definitions?reason=we+move", big))
     for _ in range(10000):
         if client.get("/queues?limit=1").json["queues"]:
