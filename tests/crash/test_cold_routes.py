@@ -185,7 +185,7 @@ def test_no_route_blocks(start, tmp_path):
         values = prepare(cold, start(amqp="127.0.0.1:0", test_clock=False), endpoint)
         queues = [fill(cold.client, f"q{n}") if "$queue" in str(row) else {} for n, row in enumerate(REQUESTS)]
         eventually(lambda: cold.client.queue("orders").counts().get("not_returned") == 3, 60)
-        retrying = count_retrying(cold.client)
+        retrying = sum(queue.get("retrying", 0) for queue in cold.client.get("/queues?limit=1000").json["queues"])
         restart_cold(cold)
         eventually(lambda: count_retrying(cold.client) == retrying > 0)
         cold.evict()
