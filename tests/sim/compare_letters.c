@@ -75,10 +75,13 @@ static bool same_group_texts(const struct complaint *c, const struct model_group
     struct failure_cause cause;
     cause_read(&facts, &cause);
     cause_title(&cause, false, &title);
-    if (!title_covers(v->title, buf_span(&title)) ||
-        !span_equal(v->error_class, facts.error_class) ||
+    if (!title_covers(v->title, buf_span(&title)))
+        return differs(c, "group %llx: the title is '%.*s', should be '%.*s'",
+                       (unsigned long long)g->key, (int)v->title.n, v->title.p, (int)title.n,
+                       title.p);
+    if (!span_equal(v->error_class, facts.error_class) ||
         !span_equal(v->source, model_queue_name(g->failed_in)))
-        return differs(c, "group %llx: another title, class or queue", (unsigned long long)g->key);
+        return differs(c, "group %llx: another class or queue", (unsigned long long)g->key);
     if (!span_equal(v->owner, model_owner(g->owner)) || !span_equal(v->note, model_note(g->note)))
         return differs(c, "group %llx: another owner or note", (unsigned long long)g->key);
     return true;

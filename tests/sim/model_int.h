@@ -95,6 +95,8 @@ bool is_sure_not_to_go_at_once(const struct model *m, const struct model_message
 
 /* Its place among those of its key, in the queue that it is in now. */
 void stand_in_line(const struct model *m, struct model_message *x);
+/* True if a newer copy has the position of `x` in a queue that parks. The death of `x` then parks nothing. */
+bool model_is_superseded_in_line(const struct model *m, const struct model_message *x);
 /* It came to its queue: in a fair one it matters how many there are of its key. */
 void join_crowd(struct run *r, struct model_message *x);
 size_t count_ready(const struct model *m, int queue);

@@ -145,6 +145,10 @@ void group_join(struct run *r, const struct model_death *d) {
     if (i == m->group_count) {
         i = group_make(r, d, key);
         m->groups[i].is_explicit = facts.fingerprint.n > 0;
+        if (d->kept_group) { /* a later failure in a dead-letter queue does not change the cause */
+            m->groups[i].has_error = m->groups[d->kept_group - 1].has_error;
+            m->groups[i].error_tag = m->groups[d->kept_group - 1].error_tag;
+        }
     } else if (d->reopens) {
         reopen(r, i);
     }
@@ -190,6 +194,8 @@ void letter_lies_in(struct run *r, const struct model_message *x, int queue) {
 static void record_death(struct run *r, struct model_message *x, enum reason reason,
                          uint8_t version, bool stays, size_t kept_group) {
     struct model_queue *q = &r->m->queues[x->queue];
+    if (model_is_superseded_in_line(r->m, x))
+        x->is_ordered = false;
     x->state = STATE_DEAD;
     x->reason = reason;
     x->is_retry = x->is_alone = x->in_company = false;

@@ -30,6 +30,17 @@ bool model_is_of_its_key(const struct model *m, const struct model_message *x,
            counts(m, other);
 }
 
+bool model_is_superseded_in_line(const struct model *m, const struct model_message *x) {
+    if (m->queues[x->queue].policy.order != ORDER_PARK || !x->is_ordered || x->edited_to)
+        return false;
+    for (size_t i = 0; i < m->message_count; i++) {
+        const struct model_message *other = &m->messages[i];
+        if (other->id > x->id && other->rank == x->rank && model_is_of_its_key(m, x, other))
+            return true;
+    }
+    return false;
+}
+
 /* A letter in another queue that still parks its key in this one. */
 static bool holds_key(const struct model *m, int queue, const struct model_message *x) {
     const struct model_queue *q = &m->queues[queue];
