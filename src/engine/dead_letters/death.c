@@ -355,8 +355,10 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
                               .is_worker_lost = f->is_worker_lost,
                               .is_timeout = span_equal_str(f->error_class, "attempt_timeout"),
                               .matches_breaker = breaker_sees(q, f->error_class)};
+    const struct tracked_failure tracked = {
+        .cause = cause, .is_lost = f->is_worker_lost, .matches_breaker = attempt.matches_breaker};
     if (outcome_needs_blame(&attempt))
-        attempt.blame = tracking_note_failure(e, s, now, cause, f->is_worker_lost);
+        attempt.blame = tracking_note_failure(e, s, now, tracked);
     const struct decision d = decide(e, s, attempt, &r);
     const enum reason reason = f->is_rejection ? REASON_REJECTED : d.reason;
     const bool is_evidence = d.action == DECISION_RETRY || d.is_excused;
@@ -589,8 +591,9 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
     struct attempt attempt = returned_attempt(e, s, now, item->tried, &due_at);
     attempt.is_worker_lost &= !is_failure;
     const struct failure_source source = tracking_failure_source(e, s);
+    const struct tracked_failure tracked = {.cause = cause, .is_lost = true};
     if (outcome_needs_blame(&attempt))
-        attempt.blame = tracking_note_failure(e, s, now, cause, true);
+        attempt.blame = tracking_note_failure(e, s, now, tracked);
     const struct decision d = decide(e, s, attempt, &r);
     const bool has_crashed_again = is_repeated_crash(e, s, attempt);
     bool is_fatal = d.action == DECISION_DEAD_LETTER;

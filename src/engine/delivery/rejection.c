@@ -33,8 +33,9 @@ bool note_handled_failure(struct engine *e, const struct slot *s, int64_t now) {
     uint8_t storage[LIMIT_ERROR_CLASS];
     const struct span cause = breaker_cause(e, s, error.error_class, storage);
     const struct failure_source source = tracking_failure_source(e, s);
+    const struct tracked_failure tracked = {.cause = cause, .matches_breaker = is_seen};
     if (may_count && has_error)
-        (void)tracking_note_failure(e, s, now, cause, false);
+        (void)tracking_note_failure(e, s, now, tracked);
     else if (may_count)
         tracking_note_republish(e, s, now, cause);
     if (rule.action == RULE_PAUSE && !breaker_predates(q, source))

@@ -125,10 +125,10 @@ static void plan_review(struct engine *e, struct queue *q) {
 }
 
 enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t now,
-                                 struct span cause, bool is_lost) {
+                                 struct tracked_failure failure) {
     struct queue *q = queue_at(&e->st, s->queue);
     const struct extra *x = slot_extra(&e->st, s);
-    if (q->effective.is_push && x->retry_count > 0 && span_equal_str(cause, "Timeout"))
+    if (q->effective.is_push && x->retry_count > 0 && span_equal_str(failure.cause, "Timeout"))
         protection_note_slow_retry(protection_of(q), now);
     if (!queue_protects_now(q, now) || tracking_keeps_order(e, s))
         return BLAME_MESSAGE;
@@ -136,11 +136,11 @@ enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t
     struct tracked_delivery *d = tracking_find(e, s);
     struct failed_attempt attempt = {.now = now,
                                      .first_failed_at = x->first_failed_at,
-                                     .is_lost = is_lost,
+                                     .is_lost = failure.is_lost,
                                      .is_resent = s->is_resent,
-                                     .matches_breaker = breaker_sees(q, cause),
+                                     .matches_breaker = failure.matches_breaker,
                                      .is_ordered = is_ordered(&e->st, s),
-                                     .error = cause,
+                                     .error = failure.cause,
                                      .key = read_key(e, s)};
     attempt.blocks_key = attempt.is_ordered && line_neighbor(&e->st, s, true) != 0;
     d = d != NULL ? d : &unknown;

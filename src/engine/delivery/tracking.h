@@ -14,6 +14,12 @@ struct failure_source {
     bool had_free_attempt;
 };
 
+struct tracked_failure {
+    struct span cause;    /* the masked error class */
+    bool is_lost;         /* the worker may have died */
+    bool matches_breaker; /* by the error class before masking */
+};
+
 static inline bool queue_is_tracked(const struct queue *q) {
     return q->effective.protects || q->effective.base.breaker.is_on || q->effective.is_push ||
            q->breaker != BREAKER_CLOSED;
@@ -40,9 +46,9 @@ void tracking_forget_worker(struct engine *e, const struct slot *s);
 const struct tracked_delivery *tracking_note_success(struct engine *e, const struct slot *s,
                                                      int64_t now);
 struct failure_source tracking_failure_source(const struct engine *e, const struct slot *s);
-/* `cause` is the masked error class. Unless the queue protects now, the result is BLAME_MESSAGE. */
+/* Unless the queue protects now, the result is BLAME_MESSAGE. */
 enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t now,
-                                 struct span cause, bool is_lost);
+                                 struct tracked_failure failure);
 /* The consumer has published a retry of the message, and has reported no error. */
 void tracking_note_republish(struct engine *e, const struct slot *s, int64_t now,
                              struct span cause);

@@ -400,23 +400,19 @@ static bool is_worker_cleared(const struct protection *p, const struct scope *w,
     return !w->streak.is_slowed && w->proof_tick > d->counted_tick;
 }
 
-/* B4 */
-static bool may_be_partial_outage(const struct protection *p, const struct failed_attempt *a) {
-    return a->matches_breaker && a->now < p->stands_in_until && !a->blocks_key && !a->is_lost &&
-           a->now - a->first_failed_at < COSTLY_FREE_MS;
-}
-
 /* `w` is the worker as it was known before this failure. */
 static enum blame assign_blame(const struct protection *p, const struct scope *w,
                                const struct tracked_delivery *d, const struct failed_attempt *a) {
-    const int64_t free_ms = a->blocks_key || a->is_lost ? COSTLY_FREE_MS : FREE_FAILURES_MS;
-    const bool is_overdue = a->first_failed_at != 0 && a->now - a->first_failed_at >= free_ms;
-    if (a->is_resent || is_overdue)
+    const bool is_costly = a->blocks_key || a->is_lost; /* P6 */
+    const int64_t failing_ms = a->first_failed_at != 0 ? a->now - a->first_failed_at : 0;
+    if (a->is_resent || failing_ms >= (is_costly ? COSTLY_FREE_MS : FREE_FAILURES_MS))
         return w->streak.is_slowed && !p->all.streak.is_slowed ? BLAME_NONE : BLAME_MESSAGE;
     if (!is_worker_cleared(p, w, d, a) || !is_key_cleared(p, d) ||
         lacks_second_opinion(p, d, a->now))
         return BLAME_NONE;
-    return d->failure_tick == 0 || may_be_partial_outage(p, a) ? BLAME_LIKELY : BLAME_MESSAGE;
+    const bool may_be_partial_outage = a->matches_breaker && a->now < p->stands_in_until &&
+                                       !is_costly && failing_ms < COSTLY_FREE_MS; /* B4 */
+    return d->failure_tick == 0 || may_be_partial_outage ? BLAME_LIKELY : BLAME_MESSAGE;
 }
 
 enum blame protection_note_failure(struct protection *p, struct tracked_delivery *d,

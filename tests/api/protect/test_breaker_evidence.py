@@ -155,10 +155,14 @@ def test_a_dependency_that_only_some_messages_need_kills_none_after_the_share_is
 
 def test_if_it_is_a_bug_instead_the_messages_die_after_a_quarter_of_an_hour(world):
     queue, crew = fail_two_in_five(world, {"window_seconds": 3600})
+    early = queue.counts()["dead"]
+    deaths = []
     for _ in range(35):
         crew.rest(28)
         crew.work(2, "good", "good")
-    assert openings(queue) == 0 and queue.counts()["dead"] == 40
+        deaths.append(queue.counts()["dead"])
+    assert deaths[28] == early <= 4, "none dies before 15 minutes have passed"
+    assert openings(queue) == 0 and deaths[-1] == 40
 
 
 def a_bad_message_dies_within_a_minute(queue, crew, *traffic):
@@ -178,6 +182,35 @@ def test_an_error_that_the_breaker_does_not_watch_keeps_no_attempt(world):
     queue, crew = fail_two_in_five(world, {"error": "Boom"})
     crew.error_classes["bad probe"] = "Other"
     assert a_bad_message_dies_within_a_minute(queue, crew, "good", "good", "good", "bad", "bad")
+
+
+def test_a_message_that_crashes_its_worker_keeps_no_attempt(world):
+    queue, crew = fail_two_in_five(world, lease_seconds=3)
+    probe = queue.enqueue("poison")
+    for _ in range(120):
+        crew.work(1, "good", "good", "good", "bad", "bad")
+        for held in crew.held.values():
+            held[:] = [message for message in held if message["payload"] != "poison"]
+    assert queue.read(probe)["status"] == "dead" and queue.counts()["dead"] <= 5
+
+
+@pytest.mark.parametrize("waiting, status", [(1, "dead"), (0, "pending")])
+def test_a_message_that_blocks_its_key_keeps_no_attempt(world, waiting, status):
+    queue, crew = fail_two_in_five(world, order="block")
+    probe = queue.enqueue("bad probe", key="k")
+    for _ in range(waiting):
+        queue.enqueue("good", key="k")
+    crew.work(60, "good", "good", "good", "bad", "bad")
+    crew.rest(0)
+    assert queue.read(probe)["status"] == status
+
+
+def test_a_mask_does_not_change_which_errors_keep_an_attempt(world):
+    queue, crew = fail_two_in_five(world, {"error": "*Boom"}, mask=["header.tenant"])
+    crew.error_classes["bad probe"] = "no route to tenant-Boom"
+    probe = queue.enqueue("bad probe", headers={"tenant": "tenant-Boom"})
+    crew.work(60, "good", "good", "good", "bad", "bad")
+    assert queue.read(probe)["status"] != "dead"
 
 
 def test_a_late_success_does_not_close_it_in_an_outage_of_all_workers(world):
