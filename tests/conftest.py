@@ -26,6 +26,16 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 signal.signal(signal.SIGHUP, signal.SIG_DFL)
 
 
+def pytest_addoption(parser):
+    parser.addoption("--part", default="1/1", metavar="K/N", help="run every Nth test, starting with the Kth")
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config, items):
+    part, parts = map(int, config.getoption("part").split("/"))
+    items[:] = items[part - 1::parts]
+
+
 def pytest_sessionstart(session):
     if os.environ.get("PEER", "nixie") != "nixie":
         return  # the tests by foreign clients can run against another server

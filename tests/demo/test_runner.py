@@ -1,5 +1,6 @@
 """The scheduling and the measurements of scripts/test."""
 import runpy
+import subprocess
 import sys
 import threading
 import time
@@ -42,6 +43,17 @@ def test_a_full_run_has_every_layer_of_the_gate(runner, monkeypatch):
     supersets = {"stored_data": ["release"], "build_quick_drills": ["drills"], "quick_protocols": ["amqp", "sqs", "pubsub", "servicebus"]}
     gate = {layer for name in events_of(runner, monkeypatch, "gate") for layer in supersets.get(name, [name.removeprefix("quick_")])}
     assert gate < full
+
+
+def test_the_parts_of_a_suite_have_each_test_once(runner):
+    def collect(*arguments):
+        done = subprocess.run([sys.executable, "-m", "pytest", "-q", "--collect-only", *arguments], capture_output=True, text=True,
+                              check=True)
+        return [line for line in done.stdout.splitlines() if "::" in line]
+
+    runner["pytest"] = collect
+    parts = [tests for _, tests in runner["in_parts"](3, __file__)]
+    assert all(parts) and sorted(test for tests in parts for test in tests) == sorted(collect(__file__))
 
 
 def test_broker_layers_run_one_after_another(runner, monkeypatch):
