@@ -20,7 +20,8 @@ bool seed_passes(void (*run)(const void *ctx), const void *ctx, unsigned seconds
     }
     if (child == 0) {
         setvbuf(stdout, NULL, _IOLBF, 0); /* all is there when an assert fails */
-        alarm(seconds_max);
+        const struct rlimit limit = {.rlim_cur = seconds_max, .rlim_max = seconds_max + 1};
+        setrlimit(RLIMIT_CPU, &limit);
         run(ctx);
         fflush(stdout);
         exit(0); /* not _exit: leaks are looked for here */

@@ -6,8 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Calls run(ctx) there, for so many seconds at most. `text` is memory that both share: what it is left with says why a
- * seed failed; when that is nothing, how its process ended. True when it passed. */
+/* Calls run(ctx) there, with a limit on processor time: the simulators never wait, and run at a low priority. `text` is shared
+ * memory that receives the reason for a failure, or else how the process ended. True if the seed passed. */
 bool seed_passes(void (*run)(const void *ctx), const void *ctx, unsigned seconds_max, char *text,
                  size_t text_bytes);
 uint64_t seed_fresh(void);
