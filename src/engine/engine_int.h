@@ -197,6 +197,7 @@ enum err emit_dropping(struct engine *e, const struct record_queue *r,
                        const struct audit_entry *entry) MUST_CHECK;
 /* True when so many more unfinished messages and bytes are within the queue's policy. */
 bool queue_fits(const struct queue *q, uint64_t messages, uint64_t bytes);
+bool queue_is_over_half_full(const struct queue *q); /* by the same limits */
 
 /* What becomes of a message that comes to a queue. */
 enum intake {

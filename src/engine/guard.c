@@ -159,10 +159,7 @@ static void count_outcome(struct queue *q, int64_t now, bool is_failure) {
 
 /* B2: the breaker stays closed, so without the protection these retries would use up their attempts. The attempts that the protection
  * adds do not prolong it. */
-static void count_ignored_retry(struct queue *q, const struct breaker_facts *facts,
-                                struct failure_source source) {
-    if (source.had_free_attempt && protection_stands_in(protection_of(q), facts->now))
-        return;
+static void count_ignored_retry(struct queue *q, const struct breaker_facts *facts) {
     struct sliding_window *all = &guard_of(q)->all_outcomes;
     window_add(all, facts->now, facts->window_ms, true);
     if (reaches_share(&q->effective.base.breaker, window_sum(all, facts->now, facts->window_ms)))
@@ -209,8 +206,9 @@ void breaker_note_failure(struct engine *e, struct queue *q, int64_t now,
     if (source.delivery != NULL &&
         protection_breaker_ignores(protection_of(q), &facts, source.delivery, source.repeated_since,
                                    queue_has_new(q))) {
-        if (q->breaker == BREAKER_CLOSED && !breaker_predates(q, source))
-            count_ignored_retry(q, &facts, source);
+        if (q->breaker == BREAKER_CLOSED && !breaker_predates(q, source) &&
+            !source.is_added_attempt)
+            count_ignored_retry(q, &facts);
         breaker_probe_back(e, q);
         return;
     }

@@ -6,11 +6,18 @@ static uint64_t unfinished(const struct queue *q) {
     return q->count[STATE_PENDING] + q->count[STATE_PROCESSING] + q->count[STATE_PARKED];
 }
 
+static uint64_t unfinished_bytes(const struct queue *q) {
+    return q->bytes[STATE_PENDING] + q->bytes[STATE_PROCESSING] + q->bytes[STATE_PARKED];
+}
+
 bool queue_fits(const struct queue *q, uint64_t messages, uint64_t bytes) {
     const struct policy *p = &q->effective.base;
-    uint64_t held = q->bytes[STATE_PENDING] + q->bytes[STATE_PROCESSING] + q->bytes[STATE_PARKED];
     return (!p->messages_max || unfinished(q) + messages <= p->messages_max) &&
-           (!p->bytes_max || held + bytes <= p->bytes_max);
+           (!p->bytes_max || unfinished_bytes(q) + bytes <= p->bytes_max);
+}
+
+bool queue_is_over_half_full(const struct queue *q) {
+    return !queue_fits(q, unfinished(q), unfinished_bytes(q));
 }
 
 void set_order(struct message_image *image, const struct queue *q, uint64_t id, struct span key) {

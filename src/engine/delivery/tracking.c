@@ -105,9 +105,11 @@ struct failure_source tracking_failure_source(const struct engine *e, const stru
     /* A letter in a dead-letter queue keeps the time of a failure elsewhere. */
     const bool is_repeated =
         s->is_resent || x->retry_count > 0 || (x->first_failed_at && !x->letter);
-    return (struct failure_source){.delivery = tracking_find(e, s),
+    const struct tracked_delivery *d = tracking_find(e, s);
+    return (struct failure_source){.delivery = d,
                                    .repeated_since = is_repeated ? MAX(x->first_failed_at, 1) : 0,
-                                   .had_free_attempt = s->untried > 0};
+                                   .is_added_attempt =
+                                       d != NULL && d->keeps_attempt && s->untried > 0};
 }
 
 /* A death parks the key of a queue with `order: park`, and so would unblock nothing. */
@@ -130,12 +132,16 @@ enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t
     const struct extra *x = slot_extra(&e->st, s);
     if (q->effective.is_push && x->retry_count > 0 && span_equal_str(failure.cause, "Timeout"))
         protection_note_slow_retry(protection_of(q), now);
-    if (!queue_protects_now(q, now) || tracking_keeps_order(e, s))
-        return BLAME_MESSAGE;
     struct tracked_delivery unknown = {.claimed_at = (int64_t)s->updated_at};
     struct tracked_delivery *d = tracking_find(e, s);
+    d = d != NULL ? d : &unknown;
+    const bool is_spared = d->keeps_attempt && q->effective.base.breaker.is_on;
+    if (d->keeps_order || !(is_spared || queue_protects_now(q, now)))
+        return BLAME_MESSAGE;
     struct failed_attempt attempt = {.now = now,
                                      .first_failed_at = x->first_failed_at,
+                                     .expires_at = x->expires_at,
+                                     .is_queue_filling = queue_is_over_half_full(q),
                                      .is_lost = failure.is_lost,
                                      .is_resent = s->is_resent,
                                      .matches_breaker = failure.matches_breaker,
@@ -143,7 +149,6 @@ enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t
                                      .error = failure.cause,
                                      .key = read_key(e, s)};
     attempt.blocks_key = attempt.is_ordered && line_neighbor(&e->st, s, true) != 0;
-    d = d != NULL ? d : &unknown;
     d->key = hash_key(e, attempt.key);
     const enum blame blame = protection_note_failure(protection_of(q), d, &attempt);
     plan_review(e, q);

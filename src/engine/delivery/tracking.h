@@ -11,7 +11,7 @@ struct failure_source {
     /* NULL if it was not tracked. Valid until the next claim. */
     const struct tracked_delivery *delivery;
     int64_t repeated_since; /* the first failure of a retry or resent letter, or 0 */
-    bool had_free_attempt;
+    bool is_added_attempt;  /* by B4 */
 };
 
 struct tracked_failure {

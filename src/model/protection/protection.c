@@ -400,19 +400,32 @@ static bool is_worker_cleared(const struct protection *p, const struct scope *w,
     return !w->streak.is_slowed && w->proof_tick > d->counted_tick;
 }
 
+static bool is_waiting_costly(const struct failed_attempt *a) {
+    return a->blocks_key || a->is_lost;
+}
+
+static int64_t failing_ms(const struct failed_attempt *a) {
+    return a->first_failed_at != 0 ? a->now - a->first_failed_at : 0;
+}
+
+/* B4. It outlasts the window: the messages that it has spared are all at their last attempt, and would die together in a short lull. */
+static bool keeps_last_attempt(const struct protection *p, const struct tracked_delivery *d,
+                               const struct failed_attempt *a) {
+    const bool may_expire = a->expires_at != 0 && a->expires_at - a->now < 2 * BACKOFF_MAX_MS;
+    return (d->keeps_attempt || a->now < p->stands_in_until) && a->matches_breaker &&
+           !is_waiting_costly(a) && !may_expire && !a->is_queue_filling &&
+           failing_ms(a) < COSTLY_FREE_MS;
+}
+
 /* `w` is the worker as it was known before this failure. */
 static enum blame assign_blame(const struct protection *p, const struct scope *w,
                                const struct tracked_delivery *d, const struct failed_attempt *a) {
-    const bool is_costly = a->blocks_key || a->is_lost; /* P6 */
-    const int64_t failing_ms = a->first_failed_at != 0 ? a->now - a->first_failed_at : 0;
-    if (a->is_resent || failing_ms >= (is_costly ? COSTLY_FREE_MS : FREE_FAILURES_MS))
+    if (a->is_resent || failing_ms(a) >= (is_waiting_costly(a) ? COSTLY_FREE_MS : FREE_FAILURES_MS))
         return w->streak.is_slowed && !p->all.streak.is_slowed ? BLAME_NONE : BLAME_MESSAGE;
     if (!is_worker_cleared(p, w, d, a) || !is_key_cleared(p, d) ||
         lacks_second_opinion(p, d, a->now))
         return BLAME_NONE;
-    const bool may_be_partial_outage = a->matches_breaker && a->now < p->stands_in_until &&
-                                       !is_costly && failing_ms < COSTLY_FREE_MS; /* B4 */
-    return d->failure_tick == 0 || may_be_partial_outage ? BLAME_LIKELY : BLAME_MESSAGE;
+    return d->failure_tick == 0 || d->keeps_attempt ? BLAME_LIKELY : BLAME_MESSAGE;
 }
 
 enum blame protection_note_failure(struct protection *p, struct tracked_delivery *d,
@@ -423,6 +436,7 @@ enum blame protection_note_failure(struct protection *p, struct tracked_delivery
     else if (w != NULL)
         w->streak.open_probes = 0;
     p->lost_messages += a->is_lost && d->failure_tick <= p->all.success_tick;
+    d->keeps_attempt = keeps_last_attempt(p, d, a);
     const enum blame blame = assign_blame(p, w != NULL ? w : &p->all, d, a);
     if (blame != BLAME_MESSAGE && d->failure_tick != 0)
         p->yield_before = a->now;

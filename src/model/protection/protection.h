@@ -26,8 +26,9 @@
  * B2 One worker or key does not open it while the others succeed. Whenever this or B1 keeps it closed although the failures reach its
  *    share, P1 to P7 apply instead, for one window and while a worker or key is slowed.
  * B3 If it reopens without a success after its probes, the oldest messages are bad, and the newest of a long backlog go first.
- * B4 Failures that reach its share beside successes come from a bug, or from a dependency that only some messages need. During the
- *    window of B2, a message therefore keeps its last attempt for 15 minutes, unless waiting is costly (P6).
+ * B4 Failures that reach its share beside successes come from a bug, or from a dependency that only some messages need. A message that
+ *    fails during the window of B2 therefore keeps its last attempt for 15 minutes, unless waiting is costly (P6), would let it expire,
+ *    or would fill the queue.
  *
  * See docs/design/protection.md#evidence. */
 #pragma once
@@ -58,6 +59,7 @@ struct tracked_delivery {
     uint8_t free_failures; /* in a row */
     uint8_t version;       /* 1 to VERSION_MARKS, or 0 */
     bool keeps_order;      /* its consumer does, so it is not protected */
+    bool keeps_attempt;    /* B4 */
 };
 
 /* -- claims ----------------------------------------------------------------------------------- */
@@ -109,9 +111,11 @@ enum blame {
 struct failed_attempt {
     int64_t now;
     int64_t first_failed_at; /* 0 = this is the first failure */
+    int64_t expires_at;      /* 0 = never */
     bool is_lost;            /* its worker may have died */
     bool is_resent;
     bool matches_breaker;
+    bool is_queue_filling;
     bool is_ordered;        /* its key has one message, or one batch, in flight at a time */
     bool blocks_key;        /* and others wait until it is finished */
     struct span error, key; /* for protection_slowdown */

@@ -154,7 +154,7 @@ def test_a_dependency_that_only_some_messages_need_kills_none_after_the_share_is
 
 
 def test_if_it_is_a_bug_instead_the_messages_die_after_a_quarter_of_an_hour(world):
-    queue, crew = fail_two_in_five(world, {"window_seconds": 3600})
+    queue, crew = fail_two_in_five(world)
     early = queue.counts()["dead"]
     deaths = []
     for _ in range(35):
@@ -203,6 +203,24 @@ def test_a_message_that_blocks_its_key_keeps_no_attempt(world, waiting, status):
     crew.work(60, "good", "good", "good", "bad", "bad")
     crew.rest(0)
     assert queue.read(probe)["status"] == status
+
+
+@pytest.mark.parametrize("limit", [{"max_messages": 120}, {"max_bytes": 360}])
+def test_kept_attempts_do_not_fill_the_queue(world, limit):
+    queue, crew = fail_two_in_five(world, **limit)
+    crew.work(100, "good", "good", "good", "bad", "bad")  # a refused batch would raise
+    assert queue.counts()["succeeded"] == 119 * 3 and queue.counts()["dead"] > 100
+
+
+@pytest.mark.parametrize("ttl_seconds, waits", [(60, False), (600, True)])
+def test_a_kept_attempt_is_used_before_the_message_expires(world, ttl_seconds, waits):
+    queue, crew = fail_two_in_five(world, ttl_seconds=ttl_seconds)
+    assert (queue.counts()["dead"] <= 4) == waits
+    crew.work(30, "good", "good")
+    for _ in range(20):
+        crew.rest(28)
+        crew.work(2, "good", "good")
+    assert [letter["reason"] for letter in queue.list(status="dead", limit=100)] == ["max_retries"] * 40
 
 
 def test_a_mask_does_not_change_which_errors_keep_an_attempt(world):
