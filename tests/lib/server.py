@@ -1,4 +1,5 @@
 """A Nixie server as a child process: start, stop, kill, restart on the same directory."""
+import contextlib
 import fcntl
 import functools
 import os
@@ -7,6 +8,7 @@ import select
 import signal
 import socket
 import subprocess
+import tempfile
 import threading
 import time
 
@@ -37,12 +39,18 @@ def environment(extra=None):
 
 # Root may write anywhere, unless it lacks the capability to.
 BOUND_BY_MODES = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
+PIPED_BYTES_MAX = 64 << 20  # Python fills a pipe 4 KiB at a time, which takes too long on a busy machine
 
 
 def run(*args, env=None, timeout=30, stdin=b"", prefix=()):
     """Runs one nixie command to its end; returns subprocess.CompletedProcess with text output."""
-    done = subprocess.run([*prefix, NIXIE, *map(str, args)], input=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                          env=environment(env), timeout=timeout)
+    with contextlib.ExitStack() as stack:
+        feed = {"input": stdin}
+        if stdin is not None and len(stdin) > PIPED_BYTES_MAX:
+            feed = {"stdin": stack.enter_context(tempfile.TemporaryFile())}
+            os.pwrite(feed["stdin"].fileno(), stdin, 0)
+        done = subprocess.run([*prefix, NIXIE, *map(str, args)], **feed, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                              env=environment(env), timeout=timeout)
     done.stdout = done.stdout.decode("utf-8", "replace")
     done.stderr = done.stderr.decode("utf-8", "replace")
     return done
