@@ -201,6 +201,8 @@ void breaker_note_failure(struct engine *e, struct queue *q, int64_t now,
     if (q->breaker == BREAKER_OPEN || (q->breaker == BREAKER_CLOSED && !p->is_on))
         return;
     struct guard *g = guard_of(q);
+    if (source.repeated_since == 0)
+        g->first_failure_at = now;
     if (q->breaker == BREAKER_HALF_OPEN && !breaker_predates(q, source))
         g->probe_search.wants_new = source.repeated_since != 0;
     if (source.delivery != NULL &&

@@ -126,6 +126,12 @@ static void plan_review(struct engine *e, struct queue *q) {
     queue_plan_upkeep(&e->st, q);
 }
 
+/* B4: new messages still fail, or the breaker has kept them from being tried. */
+static bool may_outage_continue(const struct queue *q, int64_t now) {
+    const struct breaker_policy *p = &q->effective.base.breaker;
+    return p->is_on && now - MAX(q->guard->first_failure_at, q->breaker_at) < p->window_ms;
+}
+
 enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t now,
                                  struct tracked_failure failure) {
     struct queue *q = queue_at(&e->st, s->queue);
@@ -135,8 +141,8 @@ enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t
     struct tracked_delivery unknown = {.claimed_at = (int64_t)s->updated_at};
     struct tracked_delivery *d = tracking_find(e, s);
     d = d != NULL ? d : &unknown;
-    const bool is_spared = d->keeps_attempt && q->effective.base.breaker.is_on;
-    if (d->keeps_order || !(is_spared || queue_protects_now(q, now)))
+    d->keeps_attempt = d->keeps_attempt && may_outage_continue(q, now);
+    if (d->keeps_order || !(d->keeps_attempt || queue_protects_now(q, now)))
         return BLAME_MESSAGE;
     struct failed_attempt attempt = {.now = now,
                                      .first_failed_at = x->first_failed_at,

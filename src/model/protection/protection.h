@@ -28,7 +28,7 @@
  * B3 If it reopens without a success after its probes, the oldest messages are bad, and the newest of a long backlog go first.
  * B4 Failures that reach its share beside successes come from a bug, or from a dependency that only some messages need. A message that
  *    fails during the window of B2 therefore keeps its last attempt for 15 minutes, unless waiting is costly (P6), would let it expire,
- *    or would fill the queue.
+ *    or would fill the queue. After that window, it does so only while new messages fail too.
  *
  * See docs/design/protection.md#evidence. */
 #pragma once

@@ -154,7 +154,7 @@ def test_a_dependency_that_only_some_messages_need_kills_none_after_the_share_is
 
 
 def test_if_it_is_a_bug_instead_the_messages_die_after_a_quarter_of_an_hour(world):
-    queue, crew = fail_two_in_five(world)
+    queue, crew = fail_two_in_five(world, {"window_seconds": 3600})
     early = queue.counts()["dead"]
     deaths = []
     for _ in range(35):
@@ -163,6 +163,17 @@ def test_if_it_is_a_bug_instead_the_messages_die_after_a_quarter_of_an_hour(worl
         deaths.append(queue.counts()["dead"])
     assert deaths[28] == early <= 4, "none dies before 15 minutes have passed"
     assert openings(queue) == 0 and deaths[-1] == 40
+
+
+@pytest.mark.parametrize("new_ones_fail", [True, False])
+def test_below_the_share_they_are_spared_only_while_new_messages_fail(world, new_ones_fail):
+    queue, crew = fail_two_in_five(world, {"window_seconds": 20})
+    early = queue.counts()["dead"]
+    for _ in range(20):
+        crew.work(9, *["good"] * 4)
+        crew.work(1, "bad later" if new_ones_fail else "good")
+    spared_deaths = [letter["payload"] for letter in queue.list(status="dead", limit=100)].count("bad")
+    assert spared_deaths == (early if new_ones_fail else 40)
 
 
 def a_bad_message_dies_within_a_minute(queue, crew, *traffic):
@@ -214,7 +225,7 @@ def test_kept_attempts_do_not_fill_the_queue(world, limit):
 
 @pytest.mark.parametrize("ttl_seconds, waits", [(60, False), (600, True)])
 def test_a_kept_attempt_is_used_before_the_message_expires(world, ttl_seconds, waits):
-    queue, crew = fail_two_in_five(world, ttl_seconds=ttl_seconds)
+    queue, crew = fail_two_in_five(world, {"window_seconds": 3600}, ttl_seconds=ttl_seconds)
     assert (queue.counts()["dead"] <= 4) == waits
     crew.work(30, "good", "good")
     for _ in range(20):
