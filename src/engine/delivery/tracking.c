@@ -79,9 +79,6 @@ void tracking_note_delivery(struct engine *e, const struct slot *s, const struct
         const bool needs_key =
             q->effective.base.breaker.is_on || protection_has_keys(protection_of(q));
         *d = (struct tracked_delivery){.key = needs_key ? hash_key(e, read_key(e, s)) : 0};
-        /* A restart has lost the record, and only the free attempts show that B4 may have applied. */
-        d->keeps_attempt =
-            !is_first_here && s->untried > 0 && slot_extra(&e->st, s)->retry_count > 0;
     }
     d->tag = tag_of(s->id, (uint32_t)s->deliveries);
     protection_note_delivery(protection_of(q), r, is_new, d);

@@ -176,21 +176,6 @@ def test_below_the_share_they_are_spared_only_while_new_messages_fail(world, new
     assert spared_deaths == (early if new_ones_fail else 40)
 
 
-@pytest.mark.parametrize("new_ones_fail", [True, False])
-def test_after_a_restart_they_are_spared_only_while_new_messages_fail(world, new_ones_fail):
-    queue, crew = fail_two_in_five(world)
-    crew.work(10, "good", "good", "bad later")
-    crew.rest(0)
-    early = queue.counts()["dead"]
-    world.restart()
-    if new_ones_fail:
-        queue.enqueue("bad later", priority=1)
-        queue.fail(queue.claim(worker="a"), error_class="Boom")
-    crew.work(50, *["good"] * 9)
-    spared_deaths = [letter["payload"] for letter in queue.list(status="dead", limit=100)].count("bad")
-    assert spared_deaths == early if new_ones_fail else spared_deaths > 20
-
-
 def a_bad_message_dies_within_a_minute(queue, crew, *traffic):
     probe = queue.enqueue("bad probe")
     crew.work(60, *traffic)
