@@ -202,7 +202,7 @@ void breaker_note_failure(struct engine *e, struct queue *q, int64_t now,
         return;
     struct guard *g = guard_of(q);
     if (source.repeated_since == 0)
-        g->first_failure_at = now;
+        g->new_message_failed_at = now;
     if (q->breaker == BREAKER_HALF_OPEN && !breaker_predates(q, source))
         g->probe_search.wants_new = source.repeated_since != 0;
     if (source.delivery != NULL &&

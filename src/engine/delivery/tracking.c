@@ -129,7 +129,7 @@ static void plan_review(struct engine *e, struct queue *q) {
 /* B4: new messages still fail, or the breaker has kept them from being tried. */
 static bool may_outage_continue(const struct queue *q, int64_t now) {
     const struct breaker_policy *p = &q->effective.base.breaker;
-    return p->is_on && now - MAX(q->guard->first_failure_at, q->breaker_at) < p->window_ms;
+    return p->is_on && now - MAX(q->guard->new_message_failed_at, q->breaker_at) < p->window_ms;
 }
 
 enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t now,

@@ -46,7 +46,7 @@ void tracking_forget_worker(struct engine *e, const struct slot *s);
 const struct tracked_delivery *tracking_note_success(struct engine *e, const struct slot *s,
                                                      int64_t now);
 struct failure_source tracking_failure_source(const struct engine *e, const struct slot *s);
-/* Unless the queue protects now, the result is BLAME_MESSAGE. */
+/* The result is BLAME_MESSAGE, unless the queue protects now or the message still keeps its last attempt (B4). */
 enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t now,
                                  struct tracked_failure failure);
 /* The consumer has published a retry of the message, and has reported no error. */

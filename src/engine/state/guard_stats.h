@@ -42,7 +42,7 @@ struct sliding_window {
 struct guard {
     struct sliding_window outcomes;     /* that can open the breaker */
     struct sliding_window all_outcomes; /* with the failed retries that it ignores */
-    int64_t first_failure_at;           /* the latest one of any message, for B4 */
+    int64_t new_message_failed_at;      /* the latest first failure of any message, for B4 */
     struct sliding_window claims;       /* for the retry budget */
     uint32_t probes_out, probes_good;   /* half open */
     uint64_t durations[32];             /* of attempts: 2^n milliseconds, since the start */
