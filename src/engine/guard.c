@@ -194,6 +194,15 @@ bool breaker_predates(const struct queue *q, struct failure_source source) {
     return source.delivery != NULL && source.delivery->claimed_at < q->breaker_at;
 }
 
+/* B1. The protection cannot spare the retries of an ordered key, so they count like first attempts. */
+static bool breaker_ignores(struct queue *q, const struct breaker_facts *facts,
+                            struct failure_source source) {
+    const int64_t repeated_since = source.is_ordered ? 0 : source.repeated_since;
+    return source.delivery != NULL &&
+           protection_breaker_ignores(protection_of(q), facts, source.delivery, repeated_since,
+                                      queue_has_new(q));
+}
+
 void breaker_note_failure(struct engine *e, struct queue *q, int64_t now,
                           struct failure_source source, struct span cause) {
     const struct breaker_policy *p = &q->effective.base.breaker;
@@ -205,9 +214,7 @@ void breaker_note_failure(struct engine *e, struct queue *q, int64_t now,
         g->new_message_failed_at = now;
     if (q->breaker == BREAKER_HALF_OPEN && !breaker_predates(q, source))
         g->probe_search.wants_new = source.repeated_since != 0;
-    if (source.delivery != NULL &&
-        protection_breaker_ignores(protection_of(q), &facts, source.delivery, source.repeated_since,
-                                   queue_has_new(q))) {
+    if (breaker_ignores(q, &facts, source)) {
         if (q->breaker == BREAKER_CLOSED && !breaker_predates(q, source) &&
             !source.is_added_attempt)
             count_ignored_retry(q, &facts);

@@ -274,9 +274,14 @@ static struct decision decide(const struct engine *e, struct slot *s, struct att
     return d;
 }
 
-static int64_t excused_delay_ms(struct engine *e, const struct slot *s) {
+/* `usual_ms` is the delay of an ordinary retry. */
+static int64_t excused_delay_ms(struct engine *e, const struct slot *s, int64_t now,
+                                int64_t usual_ms) {
     const struct tracked_delivery *d = tracking_find(e, s);
-    return protection_backoff_ms(d != NULL ? d->free_failures : 1, rng_u64(&e->rng));
+    const int64_t backoff_ms =
+        protection_backoff_ms(d != NULL ? d->free_failures : 1, rng_u64(&e->rng));
+    return protection_limit_delay_ms(MAX(usual_ms, backoff_ms), now,
+                                     slot_extra(&e->st, s)->expires_at);
 }
 
 /* `rule` may be NULL. A free retry waits as after a first failure, and a probe does not wait. */
@@ -369,8 +374,8 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
         die_of_failure(e, &r, slot_find(&e->st, s->id), now, reason, f->is_generic);
     } else {
         const int64_t delay_ms = retry_delay_ms(e, q, f, rule, &d, is_probe);
-        const int64_t min_ms = d.is_excused ? excused_delay_ms(e, s) : 0;
-        r.image.next_at = now + MAX(delay_ms, min_ms);
+        const int64_t wait_ms = d.is_excused ? excused_delay_ms(e, s, now, delay_ms) : delay_ms;
+        r.image.next_at = now + MAX(wait_ms, f->delay_min_ms);
         r.image.is_retry = true;
         emit_state(e, &r);
         r.event.error = error_for_cause(f);
@@ -608,7 +613,7 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
             r.event.event = EVENT_EXPIRED;
         emit_death(e, &r, i, now, &facts, true);
     } else {
-        r.image.next_at = d.is_excused ? now + excused_delay_ms(e, s) : due_at;
+        r.image.next_at = d.is_excused ? now + excused_delay_ms(e, s, now, 0) : due_at;
         emit_state(e, &r);
         if (is_failure)
             retrying_note_failure(e, s, &r.event, d.reason, true);

@@ -59,10 +59,10 @@ bool queue_protects_now(struct queue *q, int64_t now) {
 }
 
 /* The result is valid until the next read. */
-static struct span read_key(struct engine *e, const struct slot *s) {
+static struct record_message read_head(struct engine *e, const struct slot *s) {
     struct record_message m;
     read_message_but(e, s, 0, &e->keys, &m);
-    return m.key;
+    return m;
 }
 
 static uint32_t hash_key(const struct engine *e, struct span key) {
@@ -78,7 +78,7 @@ void tracking_note_delivery(struct engine *e, const struct slot *s, const struct
         /* Reading it adds 6% to a cycle, and a success matters only for a key that has failed. */
         const bool needs_key =
             q->effective.base.breaker.is_on || protection_has_keys(protection_of(q));
-        *d = (struct tracked_delivery){.key = needs_key ? hash_key(e, read_key(e, s)) : 0};
+        *d = (struct tracked_delivery){.key = needs_key ? hash_key(e, read_head(e, s).key) : 0};
     }
     d->tag = tag_of(s->id, (uint32_t)s->deliveries);
     protection_note_delivery(protection_of(q), r, is_new, d);
@@ -100,6 +100,12 @@ const struct tracked_delivery *tracking_note_success(struct engine *e, const str
     return d;
 }
 
+/* A death parks the key of a queue with `order: park`, and so would unblock nothing. */
+static bool is_ordered(const struct engine_state *st, const struct slot *s) {
+    const enum order order = queue_at(st, s->queue)->effective.base.order;
+    return (order == ORDER_BLOCK || order == ORDER_BATCH) && slot_line_place(st, s) != NULL;
+}
+
 struct failure_source tracking_failure_source(const struct engine *e, const struct slot *s) {
     const struct extra *x = slot_extra(&e->st, s);
     /* A letter in a dead-letter queue keeps the time of a failure elsewhere. */
@@ -109,13 +115,8 @@ struct failure_source tracking_failure_source(const struct engine *e, const stru
     return (struct failure_source){.delivery = d,
                                    .repeated_since = is_repeated ? MAX(x->first_failed_at, 1) : 0,
                                    .is_added_attempt =
-                                       d != NULL && d->keeps_attempt && s->untried > 0};
-}
-
-/* A death parks the key of a queue with `order: park`, and so would unblock nothing. */
-static bool is_ordered(const struct engine_state *st, const struct slot *s) {
-    const enum order order = queue_at(st, s->queue)->effective.base.order;
-    return (order == ORDER_BLOCK || order == ORDER_BATCH) && slot_line_place(st, s) != NULL;
+                                       d != NULL && d->keeps_attempt && s->untried > 0,
+                                   .is_ordered = !s->is_resent && is_ordered(&e->st, s)};
 }
 
 static void plan_review(struct engine *e, struct queue *q) {
@@ -144,16 +145,18 @@ enum blame tracking_note_failure(struct engine *e, const struct slot *s, int64_t
     d->keeps_attempt = d->keeps_attempt && may_outage_continue(q, now);
     if (d->keeps_order || !(d->keeps_attempt || queue_protects_now(q, now)))
         return BLAME_MESSAGE;
+    const struct record_message m = read_head(e, s);
     struct failed_attempt attempt = {.now = now,
                                      .first_failed_at = x->first_failed_at,
                                      .expires_at = x->expires_at,
+                                     .ttl_ms = m.ttl_ms,
                                      .is_queue_filling = queue_is_over_half_full(q),
                                      .is_lost = failure.is_lost,
                                      .is_resent = s->is_resent,
                                      .matches_breaker = failure.matches_breaker,
                                      .is_ordered = is_ordered(&e->st, s),
                                      .error = failure.cause,
-                                     .key = read_key(e, s)};
+                                     .key = m.key};
     attempt.blocks_key = attempt.is_ordered && line_neighbor(&e->st, s, true) != 0;
     d->key = hash_key(e, attempt.key);
     const enum blame blame = protection_note_failure(protection_of(q), d, &attempt);

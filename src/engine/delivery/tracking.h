@@ -12,6 +12,7 @@ struct failure_source {
     const struct tracked_delivery *delivery;
     int64_t repeated_since; /* the first failure of a retry or resent letter, or 0 */
     bool is_added_attempt;  /* by B4 */
+    bool is_ordered;        /* by its key; false for a resent letter */
 };
 
 struct tracked_failure {

@@ -23,9 +23,11 @@ enum {
     ACTIVE_PERIOD_MS = 30 * 1000, /* P4 */
     BACKOFF_MIN_MS = 4000,        /* P5 */
     BACKOFF_MAX_MS = 120 * 1000,
-    FORGOTTEN_MS = 60 * 60 * 1000,   /* a worker or key without an outcome */
-    COSTLY_FREE_MS = 15 * 60 * 1000, /* P6, B4 */
-    SCOPES_MAX = 1024,               /* of each kind; the least recently used one is replaced */
+    LAST_DELAY_MS = 1000,                  /* before a message expires */
+    EXPIRY_MARGIN_MS = 2 * BACKOFF_MAX_MS, /* B4 */
+    FORGOTTEN_MS = 60 * 60 * 1000,         /* a worker or key without an outcome */
+    COSTLY_FREE_MS = 15 * 60 * 1000,       /* P6, B4 */
+    SCOPES_MAX = 1024, /* of each kind; the least recently used one is replaced */
     TEXT_MAX = 64,
     WORKER_MARKS = 64 - VERSION_MARKS,
     RUNS = 32,               /* B2 */
@@ -408,12 +410,17 @@ static int64_t failing_ms(const struct failed_attempt *a) {
     return a->first_failed_at != 0 ? a->now - a->first_failed_at : 0;
 }
 
+static bool may_expire(const struct failed_attempt *a) {
+    const int64_t margin_ms =
+        a->ttl_ms > 0 ? MIN(a->ttl_ms / 2, EXPIRY_MARGIN_MS) : EXPIRY_MARGIN_MS;
+    return a->expires_at != 0 && a->expires_at - a->now < margin_ms;
+}
+
 /* B4. It outlasts the window: the messages that it has spared are all at their last attempt, and would die together in a short lull. */
 static bool keeps_last_attempt(const struct protection *p, const struct tracked_delivery *d,
                                const struct failed_attempt *a) {
-    const bool may_expire = a->expires_at != 0 && a->expires_at - a->now < 2 * BACKOFF_MAX_MS;
     return (d->keeps_attempt || a->now < p->stands_in_until) && a->matches_breaker &&
-           !is_waiting_costly(a) && !may_expire && !a->is_queue_filling &&
+           !is_waiting_costly(a) && !may_expire(a) && !a->is_queue_filling &&
            failing_ms(a) < COSTLY_FREE_MS;
 }
 
@@ -464,6 +471,10 @@ int64_t protection_backoff_ms(uint32_t failures, uint64_t random) {
     const int64_t max_ms =
         MIN((int64_t)BACKOFF_MIN_MS << MIN(MAX(failures, 1) - 1, 16), BACKOFF_MAX_MS);
     return max_ms - (int64_t)(random % (uint64_t)(max_ms / 2));
+}
+
+int64_t protection_limit_delay_ms(int64_t delay_ms, int64_t now, int64_t expires_at) {
+    return expires_at != 0 ? MIN(delay_ms, MAX((expires_at - now) / 2, LAST_DELAY_MS)) : delay_ms;
 }
 
 int64_t protection_spread_ms(int64_t delay_ms, uint64_t random) {

@@ -22,7 +22,8 @@
  *
  * With a circuit breaker:
  * B1 It ignores an attempt that began before its current state. It ignores a retry or resent letter if another message has succeeded
- *    since its first failure, and either that success is recent or a new message can be the next probe.
+ *    since its first failure, and either that success is recent or a new message can be the next probe. The retries of an ordered key
+ *    always count, because B4 cannot spare them.
  * B2 One worker or key does not open it while the others succeed. Whenever this or B1 keeps it closed although the failures reach its
  *    share, P1 to P7 apply instead, for one window and while a worker or key is slowed.
  * B3 If it reopens without a success after its probes, the oldest messages are bad, and the newest of a long backlog go first.
@@ -112,6 +113,7 @@ struct failed_attempt {
     int64_t now;
     int64_t first_failed_at; /* 0 = this is the first failure */
     int64_t expires_at;      /* 0 = never */
+    int64_t ttl_ms;          /* 0 = unknown */
     bool is_lost;            /* its worker may have died */
     bool is_resent;
     bool matches_breaker;
@@ -133,6 +135,8 @@ void protection_note_republish(struct protection *p, const struct tracked_delive
 void protection_note_slow_retry(struct protection *p, int64_t now);
 /* The minimum wait after so many free failures in a row. */
 int64_t protection_backoff_ms(uint32_t failures, uint64_t random);
+/* Shortens the wait after a free failure, so that the message is tried again before it expires. `expires_at`: 0 = never. */
+int64_t protection_limit_delay_ms(int64_t delay_ms, int64_t now, int64_t expires_at);
 /* Lengthens the delay of a throttled message, so that many do not return together. */
 int64_t protection_spread_ms(int64_t delay_ms, uint64_t random);
 

@@ -21,9 +21,10 @@ def test_retries_of_bad_messages_do_not_open_it(world):
     assert openings(queue) == 0 and queue.counts()["succeeded"] == 34 * 4
 
 
-def test_resent_letters_do_not_open_it(world):
-    queue = world.queue(breaker={"min_outcomes": 4}, max_retries=1)
-    queue.batch([{"payload": "bad"}] * 20)
+@pytest.mark.parametrize("policy", [{}, {"order": "block"}])
+def test_resent_letters_do_not_open_it(world, policy):
+    queue = world.queue(breaker={"min_outcomes": 4}, max_retries=1, **policy)
+    queue.batch([{"payload": "bad", "key": str(n)} for n in range(20)])
     fail_next(queue, 20, permanent=True)
     crew = Crew(world, queue, "a", slots=20)
     crew.work(2, "good")
@@ -216,6 +217,26 @@ def test_a_message_that_blocks_its_key_keeps_no_attempt(world, waiting, status):
     assert queue.read(probe)["status"] == status
 
 
+def work_on_ordered_keys(world, payloads, max_retries):
+    """`payloads(second)` returns the pairs of key and payload to enqueue, for 30 s."""
+    backoff = {"kind": "fixed", "base_seconds": 1, "jitter": "none"}
+    queue = world.queue(breaker={"min_outcomes": 10}, order="block", max_retries=max_retries, backoff=backoff)
+    crew = Crew(world, queue, "a", slots=20)
+    for second in range(30):
+        crew.work(1, *({"payload": payload, "key": key} for key, payload in payloads(second)))
+    return queue
+
+
+def test_a_partial_outage_of_ordered_keys_opens_it(world):
+    queue = work_on_ordered_keys(world, lambda second: [(f"{second % 4}-{n}", "good" if n < 3 else "bad") for n in range(5)], 3)
+    assert state(queue) == "open" and queue.counts()["dead"] <= 6
+
+
+def test_the_retries_of_one_ordered_key_do_not_open_it(world):
+    queue = work_on_ordered_keys(world, lambda second: [("a", "bad"), ("b", "good")][:2 if second % 3 == 0 else 1], 10)
+    assert openings(queue) == 0 and queue.counts()["succeeded"] == 10
+
+
 @pytest.mark.parametrize("limit", [{"max_messages": 120}, {"max_bytes": 360}])
 def test_kept_attempts_do_not_fill_the_queue(world, limit):
     queue, crew = fail_two_in_five(world, **limit)
@@ -223,15 +244,24 @@ def test_kept_attempts_do_not_fill_the_queue(world, limit):
     assert queue.counts()["succeeded"] == 119 * 3 and queue.counts()["dead"] > 100
 
 
-@pytest.mark.parametrize("ttl_seconds, waits", [(60, False), (600, True)])
+@pytest.mark.parametrize("ttl_seconds, waits", [(16, False), (60, True), (600, True)])
 def test_a_kept_attempt_is_used_before_the_message_expires(world, ttl_seconds, waits):
     queue, crew = fail_two_in_five(world, {"window_seconds": 3600}, ttl_seconds=ttl_seconds)
     assert (queue.counts()["dead"] <= 4) == waits
-    crew.work(30, "good", "good")
-    for _ in range(20):
+    crew.work(60, "good", "good")
+    for _ in range(19):
         crew.rest(28)
         crew.work(2, "good", "good")
     assert [letter["reason"] for letter in queue.list(status="dead", limit=100)] == ["max_retries"] * 40
+
+
+def test_a_long_backoff_does_not_let_a_kept_attempt_expire(world):
+    queue, crew = fail_two_in_five(world, {"window_seconds": 3600}, ttl_seconds=60,
+                                   rules=[{"error": "Slow", "action": "retry", "backoff": {"kind": "fixed", "base_seconds": 100}}])
+    crew.error_classes["bad probe"] = "Slow"
+    probe = queue.enqueue("bad probe", max_retries=1)
+    crew.work(65, "good", "good", "good", "bad", "bad")
+    assert len(crew.attempts_of(payload="bad probe")) > 1 and queue.read(probe)["reason"] == "max_retries"
 
 
 def test_a_mask_does_not_change_which_errors_keep_an_attempt(world):
