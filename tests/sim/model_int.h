@@ -58,6 +58,8 @@ struct looked {
     bool is_alone;
     uint8_t retry_count;
 };
+/* Of the cause's group in this queue, or 0. The engine's view shows only the primary group. */
+int64_t look_regressed_at(struct engine *e, int queue, uint64_t key);
 /* Zeros when there is no such message. */
 struct looked look_inside(struct engine *e, uint64_t id, uint32_t attempt, enum event failure);
 

@@ -92,11 +92,8 @@ static void reopen(struct run *r, size_t group) {
     struct model_group *g = &r->m->groups[group];
     int64_t now = r->op->now;
     bool is_resolved = g->state == GROUP_RESOLVED, is_empty = members(r->m, group) == 0;
-    if (!is_resolved && is_empty && cause_lost_letter(r, g->key)) {
-        struct group_view v;
-        is_empty = remember(r, r->look && engine_group(r->look, now, g->key, &v) == OK &&
-                                   v.regressed_at == now);
-    }
+    if (!is_resolved && is_empty && cause_lost_letter(r, g->key))
+        is_empty = remember(r, r->look && look_regressed_at(r->look, g->queue, g->key) == now);
     if ((!is_resolved && !is_empty) || g->total == 0)
         return; /* nothing had died there: it holds what was taken back while it waited */
     g->state = GROUP_OPEN;
