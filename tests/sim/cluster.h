@@ -69,7 +69,7 @@ enum cluster_control {
 
 /* Shared with the process that started the seed. */
 struct cluster_report {
-    uint64_t step, steps, answers, reads, wins, crashes, anew, cleaned, trims, compared;
+    uint64_t step, steps, answers, reads, wins, crashes, anew, cleaned, trims, compared, checksum;
     uint64_t ring_count;
     char ring[CLUSTER_RING][CLUSTER_LINE];
     char text[512];

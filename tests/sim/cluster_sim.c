@@ -80,6 +80,7 @@ static void run_seed(const void *ctx) {
     if (o->control == BROKEN_NOTHING || o->control >= BROKEN_HUNG_LEADS)
         cluster_run_scenario(c, seed);
     cluster_world_free(c);
+    report->checksum = crash_io_checksum();
 }
 
 static bool try_seed(const struct options *o, uint64_t seed) {
@@ -97,6 +98,7 @@ static void add_up(void) {
     totals.anew += report->anew;
     totals.trims += report->trims;
     totals.compared += report->compared;
+    totals.checksum += report->checksum;
 }
 
 static void one_seed(const struct options *o, uint64_t seed) {
@@ -220,12 +222,12 @@ int main(int argc, char **argv) {
     double seconds = (double)(clock_monotonic_us() - begin) / 1e6;
     printf(
         "steps %llu (%.0f a second), answers %llu (%llu looks), leaders %llu, crashes %llu, begun "
-        "anew %llu, trims %llu, states compared %llu\n",
+        "anew %llu, trims %llu, states compared %llu, checksum %016llx\n",
         (unsigned long long)totals.steps, (double)totals.steps / seconds,
         (unsigned long long)totals.answers, (unsigned long long)totals.reads,
         (unsigned long long)totals.wins, (unsigned long long)totals.crashes,
         (unsigned long long)totals.anew, (unsigned long long)totals.trims,
-        (unsigned long long)totals.compared);
+        (unsigned long long)totals.compared, (unsigned long long)totals.checksum);
     if (o.fixed)
         controls(&o);
     printf("%llu passed, %llu failed\n", (unsigned long long)passed, (unsigned long long)failed);

@@ -1,5 +1,6 @@
 #include "sim/crash_io.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/rng.h"
 
@@ -499,6 +500,12 @@ static int io_read(void *ctx, int handle, int64_t offset, void *p, size_t n) {
     return 0;
 }
 
+static uint64_t write_checksum;
+
+uint64_t crash_io_checksum(void) {
+    return write_checksum;
+}
+
 static int io_write(void *ctx, int handle, int64_t offset, const void *p, size_t n) {
     struct crash_io *d = ctx;
     bool dies;
@@ -518,6 +525,7 @@ static int io_write(void *ctx, int handle, int64_t offset, const void *p, size_t
     memcpy(f->now + offset, p, n);
     mark_dirty(f, offset, n);
     d->counts.writes++;
+    write_checksum = hash64(span_of(p, n), write_checksum + (uint64_t)offset);
     return e;
 }
 

@@ -73,3 +73,5 @@ struct crash_io_counts {
     int64_t bytes; /* that files take */
 };
 struct crash_io_counts crash_io_counts(const struct crash_io *d);
+/* Covers every write of this process to any simulated disk. A change that keeps the behaviour keeps a seed's checksum. */
+uint64_t crash_io_checksum(void);

@@ -192,6 +192,7 @@ static void run_seed(const void *ctx) {
         liveness_check(w);
     w->kind->settle_all(w);
     world_free(w);
+    report->checksum = crash_io_checksum();
 }
 
 /* True when the seed passes. */
@@ -210,6 +211,7 @@ static void add_up(void) {
     totals.checkpoint_starts += report->checkpoint_starts;
     totals.faults += report->faults;
     totals.cleaned += report->cleaned;
+    totals.checksum += report->checksum;
 }
 
 static void print_failure(const struct options *o, uint64_t seed) {
@@ -471,14 +473,15 @@ int main(int argc, char **argv) {
     if (o.has_seed || (!o.fixed && o.fresh_ms == 0 && !o.until_failure))
         given_seeds(&o);
     double seconds = (double)(clock_monotonic_us() - begin) / 1e6;
-    printf("steps %llu (%.0f a second), operations %llu, power losses %llu, kills %llu, restarts "
-           "%llu, "
-           "io faults %llu, segments cleaned %llu, starts from a checkpoint %llu\n",
-           (unsigned long long)totals.steps, (double)totals.steps / seconds,
-           (unsigned long long)totals.operations, (unsigned long long)totals.power_losses,
-           (unsigned long long)totals.kills, (unsigned long long)totals.restarts,
-           (unsigned long long)totals.faults, (unsigned long long)totals.cleaned,
-           (unsigned long long)totals.checkpoint_starts);
+    printf(
+        "steps %llu (%.0f a second), operations %llu, power losses %llu, kills %llu, restarts "
+        "%llu, "
+        "io faults %llu, segments cleaned %llu, starts from a checkpoint %llu, checksum %016llx\n",
+        (unsigned long long)totals.steps, (double)totals.steps / seconds,
+        (unsigned long long)totals.operations, (unsigned long long)totals.power_losses,
+        (unsigned long long)totals.kills, (unsigned long long)totals.restarts,
+        (unsigned long long)totals.faults, (unsigned long long)totals.cleaned,
+        (unsigned long long)totals.checkpoint_starts, (unsigned long long)totals.checksum);
     for (size_t i = 0; o.fixed && i < WORLDS; i++)
         if (is_asked_for(&o, worlds[i]))
             controls(&o, worlds[i]);

@@ -134,7 +134,7 @@ enum control {
 /* What a run tells; in memory that outlives the process it runs in. */
 struct report {
     uint64_t steps, operations, power_losses, kills, restarts, faults, cleaned, bytes;
-    uint64_t checkpoint_starts;
+    uint64_t checkpoint_starts, checksum;
     uint64_t step; /* the last one begun */
     char ring[SIM_RING][SIM_LINE];
     uint64_t ring_count;
