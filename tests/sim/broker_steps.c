@@ -479,8 +479,8 @@ static void step_time(struct world *w) {
 
 /* With a full disk: until what is kept for settling is used up, too. */
 static void step_storm(struct world *w) {
-    struct log *log = w->log;
-    for (int i = 0; i < 150 && w->log == log && log_stats(log).full; i++)
+    const uint64_t starts = w->starts;
+    for (int i = 0; i < 150 && w->starts == starts && log_stats(w->log).full; i++)
         step_wander(w);
 }
 

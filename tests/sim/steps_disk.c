@@ -30,8 +30,8 @@ void step_commit(struct world *w) {
 
 void step_clean(struct world *w) {
     uint64_t n = 1 + dice(w, 6);
-    struct log *log = w->log;
-    for (uint64_t i = 0; i < n && w->log == log; i++)
+    const uint64_t starts = w->starts;
+    for (uint64_t i = 0; i < n && w->starts == starts; i++)
         world_clean(w);
 }
 

@@ -198,6 +198,7 @@ static void try_open(struct world *w, struct log_findings *ret_found) {
     for (unsigned attempt = 0;; attempt++) {
         if (attempt < 3 && rng_below(&w->rng, 6) == 0)
             crash_io_die_in(w->disk, 1 + (unsigned)rng_below(&w->rng, 10));
+        w->starts++;
         w->engine = engine_new(rng_u64(&w->rng));
         w->engine->shared_payload_bytes_min = 64; /* most payloads here are small */
         engine_disable_losses(w->engine);         /* liveness.c runs with them */

@@ -175,6 +175,7 @@ struct world {
     struct crash_io *disk;
     struct log *log;
     struct engine *engine;
+    uint64_t starts; /* tells engines apart: a new one may have the address of a freed one */
     struct checkpointer *checkpointer; /* or NULL */
     bool batch_out, batch_written;
     bool is_hung;          /* the batch that is out does not finish */
