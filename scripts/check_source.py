@@ -15,17 +15,9 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 # -- who may include whom (ARCHITECTURE.md) --------------------------------------------------------
 # A folder means all its headers, a path just that one. Every folder may include its own. A folder within another that
 # is listed goes by its own line alone.
-VERBS = {"engine/dead_letters/letter_leases.h", "engine/key_locks.h", "engine/lookup.h", "engine/transaction.h",
-         "engine/backlog.h", "engine/dead_letters/late_success.h", "engine/masking.h", "engine/tokens.h",
-         "engine/happened.h", "engine/dead_letters/letters.h", "engine/messages.h", "engine/queues.h", "engine/routing/topology.h",
-         "engine/routing/topics.h", "engine/routing/topology_walk.h", "engine/routing/listings.h", "engine/dead_letters/retention.h",
-         "engine/sources/return_time.h",
-         "engine/sources/schemas.h", "engine/sources/sources.h", "engine/storage/memory.h", "engine/routing/vhosts.h",
-         "engine/seek/archive.h", "engine/seek/seek.h", "engine/sources/kept.h", "engine/sources/lanes.h", "engine/sources/remap.h",
-         "engine/dead_letters/distinctions.h", "engine/dead_letters/application_frames.h", "engine/reports.h",
-         "engine/search/comparison.h", "engine/search/comparison_basis.h",
-         "engine/search/scan.h", "engine/sources/cohorts.h", "engine/sources/targets.h",
-         "engine/time/clock_guard.h", "engine/alert_state.h", "engine/dead_letters/group_list.h", "engine/storage/prefetch.h"}
+# The engine's interface is the headers in its root. Those that manage the log itself are listed for each folder that needs them.
+LOG_MANAGEMENT = {f"engine/{name}.h" for name in ("checkpoint", "damage", "decode", "engine", "leader_audit", "lineage", "salvage", "upkeep")}
+VERBS = {f"engine/{header.name}" for header in (ROOT / "src/engine").glob("*.h")} - LOG_MANAGEMENT
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/connections.h", "service/consumers/consumer.h", "service/consumers/long_poll.h", "service/consumers/settler.h",
                     "service/consumers/reply_limit.h", "service/consumers/auto_acks.h",
@@ -39,29 +31,29 @@ MAY_INCLUDE = {
     "engine": {"base", "model", "log/log.h", "log/log_damage.h", "log/log_fetch.h", "log/log_part.h", "log/log_pressure.h",
                "log/log_prefetch.h", "log/record.h", "log/record_fields.h",
                "wire/amqp1/native.h"},
-    "engine/checkpoint": {"base", "engine", "log/checkpoint_file.h", "log/log.h"},
+    "engine/admin/checkpoint": {"base", "engine", "log/checkpoint_file.h", "log/log.h"},
     "engine/state": {"base", "model", "log/log.h", "log/log_cache.h", "log/record.h"},
     "net": {"base"},
     "service": {"base", "model", "net", "http/server.h", "log/log.h", "log/log_health.h", "log/log_pressure.h", "log/log_thread.h",
                 "outbound/address.h"} | VERBS,
     "credentials": {"base", "outbound/answer.h", "outbound/proxy.h", "model/xsd.h", "wire/atom/xml.h", "wire/sqs/sign.h"},
-    "replica": {"base", "credentials", "engine/checkpoint/checkpoint.h", "engine/upkeep.h", "log/log.h", "log/log_health.h", "log/log_tail.h",
+    "replica": {"base", "credentials", "engine/checkpoint.h", "engine/upkeep.h", "log/log.h", "log/log_health.h", "log/log_tail.h",
                 "log/log_repair.h", "log/record.h"},
-    "backup": {"base", "model", "log", "engine/storage/damage.h", "engine/storage/lineage.h", "engine/upkeep.h", "api/view.h",
-               "api/messages/story.h", "engine/records/decode.h"} | VERBS,
+    "backup": {"base", "model", "log", "engine/damage.h", "engine/lineage.h", "engine/upkeep.h", "api/view.h",
+               "api/messages/story.h", "engine/decode.h"} | VERBS,
     "outbound": {"base", "net/loop.h", "wire/atom/xml.h"},
     "alerts": {"sources/sources.h", "base", "model", "net", "outbound", "service/diagnosis.h", "service/dispatcher.h",
                "service/service.h"} | VERBS,
-    "sources": PROTOCOL | {"amqp1", "credentials", "engine/routing/route.h", "outbound/answer.h", "outbound/proxy.h",
+    "sources": PROTOCOL | {"amqp1", "credentials", "engine/inspect/routing/route.h", "outbound/answer.h", "outbound/proxy.h",
                            "service/dispatcher.h", "wire"},
-    "push": PROTOCOL | {"engine/storage/lineage.h", "log/log_part.h", "outbound", "service/dispatcher.h", "wire/pubsub"},
+    "push": PROTOCOL | {"engine/lineage.h", "log/log_part.h", "outbound", "service/dispatcher.h", "wire/pubsub"},
     "history": {"base", "model", "net", "service/service.h"} | VERBS,
     "app": {"base", "model", "log", "engine", "net", "service", "replica", "alerts", "history", "http", "api", "amqp", "sqs", "desk", "cli",
             "backup", "outbound/proxy.h", "push", "sources", "otlp/otlp.h", "pubsub/pubsub.h", "servicebus/servicebus.h"},
     "http": {"base", "net"},
     "api": PROTOCOL | {"alerts/alerts.h", "engine/upkeep.h", "history/history.h", "http", "log/log_copy.h", "service/cluster.h",
-                       "engine/storage/damage.h", "log/log_damage.h", "log/format.h", "service/diagnosis.h",
-                       "credentials", "service/session.h", "service/sso.h", "push/push.h", "engine/storage/lineage.h", "sources", "wire/amqp1/native.h", "wire/pubsub"},
+                       "engine/damage.h", "log/log_damage.h", "log/format.h", "service/diagnosis.h",
+                       "credentials", "service/session.h", "service/sso.h", "push/push.h", "engine/lineage.h", "sources", "wire/amqp1/native.h", "wire/pubsub"},
     "amqp": PROTOCOL | {"wire/amqp"},
     "amqp1": {"base", "wire/amqp1"},
     "servicebus": PROTOCOL | {"amqp1", "http", "wire/atom", "wire/amqp1"},
@@ -243,30 +235,30 @@ def only_the_consumer_service_claims():
 
 
 def only_the_transition_table_changes_messages():
-    """Phases, removals and outcomes in jobs are decided in engine/lifecycle/transition.c. Apply, checkpoints and salvage only copy them."""
+    """Phases, removals and outcomes in jobs are decided in engine/store/transition.c. Apply, checkpoints and salvage only copy them."""
     may_use = {
-        r"(image\.|image->)state =(?!=)": ("dead_letters/groups.c", "dead_letters/group_change.c", "dead_letters/regroup.c",
-                                          "reports/late_error.c"),  # of causes
-        r"(\.|->)state =(?!=)[^;,]*\bSTATE_(?!WAITING)\w+": ("sources/sent_view.c",),
-        r"(\.|->)(job_part|job_was|job_outcome) =(?!=)": ("read.c", "sources/sent_view.c"),  # these fill views
+        r"(image\.|image->)state =(?!=)": ("inspect/causes/groups.c", "inspect/causes/group_change.c", "inspect/causes/regroup.c",
+                                          "delivery/reports/late_error.c"),  # of causes
+        r"(\.|->)state =(?!=)[^;,]*\bSTATE_(?!WAITING)\w+": ("redrive/sources/sent_view.c",),
+        r"(\.|->)(job_part|job_was|job_outcome) =(?!=)": ("inspect/message_views.c", "redrive/sources/sent_view.c"),  # these fill views
         r"(letter\.(dead_seq|redrive_count|is_outbound)|image(\.|->)is_unroutable) *([-+]{2}|[-+|]?=(?!=))": (),
-        r"\b(emit|append)_gone\(e": ("records/append.c",),
+        r"\b(emit|append)_gone\(e": ("store/append.c",),
         r"counts\.(succeeded|died_again|open) *([-+]{2}|[-+]?=(?!=))": (),
     }
-    everywhere = ("lifecycle/transition.c", "state/", "checkpoint/", "storage/salvage_")
+    everywhere = ("store/transition.c", "state/", "admin/checkpoint/", "admin/storage/salvage_")
     for name in tree("src/engine/*.[ch]"):
         code = code_of(name)
         for pattern, files in may_use.items():
             if not name.removeprefix("src/engine/").startswith(everywhere + files):
                 for m in re.finditer(pattern, code):
                     number = code.count("\n", 0, m.start()) + 1
-                    yield f"{name}:{number}: {m.group()} is only for engine/lifecycle/transition.c"
+                    yield f"{name}:{number}: {m.group()} is only for engine/store/transition.c"
 
 
 def job_decisions_take_plain_inputs():
-    for name in tree("src/engine/jobs/decision.[ch]", "src/engine/jobs/phase.[ch]"):
+    for name in tree("src/engine/redrive/jobs/decision.[ch]", "src/engine/redrive/jobs/phase.[ch]"):
         for header in re.findall(r'#include "(engine/[^"]+)"', text_of(name)):
-            if header not in ("engine/jobs/decision.h", "engine/jobs/phase.h"):
+            if header not in ("engine/redrive/jobs/decision.h", "engine/redrive/jobs/phase.h"):
                 yield f"{name}: a pure module may not include \"{header}\""
 
 

@@ -8,7 +8,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "engine/alert_state.h"
-#include "engine/sources/sources.h"
+#include "engine/sources.h"
 #include "outbound/url.h"
 #include "service/service.h"
 #include "sources/sources.h"

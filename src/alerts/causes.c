@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/percent.h"
-#include "engine/dead_letters/distinctions.h"
+#include "engine/distinctions.h"
 #include "model/fingerprint/title.h"
 
 #include <sys/param.h>

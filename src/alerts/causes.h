@@ -2,7 +2,7 @@
 #pragma once
 
 #include "alerts/watch.h"
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 #include "model/fingerprint/fingerprint.h"
 
 #define ALERT_TITLE_BYTES_MAX 256

@@ -2,7 +2,7 @@
 
 #include "alerts/state.h"
 #include "base/json_member.h"
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 #include "model/fingerprint/fingerprint.h"
 #include "service/diagnosis.h"
 #include "service/service.h"

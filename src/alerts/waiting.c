@@ -1,6 +1,6 @@
 #include "alerts/waiting.h"
 
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 
 #include <sys/param.h>
 

@@ -5,7 +5,7 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "engine/alert_state.h"
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/policy/push_policy.h"
 

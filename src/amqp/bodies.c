@@ -4,7 +4,7 @@
 #include "wire/amqp/content.h"
 
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 
 #include <stdlib.h>
 

@@ -18,7 +18,7 @@
 
 #include "amqp/amqp.h"
 #include "engine/messages.h"
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 #include "service/connections.h"
 #include "service/consumers/settler.h"
 #include "service/identity.h"
@@ -368,7 +368,7 @@ enum published_how {
 };
 /* Routes it; returns and confirms it. */
 enum published_how publish_now(struct channel *c, const struct publication *p);
-/* What would become of it (engine/routing/topology.h). */
+/* What would become of it (engine/topology.h). */
 enum published_how publish_try(struct channel *c, const struct publication *p,
                                struct publish_trial *trial);
 /* Goes on with the one that waits for room, or goes to many queues; false: there is none. */

@@ -325,7 +325,7 @@ static bool read_message(struct channel *c, const struct publication *p, struct 
 }
 
 /* `is_first`: the consumers of a full queue are served before it refuses the message. `trial`: NULL, or
- * this is a dry run (engine/routing/publish.h). */
+ * this is a dry run (engine/publish.h). */
 static enum published_how publish(struct channel *c, const struct publication *p, bool is_first,
                                   struct publish_trial *trial) {
     struct amqp *a = c->session->amqp;

@@ -20,8 +20,8 @@
 #include "base/be.h"
 #include "base/logging.h"
 #include "base/mem.h"
-#include "engine/storage/memory.h"
-#include "engine/storage/prefetch.h"
+#include "engine/memory.h"
+#include "engine/prefetch.h"
 
 #include <assert.h>
 #include <stdarg.h>

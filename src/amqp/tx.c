@@ -7,7 +7,7 @@
 #include "wire/amqp/content.h"
 
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 
 #include <assert.h>
 #include <stdlib.h>

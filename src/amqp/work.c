@@ -3,7 +3,7 @@
 #include "model/metadata/envelope.h"
 
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "net/loop.h"
 
 #include <stdlib.h>

@@ -9,8 +9,8 @@
 #include "history/history.h"
 
 #include "base/clock.h"
-#include "engine/routing/topology.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
+#include "engine/topology.h"
 
 #include <string.h>
 

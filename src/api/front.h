@@ -6,7 +6,7 @@
 #include "api/messages/bodies.h"
 #include "api/messages/waiters.h"
 #include "api/problem.h"
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 #include "http/request.h"
 #include "http/server.h"
 #include "service/identity.h"

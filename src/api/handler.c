@@ -9,7 +9,7 @@
 #include "api/route.h"
 
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "service/http_call.h"
 
 #include <stdlib.h>

@@ -3,9 +3,9 @@
 #include "api/view.h"
 
 #include "base/mem.h"
+#include "engine/kept_copies.h"
 #include "engine/masking.h"
-#include "engine/sources/kept.h"
-#include "engine/sources/schemas.h"
+#include "engine/schemas.h"
 
 #include <assert.h>
 #include <stddef.h>

@@ -4,7 +4,7 @@
 #include "api/topology/topics.h"
 
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 
 #include <stddef.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 
 #include "base/json.h"
 #include "engine/queues.h"
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 #include "history/history.h"
 
 struct principal;

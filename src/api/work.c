@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/time_budget.h"
-#include "engine/search/scan.h"
+#include "engine/scan.h"
 
 #include <stddef.h>
 #include <sys/param.h>

@@ -6,9 +6,9 @@
 #include "app/serve.h"
 #include "app/staging.h"
 #include "backup/bounded_io.h"
-#include "engine/checkpoint/checkpoint.h"
+#include "engine/checkpoint.h"
+#include "engine/damage.h"
 #include "engine/queues.h"
-#include "engine/storage/damage.h"
 #include "engine/upkeep.h"
 
 #include "app/recover.h"

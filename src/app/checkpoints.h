@@ -1,7 +1,7 @@
 /* Runs a server's checkpointer: its steps on the loop, and its file calls on the background thread. */
 #pragma once
 
-#include "engine/checkpoint/checkpoint.h"
+#include "engine/checkpoint.h"
 #include "net/loop.h"
 
 struct service;

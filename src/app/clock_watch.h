@@ -1,8 +1,8 @@
-/* The server's side of engine/time/clock_guard.h: starts it, compares the system clock with the other nodes, and logs
+/* The server's side of engine/clock_guard.h: starts it, compares the system clock with the other nodes, and logs
  * each change. Loop thread. */
 #pragma once
 
-#include "engine/time/clock_guard.h"
+#include "engine/clock_guard.h"
 #include "service/service.h"
 
 /* Starts zeroed. */

@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
-#include "engine/storage/damage.h"
+#include "engine/damage.h"
 #include "engine/upkeep.h"
 #include "net/forwarded.h"
 #include "net/loop.h"

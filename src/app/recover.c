@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "base/notify.h"
-#include "engine/checkpoint/checkpoint.h"
+#include "engine/checkpoint.h"
 #include "engine/upkeep.h"
 #include "log/record.h"
 

@@ -2,7 +2,7 @@
 
 #include "base/limits.h"
 #include "base/logging.h"
-#include "engine/storage/memory.h"
+#include "engine/memory.h"
 #include "model/doctor/doctor_resources.h"
 #include "net/conn.h"
 

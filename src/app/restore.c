@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/help_text.h"
 #include "cli/when.h"
-#include "engine/storage/lineage.h"
+#include "engine/lineage.h"
 #include "engine/upkeep.h"
 
 #include <errno.h>

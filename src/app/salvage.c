@@ -4,8 +4,8 @@
 #include "app/staging.h"
 #include "backup/files.h"
 #include "base/clock.h"
+#include "engine/lineage.h"
 #include "engine/queues.h"
-#include "engine/storage/lineage.h"
 #include "history/file.h"
 #include "log/record.h"
 

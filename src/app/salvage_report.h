@@ -1,7 +1,7 @@
 /* The report of `nixie log salvage` on standard output. One thread. */
 #pragma once
 
-#include "engine/storage/salvage.h"
+#include "engine/salvage.h"
 #include "log/damaged_log.h"
 
 /* Zeros are an empty report. */

@@ -4,7 +4,7 @@
 #include "backup/bounded_io.h"
 #include "backup/files.h"
 #include "base/clock.h"
-#include "engine/checkpoint/checkpoint.h"
+#include "engine/checkpoint.h"
 #include "engine/upkeep.h"
 #include "history/file.h"
 #include "log/checkpoint_file.h"

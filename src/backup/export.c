@@ -5,9 +5,9 @@
 #include "backup/bounded_io.h"
 #include "backup/files.h"
 #include "backup/verifier.h"
-#include "engine/dead_letters/letters.h"
+#include "engine/kept_copies.h"
+#include "engine/letters.h"
 #include "engine/messages.h"
-#include "engine/sources/kept.h"
 #include "engine/upkeep.h"
 #include "log/log_copy.h"
 

@@ -2,10 +2,10 @@
 
 #include "backup/files.h"
 #include "base/mem.h"
+#include "engine/damage.h"
+#include "engine/decode.h"
+#include "engine/lineage.h"
 #include "engine/queues.h"
-#include "engine/records/decode.h"
-#include "engine/storage/damage.h"
-#include "engine/storage/lineage.h"
 #include "engine/upkeep.h"
 
 #include <errno.h>

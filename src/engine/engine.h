@@ -16,7 +16,7 @@
  * engine. */
 #pragma once
 
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 #include "engine/messages.h"
 #include "engine/queues.h"
 #include "engine/upkeep.h"

@@ -36,7 +36,7 @@ bool mask_queues_each(const struct engine *e, const struct message_view *m,
 
 /* -- internal to src/engine/ --------------------------------------------------------------------- */
 
-/* The masks that apply to the message; the caller releases them. engine/search/scan.c lists the members that they depend on. */
+/* The masks that apply to the message; the caller releases them. engine/inspect/search/scan.c lists the members that they depend on. */
 struct mask mask_compile(const struct engine *e, const struct message_view *m);
 
 /* The hidden values of one message, which is read on first use. Starts as zeros. */

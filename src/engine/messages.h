@@ -1,7 +1,7 @@
 /* The verbs of messages: enqueue, claim, settle, take back, read. engine.h says what holds for all verbs. */
 #pragma once
 
-#include "engine/routing/publish.h"
+#include "engine/publish.h"
 #include "engine/state/holders.h"
 #include "log/log_part.h"
 #include "model/message.h"
@@ -159,7 +159,7 @@ struct settle {
 
 /* Settles n (1..LIMIT_BATCH) items in order, each OK or an error in ret_results: ERR_NO_MESSAGE,
  * ERR_WRONG_STATE, ERR_STALE_LEASE; ERR_OLD_NODE (defer); ERR_TOO_LARGE, ERR_DISK_FULL (an amendment);
- * ERR_REFUSED (engine/dead_letters/letter_leases.h). Returns ERR_NO_QUEUE, ERR_DISK_FULL, ERR_TOO_LARGE for the
+ * ERR_REFUSED (engine/letter_leases.h). Returns ERR_NO_QUEUE, ERR_DISK_FULL, ERR_TOO_LARGE for the
  * whole. */
 enum err engine_settle(struct engine *e, int64_t now, struct span queue, const struct settle *items,
                        size_t n, enum err *ret_results) MUST_CHECK;
@@ -227,7 +227,7 @@ enum err engine_history(struct engine *e, struct span queue, uint64_t id,
 /* A search, and what it has cost so far. */
 struct message_search {
     const struct filter *filter; /* of FILTER_WAITING */
-    struct scan *scan;           /* engine/search/scan.h, or NULL */
+    struct scan *scan;           /* engine/scan.h, or NULL */
     bool needs_batch;            /* the last message was not evaluated: call engine_list_ahead */
     uint64_t looked_at, reads, read_bytes;
     uint64_t scanned; /* the reads that the scan did */

@@ -29,7 +29,7 @@ struct queue_config {
     bool moves_dead_letters;      /* the existing ones go to the dead-letter target, too */
     bool is_patch; /* based on the current policy, so a deleted queue's mask is not added back */
     bool may_postpone;   /* ERR_UNCACHED if a new mask has to read uncached letters */
-    bool sets_retention; /* explicitly, even if to the current value (dead_letters/retention.h) */
+    bool sets_retention; /* explicitly, even if to the current value (engine/retention.h) */
 };
 enum queue_change { QUEUE_UNCHANGED, QUEUE_CREATED, QUEUE_CHANGED };
 struct queue_plan {

@@ -9,7 +9,7 @@
  * R3 the less a class of writes helps to empty the log, the earlier it is refused (FLOOR).
  * R4 the reserve consists of allocated spare files, which other programs cannot take (log_spares.c).
  *
- * R1 and R2 let compaction pass over the whole log at any time. engine/storage/space.h explains why such a pass
+ * R1 and R2 let compaction pass over the whole log at any time. engine/store/space.h explains why such a pass
  * frees enough for consumers to continue. */
 #include "log/log_int.h"
 

@@ -15,7 +15,7 @@
 #include "model/rabbitmq/exchange.h"
 #include "model/triage.h"
 
-/* Stored by number: append only. Each type has a row in engine/records/types.c. */
+/* Stored by number: append only. Each type has a row in engine/store/record_types.c. */
 enum record_type {
     RECORD_ENGINE = 1,     /* counters of the whole */
     RECORD_QUEUE = 2,      /* a queue's whole image */
@@ -161,7 +161,7 @@ struct message_image {
     bool is_retry;
     uint32_t deliveries;
     uint16_t untried; /* of them, since it was last sent again: they count for no limit */
-    /* Not stored: the phase that a transition has chosen (engine/lifecycle/transition.h); 0 = none */
+    /* Not stored: the phase that a transition has chosen (engine/store/transition.h); 0 = none */
     uint8_t next_phase;
     int64_t updated_at;
     /* pending: claimable from; processing: end of lease; discarded: gone from; dead: when its move to a
@@ -458,7 +458,7 @@ struct record_job {
     bool when_deployed, awaits_deployment;
     uint16_t quiet_seconds;
     bool is_adaptive; /* format 5: as in struct job_new */
-    /* Format 5: repeated samples of a job with `when_deployed` (engine/jobs/deployment.c). */
+    /* Format 5: repeated samples of a job with `when_deployed` (engine/redrive/jobs/deployment.c). */
     bool lacks_versions; /* only a probe can show a deployment */
     bool is_probing;     /* the sample is limited to its first letter */
     bool

@@ -14,7 +14,7 @@ enum evidence {
 
 #define DEATH_TIME_CAUSES 64
 
-/* The shortest time from a record's publication to its death, by a hash of the cause; 0: none (engine/sources/return_time.h). */
+/* The shortest time from a record's publication to its death, by a hash of the cause; 0: none (engine/return_time.h). */
 struct death_times {
     int32_t shortest_ms[DEATH_TIME_CAUSES];
 };

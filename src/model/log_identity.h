@@ -9,7 +9,7 @@
 #define LOG_IDENTITY_CLOCK_BYTES 72 /* with one */
 #define LOG_IDENTITY_BYTES_MAX 80   /* with a follower */
 
-/* See engine/time/clock_guard.h. In each member, 0 = none. */
+/* See engine/clock_guard.h. In each member, 0 = none. */
 struct clock_state {
     int64_t seen_at;     /* server time when this state was last stored */
     int64_t grace_since; /* start of the current grace period */

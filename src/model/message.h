@@ -210,8 +210,8 @@ struct message_view {
     } death;
     bool is_held;                    /* pending: waits behind the head of its key */
     bool is_deferred;                /* only a claim by sequence number takes it */
-    bool is_outbound;                /* redriven to a broker (engine/sources/outbound.c) */
-    int64_t kept_until;              /* of a kept copy (engine/sources/kept.h), else 0 */
+    bool is_outbound;                /* redriven to a broker (engine/redrive/sources/outbound.c) */
+    int64_t kept_until;              /* of a kept copy (engine/kept_copies.h), else 0 */
     struct span provenance;          /* a packed source_origin (model/source_record.h), or empty */
     struct decoded_payload *decoded; /* set by engine_decode, or NULL */
 };

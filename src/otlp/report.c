@@ -1,8 +1,8 @@
 #include "otlp/report.h"
 
 #include "engine/reports.h"
-#include "engine/routing/topics.h"
-#include "engine/routing/topology.h"
+#include "engine/topics.h"
+#include "engine/topology.h"
 #include "service/service.h"
 
 /* An AMQP span's destination may be an exchange or a routing key, which all copies of a message share. A queue without

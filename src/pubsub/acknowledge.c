@@ -1,6 +1,6 @@
 #include "pubsub/acknowledge.h"
 
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "pubsub/data.h"
 #include "service/receipt.h"
 

@@ -3,8 +3,8 @@
 
 #include "base/json_member.h"
 #include "engine/backlog.h"
-#include "engine/routing/topics.h"
-#include "engine/sources/sources.h"
+#include "engine/sources.h"
+#include "engine/topics.h"
 #include "model/predicate/binding_filter.h"
 #include "pubsub/subscription_draft.h"
 #include "pubsub/subscription_view.h"

@@ -3,8 +3,8 @@
 
 #include "base/json_member.h"
 #include "base/json_merge.h"
-#include "engine/routing/topics.h"
-#include "engine/seek/archive.h"
+#include "engine/archive.h"
+#include "engine/topics.h"
 #include "model/policy/pubsub_settings.h"
 #include "model/topic.h"
 #include "pubsub/subscription.h"

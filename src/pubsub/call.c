@@ -4,7 +4,7 @@
 #include "base/encoding.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "service/failures.h"
 #include "wire/pubsub/codec.h"
 

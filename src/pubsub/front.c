@@ -3,7 +3,7 @@
 #include "pubsub/transport.h"
 
 #include "base/mem.h"
-#include "engine/routing/topics.h"
+#include "engine/topics.h"
 #include "wire/pubsub/resource.h"
 
 #include <stdlib.h>

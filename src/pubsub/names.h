@@ -1,7 +1,7 @@
 /* Resource names (wire/pubsub/resource.h) within a call. A function that returns false has ended the call. Loop thread. */
 #pragma once
 
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 #include "pubsub/call.h"
 #include "wire/pubsub/resource.h"
 

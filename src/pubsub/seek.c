@@ -1,6 +1,6 @@
 #include "pubsub/seek.h"
 
-#include "engine/seek/seek.h"
+#include "engine/seek.h"
 #include "pubsub/subscription.h"
 
 bool pubsub_seek_check(struct rpc *c, enum err e) {

@@ -2,7 +2,7 @@
  * subscription can be named. Loop thread. */
 #pragma once
 
-#include "engine/seek/archive.h"
+#include "engine/archive.h"
 #include "pubsub/names.h"
 
 void pubsub_seek(struct rpc *c);

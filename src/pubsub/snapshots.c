@@ -2,7 +2,7 @@
 #include "pubsub/seek.h"
 
 #include "base/json_member.h"
-#include "engine/routing/topics.h"
+#include "engine/topics.h"
 #include "pubsub/admin.h"
 #include "pubsub/subscription.h"
 

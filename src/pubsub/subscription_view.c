@@ -1,8 +1,8 @@
 #include "pubsub/subscription_view.h"
 
 #include "base/json_member.h"
-#include "engine/routing/topics.h"
-#include "engine/seek/archive.h"
+#include "engine/archive.h"
+#include "engine/topics.h"
 #include "model/policy/policy_report.h"
 #include "model/policy/pubsub_settings.h"
 #include "model/policy/push_policy.h"

@@ -1,7 +1,7 @@
 #include "replica/replica.h"
 
 #include "base/logging.h"
-#include "engine/checkpoint/checkpoint.h"
+#include "engine/checkpoint.h"
 #include "engine/upkeep.h"
 #include "log/log_health.h"
 #include "log/record.h"

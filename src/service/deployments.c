@@ -1,6 +1,6 @@
 #include "service/deployments.h"
 
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 #include "engine/queues.h"
 #include "service/service.h"
 

@@ -1,4 +1,4 @@
-/* The diagnosis of a cause is the comparison of its messages with successes (engine/search/comparison.h). Successes expire, so each cause
+/* The diagnosis of a cause is the comparison of its messages with successes (engine/comparison.h). Successes expire, so each cause
  * is diagnosed in the background while it has new failures, and the result is kept (docs/design/causes.md#stored-diagnoses).
  * Loop thread. */
 #pragma once
@@ -20,7 +20,7 @@ struct span diagnosis_trigger(struct service *s, uint64_t key, bool quotes_value
 /* True if the stored diagnosis is current, or none can be made. Otherwise it is made at once, and a loop iteration follows its end. */
 bool diagnosis_prepare(struct service *s, uint64_t key);
 
-/* -- one diagnosis, in the steps of engine/search/comparison.h --------------------------------- */
+/* -- one diagnosis, in the steps of engine/comparison.h --------------------------------- */
 
 struct diagnosis {
     struct comparison *comparison;

@@ -5,10 +5,10 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 #include "engine/messages.h"
+#include "engine/prefetch.h"
 #include "engine/queues.h"
-#include "engine/storage/prefetch.h"
 #include "service/consumers/consumer.h"
 #include "service/service.h"
 

@@ -1,6 +1,6 @@
 #include "service/http_call.h"
 
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 
 static void on_commit(struct barrier_waiter *w) {
     connection_go_on(((struct http_call *)w)->connection);

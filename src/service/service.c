@@ -1,6 +1,6 @@
 #include "service/service.h"
 
-#include "engine/time/clock_guard.h"
+#include "engine/clock_guard.h"
 #include "log/log.h"
 #include "log/log_health.h"
 #include "log/log_pressure.h"

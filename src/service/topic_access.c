@@ -1,6 +1,6 @@
 #include "service/topic_access.h"
 
-#include "engine/routing/topics.h"
+#include "engine/topics.h"
 #include "service/service.h"
 
 struct check {

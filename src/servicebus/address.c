@@ -1,7 +1,7 @@
 #include "servicebus/address.h"
 
 #include "engine/lookup.h"
-#include "engine/routing/topics.h"
+#include "engine/topics.h"
 #include "http/query.h"
 #include "model/ascii.h"
 #include "model/predicate/message_fields.h"

@@ -5,7 +5,7 @@
 #include "servicebus/connection.h"
 
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "model/rabbitmq/version.h"
 #include "service/failures.h"
 #include "servicebus/link.h"

@@ -2,8 +2,8 @@
 
 #include "base/json_merge.h"
 #include "base/mem.h"
-#include "engine/routing/listings.h"
-#include "engine/routing/topics.h"
+#include "engine/listings.h"
+#include "engine/topics.h"
 #include "model/predicate/message_fields.h"
 
 #include <stdlib.h>

@@ -2,10 +2,10 @@
 #include "servicebus/management.h"
 
 #include "base/be.h"
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 #include "engine/lookup.h"
+#include "engine/prefetch.h"
 #include "engine/queues.h"
-#include "engine/storage/prefetch.h"
 #include "model/metadata/envelope.h"
 #include "servicebus/encode.h"
 #include "servicebus/session.h"

@@ -2,7 +2,7 @@
 #include "servicebus/management.h"
 
 #include "base/be.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "servicebus/session.h"
 #include "servicebus/transaction.h"
 #include "wire/amqp1/writer.h"

@@ -1,8 +1,8 @@
 #include "servicebus/receive.h"
 
+#include "engine/prefetch.h"
 #include "engine/queues.h"
-#include "engine/routing/topology.h"
-#include "engine/storage/prefetch.h"
+#include "engine/topology.h"
 #include "service/receipt.h"
 #include "servicebus/session.h"
 #include "servicebus/settle.h"

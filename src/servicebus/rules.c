@@ -2,7 +2,7 @@
 #include "servicebus/entities.h"
 
 #include "base/json_merge.h"
-#include "engine/routing/topics.h"
+#include "engine/topics.h"
 #include "model/predicate/binding_filter.h"
 
 struct stored_rules {

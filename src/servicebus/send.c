@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/queues.h"
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 #include "engine/transaction.h"
 #include "servicebus/transaction.h"
 #include "wire/amqp1/writer.h"

@@ -1,7 +1,7 @@
 #include "servicebus/session.h"
 
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "wire/amqp1/writer.h"
 
 #include <stdlib.h>

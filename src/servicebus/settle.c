@@ -1,6 +1,6 @@
 #include "servicebus/settle.h"
 
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "servicebus/transaction.h"
 
 #include <sys/param.h>

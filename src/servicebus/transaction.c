@@ -2,7 +2,7 @@
 
 #include "base/be.h"
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "engine/transaction.h"
 
 #include <assert.h>

@@ -1,7 +1,7 @@
 /* Converts a connector's records to the engine's items, on the connector's thread. */
 #pragma once
 
-#include "engine/sources/sources.h"
+#include "engine/sources.h"
 #include "sources/connector.h"
 
 struct source_batch {

@@ -199,7 +199,7 @@ struct source_destination {
     size_t example_count;
     /* See struct send_target. */
     int64_t framework_retry_ms, original_partition, original_offset, last_died_at;
-    int64_t death_ms, late_return_ms; /* see engine/sources/return_time.h */
+    int64_t death_ms, late_return_ms; /* see engine/return_time.h */
 
     /* Set by inspect(), for the duration of a plan. */
     struct source_forecast {

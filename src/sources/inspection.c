@@ -1,10 +1,10 @@
 #include "sources/inspection.h"
 
 #include "base/mem.h"
-#include "engine/dead_letters/letters.h"
-#include "engine/sources/return_time.h"
-#include "engine/sources/sources.h"
-#include "engine/time/clock_guard.h"
+#include "engine/clock_guard.h"
+#include "engine/letters.h"
+#include "engine/return_time.h"
+#include "engine/sources.h"
 #include "sources/dialects.h"
 #include "sources/stored_record.h"
 

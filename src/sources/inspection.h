@@ -1,7 +1,7 @@
 /* The input and the findings of a connector's check of destinations. Filled on the loop, then used by one thread. */
 #pragma once
 
-#include "engine/sources/targets.h"
+#include "engine/send_targets.h"
 #include "sources/definition.h"
 
 struct inspection {

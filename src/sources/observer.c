@@ -1,8 +1,8 @@
-/* Reads the broker for the cohorts of a source's jobs (engine/sources/cohorts.h). The cohorts take turns on one thread. */
+/* Reads the broker for the cohorts of a source's jobs (engine/cohorts.h). The cohorts take turns on one thread. */
 #include "sources/runner.h"
 
 #include "base/mem.h"
-#include "engine/sources/cohorts.h"
+#include "engine/cohorts.h"
 #include "net/loop.h"
 #include "sources/inspection.h"
 

@@ -9,8 +9,8 @@
 #include "sources/runner.h"
 
 #include "base/mem.h"
-#include "engine/sources/cohorts.h"
-#include "engine/storage/memory.h"
+#include "engine/cohorts.h"
+#include "engine/memory.h"
 #include "net/loop.h"
 #include "sources/batch.h"
 

@@ -3,7 +3,7 @@
 
 #include "base/logging.h"
 #include "base/mem.h"
-#include "engine/sources/schemas.h"
+#include "engine/schemas.h"
 #include "sources/registry.h"
 
 #include <stdio.h>

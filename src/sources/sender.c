@@ -1,9 +1,9 @@
-/* Sends the rounds of a source's lanes (engine/sources/lanes.h), several at a time, each on its own thread and handle. */
+/* Sends the rounds of a source's lanes (engine/lanes.h), several at a time, each on its own thread and handle. */
 #include "sources/runner.h"
 
 #include "base/mem.h"
-#include "engine/sources/lanes.h"
-#include "engine/sources/sources.h"
+#include "engine/lanes.h"
+#include "engine/sources.h"
 #include "net/loop.h"
 #include "sources/dialects.h"
 #include "sources/stored_record.h"

@@ -1,7 +1,7 @@
 #include "sources/session.h"
 
 #include "base/logging.h"
-#include "engine/sources/sources.h"
+#include "engine/sources.h"
 #include "net/loop.h"
 
 #include <assert.h>

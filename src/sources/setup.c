@@ -1,8 +1,8 @@
 #include "sources/setup.h"
 
 #include "base/clock.h"
-#include "engine/dead_letters/letters.h"
-#include "engine/storage/prefetch.h"
+#include "engine/letters.h"
+#include "engine/prefetch.h"
 #include "sources/dialects.h"
 #include "sources/stored_record.h"
 

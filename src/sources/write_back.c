@@ -3,9 +3,9 @@
 
 #include "base/logging.h"
 #include "base/mem.h"
-#include "engine/dead_letters/letters.h"
-#include "engine/sources/sources.h"
-#include "engine/storage/prefetch.h"
+#include "engine/letters.h"
+#include "engine/prefetch.h"
+#include "engine/sources.h"
 #include "net/loop.h"
 #include "sources/stored_record.h"
 

@@ -7,7 +7,7 @@
 #include "engine/backlog.h"
 #include "engine/messages.h"
 #include "engine/queues.h"
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 #include "http/server.h"
 #include "model/arn.h"
 #include "service/principal.h"

@@ -12,7 +12,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "service/http_call.h"
 
 #include <stdlib.h>

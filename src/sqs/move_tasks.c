@@ -1,8 +1,8 @@
-/* Message move tasks: redrives that leave their queue (engine/dead_letters/letters.h), in Amazon's words. Nothing is kept here: the
+/* Message move tasks: redrives that leave their queue (engine/letters.h), in Amazon's words. Nothing is kept here: the
  * job knows how far it is, and goes on after a restart. */
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 #include "engine/masking.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "sqs/access.h"
 #include "sqs/handle.h"
 #include "sqs/operations.h"

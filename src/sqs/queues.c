@@ -1,4 +1,4 @@
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 #include "sqs/access.h"
 #include "sqs/fifo.h"
 #include "sqs/operations.h"

@@ -10,7 +10,7 @@
 #include "wire/sqs/sign.h"
 
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "net/loop.h"
 #include "service/consumers/long_poll.h"
 #include "service/consumers/reply_limit.h"

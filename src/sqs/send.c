@@ -1,5 +1,5 @@
 /* SendMessage and SendMessageBatch. */
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "sqs/attributes.h"
 #include "sqs/batch.h"
 #include "sqs/fifo.h"

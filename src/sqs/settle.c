@@ -1,6 +1,6 @@
 /* DeleteMessage, ChangeMessageVisibility, and their batches. */
-#include "engine/dead_letters/late_success.h"
-#include "engine/storage/prefetch.h"
+#include "engine/late_success.h"
+#include "engine/prefetch.h"
 #include "sqs/batch.h"
 #include "sqs/handle.h"
 #include "sqs/operations.h"

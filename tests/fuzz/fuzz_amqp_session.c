@@ -12,7 +12,7 @@
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
-#include "engine/verify/verify.h"
+#include "engine/admin/verify/verify.h"
 #include "service/failures.h"
 #include "sim/crash_io.h"
 

@@ -1,6 +1,6 @@
 /* A checkpoint's container and rows. The first byte selects what the rest is: a whole file, bytes that overwrite a part
  * of a valid file, or the body of a block. */
-#include "engine/checkpoint/rows.h"
+#include "engine/admin/checkpoint/rows.h"
 #include "log/checkpoint_file.h"
 #include "sim/crash_io.h"
 

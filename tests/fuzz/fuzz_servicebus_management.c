@@ -3,7 +3,7 @@
  *
  * Every request is rejected or gets one well-formed reply, and the engine stays consistent. */
 #include "base/logging.h"
-#include "engine/verify/verify.h"
+#include "engine/admin/verify/verify.h"
 #include "http/server.h"
 #include "net/conn_internal.h"
 #include "net/loop_internal.h"

@@ -11,7 +11,7 @@
 #pragma once
 
 #include "engine/engine.h"
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 #include "log/record.h"
 #include "sim/broker_content.h"
 

@@ -1,7 +1,7 @@
 /* The broker's model and the engine, side by side. */
 #include "sim/broker.h"
 
-#include "engine/routing/topology_walk.h"
+#include "engine/topology_walk.h"
 #include "model/metadata/properties.h"
 #include "sim/content.h"
 

@@ -3,8 +3,8 @@
 #include "sim/broker_int.h"
 #include "sim/broker_world.h"
 
-#include "engine/dead_letters/envelopes.h"
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
+#include "engine/store/envelopes.h"
 
 /* -- for the time of an operation: what holds for queues and exchanges is not what they were given ------ */
 

@@ -3,8 +3,8 @@
 #include "sim/broker_world.h"
 
 #include "base/mem.h"
-#include "engine/engine_int.h"
-#include "engine/records/types.h"
+#include "engine/store/context.h"
+#include "engine/store/record_types.h"
 #include "log/log_int.h"
 
 #include <assert.h>

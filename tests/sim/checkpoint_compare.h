@@ -1,7 +1,7 @@
 /* Compares an engine that started from a checkpoint with one that read the whole log. */
 #pragma once
 
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 #include "engine/upkeep.h"
 
 static inline uint64_t sum_of_locations(const struct engine_state *st, const struct slot *s) {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/rng.h"
-#include "engine/checkpoint/checkpoint.h"
+#include "engine/checkpoint.h"
 #include "sim/crash_io.h"
 
 #define CHECKPOINT_STEP_OBJECTS_MAX 24

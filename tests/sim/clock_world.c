@@ -7,9 +7,9 @@
  * K5 Once the clock is right, no timestamp is in the future, withheld messages return, and all timers run. */
 #include "sim/clock_world.h"
 
-#include "engine/engine_int.h"
-#include "engine/storage/lineage.h"
-#include "engine/time/clock_guard.h"
+#include "engine/clock_guard.h"
+#include "engine/lineage.h"
+#include "engine/store/context.h"
 
 #include <inttypes.h>
 #include <sys/param.h>

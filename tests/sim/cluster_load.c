@@ -4,7 +4,7 @@
 #include "base/limits.h"
 #include "engine/messages.h"
 #include "engine/queues.h"
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
 /* One node as its owner runs it: the part that the server has in src/app/. */
 #include "sim/cluster.h"
 
-#include "engine/routing/topology.h"
-#include "engine/time/clock_guard.h"
+#include "engine/clock_guard.h"
+#include "engine/topology.h"
 #include "engine/upkeep.h"
 #include "log/log_health.h"
 #include "sim/checkpoints.h"

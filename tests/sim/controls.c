@@ -3,7 +3,7 @@
 #include "sim/world.h"
 
 #include "base/clock.h"
-#include "engine/lifecycle/resend.h"
+#include "engine/redrive/resend.h"
 #include "sim/steps_int.h"
 
 #include <stdio.h>

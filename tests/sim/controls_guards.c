@@ -2,7 +2,7 @@
  * not what it was given, or what a guard remembers is spoilt behind it. */
 #include "sim/world.h"
 
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 
 /* -- for the time of an operation -------------------------------------------------------------------- */
 

@@ -2,9 +2,9 @@
 #include "sim/lifecycle_world.h"
 
 #include "cold_cache.h"
-#include "engine/engine_int.h"
-#include "engine/lifecycle/role.h"
+#include "engine/inspect/routing/role.h"
 #include "engine/masking.h"
+#include "engine/store/context.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* The random topology of the world of the life cycle. */
 #include "sim/lifecycle_world.h"
 
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 
 #include <stdio.h>
 

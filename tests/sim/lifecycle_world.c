@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "cold_cache.h"
-#include "engine/lifecycle/resend.h"
+#include "engine/redrive/resend.h"
 #include "sim/purge.h"
 
 #include <inttypes.h>

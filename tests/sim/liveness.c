@@ -1,6 +1,6 @@
 #include "sim/liveness.h"
 
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 #include "sim/purge.h"
 #include "sim/steps_int.h"
 

@@ -1,7 +1,7 @@
 /* Purges a queue in one call, for simulators and unit tests. */
 #pragma once
 
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 
 static inline enum err purge_all(struct engine *e, int64_t now, struct span queue,
                                  uint64_t *ret_count) {

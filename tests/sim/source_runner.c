@@ -2,10 +2,10 @@
 #include "sim/source_world.h"
 
 #include "cold_cache.h"
-#include "engine/engine_int.h"
-#include "engine/sources/cohorts.h"
-#include "engine/sources/return_time.h"
-#include "engine/sources/sources.h"
+#include "engine/cohorts.h"
+#include "engine/return_time.h"
+#include "engine/sources.h"
+#include "engine/store/context.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,9 +1,9 @@
 /* The operator of the world of sources, the choice of steps, and the end of a run. */
 #include "sim/source_world.h"
 
-#include "engine/engine_int.h"
-#include "engine/sources/kept.h"
-#include "engine/sources/sources.h"
+#include "engine/kept_copies.h"
+#include "engine/sources.h"
+#include "engine/store/context.h"
 
 #include <inttypes.h>
 

@@ -2,7 +2,7 @@
 #include "sim/source_world.h"
 
 #include "base/mem.h"
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 
 #include <inttypes.h>
 #include <stdio.h>

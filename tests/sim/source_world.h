@@ -18,7 +18,7 @@
  * P10 If a job's letters show how long they took to die, none counts as proven while it waits for the consumer's own retry. */
 #pragma once
 
-#include "engine/sources/lanes.h"
+#include "engine/lanes.h"
 #include "sim/steps_int.h"
 
 extern const struct world_kind world_of_sources;

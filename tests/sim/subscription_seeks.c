@@ -1,9 +1,9 @@
 /* Seeks, snapshots and the topic's retention. A phase of a seek is one step here, and other steps happen between them. */
 #include "sim/subscription_world.h"
 
-#include "engine/routing/topology.h"
-#include "engine/seek/archive.h"
-#include "engine/seek/seek.h"
+#include "engine/archive.h"
+#include "engine/seek.h"
+#include "engine/topology.h"
 
 enum { LIST_SNAPSHOT, RESET_QUEUE, COPY_ARCHIVE, DONE };
 enum { SNAPSHOT_LIFETIME_MS = 2 * HOUR_MS, COPIES_TO_BEGIN = 150 };

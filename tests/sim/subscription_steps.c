@@ -1,8 +1,8 @@
 /* The steps of the world of subscriptions: publishing through filters, workers, webhook calls, and faults. */
 #include "sim/subscription_world.h"
 
-#include "engine/engine_int.h"
-#include "engine/routing/topics.h"
+#include "engine/store/context.h"
+#include "engine/topics.h"
 #include "model/predicate/binding_filter.h"
 
 #include <assert.h>

@@ -2,8 +2,8 @@
 #include "sim/subscription_world.h"
 
 #include "base/mem.h"
-#include "engine/routing/topics.h"
-#include "engine/seek/archive.h"
+#include "engine/archive.h"
+#include "engine/topics.h"
 
 #include <assert.h>
 #include <stddef.h>

@@ -4,7 +4,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "cold_cache.h"
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 #include "sim/checkpoint_compare.h"
 #include "sim/checkpoints.h"
 

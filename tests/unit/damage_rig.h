@@ -4,8 +4,8 @@
 #define RIG_SEGMENT_BYTES LOG_SEGMENT_BYTES_MIN
 
 #include "base/le.h"
-#include "engine/engine_int.h"
-#include "engine/storage/damage.h"
+#include "engine/damage.h"
+#include "engine/store/context.h"
 #include "log/format.h"
 #include "log/log_damage.h"
 #include "sim/cold_cache.h"

@@ -1,7 +1,7 @@
 /* The part of a source's sender, for tests on an engine_rig. */
 #pragma once
 
-#include "engine/sources/lanes.h"
+#include "engine/lanes.h"
 #include "engine_rig.h"
 
 static inline void rig_ignore_letter(void *ctx, const struct message_view *m) {

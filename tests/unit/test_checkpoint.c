@@ -3,7 +3,7 @@
 #define RIG_SEGMENT_BYTES LOG_SEGMENT_BYTES_MIN
 #include "engine_rig.h"
 
-#include "engine/checkpoint/pass.h"
+#include "engine/admin/checkpoint/pass.h"
 #include "engine/tokens.h"
 #include "log/checkpoint_file.h"
 

@@ -1,10 +1,10 @@
 /* The cases of a wrong clock that tests/sim/clock_world.c does not cover. */
 #include "topology_rig.h"
 
-#include "engine/engine_int.h"
+#include "engine/archive.h"
+#include "engine/clock_guard.h"
 #include "engine/key_locks.h"
-#include "engine/seek/archive.h"
-#include "engine/time/clock_guard.h"
+#include "engine/store/context.h"
 #include "engine/tokens.h"
 #include "engine/upkeep.h"
 #include "model/policy/servicebus_settings.h"

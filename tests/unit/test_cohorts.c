@@ -1,7 +1,7 @@
 /* The closing of letters that were sent to a broker, with the test in the place of the observer. */
 #include "redrive_rig.h"
 
-#include "engine/sources/cohorts.h"
+#include "engine/cohorts.h"
 #include "model/dialect/attempt.h"
 #include "model/metadata/value.h"
 

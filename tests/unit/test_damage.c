@@ -2,10 +2,10 @@
 #include "damage_rig.h"
 
 #include "base/logging.h"
-#include "engine/dead_letters/letter_leases.h"
 #include "engine/key_locks.h"
+#include "engine/letter_leases.h"
 #include "engine/lookup.h"
-#include "engine/seek/seek.h"
+#include "engine/seek.h"
 
 #define FLUSHING_BATCHES 20 /* more than the log keeps in memory */
 

@@ -12,8 +12,8 @@
 
 #include "base/logging.h"
 #include "base/mem.h"
-#include "engine/records/types.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
+#include "engine/store/record_types.h"
 
 enum { SEEDS = 6, STEPS = 700, MESSAGES_MAX = 4096, FAULTS_MAX = 256, PAYLOAD_MAX = 80000 };
 

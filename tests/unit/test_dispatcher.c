@@ -2,7 +2,7 @@
 #include "engine_rig.h"
 
 #include "base/rng.h"
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 #include "service/consumers/consumer.h"
 #include "service/dispatcher.h"
 #include "service/service.h"

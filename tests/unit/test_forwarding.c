@@ -5,7 +5,7 @@
 #include "engine_rig.h"
 
 #include "base/rng.h"
-#include "engine/routing/topics.h"
+#include "engine/topics.h"
 
 enum { SEEDS = 8, STEPS = 300, SINK_MESSAGES = 150 };
 

@@ -1,7 +1,7 @@
-/* Checks the job decision's invariants (engine/jobs/decision.h) for every combination of phase, event, obstacle and flags, with counts on
+/* Checks the job decision's invariants (engine/redrive/jobs/decision.h) for every combination of phase, event, obstacle and flags, with counts on
  * both sides of each threshold, and its verdict for every state of a sample. */
 #include "check.h"
-#include "engine/jobs/phase.h"
+#include "engine/redrive/jobs/phase.h"
 
 #include <stdlib.h>
 

@@ -2,10 +2,10 @@
 #define RIG_CHECKPOINTS 20
 #include "source_rig.h"
 
-#include "engine/engine_int.h"
-#include "engine/sources/kept.h"
-#include "engine/sources/sources.h"
-#include "engine/storage/memory.h"
+#include "engine/kept_copies.h"
+#include "engine/memory.h"
+#include "engine/sources.h"
+#include "engine/store/context.h"
 
 #define NAME span_str("orders")
 #define DAY_MS INT64_C(86400000)

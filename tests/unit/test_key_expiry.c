@@ -1,5 +1,5 @@
 /* Expired idempotency keys leave memory without timers, which neither a standby nor recovery runs. */
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 #include "engine_rig.h"
 
 static void enqueue(struct rig *r, const char *key) {

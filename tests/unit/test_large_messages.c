@@ -1,7 +1,7 @@
 /* Messages of a quarter to a half of a segment on a full disk, where padding takes much of the space. */
 #define RIG_SEGMENT_BYTES (256 * 1024)
 
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 #include "engine_rig.h"
 
 #define SEGMENT RIG_SEGMENT_BYTES

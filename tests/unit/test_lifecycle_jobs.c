@@ -1,5 +1,5 @@
 /* Jobs and messages that changed behind their back. */
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 #include "topology_rig.h"
 
 static const struct act act = {.actor = {(const uint8_t *)"ann", 3}};

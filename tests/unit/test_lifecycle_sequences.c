@@ -7,7 +7,7 @@
 #define RIG_SEGMENT_BYTES LOG_SEGMENT_BYTES_MIN
 
 #include "engine/backlog.h"
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 #include "source_rig.h"
 #include "sources/batch.h"
 #include "topology_rig.h"

@@ -1,7 +1,7 @@
 /* Back-pressure between compaction and the other writers. The disk only finishes a batch when a test says so. */
 #define RIG_SEGMENT_BYTES (4 * 1024 * 1024)
 
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 #include "engine_rig.h"
 #include "log/log_pressure.h"
 

@@ -1,7 +1,7 @@
 /* Prefetching with a page cache that never keeps anything. tests/crash/test_cold_reads.py uses the real one. */
 #include "damage_rig.h"
 
-#include "engine/storage/prefetch_int.h"
+#include "engine/store/prefetch.h"
 
 enum { COUNT = 20, LEASE_MS = 1000 };
 

@@ -1,6 +1,6 @@
 /* Publishing to a topic: atomicity, shared ids, deduplication and delay. */
 #define RIG_CHECKPOINTS 20
-#include "engine/storage/memory.h"
+#include "engine/memory.h"
 #include "model/metadata/metadata.h"
 #include "sim/purge.h"
 #include "topology_rig.h"

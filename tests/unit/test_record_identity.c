@@ -1,7 +1,7 @@
 /* Which letters of a log belong to one record, and are therefore sent once. */
 #include "redrive_rig.h"
 
-#include "engine/sources/kept.h"
+#include "engine/kept_copies.h"
 #include "model/metadata/value.h"
 
 /* A payment that failed in a consumer group. */

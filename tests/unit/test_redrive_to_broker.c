@@ -1,7 +1,7 @@
 /* Lanes, samples and second deaths in the engine, with the test in the place of the broker. */
 #include "redrive_rig.h"
 
-#include "engine/sources/cohorts.h"
+#include "engine/cohorts.h"
 #include "model/metadata/value.h"
 
 /* -- lanes --------------------------------------------------------------------------------------- */

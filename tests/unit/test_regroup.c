@@ -6,8 +6,8 @@
 #define RIG_SEGMENT_BYTES LOG_SEGMENT_BYTES_MIN
 #include "topology_rig.h"
 
-#include "engine/dead_letters/letter_leases.h"
-#include "engine/engine_int.h"
+#include "engine/letter_leases.h"
+#include "engine/store/context.h"
 #include "sources/batch.h"
 
 enum { SEEDS = 6, STEPS = 200, CLASSES = 4, COUNTRIES = 3, QUEUES = 3, NOT_MERGED = -1 };

@@ -5,7 +5,7 @@
 #include "engine_rig.h"
 
 #include "engine/reports.h"
-#include "engine/sources/sources.h"
+#include "engine/sources.h"
 #include "model/source_record.h"
 
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* Error reports in the engine: scopes, keys and rejections. test_report_model.c has the life cycle. */
 #include "engine_rig.h"
 
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 #include "model/source_record.h"
 
 #define TASK "{\"task\":\"pay\",\"id\":\"t1\"}"

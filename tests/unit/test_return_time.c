@@ -1,8 +1,8 @@
 /* How long sent letters stay open, proofs for single letters, and results that must not count as a success. */
 #include "redrive_rig.h"
 
-#include "engine/sources/cohorts.h"
-#include "engine/sources/return_time.h"
+#include "engine/cohorts.h"
+#include "engine/return_time.h"
 
 enum { MINUTE_MS = 60000, WAIT_MS = 5000 };
 

@@ -1,7 +1,7 @@
 /* A seeded simulation of the policy members `rewind` and `dead_letter_topic`: random operations, restarts
  * and expiring leases, compared with a naive model after every step. */
 #include "base/rng.h"
-#include "engine/routing/topics.h"
+#include "engine/topics.h"
 #include "engine_rig.h"
 
 enum { SEEDS = 10, STEPS = 400, MESSAGES = 80, KEYS = 3, LEASE_MS = 25, LONG_LEASE_MS = 3600000 };

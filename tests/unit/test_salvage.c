@@ -3,8 +3,8 @@
 #include "check.h"
 
 #include "app/recover.h"
-#include "engine/engine_int.h"
-#include "engine/storage/salvage.h"
+#include "engine/salvage.h"
+#include "engine/store/context.h"
 #include "engine/upkeep.h"
 #include "log/damaged_log.h"
 #include "model/backup.h"

@@ -3,11 +3,11 @@
 #define RIG_SEGMENT_BYTES (4 * 1024 * 1024)
 #include "topology_rig.h"
 
-#include "engine/dead_letters/letter_leases.h"
 #include "engine/key_locks.h"
+#include "engine/letter_leases.h"
 #include "engine/lookup.h"
-#include "engine/seek/seek.h"
-#include "engine/storage/memory.h"
+#include "engine/memory.h"
+#include "engine/seek.h"
 #include "engine/transaction.h"
 #include "model/metadata/envelope.h"
 #include "model/policy/servicebus_settings.h"

@@ -5,10 +5,10 @@
 #include "topology_rig.h"
 
 #include "base/rng.h"
-#include "engine/dead_letters/letter_leases.h"
 #include "engine/key_locks.h"
+#include "engine/letter_leases.h"
 #include "engine/lookup.h"
-#include "engine/storage/salvage.h"
+#include "engine/salvage.h"
 #include "engine/transaction.h"
 #include "model/policy/servicebus_settings.h"
 #include "sim/cold_cache.h"

@@ -1,6 +1,6 @@
 /* Payloads that are stored once for all copies of a published message. */
 #define RIG_CHECKPOINTS 20
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 #include "sim/purge.h"
 #include "topology_rig.h"
 

@@ -4,8 +4,8 @@
 
 #include "base/le.h"
 #include "base/rng.h"
-#include "engine/routing/topology.h"
-#include "engine/seek/seek.h"
+#include "engine/seek.h"
+#include "engine/topology.h"
 #include "model/metadata/value.h"
 #include "sources/batch.h"
 

@@ -1,5 +1,5 @@
-/* Corners of the space policy (engine/storage/space.h) that random workloads rarely reach. */
-#include "engine/engine_int.h"
+/* Corners of the space policy (engine/store/space.h) that random workloads rarely reach. */
+#include "engine/store/context.h"
 #include "engine_rig.h"
 
 #define LIMIT (8 * RIG_SEGMENT_BYTES)

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "engine/engine.h"
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 #include "engine_rig.h"
 
 #include <string.h>

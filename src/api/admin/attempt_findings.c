@@ -1,6 +1,6 @@
 #include "api/admin/attempt_findings.h"
 
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 #include "engine/messages.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/fingerprint/title.h"

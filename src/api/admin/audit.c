@@ -4,7 +4,7 @@
 #include "api/parameters.h"
 #include "api/view.h"
 
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "model/fingerprint/fingerprint.h"
 
 #include <inttypes.h>

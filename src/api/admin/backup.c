@@ -7,7 +7,7 @@
 #include "api/front.h"
 #include "api/parameters.h"
 #include "api/view.h"
-#include "engine/storage/lineage.h"
+#include "engine/lineage.h"
 #include "http/stream.h"
 #include "log/log_copy.h"
 #include "log/log_damage.h"

@@ -2,8 +2,8 @@
 
 #include "api/admin/metrics.h"
 #include "api/front.h"
+#include "engine/lineage.h"
 #include "engine/queues.h"
-#include "engine/storage/lineage.h"
 
 #include <inttypes.h>
 #include <stdio.h>

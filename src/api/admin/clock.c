@@ -4,7 +4,7 @@
 #include "api/admin/metrics.h"
 #include "api/front.h"
 #include "api/view.h"
-#include "engine/time/clock_guard.h"
+#include "engine/clock_guard.h"
 #include "service/cluster.h"
 
 #include <inttypes.h>

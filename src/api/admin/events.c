@@ -10,7 +10,7 @@
 #include "api/kept.h"
 #include "base/mem.h"
 #include "base/number.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "http/stream.h"
 #include "model/fingerprint/title.h"
 #include "net/loop.h"

@@ -1,7 +1,7 @@
 #include "api/front.h"
 #include "api/openapi.h"
 #include "api/view.h"
-#include "engine/storage/memory.h"
+#include "engine/memory.h"
 
 void handle_root(struct call *c) {
     struct json_writer w;

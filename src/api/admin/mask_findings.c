@@ -2,8 +2,8 @@
 
 #include "engine/masking.h"
 #include "engine/messages.h"
+#include "engine/prefetch.h"
 #include "engine/queues.h"
-#include "engine/storage/prefetch.h"
 
 enum {
     QUEUE_BYTES_MAX = 1024 * 1024,

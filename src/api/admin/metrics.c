@@ -8,10 +8,10 @@
 #include "api/admin/source_metrics.h"
 #include "api/front.h"
 #include "engine/queues.h"
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 
 #include "base/mem.h"
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 #include "net/loop.h"
 #include "push/push.h"
 

@@ -3,9 +3,9 @@
 #include "api/front.h"
 #include "api/view.h"
 #include "base/logging.h"
-#include "engine/storage/damage.h"
-#include "engine/storage/lineage.h"
-#include "engine/storage/prefetch.h"
+#include "engine/damage.h"
+#include "engine/lineage.h"
+#include "engine/prefetch.h"
 #include "log/format.h"
 #include "model/backup.h"
 

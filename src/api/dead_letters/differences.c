@@ -5,7 +5,7 @@
 #include "api/view.h"
 #include "api/work.h"
 #include "base/mem.h"
-#include "engine/search/comparison.h"
+#include "engine/comparison.h"
 #include "model/fingerprint/fingerprint.h"
 #include "service/diagnosis.h"
 #include "sources/request.h"

@@ -7,8 +7,8 @@
 #include "api/work.h"
 
 #include "base/mem.h"
-#include "engine/sources/kept.h"
-#include "engine/storage/prefetch.h"
+#include "engine/kept_copies.h"
+#include "engine/prefetch.h"
 #include "model/export_cursor.h"
 
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #include "api/parameters.h"
 #include "api/view.h"
 
-#include "engine/dead_letters/group_list.h"
+#include "engine/group_list.h"
 #include "model/content/path.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/fingerprint/group_by.h"

@@ -9,7 +9,7 @@
 
 #include "base/mem.h"
 #include "engine/masking.h"
-#include "engine/sources/schemas.h"
+#include "engine/schemas.h"
 #include "model/content/edit.h"
 
 #include <assert.h>

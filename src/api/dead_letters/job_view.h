@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/json.h"
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 
 enum job_shown {
     SHOWN_WHOLE,

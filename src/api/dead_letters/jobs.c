@@ -8,7 +8,7 @@
 #include "api/reading.h"
 #include "api/sources/sources.h"
 #include "api/view.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 
 #include <assert.h>
 #include <inttypes.h>

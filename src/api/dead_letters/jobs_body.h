@@ -4,7 +4,7 @@
 #pragma once
 
 #include "api/messages/bodies.h"
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 
 /* -- jobs ------------------------------------------------------------------------------------ */
 

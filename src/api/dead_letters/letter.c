@@ -6,8 +6,8 @@
 #include "api/parameters.h"
 #include "api/sources/send_check.h"
 #include "engine/queues.h"
-#include "engine/sources/sources.h"
-#include "engine/sources/targets.h"
+#include "engine/send_targets.h"
+#include "engine/sources.h"
 #include "model/content/edit.h"
 
 #include <inttypes.h>

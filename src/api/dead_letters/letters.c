@@ -11,7 +11,7 @@
 
 #include "api/messages/preview.h"
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

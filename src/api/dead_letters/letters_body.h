@@ -5,7 +5,7 @@
 #pragma once
 
 #include "api/messages/bodies.h"
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 
 struct letters_body {
     struct span queue, reason;

@@ -2,7 +2,7 @@
 
 #include "api/access.h"
 #include "engine/masking.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 
 enum { STEP_MESSAGES = 100 };
 

@@ -5,7 +5,7 @@
  * The functions return false when the reply is set or the call comes again. Loop thread. */
 #pragma once
 
-#include "engine/dead_letters/letters.h"
+#include "engine/letters.h"
 #include "engine/messages.h"
 
 struct call;

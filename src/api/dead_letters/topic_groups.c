@@ -5,7 +5,7 @@
 #include "api/work.h"
 #include "base/hash_table.h"
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 
 #include <stdlib.h>
 

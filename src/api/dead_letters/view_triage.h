@@ -2,8 +2,8 @@
 #pragma once
 
 #include "base/json.h"
-#include "engine/dead_letters/distinctions.h"
-#include "engine/dead_letters/letters.h"
+#include "engine/distinctions.h"
+#include "engine/letters.h"
 
 /* groups.c */
 void view_group(const struct group_view *g, bool hides_values, struct distinctions *d,

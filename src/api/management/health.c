@@ -2,7 +2,7 @@
 #include "api/management/internal.h"
 
 #include "api/parameters.h"
-#include "engine/storage/memory.h"
+#include "engine/memory.h"
 #include "service/cluster.h"
 
 #include <stdio.h>

@@ -4,9 +4,9 @@
 #include "api/work.h"
 
 #include "base/mem.h"
-#include "engine/routing/listings.h"
-#include "engine/routing/topology_walk.h"
-#include "engine/storage/prefetch.h"
+#include "engine/listings.h"
+#include "engine/prefetch.h"
+#include "engine/topology_walk.h"
 
 #include <stdlib.h>
 

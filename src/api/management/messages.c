@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "engine/masking.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 
 #include <stdlib.h>
 #include <sys/param.h>

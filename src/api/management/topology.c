@@ -3,7 +3,7 @@
 
 #include "api/topology/topology_body.h"
 #include "base/percent.h"
-#include "engine/routing/vhosts.h"
+#include "engine/vhosts.h"
 #include "service/consumers/consumer.h"
 #include "service/topic_access.h"
 

@@ -1,8 +1,8 @@
 /* POST /queues/{queue}/errors: the error of a delivery that is settled through another protocol or broker. */
 #include "api/access.h"
 #include "api/front.h"
+#include "engine/prefetch.h"
 #include "engine/reports.h"
-#include "engine/storage/prefetch.h"
 #include "service/receipt.h"
 
 #include <inttypes.h>

@@ -6,7 +6,7 @@
 #include "api/work.h"
 
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "model/filter/filter.h"
 #include "model/schema/payload.h"
 

@@ -5,7 +5,7 @@
 #include "api/parts.h"
 #include "api/view.h"
 #include "base/json_merge.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "model/arn.h"
 #include "model/metadata/metadata.h"
 #include "model/policy/pubsub_settings.h"

@@ -1,7 +1,7 @@
 #include "api/messages/claims.h"
 #include "api/reading.h"
 #include "api/view.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 
 static void settle_one(struct call *c, enum settle_action action) {
     struct json *json;

@@ -3,7 +3,7 @@
 #include "api/kept.h"
 #include "api/messages/trace_view.h"
 #include "api/view.h"
-#include "engine/dead_letters/application_frames.h"
+#include "engine/application_frames.h"
 #include "engine/messages.h"
 
 #include <assert.h>

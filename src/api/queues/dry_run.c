@@ -4,7 +4,7 @@
 #include "api/view.h"
 #include "api/work.h"
 #include "base/mem.h"
-#include "engine/dead_letters/retention.h"
+#include "engine/retention.h"
 
 #include <stdlib.h>
 

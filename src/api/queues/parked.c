@@ -4,7 +4,7 @@
 #include "api/view.h"
 #include "api/work.h"
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "engine/queues.h"
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 
 #define ETAG_BYTES 17
 

@@ -8,7 +8,7 @@
 #include "alerts/alerts.h"
 #include "api/queues/attention.h"
 #include "engine/alert_state.h"
-#include "engine/routing/topics.h"
+#include "engine/topics.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_report.h"
 #include "model/policy/pubsub_settings.h"

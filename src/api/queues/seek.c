@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "engine/seek/seek.h"
+#include "engine/seek.h"
 #include "model/webhook_id.h"
 
 #include <inttypes.h>

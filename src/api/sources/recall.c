@@ -2,7 +2,7 @@
 #include "api/sources/action.h"
 #include "api/sources/sources.h"
 #include "api/view.h"
-#include "engine/sources/kept.h"
+#include "engine/kept_copies.h"
 
 struct recalling {
     struct source_action action; /* first */

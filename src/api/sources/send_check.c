@@ -7,8 +7,8 @@
 #include "api/work.h"
 #include "base/mem.h"
 #include "base/number.h"
-#include "engine/sources/sources.h"
-#include "engine/sources/targets.h"
+#include "engine/send_targets.h"
+#include "engine/sources.h"
 
 #include <stdlib.h>
 

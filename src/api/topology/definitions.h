@@ -3,7 +3,7 @@
 
 #include "api/front.h"
 
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 
 #define NOT_CARRIED_MAX 1000  /* listed in the report; all are counted */
 enum { REASON_BYTES = 1000 }; /* why an entry is not carried; cut */

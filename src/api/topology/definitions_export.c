@@ -13,7 +13,7 @@
 #include "base/clock.h"
 #include "base/json_member.h"
 #include "base/mem.h"
-#include "engine/routing/topology_walk.h"
+#include "engine/topology_walk.h"
 #include "model/predicate/binding_filter.h"
 #include "model/scope.h"
 #include "model/topic.h"

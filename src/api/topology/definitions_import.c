@@ -5,8 +5,8 @@
 
 #include "base/json_member.h"
 #include "base/mem.h"
-#include "engine/routing/topics.h"
-#include "engine/routing/vhosts.h"
+#include "engine/topics.h"
+#include "engine/vhosts.h"
 #include "model/predicate/binding_filter.h"
 #include "model/scope.h"
 

@@ -4,7 +4,7 @@
 #include "api/topology/topology_body.h"
 #include "api/view.h"
 
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 #include "model/scope.h"
 
 #include <string.h>

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "api/front.h"
-#include "engine/routing/topics.h"
+#include "engine/topics.h"
 
 /* Validates the topic's name, authorizes the action and looks the topic up. False when the reply is set. */
 bool call_topic(struct call *c, enum action action, struct exchange_view *ret) MUST_CHECK;

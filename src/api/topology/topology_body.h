@@ -2,7 +2,7 @@
  * functions: JSON in, structs or errors out; nothing here asks the engine. Any thread. */
 #pragma once
 
-#include "engine/routing/topics.h"
+#include "engine/topics.h"
 #include "model/fields.h"
 #include "model/rabbitmq/exchange.h"
 

@@ -3,7 +3,7 @@
 #include "api/parameters.h"
 #include "api/view.h"
 
-#include "engine/routing/vhosts.h"
+#include "engine/vhosts.h"
 #include "model/scope.h"
 
 static void reply_vhost(struct call *c, struct span vhost, const struct vhost_settings *s,

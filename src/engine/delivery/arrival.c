@@ -1,6 +1,6 @@
 /* The rules that a queue applies to an arriving message: limits, priority, TTL and order. */
-#include "engine/engine_int.h"
-#include "engine/key_hashes.h"
+#include "engine/store/context.h"
+#include "engine/store/key_hashes.h"
 
 static uint64_t unfinished(const struct queue *q) {
     return q->count[STATE_PENDING] + q->count[STATE_PROCESSING] + q->count[STATE_PARKED];

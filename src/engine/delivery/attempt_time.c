@@ -1,7 +1,7 @@
 #include "engine/delivery/attempt_time.h"
 
 #include "base/clock.h"
-#include "engine/guard.h"
+#include "engine/delivery/guard.h"
 
 #include <sys/param.h>
 

@@ -4,7 +4,7 @@
  * of the claim is in the message's history, which is read only if there is a limit or the attempt was long. */
 #pragma once
 
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 
 /* The first lease of an attempt. CLAIM_HELD stays. */
 static inline int64_t attempt_first_lease_ms(const struct queue *q, const struct claim *claim,

@@ -1,8 +1,8 @@
 #include "engine/delivery/rejection.h"
 
-#include "engine/dead_letters/envelopes.h"
-#include "engine/dead_letters/error_report.h"
-#include "engine/guard.h"
+#include "engine/delivery/guard.h"
+#include "engine/delivery/reports/error_report.h"
+#include "engine/store/envelopes.h"
 #include "model/dialect/workflow.h"
 #include "model/policy/policy_extensions.h"
 

@@ -2,7 +2,7 @@
  * (docs/guides/retries.md). Internal to src/engine/. */
 #pragma once
 
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 
 /* Applies SETTLE_REJECT or SETTLE_RETURN to a message in flight. */
 void settle_rejection(struct engine *e, struct slot *s, int64_t now, const struct settle *item);

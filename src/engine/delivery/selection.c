@@ -1,8 +1,8 @@
 #include "engine/delivery/selection.h"
 
+#include "engine/delivery/guard.h"
 #include "engine/delivery/throttle.h"
 #include "engine/delivery/tracking.h"
-#include "engine/guard.h"
 
 #include <sys/param.h>
 

@@ -2,7 +2,7 @@
  * messages qualify, so the order within a key is kept. Internal to src/engine/. */
 #pragma once
 
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 #include "model/protection/protection.h"
 
 /* The part of the ready set that probes are taken from changes with each round: a half-open period, or a webhook's wait. */

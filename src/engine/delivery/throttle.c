@@ -1,7 +1,7 @@
 #include "engine/delivery/throttle.h"
 
+#include "engine/delivery/guard.h"
 #include "engine/delivery/selection.h"
-#include "engine/guard.h"
 #include "model/policy/push_policy.h"
 
 #include <sys/param.h>

@@ -1,7 +1,7 @@
 #include "engine/delivery/tracking.h"
 
 #include "base/mem.h"
-#include "engine/guard.h"
+#include "engine/delivery/guard.h"
 
 #include <stdlib.h>
 #include <sys/param.h>

@@ -3,7 +3,7 @@
  * src/engine/. */
 #pragma once
 
-#include "engine/engine_int.h"
+#include "engine/store/context.h"
 #include "model/protection/protection.h"
 
 /* Where a failure came from. */

@@ -1,4 +1,4 @@
-/* Totals over all messages that the space policy (engine/storage/space.h) decides by. They are derived from the
+/* Totals over all messages that the space policy (engine/store/space.h) decides by. They are derived from the
  * slots, so recovery and standbys arrive at the same figures. */
 #pragma once
 

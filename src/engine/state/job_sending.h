@@ -12,7 +12,7 @@ struct deferred_letters {
     size_t next;
 };
 
-/* engine/jobs/destinations.h */
+/* engine/redrive/jobs/destinations.h */
 struct job_destination {
     uint64_t hash;  /* of its name */
     struct buf ids; /* uint64_t: its letters, until it has progress */
@@ -20,7 +20,7 @@ struct job_destination {
     bool has_progress, is_stalled;
 };
 
-/* engine/sources/cohorts.h. The times are on its monotonic clock. */
+/* engine/cohorts.h. The times are on its monotonic clock. */
 struct cohort {
     struct cohort *older;
     uint64_t id;          /* the job's number is its upper half */
@@ -68,7 +68,7 @@ struct job_sending {
     char *waiting_for;
     char *suspected_failure; /* as in struct job_view, or NULL */
 
-    /* engine/sources/return_time.h */
+    /* engine/return_time.h */
     struct death_times death_times;
     struct buf closings;
 

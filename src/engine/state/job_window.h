@@ -1,5 +1,5 @@
 /* The window of a redrive: how many of its letters may await an outcome (docs/design/redrive.md#pacing).
- * Only arithmetic; engine/jobs/pacing.h supplies the events. Not durable: after a restart it starts small again.
+ * Only arithmetic; engine/redrive/jobs/pacing.h supplies the events. Not durable: after a restart it starts small again.
  *
  * W1 The size is never below the initial size.
  * W2 A success adds at most one letter, and a failure removes one.
@@ -9,7 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define WAIT_BEHIND_MS 1000 /* until a message behind live traffic gets a turn (engine/claim.c) */
+#define WAIT_BEHIND_MS                                                                             \
+    1000 /* until a message behind live traffic gets a turn (engine/delivery/claim.c) */
 #define SHARE_OF_THOSE_BEHIND 10 /* then one delivery in so many is such a message */
 #define SEND_TIME_BUCKETS 64
 

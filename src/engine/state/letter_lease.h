@@ -1,4 +1,4 @@
-/* The lease on a dead letter (engine/dead_letters/letter_leases.h). It is not durable: the token is in the letter's
+/* The lease on a dead letter (engine/letter_leases.h). It is not durable: the token is in the letter's
  * extra, and the end is its timer. slot_detach ends it. */
 #pragma once
 

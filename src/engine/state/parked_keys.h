@@ -1,6 +1,6 @@
 /* The keys that a person parked in a queue. Where messages have an order, their line is held as it stands. Where they
  * have none, those of the key are taken into a line of their own (line_take_in) by whoever finds them: who reads a key on
- * its way in, changes a message, claims, or looks for them (engine/park.c). Which ones were found is not durable. */
+ * its way in, changes a message, claims, or looks for them (engine/delivery/park.c). Which ones were found is not durable. */
 #pragma once
 
 #include "log/log.h"

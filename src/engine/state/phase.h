@@ -1,5 +1,5 @@
 /* A message's phase in its life cycle. It is derived from the stored fields, and selects a row of the transition table
- * (engine/lifecycle/transition.h). */
+ * (engine/store/transition.h). */
 #pragma once
 
 #include "log/record.h"

@@ -1,7 +1,7 @@
-/* The one gate for everything that time removes (engine/time/clock_guard.h has the rules). Internal to src/engine/.
+/* The one gate for everything that time removes (engine/clock_guard.h has the rules). Internal to src/engine/.
  *
  * A held message keeps its timer at TIME_NEVER, and a held queue leaves the held work out of its timer. The review
- * that follows a hold (engine/time/review.h) sets both again. */
+ * that follows a hold (engine/admin/review.h) sets both again. */
 #pragma once
 
 #include "engine/state/state.h"

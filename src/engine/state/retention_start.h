@@ -1,4 +1,4 @@
-/* The start of a queue's retention (dead_letters/retention.h) in its record. It is a member of the JSON object `alert_state`, where
+/* The start of a queue's retention (engine/retention.h) in its record. It is a member of the JSON object `alert_state`, where
  * release 0.4 ignores it; that release refuses the field in which 0.5 stored it. Pure functions. */
 #pragma once
 

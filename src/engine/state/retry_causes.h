@@ -1,7 +1,7 @@
 /* The index of retrying messages by cause (docs/design/causes.md#retrying-messages). A message is retrying from a failure until it
  * succeeds, dies or leaves its queue.
  *
- * The apply functions only mark such a message as RETRY_UNSORTED, and keep the counts. engine/dead_letters/retrying.h derives its cause.
+ * The apply functions only mark such a message as RETRY_UNSORTED, and keep the counts. engine/delivery/retrying.h derives its cause.
  * Nothing here is durable, or part of the checksum. */
 #pragma once
 

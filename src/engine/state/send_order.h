@@ -25,7 +25,7 @@ struct send_order {
     bool has_other_keys;    /* further or unknown keys, or letters without one */
     size_t postponed_count; /* the last of `ids` */
     struct buf picks;       /* the sample, until job_review_order has used its outcomes */
-    /* While engine/jobs/order.c builds it: */
+    /* While engine/redrive/jobs/order.c builds it: */
     enum { PASS_NONE, PASS_COUNT, PASS_PICK, PASS_ADD } pass;
     uint64_t visited;        /* letters in this pass */
     struct sampler *sampler; /* owned, or NULL */

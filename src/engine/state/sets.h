@@ -32,7 +32,7 @@ enum set {
     SET_HELD,       /* pending, behind the head of its key */
     SET_UNSENT,     /* outbound, and not yet confirmed by the broker */
     SET_DEAD_ASIDE, /* dead and not claimable: leased, deferred or replaced by an edited copy */
-    SET_SENT,       /* kept copies: succeeded and outbound (engine/sources/kept.h) */
+    SET_SENT,       /* kept copies: succeeded and outbound (engine/kept_copies.h) */
     SET_COUNT,
 };
 

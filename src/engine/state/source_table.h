@@ -9,7 +9,7 @@ struct engine_state;
 
 #define LATE_RETURN_TOPICS 8
 
-/* engine/sources/return_time.h */
+/* engine/return_time.h */
 struct late_return {
     uint64_t topic; /* a hash */
     int64_t ms, at; /* the longest time, and when the latest one was measured */

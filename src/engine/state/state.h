@@ -4,7 +4,7 @@
  * A message is a slot of 56 bytes; what a message needs beyond that (a time, a lease, a failure)
  * sits in its `extra`, and what there is of it since it first died in its `letter`. Payloads,
  * headers and texts stay in the log. Each slot is in exactly one ordered set of its queue; the set
- * follows from its state and `aside`. engine/lifecycle/transition.c has the table of its life cycle.
+ * follows from its state and `aside`. engine/store/transition.c has the table of its life cycle.
  *
  * S1 count[] of a queue equals the sizes of its sets; count and open of a cause group equal the
  *    letters that name it. A letter that moved to another queue is pending there, and counts as one while
@@ -88,7 +88,7 @@ struct slot {
     uint8_t crowd : 2;         /* enum crowd */
     uint8_t is_kept_copy : 1;  /* in SET_SENT */
     uint8_t is_resent : 1;     /* in PHASE_RESENT or PHASE_UNSENT */
-    uint8_t has_successor : 1; /* lifecycle/successor.h */
+    uint8_t has_successor : 1; /* delivery/successor.h */
     /* Hints that are not durable: */
     uint8_t was_extended : 1; /* updated_at may be well after the claim */
     uint8_t lost_worker : 1;  /* if it is isolated, the reason is that its worker died */
@@ -134,11 +134,12 @@ static inline int64_t idempotency_until(const struct extra *x) {
 struct line_place {
     uint64_t key, rank; /* as in its image */
     uint32_t slot;
-    uint32_t line;           /* 0 = it is in none now */
-    uint8_t counted_as;      /* enum state, as its line counts it; STATE_COUNT = not at all */
-    bool is_redriven;        /* counted in its line's `redriven` */
-    bool is_placeholder;     /* for a letter in another queue (key_holds.h) */
-    bool is_provisional;     /* it succeeded ahead of its turn (engine/rewind.h); not durable */
+    uint32_t line;       /* 0 = it is in none now */
+    uint8_t counted_as;  /* enum state, as its line counts it; STATE_COUNT = not at all */
+    bool is_redriven;    /* counted in its line's `redriven` */
+    bool is_placeholder; /* for a letter in another queue (key_holds.h) */
+    bool
+        is_provisional; /* it succeeded ahead of its turn (engine/delivery/rewind.h); not durable */
     uint32_t before, behind; /* in the line; of the free ones: behind */
     uint32_t crowd;          /* held by hand: its crowd, which stood in its extra */
 };
@@ -169,7 +170,7 @@ struct letter {
     int64_t died_at;
     uint64_t dead_seq;
     uint64_t edited_to : 53;
-    /* Not durable, and only for a message that is open in a job (lifecycle/republish.h): */
+    /* Not durable, and only for a message that is open in a job (inspect/republish.h): */
     uint64_t has_doubtful_copy : 1, has_suspect_copy : 1, has_failed : 1, repeats : 3;
     uint32_t slot;
     union {
@@ -227,7 +228,7 @@ struct group {
     uint32_t next_of_queue, previous_of_queue; /* places */
 };
 
-/* engine/jobs/recent.h. Zeros are the initial state. */
+/* engine/redrive/jobs/recent.h. Zeros are the initial state. */
 struct job_recent {
     uint64_t failed_before, total_before; /* the job's outcomes before the block or check */
     uint64_t block_size;
@@ -248,7 +249,7 @@ struct job {
     uint64_t count_max;
     uint64_t shown_position; /* of a cancel job: the end of the log at `ages_from`; 0 = unknown */
     uint32_t swept_slots;    /* in the search for letters that the job cannot change */
-    struct buf related;      /* engine/jobs/job_audit.h */
+    struct buf related;      /* engine/redrive/jobs/job_audit.h */
     uint64_t *sample_ids;    /* pause_bypass.h */
     unsigned sample_count;
     struct send_order order;       /* of the selected letters */
@@ -285,7 +286,7 @@ struct queue {
     bool has_cold_claim;  /* a consumer waits for a prefetch, so the length limit waits too */
     bool on_expires_list; /* its time to live without a use has changed */
     bool on_unrouted_list, on_forwarding_list;
-    bool is_seeking, is_being_copied; /* engine/seek/; not durable */
+    bool is_seeking, is_being_copied; /* engine/admin/seek/; not durable */
     /* For a seek's plan; not durable. The latest change to a succeeded or archived message that is now gone, or 0;
      * and the succeeded messages that seeks have replaced. */
     int64_t retained_after;
@@ -361,7 +362,7 @@ struct queue {
     uint32_t dead_trim_group;  /* the place it has reached, 0 = none: it begins */
     uint32_t dead_trim_groups; /* that it has seen */
     struct letter_place dead_trim_after;
-    struct letter_place retention_start; /* dead_letters/retention.h */
+    struct letter_place retention_start; /* engine/retention.h */
     int64_t moved_trim_at;    /* next step of expire_moved (retention.h); 0 = the policy lacks it */
     struct timers key_expiry; /* idempotency keys by the end of their windows */
     uint64_t position;        /* of its image in the log, 0 = none */

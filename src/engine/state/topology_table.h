@@ -66,7 +66,7 @@ struct queue_numbers {
     size_t count, cap;
 };
 
-/* The last result of a function of engine/routing/listings.h. */
+/* The last result of a function of engine/listings.h. */
 struct listing_cache {
     bool is_current;
     uint64_t exchange; /* the number of the topic whose subscriptions it lists */

@@ -104,7 +104,7 @@ struct effective_policy {
     bool discards_evicted;      /* expired and dropped messages leave no dead letter */
     bool is_transient;          /* the queue is deleted when the server starts */
     bool ttl_starts_when_due;   /* a delay does not count against the TTL */
-    bool is_error_queue;        /* engine/dead_letters/error_queue.h */
+    bool is_error_queue;        /* engine/publish/error_queue.h */
     bool requires_key;          /* consumers lock a key first (engine/key_locks.h) */
     bool deduplicates_by_id;    /* for front ends: a sender's message id is the idempotency key */
     bool is_partitioned;        /* that key includes the message's partition key */

@@ -1,4 +1,4 @@
-/* The purpose of a queue. The policy member `role` declares it, and engine/lifecycle/role.h infers it otherwise. */
+/* The purpose of a queue. The policy member `role` declares it, and engine/inspect/routing/role.h infers it otherwise. */
 #pragma once
 
 #include <stdbool.h>

@@ -5,9 +5,9 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "engine/backlog.h"
+#include "engine/clock_guard.h"
 #include "engine/queues.h"
-#include "engine/routing/topology.h"
-#include "engine/time/clock_guard.h"
+#include "engine/topology.h"
 
 #include <assert.h>
 #include <stdlib.h>

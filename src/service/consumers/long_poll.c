@@ -1,6 +1,6 @@
 #include "service/consumers/long_poll.h"
 
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "service/consumers/internal.h"
 
 static void on_timeout(struct loop_timer *t) {

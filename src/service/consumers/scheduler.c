@@ -11,7 +11,7 @@
 #include "service/consumers/internal.h"
 
 #include "base/hash.h"
-#include "engine/dead_letters/letter_leases.h"
+#include "engine/letter_leases.h"
 #include "engine/lookup.h"
 #include "service/consumers/reply_limit.h"
 

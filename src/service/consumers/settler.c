@@ -1,7 +1,7 @@
 #include "service/consumers/settler.h"
 
 #include "base/mem.h"
-#include "engine/storage/prefetch.h"
+#include "engine/prefetch.h"
 #include "service/consumers/internal.h"
 
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 
 #include "base/hash_table.h"
 #include "base/limits.h"
-#include "engine/search/comparison_basis.h"
+#include "engine/comparison_basis.h"
 #include "service/diagnosis.h"
 
 #define DIAGNOSES_FILE "diagnoses"

@@ -2,8 +2,8 @@
 #include "service/diagnosis/cache.h"
 
 #include "base/json_member.h"
-#include "engine/dead_letters/letters.h"
-#include "engine/search/comparison.h"
+#include "engine/comparison.h"
+#include "engine/letters.h"
 #include "model/fingerprint/cause.h"
 #include "service/service.h"
 

@@ -2,7 +2,7 @@
 #include "service/diagnosis/cache.h"
 
 #include "base/mem.h"
-#include "engine/search/comparison.h"
+#include "engine/comparison.h"
 #include "net/loop.h"
 #include "service/service.h"
 

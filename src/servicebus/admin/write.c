@@ -1,7 +1,7 @@
 /* PUT and DELETE: permissions, then servicebus/entities.h. */
 #include "servicebus/admin/call.h"
 
-#include "engine/routing/topology.h"
+#include "engine/topology.h"
 #include "servicebus/entities.h"
 #include "wire/atom/description.h"
 #include "wire/atom/rule.h"

@@ -1,0 +1,87 @@
+#include "engine/alert_state.h"
+
+#include "base/clock.h"
+#include "engine/state/retention_start.h"
+#include "engine/store/context.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+static enum err write_if_changed(struct engine *e, const struct queue *q,
+                                 const struct record_queue *r) {
+    if (span_equal(q->alert_state, r->alert_state))
+        return OK;
+    if (!log_allows_format(e->log, 4))
+        return ERR_OLD_NODE;
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(r)))
+        return ERR_DISK_FULL;
+    emit_queue(e, r);
+    return OK;
+}
+
+enum err engine_queue_set_alert_state(struct engine *e, struct span queue, struct span state) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    if (!q)
+        return ERR_NO_QUEUE;
+    struct record_queue r = queue_image(q);
+    struct buf storage = {.max = SIZE_MAX};
+    r.alert_state = state;
+    retention_start_set(&r, q->retention_start, &storage);
+    const enum err err = write_if_changed(e, q, &r);
+    buf_release(&storage);
+    return err;
+}
+
+void engine_audit_snooze(struct engine *e, int64_t now, struct span queue, int64_t seconds,
+                         const struct act *act) {
+    char result[64] = "snooze of alerts ended";
+    if (seconds > 0)
+        snprintf(result, sizeof result, "alerts snoozed for %" PRId64 " s", seconds);
+    const struct act who = act_cut(act);
+    const struct audit_entry entry = {.at = now,
+                                      .action = AUDIT_QUEUE_CHANGED,
+                                      .queue = queue,
+                                      .actor = who.actor,
+                                      .reason = who.reason,
+                                      .result = span_str(result)};
+    const enum err ignored = emit_audit_entry(e, LOG_USE_OPTIONAL, &entry);
+    (void)ignored;
+}
+
+uint64_t engine_cause_event_count(const struct engine *e) {
+    return e->st.cause_events;
+}
+
+void engine_cause_events(const struct engine *e, int64_t since,
+                         void (*f)(void *ctx, struct span queue, int64_t at), void *ctx) {
+    for (const struct group *g = NULL; (g = group_next_in(&e->st, NULL, g));) {
+        const struct record_group *r = &g->image;
+        const int64_t seen_at = MAX(r->first_seen, r->regressed_at);
+        const int64_t at = r->announce_at == TIME_NEVER ? seen_at : MAX(seen_at, r->announce_at);
+        if (at < since)
+            continue;
+        f(ctx, group_owner(&e->st, g), at);
+        for (const struct group *part = NULL; (part = cause_next_in(&e->st, r->key, NULL, part));) {
+            const struct queue *q = queue_at(&e->st, part->queue);
+            if (part->image.source.n > 0)
+                f(ctx, span_of(q->name, q->name_bytes), at);
+        }
+    }
+}
+
+uint64_t engine_muted_deaths(const struct engine *e, struct span queue) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    return q != NULL ? q->muted_deaths : 0;
+}
+
+int64_t engine_oldest_unmuted_death(const struct engine *e, struct span queue) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    int64_t oldest = TIME_NEVER;
+    for (const struct group *g = NULL; q != NULL && (g = group_next_in(&e->st, q, g));) {
+        const struct group *primary = cause_primary(&e->st, g->image.key);
+        if (primary != NULL && !primary->image.rules.is_muted)
+            oldest = MIN(oldest, group_oldest_death(&e->st, g));
+    }
+    return oldest != TIME_NEVER ? oldest : 0;
+}

@@ -1,0 +1,478 @@
+#include "engine/admin/seek/archive_masks.h"
+#include "engine/delivery/dead_letters/deferred_moves.h"
+#include "engine/delivery/guard.h"
+#include "engine/publish/vacate.h"
+#include "engine/sources.h"
+#include "engine/state/retention_start.h"
+#include "model/policy/alert.h"
+#include "model/policy/policy_extensions.h"
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/number.h"
+#include "engine/backlog.h"
+#include "engine/inspect/mask_scope.h"
+#include "engine/retention.h"
+#include "model/mask.h"
+#include "model/policy/policy_report.h"
+#include "model/policy/protocol_settings.h"
+#include "model/rabbitmq/stream_probe.h"
+
+#include <assert.h>
+#include <sys/param.h>
+
+static uint64_t unfinished(const struct queue *q) {
+    return q->count[STATE_PENDING] + q->count[STATE_PROCESSING] + q->count[STATE_PARKED] +
+           q->count[STATE_DEAD];
+}
+
+/* For a retention that is being set. Without that, it has no start yet. */
+static bool retention_covers_all(const struct engine *e, const struct policy *p) {
+    return p && p->keep_dead_ms && log_allows_format(e->log, LIFECYCLE_FORMAT);
+}
+
+struct record_queue new_queue(const struct engine *e, int64_t now, struct span name,
+                              const struct policy *policy, const struct policy_texts *texts) {
+    static const struct policy_texts none;
+    assert(name.n > 0 && name.n <= LIMIT_QUEUE_NAME);
+    return (struct record_queue){
+        .queue = e->st.next_queue,
+        .created_at = now,
+        .name = name,
+        .policy = policy ? *policy : policy_default(),
+        .texts = texts ? *texts : none,
+        .alert_state = span_str(retention_covers_all(e, policy) ? RETENTION_COVERS_ALL_JSON : ""),
+        .amqp = {.settings = queue_settings_none()},
+    };
+}
+
+size_t queue_room(const struct queue *q) {
+    struct record_queue r = queue_image(q);
+    return queue_bytes(&r);
+}
+
+enum err check_new_queue(const struct engine *e, struct span name) {
+    if (is_stream_probe_name(name))
+        return ERR_INVALID;
+    return e->st.live_queues < LIMIT_QUEUES ? OK : ERR_TOO_MANY_QUEUES;
+}
+
+static enum err make_queue(struct engine *e, int64_t now, struct span name, enum log_use use,
+                           struct queue **ret) {
+    const enum err err = check_new_queue(e, name);
+    if (err != OK)
+        return err;
+    if (!log_has_room(e->log, use, LOG_STATE_ROOM))
+        return ERR_DISK_FULL;
+    struct record_queue r = new_queue(e, now, name, NULL, NULL);
+    emit_queue(e, &r);
+    *ret = queue_by_number(&e->st, r.queue);
+    return OK;
+}
+
+enum err need_queue(struct engine *e, int64_t now, struct span name, enum log_use use,
+                    struct queue **ret) {
+    *ret = queue_by_name(&e->st, name);
+    if (*ret)
+        return queue_bring_back(e, *ret) ? OK : ERR_DISK_FULL;
+    return make_queue(e, now, name, use, ret);
+}
+
+/* A queue's new image and who wants it so, as one frame. */
+static enum err emit_audited(struct engine *e, const struct record_queue *r, int64_t now,
+                             enum audit_action action, const struct act *act, const char *result) {
+    struct act who = act_cut(act);
+    const struct audit_entry entry = {.at = now,
+                                      .action = action,
+                                      .queue = r->name,
+                                      .actor = who.actor,
+                                      .reason = who.reason,
+                                      .result = span_str(result)};
+    size_t bytes = queue_bytes(r) + audit_bytes(&entry);
+    if (r->dropping)
+        return emit_dropping(e, r, &entry);
+    enum log_use use = action == AUDIT_QUEUE_RESUMED ? LOG_USE_SETTLE : LOG_USE_OPTIONAL;
+    if (!log_has_room(e->log, use, bytes))
+        return ERR_DISK_FULL;
+    log_frame_begin(e->log, bytes);
+    append_audit(e, &entry); /* first: its spans may point into what the queue's image replaces */
+    append_queue(e, r);
+    log_frame_end(e->log);
+    return OK;
+}
+
+/* Like emit_audited, and closes the circuit breaker in the same frame. */
+static enum err emit_closing_breaker(struct engine *e, struct record_queue *r, int64_t now,
+                                     enum audit_action action, const struct act *act,
+                                     const char *result) {
+    r->breaker = BREAKER_CLOSED;
+    r->breaker_at = now;
+    r->breaker_until = 0;
+    enum err err = emit_audited(e, r, now, action, act, result);
+    if (err == OK)
+        breaker_state_changed(e, queue_by_number(&e->st, r->queue));
+    return err;
+}
+
+/* Lines of keys begin with the messages: a queue that holds some keeps its order. */
+static bool order_may_change(const struct queue *q) {
+    return (q->deleted_at ? queue_kept(q) : unfinished(q)) == 0 && q->count[STATE_DISCARDED] == 0;
+}
+
+/* Checks only a new target: a later change of its `allow_from` must not block this queue's other settings. `q` may be NULL. */
+static enum err check_target(const struct engine *e, const struct queue *q, struct span queue,
+                             const struct policy_texts *texts) {
+    if (!texts || texts->target.n == 0 ||
+        (q && span_equal(q->effective.texts.target, texts->target)))
+        return OK;
+    if (target_makes_cycle(e, queue, texts->target))
+        return ERR_TARGET_CYCLE;
+    const struct queue *to = queue_by_name(&e->st, texts->target);
+    return to && !policy_admits(&to->effective.texts, queue) ? ERR_TARGET_REFUSED : OK;
+}
+
+static bool closes_breaker(const struct queue *q, const struct record_queue *r) {
+    return q->breaker != BREAKER_CLOSED && q->effective.base.breaker.is_on &&
+           !r->policy.breaker.is_on;
+}
+
+/* Returns the result for the audit entry, in e->result. */
+static const char *describe_policy(struct engine *e, const struct queue *q,
+                                   const struct record_queue *r) {
+    buf_clear(&e->result);
+    policy_describe_change(&q->effective.base, &q->effective.texts, &r->policy, &r->texts,
+                           &e->result);
+    buf_add_str(&e->result, closes_breaker(q, r) ? ", circuit breaker closed" : "");
+    buf_add_byte(&e->result, 0);
+    return (const char *)e->result.p;
+}
+
+enum err queue_put_extensions(struct engine *e, int64_t now, const struct queue *q,
+                              struct span extensions, const struct act *act) {
+    struct record_queue r = queue_image(q);
+    r.texts.extensions = extensions;
+    return emit_audited(e, &r, now, AUDIT_QUEUE_CHANGED, act, describe_policy(e, q, &r));
+}
+
+enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
+                          const struct policy *policy, const struct policy_texts *texts,
+                          const struct act *act, bool *ret_created) {
+    const struct queue_config config = {.policy = policy, .texts = texts};
+    return engine_queue_configure(e, now, queue, &config, act, ret_created);
+}
+
+/* A change of a queue's settings that is decided, but not written. */
+struct update {
+    struct queue *queue; /* NULL if it is new */
+    struct record_queue image;
+    struct buf extensions, alert_state; /* storage for the image */
+    enum queue_change change;
+    bool changes_policy;
+    const char *audit_result; /* NULL: no entry, as for a protocol's modification time */
+};
+
+static enum err check_config(const struct engine *e, const struct queue *q, struct span name,
+                             const struct queue_config *config) {
+    const struct policy_texts *texts = config->texts;
+    assert(!config->policy || texts);
+    assert(!config->protocols || config->protocols->n <= LIMIT_EXTRAS);
+    enum err err = check_target(e, q, name, texts);
+    if (err != OK)
+        return err;
+    if (texts && !log_allows_format(e->log, 3) &&
+        (texts->extensions.n > 0 || alerts_need_format_3(texts->alerts)))
+        return ERR_OLD_NODE;
+    if (texts && !log_allows_format(e->log, 4) && alerts_need_format_4(texts->alerts))
+        return ERR_OLD_NODE;
+    if (texts && !log_allows_format(e->log, 5) && alerts_need_format_5(texts->alerts))
+        return ERR_OLD_NODE;
+    if (texts && !log_allows_format(e->log, 6) && alerts_need_format_6(texts->alerts))
+        return ERR_OLD_NODE;
+    if (texts && !log_allows_format(e->log, 7) && alerts_need_format_7(texts->alerts))
+        return ERR_OLD_NODE;
+    if (!q && (err = check_new_queue(e, name)) != OK)
+        return err;
+    if (!q)
+        return log_has_room(e->log, LOG_USE_ACCEPT, LOG_STATE_ROOM) ? OK : ERR_DISK_FULL;
+    const bool changes_order = config->policy && config->policy->order != q->effective.base.order;
+    return changes_order && !order_may_change(q) ? ERR_NOT_EMPTY : OK;
+}
+
+static enum err plan_policy(struct engine *e, const struct queue_config *config, struct update *u) {
+    const struct queue *q = u->queue;
+    const struct policy *policy = config->policy;
+    struct record_queue *r = &u->image;
+    r->policy = *policy;
+    r->texts = *config->texts;
+    if (q->deleted_at && !config->is_patch) {
+        r->texts.extensions =
+            policy_extensions_inherit_mask(r->texts.extensions, q->extensions, &u->extensions);
+        if (r->texts.extensions.n > LIMIT_POLICY_TEXT)
+            return ERR_TOO_LARGE;
+    }
+    if (config->sets_retention || policy->keep_dead_ms != q->effective.base.keep_dead_ms)
+        retention_start_set(
+            r, retention_covers_all(e, policy) ? RETENTION_COVERS_ALL : (struct letter_place){0},
+            &u->alert_state);
+    u->changes_policy = !policy_equal(policy, &q->effective.base) ||
+                        !policy_texts_equal(&r->texts, &q->effective.texts);
+    if (u->changes_policy) {
+        if (policy->breaker.is_on)
+            r->breaker_until = MIN(r->breaker_until, r->breaker_at + policy->breaker.open_ms);
+        u->audit_result = describe_policy(e, q, r);
+    } else if (retention_start_get(r).died_at != q->retention_start.died_at) {
+        u->audit_result = "retention applied to all stored letters";
+    }
+    return OK;
+}
+
+static void update_release(struct update *u) {
+    buf_release(&u->extensions);
+    buf_release(&u->alert_state);
+}
+
+/* Writes nothing. The caller releases `u`, also after an error. */
+static enum err plan_update(struct engine *e, int64_t now, struct span name,
+                            const struct queue_config *config, struct update *u) {
+    struct queue *q = queue_by_name(&e->st, name);
+    *u = (struct update){.queue = q, .extensions.max = SIZE_MAX, .alert_state.max = SIZE_MAX};
+    enum err err = check_config(e, q, name, config);
+    if (err != OK)
+        return err;
+    u->image = q ? queue_image(q) : new_queue(e, now, name, config->policy, config->texts);
+    if (config->protocols)
+        u->image.extras = *config->protocols;
+    if (!q)
+        u->audit_result = "";
+    else if (config->is_always_audited || !protocol_settings_equal(u->image.extras, q->extras))
+        u->audit_result = "protocol settings";
+    if (q && config->policy && (err = plan_policy(e, config, u)) != OK)
+        return err;
+    u->change = !q || q->deleted_at ? QUEUE_CREATED
+                : u->audit_result   ? QUEUE_CHANGED
+                                    : QUEUE_UNCHANGED;
+    const bool writes = u->audit_result || !span_equal(u->image.extras, q->extras);
+    return !writes || log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(&u->image))
+               ? OK
+               : ERR_DISK_FULL;
+}
+
+static enum err write_update(struct engine *e, int64_t now, struct update *u,
+                             const struct act *act) {
+    struct queue *q = u->queue;
+    struct record_queue *r = &u->image;
+    enum err err = OK;
+    if (!q)
+        return emit_audited(e, r, now, AUDIT_QUEUE_CREATED, act, u->audit_result);
+    if (u->changes_policy)
+        r->backlog_change = backlog_follow_policy(q, &r->policy);
+    if (closes_breaker(q, r))
+        err = emit_closing_breaker(e, r, now, AUDIT_QUEUE_CHANGED, act, u->audit_result);
+    else if (u->audit_result)
+        err = emit_audited(e, r, now, AUDIT_QUEUE_CHANGED, act, u->audit_result);
+    else if (!span_equal(r->extras, q->extras))
+        emit_queue(e, r);
+    if (err == OK && u->changes_policy)
+        jobs_wake_for_room(&e->st, q);
+    return err == OK ? archives_inherit_masks(e, now, q, NULL) : err;
+}
+
+enum err engine_queue_plan(struct engine *e, int64_t now, struct span queue,
+                           const struct queue_config *config, struct queue_plan *ret) {
+    struct update u;
+    const enum err err = plan_update(e, now, queue, config, &u);
+    if (err == OK)
+        *ret = (struct queue_plan){u.change, retention_start_get(&u.image)};
+    update_release(&u);
+    return err;
+}
+
+/* `q` is NULL for a new queue. */
+static bool extends_mask(const struct queue *q, struct span extensions) {
+    struct json *members = json_parse_container(extensions);
+    bool does = !mask_includes(q ? policy_extension(q->extensions, "mask") : NULL,
+                               policy_extension(members, "mask"));
+    json_free(members);
+    return does;
+}
+
+/* Emptying a deleted queue changes its image, so the update is planned again, with the inherited mask. */
+static enum err restore_and_write(struct engine *e, int64_t now, struct span name,
+                                  struct queue_config config, const struct update *planned,
+                                  const struct act *act) {
+    if (!queue_bring_back(e, planned->queue))
+        return ERR_DISK_FULL;
+    if (config.policy)
+        config.texts = &planned->image.texts;
+    struct update u;
+    enum err err = plan_update(e, now, name, &config, &u);
+    if (err == OK)
+        err = write_update(e, now, &u, act);
+    update_release(&u);
+    return err;
+}
+
+enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue,
+                                const struct queue_config *config, const struct act *act,
+                                bool *ret_created) {
+    const bool hides_more =
+        config->policy && extends_mask(queue_by_name(&e->st, queue), config->texts->extensions);
+    struct update u;
+    enum err err = plan_update(e, now, queue, config, &u);
+    *ret_created = u.change == QUEUE_CREATED;
+    if (err == OK && hides_more && config->may_postpone && u.queue &&
+        !mask_prefetch_causes(e, u.queue))
+        err = ERR_UNCACHED;
+    if (err == OK)
+        err = u.queue && u.queue->deleted_at ? restore_and_write(e, now, queue, *config, &u, act)
+                                             : write_update(e, now, &u, act);
+    update_release(&u);
+    if (err == OK && config->moves_dead_letters)
+        deferred_moves_add_all(e, queue_by_name(&e->st, queue));
+    return err == OK && hides_more ? mask_stored_causes(e, queue_by_name(&e->st, queue)) : err;
+}
+
+enum err engine_queue_pause(struct engine *e, int64_t now, struct span queue, bool paused,
+                            const struct act *act) {
+    struct queue *q = queue_by_name(&e->st, queue);
+    if (!q || queue_is_tombstone(q))
+        return ERR_NO_QUEUE;
+    if (!paused)
+        engine_queue_unthrottle(e, queue);
+    if (!paused && !q->paused_at && q->breaker == BREAKER_CLOSED)
+        return OK;
+    if (!q->paused_at)
+        q->next_job_at_pause = e->st.next_job;
+    struct act who = act_cut(act);
+    struct record_queue r = queue_image(q);
+    r.paused_at = !paused ? 0 : q->paused_at ? q->paused_at : now;
+    r.paused_by = paused ? who.actor : (struct span){0};
+    r.pause_reason = paused ? span_cut_utf8(who.reason, LIMIT_PAUSE_REASON) : (struct span){0};
+    if (!paused && q->breaker != BREAKER_CLOSED)
+        return emit_closing_breaker(e, &r, now, AUDIT_QUEUE_RESUMED, act, "circuit breaker closed");
+    return emit_audited(e, &r, now, paused ? AUDIT_QUEUE_PAUSED : AUDIT_QUEUE_RESUMED, act, "");
+}
+
+/* A source would create its queue again, without the policy and without the records already read. */
+static bool has_source(const struct engine *e, struct span queue) {
+    struct source_view source;
+    return engine_source(e, queue, &source);
+}
+
+enum err engine_queue_delete(struct engine *e, int64_t now, struct span queue, bool discard,
+                             const struct act *act) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    if (!q || queue_is_tombstone(q))
+        return ERR_NO_QUEUE;
+    if (has_source(e, queue))
+        return ERR_IN_USE;
+    if (!discard && unfinished(q) > 0)
+        return ERR_NOT_EMPTY;
+    struct record_queue r = queue_image(q);
+    r.dropping = true;
+    buf_clear(&e->result);
+    buf_printf(&e->result, "%s unfinished messages discarded", number_grouped(unfinished(q)).text);
+    buf_add_byte(&e->result, 0);
+    return emit_audited(e, &r, now, AUDIT_QUEUE_DELETED, act, (const char *)e->result.p);
+}
+
+/* -- deleted by programs (vacate.h) ------------------------------------------------------------ */
+
+static struct record_queue image_of_deleted(const struct engine *e, const struct queue *q,
+                                            int64_t now, struct buf *storage) {
+    struct record_queue r = queue_image(q);
+    if (queue_kept(q) == 0) {
+        r.dropping = true;
+        return r;
+    }
+    r.deleted_at = now != 0 ? now : 1; /* a test clock starts at 0 */
+    if (q->effective.is_push)
+        r.texts.extensions = policy_extensions_without(q->extensions, "push", storage);
+    r.extras = (struct span){0};
+    r.amqp = queue_undeclared(q, log_allows_format(e->log, LIFECYCLE_FORMAT));
+    r.paused_at = 0;
+    r.paused_by = r.pause_reason = (struct span){0};
+    r.breaker = BREAKER_CLOSED;
+    r.breaker_at = r.breaker_until = 0;
+    return r;
+}
+
+enum err emit_deleted(struct engine *e, const struct queue *q, int64_t now,
+                      const struct audit_entry *entry) {
+    struct buf storage;
+    buf_init(&storage, SIZE_MAX);
+    const struct record_queue r = image_of_deleted(e, q, now, &storage);
+    enum err err = emit_dropping(e, &r, entry);
+    buf_release(&storage);
+    return err;
+}
+
+enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
+                             const struct act *act) {
+    const struct queue *q = queue_in_use(&e->st, queue);
+    if (!q)
+        return ERR_NO_QUEUE;
+    const struct record_queue r = queue_image(q);
+    if (has_source(e, queue) && !queue_is_exclusive(q))
+        return ERR_IN_USE;
+    if (!act)
+        return emit_deleted(e, q, now, NULL);
+    buf_clear(&e->result);
+    buf_printf(&e->result, "%s unfinished messages discarded",
+               number_grouped(queue_undead(q) - q->resent).text);
+    if (queue_kept(q))
+        buf_printf(&e->result, ", %s dead letters kept", number_grouped(queue_kept(q)).text);
+    struct act who = act_cut(act);
+    const struct audit_entry entry = {.at = now,
+                                      .action = AUDIT_QUEUE_DELETED,
+                                      .queue = r.name,
+                                      .actor = who.actor,
+                                      .reason = who.reason,
+                                      .result = buf_span(&e->result)};
+    return emit_deleted(e, q, now, &entry);
+}
+
+bool queue_make_way(struct engine *e, struct queue *q, uint32_t *budget) {
+    const bool may_postpone = *budget != UINT32_MAX;
+    while (q->deleted_at && !q->dropping && queue_rest(q) > 0) {
+        if (*budget == 0 ||
+            !log_has_room(e->log, LOG_USE_REMOVE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
+            return false;
+        uint32_t most = *budget < RECORD_GONE_IDS ? *budget : RECORD_GONE_IDS;
+        const uint32_t done = queue_empty_some(e, q, most, may_postpone);
+        if (done == 0)
+            return false;
+        *budget -= done;
+    }
+    return true;
+}
+
+bool queue_bring_back(struct engine *e, struct queue *q) {
+    uint32_t all = UINT32_MAX;
+    if (!q->deleted_at || q->dropping)
+        return true;
+    if (!queue_make_way(e, q, &all))
+        return false;
+    struct record_queue r = queue_image(q);
+    r.deleted_at = 0;
+    if (!log_has_room(e->log, LOG_USE_SETTLE, queue_bytes(&r)))
+        return false;
+    emit_queue(e, &r);
+    return true;
+}
+
+bool engine_queue_is_free(struct engine *e, struct span queue) {
+    struct queue *q = queue_by_name(&e->st, queue);
+    if (!q || !q->deleted_at)
+        return true;
+    const uint64_t misses = engine_prefetch_misses(e);
+    uint32_t budget = RECORD_GONE_IDS - e->made_way;
+    bool is_free = queue_make_way(e, q, &budget);
+    e->made_way = RECORD_GONE_IDS - budget;
+    /* If the disk is full, the operation reports it. */
+    return is_free || (budget > 0 && engine_prefetch_misses(e) == misses);
+}
+
+bool goes_with_queue(const struct queue *q, bool is_moved) {
+    return q->dropping || (is_moved && q->deleted_at);
+}

@@ -1,9 +1,0 @@
-/* A message as a row of a checkpoint: all that recovery would derive from its records. */
-#pragma once
-
-#include "engine/checkpoint/rows.h"
-#include "engine/state/state.h"
-
-void message_row_of(const struct engine_state *st, const struct slot *s, struct row *ret);
-/* Creates the message. False, with nothing changed, if it exists or the row is invalid. */
-bool message_row_apply(struct engine_state *st, const struct row *row) MUST_CHECK;

@@ -1,0 +1,26 @@
+/* Gives a retrying message the cause that it would have as a dead letter (engine/state/retry_causes.h). Internal to src/engine/. */
+#pragma once
+
+#include "engine/store/context.h"
+
+/* Call after the failure is recorded. `reason` is that of outcome_final_reason. A failure that the consumer has asked for, such as
+ * throttling, is no evidence of a failing cause. Invalidates the results of engine_decode and engine_mask. */
+void retrying_note_failure(struct engine *e, const struct slot *s,
+                           const struct record_event *failure, enum reason reason,
+                           bool is_evidence);
+/* The same for a lost connection, which is recorded as a release. The message has no cause after a restart, until its next failure. */
+void retrying_note_crash(struct engine *e, struct slot *s, const struct record_event *failure,
+                         enum reason reason);
+/* Call after a report has replaced the message's error. */
+void retrying_note_late_error(struct engine *e, const struct slot *s);
+/* Call these before the outcome is recorded. */
+void retrying_note_success(struct engine *e, const struct slot *s);
+void retrying_note_death(struct engine *e, const struct slot *s, int64_t now);
+
+/* 0 if the cause is not failing. */
+int64_t retrying_failing_since(const struct engine *e, const struct retry_cause *c, int64_t now);
+/* Those of its primary group, if it has one. */
+const struct group_rules *retrying_rules(const struct engine *e, const struct retry_cause *c);
+/* Writes the ids of up to `max` of its messages that failed recently, the latest first, and returns their count. */
+size_t retrying_sample(const struct engine *e, const struct retry_cause *c, uint64_t *ret_ids,
+                       size_t max);

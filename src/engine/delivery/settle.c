@@ -1,0 +1,289 @@
+#include "engine/delivery/settle.h"
+
+#include "base/clock.h"
+#include "engine/delivery/attempt_time.h"
+#include "engine/delivery/dead_letters/unrouted.h"
+#include "engine/delivery/guard.h"
+#include "engine/delivery/rejection.h"
+#include "engine/delivery/retrying.h"
+#include "engine/delivery/rewind.h"
+#include "model/metadata/metadata.h"
+#include "model/stacktrace/trace.h"
+
+#include <assert.h>
+#include <sys/param.h>
+
+static void emit_success(struct engine *e, const struct slot *s, int64_t now, struct span detail) {
+    struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
+    r.event.detail = detail;
+    const bool has_copy =
+        s->is_resent && (s->has_successor || slot_letter(&e->st, s)->has_doubtful_copy);
+    message_transition(e, &r, has_copy ? ON_ACK_REPLACED : ON_ACK);
+    republish_note_ack(e, s, &r);
+    emit_state(e, &r);
+}
+
+/* `detail` may be NULL. */
+static void succeed(struct engine *e, struct slot *s, int64_t now, const struct span *detail) {
+    struct queue *q = queue_at(&e->st, s->queue);
+    if (s->state == STATE_PROCESSING) /* else that attempt was counted when its lease ran out */
+        attempt_note_success(e, s, now);
+    end_note(q, true, s->deliveries);
+    const bool has_failed = q->effective.retries_rejected && note_handled_failure(e, s, now);
+    const bool is_noted = !has_failed && queue_is_tracked(q);
+    const struct tracked_delivery *delivery = is_noted ? tracking_note_success(e, s, now) : NULL;
+    if (!has_failed && s->deliveries > 1)
+        retrying_note_success(e, s);
+    if (!detail && slot_has_no_story(&e->st, s))
+        emit_run(e, s->id,
+                 &(struct record_run){.queue = q->number, .event = EVENT_SUCCEEDED, .at = now});
+    else
+        emit_success(e, s, now,
+                     detail ? span_cut_utf8(*detail, LIMIT_ERROR_CLASS) : (struct span){0});
+    if (is_noted)
+        breaker_note_success(e, q, now, delivery);
+}
+
+void succeed_message(struct engine *e, struct slot *s, int64_t now) {
+    succeed(e, s, now, NULL);
+}
+
+void succeed_in_order(struct engine *e, struct slot *s, int64_t now, const struct span *detail) {
+    if (rewind_defer_success(e, s, now))
+        return;
+    uint32_t successor = rewind_successor(e, s);
+    succeed(e, s, now, detail);
+    rewind_after_success(e, successor, now);
+}
+
+void release_message(struct engine *e, struct slot *s, int64_t now, int64_t delay_ms) {
+    struct record_state r = change_of(e, s, now, EVENT_RELEASED);
+    message_transition(e, &r, ON_RETURN);
+    r.image.next_at = delay_ms > 0 ? now + delay_ms : 0;
+    r.image.in_company = false;
+    struct queue *q = queue_at(&e->st, s->queue);
+    breaker_exempt_delivery(q, &r);
+    emit_state(e, &r);
+    breaker_probe_back(e, q);
+}
+
+static void defer(struct engine *e, const struct slot *s, int64_t now) {
+    struct record_state r = change_of(e, s, now, EVENT_RELEASED);
+    message_transition(e, &r, ON_RETURN);
+    r.image.is_deferred = true;
+    r.image.next_at = r.image.expires_at = 0;
+    r.image.in_company = false;
+    emit_state(e, &r);
+    breaker_probe_back(e, queue_at(&e->st, s->queue));
+}
+
+/* One whose lease has run out is in work again, by the same delivery. */
+static void extend(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    int64_t lease_ms = item->lease_ms ? item->lease_ms : q->effective.base.lease_ms;
+    const int64_t deadline = attempt_deadline(e, s);
+    const int64_t until = MAX(now, MIN(now + lease_ms, deadline));
+    if (deadline != TIME_NEVER)
+        e->run = 0; /* a run has one lease for all its messages */
+    attempt_note_extension(s, now);
+    if (!item->is_stopping && slot_has_no_story(&e->st, s) && log_allows_format(e->log, 3)) {
+        emit_run(e, s->id,
+                 &(struct record_run){
+                     .queue = q->number, .event = EVENT_NONE, .at = now, .until = until});
+        return;
+    }
+    struct record_state r = change_of(e, s, now, EVENT_NONE);
+    message_transition(e, &r, ON_CLAIM);
+    r.image.is_retry = false;
+    r.image.is_excused = item->is_stopping;
+    r.image.next_at = until;
+    emit_state(e, &r);
+}
+
+static void fail(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
+    struct failure f = {
+        .event = EVENT_FAILED,
+        .permanent = item->permanent,
+        .is_worker_lost = item->is_generic && span_equal_str(item->error_class, "connection_lost"),
+        .is_generic =
+            item->is_generic ||
+            item->error.n + item->error_class.n + item->detail.n + item->fingerprint.n == 0,
+        .delay_ms = item->is_delay_minimum ? -1 : item->delay_ms,
+        .delay_min_ms = item->is_delay_minimum ? item->delay_ms : 0,
+        .pushback = item->pushback,
+        .error_class = span_cut_utf8(item->error_class, LIMIT_ERROR_CLASS),
+        .error = span_cut_utf8(item->error, LIMIT_ERROR),
+        .detail = trace_fit(item->detail, LIMIT_DETAIL, &e->detail),
+        .fingerprint = span_cut_utf8(item->fingerprint, LIMIT_FINGERPRINT),
+    };
+    if (f.error.n == 0)
+        f.error = span_str("unknown error");
+    fail_message(e, s, now, &f);
+}
+
+/* A delayed retry has its own wait and limit, which replace the backoff and max_retries. */
+static void requeue_failed(struct engine *e, struct slot *s, int64_t now, struct settle item) {
+    item.action = SETTLE_RETURN;
+    settle_rejection(e, s, now, &item);
+}
+
+/* A restored log repeats delivery numbers. A token of another generation is valid only for the
+ * delivery that both generations share. */
+static bool is_from_lost_history(struct engine *e, const struct slot *s,
+                                 const struct settle *item) {
+    return item->has_token && item->generation != e->st.identity.generation &&
+           !delivery_predates_fork(e, s);
+}
+
+/* After a rewind, a late report would skip a message that has to be delivered again. */
+static bool accepts_late(const struct engine *e, const struct queue *q, const struct slot *s,
+                         const struct settle *item) {
+    const struct letter *l = item->is_void_after_replay ? slot_letter(&e->st, s) : NULL;
+    return item->lease <= s->deliveries && !q->effective.rewinds &&
+           (!l || item->lease > l->deliveries_before);
+}
+
+static enum err check_message(struct engine *e, const struct queue *q, const struct slot *s,
+                              const struct settle *item) {
+    if (s->queue != q->place)
+        return ERR_NO_MESSAGE;
+    if (is_from_lost_history(e, s, item))
+        return ERR_STALE_LEASE;
+    if (s->extra && extra_at(&e->st, s->extra)->is_outbound)
+        return ERR_WRONG_STATE;
+    if (q->effective.rewinds && rewind_is_provisional(e, s))
+        return item->lease ? ERR_STALE_LEASE : ERR_WRONG_STATE;
+    return OK;
+}
+
+static bool amends(const struct settle *item) {
+    return item->amendment && item->action != SETTLE_SUCCEED && item->action != SETTLE_EXTEND;
+}
+
+static bool needs_format_3(const struct settle *item) {
+    return item->action == SETTLE_DEFER ||
+           (amends(item) && metadata_needs_format_3(item->amendment->envelope, (struct span){0}));
+}
+
+static enum err check_lease(const struct engine *e, const struct slot *s,
+                            const struct settle *item) {
+    if (s->state == STATE_PROCESSING) {
+        if (item->lease && item->lease != s->deliveries)
+            return ERR_STALE_LEASE;
+    } else if (!item->lease || item->lease != letter_lease_of(&e->st, s).token) {
+        return item->lease ? ERR_STALE_LEASE : ERR_WRONG_STATE;
+    } else if (item->action == SETTLE_REJECT) {
+        return ERR_REFUSED;
+    }
+    return needs_format_3(item) && !log_allows_format(e->log, 3) ? ERR_OLD_NODE : OK;
+}
+
+enum err settle_check(struct engine *e, const struct queue *q, const struct settle *item) {
+    uint32_t i = slot_find(&e->st, item->id);
+    if (!i)
+        return ERR_NO_MESSAGE;
+    const struct slot *s = slot_at(&e->st, i);
+    enum err err = check_message(e, q, s, item);
+    return err != OK ? err : check_lease(e, s, item);
+}
+
+/* A success is stored without a detail, which is far more compact, unless it is a webhook's response. */
+static const struct span *recorded_detail(const struct engine *e, const struct slot *s,
+                                          const struct settle *item) {
+    return item->detail.n > 0 && queue_at(&e->st, s->queue)->effective.is_push &&
+                   log_has_room(e->log, LOG_USE_OPTIONAL, STATE_RECORD_BYTES + item->detail.n)
+               ? &item->detail
+               : NULL;
+}
+
+static void settle_delivery(struct engine *e, struct slot *s, int64_t now,
+                            const struct settle *item) {
+    uint32_t successor = rewind_successor(e, s);
+    switch (item->action) {
+    case SETTLE_SUCCEED:
+        succeed_in_order(e, s, now, recorded_detail(e, s, item));
+        return;
+    case SETTLE_FAIL:
+        if (requeue_delay_applies(&queue_at(&e->st, s->queue)->effective.requeue_delay,
+                                  item->requeue))
+            requeue_failed(e, s, now, *item);
+        else
+            fail(e, s, now, item);
+        break;
+    case SETTLE_RELEASE:
+        release_message(e, s, now, item->delay_ms);
+        break;
+    case SETTLE_EXTEND:
+        extend(e, s, now, item);
+        return;
+    case SETTLE_RETURN:
+    case SETTLE_REJECT:
+        settle_rejection(e, s, now, item);
+        break;
+    case SETTLE_DEFER:
+        defer(e, s, now);
+        break;
+    }
+    rewind_after_failure(e, successor, now);
+}
+
+static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
+                           const struct settle *item) {
+    uint32_t i = slot_find(&e->st, item->id);
+    if (!i)
+        return ERR_NO_MESSAGE;
+    struct slot *s = slot_at(&e->st, i);
+    enum err err = check_message(e, q, s, item);
+    if (err != OK)
+        return err;
+    bool is_late = item->is_late && accepts_late(e, q, s, item);
+    bool waits = s->state == STATE_PENDING && !is_unrouted(s, slot_extra(&e->st, s));
+    if (is_late && item->action == SETTLE_SUCCEED && (s->state == STATE_PROCESSING || waits)) {
+        if (item->lease != s->deliveries)
+            tracking_forget_worker(e, s);
+        succeed_in_order(e, s, now, NULL);
+        return OK;
+    }
+    /* A held one may not go beside the others of its key. */
+    if (is_late && item->action == SETTLE_EXTEND &&
+        (s->state == STATE_PROCESSING || (waits && !s->held && now < attempt_deadline(e, s)))) {
+        extend(e, s, now, item);
+        return OK;
+    }
+    err = check_lease(e, s, item);
+    if (err == OK && amends(item))
+        err = amend_message(e, s, item->amendment);
+    if (err != OK)
+        return err;
+    if (s->state == STATE_DEAD)
+        settle_letter(e, i, now, item);
+    else
+        settle_delivery(e, s, now, item);
+    return OK;
+}
+
+/* Failure texts need no room here: they are shortened if they do not fit. */
+static bool has_room_to_settle(const struct engine *e, const struct settle *items, size_t n) {
+    for (size_t i = 0; i < n; i++)
+        if (items[i].action != SETTLE_SUCCEED)
+            return log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM + n * SETTLE_BYTES);
+    return log_has_room(e->log, LOG_USE_REMOVE, LOG_STATE_ROOM + n * STATE_RECORD_BYTES);
+}
+
+enum err engine_settle(struct engine *e, int64_t now, struct span queue, const struct settle *items,
+                       size_t n, enum err *ret_results) {
+    assert(n > 0 && n <= LIMIT_BATCH);
+    struct queue *q = queue_in_use(&e->st, queue);
+    if (!q)
+        return ERR_NO_QUEUE;
+    if (!has_room_to_settle(e, items, n))
+        return ERR_DISK_FULL;
+    for (size_t i = 0; i < n; i++) {
+        if (i == 0 || items[i].action != items[i - 1].action ||
+            items[i].lease_ms != items[i - 1].lease_ms)
+            e->run = 0;
+        ret_results[i] = settle_one(e, now, q, &items[i]);
+    }
+    (void)relieve(e, now);
+    return OK;
+}

@@ -1,0 +1,226 @@
+/* Chooses the cause group of a death. */
+#include "engine/store/space.h"
+
+#include "base/clock.h"
+#include "engine/delivery/reports/late_error.h"
+#include "engine/inspect/causes/group_quota.h"
+#include "engine/inspect/causes/group_search.h"
+#include "engine/inspect/causes/group_versions.h"
+#include "engine/inspect/causes/regroup.h"
+#include "engine/store/record_types.h"
+
+static void begin_group(struct engine *e, int64_t now, const struct queue *q,
+                        const struct failure_facts *facts, uint64_t key, struct group_choice *c) {
+    c->image = (struct record_group){
+        .group = e->st.next_group,
+        .queue = q->number,
+        .key = key,
+        .reason = facts->reason,
+        .is_explicit = facts->fingerprint.n > 0,
+        .state_at = now,
+        .error_class = facts->error_class,
+    };
+    if (!span_equal(facts->queue, span_of(q->name, q->name_bytes)))
+        c->image.source = facts->queue;
+    const struct group *primary = cause_primary(&e->st, key);
+    if (primary && c->image.source.n == 0) /* the new group becomes the primary one */
+        c->image.rules = primary->image.rules;
+    c->is_written = true;
+}
+
+/* The time of death cannot date an alert, because a source collects its letters later. */
+static void announce(const struct engine *e, int64_t at, struct record_group *image) {
+    if (log_allows_format(e->log, GROUP_RULES_FORMAT))
+        image->announce_at = at;
+}
+
+/* Reopens a resolved group for a new letter. The alert waits for a failure on a current version. True if the image changed. */
+static bool reopen(const struct engine *e, int64_t now, const struct queue *q, struct span version,
+                   struct record_group *image) {
+    const bool regresses = (image->state == GROUP_RESOLVED || cause_is_empty(&e->st, image->key)) &&
+                           (image->total != 0 || image->moved_in_seq != 0);
+    if (!regresses && image->announce_at != TIME_NEVER)
+        return false;
+    const bool is_superseded = group_version_is_superseded(q, now, image, version);
+    announce(e, is_superseded ? TIME_NEVER : now, image);
+    if (regresses) {
+        image->state = GROUP_OPEN;
+        image->state_at = now;
+        image->regressed_at = now;
+        image->quiet_ms = now > image->last_seen ? now - image->last_seen : 0;
+    }
+    return regresses || !is_superseded;
+}
+
+/* An upgraded group (letter_upgrade.h) has a key that was derived from the name of its dead-letter
+ * queue. That queue's own letters then take the next key. */
+static struct group *find_group(const struct engine *e, const struct queue *q, struct span owner,
+                                uint64_t *key) {
+    struct group *g;
+    while ((g = group_by_key(&e->st, *key, q->place)) && !span_equal(group_owner(&e->st, g), owner))
+        ++*key;
+    return g;
+}
+
+static void finish_choice(const struct engine *e, struct group_choice *ret,
+                          struct span worker_version) {
+    ret->version = group_version_find(&ret->image, worker_version);
+    if (ret->version == VERSION_NONE && worker_version.n > 0 &&
+        (ret->image.version_count < GROUP_VERSIONS_STORED ||
+         log_allows_format(e->log, GROUP_VERSION_IDS_FORMAT))) {
+        ret->version = group_version_add(&e->st, &ret->image, worker_version);
+        ret->is_written |= ret->version != VERSION_NONE;
+    }
+    ret->group = ret->image.group;
+    if (ret->forgotten)
+        ret->bytes += log_record_bytes(STATE_RECORD_BYTES, 0);
+    if (ret->is_written)
+        ret->bytes += group_bytes(&ret->image);
+}
+
+/* True if a new group fits, if necessary in place of an empty one that is not of the cause `kept`. */
+static bool make_room(struct engine *e, const struct queue *q, struct span owner, uint64_t key,
+                      uint64_t kept, struct group_choice *c) {
+    return space_allows_diagnostics(e, 0) &&
+           group_quota_admit(e, q, owner, key, kept, &c->forgotten);
+}
+
+/* Begins a group that looks like `model`. */
+static void begin_like(struct engine *e, int64_t now, const struct queue *q,
+                       const struct group *model, uint64_t key, struct group_choice *c) {
+    const struct failure_facts facts = {.queue = group_owner(&e->st, model),
+                                        .reason = model->image.reason,
+                                        .error_class = model->image.error_class};
+    begin_group(e, now, q, &facts, key, c);
+    c->image.title = model->image.title;
+    c->image.culprit = model->image.culprit;
+    c->image.is_explicit = model->image.is_explicit;
+}
+
+static void mark_mixed(bool is_mixed, struct group_choice *c) {
+    c->is_written |= is_mixed && !c->image.is_explicit;
+    c->image.is_explicit |= is_mixed;
+}
+
+bool group_choose_routed(struct engine *e, int64_t now, const struct queue *q,
+                         const struct group_route *route, struct span worker_version, bool stays,
+                         struct group_choice *ret) {
+    const struct record_group *model = &route->model->image;
+    uint64_t key = route->key;
+    const struct group *g = find_group(e, q, group_owner(&e->st, route->model), &key);
+    *ret = (struct group_choice){0};
+    if (g) {
+        ret->image = g->image;
+        ret->image.group = g->number;
+        ret->is_written = stays && reopen(e, now, q, worker_version, &ret->image);
+    } else if (make_room(e, q, group_owner(&e->st, route->model), key, model->key, ret)) {
+        begin_like(e, now, q, route->model, key, ret);
+        ret->image.title = route->title;
+        announce(e, stays ? now : 0, &ret->image);
+    } else {
+        return false;
+    }
+    if (!g && route->key != model->key) { /* the first group of a part */
+        ret->image.owner = model->owner;
+        ret->image.note = model->note;
+        ret->image.rules =
+            (struct group_rules){.split_from = model->key, .is_muted = model->rules.is_muted};
+    }
+    mark_mixed(route->is_mixed, ret);
+    finish_choice(e, ret, worker_version);
+    return true;
+}
+
+void group_choose_for(struct engine *e, int64_t now, const struct queue *q,
+                      const struct failure_facts *facts, struct group_subject subject,
+                      struct span worker_version, bool stays, struct group_choice *ret) {
+    /* Where causes that do not fit any more go. */
+    const struct failure_facts other = {.queue = facts->queue,
+                                        .reason = facts->reason,
+                                        .fingerprint = span_str(OTHER_CAUSES_TITLE)};
+    struct failure_cause *cause = &e->chosen_cause;
+    group_read_cause(e, *facts, cause);
+    struct group_search_result match = group_search(e, now, q, facts, cause);
+    struct group *g = find_group(e, q, facts->queue, &cause->key);
+    struct group_route route;
+    if (group_route(e, cause->key, subject, &route) &&
+        group_choose_routed(e, now, q, &route, worker_version, stays, ret))
+        return;
+    *ret = (struct group_choice){0};
+    if (!g && !make_room(e, q, facts->queue, cause->key, cause->key, ret)) {
+        facts = &other;
+        match = (struct group_search_result){0};
+        group_read_cause(e, *facts, cause);
+        g = find_group(e, q, facts->queue, &cause->key);
+    }
+    if (g) {
+        ret->image = g->image;
+        ret->image.group = g->number;
+        ret->is_written = stays && reopen(e, now, q, worker_version, &ret->image);
+        if (ret->is_written)
+            placeholder_delay_alerts(e, now, facts, &ret->image);
+        ret->is_written |= group_widen(e, cause, match, &ret->image);
+    } else {
+        begin_group(e, now, q, facts, cause->key, ret);
+        group_describe(e, cause, &ret->image);
+        if (stays &&
+            subject.died_at != now) /* otherwise the death dates the alert, in any format */
+            announce(e, now, &ret->image);
+        placeholder_delay_alerts(e, now, facts, &ret->image);
+    }
+    finish_choice(e, ret, worker_version);
+}
+
+void group_choose(struct engine *e, int64_t now, const struct queue *q,
+                  const struct failure_facts *facts, struct span worker_version, bool stays,
+                  struct group_choice *ret) {
+    group_choose_for(e, now, q, facts, (struct group_subject){0}, worker_version, stays, ret);
+}
+
+bool group_choose_like(struct engine *e, int64_t now, const struct queue *to,
+                       const struct group *from, struct span worker_version,
+                       struct group_choice *ret) {
+    uint64_t key = from->image.key;
+    const struct group *g = find_group(e, to, group_owner(&e->st, from), &key);
+    *ret = (struct group_choice){0};
+    if (g) {
+        ret->image = g->image;
+        ret->image.group = g->number;
+        mark_mixed(from->image.is_explicit, ret);
+    } else if (e->st.live_groups < LIMIT_GROUPS ||
+               make_room(e, to, group_owner(&e->st, from), key, from->image.key, ret)) {
+        begin_like(e, now, to, from, key, ret);
+    } else {
+        return false;
+    }
+    finish_choice(e, ret, worker_version);
+    return true;
+}
+
+static void group_inherit(struct engine *e, int64_t now, const struct queue *to,
+                          const struct letter *l, struct group_choice *ret) {
+    const struct group *from = group_at(&e->st, l->group);
+    const struct record_group *cause = &from->image;
+    const struct failure_facts facts = {.queue = group_owner(&e->st, from),
+                                        .reason = cause->reason,
+                                        .error_class = cause->error_class};
+    struct span version = record_group_version_name(cause, l->version);
+    if (!group_choose_like(e, now, to, from, version, ret))
+        group_choose(e, now, to, &facts, version, false, ret);
+}
+
+void group_append(struct engine *e, const struct group_choice *c) {
+    if (c->forgotten)
+        append_record(e, &(struct any_record){RECORD_GROUP_GONE, .number = c->forgotten});
+    if (c->is_written)
+        append_group(e, &c->image);
+}
+
+void group_append_inherited(struct engine *e, int64_t now, const struct queue *to,
+                            const struct letter *l, struct message_image *m) {
+    struct group_choice choice;
+    group_inherit(e, now, to, l, &choice);
+    group_append(e, &choice);
+    m->letter.group = choice.group;
+    m->letter.version = choice.version;
+}

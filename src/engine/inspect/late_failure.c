@@ -1,0 +1,136 @@
+#include "engine/inspect/late_failure.h"
+
+#include "base/mem.h"
+#include "engine/store/context.h"
+#include "model/scope.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define ENTRIES_MIN 256
+#define ENTRIES_MAX 100000
+#define RECENT_MS (60 * 60 * 1000)
+
+/* Equal letters share an entry. Their producer repeats that content, so it identifies none of them. */
+struct acked_letter {
+    uint64_t content, queue;
+    int64_t at;
+    uint32_t job, next;
+    bool is_unverified, can_fail;
+};
+
+static uint64_t hash_of(void *ctx, uint32_t i) {
+    return ((struct acked_letters *)ctx)->entries[i].content;
+}
+
+static uint32_t *link_of(void *ctx, uint32_t i) {
+    return &((struct acked_letters *)ctx)->entries[i].next;
+}
+
+void acked_letters_init(struct acked_letters *x) {
+    *x = (struct acked_letters){.message = {.max = SIZE_MAX}};
+    hash_index_init(&x->by_content, x, hash_of, link_of);
+}
+
+void acked_letters_release(struct acked_letters *x) {
+    hash_index_release(&x->by_content);
+    buf_release(&x->message);
+    free(x->entries);
+}
+
+static void forget_if_idle(struct acked_letters *x, int64_t now) {
+    if (x->count == 0 || now - x->last_ack_at <= RECENT_MS)
+        return;
+    acked_letters_release(x);
+    acked_letters_init(x);
+}
+
+static void add(struct acked_letters *x, const struct acked_letter *letter) {
+    x->last_ack_at = letter->at;
+    for (uint32_t i = hash_index_first(&x->by_content, letter->content); i;
+         i = x->entries[i].next) {
+        struct acked_letter *known = &x->entries[i];
+        if (known->content == letter->content && known->job == letter->job &&
+            known->queue == letter->queue && known->is_unverified == letter->is_unverified) {
+            known->can_fail = false;
+            return;
+        }
+    }
+    x->newest = x->newest % ENTRIES_MAX + 1;
+    if (x->newest <= x->count) {
+        hash_index_remove(&x->by_content, x->newest);
+    } else if (++x->count > x->cap) {
+        x->cap = MIN(2 * x->cap + ENTRIES_MIN, ENTRIES_MAX);
+        x->entries = mem_grow(x->entries, (x->cap + (size_t)1) * sizeof *x->entries);
+    }
+    x->entries[x->newest] = *letter;
+    hash_index_add(&x->by_content, x->newest);
+}
+
+/* A larger payload is not prefetched for a settlement. */
+static bool is_readable(const struct slot *s) {
+    return s->payload_bytes <= LIMIT_PAYLOAD_AT_ONCE;
+}
+
+static uint64_t read_content(struct engine *e, const struct slot *s, int64_t *ret_created_at) {
+    struct record_message m;
+    read_message(e, s, &e->acked_letters.message, &m);
+    *ret_created_at = m.created_at;
+    const struct message_new content = {
+        .payload = m.payload, .headers = m.headers, .key = m.key, .envelope = m.envelope};
+    return attempt_content(&content);
+}
+
+void late_failure_note_ack(struct engine *e, const struct slot *s, const struct record_state *ack) {
+    const enum job_outcome outcome = job_outcome_of(ack);
+    if ((outcome != JOB_OUTCOME_SUCCEEDED && outcome != JOB_OUTCOME_UNVERIFIED) || !is_readable(s))
+        return;
+    forget_if_idle(&e->acked_letters, ack->image.updated_at);
+    int64_t created_at;
+    const struct acked_letter letter = {.content = read_content(e, s, &created_at),
+                                        .queue = ack->queue,
+                                        .at = ack->image.updated_at,
+                                        .job = ack->image.letter.job,
+                                        .can_fail = true,
+                                        .is_unverified = outcome == JOB_OUTCOME_UNVERIFIED};
+    add(&e->acked_letters, &letter);
+}
+
+static struct span vhost_of(const struct queue *q) {
+    struct span vhost, name;
+    scope_split(span_of(q->name, q->name_bytes), &vhost, &name);
+    return vhost;
+}
+
+/* The next stage of a pipeline gets the same content, so a failure there revokes no success. It only resolves a doubt. */
+static bool may_fail_in(const struct engine *e, const struct acked_letter *letter,
+                        const struct queue *q) {
+    const struct queue *home = queue_by_number(&e->st, letter->queue);
+    return home == q || (letter->is_unverified && home && span_equal(vhost_of(home), vhost_of(q)));
+}
+
+void late_failure_attribute(struct engine *e, const struct slot *s, struct record_state *death) {
+    struct acked_letters *x = &e->acked_letters;
+    const int64_t now = death->image.updated_at;
+    forget_if_idle(x, now);
+    if (x->count == 0 || slot_phase(&e->st, s) != PHASE_LIVE || !is_readable(s) ||
+        !log_allows_format(e->log, LIFECYCLE_FORMAT))
+        return;
+    int64_t created_at;
+    const uint64_t content = read_content(e, s, &created_at);
+    struct acked_letter *latest = NULL;
+    for (uint32_t i = hash_index_first(&x->by_content, content); i; i = x->entries[i].next) {
+        struct acked_letter *letter = &x->entries[i];
+        if (letter->content != content || !letter->can_fail || now - letter->at > RECENT_MS)
+            continue;
+        const struct job *j = job_by_number(&e->st, letter->job);
+        const bool is_newer_than_job = j && created_at >= j->image.created_at;
+        if (is_newer_than_job && may_fail_in(e, letter, queue_at(&e->st, s->queue)) &&
+            (!latest || letter->at > latest->at))
+            latest = letter;
+    }
+    if (!latest)
+        return;
+    latest->can_fail = false;
+    change_count_late_failure(death, latest->job);
+}

@@ -1,0 +1,44 @@
+/* Which masks apply to a message, and how they follow its copies and outlive their queues (docs/design/security.md#masks).
+ * Internal to src/engine/. */
+#pragma once
+
+#include "engine/masking.h"
+#include "engine/store/context.h"
+
+/* Set in the queue number of a trail's entry that only selects a mask. No queue has such a number, so routing ignores the entry. */
+#define MASK_ONLY (UINT64_C(1) << 63)
+
+/* The queue's policy member, or NULL. */
+const struct json *queue_mask(const struct engine *e, struct span queue);
+
+/* The queues to which `queue` may move a dead letter: its target, or those bound to its dead-letter topic. Stops and returns
+ * false when f does. */
+bool mask_destinations_each(const struct engine *e, struct span queue,
+                            bool (*f)(void *ctx, struct span queue), void *ctx);
+/* mask_compile and engine_mask for the texts of a cause. A cause is derived before its letter moves, so the masks of the
+ * letter's destinations apply too. */
+struct mask mask_compile_for_cause(const struct engine *e, const struct message_view *m);
+void mask_for_cause(struct engine *e, struct message_view *m);
+
+/* A view with only the members of a stored record and the queues that select its masks. The headers of a collected letter stay in
+ * its envelope. */
+struct message_view mask_view_of(const struct engine *e, const struct slot *s,
+                                 const struct record_message *stored);
+
+/* Returns the trail for a copy of `original` in the queue `to`: `trail`, and an entry for each other queue whose mask applies to the
+ * original. Every operation that copies a message calls it. The result is valid until the next call. */
+struct span mask_carry(struct engine *e, const struct message_view *original,
+                       const struct queue *to, struct span trail);
+/* The same for an earlier record of a message that has since moved from the record's queue to `to`. */
+struct span mask_carry_from_stored(struct engine *e, const struct record_message *stored,
+                                   const struct queue *to);
+
+/* The image of an empty, deleted queue that keeps the name and mask of `q`. Its texts are appended to the
+ * empty buffer `storage`. False if `q` has no mask. */
+bool mask_tombstone(const struct engine *e, const struct queue *q, struct buf *storage,
+                    struct record_queue *ret);
+/* Trails name a queue by its number, which ends with it. These records lead from that number to an id of
+ * the name, and from there to the name's latest tombstone. Writes at most two, and returns their count. */
+size_t mask_links(const struct engine *e, const struct queue *q,
+                  const struct record_queue *tombstone, struct record_topic_key *ret);
+bool queue_is_tombstone(const struct queue *q);

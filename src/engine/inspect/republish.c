@@ -1,0 +1,260 @@
+#include "engine/inspect/republish.h"
+
+#include "base/mem.h"
+#include "engine/inspect/routing/role.h"
+#include "engine/store/prefetch.h"
+#include "model/metadata/told.h"
+#include "model/policy/policy_extensions.h"
+
+#include <stdlib.h>
+
+#define ENTRIES_MIN 256
+#define CANDIDATES_MAX 1024 /* with equal content */
+/* A periodic job repeats for ever, so a redrive waits only for a few repeats in a row, and not for slow ones. */
+#define REPEATS_MAX 5
+#define REPEAT_WAIT_MAX_MS (15 * 60 * 1000)
+
+struct in_flight {
+    uint64_t id; /* 0 once it was taken */
+    uint32_t delivery, next;
+    struct attempt_marks marks;
+};
+
+static uint64_t hash_of(void *ctx, uint32_t i) {
+    return ((struct republish_index *)ctx)->entries[i].marks.content;
+}
+
+static uint32_t *link_of(void *ctx, uint32_t i) {
+    return &((struct republish_index *)ctx)->entries[i].next;
+}
+
+void republish_index_init(struct republish_index *x) {
+    *x = (struct republish_index){.message = {.max = SIZE_MAX}};
+    hash_index_init(&x->by_content, x, hash_of, link_of);
+}
+
+void republish_index_release(struct republish_index *x) {
+    hash_index_release(&x->by_content);
+    buf_release(&x->message);
+    free(x->entries);
+}
+
+static bool matters(const struct engine *e, const struct slot *s) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    return s->is_resent || q->effective.retries_rejected ||
+           (q->effective.base.order == ORDER_PARK && slot_line_place(&e->st, s)) ||
+           (q->extensions && policy_extension(q->extensions, "mask"));
+}
+
+/* NULL if the entry is stale. */
+static const struct slot *slot_of(const struct engine *e, const struct in_flight *entry) {
+    const uint32_t i = entry->id ? slot_find(&e->st, entry->id) : 0;
+    const struct slot *s = i ? slot_at(&e->st, i) : NULL;
+    /* A letter that goes to a broker is in processing too, with the count of its last delivery. */
+    const bool is_held = s && s->state == STATE_PROCESSING && !slot_extra(&e->st, s)->is_outbound;
+    return is_held && s->deliveries == entry->delivery && matters(e, s) ? s : NULL;
+}
+
+/* Removes stale entries, and leaves room for as many new ones as remain. */
+static void compact(const struct engine *e, struct republish_index *x) {
+    const uint32_t count = x->count, indexed = x->indexed;
+    hash_index_release(&x->by_content);
+    hash_index_init(&x->by_content, x, hash_of, link_of);
+    x->count = x->indexed = 0;
+    for (uint32_t i = 1; i <= count; i++) {
+        if (!slot_of(e, &x->entries[i]))
+            continue;
+        x->entries[++x->count] = x->entries[i];
+        if (i <= indexed)
+            hash_index_add(&x->by_content, ++x->indexed);
+    }
+    x->cap = 2 * x->count + ENTRIES_MIN;
+    x->entries = mem_grow(x->entries, (x->cap + (size_t)1) * sizeof *x->entries);
+}
+
+void republish_note_claim(struct engine *e, struct slot *s) {
+    struct republish_index *x = &e->republish;
+    if (!matters(e, s))
+        return;
+    s->has_successor = false;
+    if (s->is_resent) {
+        struct letter *l = slot_letter(&e->st, s);
+        l->has_doubtful_copy = l->has_suspect_copy = false;
+        if (l->died_at) { /* each redrive counts anew */
+            l->repeats = 0;
+            l->has_failed = false;
+        }
+    }
+    x->has_had_retry_rejected |= queue_at(&e->st, s->queue)->effective.retries_rejected;
+    if (x->count == x->cap)
+        compact(e, x);
+    x->entries[++x->count] = (struct in_flight){.id = s->id, .delivery = (uint32_t)s->deliveries};
+}
+
+bool republish_is_possible(const struct engine *e, const struct queue *to,
+                           const struct message_new *m) {
+    const struct republish_index *x = &e->republish;
+    if (x->count == 0)
+        return false;
+    if (e->st.resent_in_flight > 0)
+        return true;
+    if (!x->has_had_retry_rejected && m->key.n == 0 && !e->st.topology.has_had_masks)
+        return false;
+    return to->effective.role == QUEUE_ROLE_DEAD_LETTERS || told_is_failure(m->headers) ||
+           attempt_may_be_retry(m);
+}
+
+/* False if it stopped at an uncached message. */
+static bool read_noted(struct engine *e, struct republish_index *x, enum prefetch_parts parts) {
+    while (x->indexed < x->count) {
+        struct in_flight *entry = &x->entries[x->indexed + 1];
+        const struct slot *s = slot_of(e, entry);
+        if (s && !message_prefetch_in_order(e, s, parts))
+            return false;
+        x->indexed++;
+        if (!s) {
+            entry->id = 0;
+            continue;
+        }
+        struct record_message m;
+        read_message(e, s, &x->message, &m);
+        entry->marks = attempt_marks_read(&(struct message_new){
+            .payload = m.payload, .headers = m.headers, .key = m.key, .envelope = m.envelope});
+        entry->marks.is_in_error_queue = queue_is_declared_dlq(queue_at(&e->st, s->queue));
+        entry->marks.is_retry = s->is_resent && slot_letter(&e->st, s)->has_failed;
+        hash_index_add(&x->by_content, x->indexed);
+    }
+    return true;
+}
+
+bool republish_prefetch(struct engine *e, const struct message_new *m) {
+    struct republish_index *x = &e->republish;
+    const uint64_t content = attempt_content(m);
+    bool is_cached = read_noted(e, x, PREFETCH_RECORD | PREFETCH_LARGE_PAYLOAD);
+    for (uint32_t i = hash_index_first(&x->by_content, content), n = 0;
+         i && is_cached && n < CANDIDATES_MAX; i = x->entries[i].next, n++) {
+        const struct slot *s = slot_of(e, &x->entries[i]);
+        if (s && x->entries[i].marks.content == content)
+            is_cached = message_prefetch_in_order(e, s, PREFETCH_VIEW);
+    }
+    return is_cached;
+}
+
+bool republish_has_content(struct engine *e, const struct message_new *m) {
+    struct republish_index *x = &e->republish;
+    (void)read_noted(e, x, PREFETCH_NONE);
+    const uint64_t content = attempt_content(m);
+    uint32_t i = hash_index_first(&x->by_content, content);
+    while (i && x->entries[i].marks.content != content)
+        i = x->entries[i].next;
+    return i != 0;
+}
+
+static bool may_write(const struct engine *e, const struct publisher *publisher,
+                      const struct slot *s) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    return !goes_with_queue(q, true) &&
+           publisher->may_write(publisher, span_of(q->name, q->name_bytes));
+}
+
+/* NULL unless `s` is open in a job. */
+static struct job *job_of(const struct engine *e, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    return l && l->job_part == JOB_PART_OPEN ? job_by_number(&e->st, l->job) : NULL;
+}
+
+/* Only a job is affected by a copy that shows no failure. It must neither open a breaker nor hold a key. */
+static enum copy_kind classify(const struct engine *e, const struct copy_query *query,
+                               const struct in_flight *entry, const struct slot *s) {
+    const struct copy_route route = query->route(query->ctx, queue_at(&e->st, s->queue));
+    const enum copy_kind kind = attempt_classify(&query->marks, &entry->marks, route);
+    if (kind == COPY_FAILURE || attempt_shows_new_failure(&query->marks, &entry->marks))
+        return kind;
+    const struct job *j = job_of(e, s);
+    if (!j || kind != COPY_REPEAT)
+        return j ? kind : COPY_UNRELATED;
+    const struct letter *l = slot_letter(&e->st, s);
+    const bool ends_wait = l->repeats == REPEATS_MAX || route.wait_ms > REPEAT_WAIT_MAX_MS;
+    if (l->has_failed)
+        return ends_wait ? COPY_SUSPECT : COPY_REPEAT;
+    return ends_wait || j->sending.has_periodic_letters ? COPY_PASSED_ON : COPY_REPEAT;
+}
+
+/* Among messages with equal content the kind decides, then equal ids, and then the lack of an earlier copy. */
+static unsigned rank_of(const struct engine *e, enum copy_kind kind, bool has_same_ids,
+                        const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    return 4U * kind + 2U * has_same_ids + !(l && l->has_doubtful_copy);
+}
+
+struct copy_match republish_match(struct engine *e, const struct copy_query *query) {
+    struct republish_index *x = &e->republish;
+    (void)read_noted(e, x, PREFETCH_NONE);
+    struct copy_match match = {0};
+    struct in_flight *best = NULL;
+    unsigned best_rank = 0, candidates = 0;
+    for (uint32_t i = hash_index_first(&x->by_content, query->marks.content), next;
+         i && candidates < CANDIDATES_MAX; i = next) {
+        struct in_flight *entry = &x->entries[i];
+        const struct slot *s = slot_of(e, entry);
+        next = entry->next;
+        if (!s) {
+            hash_index_remove(&x->by_content, i);
+            continue;
+        }
+        candidates++;
+        const enum copy_kind kind = entry->marks.content == query->marks.content
+                                        ? classify(e, query, entry, s)
+                                        : COPY_UNRELATED;
+        const unsigned rank = rank_of(e, kind, entry->marks.ids == query->marks.ids, s);
+        const bool is_better = !best || rank > best_rank || (rank == best_rank && entry < best);
+        if (kind != COPY_UNRELATED && is_better && may_write(e, query->publisher, s)) {
+            match = (struct copy_match){.original = s, .kind = kind};
+            best = entry;
+            best_rank = rank;
+        }
+    }
+    if (!best)
+        return match;
+    if (match.kind != COPY_PASSED_ON && match.kind != COPY_SUSPECT)
+        best->id = 0;
+    if (match.original->is_resent && match.kind != COPY_FAILURE && match.kind != COPY_RETRY) {
+        struct letter *l = slot_letter(&e->st, match.original);
+        l->has_doubtful_copy = true;
+        l->has_suspect_copy |= match.kind == COPY_SUSPECT;
+    }
+    return match;
+}
+
+static struct copy_route no_route(void *ctx, const struct queue *home) {
+    (void)ctx;
+    (void)home;
+    return (struct copy_route){0};
+}
+
+void republish_note_unrouted(struct engine *e, const struct publisher *publisher,
+                             const struct message_new *m) {
+    if (e->st.resent_in_flight == 0 || !publisher->may_write || !republish_has_content(e, m))
+        return;
+    const struct copy_query query = {
+        .publisher = publisher, .marks = attempt_marks_read(m), .route = no_route};
+    const struct copy_match match = republish_match(e, &query);
+    if (!match.original || !match.original->is_resent)
+        return;
+    struct letter *l = slot_letter(&e->st, match.original);
+    l->has_doubtful_copy = true;
+    l->has_suspect_copy |= match.kind != COPY_PASSED_ON;
+}
+
+void republish_note_ack(struct engine *e, const struct slot *s, const struct record_state *ack) {
+    struct job *j = job_of(e, s);
+    if (!j)
+        return;
+    const struct letter *l = slot_letter(&e->st, s);
+    if (l->has_suspect_copy) {
+        job_add_suspect(&e->st, j, "their consumer passed them on after a failure");
+        return;
+    }
+    j->sending.has_periodic_letters |= l->has_doubtful_copy && l->repeats == REPEATS_MAX;
+    late_failure_note_ack(e, s, ack);
+}

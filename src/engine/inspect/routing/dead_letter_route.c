@@ -1,0 +1,127 @@
+/* Dead-letter exchanges: a message that dies in a queue which names one goes through it by its
+ * ordinary rules, to all queues found, in the frame of its death. Where none is found it stays. */
+#include "engine/store/context.h"
+#include "engine/topics.h"
+
+#include "engine/store/envelopes.h"
+#include "engine/store/redrive_mark.h"
+#include "model/metadata/properties.h"
+#include "model/scope.h"
+
+#include <assert.h>
+
+/* As x-death has them. */
+static enum reason reason_of(enum reason reason) {
+    switch (reason) {
+    case REASON_PERMANENT:
+    case REASON_REJECTED:
+        return REASON_REJECTED;
+    case REASON_EXPIRED:
+    case REASON_MAX_LENGTH:
+        return reason;
+    case REASON_NONE:
+    case REASON_MAX_RETRIES:
+    case REASON_DELIVERY_LIMIT:
+    case REASON_LEASE_EXPIRED:
+    case REASON_UNROUTABLE:
+    case REASON_MANUAL:
+        break;
+    }
+    return REASON_DELIVERY_LIMIT;
+}
+
+/* What its publisher asked for: the queue it dies in may not have priorities. */
+static void note_priority(const struct envelope *v, struct target *t) {
+    struct properties p;
+    if (v->properties.n > 0 && properties_read(v->properties, &p) && p.has & PROPERTY_PRIORITY)
+        t->priority = p.priority;
+}
+
+/* True if the message was redriven and has not been in `to` since. A full trail may lack the latest moves. */
+static bool is_new_since_redrive(struct span trail, const struct queue *from,
+                                 const struct queue *to) {
+    const struct span recent = trail_since_redrive(trail);
+    return recent.n < trail.n && trail.n / TRAIL_ENTRY_BYTES < TRAIL_MAX && to != from &&
+           !trail_includes(recent, to->number);
+}
+
+/* Without those that would close a circle. */
+static size_t leave_cycles_out(struct routes *r, const struct envelope *v, struct span trail,
+                               const struct queue *from, struct span own_vhost) {
+    size_t n = 0;
+    for (size_t i = 0; i < r->n; i++) {
+        struct span vhost, name;
+        scope_split(span_of(r->queues[i]->name, r->queues[i]->name_bytes), &vhost, &name);
+        if (!span_equal(vhost, own_vhost) || !envelope_makes_cycle(v, name) ||
+            is_new_since_redrive(trail, from, r->queues[i]))
+            r->queues[n++] = r->queues[i];
+    }
+    return n;
+}
+
+void engine_set_root_project(struct engine *e, struct span project) {
+    e->root_project = project;
+}
+
+void dead_letter_route(struct engine *e, const struct queue *q, int64_t now,
+                       const struct death_info *death, const struct record_message *m,
+                       struct envelope *v, struct routes *r) {
+    const struct dead_topic *topic = &q->effective.dead_topic;
+    struct span vhost, name;
+    scope_split(span_of(q->name, q->name_bytes), &vhost, &name);
+    if (v->key_count == 0) /* another protocol published it, as if to the queue by name */
+        v->keys[v->key_count++] = name;
+    enum reason as = reason_of(death->reason);
+    struct span topic_vhost = vhost, topic_name = topic->name;
+    if (topic->is_own)
+        scope_split(topic->name, &topic_vhost, &topic_name);
+    envelope_die(v, name, as, now, topic_name, topic->has_key ? &topic->key : NULL);
+
+    struct exchange *x = scope_name(topic_vhost, topic_name, &e->scoped)
+                             ? exchange_by_name(&e->st, buf_span(&e->scoped))
+                             : NULL;
+    r->n = 0;
+    const struct message_new letter = {
+        .payload = m->payload, .headers = message_headers(e, m), .key = m->key};
+    const struct message_keys keys = {.keys = v->keys,
+                                      .count = v->key_count,
+                                      .headers = letter.headers,
+                                      .message = &letter,
+                                      .now = now,
+                                      .skips_actions = true,
+                                      .deaths = v,
+                                      .is_dead_letter = true,
+                                      .death = death,
+                                      .root_project = e->root_project,
+                                      .rule_steps_end = r->rule_steps + RULE_STEPS_MAX};
+    if (x)
+        route(&e->st, x, &keys, r);
+    if (r->rule_steps > keys.rule_steps_end) /* it stays, rather than reach only some queues */
+        r->n = 0;
+    if (as != REASON_REJECTED)
+        r->n = leave_cycles_out(r, v, m->trail, q, vhost);
+}
+
+bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now,
+                      const struct death_info *death, struct target *t) {
+    struct record_message *m = &t->message;
+    struct routes *r = &e->routed;
+    struct envelope v;
+    enum err err = envelope_unpack(m->envelope, &v);
+    assert(err == OK); /* its record's checksum held */
+    note_priority(&v, t);
+    dead_letter_route(e, q, now, death, m, &v, r);
+    t->by_exchange = true;
+    t->is_unroutable = r->n == 0;
+    if (r->n == 0)
+        return false;
+    t->queues = r->queues;
+    t->count = r->n;
+    buf_clear(&e->onward);
+    envelope_pack(&e->onward, &v);
+    m->envelope = buf_span(&e->onward);
+    /* So that it is seen to have been here by a queue that has a target of its own. */
+    if (trail_add(m->trail, q->number, death->reason, t->trail, &m->trail.n))
+        m->trail.p = t->trail;
+    return true;
+}

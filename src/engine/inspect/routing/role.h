@@ -1,0 +1,29 @@
+/* The role of a queue, and the routes that tell a delay queue from a dead-letter queue with a time to live
+ * (docs/design/dead-letters.md#queue-roles). No other code classifies queues. Internal to src/engine/.
+ *
+ * The functions that follow a route overwrite e->scoped and e->headers. */
+#pragma once
+
+#include "engine/store/context.h"
+
+struct role_verdict queue_role_of(const struct engine_state *st, const struct queue *q);
+
+static inline bool queue_is_declared_dlq(const struct queue *q) {
+    return q->effective.is_error_queue || q->effective.role == QUEUE_ROLE_DEAD_LETTERS;
+}
+
+/* True if `m`, which is entering `q`, gets to `home` without a consumer: `q` is `home`, or expiry and forwarding lead there. */
+bool route_returns(struct engine *e, const struct queue *q, const struct record_message *m,
+                   const struct queue *home);
+
+/* True if `q` only delays `m`: on expiry it returns to a queue where it failed or, if it has not failed, goes to a work queue. */
+bool queue_is_delay(struct engine *e, const struct queue *q, const struct record_message *m);
+
+/* True if `m` only waited in its first queue. */
+bool message_began_in_delay(struct engine *e, const struct record_message *m);
+
+/* True if `m`, which has entered `q`, only waits there. */
+static inline bool message_is_delayed(struct engine *e, const struct queue *q,
+                                      const struct record_message *m) {
+    return m->image.expires_at != 0 && queue_is_delay(e, q, m);
+}

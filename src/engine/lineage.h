@@ -1,0 +1,35 @@
+/* The lineage of a log: its identity, the backups taken of it, and the forks made by restore and
+ * salvage. The rules of engine.h apply. */
+#pragma once
+
+#include "model/log_identity.h"
+#include "model/triage.h"
+
+struct engine;
+
+/* The reasons in AUDIT_BACKUP entries. An ordinary backup has none. */
+#define BACKUP_REASON_FOLLOW "follow"
+#define BACKUP_REASON_START "start"
+
+struct log_identity engine_identity(const struct engine *e);
+
+/* Records that a backup of the state at `snapshot_at` was verified and stored. *ret_entry is the
+ * number of its audit entry. ERR_DISK_FULL. */
+enum err engine_record_backup(struct engine *e, int64_t now, uint64_t backup_id,
+                              int64_t snapshot_at, bool is_follower, struct span actor,
+                              uint64_t *ret_entry) MUST_CHECK;
+
+/* Audits that the server started with a log that ended at `position`, if the log has ever had a follower and the disk has room.
+ * The entry outlives compaction, and shows a follower with later data that the disk was rolled back. */
+void engine_record_start(struct engine *e, int64_t now, uint64_t position);
+
+/* Starts a new generation at entry->at, in a log that may lack changes which clients have seen, and
+ * audits it. Message ids, death numbers, job numbers and lease tokens issued from now on differ
+ * from those of the lost changes. `backup_at` replaces the time of the last backup. A restore also
+ * puts retention on hold (engine/clock_guard.h). For offline tools:
+ * it does not check for disk space. */
+void engine_fork(struct engine *e, const struct audit_entry *entry, int64_t backup_at);
+
+/* True when a queue has the same number, name and creation time in both engines. This relates logs
+ * that were written before they had an id. */
+bool engines_share_queue(const struct engine *a, const struct engine *b);

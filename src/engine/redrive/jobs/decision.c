@@ -1,0 +1,197 @@
+#include "engine/redrive/jobs/decision.h"
+
+#include "base/limits.h"
+
+#include <assert.h>
+#include <sys/param.h>
+
+enum {
+    MILLION = 1000000,
+    STRAGGLERS_MAX = 2, /* open letters, such as long retries, that a check does not wait for */
+};
+
+bool job_phase_is_at_work(enum job_phase phase) {
+    return phase < JOB_PHASE_PAUSED;
+}
+
+bool failure_share_exceeds(struct failure_share share, uint32_t limit_ppm) {
+    return limit_ppm < MILLION && share.total > 0 &&
+           share.failed * MILLION > limit_ppm * share.total;
+}
+
+uint32_t job_outage_ppm(uint32_t stop_if_ppm) {
+    return stop_if_ppm + (MILLION - MIN(stop_if_ppm, MILLION)) / 4;
+}
+
+static struct job_decision act(enum job_action action) {
+    return (struct job_decision){.action = action};
+}
+
+static struct job_decision stop(enum job_stop cause) {
+    return (struct job_decision){.action = JOB_DO_STOP, .stop = cause};
+}
+
+/* The open letters that can still fail. */
+static uint64_t awaited(const struct job_facts *f) {
+    return f->is_settled ? 0 : f->open - MIN(f->open, f->stalled + f->consumed);
+}
+
+static bool could_exceed(const struct job_facts *f, struct failure_share share,
+                         uint32_t limit_ppm) {
+    share.failed += awaited(f);
+    return failure_share_exceeds(share, limit_ppm);
+}
+
+static bool has_too_many_failures(const struct job_facts *f) {
+    return f->share.total >= LIMIT_STOP_OUTCOMES && failure_share_exceeds(f->share, f->stop_if_ppm);
+}
+
+static struct job_decision send_if_possible(const struct job_facts *f) {
+    switch (f->obstacle) {
+    case JOB_OBSTACLE_PAUSE:
+        return act(JOB_DO_AWAIT_RESUME);
+    case JOB_OBSTACLE_DEPLOYMENT:
+        return act(JOB_DO_NOTHING);
+    case JOB_OBSTACLE_TARGET_GONE:
+        return stop(JOB_STOP_TARGET_GONE);
+    case JOB_OBSTACLE_SOURCE_GONE:
+        return stop(JOB_STOP_SOURCE_GONE);
+    case JOB_OBSTACLE_NONE:
+        break;
+    }
+    return act(JOB_DO_SEND);
+}
+
+static struct job_decision after_last_letter(const struct job_facts *f) {
+    if (f->open == 0)
+        return act(JOB_DO_FINISH);
+    return f->can_hold_open && has_too_many_failures(f) ? stop(JOB_STOP_FAILURES)
+                                                        : act(JOB_DO_NOTHING);
+}
+
+/* -- samples and probes ------------------------------------------------------------------------ */
+
+/* J3. Until one letter has an outcome, the whole sample could still be discarded. */
+static bool can_pass(const struct job_facts *f, uint32_t limit_ppm) {
+    if (f->is_settled)
+        return true;
+    const bool has_outcome = awaited(f) == 0 || awaited(f) < f->share.total;
+    return has_outcome && !f->needs_all_outcomes && !could_exceed(f, f->share, limit_ppm);
+}
+
+static struct job_decision pass(const struct job_facts *f) {
+    if (f->lacks_evidence)
+        return stop(JOB_STOP_NO_EVIDENCE);
+    if (f->share.total == 0 && f->has_discards)
+        return stop(f->obstacle == JOB_OBSTACLE_TARGET_GONE ? JOB_STOP_TARGET_GONE
+                                                            : JOB_STOP_DISCARDED);
+    if (f->phase == JOB_PHASE_PROBING)
+        return act(JOB_DO_PASS_PROBE);
+    return f->holds && f->phase != JOB_PHASE_RESAMPLING ? stop(JOB_STOP_HOLD)
+                                                        : act(JOB_DO_PASS_SAMPLE);
+}
+
+static struct job_decision step_sample(const struct job_facts *f) {
+    const bool retries = f->retries_sample && f->phase != JOB_PHASE_RESAMPLING;
+    const uint32_t limit_ppm = retries && f->phase == JOB_PHASE_PROBING ? 0 : f->stop_if_ppm;
+    const bool has_failed = f->is_sample_sent && failure_share_exceeds(f->share, limit_ppm);
+    /* A retry takes back all failures of the sample, so it waits for them. */
+    if (has_failed && retries)
+        return act(f->is_settled ? JOB_DO_RETRY_SAMPLE : JOB_DO_AWAIT_OUTCOMES);
+    if (f->remaining == 0)
+        return after_last_letter(f);
+    if (has_failed)
+        return stop(JOB_STOP_FAILURES);
+    if (retries && f->is_out_of_retries)
+        return stop(JOB_STOP_NO_FIX);
+    if (!f->is_sample_sent)
+        return send_if_possible(f);
+    return can_pass(f, limit_ppm) ? pass(f) : act(JOB_DO_AWAIT_OUTCOMES);
+}
+
+/* -- the rest ---------------------------------------------------------------------------------- */
+
+/* The failures may be a run of bad letters, so a sample of the rest decides if it can. */
+static struct job_decision resample_or_stop(const struct job_facts *f) {
+    if (!f->may_resample)
+        return stop(JOB_STOP_FAILURES);
+    return act(f->open <= f->stalled ? JOB_DO_RESAMPLE : JOB_DO_AWAIT_OUTCOMES);
+}
+
+static struct job_decision step_check(const struct job_facts *f) {
+    const uint32_t limit_ppm = job_outage_ppm(f->stop_if_ppm);
+    if (!f->is_sample_sent)
+        return send_if_possible(f);
+    if (failure_share_exceeds(f->recent, limit_ppm))
+        return stop(JOB_STOP_OUTAGE);
+    return act(could_exceed(f, f->recent, limit_ppm) ? JOB_DO_AWAIT_OUTCOMES : JOB_DO_PASS_CHECK);
+}
+
+static struct job_decision step_running(const struct job_facts *f) {
+    if (f->remaining == 0)
+        return after_last_letter(f);
+    if (has_too_many_failures(f))
+        return resample_or_stop(f);
+    if (f->phase == JOB_PHASE_CHECKING)
+        return step_check(f);
+    if (failure_share_exceeds(f->recent, job_outage_ppm(f->stop_if_ppm)))
+        return act(awaited(f) <= STRAGGLERS_MAX ? JOB_DO_BEGIN_CHECK : JOB_DO_AWAIT_OUTCOMES);
+    return send_if_possible(f);
+}
+
+static struct job_decision step_stopped(const struct job_facts *f) {
+    if (f->open > 0)
+        return act(JOB_DO_NOTHING);
+    if (f->remaining == 0)
+        return act(JOB_DO_FINISH);
+    const bool has_figures =
+        f->stop == JOB_STOP_FAILURES && failure_share_exceeds(f->share, f->stop_if_ppm);
+    return act(has_figures ? JOB_DO_UPDATE_REASON : JOB_DO_NOTHING);
+}
+
+static struct job_decision step(const struct job_facts *f) {
+    switch (f->phase) {
+    case JOB_PHASE_SELECTING:
+        return act(JOB_DO_SELECT);
+    case JOB_PHASE_RESELECTING:
+        return act(JOB_DO_RESELECT);
+    case JOB_PHASE_PROBING:
+    case JOB_PHASE_SAMPLING:
+    case JOB_PHASE_FAILED_VERSION:
+    case JOB_PHASE_RESAMPLING:
+        return step_sample(f);
+    case JOB_PHASE_RUNNING:
+    case JOB_PHASE_CHECKING:
+        return step_running(f);
+    case JOB_PHASE_HELD:
+    case JOB_PHASE_STOPPED:
+        return step_stopped(f);
+    case JOB_PHASE_PAUSED:
+    case JOB_PHASE_ENDED:
+        break;
+    }
+    return act(JOB_DO_NOTHING);
+}
+
+static enum job_action resume(const struct job_facts *f) {
+    if (f->phase == JOB_PHASE_HELD || f->phase == JOB_PHASE_STOPPED)
+        return f->stop == JOB_STOP_NO_EVIDENCE ? JOB_DO_WAIVE_EVIDENCE : JOB_DO_OVERRULE_STOP;
+    if (f->phase == JOB_PHASE_FAILED_VERSION)
+        return JOB_DO_ACCEPT_VERSION;
+    return f->phase == JOB_PHASE_PAUSED ? JOB_DO_CONTINUE : JOB_DO_NOTHING;
+}
+
+struct job_decision job_decide(const struct job_facts *f, enum job_event event) {
+    assert(f->phase < JOB_PHASE_COUNT);
+    switch (event) {
+    case JOB_EVENT_PAUSE:
+        return act(job_phase_is_at_work(f->phase) ? JOB_DO_PAUSE : JOB_DO_NOTHING);
+    case JOB_EVENT_RESUME:
+        return act(resume(f));
+    case JOB_EVENT_CANCEL:
+        return act(f->phase == JOB_PHASE_ENDED ? JOB_DO_NOTHING : JOB_DO_CANCEL);
+    case JOB_EVENT_STEP:
+        break;
+    }
+    return step(f);
+}

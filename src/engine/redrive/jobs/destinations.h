@@ -1,0 +1,19 @@
+/* Keeps one destination of an adaptive job from holding up the others. Internal to src/engine/. Not durable.
+ *
+ * D1 Until its first outcome, a destination gets at most the window that follows a good sample.
+ * D2 It is stalled if that outcome is overdue although other letters have succeeded. It then gets no further letter, and its open
+ *    ones count neither for the sample nor for the window.
+ * D3 When the outcome arrives, the window and the share of failures start again, because they describe other consumers. */
+#pragma once
+
+#include "engine/store/context.h"
+
+bool destinations_are_tracked(const struct record_job *r);
+bool destination_has_room(const struct job *j, struct span name);
+/* Names the destination of the next letter, before destination_note_send. */
+void destination_select(struct job *j, struct span name);
+void destination_note_send(struct job *j, uint64_t id, int64_t now);
+/* For letters that are known to be consumed, but are still open. */
+void destination_note_progress(struct job *j, struct span name);
+/* Updates `sending.stalled`, and may write the job's image. Returns the time at which the next destination stalls, or TIME_NEVER. */
+int64_t destinations_review(struct engine *e, struct job *j, int64_t now);

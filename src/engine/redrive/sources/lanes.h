@@ -1,0 +1,63 @@
+/* The tables of lanes.h. Internal to src/engine/redrive/sources/. */
+#pragma once
+
+#include "base/hash_table.h"
+#include "engine/lanes.h"
+#include "engine/redrive/sources/sources.h"
+
+#include <sys/queue.h>
+
+#define ROUND_LETTERS_MAX 2000
+
+struct lane_letter {
+    struct hash_link by_id; /* first; its hash is the id */
+    TAILQ_ENTRY(lane_letter) link;
+    struct send_lane *lane;
+    uint64_t id;
+    uint16_t redrive_count;
+    uint64_t position;    /* it waits until the log is durable up to here */
+    uint64_t key, record; /* hashes; 0: none, or not read yet */
+    int64_t retry_at, backoff_ms;
+    bool is_in_flight, may_be_repeat, is_withdrawn;
+};
+
+struct send_lane {
+    struct hash_link by_name; /* first; its hash is that of the topic */
+    TAILQ_ENTRY(send_lane) link;
+    TAILQ_HEAD(lane_letter_list, lane_letter) letters;
+    uint32_t job;
+    struct span topic;
+    char *texts;
+    size_t count, failed; /* letters; those with a backoff */
+    unsigned rounds;      /* in progress */
+    int64_t round_began_at, retry_at, backoff_ms;
+    int64_t idle_until;        /* none of its letters could go */
+    uint64_t position;         /* after its last outcomes */
+    size_t round_max, key_max; /* letters in the next round, and of one key */
+    char *error;               /* the latest, or NULL */
+};
+
+struct source_lanes {
+    struct source_lanes *next;
+    uint64_t queue;                         /* number */
+    TAILQ_HEAD(lane_list, send_lane) lanes; /* in the order of their turns */
+    struct hash_table by_name, by_id;
+    uint64_t prefetched;  /* the arrival up to which unsent letters have been prefetched */
+    bool is_loaded;       /* the lanes have the letters from before the start */
+    bool has_withdrawals; /* some may have been postponed */
+};
+
+/* Call for each letter of a round, in order, before its identities are used. It only loads the processor's cache. */
+void identities_prefetch(const struct engine *e, const struct queue *q,
+                         const struct send_round *round, size_t index);
+
+struct source_lanes *lanes_of(struct engine *e, const struct queue *q);
+struct send_lane *lane_find(const struct source_lanes *all, uint32_t job, struct span topic);
+struct lane_letter *lane_letter_find(const struct source_lanes *all, uint64_t id);
+/* NULL if the letter no longer awaits this send. */
+const struct slot *lane_letter_slot(const struct engine *e, const struct lane_letter *l);
+void lane_letter_remove(struct source_lanes *all, struct lane_letter *l);
+/* Frees the lane if it has neither letters nor rounds. */
+void lane_prune(struct source_lanes *all, struct send_lane *lane);
+/* Withdraws the marked letters that are not in flight. */
+enum err lanes_withdraw_marked(struct engine *e, int64_t now, struct source_lanes *all) MUST_CHECK;

@@ -1,7 +1,0 @@
-/* Internal to src/engine/. */
-#pragma once
-
-#include "engine/engine_int.h"
-
-/* A bounded step of matching and expiring the waiting reports. Returns when to call it again. */
-int64_t reports_step(struct engine *e, int64_t now);

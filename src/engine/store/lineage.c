@@ -1,0 +1,135 @@
+#include "engine/lineage.h"
+
+#include "engine/store/record_types.h"
+#include "engine/upkeep.h"
+
+#include <sys/param.h>
+
+/* After a fork, ids continue from the number of microseconds since 2020. No server sustains a
+ * million ids per second, so that is above the ids of all earlier generations, including other
+ * restores of the same backup. */
+#define ID_EPOCH_MS INT64_C(1577836800000)
+#define IDS_PER_MS 1000
+#define ID_SKIP_MIN (UINT64_C(1) << 40) /* for a machine whose clock is not set */
+#define JOB_SKIP_DIVISOR 256
+
+struct log_identity engine_identity(const struct engine *e) {
+    return e->st.identity;
+}
+
+/* One frame. `entry` may be NULL. */
+static void emit_engine_as(struct engine *e, const struct record_engine *r,
+                           const struct log_identity *identity, const struct audit_entry *entry) {
+    uint8_t encoded[LOG_IDENTITY_BYTES_MAX];
+    const size_t encoded_bytes = log_identity_put(encoded, identity);
+    struct any_record record = {RECORD_ENGINE, .data = span_of(encoded, encoded_bytes),
+                                .engine = *r};
+    log_frame_begin(e->log, record_bytes(&record) + (entry ? audit_bytes(entry) : 0));
+    append_record(e, &record);
+    if (entry)
+        append_audit(e, entry);
+    log_frame_end(e->log);
+}
+
+void emit_engine_image(struct engine *e, const struct record_engine *r) {
+    struct log_identity identity = e->st.identity;
+    if (identity.log_id == 0)
+        identity.log_id = hash64(span_str("the identity of a new log"), e->st.hash_seed) | 1;
+    emit_engine_as(e, r, &identity, NULL);
+}
+
+void emit_engine(struct engine *e) {
+    const struct record_engine r = engine_image(&e->st);
+    emit_engine_image(e, &r);
+}
+
+void emit_identity(struct engine *e, const struct log_identity *identity,
+                   const struct audit_entry *entry) {
+    const struct record_engine r = engine_image(&e->st);
+    emit_engine_as(e, &r, identity, entry);
+}
+
+enum err engine_record_backup(struct engine *e, int64_t now, uint64_t backup_id,
+                              int64_t snapshot_at, bool is_follower, struct span actor,
+                              uint64_t *ret_entry) {
+    const struct act act = {.actor = actor,
+                            .reason = span_str(is_follower ? BACKUP_REASON_FOLLOW : "")};
+    const struct act cut = act_cut(&act);
+    const struct audit_entry entry = {.at = now,
+                                      .action = AUDIT_BACKUP,
+                                      .target = backup_id,
+                                      .actor = cut.actor,
+                                      .reason = cut.reason,
+                                      .result = span_str("backup verified")};
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, LOG_STATE_ROOM + audit_bytes(&entry)))
+        return ERR_DISK_FULL;
+    struct log_identity identity = e->st.identity;
+    /* Concurrent backups finish in any order. */
+    identity.backup_at = MIN(MAX(identity.backup_at, snapshot_at), now);
+    if (is_follower)
+        identity.followed_at = MIN(MAX(identity.followed_at, snapshot_at), now);
+    *ret_entry = e->st.next_audit;
+    emit_identity(e, &identity, &entry);
+    return OK;
+}
+
+void engine_record_start(struct engine *e, int64_t now, uint64_t position) {
+    const struct audit_entry entry = {
+        .at = now,
+        .action = AUDIT_BACKUP,
+        .target = position,
+        .actor = span_str("nixie"),
+        .reason = span_str(BACKUP_REASON_START),
+        .result = span_str("server started; log position noted for followers")};
+    if (e->st.identity.followed_at != 0)
+        (void)!emit_audit_entry(e, LOG_USE_OPTIONAL, &entry);
+}
+
+static uint64_t skip_ids(uint64_t next, int64_t now) {
+    uint64_t floor = now > ID_EPOCH_MS ? (uint64_t)(now - ID_EPOCH_MS) * IDS_PER_MS : 0;
+    if (next < floor && floor > ID_SKIP_MIN && floor <= LIMIT_IMPORT_ID)
+        return floor;
+    /* The ids were imported, or the clock is wrong. One that is far ahead would use up all ids. */
+    return next + ID_SKIP_MIN + floor % ID_SKIP_MIN;
+}
+
+/* Job numbers have too few bits to follow the clock. They skip a small share of the unused range,
+ * initially 4 to 8 million; the amount depends on the time so that repeated restores differ. */
+static uint32_t skip_jobs(uint32_t next, int64_t now) {
+    uint32_t step = (TIMER_OF_JOB - next) / JOB_SKIP_DIVISOR + 1;
+    return next + step + (uint32_t)((uint64_t)now % step);
+}
+
+void engine_fork(struct engine *e, const struct audit_entry *entry, int64_t backup_at) {
+    if (e->st.identity.log_id == 0)
+        emit_engine(e);
+    struct record_engine r = engine_image(&e->st);
+    r.next_id = skip_ids(r.next_id, entry->at);
+    r.next_dead_seq = skip_ids(r.next_dead_seq, entry->at);
+    r.next_job = skip_jobs(r.next_job, entry->at);
+    struct log_identity identity = {.log_id = e->st.identity.log_id,
+                                    .generation = 1 + rng_below(&e->rng, UINT32_MAX),
+                                    .forked_at = engine_newest_change(e),
+                                    .backup_at = backup_at,
+                                    .clock = e->st.identity.clock};
+    if (entry->action == AUDIT_RESTORE)
+        identity.clock.restored_before = MAX(identity.forked_at, backup_at) + 1;
+    emit_engine_as(e, &r, &identity, entry);
+}
+
+bool delivery_predates_fork(struct engine *e, const struct slot *s) {
+    if (e->st.identity.generation == 0)
+        return false;
+    struct record_event claim = read_claim(e, slot_extra(&e->st, s)->history, &e->story);
+    return claim.event == EVENT_CLAIMED && claim.at <= e->st.identity.forked_at;
+}
+
+bool engines_share_queue(const struct engine *a, const struct engine *b) {
+    for (uint32_t i = a->st.oldest_queue; i; i = queue_at(&a->st, i)->newer) {
+        const struct queue *q = queue_at(&a->st, i);
+        const struct queue *other = queue_by_name(&b->st, span_of(q->name, q->name_bytes));
+        if (other && other->number == q->number && other->created_at == q->created_at)
+            return true;
+    }
+    return false;
+}

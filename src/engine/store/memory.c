@@ -1,0 +1,117 @@
+#include "engine/memory.h"
+
+#include "engine/store/context.h"
+
+#include <assert.h>
+
+enum {
+    /* A message is charged for all that it can grow to, so that failing the whole backlog cannot exceed
+     * the limit. */
+    MESSAGE_BYTES = 256,
+    KEY_BYTES = 64,
+    TOPIC_KEY_BYTES = 96,
+    SHARED_PAYLOAD_BYTES = 64,
+    KEY_HOLD_BYTES = sizeof(struct key_hold) + sizeof(struct line_place),
+    QUEUE_BYTES = 2048,
+    ROUTE_BYTES = 256, /* an exchange or a binding */
+
+    /* Eviction thresholds. A discard can still be undone, and a kept copy may be the only one. */
+    SUCCEEDED_PERCENT = 70,
+    DISCARDED_PERCENT = 90,
+    KEPT_COPY_PERCENT = 95,
+};
+
+static_assert(sizeof(struct slot) + sizeof(struct extra) + sizeof(struct letter) +
+                      sizeof(struct line_place) + sizeof(struct timer_entry) <=
+                  MESSAGE_BYTES,
+              "the charge covers a message in any state");
+
+static uint64_t used_bytes(const struct engine_state *st) {
+    uint64_t keys = (uint64_t)st->by_key.count + st->lines_by_key.count + st->crowds_by_key.count;
+    uint64_t routes = (uint64_t)st->topology.live_exchanges + st->topology.live_bindings;
+    return st->messages * MESSAGE_BYTES + (keys + st->key_states) * KEY_BYTES +
+           (uint64_t)st->payloads.referenced * SHARED_PAYLOAD_BYTES +
+           (uint64_t)st->key_holds.count * KEY_HOLD_BYTES +
+           (uint64_t)st->topology.keys.by_hash.count * TOPIC_KEY_BYTES +
+           (uint64_t)st->live_queues * QUEUE_BYTES + routes * ROUTE_BYTES;
+}
+
+struct engine_memory engine_memory(const struct engine *e) {
+    return (struct engine_memory){.used_bytes = used_bytes(&e->st),
+                                  .capacity_bytes = e->memory.capacity_bytes,
+                                  .evicted = e->memory.evicted};
+}
+
+uint64_t engine_memory_key_bytes(const struct engine *e) {
+    const struct engine_state *st = &e->st;
+    uint64_t keys = st->by_key.count, succeeded = 0;
+    for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
+        succeeded += queue_at(st, i)->count[STATE_SUCCEEDED] - queue_at(st, i)->not_returned;
+    return (succeeded < keys ? succeeded : keys) * MESSAGE_BYTES + keys * KEY_BYTES +
+           (uint64_t)st->topology.keys.by_hash.count * TOPIC_KEY_BYTES;
+}
+
+bool engine_memory_is_full(const struct engine *e) {
+    return e->memory.capacity_bytes > 0 && used_bytes(&e->st) >= e->memory.capacity_bytes;
+}
+
+void engine_limit_memory(struct engine *e, uint64_t capacity_bytes) {
+    e->memory.capacity_bytes = capacity_bytes;
+    e->memory.sweep_position = 0;
+}
+
+static bool is_above(const struct engine *e, unsigned percent) {
+    return e->memory.capacity_bytes > 0 &&
+           used_bytes(&e->st) > e->memory.capacity_bytes / 100 * percent;
+}
+
+/* Removes one batch of the set's oldest messages, and returns their number. */
+static uint32_t evict_batch(struct engine *e, const struct queue *q, enum set set) {
+    const struct engine_state *st = &e->st;
+    struct removal removal = {.trigger = ON_RECLAIM};
+    uint32_t n = 0;
+    for (uint32_t i = set_first(st, q, set); i && n < RECORD_GONE_IDS; n++) {
+        const struct slot *s = slot_at(st, i);
+        removal_add(e, &removal, s);
+        i = set_after(st, q, set, slot_line(s), slot_arrival(st, s));
+    }
+    removal_finish(e, &removal);
+    e->memory.evicted += n;
+    return n;
+}
+
+static uint32_t evict_from(struct engine *e, const struct queue *q) {
+    uint32_t n = evict_batch(e, q, SET_SUCCEEDED);
+    if (n == 0 && is_above(e, DISCARDED_PERCENT))
+        n = evict_batch(e, q, SET_DISCARDED);
+    if (n == 0 && is_above(e, KEPT_COPY_PERCENT)) {
+        n = evict_batch(e, q, SET_SENT);
+        e->space_losses.kept_copies_evicted += n;
+    }
+    return n;
+}
+
+/* Visits the queues in turn, and rests after a whole round during which the log has not changed. */
+bool engine_evict(struct engine *e) {
+    struct memory_limit *m = &e->memory;
+    if (!is_above(e, SUCCEEDED_PERCENT))
+        return false;
+    struct time_budget budget = engine_budget(e);
+    budget.guaranteed = 4 * COST_STEP; /* to keep up with the consumers */
+    while (budget_take(&budget, COST_CHANGE)) {
+        if (!is_above(e, SUCCEEDED_PERCENT))
+            return false;
+        if (m->sweep_position != log_end(e->log)) {
+            m->sweep_position = log_end(e->log);
+            m->sweep_left = e->st.queue_count;
+        }
+        if (m->sweep_left == 0 || is_disk_behind(e) ||
+            !log_has_room(e->log, LOG_USE_SETTLE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
+            return false;
+        m->sweep_left--;
+        m->sweep_queue = m->sweep_queue % e->st.queue_count + 1;
+        const struct queue *q = queue_at(&e->st, m->sweep_queue);
+        budget_charge(&budget, q != NULL ? evict_from(e, q) * COST_CHANGE : 0);
+    }
+    return true;
+}
