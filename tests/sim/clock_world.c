@@ -120,7 +120,7 @@ static void read_clock(struct world *w) {
 
 static void run_timers(struct world *w) {
     if (w->control == CONTROL_REVIEW_SKIPPED)
-        w->engine->clock.review.phase = 0;
+        w->engine->clock->review.phase = 0;
     for (int ticks = 0; engine_tick(w->engine, w->now) <= w->now; ticks++) {
         if (ticks == TICKS_MAX)
             world_fail(w, "K5: the timers never come to rest");

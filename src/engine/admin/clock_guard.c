@@ -15,9 +15,9 @@
 static void store(struct engine *e, int64_t now, struct log_identity identity,
                   const struct audit_entry *entry) {
     identity.clock.seen_at = now;
-    e->clock.is_unsaved =
+    e->clock->is_unsaved =
         !log_has_room(e->log, LOG_USE_REMOVE, LOG_STATE_ROOM + (entry ? audit_bytes(entry) : 0));
-    if (e->clock.is_unsaved)
+    if (e->clock->is_unsaved)
         e->st.identity = identity;
     else
         emit_identity(e, &identity, entry);
@@ -35,11 +35,11 @@ static struct audit_entry audit_entry_of(int64_t now, const struct act *act, con
 /* -- grace periods --------------------------------------------------------------------------- */
 
 void engine_clock_set_grace(struct engine *e, int64_t grace_ms) {
-    e->clock.grace_ms = grace_ms;
+    e->clock->grace_ms = grace_ms;
 }
 
 static void begin_grace(struct engine *e, int64_t now, int64_t jump_ms) {
-    if (e->clock.grace_ms == 0)
+    if (e->clock->grace_ms == 0)
         return;
     struct log_identity identity = e->st.identity;
     identity.clock.grace_since = now;
@@ -53,18 +53,19 @@ static void begin_grace(struct engine *e, int64_t now, int64_t jump_ms) {
 static int64_t grace_ends_at(const struct engine *e) {
     if (!grace_is_active(&e->st))
         return TIME_NEVER;
-    if (e->clock.grace_ms == 0)
+    if (e->clock->grace_ms == 0)
         return INT64_MIN;
-    return e->clock.is_disputed ? TIME_NEVER : e->st.identity.clock.grace_since + e->clock.grace_ms;
+    return e->clock->is_disputed ? TIME_NEVER
+                                 : e->st.identity.clock.grace_since + e->clock->grace_ms;
 }
 
 void engine_clock_compare(struct engine *e, int64_t now, int64_t lead_ms) {
-    bool was_disputed = e->clock.is_disputed;
-    e->clock.lead_ms = lead_ms;
-    e->clock.is_disputed = lead_ms >= CLOCK_SKEW_MIN_MS;
+    bool was_disputed = e->clock->is_disputed;
+    e->clock->lead_ms = lead_ms;
+    e->clock->is_disputed = lead_ms >= CLOCK_SKEW_MIN_MS;
     /* The other clocks may be the wrong ones, so only a gap in the log counts as a jump to undo. */
-    const int64_t jump_ms = MIN(lead_ms, e->clock.start_gap_ms);
-    if (e->clock.is_disputed && !was_disputed)
+    const int64_t jump_ms = MIN(lead_ms, e->clock->start_gap_ms);
+    if (e->clock->is_disputed && !was_disputed)
         begin_grace(e, now, MAX(e->st.identity.clock.jump_ms, jump_ms));
 }
 
@@ -101,8 +102,8 @@ static int64_t move_back(struct engine *e, struct steady_clock *c, int64_t dista
     c->now = now;
     c->from_ms -= distance_ms;
     c->ahead_ms -= distance_ms;
-    e->clock.heartbeat_at = now + HEARTBEAT_MS;
-    e->clock.start_gap_ms = 0;
+    e->clock->heartbeat_at = now + HEARTBEAT_MS;
+    e->clock->start_gap_ms = 0;
     e->first_tick_at = MIN(e->first_tick_at, now);
     e->forward_paused_until = 0;
     engine_came_back(e, now, 0);
@@ -138,12 +139,12 @@ int64_t engine_clock_start(struct engine *e, struct steady_clock *c, int64_t sys
         review_begin(e);
     else if (s->seen_at)
         review_begin_at_keys(e);
-    e->clock.start_gap_ms = last > 0 ? now - last : 0;
-    if (e->clock.start_gap_ms >= CLOCK_DOWNTIME_MIN_MS)
-        begin_grace(e, now, s->jump_ms + e->clock.start_gap_ms);
+    e->clock->start_gap_ms = last > 0 ? now - last : 0;
+    if (e->clock->start_gap_ms >= CLOCK_DOWNTIME_MIN_MS)
+        begin_grace(e, now, s->jump_ms + e->clock->start_gap_ms);
     /* After a correction, the downtime looks like a remainder of the jump. */
     now = follow_correction(e, c, CLOCK_DOWNTIME_MIN_MS);
-    e->clock.heartbeat_at = now + HEARTBEAT_MS;
+    e->clock->heartbeat_at = now + HEARTBEAT_MS;
     return now;
 }
 
@@ -151,7 +152,7 @@ int64_t engine_clock_read(struct engine *e, struct steady_clock *c, int64_t syst
                           int64_t monotonic_us) {
     const int64_t expected = c->now + (monotonic_us - c->us) / 1000;
     const int64_t now = steady_clock_tell(c, system_ms, monotonic_us);
-    if (e->clock.heartbeat_at == 0)
+    if (e->clock->heartbeat_at == 0)
         return now;
     if (now - expected >= CLOCK_JUMP_MIN_MS)
         begin_grace(e, now, e->st.identity.clock.jump_ms + now - expected);
@@ -159,7 +160,7 @@ int64_t engine_clock_read(struct engine *e, struct steady_clock *c, int64_t syst
 }
 
 int64_t clock_guard_tick(struct engine *e, int64_t now) {
-    struct clock_guard *g = &e->clock;
+    struct clock_guard *g = e->clock;
     if (grace_ends_at(e) <= now) {
         struct log_identity identity = e->st.identity;
         identity.clock.grace_since = identity.clock.jump_ms = 0;
@@ -189,9 +190,9 @@ struct clock_status engine_clock_status(const struct engine *e) {
     const struct clock_state *s = &e->st.identity.clock;
     return (struct clock_status){
         .grace_since = s->grace_since,
-        .grace_until = s->grace_since ? s->grace_since + e->clock.grace_ms : 0,
-        .jump_ms = s->grace_since && e->clock.is_disputed ? e->clock.lead_ms : s->jump_ms,
-        .is_disputed = e->clock.is_disputed,
+        .grace_until = s->grace_since ? s->grace_since + e->clock->grace_ms : 0,
+        .jump_ms = s->grace_since && e->clock->is_disputed ? e->clock->lead_ms : s->jump_ms,
+        .is_disputed = e->clock->is_disputed,
         .is_restored = s->restored_before != 0,
         .is_correcting = s->reset_at != 0};
 }

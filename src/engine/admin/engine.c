@@ -17,8 +17,14 @@
 struct engine *engine_new(uint64_t seed) {
     struct engine *e = mem_alloc(sizeof *e);
     state_init(&e->st, seed);
-    republish_index_init(&e->republish);
-    acked_letters_init(&e->acked_letters);
+    e->republish = mem_alloc(sizeof *e->republish);
+    republish_index_init(e->republish);
+    e->acked_letters = mem_alloc(sizeof *e->acked_letters);
+    acked_letters_init(e->acked_letters);
+    e->routed = mem_alloc(sizeof *e->routed);
+    e->published = mem_alloc(sizeof *e->published);
+    e->clock = mem_alloc(sizeof *e->clock);
+    e->upgrade = mem_alloc(sizeof *e->upgrade);
     rng_seed(&e->rng, seed);
     buf_init(&e->message, SIZE_MAX);
     buf_init(&e->story, SIZE_MAX);
@@ -51,9 +57,9 @@ void engine_free(struct engine *e) {
     if (!e)
         return;
     state_release(&e->st);
-    republish_index_release(&e->republish);
+    republish_index_release(e->republish);
     tracking_release(e);
-    acked_letters_release(&e->acked_letters);
+    acked_letters_release(e->acked_letters);
     buf_release(&e->message);
     buf_release(&e->story);
     buf_release(&e->cause);
@@ -81,8 +87,14 @@ void engine_free(struct engine *e) {
     buf_release(&e->masked.envelope);
     buf_release(&e->masked.filter);
     buf_release(&e->masked.patch);
-    routes_release(&e->published);
-    routes_release(&e->routed);
+    routes_release(e->published);
+    routes_release(e->routed);
+    free(e->republish);
+    free(e->acked_letters);
+    free(e->routed);
+    free(e->published);
+    free(e->clock);
+    free(e->upgrade);
     free(e->ids);
     free(e->long_stories.ids);
     free(e);

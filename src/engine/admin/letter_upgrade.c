@@ -25,7 +25,7 @@ static void begin_split(struct letter_upgrade *u) {
 }
 
 static void survey_letter(struct engine *e, const struct letter *l) {
-    struct letter_upgrade *u = &e->upgrade;
+    struct letter_upgrade *u = e->upgrade;
     struct span source = read_source(e, slot_at(&e->st, l->slot));
     if (u->seen++ == 0 && source.n > 0) {
         memcpy(u->source, source.p, source.n);
@@ -37,7 +37,7 @@ static void survey_letter(struct engine *e, const struct letter *l) {
 
 /* False if the group has members that the survey did not see. */
 static bool assign_group(struct engine *e, const struct group *g) {
-    const struct letter_upgrade *u = &e->upgrade;
+    const struct letter_upgrade *u = e->upgrade;
     if (g->spares > 0 || u->seen != u->expected || u->seen != g->count + g->open + g->discarded)
         return false;
     struct record_group image = g->image;
@@ -85,7 +85,7 @@ static void assign_letter(struct engine *e, const struct letter *l) {
 
 /* The group in progress, or the next that needs a source; NULL after the last. */
 static const struct group *current_group(struct engine *e) {
-    struct letter_upgrade *u = &e->upgrade;
+    struct letter_upgrade *u = e->upgrade;
     const struct group *g = u->number ? group_by_number(&e->st, u->number) : NULL;
     if (g)
         return g;
@@ -104,7 +104,7 @@ static const struct group *current_group(struct engine *e) {
 }
 
 bool engine_upgrade_letters(struct engine *e) {
-    struct letter_upgrade *u = &e->upgrade;
+    struct letter_upgrade *u = e->upgrade;
     if (!log_allows_format(e->log, SOURCE_FORMAT)) {
         *u = (struct letter_upgrade){0};
         return false;

@@ -40,7 +40,7 @@ static void shift_deadline(const struct step *t, int64_t *deadline, int64_t shif
 
 static bool has_room(const struct step *t, size_t bytes) {
     bool fits = log_has_room(t->engine->log, LOG_USE_OPTIONAL, bytes);
-    t->engine->clock.review.lacked_space |= !fits;
+    t->engine->clock->review.lacked_space |= !fits;
     return fits;
 }
 
@@ -235,7 +235,7 @@ static const struct letter *next_letter(const struct engine_state *st, const str
 
 /* Counts the recent deaths among the cause's letters into the review's `recount`. False if that takes another step. */
 static bool recount_deaths(struct step *t, const struct group *g) {
-    struct time_review *r = &t->engine->clock.review;
+    struct time_review *r = &t->engine->clock->review;
     if (r->recount.group != g->number) {
         r->recount = (struct record_group){.group = g->number};
         r->counted = (struct letter_place){t->now - GROUP_HOURS * (int64_t)HOUR_MS, 0};
@@ -263,7 +263,7 @@ static bool review_group(struct step *t, uint32_t index) {
         (r.group.announce_at != TIME_NEVER && correct(t, &r.group.announce_at));
     /* A death during the jump has pushed the earlier ones out of the rings. */
     if (r.group.minute_at > t->now / MINUTE_MS) {
-        struct time_review *review = &t->engine->clock.review;
+        struct time_review *review = &t->engine->clock->review;
         t->is_interrupted = !recount_deaths(t, g);
         if (t->is_interrupted)
             return true;
@@ -299,17 +299,17 @@ static bool (*const PHASES[])(struct step *t, uint32_t index) = {
 #define PHASE_COUNT (sizeof PHASES / sizeof PHASES[0])
 
 void review_begin(struct engine *e) {
-    e->clock.review = (struct time_review){.phase = 1};
+    e->clock->review = (struct time_review){.phase = 1};
 }
 
 void review_begin_at_keys(struct engine *e) {
     review_begin(e);
-    while (PHASES[e->clock.review.phase - 1] != review_key)
-        e->clock.review.phase++;
+    while (PHASES[e->clock->review.phase - 1] != review_key)
+        e->clock->review.phase++;
 }
 
 int64_t review_step(struct engine *e, int64_t now) {
-    struct time_review *r = &e->clock.review;
+    struct time_review *r = &e->clock->review;
     if (now < r->resume_at)
         return r->resume_at;
     struct step t = {.engine = e,

@@ -74,7 +74,7 @@ static bool is_readable(const struct slot *s) {
 
 static uint64_t read_content(struct engine *e, const struct slot *s, int64_t *ret_created_at) {
     struct record_message m;
-    read_message(e, s, &e->acked_letters.message, &m);
+    read_message(e, s, &e->acked_letters->message, &m);
     *ret_created_at = m.created_at;
     const struct message_new content = {
         .payload = m.payload, .headers = m.headers, .key = m.key, .envelope = m.envelope};
@@ -85,7 +85,7 @@ void late_failure_note_ack(struct engine *e, const struct slot *s, const struct 
     const enum job_outcome outcome = job_outcome_of(ack);
     if ((outcome != JOB_OUTCOME_SUCCEEDED && outcome != JOB_OUTCOME_UNVERIFIED) || !is_readable(s))
         return;
-    forget_if_idle(&e->acked_letters, ack->image.updated_at);
+    forget_if_idle(e->acked_letters, ack->image.updated_at);
     int64_t created_at;
     const struct acked_letter letter = {.content = read_content(e, s, &created_at),
                                         .queue = ack->queue,
@@ -93,7 +93,7 @@ void late_failure_note_ack(struct engine *e, const struct slot *s, const struct 
                                         .job = ack->image.letter.job,
                                         .can_fail = true,
                                         .is_unverified = outcome == JOB_OUTCOME_UNVERIFIED};
-    add(&e->acked_letters, &letter);
+    add(e->acked_letters, &letter);
 }
 
 static struct span vhost_of(const struct queue *q) {
@@ -110,7 +110,7 @@ static bool may_fail_in(const struct engine *e, const struct acked_letter *lette
 }
 
 void late_failure_attribute(struct engine *e, const struct slot *s, struct record_state *death) {
-    struct acked_letters *x = &e->acked_letters;
+    struct acked_letters *x = e->acked_letters;
     const int64_t now = death->image.updated_at;
     forget_if_idle(x, now);
     if (x->count == 0 || slot_phase(&e->st, s) != PHASE_LIVE || !is_readable(s) ||

@@ -73,7 +73,7 @@ static void compact(const struct engine *e, struct republish_index *x) {
 }
 
 void republish_note_claim(struct engine *e, struct slot *s) {
-    struct republish_index *x = &e->republish;
+    struct republish_index *x = e->republish;
     if (!matters(e, s))
         return;
     s->has_successor = false;
@@ -93,7 +93,7 @@ void republish_note_claim(struct engine *e, struct slot *s) {
 
 bool republish_is_possible(const struct engine *e, const struct queue *to,
                            const struct message_new *m) {
-    const struct republish_index *x = &e->republish;
+    const struct republish_index *x = e->republish;
     if (x->count == 0)
         return false;
     if (e->st.resent_in_flight > 0)
@@ -128,7 +128,7 @@ static bool read_noted(struct engine *e, struct republish_index *x, enum prefetc
 }
 
 bool republish_prefetch(struct engine *e, const struct message_new *m) {
-    struct republish_index *x = &e->republish;
+    struct republish_index *x = e->republish;
     const uint64_t content = attempt_content(m);
     bool is_cached = read_noted(e, x, PREFETCH_RECORD | PREFETCH_LARGE_PAYLOAD);
     for (uint32_t i = hash_index_first(&x->by_content, content), n = 0;
@@ -141,7 +141,7 @@ bool republish_prefetch(struct engine *e, const struct message_new *m) {
 }
 
 bool republish_has_content(struct engine *e, const struct message_new *m) {
-    struct republish_index *x = &e->republish;
+    struct republish_index *x = e->republish;
     (void)read_noted(e, x, PREFETCH_NONE);
     const uint64_t content = attempt_content(m);
     uint32_t i = hash_index_first(&x->by_content, content);
@@ -188,7 +188,7 @@ static unsigned rank_of(const struct engine *e, enum copy_kind kind, bool has_sa
 }
 
 struct copy_match republish_match(struct engine *e, const struct copy_query *query) {
-    struct republish_index *x = &e->republish;
+    struct republish_index *x = e->republish;
     (void)read_noted(e, x, PREFETCH_NONE);
     struct copy_match match = {0};
     struct in_flight *best = NULL;

@@ -39,7 +39,7 @@ static struct span scoped_like(struct engine *e, const struct queue *q, struct s
 /* The queues that the message's original exchange and routing key lead to now. None if the exchange picks one at random. */
 static const struct routes *route_original(struct engine *e, int64_t now, const struct queue *q,
                                            const struct republished *r) {
-    struct routes *routes = &e->routed;
+    struct routes *routes = e->routed;
     routes->n = 0;
     const struct span name = scoped_like(e, q, r->exchange);
     struct exchange *x = name.n > 0 ? exchange_by_name(&e->st, name) : NULL;
@@ -290,7 +290,7 @@ static const struct slot *find_original(struct arriving *a, const struct publish
     struct engine *e = a->engine;
     const struct slot *marked = find_redriven(e, a->failure.mark);
     if ((marked != NULL && marked->is_resent && !marked->has_successor) ||
-        (e->st.resent_in_flight == 0 && !e->republish.has_had_retry_rejected))
+        (e->st.resent_in_flight == 0 && !e->republish->has_had_retry_rejected))
         return marked;
     const struct copy_query query = {.publisher = publisher,
                                      .marks = attempt_marks_read(&a->failure.message),

@@ -204,7 +204,7 @@ static void defer(const struct routes *r, struct publish_rest *rest) {
 /* `plain` is the unchanged copy, which becomes the dead letter if a rule fails. */
 static enum err plan_rule_copies(struct batch *b, const struct copy *plain,
                                  const struct envelope *v) {
-    struct routes *r = &b->engine->published;
+    struct routes *r = b->engine->published;
     const struct message_new *m = &b->request->messages[plain->message];
     for (size_t i = 0; i < r->rule_copy_count; i++) {
         const struct rule_copy *found = &r->rule_copies[i];
@@ -256,7 +256,7 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
     const struct envelope *v = p->envelope ? p->envelope : &unpacked;
     if (p->is_partial && is_too_large_to_die(b, &c))
         return ERR_TOO_LARGE;
-    struct routes *r = &e->published;
+    struct routes *r = e->published;
     const struct message_keys keys = {.keys = v->keys,
                                       .count = v->key_count,
                                       .headers = m->headers,
@@ -452,12 +452,12 @@ static bool needs_format_3(const struct publish *p) {
 /* The publishes of a trial share one limit. A commit has passed its trial, and must not fail. */
 static enum err plan_topic_within_limit(struct batch *b) {
     struct publish_trial single = {0}, *trial = b->request->trial ? b->request->trial : &single;
-    const uint64_t start = b->engine->published.rule_steps;
+    const uint64_t start = b->engine->published->rule_steps;
     b->rule_steps_end =
         b->engine->is_committing ? UINT64_MAX : start + RULE_STEPS_MAX - trial->rule_steps;
     enum err err = plan_topic(b);
     if (err == OK)
-        trial->rule_steps += b->engine->published.rule_steps - start;
+        trial->rule_steps += b->engine->published->rule_steps - start;
     return err;
 }
 
@@ -491,7 +491,7 @@ static enum err plan_and_store(struct batch *b) {
     if (b->needs_ids &&
         !log_has_room(b->engine->log, publish_log_use(b->request), b->bytes + LOG_STATE_ROOM))
         return ERR_DISK_FULL;
-    if (b->engine->republish.count > 0 && b->request->may_postpone && !b->engine->is_committing &&
+    if (b->engine->republish->count > 0 && b->request->may_postpone && !b->engine->is_committing &&
         !prefetch_originals(b))
         return ERR_UNCACHED;
     err = store(b);

@@ -273,103 +273,136 @@ struct claimer {
 };
 #define CLAIMERS 16
 
+/* The members are grouped by the module that owns them. Those of state/ come first. */
 struct queue {
+    /* queue_table.c, by_name.c */
     uint32_t place;  /* in the queue table */
-    uint64_t number; /* for ever its own */
+    uint64_t number; /* never reused */
     char *name;      /* NULL until its image was read */
     size_t name_bytes;
     uint32_t next_by_number, next_by_name;
     uint32_t older, newer; /* in order of creation */
     struct queue_links links;
-    bool dropping, on_woken_list;
-    bool on_over_list;    /* to be looked at for its length */
-    bool has_cold_claim;  /* a consumer waits for a prefetch, so the length limit waits too */
-    bool on_expires_list; /* its time to live without a use has changed */
-    bool on_unrouted_list, on_forwarding_list;
-    bool is_seeking, is_being_copied; /* engine/admin/seek/; not durable */
-    /* For a seek's plan; not durable. The latest change to a succeeded or archived message that is now gone, or 0;
-     * and the succeeded messages that seeks have replaced. */
-    int64_t retained_after;
-    uint64_t replaced_by_seeks;
-    struct archive_coverage coverage;
-    uint64_t unrouted; /* pending, and wait for a route (unrouted.h) */
-    uint32_t routed;   /* the routing that found it last (route.c) */
-    /* the trial that came by last, and what came to it by that (publish.c) */
-    uint64_t trial, tried, tried_bytes;
-    struct queue_amqp *amqp; /* private to declaration.c */
-    int64_t created_at;
-    int64_t deleted_at; /* it only holds its dead letters (vacate.h); 0 = it is in use */
-    struct backlog_change backlog_change;
-    struct backlog_update backlog_update; /* of backlog_resume; not durable */
-    int64_t backlog_resume_at;
-    /* The lowest arrival that may have a deferred move, or 0; dead letters up to this dead_seq all have one. */
-    uint64_t deferred_from, deferred_fence;
-    int64_t deferred_resume_at;
-    struct effective_policy effective;
-    struct ledger ledger;
-    uint64_t deliveries, failures;
-    uint64_t deaths_by[REASON_COUNT], muted_deaths; /* muted_deaths is not durable */
-    uint64_t redriven, redriven_succeeded, redriven_died;
-    int64_t paused_at;
-    uint32_t next_job_at_pause; /* orders a job and a pause within a millisecond; not durable */
-    char *pause_texts;          /* by, then reason */
-    uint32_t paused_by_bytes, pause_reason_bytes;
-    struct span extras, alert_state; /* in texts_memory, like effective.texts */
+    struct span extras, alert_state, breaker_cause; /* in texts_memory, like effective.texts */
     char *texts_memory;
     struct rules *rules;
     struct json *extensions; /* texts.extensions, parsed; or NULL */
+    unsigned watchers;
+    bool on_woken_list;
+    struct queue *next_woken;
+
+    /* state.c: the image */
+    uint64_t position; /* in the log, 0 = none */
+    size_t image_bytes;
+    int64_t created_at;
+    int64_t deleted_at; /* it only holds its dead letters (publish/vacate.h); 0 = it is in use */
+    bool dropping;
     enum breaker_state breaker;
     int64_t breaker_at, breaker_until;
     uint64_t breaker_opened;
-    struct span breaker_cause; /* in texts_memory */
-    uint64_t alone_claims;
-    uint64_t held, parked;    /* pending: that may not go; of them, behind a dead head or by hand */
-    uint64_t parked_resent;   /* resent messages of parked keys */
-    uint64_t parked_keys;     /* whose head is dead */
-    struct parked_keys *hand; /* what people parked, or NULL */
-    struct hash_table *key_table; /* of struct key_entry, or NULL */
-    /* Lines whose head is ready, in the order of their turns; not durable. */
-    uint32_t first_turn, last_turn;
-    struct guard *guard;            /* what was seen lately; not durable; NULL = nothing */
+    int64_t paused_at;
+    char *pause_texts; /* by, then reason */
+    uint32_t paused_by_bytes, pause_reason_bytes;
+    struct backlog_change backlog_change;
+    struct letter_place retention_start; /* engine/retention.h */
+    /* state.c, runs.c: totals */
+    struct ledger ledger;
+    uint64_t deliveries, failures, alone_claims;
+    uint64_t deaths_by[REASON_COUNT], muted_deaths; /* muted_deaths is not durable */
+    uint64_t redriven, redriven_succeeded, redriven_died;
+
+    /* declaration.c */
+    struct queue_amqp *amqp; /* private */
+    struct effective_policy effective;
+
+    /* place.c: the current messages */
+    uint64_t count[STATE_COUNT];
+    uint64_t bytes[STATE_COUNT]; /* of payloads */
+    uint64_t ready, ready_in[LANE_COUNT], ready_bytes;
+    uint64_t ready_resent, ready_resent_bytes;
+    uint64_t scheduled;             /* in SET_WAITING, and neither a retry nor deferred */
+    uint64_t held;                  /* pending, and held back by their keys */
+    uint64_t unrouted;              /* pending, and waiting for a route (unrouted.h) */
     uint64_t dead_by[REASON_COUNT]; /* now */
     uint64_t moved_letters;         /* pending: they died in another queue */
     uint64_t resent;                /* slots with is_resent */
     uint64_t unsent;                /* the size of SET_UNSENT */
     uint64_t not_returned;          /* outbound letters in STATE_SUCCEEDED */
-    uint32_t first_group, groups;   /* place, count */
+    uint32_t timer;                 /* when upkeep is due */
+
+    /* sets.c */
+    uint32_t sets[SET_COUNT];
+    uint32_t last[SET_COUNT];            /* of each set, 0 = not known */
+    uint64_t isolated_until[LANE_COUNT]; /* see lane_first_not_isolated; not durable */
+
+    /* lines.c */
+    uint64_t parked;        /* of the held messages: behind a dead head, or parked by an operator */
+    uint64_t parked_resent; /* resent messages of parked keys */
+    uint64_t parked_keys;   /* whose head is dead */
+    uint32_t first_turn, last_turn; /* lines whose head is ready, in order; not durable */
+
+    /* parked_keys.c, key_table.c, keys.c */
+    struct parked_keys *hand;     /* keys that operators parked, or NULL */
+    struct hash_table *key_table; /* of struct key_entry, or NULL */
+    struct timers key_expiry;     /* idempotency keys by the end of their windows */
+
+    /* group_table.c, retry_causes.c */
+    uint32_t first_group, groups; /* place, count */
     struct retry_cause *first_retry_cause;
-    uint64_t retrying;        /* retry_causes.h */
-    uint64_t scheduled;       /* in SET_WAITING, and neither a retry nor deferred */
+    uint64_t retrying;
+
+    /* noted.c */
+    bool on_over_list;    /* its length must be checked */
+    bool has_cold_claim;  /* a consumer waits for a prefetch, so the length limit waits too */
+    bool on_expires_list; /* its time to live without a use has changed */
+    bool on_unrouted_list, on_forwarding_list;
+
+    /* seen.c */
+    struct queue_seen seen;
+
+    /* archive_coverage.c */
+    struct archive_coverage coverage;
+
+    /* -- The rest is not durable, and belongs to higher layers. */
+    /* store/transition.c */
+    int64_t retained_after; /* the latest change to a removed succeeded or archived message, or 0 */
+
+    /* inspect/routing/route.c */
+    uint32_t routed; /* the routing that found it last */
+
+    /* delivery/claim.c */
+    unsigned passed;          /* messages handed out since the last one of LANE_BEHIND */
     struct claimer *claimers; /* CLAIMERS, or NULL */
     int64_t claimed_at;       /* since the start */
-    uint64_t count[STATE_COUNT];
-    uint64_t ready, ready_in[LANE_COUNT];
-    uint64_t isolated_until[LANE_COUNT]; /* see lane_first_not_isolated; not durable */
-    unsigned passed;             /* messages handed out since one of those was; not durable */
-    uint64_t bytes[STATE_COUNT]; /* of payloads */
-    uint64_t ready_bytes;        /* the same, of those that are ready */
-    uint64_t ready_resent, ready_resent_bytes;
-    uint32_t sets[SET_COUNT];
-    uint32_t last[SET_COUNT]; /* of each set, 0 = not known */
-    uint32_t timer;           /* retention and idempotency: when upkeep is due */
-    /* Retention walks over the succeeded messages now and then: */
+    /* delivery/guard.c */
+    struct guard *guard; /* recent observations, or NULL */
+    /* delivery/pause.c */
+    uint32_t next_job_at_pause; /* orders a job and a pause within a millisecond */
+    /* delivery/dead_letters/deferred_moves.c */
+    uint64_t deferred_from;  /* the lowest arrival that may have a deferred move, or 0 */
+    uint64_t deferred_fence; /* dead letters up to this dead_seq all have one */
+    int64_t deferred_resume_at;
+
+    /* publish/publish.c: the latest trial, and the messages and bytes that it routed here */
+    uint64_t trial, tried, tried_bytes;
+
+    /* admin/backlog.c */
+    struct backlog_update backlog_update; /* of backlog_resume */
+    int64_t backlog_resume_at;
+    /* admin/tick.c: retention walks over the succeeded messages */
     int64_t trim_at;      /* when the next walk begins, or goes on */
     uint64_t trim_after;  /* the id it has reached */
     int64_t trim_next_at; /* the earliest end of retention among those it left */
-    /* The same over the dead letters, group by group, each by (died_at, dead_seq): */
+    /* admin/retention.c: it walks over the dead letters, group by group, each by (died_at, dead_seq) */
     int64_t dead_trim_at;      /* when a dead letter's retention may be over */
     int64_t dead_trim_next_at; /* the earliest end of retention among those it left */
     uint32_t dead_trim_group;  /* the place it has reached, 0 = none: it begins */
     uint32_t dead_trim_groups; /* that it has seen */
     struct letter_place dead_trim_after;
-    struct letter_place retention_start; /* engine/retention.h */
-    int64_t moved_trim_at;    /* next step of expire_moved (retention.h); 0 = the policy lacks it */
-    struct timers key_expiry; /* idempotency keys by the end of their windows */
-    uint64_t position;        /* of its image in the log, 0 = none */
-    size_t image_bytes;
-    unsigned watchers;
-    struct queue_seen seen;
-    struct queue *next_woken;
+    int64_t moved_trim_at; /* next step of expire_moved; 0 = the policy lacks it */
+    /* admin/seek/ */
+    bool is_seeking, is_being_copied;
+    uint64_t replaced_by_seeks; /* succeeded messages */
 };
 
 struct engine_state {

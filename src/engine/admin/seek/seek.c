@@ -165,7 +165,7 @@ static enum err check_route(struct seek *s, const struct queue *q, const struct 
     struct envelope v;
     if (!topic || envelope_unpack(m->envelope, &v) != OK)
         return OK;
-    const uint64_t start = e->published.rule_steps;
+    const uint64_t start = e->published->rule_steps;
     if (v.key_count == 0)
         v.keys[v.key_count++] = (struct span){0};
     const struct message_new archived = {
@@ -178,10 +178,10 @@ static enum err check_route(struct seek *s, const struct queue *q, const struct 
                                       .now = m->created_at,
                                       .skips_actions = true,
                                       .rule_steps_end = start + RULE_STEPS_MAX};
-    route(&e->st, topic, &keys, &e->published);
-    const uint64_t steps = e->published.rule_steps - start;
+    route(&e->st, topic, &keys, e->published);
+    const uint64_t steps = e->published->rule_steps - start;
     budget_charge(&s->scan.budget, steps * COST_STEP / RULE_STEPS_MAX);
-    *ret_is_routed = q->routed == e->published.routing;
+    *ret_is_routed = q->routed == e->published->routing;
     return steps > RULE_STEPS_MAX ? ERR_TOO_LARGE : OK;
 }
 

@@ -97,7 +97,7 @@ static bool find_by_topic(struct engine *e, const struct queue *q, const struct 
     if (!dead_letter_find(e, q, now, &death, t))
         return false;
     /* A transaction reserves its frame before the failure is known, on which filters may depend. */
-    t->is_deferred = e->is_in_transaction && e->routed.has_filters;
+    t->is_deferred = e->is_in_transaction && e->routed->has_filters;
     if (t->is_deferred)
         t->count = 0;
     return !t->is_deferred;
@@ -182,7 +182,7 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
     t->is_plain_move = s && is_plain_move(e, q, s, reason, m);
     if (!find_queues(e, q, s, now, facts, t))
         return;
-    if (!leave_full_out(t, m->payload.n, has_exchange ? e->routed.queues : &t->one)) {
+    if (!leave_full_out(t, m->payload.n, has_exchange ? e->routed->queues : &t->one)) {
         t->is_full = true;
         t->is_unroutable = has_exchange;
         return;

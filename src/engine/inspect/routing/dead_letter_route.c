@@ -105,7 +105,7 @@ void dead_letter_route(struct engine *e, const struct queue *q, int64_t now,
 bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now,
                       const struct death_info *death, struct target *t) {
     struct record_message *m = &t->message;
-    struct routes *r = &e->routed;
+    struct routes *r = e->routed;
     struct envelope v;
     enum err err = envelope_unpack(m->envelope, &v);
     assert(err == OK); /* its record's checksum held */
