@@ -2,10 +2,10 @@
  * max_retries when it is accepted, so engine_queue_put alone affects only new messages. */
 #pragma once
 
-#include "base/time_budget.h"
-#include "engine/messages.h"
 #include "model/policy/backlog_change.h"
 #include "model/policy/policy.h"
+
+struct engine;
 
 /* One bounded step of giving the values of `policy` to the unfinished messages that have those of the queue's current
  * policy. Messages with values of their own keep them. Once it is done, call engine_queue_put before any other
@@ -23,7 +23,3 @@ enum err engine_backlog_keep_letters(struct engine *e, int64_t now, struct span 
                                      uint64_t *cursor, bool *ret_is_done) MUST_CHECK;
 
 /* Internal to src/engine/: one step of the queue's pending change. After an error, its timer retries. */
-struct queue;
-enum err backlog_resume(struct engine *e, struct queue *q, int64_t now, struct time_budget *budget);
-/* The pending change to store with a new policy. Restarts its pass over the queue if it is superseded. */
-struct backlog_change backlog_follow_policy(struct queue *q, const struct policy *policy);

@@ -14,8 +14,6 @@ struct comparison_basis {
     uint64_t mask_hash; /* of their masks */
 };
 
-void basis_add_masks(struct comparison_basis *b, const struct engine *e,
-                     const struct message_view *m);
 /* True while those masks are unchanged, and more than half of the messages still belong to the cause. */
 bool basis_holds(const struct comparison_basis *b, const struct engine *e);
 

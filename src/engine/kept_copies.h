@@ -3,14 +3,11 @@
  * A recall makes it a dead letter again, with its cause, error and redrive count. Loop thread. */
 #pragma once
 
-#include "engine/engine.h"
+#include "base/bytes.h"
 
-struct slot;
-
-/* For operations that continue with the dead letter: recalls one kept copy in its own frame, without an audit entry.
- * ERR_OLD_NODE, ERR_DISK_FULL. */
-enum err kept_recall(struct engine *e, const struct slot *s, int64_t now,
-                     const struct act *act) MUST_CHECK;
+struct act;
+struct engine;
+struct message_view;
 
 struct recall {
     uint32_t job;        /* only the letters that this job took last; 0 = any but a return */

@@ -1,8 +1,8 @@
 /* The verbs of messages: enqueue, claim, settle, take back, read. engine.h says what holds for all verbs. */
 #pragma once
 
+#include "engine/holders.h"
 #include "engine/publish.h"
-#include "engine/state/holders.h"
 #include "log/log_part.h"
 #include "model/message.h"
 #include "model/policy/requeue_delay.h"

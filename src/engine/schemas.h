@@ -4,26 +4,12 @@
 #pragma once
 
 #include "model/message.h"
-#include "model/schema/payload.h"
 
 struct engine;
 
 /* Sets m->decoded, valid until the next call, if the message came from a source and has a known format.
  * Call it before engine_mask. */
 void engine_decode(struct engine *e, struct message_view *m);
-
-/* How the message's source encodes payloads with its schema id. */
-struct payload_codec {
-    enum payload_format format;
-    bool is_missing;
-    struct span schema; /* or the reason why it is missing */
-};
-
-/* The two halves of engine_decode. The codec is valid until the next operation. The second half is a pure
- * function for any thread, and returns false if the payload is not encoded. */
-struct payload_codec engine_codec(struct engine *e, const struct message_view *m);
-bool message_decode(struct payload_decoder *decoder, const struct payload_codec *codec,
-                    const struct message_view *m, struct decoded_payload *ret);
 
 /* The id of a missing schema that is due to be fetched, or NULL. Valid until the next operation. */
 const char *engine_schema_missing(const struct engine *e, int64_t now, struct span source);

@@ -164,3 +164,6 @@ int64_t engine_trim(struct engine *e, int64_t now);
  * connections (CLAIM_HELD). True when there is more to do: call again. With a full disk it is tried
  * later. */
 bool engine_begin(struct engine *e, int64_t now);
+
+/* A topic exchange's rule: words between dots; * is one word, # any number of them. */
+bool topic_matches(struct span pattern, struct span key);

@@ -1,7 +1,10 @@
 /* Deleting and repairing a vhost. What else there is of them is in engine/topology.h. Loop thread. */
 #pragma once
 
-#include "engine/topology.h"
+#include "base/bytes.h"
+
+struct act;
+struct engine;
 
 /* With its exchanges, bindings and policies. ERR_NO_VHOST, ERR_REFUSED: "/" stays, ERR_IN_USE: it has
  * queues, ERR_DISK_FULL: some of it may be gone. */
@@ -10,7 +13,3 @@ enum err engine_vhost_delete(struct engine *e, int64_t now, struct span vhost,
 
 /* True for the unscoped name of an exchange that every vhost has. */
 bool vhost_predeclares(struct span name);
-
-/* Recreates the missing predeclared exchanges in the vhost of a queue or exchange. For salvage: it
- * does not check for disk space. */
-void engine_vhost_repair(struct engine *e, struct span scoped);

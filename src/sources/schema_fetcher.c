@@ -4,6 +4,8 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "engine/schemas.h"
+#include "model/schema/decode_limits.h"
+#include "model/schema/payload.h"
 #include "sources/registry.h"
 
 #include <stdio.h>

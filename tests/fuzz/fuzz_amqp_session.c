@@ -13,6 +13,8 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "engine/admin/verify/verify.h"
+#include "engine/queues.h"
+#include "engine/upkeep.h"
 #include "service/failures.h"
 #include "sim/crash_io.h"
 

@@ -5,6 +5,7 @@
  * bytes (1), meta`, which are framed with good checksums first, so that their meaning is reached. Its second bit
  * makes the log tolerate damaged data. */
 #include "base/le.h"
+#include "engine/decode.h"
 #include "engine/store/record_types.h"
 #include "log/format.h"
 #include "log/log.h"

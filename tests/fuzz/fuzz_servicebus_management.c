@@ -4,6 +4,8 @@
  * Every request is rejected or gets one well-formed reply, and the engine stays consistent. */
 #include "base/logging.h"
 #include "engine/admin/verify/verify.h"
+#include "engine/topology.h"
+#include "engine/upkeep.h"
 #include "http/server.h"
 #include "net/conn_internal.h"
 #include "net/loop_internal.h"

@@ -3,6 +3,7 @@
 #include "sim/broker_world.h"
 
 #include "base/mem.h"
+#include "engine/decode.h"
 #include "engine/store/context.h"
 #include "engine/store/record_types.h"
 #include "log/log_int.h"

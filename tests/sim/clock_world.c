@@ -7,6 +7,7 @@
  * K5 Once the clock is right, no timestamp is in the future, withheld messages return, and all timers run. */
 #include "sim/clock_world.h"
 
+#include "engine/admin/review.h"
 #include "engine/clock_guard.h"
 #include "engine/lineage.h"
 #include "engine/store/context.h"

@@ -3,7 +3,9 @@
 #include "sim/world.h"
 
 #include "base/clock.h"
+#include "engine/admin/engine.h"
 #include "engine/redrive/resend.h"
+#include "engine/store/append.h"
 #include "sim/steps_int.h"
 
 #include <stdio.h>

@@ -2,6 +2,7 @@
 #include "sim/lifecycle_world.h"
 
 #include "cold_cache.h"
+#include "engine/inspect/message_views.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/masking.h"
 #include "engine/store/context.h"

@@ -1,6 +1,8 @@
 #include "sim/liveness.h"
 
+#include "engine/store/append.h"
 #include "engine/store/context.h"
+#include "engine/store/lineage.h"
 #include "sim/purge.h"
 #include "sim/steps_int.h"
 

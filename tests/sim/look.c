@@ -1,6 +1,7 @@
 /* What the engine does not show of a message, but chose: looked up in its memory and its log. */
 #include "sim/model_int.h"
 
+#include "engine/admin/engine.h"
 #include "engine/redrive/resend.h"
 
 /* As it was right after the failure. */

@@ -1,6 +1,8 @@
 /* A change of the time to live that is interrupted partway through the backlog (engine/backlog.h). */
 #include "engine/backlog.h"
+#include "engine/store/append.h"
 #include "engine/store/context.h"
+#include "engine/store/lineage.h"
 #include "engine_rig.h"
 
 enum { MESSAGES = 3 * COST_STEP / COST_READ, TTL_MS = 3600 * 1000 };

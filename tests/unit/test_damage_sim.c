@@ -12,6 +12,7 @@
 
 #include "base/logging.h"
 #include "base/mem.h"
+#include "engine/decode.h"
 #include "engine/prefetch.h"
 #include "engine/store/record_types.h"
 

@@ -1,5 +1,6 @@
 /* Compaction finds the live records in memory, and reads nothing else. */
 #include "damage_rig.h"
+#include "engine/admin/engine.h"
 #include "engine/key_locks.h"
 
 static struct rig rig;

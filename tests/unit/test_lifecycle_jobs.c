@@ -1,5 +1,7 @@
 /* Jobs and messages that changed behind their back. */
+#include "engine/store/append.h"
 #include "engine/store/context.h"
+#include "engine/store/transition.h"
 #include "topology_rig.h"
 
 static const struct act act = {.actor = {(const uint8_t *)"ann", 3}};

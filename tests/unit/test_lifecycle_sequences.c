@@ -8,6 +8,7 @@
 
 #include "engine/backlog.h"
 #include "engine/store/context.h"
+#include "engine/store/transition.h"
 #include "source_rig.h"
 #include "sources/batch.h"
 #include "topology_rig.h"

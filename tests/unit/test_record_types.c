@@ -1,5 +1,6 @@
 /* The table of record types: every type has a complete row, and its stored bytes never change. */
 #include "check.h"
+#include "engine/decode.h"
 #include "engine/store/record_types.h"
 #include "record_golden.h"
 #include "record_samples.h"

@@ -3,7 +3,10 @@
 #include "check.h"
 
 #include "app/recover.h"
+#include "engine/admin/engine.h"
+#include "engine/inspect/message_views.h"
 #include "engine/salvage.h"
+#include "engine/store/append.h"
 #include "engine/store/context.h"
 #include "engine/upkeep.h"
 #include "log/damaged_log.h"

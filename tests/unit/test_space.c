@@ -1,5 +1,7 @@
 /* Corners of the space policy (engine/store/space.h) that random workloads rarely reach. */
+#include "engine/store/append.h"
 #include "engine/store/context.h"
+#include "engine/store/lineage.h"
 #include "engine_rig.h"
 
 #define LIMIT (8 * RIG_SEGMENT_BYTES)

@@ -4,6 +4,7 @@
 #include "engine/messages.h"
 #include "engine/prefetch.h"
 #include "engine/queues.h"
+#include "model/mask.h"
 
 enum {
     QUEUE_BYTES_MAX = 1024 * 1024,

@@ -1,7 +1,10 @@
 #include "engine/alert_state.h"
-
 #include "base/clock.h"
+#include "engine/admin/engine.h"
+#include "engine/queues.h"
 #include "engine/state/retention_start.h"
+#include "engine/store/append.h"
+#include "engine/store/audit.h"
 #include "engine/store/context.h"
 
 #include <inttypes.h>

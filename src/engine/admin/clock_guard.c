@@ -1,7 +1,11 @@
-#include "engine/clock_guard.h"
+#include "engine/admin/clock_guard.h"
 
+#include "engine/admin/engine.h"
+#include "engine/admin/review.h"
+#include "engine/clock_guard.h"
 #include "engine/state/retention_hold.h"
-#include "engine/store/context.h"
+#include "engine/store/append.h"
+#include "engine/store/lineage.h"
 #include "engine/upkeep.h"
 
 #include <inttypes.h>

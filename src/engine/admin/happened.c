@@ -1,5 +1,5 @@
 #include "engine/happened.h"
-
+#include "engine/admin/queue_views.h"
 #include "engine/store/context.h"
 
 #include <string.h>

@@ -1,9 +1,15 @@
-#include "engine/retention.h"
+#include "engine/admin/retention.h"
 
 #include "base/clock.h"
+#include "engine/delivery/length.h"
+#include "engine/inspect/search/letter_search.h"
+#include "engine/prefetch.h"
+#include "engine/retention.h"
 #include "engine/state/retention_hold.h"
 #include "engine/state/retention_start.h"
+#include "engine/store/append.h"
 #include "engine/store/copies.h"
+#include "engine/store/transition.h"
 
 /* The interval at which letters that consumers have returned are noticed. */
 #define RECHECK_MS 10000

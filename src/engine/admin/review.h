@@ -34,10 +34,3 @@ void review_begin(struct engine *e);
 void review_begin_at_keys(struct engine *e);
 /* Returns when to call it again; TIME_NEVER when the pass is complete. */
 int64_t review_step(struct engine *e, int64_t now);
-
-/* -- clock_guard.c ---------------------------------------------------------------------------- */
-
-/* The guard's part of engine_tick. Returns when to call it again. */
-int64_t clock_guard_tick(struct engine *e, int64_t now);
-/* For a pending message whose TTL is over. If a hold covers it, makes it unclaimable and returns true. */
-bool withhold_if_held(struct engine *e, uint32_t slot);

@@ -1,6 +1,8 @@
 #include "engine/tokens.h"
-
+#include "engine/admin/engine.h"
 #include "engine/state/retention_hold.h"
+#include "engine/store/append.h"
+#include "engine/store/context.h"
 #include "engine/store/record_types.h"
 
 const struct token *engine_token(const struct engine *e, uint64_t id) {

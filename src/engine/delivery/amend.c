@@ -1,5 +1,8 @@
-/* A consumer may change a message's headers when it settles it. The message keeps its id, position and history. */
-#include "engine/delivery/settle.h"
+#include "engine/delivery/amend.h"
+
+#include "engine/admin/engine.h"
+#include "engine/store/append.h"
+#include "engine/store/story.h"
 
 size_t amendment_bytes(const struct engine *e, const struct slot *s, const struct amendment *a) {
     /* An event of the history at most doubles when it becomes a record of its own. */

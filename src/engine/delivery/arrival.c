@@ -1,5 +1,6 @@
-/* The rules that a queue applies to an arriving message: limits, priority, TTL and order. */
-#include "engine/store/context.h"
+#include "engine/delivery/arrival.h"
+
+#include "engine/messages.h"
 #include "engine/store/key_hashes.h"
 
 static uint64_t unfinished(const struct queue *q) {

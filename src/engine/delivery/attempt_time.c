@@ -1,7 +1,9 @@
 #include "engine/delivery/attempt_time.h"
 
 #include "base/clock.h"
+#include "engine/admin/engine.h"
 #include "engine/delivery/guard.h"
+#include "engine/messages.h"
 
 #include <sys/param.h>
 

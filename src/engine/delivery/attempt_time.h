@@ -4,6 +4,7 @@
  * of the claim is in the message's history, which is read only if there is a limit or the attempt was long. */
 #pragma once
 
+#include "engine/messages.h"
 #include "engine/store/context.h"
 
 /* The first lease of an attempt. CLAIM_HELD stays. */

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "engine/delivery/tracking.h"
+#include "engine/queues.h"
 
 /* Creates it if the queue has none. */
 struct guard *guard_of(struct queue *q);

@@ -1,10 +1,15 @@
-#include "engine/key_locks.h"
+#include "engine/delivery/key_locks.h"
 
 #include "base/mem.h"
-#include "engine/delivery/key_locks.h"
+#include "engine/admin/engine.h"
+#include "engine/key_locks.h"
 #include "engine/memory.h"
+#include "engine/messages.h"
+#include "engine/prefetch.h"
+#include "engine/store/append.h"
 #include "engine/store/prefetch.h"
 #include "engine/store/record_types.h"
+#include "log/log_prefetch.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,14 +1,8 @@
-/* Queues that are longer than their settings allow: what is over dies of max_length, the head first,
- * the lowest priority before all. What came back to a quorum queue, or waited for its time, is no new
- * message, and stays.
- *
- * Whatever makes a message ready notes its queue (state/noted.c); the verbs look at what is noted when they
- * are done, a bounded amount a turn, so that a death which fills the next queue, and that one the next, is a
- * loop and not a recursion.
- *
- * A message goes to whoever waits for it before a limit looks at it. So queues that somebody waits at
- * are noted apart, and looked at when those were served (engine_trim). */
-#include "engine/store/prefetch.h"
+#include "engine/delivery/length.h"
+
+#include "engine/delivery/dead_letters/death.h"
+#include "engine/delivery/prefetch_delivery.h"
+#include "engine/store/append.h"
 #include "log/log_pressure.h"
 
 /* Of the lowest priority in that lane the one that is there for longest: the first of its last line. */

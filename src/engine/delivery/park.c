@@ -4,8 +4,14 @@
  * what it would give. What is unparked is let go in the same order, a bounded amount at a time. */
 #include "engine/delivery/park.h"
 
+#include "engine/admin/engine.h"
+#include "engine/inspect/message_views.h"
+#include "engine/prefetch.h"
+#include "engine/queues.h"
+#include "engine/store/append.h"
 #include "engine/store/prefetch.h"
-#include "engine/store/record_types.h"
+#include "engine/store/transition.h"
+#include "log/log_prefetch.h"
 
 #include <assert.h>
 

@@ -1,5 +1,9 @@
-/* Predicts the data that claims, settlements and deaths read. */
+#include "engine/delivery/prefetch_delivery.h"
+
+#include "engine/prefetch.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/transition.h"
+#include "log/log_prefetch.h"
 
 /* -- claims ---------------------------------------------------------------------------------- */
 

@@ -2,6 +2,7 @@
  * (docs/guides/retries.md). Internal to src/engine/. */
 #pragma once
 
+#include "engine/messages.h"
 #include "engine/store/context.h"
 
 /* Applies SETTLE_REJECT or SETTLE_RETURN to a message in flight. */

@@ -1,12 +1,17 @@
 #include "engine/delivery/retrying.h"
 
+#include "engine/admin/engine.h"
 #include "engine/delivery/outcome.h"
 #include "engine/delivery/reports/error_report.h"
+#include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/group_search.h"
 #include "engine/inspect/causes/group_versions.h"
-#include "engine/inspect/causes/regroup.h"
-#include "engine/masking.h"
+#include "engine/inspect/masking.h"
+#include "engine/letters.h"
+#include "engine/prefetch.h"
+#include "engine/store/damage.h"
 #include "engine/store/prefetch.h"
+#include "engine/upkeep.h"
 #include "model/differences/differences.h"
 
 #include <sys/param.h>

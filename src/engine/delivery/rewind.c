@@ -1,6 +1,9 @@
 #include "engine/delivery/rewind.h"
 
 #include "engine/delivery/guard.h"
+#include "engine/delivery/settle.h"
+#include "engine/store/append.h"
+#include "engine/store/transition.h"
 
 static uint32_t slot_in_processing(const struct engine_state *st, uint32_t slot) {
     return slot && slot_at(st, slot)->state == STATE_PROCESSING ? slot : 0;

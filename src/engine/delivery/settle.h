@@ -1,26 +1,15 @@
 /* The steps of claiming and settling that several operations share. Internal to src/engine/. */
 #pragma once
 
+#include "engine/messages.h"
 #include "engine/store/context.h"
-
-/* Records one delivery of a pending message (claim.c). */
-void hand_out(struct engine *e, struct slot *s, int64_t now, int64_t lease_ms,
-              const struct claim *claim, bool in_company);
 
 /* The error with which engine_settle would refuse an item that is not late, apart from disk space. */
 enum err settle_check(struct engine *e, const struct queue *q,
                       const struct settle *item) MUST_CHECK;
 
-/* Leases a dead letter, and takes it out of the job that has selected it. Needs LOG_STATE_ROOM (letter_leases.c). */
-void lease_letter(struct engine *e, uint32_t slot, int64_t until);
-/* Applies a checked item to its leased dead letter. */
-void settle_letter(struct engine *e, uint32_t slot, int64_t now, const struct settle *item);
-
-/* An upper bound on the log space of amend_message (amend.c). */
-size_t amendment_bytes(const struct engine *e, const struct slot *s, const struct amendment *a);
-/* Writes the message again with other headers. ERR_TOO_LARGE, ERR_DISK_FULL. */
-enum err amend_message(struct engine *e, const struct slot *s,
-                       const struct amendment *a) MUST_CHECK;
-/* True if the queue's delivery limit allows the message no further delivery. */
-bool message_is_at_delivery_limit(const struct engine *e, const struct queue *q,
-                                  const struct slot *s);
+void succeed_message(struct engine *e, struct slot *s, int64_t now);
+/* The same, observing the policy `rewind` (rewind.h). `detail` is for the attempt history, or NULL. */
+void succeed_in_order(struct engine *e, struct slot *s, int64_t now, const struct span *detail);
+/* A message in processing is pending again, without a failure; delay_ms: until it is due. */
+void release_message(struct engine *e, struct slot *s, int64_t now, int64_t delay_ms);

@@ -2,6 +2,7 @@
 
 #include "engine/delivery/guard.h"
 #include "engine/delivery/selection.h"
+#include "engine/queues.h"
 #include "model/policy/push_policy.h"
 
 #include <sys/param.h>

@@ -1,7 +1,8 @@
 /* A push queue delivers nothing for a while, at its endpoint's request (model/pushback.h). Not durable. Internal to src/engine/. */
 #pragma once
 
-#include "engine/store/context.h"
+#include "engine/delivery/dead_letters/death.h"
+#include "engine/queues.h"
 
 /* True if the pushback, and not the message in flight, accounts for a failure. */
 bool pushback_excuses(const struct engine *e, const struct slot *s, int64_t now,

@@ -1,6 +1,8 @@
 #include "engine/delivery/tracking.h"
 
 #include "base/mem.h"
+#include "engine/admin/engine.h"
+#include "engine/delivery/arrival.h"
 #include "engine/delivery/guard.h"
 
 #include <stdlib.h>

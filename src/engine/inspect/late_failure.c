@@ -1,7 +1,10 @@
 #include "engine/inspect/late_failure.h"
 
 #include "base/mem.h"
+#include "engine/admin/engine.h"
 #include "engine/store/context.h"
+#include "engine/store/transition.h"
+#include "model/dialect/attempt.h"
 #include "model/scope.h"
 
 #include <stdlib.h>

@@ -1,6 +1,8 @@
 #include "engine/inspect/mask_scope.h"
 
-#include "engine/publish/topic_keys.h"
+#include "engine/admin/queues.h"
+#include "engine/inspect/message_views.h"
+#include "engine/masking.h"
 #include "engine/store/key_hashes.h"
 #include "engine/store/letter_source.h"
 #include "model/metadata/envelope.h"

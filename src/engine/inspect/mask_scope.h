@@ -2,7 +2,6 @@
  * Internal to src/engine/. */
 #pragma once
 
-#include "engine/masking.h"
 #include "engine/store/context.h"
 
 /* Set in the queue number of a trail's entry that only selects a mask. No queue has such a number, so routing ignores the entry. */
@@ -15,10 +14,6 @@ const struct json *queue_mask(const struct engine *e, struct span queue);
  * false when f does. */
 bool mask_destinations_each(const struct engine *e, struct span queue,
                             bool (*f)(void *ctx, struct span queue), void *ctx);
-/* mask_compile and engine_mask for the texts of a cause. A cause is derived before its letter moves, so the masks of the
- * letter's destinations apply too. */
-struct mask mask_compile_for_cause(const struct engine *e, const struct message_view *m);
-void mask_for_cause(struct engine *e, struct message_view *m);
 
 /* A view with only the members of a stored record and the queues that select its masks. The headers of a collected letter stay in
  * its envelope. */

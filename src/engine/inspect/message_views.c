@@ -1,13 +1,19 @@
+#include "engine/inspect/message_views.h"
+
 #include "base/mem.h"
+#include "engine/admin/engine.h"
+#include "engine/admin/queues.h"
+#include "engine/admin/retention.h"
 #include "engine/delivery/reports/error_report.h"
 #include "engine/delivery/reports/match.h"
-#include "engine/masking.h"
-#include "engine/redrive/sources/sources.h"
-#include "engine/retention.h"
-#include "engine/store/context.h"
+#include "engine/inspect/masking.h"
+#include "engine/letters.h"
+#include "engine/messages.h"
+#include "engine/redrive/sources/outbound.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/shared_payloads.h"
+#include "model/metadata/death_attributes.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,8 +1,9 @@
-#include "engine/schemas.h"
+#include "engine/inspect/schemas.h"
 
 #include "base/hash.h"
 #include "base/mem.h"
 #include "engine/redrive/sources/sources.h"
+#include "engine/schemas.h"
 #include "model/metadata/metadata.h"
 #include "wire/amqp1/native.h"
 

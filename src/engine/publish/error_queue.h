@@ -3,6 +3,7 @@
  * (docs/design/dead-letters.md#error-queues). Internal to src/engine/. */
 #pragma once
 
+#include "engine/publish.h"
 #include "engine/store/context.h"
 
 /* The log space that error_queue_append needs in addition to the `message_bytes` of an ordinary message. 0 if the message must

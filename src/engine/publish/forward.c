@@ -2,10 +2,17 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "engine/delivery/dead_letters/death.h"
+#include "engine/delivery/length.h"
 #include "engine/delivery/successor.h"
 #include "engine/inspect/mask_scope.h"
-#include "engine/store/prefetch.h"
+#include "engine/messages.h"
+#include "engine/prefetch.h"
+#include "engine/publish.h"
+#include "engine/store/append.h"
 #include "engine/transaction.h"
+#include "log/log_prefetch.h"
+#include "model/metadata/death_attributes.h"
 #include "model/metadata/metadata.h"
 
 #include <assert.h>

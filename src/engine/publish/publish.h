@@ -1,8 +1,9 @@
 /* A publish between its planning (publish.c) and its writing (publish_write.c). */
 #pragma once
 
+#include "engine/delivery/arrival.h"
 #include "engine/inspect/routing/rule_message.h"
-#include "engine/store/context.h"
+#include "engine/publish.h"
 
 struct copy {
     struct queue *queue;
@@ -52,7 +53,3 @@ static inline bool is_refused(const struct copy *c) {
 
 /* Keys belong to the topic if there is one, else to `q`. Sets the result of a duplicate. */
 bool batch_find_duplicate(const struct batch *b, size_t message, const struct queue *q);
-/* The record of a copy, as it would be appended now. */
-void batch_record(const struct batch *b, const struct copy *c, struct record_message *ret);
-/* Writes the copies of an admitted batch. */
-void batch_write(struct batch *b);

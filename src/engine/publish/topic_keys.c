@@ -2,8 +2,8 @@
 
 #include "base/clock.h"
 #include "engine/state/retention_hold.h"
+#include "engine/store/append.h"
 #include "engine/store/key_hashes.h"
-#include "engine/store/record_types.h"
 #include "model/retry_key.h"
 
 /* One record removes the keys that expire within this interval, which bounds both the number of records

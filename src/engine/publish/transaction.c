@@ -1,10 +1,17 @@
 #include "engine/transaction.h"
-
 #include "base/mem.h"
+#include "engine/admin/engine.h"
+#include "engine/delivery/amend.h"
+#include "engine/delivery/dead_letters/target.h"
 #include "engine/delivery/key_locks.h"
+#include "engine/delivery/length.h"
 #include "engine/delivery/settle.h"
 #include "engine/key_locks.h"
+#include "engine/messages.h"
+#include "engine/publish.h"
 #include "engine/publish/forward.h"
+#include "engine/store/append.h"
+#include "engine/store/context.h"
 
 #include <assert.h>
 #include <stdlib.h>

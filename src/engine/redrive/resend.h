@@ -2,6 +2,7 @@
  * (docs/design/redrive.md#resend-plan). A dry run makes the plan and does not write it. Internal to src/engine/. */
 #pragma once
 
+#include "engine/letters.h"
 #include "engine/store/context.h"
 
 struct resend_request {

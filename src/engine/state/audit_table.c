@@ -1,8 +1,9 @@
 /* Where the entries of the audit lie: a ring of places by number. While the log is read, entries that
  * were carried on by the cleaner come late, so the ring may also grow at its front. */
-#include "engine/state/state.h"
+#include "engine/state/audit_table.h"
 
 #include "base/mem.h"
+#include "engine/state/state.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct audit_entry;
 struct engine_state;
 
 /* Where the entries of the audit lie: numbers first..first + count - 1. */
@@ -22,3 +23,6 @@ struct audit_index {
 const struct audit_place *audit_at(const struct engine_state *st, uint64_t number); /* or NULL */
 void apply_audit_floor(struct engine_state *st, uint64_t floor);
 void audit_release(struct engine_state *st);
+
+void apply_audit(struct engine_state *st, const struct audit_entry *r, uint64_t position,
+                 size_t bytes);

@@ -1,3 +1,5 @@
+#include "engine/state/by_name.h"
+
 #include "engine/state/state.h"
 #include "engine/state/treap.h"
 

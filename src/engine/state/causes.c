@@ -1,3 +1,5 @@
+#include "engine/state/causes.h"
+
 #include "engine/state/state.h"
 
 static struct span name_of(const struct queue *q) {

@@ -1,8 +1,9 @@
 /* How many unfinished messages each key has in a fair queue. A key that has none takes no memory. Nothing
  * here is durable: the counts follow from the images. */
-#include "engine/state/state.h"
+#include "engine/state/crowds.h"
 
 #include "base/mem.h"
+#include "engine/state/state.h"
 
 #include <assert.h>
 #include <stdlib.h>

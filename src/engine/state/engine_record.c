@@ -1,3 +1,5 @@
+#include "engine/state/engine_record.h"
+
 #include "engine/state/state.h"
 
 struct record_engine engine_image(const struct engine_state *st) {

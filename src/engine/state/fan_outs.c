@@ -1,3 +1,5 @@
+#include "engine/state/fan_outs.h"
+
 #include "engine/state/state.h"
 
 static uint64_t hash_of(void *ctx, uint32_t letter) {

@@ -1,4 +1,6 @@
 /* Letters of a cause group: a treap by (died_at, dead_seq) through the letters' own links. */
+#include "engine/state/group_letters.h"
+
 #include "engine/state/state.h"
 #include "engine/state/treap.h"
 

@@ -1,9 +1,10 @@
 /* The table of cause groups. While the log is read a letter may name a group whose image is still to
  * come: it is there without one until then, and is counted by the letters all the same. */
-#include "engine/state/state.h"
+#include "engine/state/group_table.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "engine/state/state.h"
 
 #include <assert.h>
 #include <stdlib.h>

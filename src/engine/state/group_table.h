@@ -1,30 +1,12 @@
 /* The table of cause groups, and the ordered sets of their letters. */
 #pragma once
 
-#include "model/triage.h"
+#include "engine/state/state.h"
 
 struct engine_state;
 struct group;
-struct letter_set;
 struct queue;
 struct record_group;
-
-/* -- letters of a cause group (group_letters.c), by (died_at, dead_seq) ---------------------------------- */
-
-void letters_add(struct engine_state *st, struct letter_set *set, uint32_t i);
-void letters_remove(struct engine_state *st, struct letter_set *set, uint32_t i);
-/* The same for `g->moved`, which also tracks the letter whose TTL ends first (0 = none). */
-void moved_letters_add(struct engine_state *st, struct group *g, uint32_t i);
-void moved_letters_remove(struct engine_state *st, struct group *g, uint32_t i);
-uint32_t moved_letters_first_to_expire(const struct engine_state *st, const struct group *g);
-uint32_t letters_first(const struct engine_state *st, const struct letter_set *set);
-uint32_t letters_last(const struct engine_state *st, const struct letter_set *set);
-uint32_t letters_successor(const struct engine_state *st, const struct letter_set *set, uint32_t i);
-/* The nearest above, or below, a place; 0 = none. */
-uint32_t letters_above(const struct engine_state *st, const struct letter_set *set,
-                       struct letter_place p);
-uint32_t letters_below(const struct engine_state *st, const struct letter_set *set,
-                       struct letter_place p);
 
 /* -- cause groups (group_table.c) -------------------------------------------------------------- */
 
@@ -48,3 +30,7 @@ int64_t group_oldest_death(const struct engine_state *st,
 bool group_is_empty(const struct group *g);                  /* no letter names it */
 void group_remove(struct engine_state *st, struct group *g); /* it is empty */
 void groups_release(struct engine_state *st);
+
+void apply_group(struct engine_state *st, const struct record_group *r, uint64_t position,
+                 size_t bytes);
+void apply_group_gone(struct engine_state *st, uint32_t number);

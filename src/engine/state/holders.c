@@ -1,3 +1,5 @@
+#include "engine/state/holders.h"
+
 #include "engine/state/state.h"
 
 static void tell(const struct engine_state *st, const struct slot *s, enum event event,

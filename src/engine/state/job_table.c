@@ -1,8 +1,9 @@
 /* The table of jobs, in order of their numbers, and what events count in them. While the log is read
  * an event may speak of a job whose image is still to come: it is there without one until then. */
-#include "engine/state/state.h"
+#include "engine/state/job_table.h"
 
 #include "base/mem.h"
+#include "engine/state/state.h"
 #include "model/filter/filter.h"
 
 #include <assert.h>

@@ -27,3 +27,9 @@ void job_add_suspect(struct engine_state *st, struct job *j, const char *reason)
 /* Wakes the jobs that wait for room in the queue; NULL: in any. */
 void jobs_wake_for_room(struct engine_state *st, const struct queue *q);
 void jobs_release(struct engine_state *st);
+
+void apply_job(struct engine_state *st, const struct record_job *r, uint64_t position,
+               size_t bytes);
+void apply_job_letters(struct engine_state *st, const struct record_job_letters *r);
+void apply_job_skip(struct engine_state *st, const struct record_job_skip *r);
+void apply_job_gone(struct engine_state *st, uint32_t number);

@@ -1,6 +1,7 @@
-#include "engine/state/state.h"
+#include "engine/state/key_holds.h"
 
 #include "base/mem.h"
+#include "engine/state/state.h"
 
 struct key_hold *key_hold_of(const struct engine_state *st, const struct slot *s) {
     const struct letter *l = slot_letter(st, s);

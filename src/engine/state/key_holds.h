@@ -35,9 +35,3 @@ void key_hold_update(struct engine_state *st, uint32_t slot);
 void key_holds_update(struct engine_state *st);
 /* The queue in which the hold should block its key, or NULL. */
 const struct queue *key_hold_blocks(const struct engine_state *st, const struct key_hold *h);
-
-/* Implemented in lines.c. */
-uint32_t line_add_placeholder(struct engine_state *st, const struct queue *q,
-                              const struct key_hold *h);
-void line_remove_placeholder(struct engine_state *st, uint32_t placeholder);
-uint32_t line_of_placeholder(const struct engine_state *st, uint32_t placeholder);

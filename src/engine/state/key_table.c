@@ -1,6 +1,7 @@
-#include "engine/state/state.h"
+#include "engine/state/key_table.h"
 
 #include "base/mem.h"
+#include "engine/state/state.h"
 #include "model/key_lock.h"
 
 #include <stdlib.h>

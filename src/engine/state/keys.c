@@ -1,10 +1,11 @@
 /* Known idempotency keys. Only a hash of 128 bits is kept; the key itself stays with its message in
  * the log. */
-#include "engine/state/state.h"
+#include "engine/state/keys.h"
 
 #include "base/le.h"
 #include "base/mem.h"
 #include "engine/state/retention_hold.h"
+#include "engine/state/state.h"
 
 #define EXPIRY_STEP_KEYS 16
 

@@ -1,3 +1,5 @@
+#include "engine/state/letter_copies.h"
+
 #include "base/mem.h"
 #include "engine/state/state.h"
 #include "engine/state/treap.h"

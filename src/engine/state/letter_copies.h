@@ -8,6 +8,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdlib.h>
 
 struct engine_state;
 struct letter;
@@ -25,10 +26,6 @@ bool slot_is_letter_copy(const struct slot *s, const struct letter *l);
 
 /* False for a deleted queue: its copies are about to be removed, so they are not indexed. */
 bool queue_keeps_copies(const struct queue *q);
-/* Adds or removes all copies of the queue if that is about to change (place.c). */
-void queue_index_copies(struct engine_state *st, struct queue *q, bool is_in_use);
-/* Sets `job_part` of an attached message. That can change the order of its copies (place.c). */
-void letter_set_job_part(struct engine_state *st, struct letter *l, unsigned job_part);
 
 /* Both return the copy whose `is_spare` the caller must invert, or NULL. Adding sets that of `l`; removing clears it. */
 struct letter *copies_add(struct engine_state *st, struct letter *l);

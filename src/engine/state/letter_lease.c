@@ -1,3 +1,5 @@
+#include "engine/state/letter_lease.h"
+
 #include "engine/state/state.h"
 
 struct letter_lease letter_lease_of(const struct engine_state *st, const struct slot *s) {

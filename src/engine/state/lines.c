@@ -10,9 +10,10 @@
  * A person may park a key: then nobody of its line goes, whoever the head is. In a queue without order those of
  * the key that are pending stand in a line as long as they are held for that, in the order of being found. A deferred
  * message leaves its line. The messages of a locked key are held, and its holder takes them by line_claimable. */
-#include "engine/state/state.h"
+#include "engine/state/lines.h"
 
 #include "base/mem.h"
+#include "engine/state/state.h"
 
 #include <assert.h>
 #include <stdlib.h>

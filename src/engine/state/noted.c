@@ -1,9 +1,10 @@
 /* Queues that are noted by number while records are applied, for the verbs to look at when they are done:
  * those that are longer than their settings allow, whose time to live without a use has changed, and that
  * hold messages which wait for a route or are to be forwarded. */
-#include "engine/state/state.h"
+#include "engine/state/noted.h"
 
 #include "base/mem.h"
+#include "engine/state/state.h"
 
 static void add(struct queue_numbers *l, uint64_t number) {
     if (l->count == l->cap) {

@@ -1,6 +1,7 @@
-#include "engine/state/state.h"
+#include "engine/state/parked_keys.h"
 
 #include "base/mem.h"
+#include "engine/state/state.h"
 
 #include <stdlib.h>
 

@@ -1,3 +1,5 @@
+#include "engine/state/phase.h"
+
 #include "engine/state/state.h"
 
 enum message_phase image_phase(const struct message_image *m) {

@@ -1,10 +1,11 @@
 /* Where a message belongs, following its image: the set and the counts of its queue, and its timer.
  */
-#include "engine/state/state.h"
+#include "engine/state/place.h"
 
 #include "base/clock.h"
 #include "engine/state/pause_bypass.h"
 #include "engine/state/retention_hold.h"
+#include "engine/state/state.h"
 
 #include <assert.h>
 

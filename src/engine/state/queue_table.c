@@ -1,9 +1,10 @@
-#include "engine/state/state.h"
+#include "engine/state/queue_table.h"
 
 #include "base/clock.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "engine/state/retention_start.h"
+#include "engine/state/state.h"
 #include "model/policy/policy_extensions.h"
 #include "model/protection/protection.h"
 

@@ -6,6 +6,7 @@
 #include "base/hash_index.h"
 
 #include <stddef.h>
+#include <stdlib.h>
 
 /* Set in the old id of a message that a seek restored. That is a publish id, which other queues' copies share. */
 #define RENUMBERED_BY_SEEK (UINT64_C(1) << 63)

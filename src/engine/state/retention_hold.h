@@ -20,8 +20,3 @@ static inline bool retention_is_held(const struct engine_state *st, int64_t stam
 static inline bool grace_is_active(const struct engine_state *st) {
     return st->identity.clock.grace_since != 0;
 }
-
-/* Lets a pending message wait, as if for a delay. The reverse of slot_end_aside. */
-void slot_begin_aside(struct engine_state *st, uint32_t i);
-/* Sets the timer that follows from the message's image, if there is one. */
-void slot_plan_timer(struct engine_state *st, uint32_t i);

@@ -1,6 +1,7 @@
-#include "engine/state/state.h"
+#include "engine/state/retry_causes.h"
 
 #include "base/mem.h"
+#include "engine/state/state.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,5 +1,7 @@
 /* Most messages are claimed once and succeed. Nothing else is to be told of them, so the changes of many are one
  * record, and each costs little. */
+#include "engine/state/runs.h"
+
 #include "engine/state/state.h"
 
 bool slot_is_fresh(const struct engine_state *st, const struct slot *s) {

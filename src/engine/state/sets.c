@@ -1,5 +1,7 @@
 /* The ordered sets of a queue: treaps. A slot is in one set at a time, so one pair of links in the slot serves
  * all; adding at the end and taking from the front stay within a few hot slots. */
+#include "engine/state/sets.h"
+
 #include "engine/state/state.h"
 #include "engine/state/treap.h"
 

@@ -32,6 +32,7 @@
 #include "engine/state/engine_record.h"
 #include "engine/state/fan_outs.h"
 #include "engine/state/footprint.h"
+#include "engine/state/group_letters.h"
 #include "engine/state/group_table.h"
 #include "engine/state/guard_stats.h"
 #include "engine/state/holders.h"
@@ -40,17 +41,24 @@
 #include "engine/state/job_window.h"
 #include "engine/state/key_holds.h"
 #include "engine/state/key_table.h"
+#include "engine/state/keys.h"
 #include "engine/state/letter_copies.h"
 #include "engine/state/letter_lease.h"
+#include "engine/state/lines.h"
+#include "engine/state/noted.h"
 #include "engine/state/parked_keys.h"
 #include "engine/state/payload_table.h"
 #include "engine/state/phase.h"
+#include "engine/state/place.h"
+#include "engine/state/queue_table.h"
 #include "engine/state/renumbered.h"
 #include "engine/state/report_table.h"
 #include "engine/state/retry_causes.h"
+#include "engine/state/runs.h"
 #include "engine/state/seen.h"
 #include "engine/state/send_order.h"
 #include "engine/state/sets.h"
+#include "engine/state/slots.h"
 #include "engine/state/source_table.h"
 #include "engine/state/token_table.h"
 #include "engine/state/topology_table.h"
@@ -504,219 +512,20 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
                    size_t bytes);
 void apply_state(struct engine_state *st, const struct record_state *r, uint64_t position,
                  size_t bytes);
-/* `position`: of the record that names them (runs.c). */
-void apply_run(struct engine_state *st, const struct record_run *r, uint64_t position);
 void apply_gone(struct engine_state *st, const struct record_gone *r);
-void apply_group(struct engine_state *st, const struct record_group *r, uint64_t position,
-                 size_t bytes);
-void apply_group_gone(struct engine_state *st, uint32_t number);
-void apply_job(struct engine_state *st, const struct record_job *r, uint64_t position,
-               size_t bytes);
-void apply_job_letters(struct engine_state *st, const struct record_job_letters *r);
-void apply_job_skip(struct engine_state *st, const struct record_job_skip *r);
-void apply_job_gone(struct engine_state *st, uint32_t number);
-void apply_audit(struct engine_state *st, const struct audit_entry *r, uint64_t position,
-                 size_t bytes);
-void apply_exchange(struct engine_state *st, const struct record_exchange *r, uint64_t position,
-                    size_t bytes);
-void apply_exchange_gone(struct engine_state *st, uint64_t number);
-void apply_binding(struct engine_state *st, const struct record_binding *r, uint64_t position,
-                   size_t bytes);
-void apply_binding_gone(struct engine_state *st, uint64_t number);
-void apply_pattern(struct engine_state *st, const struct record_pattern *r, uint64_t position,
-                   size_t bytes);
-void apply_pattern_gone(struct engine_state *st, uint32_t number);
 void apply_history(struct engine_state *st, const struct record_history *r, uint64_t position,
                    size_t bytes);
 void apply_cleaned(struct engine_state *st, uint64_t segment);
 /* Sets the image of a detached slot. */
 void slot_take_image(struct engine_state *st, uint32_t i, const struct message_image *m);
 
-/* -- messages (slots.c) ---------------------------------------------------------------------- */
-
-struct slot *slot_at(const struct engine_state *st, uint32_t i);
-uint32_t slot_find(const struct engine_state *st, uint64_t id); /* 0 = none */
-uint32_t slot_new(struct engine_state *st, uint64_t id);        /* in the index by id, in no set */
-void slot_free(struct engine_state *st, uint32_t i);            /* with its extra */
-void slots_release(struct engine_state *st);
-uint64_t slot_position(const struct slot *s);
-size_t slot_record_bytes(const struct slot *s);
-struct extra *extra_at(const struct engine_state *st, uint32_t i);
-/* zeros when it has none */
-const struct extra *slot_extra(const struct engine_state *st, const struct slot *s);
-struct extra *slot_need_extra(struct engine_state *st, struct slot *s);
-void slot_drop_extra(struct engine_state *st, struct slot *s);
-struct letter *letter_at(const struct engine_state *st, uint32_t i);
-/* NULL when it never died */
-struct letter *slot_letter(const struct engine_state *st, const struct slot *s);
-struct letter *slot_need_letter(struct engine_state *st, uint32_t slot);
-/* How often it was tried since it was last sent again or dead-lettered; the delivery at work counts. */
-uint32_t tries_of(const struct engine_state *st, const struct slot *s);
-struct message_image slot_image(const struct engine_state *st, const struct slot *s);
-
-/* -- what a record_run can tell (runs.c) --------------------------------------------------------- */
-
-bool slot_is_fresh(const struct engine_state *st, const struct slot *s); /* its first claim */
-/* In processing: its extension, and its success, which leaves nothing but the slot. */
-bool slot_has_no_story(const struct engine_state *st, const struct slot *s);
-
-/* -- where a slot belongs (place.c): counts, sets and timers following its image ------------- */
-
-enum set slot_set(const struct slot *s);
-bool slot_is_succeeded(const struct slot *s); /* false for a kept copy */
-int64_t kept_copy_expiry(const struct engine_state *st, const struct slot *s);
-void queue_plan_kept_copies(struct engine_state *st, const struct queue *q); /* by a new policy */
-/* Sets the timers of the messages in processing after a change of the time limit. */
-void queue_plan_deliveries(struct engine_state *st, const struct queue *q);
-/* What operators and jobs may act on: a dead message, or an unclaimed letter that moved here. */
-bool slot_is_letter(const struct slot *s, const struct letter *l);
-/* A dead letter that has yet to move to its target (deferred_moves.h). */
-bool slot_has_deferred_move(const struct engine_state *st, const struct slot *s);
-/* It died, and waits until its dead-letter exchange leads somewhere (unrouted.h). */
-bool is_unrouted(const struct slot *s, const struct extra *x);
-void slot_attach(struct engine_state *st, uint32_t i); /* by its image */
-/* The same of one that may have waited for its time, and does no more. */
-void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time);
-void slot_detach(struct engine_state *st, uint32_t i);
-/* A waiting message becomes ready; one that was kept for its idempotency key gets ordinary retention. */
-void slot_end_aside(struct engine_state *st, uint32_t i);
-/* When an archive is deleted, or TIME_NEVER. */
-int64_t queue_expires_at(const struct engine_state *st, const struct queue *q);
-void queue_plan_upkeep(struct engine_state *st, struct queue *q);
-/* A letter that died at that time is there: retention may be due for it. */
-void queue_plan_dead(struct queue *q, int64_t died_at);
-
-/* -- lines of keys (lines.c): which of an ordered queue's messages may go ---------------------- */
-
-/* By its image, which says whether and where it stands; after slot_attach or before slot_free. May
- * hold or let go others of its key. */
-void line_follow(struct engine_state *st, uint32_t slot);
-/* True when the slot has to wait behind another: asked while it is attached. */
-bool line_holds(const struct engine_state *st, const struct slot *s);
-/* Its time has come, or its queue goes by another order now: holds it or lets it go. */
-void line_review(struct engine_state *st, uint32_t slot);
-/* Of a queue that goes in batches: the one that may go when this one was handed out; the first one of the line
- * whose turn it is. 0 = none. */
-uint32_t line_next(const struct engine_state *st, uint32_t slot);
-/* The slot after or before this one in its line, or 0. */
-uint32_t line_neighbor(const struct engine_state *st, const struct slot *s, bool is_after);
-uint32_t line_turn(const struct engine_state *st, const struct queue *q);
-/* The same, after lines with an isolated head have lost their turn. 0 also if SKIPPED_SLOTS_MAX of them did. */
-uint32_t line_turn_not_isolated(struct engine_state *st, struct queue *q);
-void line_set(struct engine_state *st, uint32_t slot, uint64_t key, uint64_t rank);
-void line_clear(struct engine_state *st, uint32_t slot); /* it leaves its key for good */
-struct line_place *slot_line_place(const struct engine_state *st,
-                                   const struct slot *s);                        /* or NULL */
-const struct line *line_of(const struct engine_state *st, const struct slot *s); /* or NULL */
-const struct line *line_of_key(const struct engine_state *st, const struct queue *q,
-                               uint64_t key); /* or NULL */
-const struct line_place *line_place_at(const struct engine_state *st, uint32_t i);
-/* The slot that the holder of the key's lock may claim after `last` (0: at first), or 0. */
-uint32_t line_claimable(const struct engine_state *st, const struct queue *q, uint64_t key,
-                        uint32_t last);
-void lines_release(struct engine_state *st);
-/* Held, or let go: moves the slot between sets. */
-void slot_set_held(struct engine_state *st, uint32_t i, bool held);
-
-/* Of a queue without order, and detached: into the line of its key, which holds it until line_clear. */
-void line_take_in(struct engine_state *st, uint32_t slot, uint64_t key);
-/* The first that is there for that; 0 = none. */
-uint32_t line_taken_in(const struct engine_state *st, const struct queue *q, uint64_t key);
-/* How many of the key are pending. */
-uint64_t line_pending(const struct engine_state *st, const struct queue *q, uint64_t key);
-/* The key was parked, unparked, locked or unlocked. */
-void line_reconsider(struct engine_state *st, const struct queue *q, uint64_t key);
-
 /* -- queues (queue_table.c) ------------------------------------------------------------------ */
 
-struct queue *queue_at(const struct engine_state *st, uint32_t place);
-struct queue *queue_by_number(const struct engine_state *st, uint64_t number);
-struct queue *queue_by_name(const struct engine_state *st, struct span name);
-/* The same, unless it was deleted and only holds its dead letters (vacate.h). */
-struct queue *queue_in_use(const struct engine_state *st, struct span name);
-/* The messages that survive the deletion of the queue as dead letters. */
-uint64_t queue_kept(const struct queue *q);
-/* Dead and unrouted messages; unfinished ones that did not die; these and the succeeded ones. */
-uint64_t queue_dead(const struct queue *q);
-uint64_t queue_undead(const struct queue *q);
-uint64_t queue_rest(const struct queue *q);
 static inline bool queue_has_successes(const struct queue *q) {
     return q->count[STATE_SUCCEEDED] > q->not_returned;
 }
-/* Deleted, and it has something that has to go, or nothing to stay for. */
-bool queue_is_emptying(const struct queue *q);
-struct queue *queue_new(struct engine_state *st, uint64_t number); /* nameless */
-/* Copies its texts and compiles its rules. */
-void queue_take_texts(struct queue *q, const struct record_queue *r);
-/* The queue that a record names. During recovery it is nameless until its image has been read. */
-struct queue *queue_of_record(struct engine_state *st, uint64_t number);
-void queue_set_name(struct engine_state *st, struct queue *q, struct span name);
-/* its name is free; it stays until its messages are gone */
-void queue_lose_name(struct engine_state *st, struct queue *q);
-/* empty; freed now, or when the last watcher leaves */
-void queue_remove(struct engine_state *st, struct queue *q);
-void queues_release(struct engine_state *st);
-struct record_queue queue_image(const struct queue *q);
-
-/* Tells watchers that there may be a message; state_woken returns one such queue, or NULL. */
-void queue_wake(struct engine_state *st, struct queue *q);
-struct queue *state_woken(struct engine_state *st);
-void queue_unwatch(struct queue *q);
-
-/* -- exchanges, bindings, policies by pattern (topology_table.c) -------------------------------- */
-
-void topology_init(struct engine_state *st);
-void topology_release(struct engine_state *st);
-struct exchange *exchange_at(const struct engine_state *st, uint32_t place);
-struct exchange *exchange_by_number(const struct engine_state *st, uint64_t number);
-struct exchange *exchange_by_name(const struct engine_state *st, struct span name);
-struct binding *binding_at(const struct engine_state *st, uint32_t place);
-struct binding *binding_by_number(const struct engine_state *st, uint64_t number);
-struct span binding_key(const struct binding *b);
-struct span binding_arguments(const struct binding *b);
-/* The one that says the same; NULL = none. */
-struct binding *binding_find(const struct engine_state *st, const struct record_binding *r);
-/* Of a direct exchange: the first with that key, and the next one; 0 = none. */
-uint32_t binding_first_of_key(const struct engine_state *st, const struct exchange *x,
-                              struct span key);
-uint32_t binding_next_of_key(const struct engine_state *st, uint32_t place);
-/* One that leads to this queue or exchange; 0 = none. */
-uint32_t binding_to(const struct engine_state *st, uint64_t destination, bool to_exchange);
-/* All that lead to this queue go with it. */
-void queue_lose_bindings(struct engine_state *st, const struct queue *q);
-struct pattern *pattern_by_number(const struct engine_state *st, uint32_t number);
-struct pattern *pattern_by_name(const struct engine_state *st, struct span vhost, struct span name);
-struct record_binding binding_image(const struct engine_state *st, const struct binding *b);
-
-/* Finds the matching pattern policy and recompiles the effective policy. */
-void queue_take_settings(struct engine_state *st, struct queue *q);
-
-/* -- queues that are noted (noted.c) --------------------------------------------------------- */
-
-/* More is ready than its settings allow. */
-bool queue_is_over(const struct queue *q);
-/* Up to which lane its length may take what is ready. */
-enum lane queue_last_lane_to_lose(const struct queue *q);
-/* Notes it when it is longer than its settings allow and drops what is too much. */
-void queue_note_length(struct engine_state *st, struct queue *q);
-void queue_note_forwarding(struct engine_state *st, struct queue *q); /* if it has forward_to */
-void queue_note_expires(struct engine_state *st, struct queue *q);
-void queue_note_unrouted(struct engine_state *st, struct queue *q);
-/* A noted queue, or NULL. One with waiting consumers only after its messages were offered to them. */
-struct queue *state_over(struct engine_state *st);
-void state_over_was_offered(struct engine_state *st);
 
 /* -- idempotency keys (keys.c) --------------------------------------------------------------- */
-
-struct hash128 key_hash(uint64_t queue, struct span key);
-/* The id of the first message with this key whose window is open at `now`; 0 = none. */
-uint64_t key_find(const struct engine_state *st, struct hash128 hash, int64_t now);
-void key_add(struct engine_state *st, struct queue *q, struct hash128 hash, uint64_t id,
-             int64_t until);
-int64_t key_expires_at(const struct engine_state *st, const struct idempotency *k);
-void key_remove(struct engine_state *st, uint32_t i);
-void keys_forget_until(struct engine_state *st, struct queue *q, int64_t now); /* a few per call */
-void keys_leave(struct engine_state *st, struct queue *q);
 
 /* Owners in the timer heap. */
 #define TIMER_OF_QUEUE 0x80000000U

@@ -1,11 +1,12 @@
 /* The tables of exchanges, bindings and policies by pattern, and apply for their records. While the
  * log is read a binding may name an exchange or a queue whose image is still to come: that is there
  * without one until then. */
-#include "engine/state/state.h"
+#include "engine/state/topology_table.h"
 
 #include "base/mem.h"
 #include "base/number.h"
 #include "engine/state/binding_order.h"
+#include "engine/state/state.h"
 #include "model/predicate/binding_filter.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 #include "model/scope.h"

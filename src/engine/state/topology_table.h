@@ -6,7 +6,9 @@
 #include "engine/state/topic_key_table.h"
 #include "log/record.h"
 #include "model/expression.h"
-#include "model/topic.h"
+#include "model/policy/effective_policy.h"
+
+struct queue;
 
 /* An exchange. Without an image (while the log is read) its position is 0. */
 struct exchange {
@@ -110,3 +112,39 @@ struct topology {
     size_t reroute_at;
     uint64_t reroute_after;
 };
+
+void apply_exchange(struct engine_state *st, const struct record_exchange *r, uint64_t position,
+                    size_t bytes);
+void apply_exchange_gone(struct engine_state *st, uint64_t number);
+void apply_binding(struct engine_state *st, const struct record_binding *r, uint64_t position,
+                   size_t bytes);
+void apply_binding_gone(struct engine_state *st, uint64_t number);
+void apply_pattern(struct engine_state *st, const struct record_pattern *r, uint64_t position,
+                   size_t bytes);
+void apply_pattern_gone(struct engine_state *st, uint32_t number);
+
+void topology_init(struct engine_state *st);
+void topology_release(struct engine_state *st);
+struct exchange *exchange_at(const struct engine_state *st, uint32_t place);
+struct exchange *exchange_by_number(const struct engine_state *st, uint64_t number);
+struct exchange *exchange_by_name(const struct engine_state *st, struct span name);
+struct binding *binding_at(const struct engine_state *st, uint32_t place);
+struct binding *binding_by_number(const struct engine_state *st, uint64_t number);
+struct span binding_key(const struct binding *b);
+struct span binding_arguments(const struct binding *b);
+/* The one that says the same; NULL = none. */
+struct binding *binding_find(const struct engine_state *st, const struct record_binding *r);
+/* Of a direct exchange: the first with that key, and the next one; 0 = none. */
+uint32_t binding_first_of_key(const struct engine_state *st, const struct exchange *x,
+                              struct span key);
+uint32_t binding_next_of_key(const struct engine_state *st, uint32_t place);
+/* One that leads to this queue or exchange; 0 = none. */
+uint32_t binding_to(const struct engine_state *st, uint64_t destination, bool to_exchange);
+/* All that lead to this queue go with it. */
+void queue_lose_bindings(struct engine_state *st, const struct queue *q);
+struct pattern *pattern_by_number(const struct engine_state *st, uint32_t number);
+struct pattern *pattern_by_name(const struct engine_state *st, struct span vhost, struct span name);
+struct record_binding binding_image(const struct engine_state *st, const struct binding *b);
+
+/* Finds the matching pattern policy and recompiles the effective policy. */
+void queue_take_settings(struct engine_state *st, struct queue *q);

@@ -1,10 +1,14 @@
-/* Writes records to the log and applies them. */
+#include "engine/store/append.h"
+
 #include "engine/delivery/guard.h"
 #include "engine/delivery/park.h"
 #include "engine/redrive/jobs/pacing.h"
 #include "engine/store/damage.h"
 #include "engine/store/record_types.h"
+#include "engine/store/report_index.h"
 #include "engine/store/space.h"
+#include "engine/store/transition.h"
+#include "engine/upkeep.h"
 
 #include <assert.h>
 

@@ -1,9 +1,15 @@
 /* The audit: what people do with one message is written here, other entries by whoever does what they speak
  * of (append_audit); and all are read. */
+#include "engine/store/audit.h"
+
+#include "engine/admin/engine.h"
+#include "engine/inspect/masking.h"
 #include "engine/leader_audit.h"
-#include "engine/masking.h"
-#include "engine/store/context.h"
+#include "engine/letters.h"
+#include "engine/prefetch.h"
+#include "engine/store/append.h"
 #include "engine/store/prefetch.h"
+#include "log/log_prefetch.h"
 #include "log/record_fields.h"
 #include "model/mask.h"
 

@@ -1,6 +1,7 @@
 #include "engine/store/copies.h"
 
-#include "engine/store/letter_source.h"
+#include "engine/store/append.h"
+#include "engine/store/transition.h"
 
 enum err copies_release(struct engine *e, const struct slot *s, int64_t now, enum log_use use,
                         size_t then_bytes) {

@@ -1,7 +1,7 @@
 /* The copies of a dead letter in other queues (engine/state/letter_copies.h). Internal to src/engine/. */
 #pragma once
 
-#include "engine/store/context.h"
+#include "engine/store/append.h"
 
 /* Makes ordinary messages of a dead letter's spare copies, so that none takes over. Call it before the letter is resent or
  * discarded. It writes frames of its own: after a crash between them, the failure is still one letter. `then_bytes` is the

@@ -3,12 +3,22 @@
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "engine/admin/engine.h"
+#include "engine/damage.h"
+#include "engine/decode.h"
+#include "engine/delivery/dead_letters/death.h"
+#include "engine/delivery/length.h"
 #include "engine/inspect/mask_scope.h"
+#include "engine/prefetch.h"
+#include "engine/store/append.h"
+#include "engine/store/audit.h"
 #include "engine/store/prefetch.h"
-#include "engine/store/record_types.h"
 #include "engine/store/shared_payloads.h"
 #include "engine/store/space.h"
+#include "engine/store/story.h"
+#include "engine/store/transition.h"
 #include "log/log_damage.h"
+#include "log/log_prefetch.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

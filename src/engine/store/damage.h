@@ -6,7 +6,6 @@
  * D4 a read may happen in the middle of a frame, so it only marks the message as a suspect. damage_step records the outcome. */
 #pragma once
 
-#include "engine/damage.h"
 #include "engine/store/context.h"
 
 #define DAMAGE_REFUSAL "the message is damaged on the disk; repair or discard it"
@@ -46,3 +45,5 @@ int64_t damage_step(struct engine *e, int64_t now);
 /* True if compaction should wait before it rewrites data that it has read (engine_set_repair_grace). */
 bool damage_awaits_repair(struct engine *e);
 void damage_release(struct engine *e);
+
+#define OTHER_CAUSES_TITLE "(other causes)"

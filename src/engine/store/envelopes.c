@@ -1,5 +1,6 @@
 #include "engine/store/envelopes.h"
 
+#include "engine/admin/engine.h"
 #include "engine/publish/error_queue.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/shared_payloads.h"

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "engine/store/context.h"
+#include "model/metadata/envelope.h"
 
 /* The headers as a JSON object, or empty. A message from a source stores them only in its envelope; they are then
  * converted, and valid until the next call. */
@@ -41,3 +42,6 @@ bool remove_deadline(struct engine *e, const struct slot *s, const struct queue 
  * destination. `new_payload` is that of an edit, or NULL to read the message. */
 const char *letter_unwrap_refusal(struct engine *e, const struct slot *s, const struct queue *to,
                                   const struct span *new_payload);
+
+/* Its envelope tells no death any more; false when it told none. */
+bool forget_deaths(struct engine *e, struct record_message *m);

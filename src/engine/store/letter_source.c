@@ -1,5 +1,9 @@
 #include "engine/store/letter_source.h"
 
+#include "engine/admin/engine.h"
+#include "engine/store/audit.h"
+#include "engine/store/transition.h"
+
 static struct span stored_in(const struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
     return span_of(q->name, q->name_bytes);

@@ -2,7 +2,7 @@
  * (docs/design/dead-letters.md#ownership). Internal to src/engine/. */
 #pragma once
 
-#include "engine/store/context.h"
+#include "engine/store/transition.h"
 
 #define SOURCE_FORMAT 3 /* the record format that can store a source */
 

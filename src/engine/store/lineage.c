@@ -1,6 +1,9 @@
-#include "engine/lineage.h"
+#include "engine/store/lineage.h"
 
-#include "engine/store/record_types.h"
+#include "engine/admin/engine.h"
+#include "engine/lineage.h"
+#include "engine/store/append.h"
+#include "engine/store/audit.h"
 #include "engine/upkeep.h"
 
 #include <sys/param.h>

@@ -1,5 +1,9 @@
 #include "engine/store/prefetch.h"
 
+#include "engine/admin/engine.h"
+#include "engine/prefetch.h"
+#include "log/log_prefetch.h"
+
 #define READ_AHEAD_ITEMS 128
 
 bool prefetch_reaches(const struct engine *e, size_t distance) {

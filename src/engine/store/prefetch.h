@@ -3,7 +3,6 @@
 
 #include "engine/prefetch.h"
 #include "engine/store/context.h"
-#include "log/log_prefetch.h"
 
 #define BYTES_PER_COST 1024 /* that are read or decoded; see base/time_budget.h */
 
@@ -17,9 +16,3 @@ bool message_may_read(struct engine *e, const struct slot *s, enum prefetch_part
 uint64_t message_read_cost(const struct slot *s);
 /* True if a reader should also request the item at this distance from the one that it waits for. */
 bool prefetch_reaches(const struct engine *e, size_t distance);
-
-/* True if slot `next`, and the other messages that a claim of this size may take, can be read now. Reads ahead after a miss. */
-bool prefetch_claim(struct engine *e, const struct queue *q, const struct claim *claim,
-                    uint32_t next);
-/* True if a pending message can die without waiting for the disk. */
-bool prefetch_death(struct engine *e, const struct slot *s, enum reason reason);

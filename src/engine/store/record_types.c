@@ -1,5 +1,8 @@
 #include "engine/store/record_types.h"
 
+#include "engine/decode.h"
+#include "engine/store/relocate.h"
+
 #include <assert.h>
 
 static_assert(RECORD_JOB_IDS <= RECORD_GONE_IDS, "one array holds the ids of both");

@@ -2,8 +2,8 @@
  * Internal to src/engine/. */
 #pragma once
 
-#include "engine/decode.h"
 #include "engine/store/context.h"
+#include "log/record_fields.h"
 
 enum record_role {
     /* Changes or removes objects. Compaction drops it, because their images include its effect. */
@@ -60,31 +60,3 @@ void record_visit_images(const struct engine_state *st, unsigned type,
 
 /* Decodes a record and applies it. ERR_CORRUPT. */
 enum err apply_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;
-
-/* -- append.c: for types with a list of fields. The caller has checked the room. -------------- */
-
-/* The size that the record will have in the log. */
-size_t record_bytes(struct any_record *r);
-/* Writes the record into the open frame, sets its position and size, and applies it. */
-void append_record(struct engine *e, struct any_record *r);
-/* The same in a frame of its own. */
-void emit_record(struct engine *e, struct any_record *r);
-
-/* -- relocate.c ------------------------------------------------------------------------------ */
-
-/* Compaction: writes the record again at the end of the log if it is live. ERR_DISK_FULL; ERR_CORRUPT while it waits
- * for a repair. */
-enum err relocate_if_live(struct engine *e, struct any_record *r) MUST_CHECK;
-/* True if that would not wait for the disk. Otherwise the data is fetched (log/log_prefetch.h). */
-bool relocate_prefetch(struct engine *e, const struct any_record *r);
-
-/* For the table. */
-enum err relocate_engine(struct engine *e, struct any_record *r);
-enum err relocate_queue(struct engine *e, struct any_record *r);
-enum err relocate_message(struct engine *e, struct any_record *r);
-enum err relocate_group(struct engine *e, struct any_record *r);
-enum err relocate_job(struct engine *e, struct any_record *r);
-enum err relocate_source(struct engine *e, struct any_record *r);
-enum err relocate_payload(struct engine *e, struct any_record *r);
-enum err relocate_audit(struct engine *e, struct any_record *r);
-enum err relocate_key_state(struct engine *e, struct any_record *r);

@@ -1,10 +1,19 @@
-/* Compaction's step for one record: a live one is written again at the end of the log. */
+#include "engine/store/relocate.h"
+
+#include "engine/admin/engine.h"
+#include "engine/delivery/key_locks.h"
+#include "engine/store/append.h"
+#include "engine/store/audit.h"
 #include "engine/store/damage.h"
+#include "engine/store/lineage.h"
 #include "engine/store/prefetch.h"
 #include "engine/store/record_types.h"
 #include "engine/store/shared_payloads.h"
 #include "engine/store/space.h"
+#include "engine/store/story.h"
+#include "engine/store/transition.h"
 #include "log/log_damage.h"
+#include "log/log_prefetch.h"
 
 static bool has_room(const struct engine *e, size_t bytes) {
     return log_has_room(e->log, LOG_USE_CLEAN, bytes);

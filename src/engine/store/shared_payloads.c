@@ -1,4 +1,6 @@
 #include "engine/store/shared_payloads.h"
+
+#include "engine/store/append.h"
 #include "engine/store/record_types.h"
 
 #include <assert.h>

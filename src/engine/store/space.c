@@ -1,5 +1,8 @@
 #include "engine/store/space.h"
 
+#include "engine/store/append.h"
+#include "engine/upkeep.h"
+
 #include <sys/param.h>
 
 /* Thresholds in eighths of a segment. New messages are refused below 22, optional writes below 15, and

@@ -1,10 +1,10 @@
-/* The story of a message: a chain of lines on disk, newest first. Of a long one the first and the last attempts
- * are kept (docs/design/storage.md#attempt-history): when its message is written anew, and before it gets so
- * long that a message which is handed out for ever fills the disk. */
-#include "engine/store/context.h"
-#include "engine/store/damage.h"
+#include "engine/store/story.h"
 
 #include "base/mem.h"
+#include "engine/admin/engine.h"
+#include "engine/prefetch.h"
+#include "engine/store/append.h"
+#include "engine/store/damage.h"
 #include "engine/store/prefetch.h"
 
 #define LINE_ROOM 64 /* what a line may grow by when it is written anew */

@@ -1,5 +1,7 @@
+#include "engine/store/transition.h"
+
 #include "engine/delivery/successor.h"
-#include "engine/store/context.h"
+#include "engine/store/append.h"
 
 #include <assert.h>
 

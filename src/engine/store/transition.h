@@ -6,7 +6,7 @@
  * T2 A record has the phase that its last transition chose. Without a transition, the phase stays the same. */
 #pragma once
 
-#include "engine/state/phase.h"
+#include "engine/store/context.h"
 
 #define LIFECYCLE_FORMAT 5 /* stores `fan_out` and `job_outcome` */
 
@@ -91,3 +91,16 @@ void removal_finish(struct engine *e, struct removal *r);
 /* One message, as a frame of its own or in the open frame. */
 void message_remove(struct engine *e, const struct slot *s, enum trigger trigger);
 void message_remove_in_frame(struct engine *e, const struct slot *s, enum trigger trigger);
+
+/* A change to a message, begun from its present image; `job_was` is set. */
+struct record_state change_of(const struct engine *e, const struct slot *s, int64_t now,
+                              enum event event);
+
+static inline bool slot_is_outbound(const struct engine_state *st, const struct slot *s) {
+    return s->state == STATE_PROCESSING && slot_extra(st, s)->is_outbound;
+}
+
+/* The broker has confirmed it, and it may still return. */
+static inline bool slot_is_observed(const struct engine_state *st, const struct slot *s) {
+    return slot_is_outbound(st, s) && slot_set(s) != SET_UNSENT;
+}

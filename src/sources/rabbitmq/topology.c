@@ -1,7 +1,7 @@
 #include "sources/rabbitmq/topology.h"
 
 #include "base/json_member.h"
-#include "engine/inspect/routing/route.h"
+#include "engine/topology.h"
 
 #include <stdio.h>
 #include <sys/param.h>

@@ -1,9 +1,9 @@
 /* Recovery from a checkpoint: its blocks are merged with the log's records by position (pass.h). */
 #include "engine/admin/checkpoint/message_row.h"
+#include "engine/admin/checkpoint/rows.h"
 #include "engine/checkpoint.h"
 #include "engine/store/context.h"
 #include "engine/upkeep.h"
-
 #include "log/checkpoint_file.h"
 
 struct load {

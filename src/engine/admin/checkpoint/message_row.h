@@ -2,7 +2,7 @@
 #pragma once
 
 #include "engine/admin/checkpoint/rows.h"
-#include "engine/state/state.h"
+#include "engine/store/context.h"
 
 void message_row_of(const struct engine_state *st, const struct slot *s, struct row *ret);
 /* Creates the message. False, with nothing changed, if it exists or the row is invalid. */

@@ -1,8 +1,9 @@
 #include "engine/admin/checkpoint/pass.h"
-#include "engine/admin/checkpoint/message_row.h"
-#include "engine/store/record_types.h"
 
 #include "base/mem.h"
+#include "engine/admin/checkpoint/message_row.h"
+#include "engine/admin/checkpoint/rows.h"
+#include "engine/store/record_types.h"
 #include "log/checkpoint_file.h"
 
 #include <stdlib.h>

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "engine/admin/checkpoint/rows.h"
-#include "engine/state/state.h"
+#include "engine/store/context.h"
 
 struct checkpoint_pass {
     const struct engine_state *st;

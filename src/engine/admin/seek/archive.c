@@ -1,11 +1,15 @@
-#include "engine/archive.h"
+#include "engine/admin/seek/archive.h"
 
 #include "base/mem.h"
+#include "engine/admin/engine.h"
+#include "engine/admin/queues.h"
 #include "engine/admin/seek/copy.h"
+#include "engine/archive.h"
 #include "engine/backlog.h"
 #include "engine/memory.h"
-#include "engine/publish/vacate.h"
+#include "engine/queues.h"
 #include "engine/topics.h"
+#include "engine/topology.h"
 #include "model/policy/policy_extensions.h"
 #include "model/scope.h"
 

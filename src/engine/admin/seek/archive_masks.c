@@ -1,7 +1,9 @@
 #include "engine/admin/seek/archive_masks.h"
 
 #include "base/mem.h"
-#include "engine/admin/seek/copy.h"
+#include "engine/admin/queues.h"
+#include "engine/admin/seek/archive.h"
+#include "engine/store/context.h"
 #include "model/mask.h"
 #include "model/policy/policy_extensions.h"
 

@@ -2,10 +2,10 @@
  * The entries are copied into its policy, where they outlast those queues. Internal to src/engine/. */
 #pragma once
 
-#include "base/bytes.h"
 #include "base/err.h"
 
-struct act;
+#include <stdint.h>
+
 struct engine;
 struct exchange;
 struct queue;
@@ -14,7 +14,3 @@ struct queue;
  * bound to another exchange. ERR_DISK_FULL, ERR_TOO_LARGE. */
 enum err archives_inherit_masks(struct engine *e, int64_t now, const struct queue *q,
                                 const struct exchange *topic) MUST_CHECK;
-
-/* Replaces the policy's extensions, with an audit entry (queues.c). ERR_DISK_FULL. */
-enum err queue_put_extensions(struct engine *e, int64_t now, const struct queue *q,
-                              struct span extensions, const struct act *act) MUST_CHECK;

@@ -16,20 +16,6 @@ void scan_begin_step(const struct engine *e, struct scan *s);
 /* NULL at the end of the step, or of the scan. */
 const struct slot *scan_next(struct engine *e, const struct queue *q, struct scan *s);
 
-/* NULL if it was deleted. */
-struct queue *queue_in_use_by_number(const struct engine_state *st, uint64_t number);
-/* Iterates over the bindings to a queue, starting from NULL. Returns NULL at the end. */
-const struct binding *queue_next_binding(const struct engine_state *st, const struct queue *q,
-                                         const struct binding *b);
-/* The source of the queue's oldest binding, or NULL. */
-struct exchange *queue_topic(const struct engine *e, const struct queue *q);
-/* The oldest archive of the topic (may be NULL) that is not a snapshot, or NULL. */
-const struct queue *topic_retention(const struct engine_state *st, const struct exchange *topic);
-/* NULL unless the queue is a complete snapshot that has not expired. */
-struct queue *snapshot_find(const struct engine_state *st, int64_t now, struct span name);
-/* Deletes an archive whose time is over. False if the disk is full. */
-bool archive_expire(struct engine *e, const struct queue *q, int64_t now) MUST_CHECK;
-
 static inline bool slot_is_unfinished(const struct slot *s) {
     return s->state == STATE_PENDING || s->state == STATE_PROCESSING;
 }

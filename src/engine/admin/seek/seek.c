@@ -1,13 +1,21 @@
 /* A seek has up to three phases: it lists the messages of the snapshot, resets the queue's own messages, and copies those
  * that the queue lacks from the archive. Each step plans, audits, and then writes. */
 #include "engine/seek.h"
-#include "engine/store/envelopes.h"
-
 #include "base/clock.h"
 #include "base/mem.h"
+#include "engine/admin/engine.h"
+#include "engine/admin/seek/archive.h"
 #include "engine/admin/seek/copy.h"
+#include "engine/delivery/arrival.h"
+#include "engine/delivery/length.h"
+#include "engine/inspect/routing/route.h"
 #include "engine/lineage.h"
 #include "engine/memory.h"
+#include "engine/store/append.h"
+#include "engine/store/audit.h"
+#include "engine/store/context.h"
+#include "engine/store/envelopes.h"
+#include "engine/store/transition.h"
 #include "model/webhook_id.h"
 
 #include <assert.h>

@@ -7,6 +7,8 @@
 #include "engine/admin/storage/evacuation.h"
 
 #include "base/mem.h"
+#include "engine/store/record_types.h"
+#include "engine/store/relocate.h"
 #include "log/log_prefetch.h"
 
 #include <assert.h>

@@ -2,7 +2,8 @@
  * compaction reads no garbage, and needs no intact frames (docs/design/storage.md#the-log). Internal to src/engine/. */
 #pragma once
 
-#include "engine/store/record_types.h"
+#include "engine/store/context.h"
+#include "log/record_fields.h"
 
 /* Continues to build the list, and subtracts the work from *budget, in bytes of compaction. True once the list is ready,
  * which the functions below require. */

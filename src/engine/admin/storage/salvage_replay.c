@@ -3,6 +3,8 @@
 #include "engine/admin/storage/salvage_replay.h"
 
 #include "base/mem.h"
+#include "engine/decode.h"
+#include "engine/salvage.h"
 #include "engine/store/record_types.h"
 
 #include <stdlib.h>

@@ -1,9 +1,12 @@
 /* Writes the replayed state to a new log, as compaction would, and repairs it on the way. */
-#include "engine/admin/storage/salvage_replay.h"
-
 #include "base/mem.h"
+#include "engine/admin/engine.h"
+#include "engine/admin/storage/salvage_replay.h"
+#include "engine/admin/topology/vhosts.h"
+#include "engine/salvage.h"
+#include "engine/store/append.h"
+#include "engine/store/lineage.h"
 #include "engine/store/record_types.h"
-#include "engine/vhosts.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,10 +1,13 @@
 #include "engine/topics.h"
-
+#include "engine/admin/engine.h"
+#include "engine/admin/queues.h"
 #include "engine/admin/seek/archive_masks.h"
+#include "engine/admin/topology/topology_walk.h"
 #include "engine/archive.h"
-#include "engine/publish/vacate.h"
 #include "engine/state/binding_order.h"
-#include "engine/store/record_types.h"
+#include "engine/store/append.h"
+#include "engine/store/context.h"
+#include "engine/topology.h"
 #include "model/policy/policy_extensions.h"
 #include "model/predicate/binding_filter.h"
 

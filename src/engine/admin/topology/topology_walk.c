@@ -1,6 +1,7 @@
-#include "engine/topology_walk.h"
+#include "engine/admin/topology/topology_walk.h"
 
-#include "engine/store/context.h"
+#include "engine/topology.h"
+#include "engine/topology_walk.h"
 
 #define STEPS 100
 

@@ -1,9 +1,12 @@
 /* Vhosts: each is there as long as its default exchange is, and what is set for it stands in that
  * exchange's record. */
+#include "engine/admin/topology/vhosts.h"
+
+#include "engine/admin/engine.h"
+#include "engine/store/append.h"
+#include "engine/store/audit.h"
+#include "engine/topology.h"
 #include "engine/vhosts.h"
-
-#include "engine/store/context.h"
-
 #include "model/scope.h"
 
 #include <assert.h>

@@ -2,6 +2,12 @@
 #include "engine/admin/verify/verify.h"
 
 #include "base/mem.h"
+#include "engine/admin/verify/verify_letters.h"
+#include "engine/admin/verify/verify_lines.h"
+#include "engine/admin/verify/verify_topology.h"
+#include "engine/queues.h"
+#include "engine/store/context.h"
+#include "engine/upkeep.h"
 
 #include <stdarg.h>
 #include <stdio.h>

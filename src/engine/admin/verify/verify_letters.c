@@ -1,4 +1,4 @@
-#include "engine/admin/verify/verify.h"
+#include "engine/admin/verify/verify_letters.h"
 
 #include "base/clock.h"
 #include "base/mem.h"

@@ -1,6 +1,7 @@
-#include "engine/admin/verify/verify.h"
+#include "engine/admin/verify/verify_lines.h"
 
 #include "base/mem.h"
+#include "engine/admin/verify/verify_letters.h"
 
 #include <stdlib.h>
 

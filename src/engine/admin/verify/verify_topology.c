@@ -1,5 +1,7 @@
-/* Slow looks at exchanges, bindings, policies, and the keys that people parked. */
+#include "engine/admin/verify/verify_topology.h"
+
 #include "engine/admin/verify/verify.h"
+#include "engine/admin/verify/verify_letters.h"
 
 #include <string.h>
 

@@ -1,16 +1,22 @@
-/* Carries out the failure decision (engine/delivery/outcome.h). A death is one frame: the cause group if
- * it is new or changes, the message, and its move to the queue's dead-letter target. */
+#include "engine/delivery/dead_letters/death.h"
+
+#include "engine/admin/engine.h"
+#include "engine/delivery/claim.h"
+#include "engine/delivery/dead_letters/target.h"
 #include "engine/delivery/dead_letters/unrouted.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/outcome.h"
 #include "engine/delivery/reports/error_report.h"
 #include "engine/delivery/retrying.h"
-#include "engine/delivery/settle.h"
 #include "engine/delivery/throttle.h"
+#include "engine/delivery/tracking.h"
+#include "engine/inspect/causes/groups.h"
+#include "engine/inspect/late_failure.h"
+#include "engine/inspect/masking.h"
+#include "engine/store/append.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/letter_source.h"
-
-#include "engine/masking.h"
+#include "engine/store/transition.h"
 #include "model/dialect/workflow.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/fingerprint/placeholder.h"

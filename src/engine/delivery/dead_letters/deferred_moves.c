@@ -1,10 +1,16 @@
 #include "engine/delivery/dead_letters/deferred_moves.h"
 
+#include "engine/delivery/dead_letters/death.h"
+#include "engine/delivery/dead_letters/target.h"
 #include "engine/delivery/dead_letters/unrouted.h"
+#include "engine/delivery/length.h"
 #include "engine/delivery/reports/error_report.h"
-#include "engine/masking.h"
+#include "engine/inspect/masking.h"
+#include "engine/letters.h"
+#include "engine/store/append.h"
 #include "engine/store/prefetch.h"
 #include "engine/store/space.h"
+#include "engine/store/transition.h"
 
 #define RETRY_MS 100
 

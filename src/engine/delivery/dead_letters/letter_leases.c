@@ -1,8 +1,11 @@
-#include "engine/letter_leases.h"
+#include "engine/delivery/dead_letters/letter_leases.h"
 
-#include "engine/delivery/settle.h"
+#include "engine/letter_leases.h"
+#include "engine/messages.h"
+#include "engine/store/append.h"
 #include "engine/store/damage.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/transition.h"
 #include "log/log_damage.h"
 
 #include <assert.h>

@@ -2,7 +2,8 @@
  * new death. Internal to src/engine/. */
 #pragma once
 
-#include "engine/store/context.h"
+#include "engine/inspect/causes/groups.h"
+#include "engine/store/transition.h"
 
 #define RECALL_FORMAT 4
 

@@ -1,13 +1,20 @@
-/* Dead-letter targets: a message that dies moves on to the queue that its own names, in the frame of
- * its death; without a valid target it stays dead where it died. */
+#include "engine/delivery/dead_letters/target.h"
+
+#include "engine/admin/engine.h"
+#include "engine/delivery/arrival.h"
 #include "engine/delivery/successor.h"
+#include "engine/inspect/causes/groups.h"
+#include "engine/inspect/routing/dead_letter_route.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/memory.h"
+#include "engine/store/append.h"
 #include "engine/store/copies.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/redrive_mark.h"
 #include "engine/store/shared_payloads.h"
 #include "engine/store/space.h"
+#include "engine/store/story.h"
+#include "engine/store/transition.h"
 
 #include <assert.h>
 #include <string.h>

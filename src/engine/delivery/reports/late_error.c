@@ -1,15 +1,20 @@
 #include "engine/delivery/reports/late_error.h"
 
 #include "base/clock.h"
+#include "engine/admin/engine.h"
 #include "engine/delivery/reports/error_report.h"
 #include "engine/delivery/reports/match.h"
 #include "engine/delivery/retrying.h"
+#include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/group_versions.h"
-#include "engine/inspect/causes/regroup.h"
-#include "engine/masking.h"
+#include "engine/inspect/causes/groups.h"
+#include "engine/inspect/masking.h"
 #include "engine/redrive/sources/sources.h"
+#include "engine/store/append.h"
 #include "engine/store/copies.h"
 #include "engine/store/record_types.h"
+#include "engine/store/story.h"
+#include "engine/store/transition.h"
 #include "model/fingerprint/placeholder.h"
 
 #include <sys/param.h>

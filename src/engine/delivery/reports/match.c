@@ -1,5 +1,8 @@
 #include "engine/delivery/reports/match.h"
 
+#include "engine/admin/engine.h"
+#include "engine/prefetch.h"
+#include "engine/store/report_index.h"
 #include "model/fingerprint/placeholder.h"
 #include "model/predicate/message_fields.h"
 #include "model/source_record.h"

@@ -2,13 +2,17 @@
 #include "engine/delivery/reports/reports.h"
 
 #include "base/clock.h"
-#include "engine/damage.h"
+#include "engine/delivery/length.h"
 #include "engine/delivery/reports/error_report.h"
 #include "engine/delivery/reports/late_error.h"
 #include "engine/delivery/reports/match.h"
+#include "engine/prefetch.h"
+#include "engine/reports.h"
+#include "engine/store/append.h"
 #include "engine/store/damage.h"
-#include "engine/store/prefetch.h"
 #include "engine/store/record_types.h"
+#include "engine/store/report_index.h"
+#include "log/log_prefetch.h"
 
 #include <string.h>
 #include <sys/param.h>

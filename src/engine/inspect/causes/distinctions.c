@@ -1,9 +1,9 @@
 #include "engine/distinctions.h"
-
 #include "base/mem.h"
 #include "engine/application_frames.h"
-#include "engine/inspect/causes/group_search.h"
-#include "engine/masking.h"
+#include "engine/delivery/dead_letters/death.h"
+#include "engine/inspect/masking.h"
+#include "engine/store/context.h"
 #include "model/stacktrace/trace.h"
 
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 #include "engine/inspect/causes/group_quota.h"
 
-#include "engine/inspect/causes/regroup.h"
+#include "engine/inspect/causes/group_rules.h"
 
 #include <sys/param.h>
 

@@ -1,9 +1,13 @@
-/* The rules of causes: how they are set, and where they send a letter. */
+#include "engine/inspect/causes/group_rules.h"
+
+#include "engine/admin/engine.h"
 #include "engine/damage.h"
-#include "engine/inspect/causes/regroup.h"
 #include "engine/inspect/mask_scope.h"
-#include "engine/masking.h"
+#include "engine/inspect/masking.h"
+#include "engine/letters.h"
 #include "engine/schemas.h"
+#include "engine/store/append.h"
+#include "engine/store/damage.h"
 #include "engine/store/envelopes.h"
 
 enum {

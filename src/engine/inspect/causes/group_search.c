@@ -1,7 +1,7 @@
 #include "engine/inspect/causes/group_search.h"
 
 #include "engine/application_frames.h"
-#include "engine/inspect/causes/regroup.h"
+#include "engine/inspect/causes/group_rules.h"
 #include "model/policy/policy_extensions.h"
 
 enum { GROUPS_COMPARED_MAX = 1000, RECENT_MS = 7 * 24 * 3600 * 1000 };

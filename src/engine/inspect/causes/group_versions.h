@@ -3,7 +3,7 @@
  * A letter stores the id of its version. The id stays reserved while a message has it, even if the group no longer lists it. */
 #pragma once
 
-#include "engine/state/state.h"
+#include "engine/store/context.h"
 
 /* Returns the id, or VERSION_NONE. */
 uint8_t group_version_find(const struct record_group *image, struct span version);

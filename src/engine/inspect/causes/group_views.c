@@ -3,6 +3,9 @@
 #include "base/mem.h"
 #include "engine/delivery/retrying.h"
 #include "engine/group_list.h"
+#include "engine/inspect/causes/groups.h"
+#include "engine/letters.h"
+#include "engine/store/context.h"
 #include "model/filter/class_name.h"
 #include "model/fingerprint/title.h"
 

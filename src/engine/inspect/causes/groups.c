@@ -1,13 +1,14 @@
-/* Chooses the cause group of a death. */
-#include "engine/store/space.h"
+#include "engine/inspect/causes/groups.h"
 
 #include "base/clock.h"
 #include "engine/delivery/reports/late_error.h"
 #include "engine/inspect/causes/group_quota.h"
+#include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/group_search.h"
 #include "engine/inspect/causes/group_versions.h"
-#include "engine/inspect/causes/regroup.h"
-#include "engine/store/record_types.h"
+#include "engine/store/append.h"
+#include "engine/store/damage.h"
+#include "engine/store/space.h"
 
 static void begin_group(struct engine *e, int64_t now, const struct queue *q,
                         const struct failure_facts *facts, uint64_t key, struct group_choice *c) {

@@ -2,12 +2,23 @@
 #include "engine/inspect/causes/regroup.h"
 
 #include "base/number.h"
+#include "engine/admin/engine.h"
 #include "engine/damage.h"
+#include "engine/delivery/dead_letters/death.h"
+#include "engine/delivery/length.h"
 #include "engine/delivery/reports/error_report.h"
-#include "engine/masking.h"
-#include "engine/redrive/sources/sources.h"
+#include "engine/inspect/causes/group_rules.h"
+#include "engine/inspect/causes/groups.h"
+#include "engine/inspect/masking.h"
+#include "engine/letters.h"
+#include "engine/prefetch.h"
+#include "engine/redrive/sources/outbound.h"
+#include "engine/store/append.h"
+#include "engine/store/audit.h"
 #include "engine/store/damage.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/transition.h"
+#include "engine/upkeep.h"
 
 #include <stdio.h>
 

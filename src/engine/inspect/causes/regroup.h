@@ -7,42 +7,7 @@
  *    such a fence is cancelled, because its plan did not show that letter. */
 #pragma once
 
-#include "engine/store/context.h"
-
-/* -- rules (group_rules.c) --------------------------------------------------------------------- */
-
-/* True if the group holds something from a person that its next letter would not restore. */
-bool group_must_stay(const struct engine_state *st, const struct group *g);
-bool queue_has_splits(const struct engine *e, const struct queue *q);
-
-/* The cause that the rules lead to. */
-struct group_route {
-    uint64_t key;
-    const struct group *model; /* its primary group; for a new part, that of the split cause */
-    struct span title;         /* in e->title for a new part */
-    bool is_mixed;             /* its letters may differ in class and reason */
-};
-/* False if the rules leave the message in the cause `key`, or there is no such cause. */
-bool group_route(struct engine *e, uint64_t key, struct group_subject subject,
-                 struct group_route *ret);
-
-/* Applies the mute, merge and split of a change that has no refusal to `image`, the primary group's. Returns the bytes that
- * group_rules_append needs. */
-size_t group_rules_plan(struct engine *e, const struct group_change *change,
-                        struct record_group *image);
-/* Updates the other causes that the change concerns, in an open frame, before `image` is appended. */
-void group_rules_append(struct engine *e, const struct group_change *change, uint64_t key);
-
-/* -- choosing (groups.c) ----------------------------------------------------------------------- */
-
-/* Chooses the group of `q` for a route. False if it is missing and there is no room for it. */
-bool group_choose_routed(struct engine *e, int64_t now, const struct queue *q,
-                         const struct group_route *route, struct span worker_version, bool stays,
-                         struct group_choice *ret);
-/* Chooses the group of `to` that has the cause of `from`. False as above. */
-bool group_choose_like(struct engine *e, int64_t now, const struct queue *to,
-                       const struct group *from, struct span worker_version,
-                       struct group_choice *ret);
+#include "engine/store/append.h"
 
 /* -- moving (regroup.c) ------------------------------------------------------------------------ */
 

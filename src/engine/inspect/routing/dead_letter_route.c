@@ -1,10 +1,9 @@
-/* Dead-letter exchanges: a message that dies in a queue which names one goes through it by its
- * ordinary rules, to all queues found, in the frame of its death. Where none is found it stays. */
-#include "engine/store/context.h"
-#include "engine/topics.h"
+#include "engine/inspect/routing/dead_letter_route.h"
 
+#include "engine/inspect/routing/route.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/redrive_mark.h"
+#include "engine/topics.h"
 #include "model/metadata/properties.h"
 #include "model/scope.h"
 

@@ -1,5 +1,8 @@
 /* The role of a queue, for callers outside the engine. */
 #include "engine/inspect/routing/role.h"
+#include "engine/queues.h"
+#include "engine/store/context.h"
+#include "engine/topology.h"
 
 struct role_verdict engine_queue_role(const struct engine *e, struct span queue) {
     const struct queue *q = queue_by_name(&e->st, queue);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "engine/inspect/routing/rule_message.h"
+#include "engine/topology.h"
 #include "model/metadata/envelope.h"
 #include "model/predicate/binding_filter.h"
 #include "model/rabbitmq/stream_probe.h"

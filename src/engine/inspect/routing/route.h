@@ -1,7 +1,7 @@
 /* Routing: where an exchange sends a message. Internal to src/engine/. */
 #pragma once
 
-#include "engine/state/state.h"
+#include "engine/store/context.h"
 #include "model/metadata/death_attributes.h"
 #include "model/predicate/routing_rules.h"
 
@@ -56,9 +56,3 @@ struct routes {
 void route(struct engine_state *st, struct exchange *x, const struct message_keys *m,
            struct routes *r);
 void routes_release(struct routes *r);
-
-/* A binding with the names of its ends, borrowed from the state. */
-struct binding_new binding_view(const struct engine_state *st, const struct binding *b);
-
-/* A topic exchange's rule: words between dots; * is one word, # any number of them. */
-bool topic_matches(struct span pattern, struct span key);

@@ -1,6 +1,9 @@
-#include "engine/comparison_basis.h"
+#include "engine/inspect/search/comparison_basis.h"
 
+#include "engine/comparison_basis.h"
 #include "engine/inspect/mask_scope.h"
+#include "engine/masking.h"
+#include "engine/store/context.h"
 
 #include <assert.h>
 #include <sys/param.h>

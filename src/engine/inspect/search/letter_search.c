@@ -1,9 +1,11 @@
-/* Finding dead letters: a merge of the cause groups that can match, in order of death. What a group
- * or the memory of a letter rules out is never read from disk, and the work of a call is bounded. */
-#include "engine/store/context.h"
+#include "engine/inspect/search/letter_search.h"
 
+#include "engine/admin/queues.h"
+#include "engine/inspect/causes/groups.h"
 #include "engine/inspect/search/match.h"
 #include "engine/inspect/search/scan.h"
+#include "engine/letters.h"
+#include "engine/prefetch.h"
 #include "engine/store/prefetch.h"
 
 #include <assert.h>

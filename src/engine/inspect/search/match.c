@@ -1,8 +1,11 @@
 #include "engine/inspect/search/match.h"
 
+#include "engine/admin/retention.h"
+#include "engine/inspect/message_views.h"
+#include "engine/inspect/search/letter_search.h"
 #include "engine/inspect/search/scan.h"
 #include "engine/masking.h"
-#include "engine/retention.h"
+#include "engine/messages.h"
 #include "engine/schemas.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/prefetch.h"

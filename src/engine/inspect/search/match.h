@@ -2,6 +2,7 @@
  * (engine/scan.h) or from disk. Internal to src/engine/. */
 #pragma once
 
+#include "engine/inspect/search/letter_search.h"
 #include "engine/store/context.h"
 
 enum match { MATCH_NO, MATCH_YES, MATCH_NEEDS_BATCH, MATCH_UNCACHED };

@@ -1,14 +1,21 @@
-/* Messages that wait: taken back, one or many, or made letters for a redrive
- * that takes them, too. What is taken back ends as if somebody had killed and discarded it in one act: no
- * death is counted, and undiscarding makes it a dead letter, which does nothing until it is sent again. */
-#include "engine/delivery/reports/error_report.h"
-#include "engine/redrive/jobs/jobs.h"
-#include "engine/store/letter_source.h"
-#include "engine/store/space.h"
+#include "engine/redrive/jobs/cancel.h"
 
+#include "engine/admin/engine.h"
+#include "engine/delivery/reports/error_report.h"
+#include "engine/inspect/causes/groups.h"
+#include "engine/inspect/masking.h"
+#include "engine/inspect/message_views.h"
 #include "engine/inspect/search/match.h"
-#include "engine/masking.h"
+#include "engine/letters.h"
+#include "engine/messages.h"
+#include "engine/redrive/jobs/jobs.h"
+#include "engine/redrive/letter_actions.h"
+#include "engine/store/append.h"
+#include "engine/store/audit.h"
+#include "engine/store/letter_source.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/space.h"
+#include "engine/store/transition.h"
 #include "model/fingerprint/fingerprint.h"
 
 #include <assert.h>

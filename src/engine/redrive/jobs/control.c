@@ -1,11 +1,22 @@
-/* Drives a job: collects the facts for its decision (decision.h) and carries out the action, a bounded step at a time. */
+#include "engine/redrive/jobs/control.h"
+
 #include "base/clock.h"
 #include "base/number.h"
+#include "engine/redrive/jobs/cancel.h"
+#include "engine/redrive/jobs/decision.h"
+#include "engine/redrive/jobs/deployment.h"
 #include "engine/redrive/jobs/destinations.h"
 #include "engine/redrive/jobs/jobs.h"
+#include "engine/redrive/jobs/order.h"
 #include "engine/redrive/jobs/pacing.h"
+#include "engine/redrive/jobs/phase.h"
 #include "engine/redrive/jobs/recent.h"
-#include "engine/store/record_types.h"
+#include "engine/redrive/jobs/redrive.h"
+#include "engine/redrive/jobs/selection.h"
+#include "engine/redrive/sources/cohorts.h"
+#include "engine/redrive/sources/lanes.h"
+#include "engine/redrive/sources/sources.h"
+#include "engine/store/append.h"
 
 #include <assert.h>
 #include <stdio.h>

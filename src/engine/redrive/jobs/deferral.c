@@ -1,8 +1,9 @@
-/* A job passes over the letters of a destination that has no room, and returns to them in order when it has. */
-#include "engine/redrive/jobs/jobs.h"
+#include "engine/redrive/jobs/deferral.h"
 
 #include "base/mem.h"
 #include "engine/redrive/jobs/destinations.h"
+#include "engine/redrive/sources/lanes.h"
+#include "engine/redrive/sources/outbound.h"
 
 #include <stdlib.h>
 

@@ -1,11 +1,15 @@
-/* Redrives that wait for a deployment (docs/design/redrive.md#deployments). The engine keeps whether a job
- * waits; service/deployments.h knows the workers and decides.
- *
- *   waiting --new version--------------------> sample --passes--> running
- *    ^  `----versions unknown, interval over--> probe --^ |
- *    `--------- reselecting <------fails----------'-------'  */
+#include "engine/redrive/jobs/deployment.h"
+
+#include "engine/inspect/search/letter_search.h"
+#include "engine/letters.h"
+#include "engine/prefetch.h"
 #include "engine/redrive/jobs/jobs.h"
+#include "engine/redrive/jobs/order.h"
 #include "engine/redrive/jobs/pacing.h"
+#include "engine/redrive/jobs/phase.h"
+#include "engine/redrive/jobs/selection.h"
+#include "engine/store/append.h"
+#include "engine/store/transition.h"
 
 #include <inttypes.h>
 #include <sys/param.h>

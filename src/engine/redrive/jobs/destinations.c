@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "engine/redrive/jobs/jobs.h"
 #include "engine/redrive/jobs/pacing.h"
-#include "engine/store/record_types.h"
+#include "engine/store/append.h"
 
 #include <sys/param.h>
 

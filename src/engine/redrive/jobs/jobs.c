@@ -1,11 +1,23 @@
 /* Creates, shows and changes jobs over many dead letters. */
 #include "engine/redrive/jobs/jobs.h"
 
-#include "engine/masking.h"
+#include "engine/admin/engine.h"
+#include "engine/inspect/masking.h"
+#include "engine/inspect/search/letter_search.h"
+#include "engine/letters.h"
+#include "engine/prefetch.h"
+#include "engine/redrive/jobs/cancel.h"
+#include "engine/redrive/jobs/control.h"
+#include "engine/redrive/jobs/deployment.h"
 #include "engine/redrive/jobs/pacing.h"
+#include "engine/redrive/jobs/phase.h"
+#include "engine/redrive/sources/lanes.h"
+#include "engine/redrive/sources/sources.h"
+#include "engine/sources.h"
 #include "engine/state/pause_bypass.h"
-#include "engine/store/record_types.h"
+#include "engine/store/append.h"
 #include "engine/store/space.h"
+#include "engine/topology.h"
 
 #include <assert.h>
 #include <inttypes.h>

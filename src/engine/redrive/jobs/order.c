@@ -1,12 +1,12 @@
-/* Builds the order in which a job sends its remaining letters, in bounded steps: from the oldest to the newest. An adaptive job
- * begins with a representative sample, and postpones the letters that are the most likely to stop it: those that were redriven before,
- * and the neighbors of its sample's failures. Neither exception changes the order within a key.
- * A check (recent.h) begins with a sample of the last letters. A sample's letters occur twice, and are passed over the second time. */
+#include "engine/redrive/jobs/order.h"
+
+#include "engine/inspect/search/letter_search.h"
+#include "engine/redrive/jobs/deployment.h"
 #include "engine/redrive/jobs/job_audit.h"
-#include "engine/redrive/jobs/jobs.h"
 #include "engine/redrive/jobs/pacing.h"
 #include "engine/redrive/jobs/recent.h"
 #include "engine/redrive/jobs/sampler.h"
+#include "engine/redrive/sources/outbound.h"
 
 #include <sys/param.h>
 

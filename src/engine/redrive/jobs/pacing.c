@@ -1,9 +1,14 @@
 #include "engine/redrive/jobs/pacing.h"
 
 #include "engine/lanes.h"
+#include "engine/letters.h"
+#include "engine/redrive/jobs/control.h"
+#include "engine/redrive/jobs/decision.h"
 #include "engine/redrive/jobs/jobs.h"
 #include "engine/redrive/jobs/recent.h"
+#include "engine/redrive/sources/lanes.h"
 #include "engine/state/pause_bypass.h"
+#include "engine/store/transition.h"
 
 #include <sys/param.h>
 

@@ -5,6 +5,7 @@
  * An adaptive job has neither restriction (docs/design/redrive.md#pacing). */
 #pragma once
 
+#include "engine/letters.h"
 #include "engine/redrive/jobs/decision.h"
 #include "engine/store/context.h"
 

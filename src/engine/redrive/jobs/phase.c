@@ -1,5 +1,7 @@
 #include "engine/redrive/jobs/phase.h"
 
+#include "engine/redrive/jobs/decision.h"
+
 #include <assert.h>
 
 enum job_stop job_stop_of(const struct record_job *r) {

@@ -1,5 +1,6 @@
 #include "engine/redrive/jobs/recent.h"
 
+#include "engine/redrive/jobs/decision.h"
 #include "engine/redrive/jobs/pacing.h"
 
 #include <sys/param.h>

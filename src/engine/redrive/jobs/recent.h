@@ -5,7 +5,7 @@
 #pragma once
 
 #include "engine/redrive/jobs/decision.h"
-#include "engine/state/state.h"
+#include "engine/store/context.h"
 
 /* Call before each decision. Begins the next block if the current one is complete and healthy. */
 void recent_advance(struct job *j);

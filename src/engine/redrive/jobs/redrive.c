@@ -1,16 +1,24 @@
-/* Sends or removes a job's letters, a bounded step at a time, within its window (pacing.h) and its rate.
- * A letter goes in one frame: it is either still dead and remaining, or on its way and open. */
+#include "engine/redrive/jobs/redrive.h"
+
 #include "base/logging.h"
+#include "engine/admin/queues.h"
 #include "engine/memory.h"
+#include "engine/prefetch.h"
+#include "engine/redrive/jobs/deferral.h"
 #include "engine/redrive/jobs/destinations.h"
-#include "engine/redrive/jobs/job_audit.h"
 #include "engine/redrive/jobs/jobs.h"
+#include "engine/redrive/jobs/order.h"
 #include "engine/redrive/jobs/pacing.h"
+#include "engine/redrive/letter_actions.h"
+#include "engine/redrive/resend.h"
+#include "engine/redrive/sources/lanes.h"
+#include "engine/store/append.h"
 #include "engine/store/copies.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/prefetch.h"
-#include "engine/store/record_types.h"
 #include "engine/store/space.h"
+#include "engine/store/transition.h"
+#include "log/log_prefetch.h"
 #include "log/log_pressure.h"
 
 #include <assert.h>

@@ -1,12 +1,18 @@
-/* Selects the letters of a job. */
-#include "engine/redrive/jobs/jobs.h"
+#include "engine/redrive/jobs/selection.h"
 
 #include "base/number.h"
+#include "engine/inspect/search/letter_search.h"
+#include "engine/letters.h"
 #include "engine/publish/error_queue.h"
+#include "engine/redrive/jobs/deployment.h"
 #include "engine/redrive/jobs/job_audit.h"
+#include "engine/redrive/jobs/jobs.h"
+#include "engine/redrive/jobs/order.h"
 #include "engine/redrive/jobs/pacing.h"
-#include "engine/store/letter_source.h"
-#include "engine/store/record_types.h"
+#include "engine/redrive/jobs/phase.h"
+#include "engine/redrive/sources/outbound.h"
+#include "engine/store/append.h"
+#include "engine/store/transition.h"
 
 #include <stdio.h>
 #include <sys/param.h>

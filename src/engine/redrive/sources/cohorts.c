@@ -1,12 +1,20 @@
-#include "engine/cohorts.h"
+#include "engine/redrive/sources/cohorts.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "engine/cohorts.h"
+#include "engine/prefetch.h"
 #include "engine/redrive/jobs/destinations.h"
 #include "engine/redrive/jobs/pacing.h"
 #include "engine/redrive/jobs/phase.h"
+#include "engine/redrive/sources/lanes.h"
+#include "engine/redrive/sources/outbound.h"
+#include "engine/redrive/sources/return_time.h"
 #include "engine/redrive/sources/sources.h"
+#include "engine/redrive/sources/targets.h"
+#include "engine/return_time.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/transition.h"
 
 #include <assert.h>
 #include <inttypes.h>

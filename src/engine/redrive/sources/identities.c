@@ -1,11 +1,14 @@
-/* Recognizes records: one that is read twice, one that has several letters, and the second death of a sent letter.
- * Identities share the table of the topics' idempotency keys, which expire and outlive their messages. */
-#include "engine/publish/topic_keys.h"
-#include "engine/redrive/sources/lanes.h"
-#include "engine/store/key_hashes.h"
+#include "engine/redrive/sources/identities.h"
 
 #include "base/glob.h"
+#include "engine/admin/engine.h"
+#include "engine/inspect/message_views.h"
+#include "engine/publish/topic_keys.h"
+#include "engine/redrive/sources/outbound.h"
+#include "engine/sources.h"
+#include "engine/store/key_hashes.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/transition.h"
 #include "model/metadata/metadata.h"
 #include "model/metadata/value.h"
 

@@ -1,6 +1,11 @@
-#include "engine/kept_copies.h"
+#include "engine/redrive/sources/kept.h"
 
+#include "engine/admin/engine.h"
 #include "engine/delivery/dead_letters/recall.h"
+#include "engine/kept_copies.h"
+#include "engine/prefetch.h"
+#include "engine/store/append.h"
+#include "engine/store/audit.h"
 #include "engine/store/prefetch.h"
 
 #include <inttypes.h>

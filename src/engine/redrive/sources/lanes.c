@@ -3,7 +3,10 @@
 
 #include "base/mem.h"
 #include "engine/delivery/dead_letters/recall.h"
+#include "engine/lanes.h"
+#include "engine/prefetch.h"
 #include "engine/redrive/jobs/pacing.h"
+#include "engine/redrive/sources/outbound.h"
 
 #include <stdlib.h>
 

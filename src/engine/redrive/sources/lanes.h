@@ -2,8 +2,7 @@
 #pragma once
 
 #include "base/hash_table.h"
-#include "engine/lanes.h"
-#include "engine/redrive/sources/sources.h"
+#include "engine/store/context.h"
 
 #include <sys/queue.h>
 
@@ -47,10 +46,6 @@ struct source_lanes {
     bool has_withdrawals; /* some may have been postponed */
 };
 
-/* Call for each letter of a round, in order, before its identities are used. It only loads the processor's cache. */
-void identities_prefetch(const struct engine *e, const struct queue *q,
-                         const struct send_round *round, size_t index);
-
 struct source_lanes *lanes_of(struct engine *e, const struct queue *q);
 struct send_lane *lane_find(const struct source_lanes *all, uint32_t job, struct span topic);
 struct lane_letter *lane_letter_find(const struct source_lanes *all, uint64_t id);
@@ -61,3 +56,16 @@ void lane_letter_remove(struct source_lanes *all, struct lane_letter *l);
 void lane_prune(struct source_lanes *all, struct send_lane *lane);
 /* Withdraws the marked letters that are not in flight. */
 enum err lanes_withdraw_marked(struct engine *e, int64_t now, struct source_lanes *all) MUST_CHECK;
+
+/* False while the letters that were unsent at the start are being prefetched. `q` may be NULL. */
+bool lanes_are_ready(struct engine *e, const struct queue *q);
+/* Call after a message was redriven. Ignores one that goes to workers. */
+void lanes_add(struct engine *e, uint64_t id);
+bool lane_has_room(struct engine *e, const struct job *j, struct span topic);
+uint64_t lanes_count(const struct engine *e, uint32_t job);
+/* Only those in lanes whose last round failed entirely. */
+uint64_t lanes_count_failing(const struct engine *e, uint32_t job);
+/* Makes the unsent letters of a job (0: all) dead again. Those in flight, and after ERR_DISK_FULL the rest, follow later. */
+enum err lanes_withdraw(struct engine *e, int64_t now, const struct queue *q,
+                        uint32_t job) MUST_CHECK;
+void lanes_free(struct engine *e);

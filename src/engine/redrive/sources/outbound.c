@@ -1,16 +1,17 @@
-/* A collected letter is redriven to its broker, not to workers. It is outbound until its outcome is known:
- *
- *   dead --redrive--> unsent --confirmed--> sent --observation ends--> not returned
- *     ^                 |                    |
- *     +---withdrawn-----+---collected again--+
- *
- * Unsent and sent are STATE_PROCESSING without and with a deadline, so that no worker, expiry or length
- * limit can take the letter. Not returned is STATE_SUCCEEDED for retention, but the ledger counts it as moved out. */
+#include "engine/redrive/sources/outbound.h"
+
+#include "engine/admin/engine.h"
 #include "engine/delivery/dead_letters/recall.h"
-#include "engine/kept_copies.h"
-#include "engine/lanes.h"
+#include "engine/inspect/causes/groups.h"
+#include "engine/inspect/search/letter_search.h"
+#include "engine/redrive/sources/cohorts.h"
+#include "engine/redrive/sources/identities.h"
+#include "engine/redrive/sources/return_time.h"
 #include "engine/redrive/sources/sources.h"
+#include "engine/sources.h"
+#include "engine/store/append.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/transition.h"
 
 #include <sys/param.h>
 

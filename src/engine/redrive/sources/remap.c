@@ -1,9 +1,16 @@
 #include "engine/remap.h"
-
+#include "engine/admin/engine.h"
 #include "engine/delivery/reports/error_report.h"
-#include "engine/masking.h"
+#include "engine/inspect/causes/groups.h"
+#include "engine/inspect/masking.h"
+#include "engine/inspect/message_views.h"
+#include "engine/prefetch.h"
+#include "engine/store/append.h"
+#include "engine/store/audit.h"
 #include "engine/store/context.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/story.h"
+#include "engine/store/transition.h"
 
 #include <inttypes.h>
 #include <stdio.h>

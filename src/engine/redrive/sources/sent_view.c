@@ -1,6 +1,7 @@
 /* Lists the letters that a broker has confirmed, and shows them as dead letters for an export. Changes nothing. */
 #include "engine/delivery/dead_letters/recall.h"
 #include "engine/kept_copies.h"
+#include "engine/store/context.h"
 
 static bool is_sent(const struct engine *e, const struct slot *s) {
     return s->is_kept_copy || (slot_set(s) == SET_PROCESSING && slot_extra(&e->st, s)->is_outbound);

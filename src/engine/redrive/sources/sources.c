@@ -1,8 +1,16 @@
 #include "engine/redrive/sources/sources.h"
-#include "engine/lanes.h"
-#include "engine/store/record_types.h"
 
 #include "base/le.h"
+#include "engine/admin/engine.h"
+#include "engine/admin/queues.h"
+#include "engine/lanes.h"
+#include "engine/letters.h"
+#include "engine/redrive/sources/lanes.h"
+#include "engine/redrive/sources/outbound.h"
+#include "engine/redrive/sources/return_time.h"
+#include "engine/sources.h"
+#include "engine/store/append.h"
+#include "engine/store/audit.h"
 
 enum { CURSOR_BYTES = 16, REMOVAL_BYTES = 16 };
 

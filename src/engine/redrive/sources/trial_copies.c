@@ -1,8 +1,6 @@
-/* A source with `copy` leaves the originals in the broker. When it later collects them, each takes the place of one copy. The copies
- * with one key form a stack in the table of idempotency keys: entry 0 has the height plus one, and the others have the letters' ids. */
+#include "engine/redrive/sources/trial_copies.h"
+
 #include "engine/publish/topic_keys.h"
-#include "engine/redrive/sources/sources.h"
-#include "engine/store/key_hashes.h"
 
 #define COPY_SALT (UINT64_C(1) << 55) /* as in identities.c */
 #define COPY_KEPT_MS (30 * INT64_C(86400000))

@@ -1,0 +1,18 @@
+/* The steps of dead-letter retention (engine/retention.h). */
+#pragma once
+
+#include "engine/queues.h"
+#include "engine/store/context.h"
+
+/* When retention or a time to live discards the letter; 0 = never. */
+int64_t letter_expiry(const struct engine_state *st, const struct letter *l);
+/* True if retention would remove the discarded letter `s` as soon as it is restored to `state`. */
+bool retention_has_ended(const struct engine_state *st, const struct slot *s, enum state state,
+                         int64_t now);
+/* Adds the letters of `g` to the `soonest_expiry` and `oldest_retained_at` of `q`. */
+void retention_view(const struct engine_state *st, const struct queue *q, const struct group *g,
+                    struct queue_view *v);
+/* Gives `retention_start` to the queues of an earlier release, as soon as the log can store it. */
+void retention_record_starts(struct engine *e, int64_t now);
+/* Examines up to `max` letters, discards the expired ones, and returns the number examined. */
+uint32_t retention_step(struct engine *e, struct queue *q, int64_t now, uint32_t max);
