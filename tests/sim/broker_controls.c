@@ -3,12 +3,12 @@
 #include "sim/broker_int.h"
 #include "sim/broker_world.h"
 
-#include "engine/admin/engine.h"
 #include "engine/delivery/arrival.h"
 #include "engine/delivery/length.h"
 #include "engine/store/append.h"
 #include "engine/store/context.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/read.h"
 #include "engine/store/story.h"
 
 /* -- for the time of an operation: what holds for queues and exchanges is not what they were given ------ */

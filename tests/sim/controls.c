@@ -3,9 +3,10 @@
 #include "sim/world.h"
 
 #include "base/clock.h"
-#include "engine/admin/engine.h"
 #include "engine/redrive/resend.h"
 #include "engine/store/append.h"
+#include "engine/store/audit.h"
+#include "engine/store/find.h"
 #include "sim/steps_int.h"
 
 #include <stdio.h>

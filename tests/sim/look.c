@@ -1,8 +1,8 @@
 /* What the engine does not show of a message, but chose: looked up in its memory and its log. */
 #include "sim/model_int.h"
 
-#include "engine/admin/engine.h"
 #include "engine/redrive/resend.h"
+#include "engine/store/read.h"
 
 /* As it was right after the failure. */
 static void take_failure(struct engine *e, uint64_t at, size_t bytes, struct looked *ret) {

@@ -1,7 +1,7 @@
 /* Compaction finds the live records in memory, and reads nothing else. */
 #include "damage_rig.h"
-#include "engine/admin/engine.h"
 #include "engine/key_locks.h"
+#include "engine/store/read.h"
 
 static struct rig rig;
 

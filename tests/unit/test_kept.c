@@ -2,12 +2,12 @@
 #define RIG_CHECKPOINTS 20
 #include "source_rig.h"
 
-#include "engine/admin/engine.h"
 #include "engine/kept_copies.h"
 #include "engine/memory.h"
 #include "engine/redrive/sources/kept.h"
 #include "engine/sources.h"
 #include "engine/store/context.h"
+#include "engine/store/read.h"
 #include "engine/store/story.h"
 
 #define NAME span_str("orders")

@@ -3,11 +3,11 @@
 #include "check.h"
 
 #include "app/recover.h"
-#include "engine/admin/engine.h"
 #include "engine/inspect/message_views.h"
 #include "engine/salvage.h"
 #include "engine/store/append.h"
 #include "engine/store/context.h"
+#include "engine/store/read.h"
 #include "engine/upkeep.h"
 #include "log/damaged_log.h"
 #include "model/backup.h"

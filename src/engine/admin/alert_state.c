@@ -1,6 +1,5 @@
 #include "engine/alert_state.h"
 #include "base/clock.h"
-#include "engine/admin/engine.h"
 #include "engine/queues.h"
 #include "engine/state/retention_start.h"
 #include "engine/store/append.h"

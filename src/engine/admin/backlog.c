@@ -1,6 +1,5 @@
 #include "engine/admin/backlog.h"
 
-#include "engine/admin/engine.h"
 #include "engine/backlog.h"
 #include "engine/delivery/arrival.h"
 #include "engine/messages.h"
@@ -8,6 +7,7 @@
 #include "engine/store/append.h"
 #include "engine/store/copies.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
 #include "engine/store/transition.h"
 
 #define RESUME_DELAY_MS 1000 /* after the last step of a request, or a refused write */

@@ -1,10 +1,10 @@
 #include "engine/admin/clock_guard.h"
 
-#include "engine/admin/engine.h"
 #include "engine/admin/review.h"
 #include "engine/clock_guard.h"
 #include "engine/state/retention_hold.h"
 #include "engine/store/append.h"
+#include "engine/store/audit.h"
 #include "engine/store/lineage.h"
 #include "engine/upkeep.h"
 
@@ -207,26 +207,4 @@ const char *clock_status_cause(const struct clock_status *status) {
 
 bool engine_retention_is_held(const struct engine *e, int64_t created_at) {
     return retention_is_held(&e->st, created_at);
-}
-
-static bool is_ttl_held(struct engine *e, const struct slot *s) {
-    const struct extra *x = slot_extra(&e->st, s);
-    /* The deadline of an unrouted message is only its next attempt to find a route. */
-    if (retention_held_before(&e->st) == 0 || is_unrouted(s, x))
-        return false;
-    if (retention_is_held(&e->st, (int64_t)s->updated_at))
-        return true;
-    struct record_message m;
-    read_message_but(e, s, 0, &e->message, &m);
-    return retention_is_held(&e->st, x->expires_at - m.ttl_ms);
-}
-
-bool withhold_if_held(struct engine *e, uint32_t slot) {
-    const struct slot *s = slot_at(&e->st, slot);
-    if (!is_ttl_held(e, s))
-        return false;
-    if (slot_set(s) == SET_READY)
-        slot_begin_aside(&e->st, slot);
-    timers_set(&e->st.timers, slot, TIME_NEVER);
-    return true;
 }

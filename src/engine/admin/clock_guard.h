@@ -5,5 +5,3 @@
 
 /* The guard's part of engine_tick. Returns when to call it again. */
 int64_t clock_guard_tick(struct engine *e, int64_t now);
-/* For a pending message whose TTL is over. If a hold covers it, makes it unclaimable and returns true. */
-bool withhold_if_held(struct engine *e, uint32_t slot);

@@ -1,13 +1,13 @@
 #include "engine/admin/letter_upgrade.h"
 
-#include "engine/admin/engine.h"
-#include "engine/delivery/length.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/prefetch.h"
 #include "engine/store/append.h"
 #include "engine/store/context.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
+#include "engine/store/space.h"
 #include "engine/store/transition.h"
 #include "engine/upkeep.h"
 

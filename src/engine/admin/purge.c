@@ -1,5 +1,4 @@
 /* Purging a queue, in bounded steps. Each step that discards messages is recorded in the audit log. */
-#include "engine/admin/engine.h"
 #include "engine/state/retention_hold.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"

@@ -1,10 +1,10 @@
 /* Read-only views of queues (queues.h). */
 #include "engine/admin/queue_views.h"
 
-#include "engine/admin/queues.h"
 #include "engine/admin/retention.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/throttle.h"
+#include "engine/publish/need_queue.h"
 #include "engine/queues.h"
 
 #include <assert.h>

@@ -1,23 +1,21 @@
 #include "engine/admin/queues.h"
 
-#include "base/clock.h"
-#include "base/hash.h"
 #include "base/number.h"
 #include "engine/admin/backlog.h"
-#include "engine/admin/engine.h"
 #include "engine/admin/seek/archive_masks.h"
-#include "engine/admin/tick.h"
 #include "engine/admin/topology/topology.h"
 #include "engine/delivery/dead_letters/deferred_moves.h"
 #include "engine/delivery/dead_letters/target.h"
-#include "engine/delivery/guard.h"
+#include "engine/delivery/pause.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/masking.h"
-#include "engine/prefetch.h"
+#include "engine/publish/vacate.h"
 #include "engine/queues.h"
 #include "engine/sources.h"
 #include "engine/state/retention_start.h"
 #include "engine/store/append.h"
+#include "engine/store/audit.h"
+#include "engine/store/queue_records.h"
 #include "engine/store/transition.h"
 #include "engine/topology.h"
 #include "model/mask.h"
@@ -25,7 +23,6 @@
 #include "model/policy/policy_extensions.h"
 #include "model/policy/policy_report.h"
 #include "model/policy/protocol_settings.h"
-#include "model/rabbitmq/stream_probe.h"
 
 #include <assert.h>
 #include <sys/param.h>
@@ -33,94 +30,6 @@
 static uint64_t unfinished(const struct queue *q) {
     return q->count[STATE_PENDING] + q->count[STATE_PROCESSING] + q->count[STATE_PARKED] +
            q->count[STATE_DEAD];
-}
-
-/* For a retention that is being set. Without that, it has no start yet. */
-static bool retention_covers_all(const struct engine *e, const struct policy *p) {
-    return p && p->keep_dead_ms && log_allows_format(e->log, LIFECYCLE_FORMAT);
-}
-
-struct record_queue new_queue(const struct engine *e, int64_t now, struct span name,
-                              const struct policy *policy, const struct policy_texts *texts) {
-    static const struct policy_texts none;
-    assert(name.n > 0 && name.n <= LIMIT_QUEUE_NAME);
-    return (struct record_queue){
-        .queue = e->st.next_queue,
-        .created_at = now,
-        .name = name,
-        .policy = policy ? *policy : policy_default(),
-        .texts = texts ? *texts : none,
-        .alert_state = span_str(retention_covers_all(e, policy) ? RETENTION_COVERS_ALL_JSON : ""),
-        .amqp = {.settings = queue_settings_none()},
-    };
-}
-
-size_t queue_room(const struct queue *q) {
-    struct record_queue r = queue_image(q);
-    return queue_bytes(&r);
-}
-
-enum err check_new_queue(const struct engine *e, struct span name) {
-    if (is_stream_probe_name(name))
-        return ERR_INVALID;
-    return e->st.live_queues < LIMIT_QUEUES ? OK : ERR_TOO_MANY_QUEUES;
-}
-
-static enum err make_queue(struct engine *e, int64_t now, struct span name, enum log_use use,
-                           struct queue **ret) {
-    const enum err err = check_new_queue(e, name);
-    if (err != OK)
-        return err;
-    if (!log_has_room(e->log, use, LOG_STATE_ROOM))
-        return ERR_DISK_FULL;
-    struct record_queue r = new_queue(e, now, name, NULL, NULL);
-    emit_queue(e, &r);
-    *ret = queue_by_number(&e->st, r.queue);
-    return OK;
-}
-
-enum err need_queue(struct engine *e, int64_t now, struct span name, enum log_use use,
-                    struct queue **ret) {
-    *ret = queue_by_name(&e->st, name);
-    if (*ret)
-        return queue_bring_back(e, *ret) ? OK : ERR_DISK_FULL;
-    return make_queue(e, now, name, use, ret);
-}
-
-/* A queue's new image and who wants it so, as one frame. */
-static enum err emit_audited(struct engine *e, const struct record_queue *r, int64_t now,
-                             enum audit_action action, const struct act *act, const char *result) {
-    struct act who = act_cut(act);
-    const struct audit_entry entry = {.at = now,
-                                      .action = action,
-                                      .queue = r->name,
-                                      .actor = who.actor,
-                                      .reason = who.reason,
-                                      .result = span_str(result)};
-    size_t bytes = queue_bytes(r) + audit_bytes(&entry);
-    if (r->dropping)
-        return emit_dropping(e, r, &entry);
-    enum log_use use = action == AUDIT_QUEUE_RESUMED ? LOG_USE_SETTLE : LOG_USE_OPTIONAL;
-    if (!log_has_room(e->log, use, bytes))
-        return ERR_DISK_FULL;
-    log_frame_begin(e->log, bytes);
-    append_audit(e, &entry); /* first: its spans may point into what the queue's image replaces */
-    append_queue(e, r);
-    log_frame_end(e->log);
-    return OK;
-}
-
-/* Like emit_audited, and closes the circuit breaker in the same frame. */
-static enum err emit_closing_breaker(struct engine *e, struct record_queue *r, int64_t now,
-                                     enum audit_action action, const struct act *act,
-                                     const char *result) {
-    r->breaker = BREAKER_CLOSED;
-    r->breaker_at = now;
-    r->breaker_until = 0;
-    enum err err = emit_audited(e, r, now, action, act, result);
-    if (err == OK)
-        breaker_state_changed(e, queue_by_number(&e->st, r->queue));
-    return err;
 }
 
 /* Lines of keys begin with the messages: a queue that holds some keeps its order. */
@@ -160,7 +69,7 @@ enum err queue_put_extensions(struct engine *e, int64_t now, const struct queue 
                               struct span extensions, const struct act *act) {
     struct record_queue r = queue_image(q);
     r.texts.extensions = extensions;
-    return emit_audited(e, &r, now, AUDIT_QUEUE_CHANGED, act, describe_policy(e, q, &r));
+    return emit_queue_audited(e, &r, now, AUDIT_QUEUE_CHANGED, act, describe_policy(e, q, &r));
 }
 
 enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
@@ -272,13 +181,13 @@ static enum err write_update(struct engine *e, int64_t now, struct update *u,
     struct record_queue *r = &u->image;
     enum err err = OK;
     if (!q)
-        return emit_audited(e, r, now, AUDIT_QUEUE_CREATED, act, u->audit_result);
+        return emit_queue_audited(e, r, now, AUDIT_QUEUE_CREATED, act, u->audit_result);
     if (u->changes_policy)
         r->backlog_change = backlog_follow_policy(q, &r->policy);
     if (closes_breaker(q, r))
         err = emit_closing_breaker(e, r, now, AUDIT_QUEUE_CHANGED, act, u->audit_result);
     else if (u->audit_result)
-        err = emit_audited(e, r, now, AUDIT_QUEUE_CHANGED, act, u->audit_result);
+        err = emit_queue_audited(e, r, now, AUDIT_QUEUE_CHANGED, act, u->audit_result);
     else if (!span_equal(r->extras, q->extras))
         emit_queue(e, r);
     if (err == OK && u->changes_policy)
@@ -341,27 +250,6 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
     return err == OK && hides_more ? mask_stored_causes(e, queue_by_name(&e->st, queue)) : err;
 }
 
-enum err engine_queue_pause(struct engine *e, int64_t now, struct span queue, bool paused,
-                            const struct act *act) {
-    struct queue *q = queue_by_name(&e->st, queue);
-    if (!q || queue_is_tombstone(q))
-        return ERR_NO_QUEUE;
-    if (!paused)
-        engine_queue_unthrottle(e, queue);
-    if (!paused && !q->paused_at && q->breaker == BREAKER_CLOSED)
-        return OK;
-    if (!q->paused_at)
-        q->next_job_at_pause = e->st.next_job;
-    struct act who = act_cut(act);
-    struct record_queue r = queue_image(q);
-    r.paused_at = !paused ? 0 : q->paused_at ? q->paused_at : now;
-    r.paused_by = paused ? who.actor : (struct span){0};
-    r.pause_reason = paused ? span_cut_utf8(who.reason, LIMIT_PAUSE_REASON) : (struct span){0};
-    if (!paused && q->breaker != BREAKER_CLOSED)
-        return emit_closing_breaker(e, &r, now, AUDIT_QUEUE_RESUMED, act, "circuit breaker closed");
-    return emit_audited(e, &r, now, paused ? AUDIT_QUEUE_PAUSED : AUDIT_QUEUE_RESUMED, act, "");
-}
-
 /* A source would create its queue again, without the policy and without the records already read. */
 static bool has_source(const struct engine *e, struct span queue) {
     struct source_view source;
@@ -382,10 +270,12 @@ enum err engine_queue_delete(struct engine *e, int64_t now, struct span queue, b
     buf_clear(&e->result);
     buf_printf(&e->result, "%s unfinished messages discarded", number_grouped(unfinished(q)).text);
     buf_add_byte(&e->result, 0);
-    return emit_audited(e, &r, now, AUDIT_QUEUE_DELETED, act, (const char *)e->result.p);
+    const struct audit_entry entry =
+        queue_audit_entry(&r, now, AUDIT_QUEUE_DELETED, act, (const char *)e->result.p);
+    return emit_dropping(e, &r, &entry);
 }
 
-/* -- deleted by programs (vacate.h) ------------------------------------------------------------ */
+/* -- deleted by clients (publish/vacate.h) ----------------------------------------------------- */
 
 static struct record_queue image_of_deleted(const struct engine *e, const struct queue *q,
                                             int64_t now, struct buf *storage) {
@@ -439,49 +329,4 @@ enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
                                       .reason = who.reason,
                                       .result = buf_span(&e->result)};
     return emit_deleted(e, q, now, &entry);
-}
-
-bool queue_make_way(struct engine *e, struct queue *q, uint32_t *budget) {
-    const bool may_postpone = *budget != UINT32_MAX;
-    while (q->deleted_at && !q->dropping && queue_rest(q) > 0) {
-        if (*budget == 0 ||
-            !log_has_room(e->log, LOG_USE_REMOVE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
-            return false;
-        uint32_t most = *budget < RECORD_GONE_IDS ? *budget : RECORD_GONE_IDS;
-        const uint32_t done = queue_empty_some(e, q, most, may_postpone);
-        if (done == 0)
-            return false;
-        *budget -= done;
-    }
-    return true;
-}
-
-bool queue_bring_back(struct engine *e, struct queue *q) {
-    uint32_t all = UINT32_MAX;
-    if (!q->deleted_at || q->dropping)
-        return true;
-    if (!queue_make_way(e, q, &all))
-        return false;
-    struct record_queue r = queue_image(q);
-    r.deleted_at = 0;
-    if (!log_has_room(e->log, LOG_USE_SETTLE, queue_bytes(&r)))
-        return false;
-    emit_queue(e, &r);
-    return true;
-}
-
-bool engine_queue_is_free(struct engine *e, struct span queue) {
-    struct queue *q = queue_by_name(&e->st, queue);
-    if (!q || !q->deleted_at)
-        return true;
-    const uint64_t misses = engine_prefetch_misses(e);
-    uint32_t budget = RECORD_GONE_IDS - e->made_way;
-    bool is_free = queue_make_way(e, q, &budget);
-    e->made_way = RECORD_GONE_IDS - budget;
-    /* If the disk is full, the operation reports it. */
-    return is_free || (budget > 0 && engine_prefetch_misses(e) == misses);
-}
-
-bool goes_with_queue(const struct queue *q, bool is_moved) {
-    return q->dropping || (is_moved && q->deleted_at);
 }

@@ -1,7 +1,7 @@
 #include "engine/admin/retention.h"
 
 #include "base/clock.h"
-#include "engine/delivery/length.h"
+#include "engine/inspect/letter_expiry.h"
 #include "engine/inspect/search/letter_search.h"
 #include "engine/prefetch.h"
 #include "engine/retention.h"
@@ -9,6 +9,7 @@
 #include "engine/state/retention_start.h"
 #include "engine/store/append.h"
 #include "engine/store/copies.h"
+#include "engine/store/space.h"
 #include "engine/store/transition.h"
 
 /* The interval at which letters that consumers have returned are noticed. */
@@ -17,56 +18,6 @@
 #define BEFORE_ALL ((struct letter_place){INT64_MIN, 0})
 
 /* -- expiry times ------------------------------------------------------------------------------ */
-
-/* 0 = never. */
-static int64_t earlier(int64_t a, int64_t b) {
-    return a != 0 && (b == 0 || a < b) ? a : b;
-}
-
-/* True if the retention of the queue that stores the letter covers it. */
-static bool is_covered(struct letter_place start, const struct slot *s, const struct letter *l) {
-    return s->state == STATE_DEAD ||
-           (start.dead_seq != 0 && l->dead_seq >= start.dead_seq && l->died_at >= start.died_at);
-}
-
-/* The end of the retention of `q`, which stores or owns the letter; 0 if it does not apply. */
-static int64_t retention_end(const struct queue *q, const struct slot *s, const struct letter *l) {
-    const bool applies =
-        s->queue == q->place ? is_covered(q->retention_start, s, l) : q->moved_trim_at != 0;
-    const int64_t keep_ms = q->effective.base.keep_dead_ms;
-    return applies && keep_ms ? l->died_at + keep_ms : 0;
-}
-
-static int64_t first_retention_end(const struct engine_state *st, const struct slot *s,
-                                   const struct letter *l) {
-    const struct span source = group_at(st, l->group)->image.source;
-    const struct queue *owner = source.n > 0 ? queue_by_name(st, source) : NULL;
-    return earlier(retention_end(queue_at(st, s->queue), s, l),
-                   owner ? retention_end(owner, s, l) : 0);
-}
-
-bool retention_has_ended(const struct engine_state *st, const struct slot *s, enum state state,
-                         int64_t now) {
-    struct slot restored = *s;
-    restored.state = (unsigned)state & 7;
-    const struct letter *l = slot_letter(st, s);
-    const int64_t end = l->group ? first_retention_end(st, &restored, l) : 0;
-    return end != 0 && end <= now;
-}
-
-static bool drops_expired(const struct effective_policy *p) {
-    const bool has_target = p->texts.target.n > 0 && p->base.target_reasons & 1U << REASON_EXPIRED;
-    return p->discards_evicted && !has_target && !dead_topic_takes(p, REASON_EXPIRED);
-}
-
-int64_t letter_expiry(const struct engine_state *st, const struct letter *l) {
-    const struct slot *s = slot_at(st, l->slot);
-    const struct queue *q = queue_at(st, s->queue);
-    const int64_t at = first_retention_end(st, s, l);
-    return s->state != STATE_DEAD && drops_expired(&q->effective)
-               ? earlier(at, slot_extra(st, s)->expires_at)
-               : at;
-}
 
 static bool is_before(struct letter_place a, struct letter_place b) {
     return a.died_at != b.died_at ? a.died_at < b.died_at : a.dead_seq < b.dead_seq;
@@ -95,9 +46,9 @@ void retention_view(const struct engine_state *st, const struct queue *q, const 
         if (candidates[i] == 0)
             continue;
         const struct letter *l = letter_at(st, candidates[i]);
-        v->soonest_expiry = earlier(v->soonest_expiry, letter_expiry(st, l));
+        v->soonest_expiry = earlier_deadline(v->soonest_expiry, letter_expiry(st, l));
         if (retention_end(q, slot_at(st, l->slot), l) != 0)
-            v->oldest_retained_at = earlier(v->oldest_retained_at, l->died_at);
+            v->oldest_retained_at = earlier_deadline(v->oldest_retained_at, l->died_at);
     }
 }
 
@@ -133,7 +84,7 @@ static uint32_t trim_group(struct engine *e, struct queue *q, int64_t now, uint3
         bool is_last = over_at > now; /* those behind it may be due as soon, whatever keeps it */
         if (!is_last && idempotency_until(slot_extra(st, s)) > over_at)
             over_at = idempotency_until(slot_extra(st, s));
-        if (!is_last && !is_covered(q->retention_start, s, l)) /* the clock has moved back */
+        if (!is_last && !retention_covers(q->retention_start, s, l)) /* the clock has moved back */
             over_at = TIME_NEVER;
         looked++;
         if (over_at <= now)
@@ -250,7 +201,7 @@ static bool count_letter(void *ctx, const struct slot *s, const struct letter *l
     const struct counting *c = ctx;
     if (l->died_at > c->progress->died_until)
         return false;
-    c->progress->count += s->queue != c->queue->place || is_covered(c->progress->start, s, l);
+    c->progress->count += s->queue != c->queue->place || retention_covers(c->progress->start, s, l);
     return true;
 }
 

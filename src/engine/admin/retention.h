@@ -4,11 +4,6 @@
 #include "engine/queues.h"
 #include "engine/store/context.h"
 
-/* When retention or a time to live discards the letter; 0 = never. */
-int64_t letter_expiry(const struct engine_state *st, const struct letter *l);
-/* True if retention would remove the discarded letter `s` as soon as it is restored to `state`. */
-bool retention_has_ended(const struct engine_state *st, const struct slot *s, enum state state,
-                         int64_t now);
 /* Adds the letters of `g` to the `soonest_expiry` and `oldest_retained_at` of `q`. */
 void retention_view(const struct engine_state *st, const struct queue *q, const struct group *g,
                     struct queue_view *v);

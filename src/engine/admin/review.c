@@ -1,14 +1,14 @@
 #include "engine/admin/review.h"
 
 #include "base/clock.h"
-#include "engine/admin/engine.h"
-#include "engine/delivery/length.h"
 #include "engine/prefetch.h"
 #include "engine/queues.h"
 #include "engine/state/retention_start.h"
 #include "engine/store/append.h"
 #include "engine/store/context.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
+#include "engine/store/space.h"
 #include "engine/store/story.h"
 
 #include <sys/param.h>

@@ -1,7 +1,5 @@
 /* What time does: leases and times to live that run out, retries that become due, retention, queues
  * on their way out, jobs. */
-#include "engine/admin/tick.h"
-
 #include "base/clock.h"
 #include "engine/admin/backlog.h"
 #include "engine/admin/clock_guard.h"
@@ -10,8 +8,9 @@
 #include "engine/delivery/attempt_time.h"
 #include "engine/delivery/dead_letters/death.h"
 #include "engine/delivery/dead_letters/deferred_moves.h"
-#include "engine/delivery/dead_letters/recall.h"
+#include "engine/delivery/dead_letters/set_aside.h"
 #include "engine/delivery/dead_letters/unrouted.h"
+#include "engine/delivery/failure.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/length.h"
 #include "engine/delivery/park.h"
@@ -20,14 +19,16 @@
 #include "engine/delivery/rewind.h"
 #include "engine/delivery/settle.h"
 #include "engine/delivery/tracking.h"
+#include "engine/delivery/ttl_hold.h"
 #include "engine/prefetch.h"
 #include "engine/publish/forward.h"
 #include "engine/publish/topic_keys.h"
+#include "engine/publish/vacate.h"
 #include "engine/redrive/jobs/control.h"
 #include "engine/redrive/sources/outbound.h"
 #include "engine/state/retention_hold.h"
 #include "engine/store/append.h"
-#include "engine/store/damage.h"
+#include "engine/store/context.h"
 #include "engine/store/prefetch.h"
 #include "engine/store/space.h"
 #include "engine/store/transition.h"
@@ -42,7 +43,6 @@
 /* before looking again whether a full disk has room for what is due */
 #define FULL_DISK_PAUSE_MS 500
 #define BEHIND_PAUSE_MS 5
-#define HAND_BACK_WORK 10 /* in removals: it reads the history, and chooses a cause */
 
 static bool has_room(const struct engine *e, size_t bytes) {
     return log_has_room(e->log, LOG_USE_SETTLE, bytes);
@@ -51,15 +51,6 @@ static bool has_room(const struct engine *e, size_t bytes) {
 void engine_came_back(struct engine *e, int64_t now, int64_t away_ms) {
     e->back_at = now;
     e->away_ms = away_ms;
-}
-
-int64_t engine_newest_change(const struct engine *e) {
-    int64_t newest = 0;
-    for (uint32_t i = 1; i <= e->st.slot_count; i++) {
-        int64_t at = (int64_t)slot_at(&e->st, i)->updated_at; /* 0 of a free one */
-        newest = at > newest ? at : newest;
-    }
-    return newest;
 }
 
 /* When a lease ends: not before whoever has it could report again. */
@@ -239,43 +230,6 @@ static uint32_t trim_succeeded(struct engine *e, struct queue *q, int64_t now) {
         q->trim_after = 0;
     }
     return looked;
-}
-
-/* False if the log has no room. */
-static bool hand_back(struct engine *e, const struct slot *s, int64_t now) {
-    return letter_withdraw(e, s, now, ON_QUEUE_VACATED, (struct span){0},
-                           span_str("the queue was deleted")) == OK;
-}
-
-/* A deleted queue: its messages go a bounded number at a time, then the queue itself. */
-uint32_t queue_empty_some(struct engine *e, struct queue *q, uint32_t most, bool may_postpone) {
-    struct engine_state *st = &e->st;
-    uint32_t n = 0;
-    for (enum set set = 0; set < SET_COUNT && n == 0; set++) {
-        if (!q->dropping && (set == SET_DEAD || set == SET_DEAD_ASIDE || set == SET_DISCARDED))
-            continue;
-        struct removal removal = {.trigger = q->dropping ? ON_QUEUE_DROPPED : ON_QUEUE_VACATED};
-        for (uint32_t i = set_first(st, q, set); i && n < most;) {
-            const struct slot *s = slot_at(st, i);
-            unsigned line = slot_line(s);
-            uint64_t arrival = slot_arrival(st, s);
-            if (trigger_removes(removal.trigger, slot_phase(st, s))) {
-                removal_add(e, &removal, s);
-                n++;
-            } else if (s->is_resent) {
-                if ((may_postpone && !last_death_prefetch(e, s)) ||
-                    !hand_back(e, s, MAX(q->deleted_at, (int64_t)s->updated_at)))
-                    break;
-                n = MIN(n + HAND_BACK_WORK, most);
-            }
-            i = set_after(st, q, set, line, arrival);
-        }
-        removal_finish(e, &removal);
-    }
-    if (n > 0 || q->resent > 0 || !queue_is_emptying(q))
-        return n;
-    emit_record(e, &(struct any_record){RECORD_QUEUE_GONE, .queue_gone = {q->number, q->ledger}});
-    return 1;
 }
 
 /* False when it has to wait for room. */

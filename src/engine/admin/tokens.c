@@ -1,7 +1,7 @@
 #include "engine/tokens.h"
-#include "engine/admin/engine.h"
 #include "engine/state/retention_hold.h"
 #include "engine/store/append.h"
+#include "engine/store/audit.h"
 #include "engine/store/context.h"
 #include "engine/store/record_types.h"
 

@@ -1,7 +1,7 @@
 #include "engine/delivery/amend.h"
 
-#include "engine/admin/engine.h"
 #include "engine/store/append.h"
+#include "engine/store/read.h"
 #include "engine/store/story.h"
 
 size_t amendment_bytes(const struct engine *e, const struct slot *s, const struct amendment *a) {

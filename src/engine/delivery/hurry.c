@@ -1,11 +1,11 @@
 /* Makes waiting messages due before their time. A rate only spreads their new times, so it needs no job and survives a restart. */
-#include "engine/admin/engine.h"
 #include "engine/delivery/length.h"
 #include "engine/inspect/search/match.h"
 #include "engine/messages.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
 #include "engine/store/context.h"
+#include "engine/store/find.h"
 #include "engine/store/space.h"
 #include "engine/store/transition.h"
 

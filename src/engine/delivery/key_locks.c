@@ -1,13 +1,13 @@
 #include "engine/delivery/key_locks.h"
 
 #include "base/mem.h"
-#include "engine/admin/engine.h"
 #include "engine/key_locks.h"
 #include "engine/memory.h"
 #include "engine/messages.h"
 #include "engine/prefetch.h"
 #include "engine/store/append.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
 #include "engine/store/record_types.h"
 #include "log/log_prefetch.h"
 
@@ -139,17 +139,6 @@ void engine_key_unlock(struct engine *e, int64_t now, struct key_lock *lock,
 }
 
 /* -- states ---------------------------------------------------------------------------------- */
-
-bool read_key_state(struct engine *e, const struct key_entry *k, struct record_key_state *ret) {
-    struct span meta, data;
-    struct any_record r;
-    uint8_t type = log_record_read(e->log, k->position, k->record_bytes, &e->message, &meta, &data);
-    bool has_key = meta.p != NULL && record_decode(key_state_fields, meta, data, &r) == OK;
-    *ret = has_key ? r.key_state : (struct record_key_state){0};
-    if (type != RECORD_KEY_STATE)
-        ret->state = (struct span){0};
-    return has_key && type == RECORD_KEY_STATE;
-}
 
 static const struct key_entry *find_state(const struct queue *q, struct span key) {
     const struct key_entry *k = q ? key_entry_find(q, hash64(key, q->number)) : NULL;

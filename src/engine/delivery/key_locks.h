@@ -6,5 +6,3 @@
 /* The error with which engine_key_state_put would refuse, apart from disk space. */
 enum err key_state_check(const struct engine *e, struct span queue, struct span key,
                          const struct span *state) MUST_CHECK;
-
-bool read_key_state(struct engine *e, const struct key_entry *k, struct record_key_state *ret);

@@ -3,7 +3,7 @@
 #include "engine/delivery/dead_letters/death.h"
 #include "engine/delivery/prefetch_delivery.h"
 #include "engine/store/append.h"
-#include "log/log_pressure.h"
+#include "engine/store/space.h"
 
 /* Of the lowest priority in that lane the one that is there for longest: the first of its last line. */
 static uint32_t head_of_lane(const struct engine_state *st, const struct queue *q, enum lane lane) {
@@ -31,10 +31,6 @@ static uint32_t head_of(const struct engine_state *st, const struct queue *q) {
         }
     }
     return ret;
-}
-
-bool is_disk_behind(const struct engine *e) {
-    return log_is_behind(e->log, LOG_WRITER_BACKGROUND);
 }
 
 bool relieve(struct engine *e, int64_t now) {

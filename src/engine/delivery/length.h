@@ -15,7 +15,3 @@
 /* Kills what is over in queues that were noted; false when more is to be done: no room, or a turn's
  * work is done. At the end of a verb: slots go. */
 bool relieve(struct engine *e, int64_t now);
-
-/* What dies may be written again with its payload: so much waits for the disk that the rest of what is
- * due waits, too. */
-bool is_disk_behind(const struct engine *e);

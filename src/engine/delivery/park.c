@@ -4,11 +4,12 @@
  * what it would give. What is unparked is let go in the same order, a bounded amount at a time. */
 #include "engine/delivery/park.h"
 
-#include "engine/admin/engine.h"
 #include "engine/inspect/message_views.h"
 #include "engine/prefetch.h"
 #include "engine/queues.h"
 #include "engine/store/append.h"
+#include "engine/store/audit.h"
+#include "engine/store/key_parking.h"
 #include "engine/store/prefetch.h"
 #include "engine/store/transition.h"
 #include "log/log_prefetch.h"
@@ -20,40 +21,6 @@
 #define SOME_IDS 100
 
 /* -- holding and letting go ------------------------------------------------------------------- */
-
-/* It was ready, or waited for its time: it does so again when it is let go. */
-static void move(struct engine *e, uint32_t i, uint64_t key) {
-    bool was_on_time = !slot_at(&e->st, i)->aside;
-    slot_detach(&e->st, i);
-    if (key)
-        line_take_in(&e->st, i, key);
-    else
-        line_clear(&e->st, i);
-    slot_attach_again(&e->st, i, was_on_time);
-}
-
-uint64_t parked_key_of(struct engine *e, const struct slot *s) {
-    const struct queue *q = queue_at(&e->st, s->queue);
-    if (queue_keys_parked(q) == 0)
-        return 0;
-    struct record_message m;
-    read_message_but(e, s, 0, &e->keys, &m);
-    uint64_t key = m.key.n ? hash64(m.key, q->number) : 0;
-    return key && parked_key_find(q, key) ? key : 0;
-}
-
-bool park_if_parked(struct engine *e, uint32_t i) {
-    const struct slot *s = slot_at(&e->st, i);
-    const struct queue *q = queue_at(&e->st, s->queue);
-    if (queue_keys_parked(q) == 0 || s->state != STATE_PENDING || slot_line_place(&e->st, s) ||
-        is_unrouted(s, slot_extra(&e->st, s)))
-        return false;
-    uint64_t key = parked_key_of(e, s);
-    if (!key)
-        return false;
-    move(e, i, key);
-    return true;
-}
 
 bool is_looked_at(const struct queue *q, uint64_t arrival) {
     return !q->hand || arrival <= q->hand->reached;
@@ -87,7 +54,7 @@ static bool let_go(struct engine *e, const struct queue *q, uint32_t i, int64_t 
     bool is_limited =
         q->effective.ready.messages != UNLIMITED || q->effective.ready.bytes != UNLIMITED;
     if (!is_limited || s->aside) {
-        move(e, i, 0);
+        slot_set_parked(e, i, 0);
         return true;
     }
     if (!now || !log_has_room(e->log, LOG_USE_SETTLE, LOG_STATE_ROOM))

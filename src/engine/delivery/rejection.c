@@ -1,12 +1,12 @@
 #include "engine/delivery/rejection.h"
 
-#include "engine/admin/engine.h"
-#include "engine/delivery/dead_letters/death.h"
 #include "engine/delivery/dead_letters/target.h"
+#include "engine/delivery/failure.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/reports/error_report.h"
 #include "engine/delivery/tracking.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/read.h"
 #include "model/dialect/workflow.h"
 #include "model/policy/policy_extensions.h"
 

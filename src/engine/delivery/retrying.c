@@ -1,19 +1,21 @@
 #include "engine/delivery/retrying.h"
 
-#include "engine/admin/engine.h"
 #include "engine/delivery/outcome.h"
-#include "engine/delivery/reports/error_report.h"
+#include "engine/inspect/causes/group_by.h"
 #include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/group_search.h"
 #include "engine/inspect/causes/group_versions.h"
+#include "engine/inspect/causes/retry_views.h"
+#include "engine/inspect/letter_facts.h"
 #include "engine/inspect/masking.h"
-#include "engine/letters.h"
 #include "engine/prefetch.h"
 #include "engine/store/damage.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
 #include "engine/upkeep.h"
 #include "model/differences/differences.h"
 
+#include <string.h>
 #include <sys/param.h>
 
 enum {
@@ -116,13 +118,6 @@ static struct retry_cause *choose_cause(struct engine *e, const struct slot *s,
 
 /* -- noting outcomes --------------------------------------------------------------------------- */
 
-static struct trend_context context_of(const struct engine *e, const struct retry_cause *c,
-                                       int64_t now) {
-    return (struct trend_context){.now = now,
-                                  .has_messages = c->count > 0,
-                                  .queue_successes = queue_at(&e->st, c->queue)->ledger.succeeded};
-}
-
 /* The index of the version. A new one takes the place of the oldest. */
 static uint8_t need_version(struct retry_cause *c, struct span version) {
     struct record_group *image = &c->image;
@@ -167,7 +162,8 @@ static void sort(struct engine *e, const struct slot *s, const struct record_eve
                 : read_claim(e, failure->previous, &e->title).worker_version;
         group_count_death(&c->image, failure->at, need_version(c, version));
         if (is_evidence)
-            trend_note_failure(&c->trend, context_of(e, c, failure->at), deliveries_of(e, s) > 1);
+            trend_note_failure(&c->trend, retrying_trend_context(e, c, failure->at),
+                               deliveries_of(e, s) > 1);
         c->arrivals += slot_retry_cause(&e->st, s) != c;
         remember_id(c, s->id);
     }
@@ -197,7 +193,7 @@ void retrying_note_success(struct engine *e, const struct slot *s) {
 void retrying_note_death(struct engine *e, const struct slot *s, int64_t now) {
     struct retry_cause *c = slot_retry_cause(&e->st, s);
     if (c != NULL)
-        trend_note_failure(&c->trend, context_of(e, c, now), true);
+        trend_note_failure(&c->trend, retrying_trend_context(e, c, now), true);
 }
 
 /* -- stored failures --------------------------------------------------------------------------- */
@@ -250,7 +246,7 @@ static void sort_stored(struct engine *e, const struct slot *s, int64_t now) {
     sort(e, s, &failure, guess_reason(e, s, &failure), false);
     struct retry_cause *c = slot_retry_cause(&e->st, s);
     for (int i = 0; i < 2 && c != NULL && slot_extra(&e->st, s)->retry_count >= 3; i++)
-        trend_note_failure(&c->trend, context_of(e, c, MAX(now, failure.at)), true);
+        trend_note_failure(&c->trend, retrying_trend_context(e, c, MAX(now, failure.at)), true);
 }
 
 static void expire_empty(struct engine_state *st, int64_t now) {
@@ -282,41 +278,4 @@ bool engine_sort_retrying(struct engine *e, int64_t now) {
         all->sort_cursor = i;
     }
     return budget.is_spent;
-}
-
-/* -- reading ----------------------------------------------------------------------------------- */
-
-int64_t retrying_failing_since(const struct engine *e, const struct retry_cause *c, int64_t now) {
-    return trend_failing_since(&c->trend, context_of(e, c, now));
-}
-
-const struct group_rules *retrying_rules(const struct engine *e, const struct retry_cause *c) {
-    const struct group *g = cause_primary(&e->st, c->image.key);
-    if (g == NULL && c->image.rules.split_from != 0)
-        g = cause_primary(&e->st, c->image.rules.split_from);
-    return g != NULL ? &g->image.rules : &c->image.rules;
-}
-
-uint64_t engine_failing_causes(const struct engine *e, int64_t now, struct span queue) {
-    const struct queue *q = queue_by_name(&e->st, queue);
-    uint64_t count = 0;
-    for (const struct retry_cause *c = NULL; q != NULL && (c = retry_cause_next(&e->st, q, c));)
-        count += retrying_failing_since(e, c, now) != 0 && !retrying_rules(e, c)->is_muted;
-    return count;
-}
-
-size_t retrying_sample(const struct engine *e, const struct retry_cause *c, uint64_t *ret_ids,
-                       size_t max) {
-    const uint64_t *recent = (const void *)c->recent_ids.p;
-    const size_t size = c->recent_ids.n / sizeof *recent;
-    size_t count = 0;
-    for (size_t age = 1; age <= size && count < MIN(max, c->count); age++) {
-        const uint64_t id = recent[(c->recent_next + size - age) % size];
-        const uint32_t i = slot_find(&e->st, id);
-        size_t first = 0;
-        for (ret_ids[count] = id; ret_ids[first] != id;)
-            first++;
-        count += first == count && i != 0 && slot_retry_cause(&e->st, slot_at(&e->st, i)) == c;
-    }
-    return count;
 }

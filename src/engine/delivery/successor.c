@@ -1,11 +1,11 @@
 #include "engine/delivery/successor.h"
 
-#include "engine/admin/engine.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/store/append.h"
 #include "engine/store/copies.h"
+#include "engine/store/read.h"
 #include "engine/store/transition.h"
 
 #include <assert.h>

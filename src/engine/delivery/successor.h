@@ -23,10 +23,6 @@ struct predecessor {
     size_t job_heirs;                    /* successors that have yet to join its job */
 };
 
-static inline uint16_t redrive_count_after(uint16_t count) {
-    return (uint16_t)(count + (count < REDRIVE_COUNT_MOST));
-}
-
 /* A successor's record may grow by this much. */
 #define SUCCESSOR_ROOM (TRAIL_MAX * TRAIL_ENTRY_BYTES + 2 * LIMIT_QUEUE_NAME + 64)
 

@@ -1,7 +1,7 @@
 /* A push queue delivers nothing for a while, at its endpoint's request (model/pushback.h). Not durable. Internal to src/engine/. */
 #pragma once
 
-#include "engine/delivery/dead_letters/death.h"
+#include "engine/delivery/failure.h"
 #include "engine/queues.h"
 
 /* True if the pushback, and not the message in flight, accounts for a failure. */

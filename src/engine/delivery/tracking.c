@@ -1,9 +1,9 @@
 #include "engine/delivery/tracking.h"
 
 #include "base/mem.h"
-#include "engine/admin/engine.h"
 #include "engine/delivery/arrival.h"
 #include "engine/delivery/guard.h"
+#include "engine/store/read.h"
 
 #include <stdlib.h>
 #include <sys/param.h>

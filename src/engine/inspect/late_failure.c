@@ -1,8 +1,8 @@
 #include "engine/inspect/late_failure.h"
 
 #include "base/mem.h"
-#include "engine/admin/engine.h"
 #include "engine/store/context.h"
+#include "engine/store/read.h"
 #include "engine/store/transition.h"
 #include "model/dialect/attempt.h"
 #include "model/scope.h"

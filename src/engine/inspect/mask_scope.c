@@ -1,10 +1,10 @@
 #include "engine/inspect/mask_scope.h"
 
-#include "engine/admin/queues.h"
-#include "engine/inspect/message_views.h"
 #include "engine/masking.h"
 #include "engine/store/key_hashes.h"
 #include "engine/store/letter_source.h"
+#include "engine/store/queue_records.h"
+#include "engine/store/read.h"
 #include "model/metadata/envelope.h"
 #include "model/policy/policy_extensions.h"
 #include "model/scope.h"

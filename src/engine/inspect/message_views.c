@@ -1,54 +1,20 @@
 #include "engine/inspect/message_views.h"
 
 #include "base/mem.h"
-#include "engine/admin/engine.h"
-#include "engine/admin/queues.h"
-#include "engine/admin/retention.h"
-#include "engine/delivery/reports/error_report.h"
-#include "engine/delivery/reports/match.h"
+#include "engine/inspect/letter_expiry.h"
 #include "engine/inspect/masking.h"
 #include "engine/letters.h"
 #include "engine/messages.h"
-#include "engine/redrive/sources/outbound.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/find.h"
 #include "engine/store/letter_source.h"
+#include "engine/store/read.h"
 #include "engine/store/shared_payloads.h"
+#include "engine/store/source_records.h"
+#include "engine/store/story.h"
 #include "model/metadata/death_attributes.h"
 
-#include <assert.h>
 #include <stdlib.h>
-#include <string.h>
-
-void view_set_error(struct message_view *v, const struct record_event *ev) {
-    v->has_error = true;
-    v->failed_at = ev->at;
-    v->error_class = ev->error_class;
-    v->error = ev->error;
-    v->detail = ev->detail;
-    v->fingerprint = ev->fingerprint;
-    v->worker = ev->worker;
-    v->worker_version = ev->worker_version;
-}
-
-void view_set_record(struct message_view *v, const struct record_message *m) {
-    v->id = m->id;
-    v->created_at = m->created_at;
-    v->ttl_ms = m->ttl_ms;
-    v->payload = m->payload;
-    v->is_damaged = m->damaged_at != 0;
-    v->is_emptied = m->is_emptied || v->is_damaged;
-    v->headers = m->headers;
-    v->key = m->key;
-    v->parent_id = m->parent_id;
-    v->origin_id = m->origin_id;
-    v->failed_id = m->source.queue == 0 ? m->failed_id : 0; /* a redrive clears the source */
-    v->publish_id = m->publish_id;
-    v->origin = m->origin;
-    v->first_origin = m->first_origin;
-    v->trail = m->trail;
-    v->envelope = m->envelope;
-    v->provenance = m->provenance;
-}
 
 static void view_error(struct engine *e, const struct extra *x, struct message_view *v) {
     if (!x->error)

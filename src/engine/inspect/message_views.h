@@ -10,9 +10,6 @@ void view_slot(struct engine *e, const struct slot *s, size_t payload_most,
 /* The same, but headers that are stored only in the envelope are not converted to JSON. */
 void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
                  struct message_view *ret);
-/* The parts of a view that come from the log. Any thread. */
-void view_set_record(struct message_view *v, const struct record_message *m);
-void view_set_error(struct message_view *v, const struct record_event *ev);
 /* What reading the view counts against LIMIT_WALK_BYTES. */
 static inline size_t view_read_bytes(const struct message_view *v) {
     return v->payload.n + (v->headers.n > v->envelope.n ? v->headers.n : v->envelope.n) +

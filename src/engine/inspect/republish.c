@@ -1,12 +1,11 @@
 #include "engine/inspect/republish.h"
 
 #include "base/mem.h"
-#include "engine/admin/engine.h"
-#include "engine/admin/queues.h"
 #include "engine/inspect/late_failure.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/store/context.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
 #include "model/metadata/told.h"
 #include "model/policy/policy_extensions.h"
 

@@ -2,8 +2,8 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "engine/redrive/sources/sources.h"
 #include "engine/schemas.h"
+#include "engine/store/source_records.h"
 #include "model/metadata/metadata.h"
 #include "wire/amqp1/native.h"
 

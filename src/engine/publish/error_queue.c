@@ -1,23 +1,21 @@
 #include "engine/publish/error_queue.h"
 
-#include "engine/admin/engine.h"
 #include "engine/delivery/arrival.h"
 #include "engine/delivery/dead_letters/target.h"
-#include "engine/delivery/reports/error_report.h"
 #include "engine/delivery/successor.h"
+#include "engine/inspect/causes/group_by.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/late_failure.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/masking.h"
-#include "engine/inspect/message_views.h"
 #include "engine/inspect/republish.h"
 #include "engine/inspect/routing/route.h"
 #include "engine/store/append.h"
-#include "engine/store/envelopes.h"
 #include "engine/store/letter_source.h"
+#include "engine/store/read.h"
 #include "engine/store/transition.h"
 #include "model/dialect/republished.h"
-#include "model/metadata/metadata.h"
+#include "model/metadata/envelope.h"
 #include "model/scope.h"
 
 #include <assert.h>
@@ -28,8 +26,8 @@ static struct span name_of(const struct queue *q) {
     return span_of(q->name, q->name_bytes);
 }
 
-static void read_republished(const struct queue *q, const struct record_message *m,
-                             struct republished *ret) {
+void error_queue_read(const struct queue *q, const struct record_message *m,
+                      struct republished *ret) {
     struct span vhost, name;
     scope_split(name_of(q), &vhost, &name);
     const struct message_new content = {
@@ -81,6 +79,11 @@ static bool is_routed_to(const struct routes *routes, const struct queue *q) {
         if (routes->queues[i] == q)
             return true;
     return false;
+}
+
+bool error_queue_routes_to(struct engine *e, const struct queue *q, const struct republished *r,
+                           const struct queue *to) {
+    return is_routed_to(route_original(e, 0, q, r), to);
 }
 
 /* The message that a redrive sent with this mark, if a consumer has received it. */
@@ -321,7 +324,7 @@ static bool arriving_read(struct engine *e, int64_t now, const struct publisher 
                              .now = now,
                              .queue = queue_by_number(&e->st, record->queue),
                              .record = *record};
-    read_republished(ret->queue, record, &ret->failure);
+    error_queue_read(ret->queue, record, &ret->failure);
     ret->redriven = find_original(ret, publisher);
     return ret->failure.is_failure;
 }
@@ -369,98 +372,4 @@ const struct slot *error_queue_overflow(struct engine *e, int64_t now,
 
 void error_queue_fail_original(struct engine *e, const struct slot *original) {
     replace_redriven(&(struct arriving){.engine = e, .redriven = original}, NULL);
-}
-
-/* -- redrive ----------------------------------------------------------------------------------- */
-
-/* A rejection without a delivery took place in a framework. This identifies the letter after an import or a further move. */
-static bool was_republished(const struct engine *e, const struct slot *s) {
-    const struct extra *x = slot_extra(&e->st, s);
-    const bool was_collected = x->destination != 0;
-    return x->reason == REASON_REJECTED && s->deliveries == 0 && !was_collected;
-}
-
-static bool leaves_error_queue(const struct engine *e, const struct slot *s,
-                               const struct queue *to) {
-    const bool is_in_error_queue = queue_at(&e->st, s->queue)->effective.is_error_queue;
-    if (to != NULL)
-        return is_in_error_queue || was_republished(e, s);
-    /* The consumers of an error queue or another dead-letter queue expect the failure headers. */
-    return !is_in_error_queue && was_republished(e, s) && slot_source(&e->st, s).n == 0;
-}
-
-/* A move task or an expiry has made a waiting message a letter. Its queue may be an error queue without the setting. */
-static bool was_waiting(const struct engine *e, const struct slot *s) {
-    const struct extra *x = slot_extra(&e->st, s);
-    return (x->reason == REASON_MANUAL || x->reason == REASON_EXPIRED) && x->destination == 0 &&
-           slot_source(&e->st, s).n == 0;
-}
-
-bool error_queue_may_restore(const struct engine *e, const struct slot *s, const struct queue *to) {
-    return leaves_error_queue(e, s, to) || (to != NULL && was_waiting(e, s));
-}
-
-bool error_queue_may_have_copy(struct engine *e, const struct slot *s) {
-    if (slot_extra(&e->st, s)->reason != REASON_REJECTED || was_republished(e, s))
-        return false;
-    struct record_message m;
-    read_message(e, s, &e->message, &m);
-    struct republished r;
-    read_republished(queue_at(&e->st, s->queue), &m, &r);
-    const bool is_symfony = r.is_symfony;
-    republished_release(&r);
-    return is_symfony;
-}
-
-/* The consumer sees the original exchange and routing key if they lead to `to`. Otherwise the message is addressed to the queue by
- * name. Either way, its next failure names the right origin. */
-static void restore_address(struct engine *e, const struct queue *from, const struct queue *to,
-                            const struct republished *r, struct envelope *v) {
-    const bool has_route = is_routed_to(route_original(e, 0, from, r), to);
-    struct span vhost;
-    scope_split(name_of(to), &vhost, &v->keys[0]);
-    if (has_route)
-        v->keys[0] = r->routing_key;
-    v->exchange = has_route ? r->exchange : (struct span){0};
-    v->key_count = 1;
-    v->bcc_count = 0;
-}
-
-static void restore_envelope(struct engine *e, const struct queue *from, const struct queue *to,
-                             const struct republished *r, struct span wrapped_properties,
-                             struct record_message *m) {
-    struct envelope v;
-    enum err err = envelope_unpack(m->envelope, &v);
-    assert(err == OK);
-    if (v.key_count > 0 || r->exchange.n > 0)
-        restore_address(e, from, to, r, &v);
-    change_envelope(e, m, &v);
-    if (wrapped_properties.n > 0)
-        change_properties(e, m, wrapped_properties);
-}
-
-bool error_queue_restore(struct engine *e, const struct slot *s, const struct queue *to,
-                         uint16_t redrive_count, struct record_message *m) {
-    if (!error_queue_may_restore(e, s, to) || m->damaged_at != 0 || m->provenance.n > 0)
-        return false;
-    const struct queue *from = queue_at(&e->st, s->queue);
-    struct republished r;
-    read_republished(from, m, &r);
-    const bool is_failure =
-        r.is_failure && (leaves_error_queue(e, s, to) || (r.is_symfony && r.queue.n > 0));
-    if (is_failure) {
-        const struct redrive_mark mark = {m->id, redrive_count, m->created_at};
-        const struct dialect_message original = republished_restore(&r, mark);
-        const bool has_new_payload = !span_equal(original.value, m->payload);
-        buf_clear(&e->restored);
-        buf_add_span(&e->restored, original.headers);
-        if (has_new_payload)
-            buf_add_span(&e->restored, original.value);
-        restore_envelope(e, from, to != NULL ? to : from, &r, original.properties, m);
-        change_headers(e, m, span_of(e->restored.p, original.headers.n));
-        if (has_new_payload)
-            change_payload(e, m, span_of(e->restored.p + original.headers.n, original.value.n));
-    }
-    republished_release(&r);
-    return is_failure;
 }

@@ -5,6 +5,7 @@
 
 #include "engine/publish.h"
 #include "engine/store/context.h"
+#include "model/dialect/republished.h"
 
 /* The log space that error_queue_append needs in addition to the `message_bytes` of an ordinary message. 0 if the message must
  * stay ordinary: `q` is no error queue, or the records would not fit into a frame. */
@@ -24,14 +25,10 @@ const struct slot *error_queue_overflow(struct engine *e, int64_t now,
 /* Counts that result, unless it is NULL, as died again. Needs an open frame. */
 void error_queue_fail_original(struct engine *e, const struct slot *original);
 
-/* If the letter `s` came through an error queue, turns `m` back into the message that its framework expects in `to`, and returns
- * true. `to` is NULL if the letter is resent where it is stored. `m` is the letter's record or an edited copy, and `redrive_count`
- * includes this redrive. The new texts are valid until the next call. */
-bool error_queue_restore(struct engine *e, const struct slot *s, const struct queue *to,
-                         uint16_t redrive_count, struct record_message *m);
-/* True if that function may change the letter, and therefore needs its payload. */
-bool error_queue_may_restore(const struct engine *e, const struct slot *s, const struct queue *to);
+/* Reads the failure that a framework wrote into a message of `q`. The caller releases it. */
+void error_queue_read(const struct queue *q, const struct record_message *m,
+                      struct republished *ret);
 
-/* True if the framework that rejected the letter `s` may have published a copy first, as a retry or to its error queue. Reads the
- * message. */
-bool error_queue_may_have_copy(struct engine *e, const struct slot *s);
+/* True if the original exchange and routing key of such a message lead to `to` now. */
+bool error_queue_routes_to(struct engine *e, const struct queue *q, const struct republished *r,
+                           const struct queue *to);

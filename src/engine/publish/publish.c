@@ -3,7 +3,6 @@
 #include "engine/publish/publish.h"
 
 #include "base/mem.h"
-#include "engine/admin/queues.h"
 #include "engine/delivery/arrival.h"
 #include "engine/delivery/dead_letters/death.h"
 #include "engine/delivery/dead_letters/target.h"
@@ -18,6 +17,7 @@
 #include "engine/publish.h"
 #include "engine/publish/error_queue.h"
 #include "engine/publish/forward.h"
+#include "engine/publish/need_queue.h"
 #include "engine/publish/publish_write.h"
 #include "engine/store/append.h"
 #include "engine/store/copies.h"

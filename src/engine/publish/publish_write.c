@@ -1,7 +1,6 @@
 #include "engine/publish/publish_write.h"
 
 #include "base/mem.h"
-#include "engine/admin/engine.h"
 #include "engine/delivery/arrival.h"
 #include "engine/delivery/dead_letters/death.h"
 #include "engine/delivery/successor.h"
@@ -10,9 +9,9 @@
 #include "engine/publish/error_queue.h"
 #include "engine/publish/publish.h"
 #include "engine/publish/topic_keys.h"
-#include "engine/redrive/jobs/jobs.h"
 #include "engine/store/append.h"
 #include "engine/store/key_hashes.h"
+#include "engine/store/read.h"
 #include "engine/store/shared_payloads.h"
 #include "model/retry_key.h"
 

@@ -1,6 +1,5 @@
 #include "engine/transaction.h"
 #include "base/mem.h"
-#include "engine/admin/engine.h"
 #include "engine/delivery/amend.h"
 #include "engine/delivery/dead_letters/target.h"
 #include "engine/delivery/key_locks.h"
@@ -12,6 +11,7 @@
 #include "engine/publish/forward.h"
 #include "engine/store/append.h"
 #include "engine/store/context.h"
+#include "engine/store/find.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,9 +1,8 @@
 #include "engine/late_success.h"
-#include "engine/admin/engine.h"
-#include "engine/admin/queues.h"
 #include "engine/letters.h"
 #include "engine/messages.h"
 #include "engine/store/context.h"
+#include "engine/store/read.h"
 
 static bool died_in(struct engine *e, const struct slot *s, const struct queue *q) {
     if (s->queue == q->place)

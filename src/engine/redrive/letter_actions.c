@@ -1,8 +1,7 @@
 /* What people do with one dead letter. Each is one frame: the change, and who did it and why. */
 #include "engine/redrive/letter_actions.h"
 
-#include "engine/admin/engine.h"
-#include "engine/admin/retention.h"
+#include "engine/inspect/letter_expiry.h"
 #include "engine/letters.h"
 #include "engine/masking.h"
 #include "engine/redrive/resend.h"
@@ -14,6 +13,7 @@
 #include "engine/store/copies.h"
 #include "engine/store/damage.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/find.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/transition.h"
 #include "model/content/edit.h"

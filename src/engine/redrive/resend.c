@@ -1,24 +1,25 @@
 #include "engine/redrive/resend.h"
 
 #include "base/number.h"
-#include "engine/admin/engine.h"
-#include "engine/admin/queues.h"
 #include "engine/delivery/arrival.h"
+#include "engine/delivery/guard.h"
 #include "engine/delivery/successor.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/message_views.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/letters.h"
-#include "engine/publish/error_queue.h"
+#include "engine/publish/vacate.h"
 #include "engine/redrive/jobs/deployment.h"
 #include "engine/redrive/jobs/jobs.h"
 #include "engine/redrive/sources/lanes.h"
 #include "engine/redrive/sources/outbound.h"
+#include "engine/redrive/unwrap.h"
 #include "engine/store/append.h"
 #include "engine/store/copies.h"
 #include "engine/store/damage.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/letter_source.h"
+#include "engine/store/read.h"
 #include "engine/store/story.h"
 #include "engine/store/transition.h"
 #include "model/content/edit.h"
@@ -490,6 +491,10 @@ static enum err reserve_frame(struct engine *e, const struct resend_plan *p, siz
                                             : ERR_DISK_FULL;
 }
 
+static void count_resend(struct engine *e, const struct record_state *r) {
+    redrive_note(queue_by_number(&e->st, r->queue), r->image.letter.redrive_count);
+}
+
 enum err resend_commit(struct engine *e, struct resend_plan *p, struct span actor,
                        const struct audit_entry *entry) {
     assert(!p->request.is_dry_run);
@@ -516,6 +521,8 @@ enum err resend_commit(struct engine *e, struct resend_plan *p, struct span acto
         if (!p->is_copy)
             r.event.previous = slot_extra(&e->st, p->slot)->history;
         append_state(e, &r);
+        if (!p->is_copy)
+            count_resend(e, &r);
         if (entry)
             append_audit(e, entry);
         log_frame_end(e->log);
@@ -530,4 +537,5 @@ void resend_append(struct engine *e, const struct resend_plan *p, struct span ac
     struct record_state r = build_change(e, p);
     r.event.worker = actor;
     append_state(e, &r);
+    count_resend(e, &r);
 }

@@ -316,3 +316,12 @@ bool queue_is_emptying(const struct queue *q) {
                            (queue_rest(q) > 0 || (queue_dead(q) + q->count[STATE_DISCARDED] == 0 &&
                                                   !policy_extension(q->extensions, "mask"))));
 }
+
+bool goes_with_queue(const struct queue *q, bool is_moved) {
+    return q->dropping || (is_moved && q->deleted_at);
+}
+
+bool queue_has_worker(const struct queue *q, int64_t now) {
+    const bool was_seen = q->claimed_at && now - q->claimed_at <= LIMIT_WORKER_SEEN_MS;
+    return was_seen || q->watchers > 0 || q->count[STATE_PROCESSING] > 0;
+}

@@ -1,9 +1,8 @@
 #include "engine/store/append.h"
 
-#include "engine/delivery/guard.h"
-#include "engine/delivery/park.h"
-#include "engine/redrive/jobs/pacing.h"
 #include "engine/store/damage.h"
+#include "engine/store/job_feedback.h"
+#include "engine/store/key_parking.h"
 #include "engine/store/record_types.h"
 #include "engine/store/report_index.h"
 #include "engine/store/space.h"
@@ -174,8 +173,6 @@ void append_state(struct engine *e, const struct record_state *r) {
     apply_state(&e->st, r, position, log_record_bytes(n, spans_bytes(data, EVENT_SPANS)));
     engine_report_demand(e, e->log);
     assert(e->st.orphans == 0);
-    if (r->event.event == EVENT_REPLAYED || r->event.event == EVENT_REDRIVEN)
-        redrive_note(queue_by_number(&e->st, r->queue), r->image.letter.redrive_count);
     if (r->event.event == EVENT_CLAIMED)
         index_note_claim(e, r->id);
     else if (r->event.event != EVENT_NONE && r->event.event != EVENT_SUCCEEDED)

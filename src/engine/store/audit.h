@@ -16,3 +16,6 @@ enum err emit_state_audited(struct engine *e, enum log_use use, const struct rec
 /* These two return false if the record is damaged (audit.c, key_locks.c). The entry is then a placeholder. The key's state is
  * empty, and its `queue` is 0 unless the key is still known. */
 bool read_audit_entry(struct engine *e, uint64_t number, struct audit_entry *ret);
+
+/* Cut to what is kept. */
+struct act act_cut(const struct act *act);

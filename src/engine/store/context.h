@@ -62,6 +62,8 @@ struct engine {
     /* causes/groups.c */
     struct failure_cause chosen_cause; /* holds the texts of the last group_choice */
     struct buf title;                  /* of a new cause group */
+    /* causes/group_by.c */
+    struct buf grouping; /* the fingerprint of a death */
     /* causes/group_quota.c */
     uint64_t emptied_seen;       /* st.emptied_groups when no group could be forgotten */
     uint32_t emptied_seen_share; /* for this share or a larger one */
@@ -92,8 +94,6 @@ struct engine {
     /* -- delivery/ */
     /* guard.c: the numbers of the queues whose breakers changed state; the n-th is at n % BREAKERS_TURNED */
     uint64_t turned[BREAKERS_TURNED], turned_count;
-    /* reports/error_report.c */
-    struct buf grouping; /* the fingerprint of a death, by group_by */
     /* tracking.c */
     struct tracked_delivery **delivery_pages;
     uint32_t delivery_page_count;

@@ -1,30 +1,19 @@
 #include "engine/store/damage.h"
 
-#include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
-#include "engine/admin/engine.h"
 #include "engine/damage.h"
-#include "engine/decode.h"
-#include "engine/delivery/dead_letters/death.h"
-#include "engine/delivery/length.h"
-#include "engine/inspect/mask_scope.h"
 #include "engine/prefetch.h"
 #include "engine/store/append.h"
-#include "engine/store/audit.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
 #include "engine/store/shared_payloads.h"
 #include "engine/store/space.h"
-#include "engine/store/story.h"
 #include "engine/store/transition.h"
 #include "log/log_damage.h"
-#include "log/log_prefetch.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
-#define CONTENT_ERROR "the stored message cannot be read from the disk"
-#define HISTORY_ERROR "part of the attempt history cannot be read from the disk"
 #define EVENT_ERROR "this entry is unreadable" /* short enough for LINE_ROOM in story.c */
 
 struct damage_state {
@@ -124,8 +113,7 @@ void damage_require_format(const struct engine *e) {
 
 /* -- checking -------------------------------------------------------------------------------- */
 
-/* 0 if the content is intact; otherwise the position of the record that it was lost with. */
-static uint64_t damaged_at(struct engine *e, const struct slot *s) {
+uint64_t message_damaged_at(struct engine *e, const struct slot *s) {
     const struct shared_payload *p = slot_shared_payload(&e->st, s);
     bool is_readable = log_record_verify(e->log, slot_position(s), slot_record_bytes(s)) &&
                        (!p || log_record_verify(e->log, p->position, p->record_bytes));
@@ -140,7 +128,7 @@ static uint64_t damaged_at(struct engine *e, const struct slot *s) {
 }
 
 bool message_is_intact(struct engine *e, const struct slot *s) {
-    bool is_intact = damaged_at(e, s) == 0;
+    bool is_intact = message_damaged_at(e, s) == 0;
     if (!is_intact)
         damage_suspect(e, s);
     return is_intact;
@@ -150,7 +138,7 @@ bool message_is_deliverable(struct engine *e, const struct slot *s) {
     const struct extra *x = slot_extra(&e->st, s);
     struct record_event event;
     size_t bytes;
-    return damaged_at(e, s) == 0 &&
+    return message_damaged_at(e, s) == 0 &&
            (!x->history || read_event(e, x->history, &e->story, &event, &bytes)) &&
            (!x->error || x->error == x->history ||
             read_event(e, x->error, &e->story, &event, &bytes));
@@ -181,7 +169,7 @@ bool message_is_set_aside(const struct engine *e, const struct slot *s) {
     return is_damage_group(group_of(e, s));
 }
 
-/* -- setting aside --------------------------------------------------------------------------- */
+/* -- suspects -------------------------------------------------------------------------------- */
 
 static bool may_need_setting_aside(const struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
@@ -233,17 +221,6 @@ void damage_suspect_sharers(struct engine *e, uint64_t number) {
     }
 }
 
-void damage_set_aside(struct engine *e, uint32_t slot, int64_t now) {
-    const struct slot *s = slot_at(&e->st, slot);
-    const struct queue *q = queue_at(&e->st, s->queue);
-    const char *error = damaged_at(e, s) ? CONTENT_ERROR : HISTORY_ERROR;
-    log_warn("message %" PRIu64 " in queue %.*s is set aside as a dead letter: %s", (uint64_t)s->id,
-             (int)q->name_bytes, q->name, error);
-    log_frame_begin(e->log, UNROUTABLE_ROOM);
-    append_unroutable(e, slot, now, span_str(DAMAGE_CLASS), span_str(error), false);
-    log_frame_end(e->log);
-}
-
 /* Marks the messages that have a record in a damaged range. Events lie between a message's record and its newest event. */
 static void sweep(struct engine *e, struct damage_state *d) {
     for (struct time_budget budget = engine_budget(e); d->sweep_next <= e->st.slot_count;
@@ -281,22 +258,10 @@ static void resume_postponed(struct engine *e, struct damage_state *d) {
     d->postponed.n = kept * sizeof(uint64_t);
 }
 
-static void examine(struct engine *e, struct damage_state *d, uint64_t id, int64_t now) {
-    uint32_t slot = slot_find(&e->st, id);
-    const struct slot *s = slot ? slot_at(&e->st, slot) : NULL;
-    if (s == NULL || !may_need_setting_aside(e, s))
-        return;
-    if (must_wait(e, s))
-        add_once(&d->postponed, id);
-    else if (damaged_at(e, s) || !history_is_intact(e, s))
-        damage_set_aside(e, slot, now);
-}
-
-int64_t damage_step(struct engine *e, int64_t now) {
+bool damage_begin_step(struct engine *e, int64_t now) {
     uint64_t generation = log_damage_generation(e->log);
     if ((generation == 0 && e->damage == NULL) || is_disk_behind(e))
-        return TIME_NEVER;
-    const uint64_t misses = log_prefetch_misses(e->log);
+        return false;
     struct damage_state *d = state_of(e);
     resume_postponed(e, d);
     if (d->sweep_next == 0 && d->generation != generation) {
@@ -309,21 +274,34 @@ int64_t damage_step(struct engine *e, int64_t now) {
         d->grace_until = 0;
     if (d->sweep_next > 0)
         sweep(e, d);
-    for (struct time_budget budget = engine_budget(e); d->suspects.n > 0;) {
-        const uint64_t id = ids_of(&d->suspects)[d->suspects.n / sizeof id - 1];
-        if (!budget_take(&budget, COST_READ) || !engine_prefetch(e, &id, 1, PREFETCH_ALL))
-            break;
-        d->suspects.n -= sizeof id;
-        examine(e, d, id, now);
-    }
-    if (log_prefetch_misses(e->log) != misses)
-        return now + PREFETCH_RETRY_MS;
-    const bool has_more =
-        d->sweep_next > 0 || d->suspects.n > 0 || d->generation != log_damage_generation(e->log);
-    return has_more ? now : TIME_NEVER;
+    return true;
 }
 
-/* -- listing and restoring ------------------------------------------------------------------- */
+uint32_t damage_next_confirmed(struct engine *e, struct time_budget *budget) {
+    struct damage_state *d = e->damage;
+    while (d->suspects.n > 0) {
+        const uint64_t id = ids_of(&d->suspects)[d->suspects.n / sizeof id - 1];
+        if (!budget_take(budget, COST_READ) || !engine_prefetch(e, &id, 1, PREFETCH_ALL))
+            break;
+        d->suspects.n -= sizeof id;
+        const uint32_t slot = slot_find(&e->st, id);
+        const struct slot *s = slot ? slot_at(&e->st, slot) : NULL;
+        if (s == NULL || !may_need_setting_aside(e, s))
+            continue;
+        if (must_wait(e, s))
+            add_once(&d->postponed, id);
+        else if (message_damaged_at(e, s) || !history_is_intact(e, s))
+            return slot;
+    }
+    return 0;
+}
+
+bool damage_has_work(const struct engine *e) {
+    const struct damage_state *d = e->damage;
+    return d->sweep_next > 0 || d->suspects.n > 0 || d->generation != log_damage_generation(e->log);
+}
+
+/* -- listing --------------------------------------------------------------------------------- */
 
 uint64_t engine_damaged_count(const struct engine *e) {
     uint64_t count = 0;
@@ -363,8 +341,9 @@ bool engine_damage_is_pending(const struct engine *e, uint64_t key, bool is_payl
 
 static struct damaged_message describe(struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
-    struct damaged_message m = {
-        .id = s->id, .queue = span_of(q->name, q->name_bytes), .position = damaged_at(e, s)};
+    struct damaged_message m = {.id = s->id,
+                                .queue = span_of(q->name, q->name_bytes),
+                                .position = message_damaged_at(e, s)};
     if (m.position && s->is_shared) {
         struct record_message own;
         read_message_to_rewrite(e, s, &e->message, &own);
@@ -399,72 +378,4 @@ bool damage_awaits_repair(struct engine *e) {
         return false;
     return log_damage_list(e->log, NULL, 0) > 0 && !space_is_urgent(e) &&
            (d->grace_until != 0 || d->generation != log_damage_generation(e->log));
-}
-
-static enum err restore_payload(struct engine *e, int64_t now, struct any_record *intact,
-                                const struct act *who) {
-    const struct shared_payload *p = payload_by_number(&e->st.payloads, intact->number);
-    if (p == NULL || intact->damaged_at || !read_payload(e, p, &e->message).damaged_at)
-        return ERR_NO_MESSAGE;
-    const struct audit_entry entry = {.at = now,
-                                      .action = AUDIT_REPAIR,
-                                      .target = intact->number,
-                                      .actor = who->actor,
-                                      .result = span_str("shared payload restored from a backup")};
-    if (!log_has_room(e->log, LOG_USE_OPTIONAL, record_bytes(intact) + audit_bytes(&entry)))
-        return ERR_DISK_FULL;
-    emit_record(e, intact);
-    return emit_audit_entry(e, LOG_USE_SETTLE, &entry);
-}
-
-static enum err restore_message(struct engine *e, int64_t now, struct record_message *m,
-                                const struct act *who) {
-    uint32_t slot = slot_find(&e->st, m->id);
-    if (!slot || m->damaged_at || m->is_emptied ||
-        (m->shared_payload && !payload_by_number(&e->st.payloads, m->shared_payload)))
-        return ERR_NO_MESSAGE;
-    const struct slot *s = slot_at(&e->st, slot);
-    struct record_message current;
-    read_message_to_rewrite(e, s, &e->message, &current);
-    if (!current.damaged_at)
-        return ERR_NO_MESSAGE;
-    const struct queue *q = queue_at(&e->st, s->queue);
-    const struct audit_entry entry =
-        entry_about(q, now, AUDIT_REPAIR, m->id, who, "content restored from a backup");
-    if (m->queue != q->number)
-        m->trail = mask_carry_from_stored(e, m, q);
-    m->how = MESSAGE_CARRIED;
-    m->queue = q->number;
-    m->image = slot_image(&e->st, s);
-    m->idempotency_until = idempotency_until(slot_extra(&e->st, s));
-    m->crowd_key = current.crowd_key;
-    m->source = current.source;
-    struct carry carry;
-    carry_plan(e, s, m, &carry);
-    bool has_room = log_has_room(e->log, LOG_USE_OPTIONAL, carry.bytes + audit_bytes(&entry));
-    if (has_room) {
-        log_frame_begin(e->log, carry.bytes);
-        carry_append(e, m, &carry);
-        log_frame_end(e->log);
-    }
-    carry_release(&carry);
-    return has_room ? emit_audit_entry(e, LOG_USE_SETTLE, &entry) : ERR_DISK_FULL;
-}
-
-enum err engine_damage_restore(struct engine *e, int64_t now, const struct log_record *intact,
-                               const struct act *act) {
-    if (intact->type != RECORD_MESSAGE && intact->type != RECORD_PAYLOAD)
-        return ERR_NO_MESSAGE;
-    uint64_t ids[RECORD_GONE_IDS];
-    struct any_record r;
-    if ((intact->data.n > 0 && intact->data.p == NULL) || decode_record(intact, ids, &r) != OK)
-        return ERR_CORRUPT;
-    const struct shared_payload *shared =
-        r.type == RECORD_PAYLOAD ? payload_by_number(&e->st.payloads, r.number) : NULL;
-    if ((shared && !log_prefetch(e->log, shared->position, shared->record_bytes)) ||
-        (r.type == RECORD_MESSAGE && !engine_prefetch(e, &r.message.id, 1, PREFETCH_ALL)))
-        return ERR_UNCACHED;
-    const struct act who = act_cut(act);
-    return r.type == RECORD_PAYLOAD ? restore_payload(e, now, &r, &who)
-                                    : restore_message(e, now, &r.message, &who);
 }

@@ -24,6 +24,8 @@ void damage_require_format(const struct engine *e);
 
 /* -- checking -------------------------------------------------------------------------------- */
 
+/* 0 if the content is intact; otherwise the position of the record that it was lost with. */
+uint64_t message_damaged_at(struct engine *e, const struct slot *s);
 /* Verifies the message's record and its shared payload. Marks it as a suspect if they are damaged. */
 bool message_is_intact(struct engine *e, const struct slot *s);
 /* The same for a claim, which also reads the newest events. */
@@ -31,17 +33,18 @@ bool message_is_deliverable(struct engine *e, const struct slot *s);
 /* True if it is a dead letter of the class DAMAGE_CLASS. From memory. */
 bool message_is_set_aside(const struct engine *e, const struct slot *s);
 
-/* -- setting aside --------------------------------------------------------------------------- */
+/* -- suspects -------------------------------------------------------------------------------- */
 
 void damage_suspect(struct engine *e, const struct slot *s);
 /* One that is set aside now, and is about to be redriven. */
 void damage_suspect_again(struct engine *e, const struct slot *s);
 /* All messages that refer to a shared payload. */
 void damage_suspect_sharers(struct engine *e, uint64_t number);
-/* Makes a dead letter of a message, in a frame of its own. The caller has checked for LOG_DEATH_ROOM. */
-void damage_set_aside(struct engine *e, uint32_t slot, int64_t now);
-/* Finds the messages that newly reported damage affects, and sets suspects aside: a bounded step. Returns when to call it again. */
-int64_t damage_step(struct engine *e, int64_t now);
+/* Looks for the messages that newly reported damage affects. The next two may be called only if it returns true. */
+bool damage_begin_step(struct engine *e, int64_t now);
+/* The slot of the next suspect that is damaged and can be set aside; 0 if there is none, or the budget is spent. */
+uint32_t damage_next_confirmed(struct engine *e, struct time_budget *budget);
+bool damage_has_work(const struct engine *e);
 /* True if compaction should wait before it rewrites data that it has read (engine_set_repair_grace). */
 bool damage_awaits_repair(struct engine *e);
 void damage_release(struct engine *e);

@@ -1,12 +1,10 @@
 #include "engine/store/envelopes.h"
 
-#include "engine/admin/engine.h"
-#include "engine/publish/error_queue.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/shared_payloads.h"
 #include "model/dialect/deadline.h"
-#include "model/dialect/dialect.h"
 #include "model/metadata/properties.h"
+#include "model/metadata/value.h"
 #include "wire/amqp1/native.h"
 
 #include <assert.h>
@@ -180,22 +178,4 @@ bool remove_deadline(struct engine *e, const struct slot *s, const struct queue 
         change_payload(e, m, buf_span(&e->restored));
     }
     return place != DEADLINE_NONE;
-}
-
-const char *letter_unwrap_refusal(struct engine *e, const struct slot *s, const struct queue *to,
-                                  const struct span *new_payload) {
-    if (to == NULL && slot_source(&e->st, s).n > 0)
-        to = queue_by_name(&e->st, slot_source(&e->st, s));
-    if (!error_queue_may_restore(e, s, to))
-        return NULL;
-    if (new_payload != NULL)
-        return dialect_unwrap_refusal(*new_payload);
-    struct buf memory = {.max = SIZE_MAX};
-    struct record_message m = {0};
-    if (s->payload_bytes <= DIALECT_PREFIX_BYTES ||
-        dialect_may_wrap(read_payload_prefix(e, s, DIALECT_PREFIX_BYTES, &memory)))
-        read_message(e, s, &memory, &m);
-    const char *refusal = dialect_unwrap_refusal(m.payload);
-    buf_release(&memory);
-    return refusal;
 }

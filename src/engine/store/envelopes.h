@@ -38,10 +38,5 @@ bool letter_may_have_deadline(struct engine *e, const struct slot *s, const stru
 bool remove_deadline(struct engine *e, const struct slot *s, const struct queue *to,
                      struct record_message *m);
 
-/* Why error_queue_restore cannot take the original out of the letter's payload (static), or NULL. `to` is NULL for the default
- * destination. `new_payload` is that of an edit, or NULL to read the message. */
-const char *letter_unwrap_refusal(struct engine *e, const struct slot *s, const struct queue *to,
-                                  const struct span *new_payload);
-
 /* Its envelope tells no death any more; false when it told none. */
 bool forget_deaths(struct engine *e, struct record_message *m);

@@ -1,7 +1,7 @@
 #include "engine/store/letter_source.h"
 
-#include "engine/admin/engine.h"
 #include "engine/store/audit.h"
+#include "engine/store/find.h"
 #include "engine/store/transition.h"
 
 static struct span stored_in(const struct engine *e, const struct slot *s) {
@@ -79,4 +79,10 @@ struct source_image source_settings(const struct engine *e, const struct slot *s
     current.ttl_ms = to->effective.base.ttl_ms; /* moved in an older record format */
     current.max_retries = to->effective.base.max_retries;
     return current;
+}
+
+uint32_t last_attempt(const struct engine *e, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    const bool is_moved = l != NULL && l->dead_seq != 0 && slot_source(&e->st, s).n > 0;
+    return is_moved ? l->deliveries_before : (uint32_t)s->deliveries;
 }

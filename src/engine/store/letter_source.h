@@ -30,3 +30,6 @@ void source_save(const struct queue *q, struct record_message *m);
 /* The settings with which `m`, the letter or its edited copy, is sent to `to`: not those of a dead-letter queue. */
 struct source_image source_settings(const struct engine *e, const struct slot *s,
                                     const struct queue *to, const struct record_message *m);
+
+/* The number of the message's latest attempt, not counting deliveries in a dead-letter queue. */
+uint32_t last_attempt(const struct engine *e, const struct slot *s);

@@ -1,9 +1,9 @@
 #include "engine/store/lineage.h"
 
-#include "engine/admin/engine.h"
 #include "engine/lineage.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
+#include "engine/store/read.h"
 #include "engine/upkeep.h"
 
 #include <sys/param.h>
@@ -135,4 +135,13 @@ bool engines_share_queue(const struct engine *a, const struct engine *b) {
             return true;
     }
     return false;
+}
+
+int64_t engine_newest_change(const struct engine *e) {
+    int64_t newest = 0;
+    for (uint32_t i = 1; i <= e->st.slot_count; i++) {
+        int64_t at = (int64_t)slot_at(&e->st, i)->updated_at; /* 0 of a free one */
+        newest = at > newest ? at : newest;
+    }
+    return newest;
 }

@@ -1,8 +1,8 @@
 #include "engine/memory.h"
-#include "engine/delivery/length.h"
 #include "engine/prefetch.h"
 #include "engine/store/append.h"
 #include "engine/store/context.h"
+#include "engine/store/space.h"
 #include "engine/store/transition.h"
 
 #include <assert.h>

@@ -1,7 +1,7 @@
 #include "engine/store/prefetch.h"
 
-#include "engine/admin/engine.h"
 #include "engine/prefetch.h"
+#include "engine/store/read.h"
 #include "log/log_prefetch.h"
 
 #define READ_AHEAD_ITEMS 128

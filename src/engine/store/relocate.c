@@ -1,12 +1,11 @@
 #include "engine/store/relocate.h"
 
-#include "engine/admin/engine.h"
-#include "engine/delivery/key_locks.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
 #include "engine/store/damage.h"
 #include "engine/store/lineage.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
 #include "engine/store/record_types.h"
 #include "engine/store/shared_payloads.h"
 #include "engine/store/space.h"

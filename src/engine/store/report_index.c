@@ -1,11 +1,10 @@
 #include "engine/store/report_index.h"
 
 #include "base/mem.h"
-#include "engine/admin/engine.h"
-#include "engine/inspect/message_views.h"
 #include "engine/store/context.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
 #include "model/metadata/report_keys.h"
 
 #include <stdlib.h>

@@ -2,7 +2,9 @@
 
 #include "engine/store/append.h"
 #include "engine/upkeep.h"
+#include "log/log_pressure.h"
 
+#include <stdlib.h>
 #include <sys/param.h>
 
 /* Thresholds in eighths of a segment. New messages are refused below 22, optional writes below 15, and
@@ -195,4 +197,8 @@ struct space_losses engine_space_losses(const struct engine *e) {
 
 void engine_disable_losses(struct engine *e) {
     e->is_lossless = true;
+}
+
+bool is_disk_behind(const struct engine *e) {
+    return log_is_behind(e->log, LOG_WRITER_BACKGROUND);
 }

@@ -47,3 +47,7 @@ bool space_allows_job(const struct engine *e);
 
 /* How many of `count` changes of `bytes` each fit in one step of a job; at least one. */
 uint32_t space_step_size(const struct engine *e, uint32_t count, size_t bytes);
+
+/* What dies may be written again with its payload: so much waits for the disk that the rest of what is
+ * due waits, too. */
+bool is_disk_behind(const struct engine *e);

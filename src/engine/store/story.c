@@ -1,11 +1,11 @@
 #include "engine/store/story.h"
 
 #include "base/mem.h"
-#include "engine/admin/engine.h"
 #include "engine/prefetch.h"
 #include "engine/store/append.h"
 #include "engine/store/damage.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
 
 #define LINE_ROOM 64 /* what a line may grow by when it is written anew */
 /* A story is shortened each time its message was handed out so often again, or when it takes so much. */
@@ -166,4 +166,8 @@ bool stories_shorten(struct engine *e) {
         budget_charge(&budget, n * COST_VISIT);
     }
     return false;
+}
+
+bool error_is_attached(const struct record_event *line) {
+    return line->event == EVENT_FAILED && line->next_at == 0;
 }

@@ -32,3 +32,6 @@ void carry_plan(struct engine *e, const struct slot *s, const struct record_mess
                 struct carry *c);
 void carry_append(struct engine *e, const struct record_message *m, const struct carry *c);
 void carry_release(struct carry *c);
+
+/* True for a history line that error_attach may have written. */
+bool error_is_attached(const struct record_event *line);

@@ -1,6 +1,5 @@
 #include "engine/store/transition.h"
 
-#include "engine/delivery/successor.h"
 #include "engine/store/append.h"
 
 #include <assert.h>

@@ -104,3 +104,7 @@ static inline bool slot_is_outbound(const struct engine_state *st, const struct 
 static inline bool slot_is_observed(const struct engine_state *st, const struct slot *s) {
     return slot_is_outbound(st, s) && slot_set(s) != SET_UNSENT;
 }
+
+static inline uint16_t redrive_count_after(uint16_t count) {
+    return (uint16_t)(count + (count < REDRIVE_COUNT_MOST));
+}

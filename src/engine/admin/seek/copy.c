@@ -1,6 +1,5 @@
 #include "engine/admin/seek/copy.h"
 
-#include "engine/admin/engine.h"
 #include "engine/delivery/arrival.h"
 #include "engine/delivery/successor.h"
 #include "engine/messages.h"
@@ -8,6 +7,7 @@
 #include "engine/store/append.h"
 #include "engine/store/copies.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
 #include "engine/store/transition.h"
 
 #define GONE_ONE_BYTES 64 /* the record that removes one message */

@@ -3,7 +3,6 @@
 #include "engine/seek.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "engine/admin/engine.h"
 #include "engine/admin/seek/archive.h"
 #include "engine/admin/seek/copy.h"
 #include "engine/delivery/arrival.h"
@@ -15,6 +14,7 @@
 #include "engine/store/audit.h"
 #include "engine/store/context.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/read.h"
 #include "engine/store/transition.h"
 #include "model/webhook_id.h"
 

@@ -2,7 +2,6 @@
  * goes (L5). Records of state need no look: whatever they say of a living message is in its image
  * when that is carried, and an image is never younger than its changes. */
 #include "engine/admin/storage/evacuation.h"
-#include "engine/delivery/length.h"
 #include "engine/store/append.h"
 #include "engine/store/context.h"
 #include "engine/store/lineage.h"

@@ -1,11 +1,11 @@
 /* Writes the replayed state to a new log, as compaction would, and repairs it on the way. */
 #include "base/mem.h"
-#include "engine/admin/engine.h"
 #include "engine/admin/storage/salvage_replay.h"
 #include "engine/admin/topology/vhosts.h"
 #include "engine/salvage.h"
 #include "engine/store/append.h"
 #include "engine/store/lineage.h"
+#include "engine/store/read.h"
 #include "engine/store/record_types.h"
 
 #include <inttypes.h>

@@ -2,7 +2,6 @@
  * exchange's record. */
 #include "engine/admin/topology/vhosts.h"
 
-#include "engine/admin/engine.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
 #include "engine/topology.h"

@@ -1,47 +1,15 @@
-/* Carries out the failure decision (engine/delivery/outcome.h). A death is one frame: the cause group if
- * it is new or changes, the message, and its move to the queue's dead-letter target. */
+/* Makes a dead letter of a message. A death is one frame: the cause group if it is new or changes, the message, and its move to
+ * the queue's dead-letter target. */
 #pragma once
 
 #include "engine/delivery/dead_letters/target.h"
 #include "engine/inspect/causes/groups.h"
-#include "engine/messages.h"
 #include "engine/store/append.h"
-
-/* One failure of a message in processing: back to pending with its backoff, or dead. */
-struct failure {
-    enum event event;    /* EVENT_FAILED, EVENT_LEASE_EXPIRED */
-    bool is_generic;     /* as in struct settle; implied by an expired lease */
-    bool is_worker_lost; /* its worker seems to have died or stalled */
-    bool had_neighbors;  /* another message of that worker may be the cause */
-    bool permanent;
-    bool is_rejection;
-    bool has_retry_route; /* see struct attempt */
-    int64_t delay_ms;     /* -1 = the backoff */
-    int64_t delay_min_ms;
-    enum pushback pushback;
-    struct span error_class, error, detail, fingerprint;
-    struct span worker, worker_version; /* if a report names them; else those of the claim apply */
-};
-void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *reported);
 
 /* A pending message whose time to live is over, or that was delivered too often: dead. */
 void expire_message(struct engine *e, struct slot *s, int64_t now);
 void die_of_deliveries(struct engine *e, struct slot *s, int64_t now);
 void die_of_length(struct engine *e, struct slot *s, int64_t now);
-
-/* AMQP's two ways to give back a message in processing. */
-void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
-void reject_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
-/* Replaces both in a queue with `retry_rejected`. */
-void fail_rejected(struct engine *e, struct slot *s, int64_t now, const struct settle *item,
-                   bool has_retry_route);
-/* The masked error class, copied because the message may be gone when the breaker opens. Empty if it cannot open. */
-struct span breaker_cause(struct engine *e, const struct slot *s, struct span error_class,
-                          uint8_t storage[static LIMIT_ERROR_CLASS]);
-
-/* The facts of a dead letter's death, as far as they are stored, and its last failure. */
-struct failure_facts letter_facts(struct engine *e, const struct slot *s,
-                                  struct record_event *ret_failure);
 
 struct arrival {
     struct target target;
@@ -60,3 +28,8 @@ void append_unroutable(struct engine *e, uint32_t slot, int64_t now, struct span
                        struct span error, bool may_move);
 #define UNROUTABLE_ROOM (log_record_bytes(GROUP_ROOM, 0) + LOG_STATE_ROOM)
 #define MISSING_KEY_CLASS "Session ID is null." /* as Service Bus reports it */
+
+/* Completes the change `r` of the message in `slot` to a death, and writes it. `is_at_limit`: a limit of the queue ends the message,
+ * and no consumer reported a new error. A letter in a dead-letter queue then keeps its reason, cause and version. */
+void emit_death(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
+                const struct failure_facts *reported, bool is_at_limit);

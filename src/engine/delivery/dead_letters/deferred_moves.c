@@ -1,10 +1,9 @@
 #include "engine/delivery/dead_letters/deferred_moves.h"
 
-#include "engine/delivery/dead_letters/death.h"
 #include "engine/delivery/dead_letters/target.h"
 #include "engine/delivery/dead_letters/unrouted.h"
-#include "engine/delivery/length.h"
-#include "engine/delivery/reports/error_report.h"
+#include "engine/inspect/causes/group_by.h"
+#include "engine/inspect/letter_facts.h"
 #include "engine/inspect/masking.h"
 #include "engine/letters.h"
 #include "engine/store/append.h"

@@ -1,13 +1,14 @@
 #include "engine/delivery/dead_letters/recall.h"
 
-#include "engine/admin/engine.h"
 #include "engine/delivery/reports/error_report.h"
+#include "engine/inspect/causes/group_by.h"
 #include "engine/inspect/causes/group_versions.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/masking.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/store/append.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
 #include "engine/store/transition.h"
 
 #include <assert.h>

@@ -1,34 +1,24 @@
 #include "engine/delivery/dead_letters/target.h"
 
-#include "engine/admin/engine.h"
 #include "engine/delivery/arrival.h"
 #include "engine/delivery/successor.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/routing/dead_letter_route.h"
+#include "engine/inspect/routing/redrive_mark.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/memory.h"
 #include "engine/store/append.h"
 #include "engine/store/copies.h"
 #include "engine/store/letter_source.h"
-#include "engine/store/redrive_mark.h"
+#include "engine/store/read.h"
 #include "engine/store/shared_payloads.h"
 #include "engine/store/space.h"
 #include "engine/store/story.h"
 #include "engine/store/transition.h"
+#include "model/metadata/envelope.h"
+#include "model/metadata/properties.h"
 
 #include <assert.h>
-#include <string.h>
-
-struct queue *target_of_policy(struct engine *e, const struct queue *q, enum reason reason,
-                               struct span trail) {
-    if (q->effective.texts.target.n == 0 || !(q->effective.base.target_reasons & 1U << reason))
-        return NULL;
-    struct queue *to = queue_in_use(&e->st, q->effective.texts.target);
-    if (!to || to == q || !policy_admits(&to->effective.texts, span_of(q->name, q->name_bytes)))
-        return NULL;
-    /* It would come back to where it died of the same, and nobody rejected it since. */
-    return trail_has(trail_since_redrive(trail), to->number, reason) ? NULL : to;
-}
 
 /* Whoever waits there, and was not offered yet what came last, comes before the limit of its length. */
 static bool takes_letters(const struct queue *q, size_t payload_bytes) {
@@ -88,6 +78,38 @@ static bool find_by_policy(struct engine *e, const struct queue *q, enum reason 
     m->trail.p = t->trail;
     t->queues = &t->one;
     t->count = 1;
+    return true;
+}
+
+/* What its publisher asked for: the queue it dies in may not have priorities. */
+static void note_priority(const struct envelope *v, struct target *t) {
+    struct properties p;
+    if (v->properties.n > 0 && properties_read(v->properties, &p) && p.has & PROPERTY_PRIORITY)
+        t->priority = p.priority;
+}
+
+/* Finds the queues through the dead-letter exchange of `q`. False if it leads to none. */
+static bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now,
+                             const struct death_info *death, struct target *t) {
+    struct record_message *m = &t->message;
+    struct routes *r = e->routed;
+    struct envelope v;
+    enum err err = envelope_unpack(m->envelope, &v);
+    assert(err == OK); /* its record's checksum held */
+    note_priority(&v, t);
+    dead_letter_route(e, q, now, death, m, &v, r);
+    t->by_exchange = true;
+    t->is_unroutable = r->n == 0;
+    if (r->n == 0)
+        return false;
+    t->queues = r->queues;
+    t->count = r->n;
+    buf_clear(&e->onward);
+    envelope_pack(&e->onward, &v);
+    m->envelope = buf_span(&e->onward);
+    /* So that it is seen to have been here by a queue that has a target of its own. */
+    if (trail_add(m->trail, q->number, death->reason, t->trail, &m->trail.n))
+        m->trail.p = t->trail;
     return true;
 }
 

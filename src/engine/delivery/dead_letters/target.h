@@ -29,9 +29,6 @@ struct target {
 void target_begin(struct target *t);
 void target_find(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
                  const struct failure_facts *facts, struct target *t);
-/* The `dead_target` of `q`, if it takes a message with this reason and trail; else NULL. */
-struct queue *target_of_policy(struct engine *e, const struct queue *q, enum reason reason,
-                               struct span trail);
 /* Moves the message, dead by now in the same frame, to its target. `facts`: of its last failure;
  * `death`: NULL for one that arrived dead, or only waited. */
 void target_append(struct engine *e, uint32_t slot, int64_t now, const struct failure_facts *facts,

@@ -1,10 +1,10 @@
 #include "engine/delivery/dead_letters/unrouted.h"
 
 #include "engine/delivery/dead_letters/death.h"
-#include "engine/delivery/length.h"
 #include "engine/prefetch.h"
 #include "engine/store/append.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/space.h"
 #include "engine/store/transition.h"
 
 #define ROUTING_COST (3 * COST_READ) /* with the copies that it writes */

@@ -1,22 +1,12 @@
 #include "engine/delivery/reports/error_report.h"
 
-#include "engine/admin/engine.h"
-#include "engine/inspect/mask_scope.h"
-#include "engine/inspect/masking.h"
 #include "engine/reports.h"
-#include "engine/schemas.h"
 #include "engine/store/append.h"
-#include "engine/store/envelopes.h"
-#include "engine/store/letter_source.h"
+#include "engine/store/find.h"
 #include "engine/store/lineage.h"
+#include "engine/store/read.h"
 #include "engine/store/story.h"
-#include "model/fingerprint/group_by.h"
-#include "model/policy/policy_extensions.h"
 #include "model/stacktrace/trace.h"
-
-bool error_is_attached(const struct record_event *line) {
-    return line->event == EVENT_FAILED && line->next_at == 0;
-}
 
 static bool is_letter_in_flight(const struct engine *e, const struct slot *s) {
     return slot_is_letter_copy(s, slot_letter(&e->st, s));
@@ -100,61 +90,4 @@ enum err engine_attach_error(struct engine *e, int64_t now, struct delivery_ref 
         return ERR_WRONG_STATE;
     const struct record_event error = error_of_report(e, report);
     return error_attach(e, now, s, &error);
-}
-
-struct failure_facts facts_of_failure(const struct engine *e, const struct slot *s,
-                                      const struct record_event *ev, enum reason reason) {
-    return (struct failure_facts){
-        .queue = letter_owner(e, s),
-        .reason = reason,
-        .fingerprint = ev->fingerprint,
-        .error_class = ev->error_class,
-        .error = ev->error,
-        .detail = ev->detail,
-    };
-}
-
-struct failure_facts facts_without_placeholder(struct failure_facts facts) {
-    if (facts.reason == REASON_REJECTED && span_equal_str(facts.error, "rejected"))
-        facts.error.n = 0;
-    return facts;
-}
-
-/* Returns the owner's `group_by` field, or an empty span if none applies to this failure. */
-static struct span grouping_field(const struct engine *e, const struct failure_facts *facts) {
-    const struct queue *owner = queue_by_name(&e->st, facts->queue);
-    const struct json *setting = owner ? policy_extension(owner->extensions, "group_by") : NULL;
-    if (!json_is(setting, JSON_STRING) || facts->fingerprint.n > 0 ||
-        facts->reason == REASON_EXPIRED || facts->reason == REASON_MAX_LENGTH)
-        return (struct span){0};
-    return json_string(setting);
-}
-
-struct failure_facts error_group_by_content(struct engine *e, struct message_view *m,
-                                            struct failure_facts facts) {
-    struct span field = grouping_field(e, &facts);
-    if (field.n == 0)
-        return facts;
-    if (!group_by_needs_payload(field) || m->payload.n > LIMIT_PAYLOAD_AT_ONCE)
-        m->payload = span_str("{}");
-    else
-        engine_decode(e, m);
-    mask_for_cause(e, m); /* the value appears in the cause's title */
-    if (!group_by_fingerprint(field, &e->reader, &e->grouping))
-        return facts;
-    return (struct failure_facts){
-        .queue = facts.queue, .reason = facts.reason, .fingerprint = buf_span(&e->grouping)};
-}
-
-struct failure_facts error_group_by(struct engine *e, const struct slot *s,
-                                    struct failure_facts facts) {
-    struct span field = grouping_field(e, &facts);
-    if (field.n == 0)
-        return facts;
-    struct record_message stored;
-    read_message_but(e, s, group_by_needs_payload(field) ? LIMIT_PAYLOAD_AT_ONCE : 0, &e->message,
-                     &stored);
-    struct message_view m = mask_view_of(e, s, &stored);
-    m.headers = message_headers(e, &stored);
-    return error_group_by_content(e, &m, facts);
 }

@@ -1,39 +1,26 @@
 #include "engine/delivery/reports/late_error.h"
 
 #include "base/clock.h"
-#include "engine/admin/engine.h"
-#include "engine/delivery/reports/error_report.h"
 #include "engine/delivery/reports/match.h"
 #include "engine/delivery/retrying.h"
+#include "engine/inspect/causes/group_by.h"
 #include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/group_versions.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/masking.h"
-#include "engine/redrive/sources/sources.h"
 #include "engine/store/append.h"
 #include "engine/store/copies.h"
-#include "engine/store/record_types.h"
+#include "engine/store/letter_source.h"
+#include "engine/store/read.h"
+#include "engine/store/source_records.h"
 #include "engine/store/story.h"
 #include "engine/store/transition.h"
-#include "model/fingerprint/placeholder.h"
 
+#include <string.h>
 #include <sys/param.h>
 
 /* The old and the new group, in the owner and in the dead-letter queue, and the small records. */
 #define MOVE_ROOM (4 * log_record_bytes(GROUP_ROOM, 0) + 2 * LOG_STATE_ROOM)
-
-static bool expects_reports(const struct engine *e) {
-    bool has_reporter = e->reports.index != NULL;
-    for (size_t i = 0; i < e->st.tokens.count && !has_reporter; i++)
-        has_reporter = e->st.tokens.items[i].token.roles & 1U << ROLE_REPORT;
-    return has_reporter && record_type_is_allowed(e, RECORD_REPORT);
-}
-
-void placeholder_delay_alerts(const struct engine *e, int64_t now,
-                              const struct failure_facts *facts, struct record_group *image) {
-    if (error_is_placeholder(facts->error_class, facts->error, facts->detail) && expects_reports(e))
-        image->announce_at = MAX(image->announce_at, now + PLACEHOLDER_GRACE_MS);
-}
 
 /* -- the history ------------------------------------------------------------------------------- */
 

@@ -4,13 +4,7 @@
 
 #include "engine/store/context.h"
 
-/* How long alerts wait for the errors of a placeholder cause. Tracing SDKs export every five seconds. */
-#define PLACEHOLDER_GRACE_MS 15000
-
 /* REPORT_ATTACHED, REPORT_DUPLICATE, or REPORT_WAITING if the log has no room. `replaces`: also if the attempt has an error. */
 enum report_outcome late_error_attach(struct engine *e, int64_t now, const struct slot *s,
                                       uint32_t attempt, const struct record_event *error,
                                       bool replaces);
-/* Call for a group that a death creates or reopens. */
-void placeholder_delay_alerts(const struct engine *e, int64_t now,
-                              const struct failure_facts *facts, struct record_group *image);

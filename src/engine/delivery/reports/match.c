@@ -1,7 +1,8 @@
 #include "engine/delivery/reports/match.h"
 
-#include "engine/admin/engine.h"
 #include "engine/prefetch.h"
+#include "engine/store/letter_source.h"
+#include "engine/store/read.h"
 #include "engine/store/report_index.h"
 #include "model/fingerprint/placeholder.h"
 #include "model/predicate/message_fields.h"
@@ -72,12 +73,6 @@ static bool is_origin_in_scope(const struct record_report *r, const struct sourc
 }
 
 /* -- attempts ---------------------------------------------------------------------------------- */
-
-uint32_t last_attempt(const struct engine *e, const struct slot *s) {
-    const struct letter *l = slot_letter(&e->st, s);
-    const bool is_moved = l != NULL && l->dead_seq != 0 && slot_source(&e->st, s).n > 0;
-    return is_moved ? l->deliveries_before : (uint32_t)s->deliveries;
-}
 
 bool event_is_failure(const struct record_event *line) {
     return line->event == EVENT_FAILED || line->event == EVENT_LEASE_EXPIRED;

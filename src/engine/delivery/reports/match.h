@@ -24,5 +24,3 @@ struct report_match report_match(struct engine *e, const struct record_report *r
 bool event_is_failure(const struct record_event *line);
 /* True for a failure whose texts are no placeholder. */
 bool event_has_error(const struct record_event *line);
-/* The number of the message's latest attempt, not counting deliveries in a dead-letter queue. */
-uint32_t last_attempt(const struct engine *e, const struct slot *s);

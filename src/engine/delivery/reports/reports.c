@@ -2,7 +2,6 @@
 #include "engine/delivery/reports/reports.h"
 
 #include "base/clock.h"
-#include "engine/delivery/length.h"
 #include "engine/delivery/reports/error_report.h"
 #include "engine/delivery/reports/late_error.h"
 #include "engine/delivery/reports/match.h"
@@ -12,6 +11,7 @@
 #include "engine/store/damage.h"
 #include "engine/store/record_types.h"
 #include "engine/store/report_index.h"
+#include "engine/store/space.h"
 #include "log/log_prefetch.h"
 
 #include <string.h>

@@ -1,7 +1,7 @@
 #include "engine/distinctions.h"
 #include "base/mem.h"
 #include "engine/application_frames.h"
-#include "engine/delivery/dead_letters/death.h"
+#include "engine/inspect/letter_facts.h"
 #include "engine/inspect/masking.h"
 #include "engine/store/context.h"
 #include "model/stacktrace/trace.h"

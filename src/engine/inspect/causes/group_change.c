@@ -1,11 +1,11 @@
 /* An operator's changes to a cause: its state, owner, note and rules. */
 #include "base/clock.h"
-#include "engine/admin/engine.h"
 #include "engine/inspect/causes/group_quota.h"
 #include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/letters.h"
 #include "engine/store/append.h"
+#include "engine/store/audit.h"
 #include "engine/store/context.h"
 
 static void say_rules(struct buf *out, const struct group_change *c) {

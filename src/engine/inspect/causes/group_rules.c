@@ -1,6 +1,5 @@
 #include "engine/inspect/causes/group_rules.h"
 
-#include "engine/admin/engine.h"
 #include "engine/damage.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/masking.h"
@@ -9,6 +8,7 @@
 #include "engine/store/append.h"
 #include "engine/store/damage.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/read.h"
 
 enum {
     PARTS_MAX = 100, /* of one split; further values stay in the split cause */

@@ -1,9 +1,9 @@
 /* Shows and lists causes, with their dead letters and their retrying messages. */
 #include "base/clock.h"
 #include "base/mem.h"
-#include "engine/delivery/retrying.h"
 #include "engine/group_list.h"
 #include "engine/inspect/causes/groups.h"
+#include "engine/inspect/causes/retry_views.h"
 #include "engine/letters.h"
 #include "engine/store/context.h"
 #include "model/filter/class_name.h"

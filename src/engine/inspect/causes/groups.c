@@ -1,14 +1,17 @@
 #include "engine/inspect/causes/groups.h"
 
 #include "base/clock.h"
-#include "engine/delivery/reports/late_error.h"
 #include "engine/inspect/causes/group_quota.h"
 #include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/group_search.h"
 #include "engine/inspect/causes/group_versions.h"
 #include "engine/store/append.h"
 #include "engine/store/damage.h"
+#include "engine/store/record_types.h"
 #include "engine/store/space.h"
+#include "model/fingerprint/placeholder.h"
+
+#include <sys/param.h>
 
 static void begin_group(struct engine *e, int64_t now, const struct queue *q,
                         const struct failure_facts *facts, uint64_t key, struct group_choice *c) {
@@ -130,6 +133,21 @@ bool group_choose_routed(struct engine *e, int64_t now, const struct queue *q,
     mark_mixed(route->is_mixed, ret);
     finish_choice(e, ret, worker_version);
     return true;
+}
+
+static bool expects_reports(const struct engine *e) {
+    bool has_reporter = e->reports.index != NULL;
+    for (size_t i = 0; i < e->st.tokens.count && !has_reporter; i++)
+        has_reporter = e->st.tokens.items[i].token.roles & 1U << ROLE_REPORT;
+    return has_reporter && record_type_is_allowed(e, RECORD_REPORT);
+}
+
+/* For a group that a death creates or reopens. */
+static void placeholder_delay_alerts(const struct engine *e, int64_t now,
+                                     const struct failure_facts *facts,
+                                     struct record_group *image) {
+    if (error_is_placeholder(facts->error_class, facts->error, facts->detail) && expects_reports(e))
+        image->announce_at = MAX(image->announce_at, now + PLACEHOLDER_GRACE_MS);
 }
 
 void group_choose_for(struct engine *e, int64_t now, const struct queue *q,

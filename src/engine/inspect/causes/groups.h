@@ -45,3 +45,6 @@ bool group_choose_routed(struct engine *e, int64_t now, const struct queue *q,
 bool group_choose_like(struct engine *e, int64_t now, const struct queue *to,
                        const struct group *from, struct span worker_version,
                        struct group_choice *ret);
+
+/* How long alerts wait for the errors of a placeholder cause. Tracing SDKs export every five seconds. */
+#define PLACEHOLDER_GRACE_MS 15000

@@ -1,13 +1,10 @@
 #include "engine/inspect/routing/dead_letter_route.h"
 
+#include "engine/inspect/routing/redrive_mark.h"
 #include "engine/inspect/routing/route.h"
 #include "engine/store/envelopes.h"
-#include "engine/store/redrive_mark.h"
 #include "engine/topics.h"
-#include "model/metadata/properties.h"
 #include "model/scope.h"
-
-#include <assert.h>
 
 /* As x-death has them. */
 static enum reason reason_of(enum reason reason) {
@@ -27,13 +24,6 @@ static enum reason reason_of(enum reason reason) {
         break;
     }
     return REASON_DELIVERY_LIMIT;
-}
-
-/* What its publisher asked for: the queue it dies in may not have priorities. */
-static void note_priority(const struct envelope *v, struct target *t) {
-    struct properties p;
-    if (v->properties.n > 0 && properties_read(v->properties, &p) && p.has & PROPERTY_PRIORITY)
-        t->priority = p.priority;
 }
 
 /* True if the message was redriven and has not been in `to` since. A full trail may lack the latest moves. */
@@ -101,26 +91,13 @@ void dead_letter_route(struct engine *e, const struct queue *q, int64_t now,
         r->n = leave_cycles_out(r, v, m->trail, q, vhost);
 }
 
-bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now,
-                      const struct death_info *death, struct target *t) {
-    struct record_message *m = &t->message;
-    struct routes *r = e->routed;
-    struct envelope v;
-    enum err err = envelope_unpack(m->envelope, &v);
-    assert(err == OK); /* its record's checksum held */
-    note_priority(&v, t);
-    dead_letter_route(e, q, now, death, m, &v, r);
-    t->by_exchange = true;
-    t->is_unroutable = r->n == 0;
-    if (r->n == 0)
-        return false;
-    t->queues = r->queues;
-    t->count = r->n;
-    buf_clear(&e->onward);
-    envelope_pack(&e->onward, &v);
-    m->envelope = buf_span(&e->onward);
-    /* So that it is seen to have been here by a queue that has a target of its own. */
-    if (trail_add(m->trail, q->number, death->reason, t->trail, &m->trail.n))
-        m->trail.p = t->trail;
-    return true;
+struct queue *target_of_policy(struct engine *e, const struct queue *q, enum reason reason,
+                               struct span trail) {
+    if (q->effective.texts.target.n == 0 || !(q->effective.base.target_reasons & 1U << reason))
+        return NULL;
+    struct queue *to = queue_in_use(&e->st, q->effective.texts.target);
+    if (!to || to == q || !policy_admits(&to->effective.texts, span_of(q->name, q->name_bytes)))
+        return NULL;
+    /* It would come back to where it died of the same, and nobody rejected it since. */
+    return trail_has(trail_since_redrive(trail), to->number, reason) ? NULL : to;
 }

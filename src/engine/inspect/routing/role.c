@@ -1,11 +1,10 @@
 #include "engine/inspect/routing/role.h"
 
-#include "engine/delivery/dead_letters/target.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/routing/dead_letter_route.h"
+#include "engine/inspect/routing/redrive_mark.h"
 #include "engine/inspect/routing/route.h"
 #include "engine/store/envelopes.h"
-#include "engine/store/redrive_mark.h"
 
 #include <assert.h>
 

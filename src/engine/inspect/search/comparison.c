@@ -1,11 +1,9 @@
 #include "engine/comparison.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "engine/admin/engine.h"
-#include "engine/delivery/retrying.h"
+#include "engine/inspect/causes/retry_views.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/masking.h"
-#include "engine/inspect/message_views.h"
 #include "engine/inspect/schemas.h"
 #include "engine/inspect/search/comparison_basis.h"
 #include "engine/inspect/search/neighbors.h"
@@ -13,6 +11,7 @@
 #include "engine/sources.h"
 #include "engine/store/context.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/read.h"
 #include "log/log_fetch.h"
 
 #include <stdlib.h>

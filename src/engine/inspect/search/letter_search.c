@@ -1,6 +1,5 @@
 #include "engine/inspect/search/letter_search.h"
 
-#include "engine/admin/queues.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/search/match.h"
 #include "engine/inspect/search/scan.h"

@@ -1,6 +1,6 @@
 #include "engine/inspect/search/match.h"
 
-#include "engine/admin/retention.h"
+#include "engine/inspect/letter_expiry.h"
 #include "engine/inspect/message_views.h"
 #include "engine/inspect/search/letter_search.h"
 #include "engine/inspect/search/scan.h"

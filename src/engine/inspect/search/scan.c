@@ -2,12 +2,12 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "engine/admin/engine.h"
 #include "engine/inspect/masking.h"
 #include "engine/inspect/message_views.h"
 #include "engine/inspect/schemas.h"
 #include "engine/scan.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/read.h"
 #include "log/log_fetch.h"
 #include "model/filter/filter_message.h"
 

@@ -1,6 +1,5 @@
 #include "engine/redrive/jobs/cancel.h"
 
-#include "engine/admin/engine.h"
 #include "engine/delivery/reports/error_report.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/masking.h"
@@ -12,8 +11,10 @@
 #include "engine/redrive/letter_actions.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
+#include "engine/store/find.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
 #include "engine/store/space.h"
 #include "engine/store/transition.h"
 #include "model/fingerprint/fingerprint.h"

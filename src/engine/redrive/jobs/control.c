@@ -15,8 +15,8 @@
 #include "engine/redrive/jobs/selection.h"
 #include "engine/redrive/sources/cohorts.h"
 #include "engine/redrive/sources/lanes.h"
-#include "engine/redrive/sources/sources.h"
 #include "engine/store/append.h"
+#include "engine/store/source_records.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,19 +1,19 @@
 #include "engine/redrive/jobs/job_plan.h"
 
 #include "base/mem.h"
-#include "engine/admin/engine.h"
 #include "engine/inspect/search/letter_search.h"
 #include "engine/letters.h"
 #include "engine/prefetch.h"
-#include "engine/publish/error_queue.h"
 #include "engine/redrive/jobs/cancel.h"
 #include "engine/redrive/jobs/jobs.h"
 #include "engine/redrive/jobs/pacing.h"
 #include "engine/redrive/jobs/selection.h"
 #include "engine/redrive/resend.h"
 #include "engine/redrive/sources/targets.h"
+#include "engine/redrive/unwrap.h"
 #include "engine/send_targets.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/read.h"
 #include "model/dialect/workflow.h"
 
 #include <assert.h>

@@ -1,7 +1,6 @@
 /* Creates, shows and changes jobs over many dead letters. */
 #include "engine/redrive/jobs/jobs.h"
 
-#include "engine/admin/engine.h"
 #include "engine/inspect/masking.h"
 #include "engine/inspect/search/letter_search.h"
 #include "engine/letters.h"
@@ -12,10 +11,11 @@
 #include "engine/redrive/jobs/pacing.h"
 #include "engine/redrive/jobs/phase.h"
 #include "engine/redrive/sources/lanes.h"
-#include "engine/redrive/sources/sources.h"
 #include "engine/sources.h"
 #include "engine/state/pause_bypass.h"
 #include "engine/store/append.h"
+#include "engine/store/audit.h"
+#include "engine/store/source_records.h"
 #include "engine/store/space.h"
 #include "engine/topology.h"
 
@@ -88,11 +88,6 @@ static bool is_claiming(const struct queue *q, int64_t since, struct span versio
 static const struct queue *receiver(const struct engine *e, const struct record_job *r) {
     return r->kind == JOB_REDRIVE && !r->home ? queue_by_number(&e->st, r->to ? r->to : r->queue)
                                               : NULL;
-}
-
-bool queue_has_worker(const struct queue *q, int64_t now) {
-    const bool was_seen = q->claimed_at && now - q->claimed_at <= LIMIT_WORKER_SEEN_MS;
-    return was_seen || q->watchers > 0 || q->count[STATE_PROCESSING] > 0;
 }
 
 void view_job_warnings(const struct engine *e, int64_t now, const struct record_job *r,

@@ -20,7 +20,6 @@ struct job_view view_of_job(const struct engine *e, int64_t now, const struct re
 /* Replaces the view's warnings with those about the destination `q`, which may be NULL. */
 void view_job_warnings(const struct engine *e, int64_t now, const struct record_job *r,
                        const struct queue *q, struct job_view *v);
-bool queue_has_worker(const struct queue *q, int64_t now);
 int64_t job_quiet_ms(const struct record_job *r);
 /* False if other jobs may take its remaining letters. */
 bool job_locks_letters(const struct record_job *r);

@@ -7,6 +7,7 @@
 #include "engine/redrive/jobs/recent.h"
 #include "engine/redrive/jobs/sampler.h"
 #include "engine/redrive/sources/outbound.h"
+#include "engine/store/source_records.h"
 
 #include <sys/param.h>
 

@@ -22,8 +22,6 @@ bool job_sample_is_settled(const struct engine *e, const struct job *j);
 void pacing_start(struct job *j, int64_t now);
 /* Forgets the window and the recent outcomes, and resets the share of failures in `r`, the job's next image. */
 void pacing_restart(struct job *j, struct record_job *r);
-/* For open letters that have left a broker's queue within this time, and have not returned. */
-void pacing_note_consumed(struct job *j, int64_t now, uint64_t count, int64_t elapsed_ms);
 /* The open letters, without those that are stalled or known to be consumed. */
 uint64_t pacing_awaited(const struct job *j);
 /* True if the sample must not pass before all its letters have an outcome. */
@@ -32,8 +30,6 @@ bool pacing_needs_all_outcomes(const struct engine *e, const struct job *j);
 bool pacing_is_held_by_pause(const struct engine *e, const struct job *j);
 /* For a running job whose share of failures is too high: true if another sample could show that the rest is healthy. */
 bool pacing_may_resample(const struct engine *e, const struct job *j);
-/* Call before a change of a letter that is open in a job is applied. */
-void pacing_note_change(struct engine *e, const struct record_state *r);
 /* The number of letters that the sample, the check or the window admits now. */
 uint64_t pacing_room(const struct engine *e, int64_t now, const struct job *j);
 /* True if a full window can get room without an outcome, which would wake the job. */

@@ -1,7 +1,6 @@
 #include "engine/redrive/jobs/redrive.h"
 
 #include "base/logging.h"
-#include "engine/admin/queues.h"
 #include "engine/memory.h"
 #include "engine/prefetch.h"
 #include "engine/redrive/jobs/deferral.h"

@@ -3,7 +3,6 @@
 #include "base/number.h"
 #include "engine/inspect/search/letter_search.h"
 #include "engine/letters.h"
-#include "engine/publish/error_queue.h"
 #include "engine/redrive/jobs/deployment.h"
 #include "engine/redrive/jobs/job_audit.h"
 #include "engine/redrive/jobs/jobs.h"
@@ -11,6 +10,7 @@
 #include "engine/redrive/jobs/pacing.h"
 #include "engine/redrive/jobs/phase.h"
 #include "engine/redrive/sources/outbound.h"
+#include "engine/redrive/unwrap.h"
 #include "engine/store/append.h"
 #include "engine/store/transition.h"
 

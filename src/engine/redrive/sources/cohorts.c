@@ -10,10 +10,11 @@
 #include "engine/redrive/sources/lanes.h"
 #include "engine/redrive/sources/outbound.h"
 #include "engine/redrive/sources/return_time.h"
-#include "engine/redrive/sources/sources.h"
 #include "engine/redrive/sources/targets.h"
 #include "engine/return_time.h"
+#include "engine/store/job_feedback.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/source_records.h"
 #include "engine/store/transition.h"
 
 #include <assert.h>

@@ -1,9 +1,8 @@
 /* Stores a batch of a source. A frame's size must be known before it begins, so each item is planned first. */
 #include "base/mem.h"
 #include "base/number.h"
-#include "engine/admin/engine.h"
 #include "engine/delivery/arrival.h"
-#include "engine/delivery/reports/error_report.h"
+#include "engine/inspect/causes/group_by.h"
 #include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/mask_scope.h"
@@ -21,7 +20,9 @@
 #include "engine/store/audit.h"
 #include "engine/store/context.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/read.h"
 #include "engine/store/report_index.h"
+#include "engine/store/source_records.h"
 #include "engine/store/story.h"
 #include "engine/store/transition.h"
 

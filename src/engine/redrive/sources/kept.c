@@ -1,6 +1,5 @@
 #include "engine/redrive/sources/kept.h"
 
-#include "engine/admin/engine.h"
 #include "engine/delivery/dead_letters/recall.h"
 #include "engine/kept_copies.h"
 #include "engine/prefetch.h"

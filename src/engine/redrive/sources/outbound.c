@@ -1,16 +1,16 @@
 #include "engine/redrive/sources/outbound.h"
 
-#include "engine/admin/engine.h"
 #include "engine/delivery/dead_letters/recall.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/search/letter_search.h"
 #include "engine/redrive/sources/cohorts.h"
 #include "engine/redrive/sources/identities.h"
 #include "engine/redrive/sources/return_time.h"
-#include "engine/redrive/sources/sources.h"
+#include "engine/redrive/unwrap.h"
 #include "engine/sources.h"
 #include "engine/store/append.h"
-#include "engine/store/envelopes.h"
+#include "engine/store/read.h"
+#include "engine/store/source_records.h"
 #include "engine/store/transition.h"
 
 #include <sys/param.h>
@@ -37,23 +37,10 @@ bool source_allows(const struct source_entry *source, struct span topic) {
     return false;
 }
 
-static struct letter_destination destination_of(struct engine *e, const struct slot *s) {
-    uint8_t cached = slot_extra(&e->st, s)->destination;
-    if (cached != DESTINATION_UNCACHED)
-        return e->st.destinations.items[cached];
-    struct record_message m;
-    read_message_but(e, s, 0, &e->provenance, &m);
-    return destination_of_record(&m);
-}
-
-bool letter_is_collected(struct engine *e, const struct slot *s) {
-    return destination_of(e, s).is_outbound;
-}
-
 struct outbound_route outbound_route(struct engine *e, const struct slot *s, struct span topic,
                                      bool has_new_payload) {
     const struct source_entry *source = source_of(e, s);
-    const struct letter_destination d = destination_of(e, s);
+    const struct letter_destination d = letter_destination_of(e, s);
     struct outbound_route route = {.is_outbound = source && d.is_outbound,
                                    .topic = topic.n > 0 ? topic : d.topic,
                                    .consumer = d.consumer};
@@ -81,8 +68,8 @@ static bool read_origin(struct engine *e, const struct slot *s, struct record_me
 static struct outbound_route route_back(struct engine *e, const struct slot *s) {
     struct record_message m;
     struct source_origin origin;
-    if (!source_of(e, s) || !destination_of(e, s).is_outbound || !read_origin(e, s, &m, &origin) ||
-        origin.read_from.n == 0)
+    if (!source_of(e, s) || !letter_destination_of(e, s).is_outbound ||
+        !read_origin(e, s, &m, &origin) || origin.read_from.n == 0)
         return (struct outbound_route){.refusal = "the source did not collect it as a dead letter"};
     return (struct outbound_route){.is_outbound = true,
                                    .is_return = true,
@@ -96,7 +83,7 @@ struct outbound_route outbound_route_of_job(struct engine *e, const struct slot 
         return route_back(e, s);
     if (job->to)
         return (struct outbound_route){
-            .refusal = destination_of(e, s).is_incomplete
+            .refusal = letter_destination_of(e, s).is_incomplete
                            ? incomplete
                            : letter_unwrap_refusal(e, s, queue_by_number(&e->st, job->to), NULL)};
     return outbound_route(e, s, job->to_name, false);
@@ -111,12 +98,12 @@ struct span outbound_topic(struct engine *e, const struct slot *s) {
     const struct job *j = outbound_job(e, s);
     if (j && j->image.is_return)
         return route_back(e, s).topic;
-    return j && j->image.to_name.n > 0 ? j->image.to_name : destination_of(e, s).topic;
+    return j && j->image.to_name.n > 0 ? j->image.to_name : letter_destination_of(e, s).topic;
 }
 
 uint64_t outbound_destination_hash(struct engine *e, const struct slot *s) {
     const uint64_t topic = hash64(outbound_topic(e, s), 0);
-    return hash64(destination_of(e, s).consumer, topic);
+    return hash64(letter_destination_of(e, s).consumer, topic);
 }
 
 /* The messages of a batch share a timestamp, so the low bits order them by the time until their first death: in
@@ -165,7 +152,7 @@ void outbound_edit_origin(struct engine *e, struct record_message *copy, const s
 }
 
 void outbound_divert(struct engine *e, const struct slot *s, struct message_image *image) {
-    if (!source_of(e, s) || !destination_of(e, s).is_outbound)
+    if (!source_of(e, s) || !letter_destination_of(e, s).is_outbound)
         return;
     image_transition(e, image, ON_OUTBOUND);
     image->is_ordered = false;

@@ -14,9 +14,6 @@
 
 bool source_allows(const struct source_entry *source, struct span topic);
 
-/* True for a dead letter of another broker, even while the queue has no source. */
-bool letter_is_collected(struct engine *e, const struct slot *s);
-
 /* Where a redrive within the letter's own queue leads. The spans are valid until the next call. */
 struct outbound_route {
     bool is_outbound; /* to the broker, not to workers */

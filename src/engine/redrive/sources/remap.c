@@ -1,6 +1,5 @@
 #include "engine/remap.h"
-#include "engine/admin/engine.h"
-#include "engine/delivery/reports/error_report.h"
+#include "engine/inspect/causes/group_by.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/masking.h"
 #include "engine/inspect/message_views.h"
@@ -9,6 +8,7 @@
 #include "engine/store/audit.h"
 #include "engine/store/context.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
 #include "engine/store/story.h"
 #include "engine/store/transition.h"
 

@@ -1,8 +1,8 @@
 #include "engine/redrive/sources/return_time.h"
 
 #include "engine/redrive/sources/outbound.h"
-#include "engine/redrive/sources/sources.h"
 #include "engine/return_time.h"
+#include "engine/store/source_records.h"
 #include "model/dialect/table.h"
 
 #include <sys/param.h>

@@ -1,21 +1,20 @@
 /* Takes letters from the lanes for the sender, and records what became of them. */
 #include "base/mem.h"
-#include "engine/admin/engine.h"
 #include "engine/delivery/dead_letters/recall.h"
-#include "engine/inspect/message_views.h"
 #include "engine/lanes.h"
 #include "engine/prefetch.h"
 #include "engine/redrive/jobs/pacing.h"
 #include "engine/redrive/sources/identities.h"
 #include "engine/redrive/sources/lanes.h"
 #include "engine/redrive/sources/outbound.h"
-#include "engine/redrive/sources/sources.h"
 #include "engine/return_time.h"
 #include "engine/sources.h"
 #include "engine/state/pause_bypass.h"
 #include "engine/store/context.h"
 #include "engine/store/damage.h"
 #include "engine/store/prefetch.h"
+#include "engine/store/read.h"
+#include "engine/store/source_records.h"
 #include "log/log_prefetch.h"
 
 #include <stdlib.h>

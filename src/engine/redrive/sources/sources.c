@@ -1,30 +1,18 @@
 #include "engine/redrive/sources/sources.h"
 
 #include "base/le.h"
-#include "engine/admin/engine.h"
-#include "engine/admin/queues.h"
 #include "engine/lanes.h"
 #include "engine/letters.h"
+#include "engine/publish/need_queue.h"
 #include "engine/redrive/sources/lanes.h"
 #include "engine/redrive/sources/outbound.h"
 #include "engine/redrive/sources/return_time.h"
 #include "engine/sources.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
+#include "engine/store/source_records.h"
 
 enum { CURSOR_BYTES = 16, REMOVAL_BYTES = 16 };
-
-struct source_entry *source_definition(const struct engine *e, struct span name) {
-    return source_entry_at(&e->st.sources, SOURCE_ENTRY_DEFINITION, name, 0);
-}
-
-size_t source_bytes(const struct record_source *r) {
-    return log_record_bytes(RECORD_SOURCE_META_BYTES + r->source.n, r->name.n + r->value.n);
-}
-
-void append_source(struct engine *e, const struct record_source *r) {
-    append_record(e, &(struct any_record){RECORD_SOURCE, .source = *r});
-}
 
 /* One frame. `entry` may be NULL. */
 static enum err emit(struct engine *e, enum log_use use, const struct record_source *records,
@@ -44,26 +32,6 @@ static enum err emit(struct engine *e, enum log_use use, const struct record_sou
 }
 
 /* -- reading --------------------------------------------------------------------------------- */
-
-static bool view(const struct engine *e, const struct source_entry *entry,
-                 struct source_view *ret) {
-    if (entry == NULL || entry->image.kind != SOURCE_ENTRY_DEFINITION)
-        return false;
-    *ret = (struct source_view){.name = entry->image.source,
-                                .text = entry->image.value,
-                                .definition = entry->definition,
-                                .is_paused = source_entry_at(&e->st.sources, SOURCE_ENTRY_PAUSED,
-                                                             entry->image.source, 0) != NULL};
-    return true;
-}
-
-bool engine_source(const struct engine *e, struct span name, struct source_view *ret) {
-    return view(e, source_definition(e, name), ret);
-}
-
-bool engine_source_at(const struct engine *e, size_t index, struct source_view *ret) {
-    return index < e->st.sources.count && view(e, &e->st.sources.items[index], ret);
-}
 
 bool engine_source_position(const struct engine *e, struct span name, size_t index,
                             struct source_position *ret) {

@@ -5,14 +5,9 @@
 
 /* -- entries (sources.c) ----------------------------------------------------------------------- */
 
-struct source_entry *source_definition(const struct engine *e, struct span name); /* or NULL */
 /* Appends, in COLLECTED_BYTES_MAX, the count of engine_source_collected. */
 #define COLLECTED_BYTES_MAX 512
 void append_collected(struct engine *e, struct span name, uint64_t count);
 /* Finds or creates the queue. One that is created for a live topic is ordered by key. */
 enum err source_need_queue(struct engine *e, int64_t now, struct span name, bool is_live,
                            struct queue **ret) MUST_CHECK;
-size_t source_bytes(const struct record_source *r);
-void append_source(struct engine *e, const struct record_source *r);
-
-/* -- identities (identities.c) ------------------------------------------------------------------ */

@@ -1,11 +1,11 @@
 #include "engine/redrive/sources/targets.h"
 
 #include "base/mem.h"
-#include "engine/admin/engine.h"
 #include "engine/redrive/sources/outbound.h"
 #include "engine/redrive/sources/return_time.h"
 #include "engine/send_targets.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/read.h"
 #include "model/dialect/attempt.h"
 #include "model/metadata/envelope.h"
 #include "model/metadata/metadata.h"

@@ -3,7 +3,6 @@
 #pragma once
 
 #include "engine/inspect/mask_scope.h"
-#include "log/record.h"
 
 /* Returns the entries after the last mark, or the whole trail if it has none. */
 static inline struct span trail_since_redrive(struct span trail) {

@@ -1,18 +1,7 @@
+/* Reads messages, their events and key states from the log. No read fails (damage.h). */
 #pragma once
 
 #include "engine/store/context.h"
-
-/* The named queue's message, or ERR_NO_QUEUE, ERR_NO_MESSAGE. */
-enum err find_message(const struct engine *e, struct span queue, uint64_t id,
-                      uint32_t *ret_slot) MUST_CHECK;
-
-/* The same; ERR_WRONG_STATE when it is in another state. */
-enum err find_message_in(const struct engine *e, struct span queue, uint64_t id, enum state state,
-                         uint32_t *ret_slot) MUST_CHECK;
-
-/* The same of a letter, dead or moved there. */
-enum err find_letter(const struct engine *e, struct span queue, uint64_t id,
-                     uint32_t *ret_slot) MUST_CHECK;
 
 /* Decodes the event of a state, run or history record, and its size as a record of its own. */
 enum err event_of_record(const struct log_record *r, struct record_event *ret,
@@ -38,5 +27,8 @@ void read_message_head(struct engine *e, const struct slot *s, struct buf *into,
 void read_message_to_rewrite(struct engine *e, const struct slot *s, struct buf *into,
                              struct record_message *ret);
 
-/* Cut to what is kept. */
-struct act act_cut(const struct act *act);
+bool read_key_state(struct engine *e, const struct key_entry *k, struct record_key_state *ret);
+
+/* The parts of a view that come from the log. Any thread. */
+void view_set_record(struct message_view *v, const struct record_message *m);
+void view_set_error(struct message_view *v, const struct record_event *ev);

@@ -1,0 +1,381 @@
+#include "engine/delivery/failure.h"
+
+#include "engine/delivery/claim.h"
+#include "engine/delivery/dead_letters/death.h"
+#include "engine/delivery/guard.h"
+#include "engine/delivery/outcome.h"
+#include "engine/delivery/reports/error_report.h"
+#include "engine/delivery/retrying.h"
+#include "engine/delivery/throttle.h"
+#include "engine/delivery/tracking.h"
+#include "engine/inspect/letter_facts.h"
+#include "engine/inspect/masking.h"
+#include "engine/store/append.h"
+#include "engine/store/envelopes.h"
+#include "engine/store/read.h"
+#include "engine/store/transition.h"
+#include "model/dialect/workflow.h"
+#include "model/fingerprint/placeholder.h"
+#include "model/stacktrace/trace.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+/* Replaces the texts of a generic failure with the known error, if there is one. */
+static bool use_specific_error(struct engine *e, const struct slot *s, bool is_fatal,
+                               struct record_event *ev) {
+    struct record_event known;
+    if (!error_find_specific(e, s, is_fatal, &known))
+        return false;
+    ev->error_class = known.error_class;
+    ev->error = known.error;
+    ev->detail = known.detail;
+    ev->fingerprint = known.fingerprint;
+    if (slot_extra(&e->st, s)->error == slot_extra(&e->st, s)->history) { /* of this delivery */
+        ev->worker = known.worker;
+        ev->worker_version = known.worker_version;
+    }
+    return true;
+}
+
+static void die_of_failure(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
+                           enum reason reason, bool is_generic) {
+    struct record_event claim =
+        read_claim(e, slot_extra(&e->st, slot_at(&e->st, slot))->history, &e->cause);
+    if (r->event.worker.n == 0)
+        r->event.worker = claim.worker;
+    if (r->event.worker_version.n == 0)
+        r->event.worker_version = claim.worker_version;
+    struct failure_facts facts = facts_of_failure(e, slot_at(&e->st, slot), &r->event, reason);
+    facts = facts_without_placeholder(facts);
+    emit_death(e, r, slot, now, &facts,
+               is_generic && reason != REASON_PERMANENT && reason != REASON_REJECTED);
+}
+
+/* Decides, and puts the decision into the change `r`. For a dead letter, the caller does the rest. A retry has its final reason. */
+static struct decision decide(struct engine *e, struct slot *s, struct attempt attempt,
+                              struct record_state *r) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    const struct extra *x = slot_extra(&e->st, s);
+    attempt.breaker = q->breaker;
+    attempt.retry_count = x->retry_count;
+    attempt.max_retries = (uint8_t)s->max_retries;
+    attempt.deliveries = tries_of(&e->st, s);
+    attempt.is_batched |= x->in_company;
+    attempt.is_isolated = x->is_alone;
+    attempt.exempt_deliveries = s->untried;
+    const unsigned holder = attempt.is_worker_lost ? holder_flags(&e->st, s) : 0;
+    attempt.had_neighbors = holder & HOLDER_HAD_OTHERS;
+    attempt.had_suspects = holder & HOLDER_HAD_SUSPECTS;
+    if (attempt.is_worker_lost)
+        tracking_note_lost_worker(e, s, r->event.at);
+    attempt.follows_poison = queue_has_had_poison(q, r->event.at);
+    struct decision d = outcome_decide(&q->effective, &attempt);
+    if (d.action != DECISION_DEAD_LETTER) {
+        d.reason = outcome_final_reason(&q->effective, &attempt);
+        message_transition(e, r, ON_RETURN);
+    }
+    r->image.next_at = 0;
+    r->image.in_company = false;
+    r->image.retry_count = d.retry_count;
+    r->image.is_alone = d.is_isolated;
+    s->lost_worker = attempt.is_worker_lost || (x->is_alone && s->lost_worker);
+    if (d.is_exempt && r->image.untried < UINT16_MAX)
+        r->image.untried++;
+    if (d.is_excused && !r->image.first_failed_at) /* free failures end after a time */
+        r->image.first_failed_at = r->event.at;
+    return d;
+}
+
+/* `usual_ms` is the delay of an ordinary retry. */
+static int64_t excused_delay_ms(struct engine *e, const struct slot *s, int64_t now,
+                                int64_t usual_ms) {
+    const struct tracked_delivery *d = tracking_find(e, s);
+    const int64_t backoff_ms =
+        protection_backoff_ms(d != NULL ? d->free_failures : 1, rng_u64(&e->rng));
+    return protection_limit_delay_ms(MAX(usual_ms, backoff_ms), now,
+                                     slot_extra(&e->st, s)->expires_at);
+}
+
+/* `rule` may be NULL. A free retry waits as after a first failure, and a probe does not wait. */
+static int64_t retry_delay_ms(struct engine *e, const struct queue *q, const struct failure *f,
+                              const struct rule *rule, const struct decision *d, bool is_probe) {
+    const enum rule_action action = rule ? rule->action : RULE_RETRY;
+    bool is_free = d->action == DECISION_FREE_RETRY && !d->is_excused;
+    int64_t ms = action == RULE_RELEASE              ? rule->delay_ms
+                 : action == RULE_PAUSE && !is_probe ? -1
+                 : is_free                           ? 0
+                                                     : f->delay_ms;
+    if (ms < 0) {
+        bool has_own = rule && action == RULE_RETRY && rule->has_backoff;
+        ms =
+            backoff_delay_ms(has_own ? &rule->backoff : &q->effective.base.backoff,
+                             is_free || d->retry_count == 0 ? 1 : d->retry_count, rng_u64(&e->rng));
+    }
+    if (action == RULE_RELEASE && q->effective.protects)
+        ms = protection_spread_ms(ms, rng_u64(&e->rng));
+    return ms > f->delay_min_ms ? ms : f->delay_min_ms;
+}
+
+struct span breaker_cause(struct engine *e, const struct slot *s, struct span error_class,
+                          uint8_t storage[static LIMIT_ERROR_CLASS]) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    if (!queue_is_tracked(q) && q->rules == NULL)
+        return (struct span){0};
+    const struct failure_facts facts = {.error_class = error_class};
+    const struct span cause = span_cut_utf8(mask_cause(e, s, facts).error_class, LIMIT_ERROR_CLASS);
+    return cause.n > 0 ? span_of(memcpy(storage, cause.p, cause.n), cause.n) : cause;
+}
+
+static enum outcome outcome_of(const struct engine *e, const struct slot *s, int64_t now,
+                               const struct failure *f) {
+    if (f->permanent)
+        return OUTCOME_PERMANENT;
+    if (f->event == EVENT_LEASE_EXPIRED)
+        return OUTCOME_LEASE_EXPIRED;
+    return pushback_excuses(e, s, now, f->pushback) ? OUTCOME_PUSHED_BACK : OUTCOME_FAILED;
+}
+
+/* The rules, and the history of a retried attempt, have the usual text of an expired lease. */
+static struct span error_for_cause(const struct failure *f) {
+    if (!f->is_worker_lost || !span_equal_str(f->error_class, "lease_expired"))
+        return f->error;
+    return span_str(
+        "the worker died or stopped responding, and the lease ran out before the message was settled");
+}
+
+static void count_failure(struct engine *e, struct slot *s, int64_t now, const struct failure *f) {
+    struct queue *q = queue_at(&e->st, s->queue);
+    struct rule found;
+    const struct rule *rule =
+        !f->permanent && rules_find(q->rules, f->error_class, f->error, &found) ? &found : NULL;
+    uint8_t storage[LIMIT_ERROR_CLASS];
+    const struct span cause = breaker_cause(e, s, f->error_class, storage);
+    bool is_probe = q->breaker == BREAKER_HALF_OPEN;
+    const struct failure_source source = tracking_failure_source(e, s);
+    if (rule && rule->action == RULE_PAUSE && !breaker_predates(q, source))
+        breaker_open(e, q, now, cause);
+    duration_note(q, now - (int64_t)s->updated_at);
+
+    struct record_state r = change_of(e, s, now, f->event);
+    r.event.error_class = f->error_class;
+    r.event.error = f->error;
+    r.event.detail = f->detail;
+    r.event.fingerprint = f->fingerprint;
+    r.event.worker = f->worker;
+    r.event.worker_version = f->worker_version;
+    if (!r.image.first_failed_at)
+        r.image.first_failed_at = now;
+    struct attempt attempt = {.outcome = outcome_of(e, s, now, f),
+                              .rule = rule,
+                              .has_retry_route = f->has_retry_route,
+                              .is_batched = f->had_neighbors,
+                              .is_worker_lost = f->is_worker_lost,
+                              .is_timeout = span_equal_str(f->error_class, "attempt_timeout"),
+                              .matches_breaker = breaker_sees(q, f->error_class)};
+    const struct tracked_failure tracked = {
+        .cause = cause, .is_lost = f->is_worker_lost, .matches_breaker = attempt.matches_breaker};
+    if (outcome_needs_blame(&attempt))
+        attempt.blame = tracking_note_failure(e, s, now, tracked);
+    const struct decision d = decide(e, s, attempt, &r);
+    const enum reason reason = f->is_rejection ? REASON_REJECTED : d.reason;
+    const bool is_evidence = d.action == DECISION_RETRY || d.is_excused;
+    if (d.action == DECISION_DEAD_LETTER) {
+        r.event.error = error_for_cause(f);
+        if (f->is_generic)
+            (void)use_specific_error(e, s, true, &r.event);
+        die_of_failure(e, &r, slot_find(&e->st, s->id), now, reason, f->is_generic);
+    } else {
+        const int64_t delay_ms = retry_delay_ms(e, q, f, rule, &d, is_probe);
+        const int64_t wait_ms = d.is_excused ? excused_delay_ms(e, s, now, delay_ms) : delay_ms;
+        r.image.next_at = now + MAX(wait_ms, f->delay_min_ms);
+        r.image.is_retry = true;
+        emit_state(e, &r);
+        r.event.error = error_for_cause(f);
+        retrying_note_failure(e, s, &r.event, reason, is_evidence || d.is_outage_sign);
+    }
+    if (is_evidence)
+        failing_note(&e->st, q, s->id, r.image.first_failed_at);
+    if (d.is_outage_sign)
+        breaker_note_failure(e, q, now, source, cause);
+    else
+        breaker_probe_back(e, q);
+    pushback_apply(e, q, now, f, rule != NULL);
+}
+
+void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *reported) {
+    struct failure f = *reported;
+    struct record_event attached;
+    f.is_generic |= f.event == EVENT_LEASE_EXPIRED;
+    if (f.is_generic && error_find_specific(e, s, false, &attached)) {
+        f.error_class = attached.error_class;
+        f.error = attached.error;
+        f.detail = attached.detail;
+        f.fingerprint = attached.fingerprint;
+        f.worker = attached.worker;
+        f.worker_version = attached.worker_version;
+        f.is_generic = f.is_worker_lost = f.had_neighbors = false;
+    }
+    count_failure(e, s, now, &f);
+}
+
+/* -- rejected and returned messages ------------------------------------------------------------ */
+
+static bool tells_error(const struct settle *item) {
+    return item->error.n > 0 || item->error_class.n > 0 || item->detail.n > 0 ||
+           item->fingerprint.n > 0;
+}
+
+/* A change of a message in processing; with the error when there is one to tell. */
+static struct record_state change_by_receiver(struct engine *e, const struct slot *s, int64_t now,
+                                              enum event event, const struct settle *item) {
+    struct record_state r = change_of(e, s, now, event);
+    r.event.error_class = span_cut_utf8(item->error_class, LIMIT_ERROR_CLASS);
+    r.event.error = span_cut_utf8(item->error, LIMIT_ERROR);
+    bool keeps_whole_class = item->detail.n == 0 && item->error_class.n > LIMIT_ERROR_CLASS;
+    r.event.detail =
+        trace_fit(keeps_whole_class ? item->error_class : item->detail, LIMIT_DETAIL, &e->detail);
+    r.event.fingerprint = span_cut_utf8(item->fingerprint, LIMIT_FINGERPRINT);
+    if (event == EVENT_FAILED && !r.image.first_failed_at)
+        r.image.first_failed_at = now;
+    return r;
+}
+
+/* The wait that the consumer or the queue has declared for a requeued message. */
+static int64_t requeue_wait_ms(const struct engine *e, const struct slot *s,
+                               const struct settle *item) {
+    if (item->requeue != REQUEUE_NONE && item->delay_ms >= 0)
+        return item->delay_ms;
+    return requeue_delay_ms(&queue_at(&e->st, s->queue)->effective.requeue_delay, item->requeue,
+                            tries_of(&e->st, s));
+}
+
+void fail_rejected(struct engine *e, struct slot *s, int64_t now, const struct settle *item,
+                   bool has_retry_route) {
+    struct record_event error = change_by_receiver(e, s, now, EVENT_FAILED, item).event;
+    if (item->error_class.n == 0 && !use_specific_error(e, s, false, &error) && !tells_error(item))
+        read_header_failure(e, s, &error);
+    const struct failure f = {.event = EVENT_FAILED,
+                              .is_generic = error.error_class.n + error.error.n == 0,
+                              .is_rejection = true,
+                              .has_retry_route = has_retry_route,
+                              .delay_ms = -1,
+                              .delay_min_ms = requeue_wait_ms(e, s, item),
+                              .error_class = error.error_class,
+                              .error = error.error.n > 0 ? error.error : span_str("rejected"),
+                              .detail = error.detail,
+                              .fingerprint = error.fingerprint,
+                              .worker = error.worker,
+                              .worker_version = error.worker_version};
+    count_failure(e, s, now, &f);
+}
+
+void reject_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
+    uint32_t i = slot_find(&e->st, s->id);
+    struct queue *q = queue_at(&e->st, s->queue);
+    duration_note(q, now - (int64_t)s->updated_at);
+    struct record_state r = change_by_receiver(e, s, now, EVENT_FAILED, item);
+    const struct decision d = decide(e, s, (struct attempt){.outcome = OUTCOME_REJECTED}, &r);
+    bool has_error = item->error_class.n > 0 ||
+                     use_specific_error(e, s, !tells_error(item), &r.event) || tells_error(item);
+    struct record_event failure = has_error ? r.event : read_last_failure(e, s);
+    struct failure_facts facts = facts_of_failure(e, s, &failure, d.reason);
+    if (!has_error) {
+        r.event.error_class = failure.error_class;
+        r.event.error = failure.error.n ? failure.error : span_str("rejected");
+    }
+    emit_death(e, &r, i, now, &facts, false);
+    breaker_probe_back(e, q);
+}
+
+/* Records the lost connection as the failure of a last attempt, unless a worker has reported an error. */
+static bool blame_lost_worker(struct engine *e, const struct slot *s, struct record_state *r) {
+    const struct record_event known = read_last_failure(e, s);
+    if (slot_is_letter_copy(s, slot_letter(&e->st, s)) ||
+        !error_is_placeholder(known.error_class, known.error, known.detail))
+        return false;
+    r->event.event = EVENT_FAILED;
+    r->event.error_class = span_str("connection_lost");
+    r->event.error =
+        span_str("the worker died or lost its connection before the message was settled");
+    if (!r->image.first_failed_at)
+        r->image.first_failed_at = r->event.at;
+    return true;
+}
+
+/* Celery holds a scheduled task until it is due. Such a task has not caused a crash, and would keep the next worker from becoming idle
+ * for an isolated message, so it waits in the queue unless it would expire there. False if it is due. */
+static bool postpone_if_scheduled(struct engine *e, const struct slot *s, int64_t now,
+                                  int64_t *ret_due_at) {
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    const int64_t eta = celery_eta(message_headers(e, &m));
+    const int64_t expires_at = slot_extra(&e->st, s)->expires_at;
+    if (eta > now && (expires_at == 0 || expires_at > eta))
+        *ret_due_at = MIN(eta, now + INT64_C(1000) * LIMIT_DELAY_SECONDS);
+    return eta > now;
+}
+
+static struct attempt returned_attempt(struct engine *e, const struct slot *s, int64_t now,
+                                       enum tried tried, int64_t *ret_due_at) {
+    const bool is_crash = tried == CRASHED_ALONE || tried == CRASHED_WITH_OTHERS;
+    if (tried == WAS_BUFFERED || (is_crash && postpone_if_scheduled(e, s, now, ret_due_at)))
+        return (struct attempt){.outcome = OUTCOME_NEVER_ATTEMPTED};
+    const bool had_others = tried == MAY_BE_POISON || tried == CRASHED_WITH_OTHERS;
+    return (struct attempt){.outcome = had_others ? OUTCOME_CONSUMER_LOST : OUTCOME_RETURNED,
+                            .is_worker_lost = holder_flags(&e->st, s) & HOLDER_IS_LOST,
+                            .is_crash = is_crash};
+}
+
+/* One lost connection is routine, for example in a deployment. */
+static bool is_repeated_crash(const struct engine *e, const struct slot *s,
+                              struct attempt attempt) {
+    return attempt.outcome != OUTCOME_NEVER_ATTEMPTED && tries_of(&e->st, s) >= 2 &&
+           holder_flags(&e->st, s) & HOLDER_IS_DISCONNECTED;
+}
+
+void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
+    uint32_t i = slot_find(&e->st, s->id);
+    struct queue *q = queue_at(&e->st, s->queue);
+    uint8_t storage[LIMIT_ERROR_CLASS];
+    const struct span cause = breaker_cause(e, s, item->error_class, storage);
+    struct record_event attached;
+    bool is_failure = tells_error(item) || error_find_specific(e, s, false, &attached);
+    struct record_state r =
+        change_by_receiver(e, s, now, is_failure ? EVENT_FAILED : EVENT_RELEASED, item);
+    int64_t due_at = 0;
+    struct attempt attempt = returned_attempt(e, s, now, item->tried, &due_at);
+    attempt.is_worker_lost &= !is_failure;
+    const struct failure_source source = tracking_failure_source(e, s);
+    const struct tracked_failure tracked = {.cause = cause, .is_lost = true};
+    if (outcome_needs_blame(&attempt))
+        attempt.blame = tracking_note_failure(e, s, now, tracked);
+    const struct decision d = decide(e, s, attempt, &r);
+    const bool has_crashed_again = is_repeated_crash(e, s, attempt);
+    bool is_fatal = d.action == DECISION_DEAD_LETTER;
+    if (is_failure)
+        (void)use_specific_error(e, s, is_fatal, &r.event);
+    else if (attempt.is_worker_lost && (is_fatal || slot_extra(&e->st, s)->is_alone))
+        is_failure = blame_lost_worker(e, s, &r);
+    if (is_fatal) {
+        struct record_event failure = is_failure ? r.event : read_last_failure(e, s);
+        struct failure_facts facts = facts_of_failure(e, s, &failure, d.reason);
+        if (!is_failure)
+            r.event.event = EVENT_EXPIRED;
+        emit_death(e, &r, i, now, &facts, true);
+    } else {
+        r.image.next_at = d.is_excused ? now + excused_delay_ms(e, s, now, 0) : due_at;
+        const int64_t wait_ms = requeue_wait_ms(e, s, item);
+        if (wait_ms > 0 && (d.is_exempt || !message_is_at_delivery_limit(e, q, s)))
+            r.image.next_at = MAX(r.image.next_at, now + wait_ms);
+        emit_state(e, &r);
+        if (is_failure)
+            retrying_note_failure(e, s, &r.event, d.reason, true);
+        else if (has_crashed_again && blame_lost_worker(e, s, &r))
+            retrying_note_crash(e, s, &r.event, d.reason);
+    }
+    if (q->breaker == BREAKER_HALF_OPEN && d.is_outage_sign)
+        breaker_note_failure(e, q, now, source, cause.n ? cause : span_str("requeued"));
+    else
+        breaker_probe_back(e, q);
+}

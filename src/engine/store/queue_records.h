@@ -1,0 +1,23 @@
+/* Builds and writes the records of queues. */
+#pragma once
+
+#include "engine/store/context.h"
+
+/* True if a retention that is being set covers all stored letters. Otherwise it has no start yet. */
+bool retention_covers_all(const struct engine *e, const struct policy *p);
+
+/* The audit entry for a change of the queue `r`. It borrows its texts. */
+struct audit_entry queue_audit_entry(const struct record_queue *r, int64_t now,
+                                     enum audit_action action, const struct act *act,
+                                     const char *result);
+/* Writes the image of a queue that is not being dropped, and that entry, as one frame. ERR_DISK_FULL. */
+enum err emit_queue_audited(struct engine *e, const struct record_queue *r, int64_t now,
+                            enum audit_action action, const struct act *act,
+                            const char *result) MUST_CHECK;
+
+/* Whether a queue of that name may be created. ERR_TOO_MANY_QUEUES; ERR_INVALID for a reserved name. */
+enum err check_new_queue(const struct engine *e, struct span name) MUST_CHECK;
+
+struct record_queue new_queue(const struct engine *e, int64_t now, struct span name,
+                              const struct policy *policy, const struct policy_texts *texts);
+size_t queue_room(const struct queue *q); /* for a new image of it */
