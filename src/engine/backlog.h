@@ -21,5 +21,3 @@ enum err engine_backlog_update(struct engine *e, int64_t now, struct span queue,
  * ERR_NO_QUEUE, ERR_DISK_FULL. */
 enum err engine_backlog_keep_letters(struct engine *e, int64_t now, struct span queue,
                                      uint64_t *cursor, bool *ret_is_done) MUST_CHECK;
-
-/* Internal to src/engine/: one step of the queue's pending change. After an error, its timer retries. */

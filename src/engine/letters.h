@@ -473,7 +473,7 @@ enum deployment { DEPLOYMENT_PENDING, DEPLOYMENT_DONE, DEPLOYMENT_UNKNOWN };
 void engine_deployment_report(struct engine *e, int64_t now, uint32_t number,
                               enum deployment deployment, struct span detail);
 
-/* -- the audit (audit.c) --------------------------------------------------------------------- */
+/* -- the audit (audit_view.c) ---------------------------------------------------------------- */
 
 struct audit_query {
     struct span permitted; /* queue patterns (model/access.h); empty = all */

@@ -3,7 +3,7 @@
 
 #include "engine/store/context.h"
 
-/* Replaces the policy's extensions, with an audit entry (queues.c). ERR_DISK_FULL. */
+/* Replaces the policy's extensions, with an audit entry. ERR_DISK_FULL. */
 enum err queue_put_extensions(struct engine *e, int64_t now, const struct queue *q,
                               struct span extensions, const struct act *act) MUST_CHECK;
 

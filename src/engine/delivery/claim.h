@@ -4,7 +4,7 @@
 #include "engine/messages.h"
 #include "engine/store/context.h"
 
-/* Records one delivery of a pending message (claim.c). */
+/* Records one delivery of a pending message. */
 void hand_out(struct engine *e, struct slot *s, int64_t now, int64_t lease_ms,
               const struct claim *claim, bool in_company);
 

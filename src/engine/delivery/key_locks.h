@@ -1,4 +1,4 @@
-/* Key states (key_locks.c), for transactions. Internal to src/engine/. */
+/* Key states, for transactions. Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"

@@ -1,4 +1,4 @@
-/* The steps of claiming and settling that several operations share. Internal to src/engine/. */
+/* The steps of settling that several operations share. */
 #pragma once
 
 #include "engine/messages.h"

@@ -4,7 +4,7 @@
 #include "engine/store/context.h"
 
 /* All that is told of a message; the spans as in engine_message. A payload of more bytes than that is not
- * read: its p is NULL. (read.c) */
+ * read: its p is NULL. */
 void view_slot(struct engine *e, const struct slot *s, size_t payload_most,
                struct message_view *ret);
 /* The same, but headers that are stored only in the envelope are not converted to JSON. */

@@ -1,4 +1,4 @@
-/* The table of cause groups, and the ordered sets of their letters. */
+/* The table of cause groups. */
 #pragma once
 
 #include "engine/state/state.h"
@@ -7,8 +7,6 @@ struct engine_state;
 struct group;
 struct queue;
 struct record_group;
-
-/* -- cause groups (group_table.c) -------------------------------------------------------------- */
 
 struct group *group_at(const struct engine_state *st, uint32_t place);
 struct group *group_by_number(const struct engine_state *st, uint32_t number); /* or NULL */

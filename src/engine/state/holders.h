@@ -1,5 +1,4 @@
-/* Who has a message, as whoever claimed it counts: a number that stands beside the lease, and is told what becomes
- * of it. Not durable: after a restart nobody is named. */
+/* Stores the holder (engine/holders.h) of a message in processing, and notifies it of changes. */
 #pragma once
 
 #include "engine/holders.h"

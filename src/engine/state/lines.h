@@ -11,7 +11,7 @@ struct line_place;
 struct queue;
 struct slot;
 
-/* Implemented in lines.c. */
+/* The placeholders of key_holds.h. */
 uint32_t line_add_placeholder(struct engine_state *st, const struct queue *q,
                               const struct key_hold *h);
 void line_remove_placeholder(struct engine_state *st, uint32_t placeholder);

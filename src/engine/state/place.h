@@ -8,9 +8,9 @@
 struct extra;
 struct letter;
 
-/* Adds or removes all copies of the queue if that is about to change (place.c). */
+/* Adds or removes all copies of the queue if that is about to change. */
 void queue_index_copies(struct engine_state *st, struct queue *q, bool is_in_use);
-/* Sets `job_part` of an attached message. That can change the order of its copies (place.c). */
+/* Sets `job_part` of an attached message. That can change the order of its copies. */
 void letter_set_job_part(struct engine_state *st, struct letter *l, unsigned job_part);
 
 /* Lets a pending message wait, as if for a delay. The reverse of slot_end_aside. */

@@ -38,7 +38,7 @@ void queue_wake(struct engine_state *st, struct queue *q);
 struct queue *state_woken(struct engine_state *st);
 void queue_unwatch(struct queue *q);
 
-/* The queue is deleted: then only what died there stays, if that. (queues.c) */
+/* The queue is deleted: then only what died there stays, if that. */
 bool goes_with_queue(const struct queue *q, bool is_moved);
 
 bool queue_has_worker(const struct queue *q, int64_t now);

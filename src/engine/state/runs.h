@@ -8,7 +8,7 @@ struct engine_state;
 struct record_run;
 struct slot;
 
-/* `position`: of the record that names them (runs.c). */
+/* `position`: of the record that names them. */
 void apply_run(struct engine_state *st, const struct record_run *r, uint64_t position);
 
 bool slot_is_fresh(const struct engine_state *st, const struct slot *s); /* its first claim */

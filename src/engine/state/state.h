@@ -519,13 +519,9 @@ void apply_cleaned(struct engine_state *st, uint64_t segment);
 /* Sets the image of a detached slot. */
 void slot_take_image(struct engine_state *st, uint32_t i, const struct message_image *m);
 
-/* -- queues (queue_table.c) ------------------------------------------------------------------ */
-
 static inline bool queue_has_successes(const struct queue *q) {
     return q->count[STATE_SUCCEEDED] > q->not_returned;
 }
-
-/* -- idempotency keys (keys.c) --------------------------------------------------------------- */
 
 /* Owners in the timer heap. */
 #define TIMER_OF_QUEUE 0x80000000U

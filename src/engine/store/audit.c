@@ -1,5 +1,3 @@
-/* The audit: what people do with one message is written here, other entries by whoever does what they speak
- * of (append_audit); and all are read. */
 #include "engine/store/audit.h"
 
 #include "engine/leader_audit.h"

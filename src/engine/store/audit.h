@@ -3,7 +3,7 @@
 
 #include "engine/store/context.h"
 
-/* What a person did with one message of the queue (audit.c). */
+/* What a person did with one message of the queue. */
 struct audit_entry entry_about(const struct queue *q, int64_t now, enum audit_action action,
                                uint64_t id, const struct act *who, const char *result);
 /* The entry alone as one frame. ERR_DISK_FULL. */
@@ -13,8 +13,7 @@ enum err emit_audit_entry(struct engine *e, enum log_use use,
 enum err emit_state_audited(struct engine *e, enum log_use use, const struct record_state *r,
                             const struct audit_entry *entry) MUST_CHECK;
 
-/* These two return false if the record is damaged (audit.c, key_locks.c). The entry is then a placeholder. The key's state is
- * empty, and its `queue` is 0 unless the key is still known. */
+/* False if the record is damaged. The entry is then a placeholder. */
 bool read_audit_entry(struct engine *e, uint64_t number, struct audit_entry *ret);
 
 /* Cut to what is kept. */

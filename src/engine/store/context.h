@@ -1,4 +1,4 @@
-/* The definition of struct engine, which all operations share. */
+/* The definition of struct engine, which all layers above state/ share. */
 #pragma once
 
 #include "engine/checkpoint.h"

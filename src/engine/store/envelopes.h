@@ -1,4 +1,4 @@
-/* What people change of a message that its envelope tells, too. */
+/* Reads and changes a message's envelope and the headers in it. */
 #pragma once
 
 #include "engine/store/context.h"

@@ -27,6 +27,7 @@ void read_message_head(struct engine *e, const struct slot *s, struct buf *into,
 void read_message_to_rewrite(struct engine *e, const struct slot *s, struct buf *into,
                              struct record_message *ret);
 
+/* False if the record is damaged. The state is then empty, and its `queue` is 0 unless the key is still known. */
 bool read_key_state(struct engine *e, const struct key_entry *k, struct record_key_state *ret);
 
 /* The parts of a view that come from the log. Any thread. */

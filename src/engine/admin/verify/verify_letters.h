@@ -8,7 +8,7 @@
 __attribute__((format(printf, 2, 3))) bool complain(const struct complaint *c, const char *format,
                                                     ...);
 
-/* verify_letters.c: cause groups against their letters (S1), jobs against what says it is in them, and
+/* Cause groups against their letters (S1), jobs against what says it is in them, and
  * the sums of their counts (S5). */
 bool verify_letters(const struct engine *e, const struct complaint *c);
 

@@ -4,5 +4,5 @@
 #include "engine/admin/verify/verify.h"
 #include "engine/store/context.h"
 
-/* verify_lines.c: who stands in the line of his key, who is held, and what lines and queues count of it. */
+/* The messages in the line of each key, the held ones, and their counts in lines and queues. */
 bool verify_lines(const struct engine *e, const struct complaint *c);

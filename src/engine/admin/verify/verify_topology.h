@@ -4,7 +4,7 @@
 #include "engine/admin/verify/verify.h"
 #include "engine/store/context.h"
 
-/* verify_topology.c: exchanges and bindings against their indexes and counts. */
+/* Exchanges and bindings against their indexes and counts. */
 bool verify_topology(const struct engine *e, const struct complaint *c);
 uint64_t topology_live_bytes(const struct engine *e);
 uint64_t sum_topology(const struct engine *e);

@@ -1,4 +1,4 @@
-/* Internal to src/engine/. */
+/* The tick's part of error reports (engine/reports.h). */
 #pragma once
 
 #include "engine/store/context.h"

@@ -9,8 +9,6 @@
 
 #include "engine/store/append.h"
 
-/* -- moving (regroup.c) ------------------------------------------------------------------------ */
-
 /* Moves a dead letter and its unclaimed copies to the cause that `task` gives it. It stays if there is no room for a new group. The
  * caller has checked that the log has REGROUP_ROOM. */
 void letter_regroup(struct engine *e, int64_t now, const struct slot *s, enum regroup_task task);

@@ -1,4 +1,3 @@
-/* Creates, shows and changes jobs over many dead letters. */
 #include "engine/redrive/jobs/jobs.h"
 
 #include "engine/inspect/masking.h"

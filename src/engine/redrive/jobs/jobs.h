@@ -1,5 +1,4 @@
-/* What the files about jobs share: jobs.c creates, shows and changes them, control.c drives them, redrive.c sends their letters, and
- * job_plan.c makes a dry run. */
+/* Creates, shows and changes jobs. control.c drives them, redrive.c sends their letters, and job_plan.c makes a dry run. */
 #pragma once
 
 #include "engine/letters.h"
@@ -29,12 +28,8 @@ struct audit_entry job_entry(const struct record_job *r, int64_t now, enum audit
 /* The image and who wants it so, as one frame; the room was checked. */
 void emit_job(struct engine *e, const struct record_job *r, const struct audit_entry *entry);
 
-/* -- waiting for a deployment (deployment.c) -------------------------------------------------------- */
-
 /* "job 7": who did it, in a story. */
 struct span job_actor(uint32_t number, char text[static 24]);
-
-/* -- what waits (cancel.c): nothing is marked, what the walk comes to changes at once -------------- */
 
 /* The class of the writes that carry out a job of this kind. */
 enum log_use job_log_use(const struct record_job *r);

@@ -10,7 +10,7 @@ struct selection {
     struct outbound_route route; /* of the last letter */
 };
 bool selection_add(struct selection *sel, const struct slot *s, const struct letter *l);
-/* Bounded steps (selection.c, order.c). */
+/* Bounded steps. */
 void job_select_some(struct engine *e, struct job *j, int64_t now, struct time_budget *budget);
 
 void job_reselect_some(struct engine *e, struct job *j, struct time_budget *budget);

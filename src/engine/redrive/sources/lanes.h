@@ -1,4 +1,4 @@
-/* The tables of lanes.h. Internal to src/engine/redrive/sources/. */
+/* The tables of engine/lanes.h, and their use by redrives. */
 #pragma once
 
 #include "base/hash_table.h"

@@ -3,8 +3,6 @@
 
 #include "engine/store/context.h"
 
-/* -- entries (sources.c) ----------------------------------------------------------------------- */
-
 /* Appends, in COLLECTED_BYTES_MAX, the count of engine_source_collected. */
 #define COLLECTED_BYTES_MAX 512
 void append_collected(struct engine *e, struct span name, uint64_t count);
