@@ -9,6 +9,7 @@ import pathlib
 import re
 import subprocess
 import sys
+from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 
@@ -48,7 +49,8 @@ MAY_INCLUDE = {
                            "service/dispatcher.h", "wire"},
     "push": PROTOCOL | {"engine/lineage.h", "log/log_part.h", "outbound", "service/dispatcher.h", "wire/pubsub"},
     "history": {"base", "model", "net", "service/service.h"} | VERBS,
-    "app": {"base", "model", "log", "engine", "net", "service", "replica", "alerts", "history", "http", "api", "amqp", "sqs", "desk", "cli",
+    "app": VERBS | LOG_MANAGEMENT | {
+            "base", "model", "log", "net", "service", "replica", "alerts", "history", "http", "api", "amqp", "sqs", "desk", "cli",
             "backup", "outbound/proxy.h", "push", "sources", "otlp/otlp.h", "pubsub/pubsub.h", "servicebus/servicebus.h"},
     "http": {"base", "net"},
     "api": PROTOCOL | {"alerts/alerts.h", "engine/upkeep.h", "history/history.h", "http", "log/log_copy.h", "service/cluster.h",
@@ -66,6 +68,9 @@ MAY_INCLUDE = {
     "cli/guard": {"base", "cli", "sources/kafka/group.h", "sources/kafka/trial_topic.h"},
     "cli/backup": {"base", "model", "backup", "cli", "log/format.h"},
 }
+
+# The folders of src/engine/, lowest first. Each uses only itself, lower ones, and the types of the headers in the engine's root.
+ENGINE_LAYERS = ["state", "store", "inspect", "delivery", "publish", "redrive", "admin"]
 
 # Headers of other projects, by their beginning, and the files of src/ that may know them.
 FOREIGN = {
@@ -163,6 +168,46 @@ def includes_follow_the_layers():
                     yield f"{name}:{number}: <{header}> is not for this file, but for {where} in src/"
             elif header not in STANDARD and not header.startswith(STANDARD_FOLDERS):
                 yield f"{name}:{number}: <{header}> is no header this project uses"
+
+
+def engine_layer(name: str) -> int:
+    """The index in ENGINE_LAYERS, or -1 for the root and for an unknown folder."""
+    folder = name.removeprefix("src/").split("/")[1]
+    return ENGINE_LAYERS.index(folder) if folder in ENGINE_LAYERS else -1
+
+
+def engine_functions() -> dict[str, str]:
+    """The file that defines each function with external linkage. Relies on the format, like files_and_functions_are_short."""
+    head = re.compile(r"^(?!static)\w[^;{}(=]*\b(\w+)\([^;{]*\{$", re.M)
+    return {function: name for name in tree("src/engine/*.c") for function in head.findall(code_of(name))}
+
+
+def engine_uses_only_lower_layers() -> Iterator[str]:
+    """Calls are checked too, because any layer may include a header of the root."""
+    defined_in = engine_functions()
+    for name in tree("src/engine/*.[ch]"):
+        layer = engine_layer(name)
+        if layer < 0 and not re.fullmatch(r"src/engine/\w+\.h", name):
+            yield f"{name}:1: belongs in one of {', '.join(ENGINE_LAYERS)}"
+        code = code_of(name)
+        statics = set(re.findall(r"^static [^;{}(=]*\b(\w+)\(", code, re.M))
+        for number, (line, code_line) in enumerate(zip(text_of(name).splitlines(), code.splitlines(), strict=True), 1):
+            used = {header: header for header in re.findall(r'^\s*#\s*include\s+"(engine/[^"]+)"', line)}
+            if layer >= 0:
+                words = re.findall(r"(?<![.>])\b(engine_\w+|\w+(?=\())", code_line)
+                used |= {word: defined_in[word] for word in words if word in defined_in and word not in statics}
+            for subject, owner in used.items():
+                if engine_layer(owner) > layer:
+                    yield f"{name}:{number}: {subject} is in a higher layer, {ENGINE_LAYERS[engine_layer(owner)]}/"
+
+
+def engine_modules_have_their_own_headers() -> Iterator[str]:
+    """A function is declared beside its source file, or in the root if it is part of the engine's interface."""
+    defined_in = engine_functions()
+    for name in tree("src/engine/*/*.h"):
+        for function in re.findall(r"^(?!static|typedef)\w[^;{}(=]*\b(\w+)\(", code_of(name), re.M):
+            if (source := defined_in.get(function)) and source.removesuffix(".c") != name.removesuffix(".h"):
+                yield f"{name}:1: {function} belongs in the header of {source}"
 
 
 def includes_stay_in_the_tree_or_its_folder():
@@ -284,6 +329,8 @@ def nothing_is_left_to_do():
 
 RULES = [
     includes_follow_the_layers,
+    engine_uses_only_lower_layers,
+    engine_modules_have_their_own_headers,
     includes_stay_in_the_tree_or_its_folder,
     every_source_is_built,
     files_and_functions_are_short,
