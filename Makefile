@@ -1,6 +1,7 @@
 # Meson and the scripts do the work. Each target first installs the Debian packages that it lacks, with sudo unless run as root.
 #
-#   make           the release build: build/nixie
+#   make           build/nixie, the tests and the benchmarks
+#   make optimized build-optimized/nixie, as fast as the package; for make install and make bench
 #   make run       builds, starts the server on ./data
 #   make test      the quick suite; the last line is "N passed, N failed"
 #   make test-all  every test: also sanitizers, linters, fuzzing, a browser, Kafka, packaging and third-party clients
@@ -36,8 +37,8 @@ FUZZ_SECONDS ?= 60
 ADDRESS ?= 127.0.0.1:8072
 DATA ?= data
 
-.PHONY: all program run test test-all drills conformance test-clients test-cluster demo demo-outage bench lint sim fuzz asan tsan without-amqp fuzz-build \
-	asan-quick demo-kafka docs format deb install uninstall clean
+.PHONY: all program test-programs optimized run test test-all drills conformance test-clients test-cluster demo demo-outage bench lint sim fuzz asan \
+	tsan without-amqp fuzz-build asan-quick demo-kafka docs format deb install uninstall clean
 # One verb after the other: what builds has all cores.
 .NOTPARALLEL:
 
@@ -47,6 +48,13 @@ all: build/build.ninja
 # Without the tests and benchmarks.
 program: build/build.ninja
 	@$(NINJA) -C build nixie
+
+# What the tests run: without the benchmarks and the generated man pages.
+test-programs: build/build.ninja
+	@$(NINJA) -C build test-programs
+
+optimized: build-optimized/build.ninja
+	@$(NINJA) -C build-optimized nixie
 
 run: program
 	@scripts/run $(ADDRESS) $(DATA)
@@ -78,8 +86,9 @@ demo-outage: needs-demo program
 demo-kafka: needs-demo-kafka program
 	@examples/demo-kafka/run
 
-bench: needs-test all
-	@bench/run
+bench: needs-test build-optimized/build.ninja
+	@$(NINJA) -C build-optimized bench-programs
+	@bench/run --build build-optimized
 
 docs: needs-docs
 	@/usr/bin/python3 -B -m mkdocs build --strict
@@ -114,12 +123,15 @@ NEEDS = $(addprefix needs-,build asan deb docs lint fuzz demo demo-kafka quick t
 $(NEEDS): needs-%:
 	@scripts/setup $*
 
-build/build.ninja build-tsan/build.ninja build-without-amqp/build.ninja: | needs-build
+build/build.ninja build-optimized/build.ninja build-tsan/build.ninja build-without-amqp/build.ninja: | needs-build
 build-asan/build.ninja build-asan-quick/build.ninja: | needs-asan
 build-fuzz/build.ninja: | needs-fuzz
 
 build/build.ninja:
-	@$(MESON) setup $(LINE_TABLES) -Dhot_lto=true -Dwerror=$(WERROR) build
+	@$(MESON) setup $(LINE_TABLES) -Doptimization=g -Dhot_lto=true -Dwerror=$(WERROR) build
+
+build-optimized/build.ninja:
+	@$(MESON) setup $(LINE_TABLES) -Db_lto=true build-optimized
 
 build-asan/build.ninja:
 	@$(MESON) setup $(FOR_TESTS) -Db_sanitize=address,undefined build-asan
@@ -146,11 +158,11 @@ format: needs-lint
 deb: needs-deb
 	@scripts/deb
 
-install: build/build.ninja
+install: build-optimized/build.ninja
 	@scripts/install "$(PREFIX)" "$(DESTDIR)"
 
-uninstall: build/build.ninja
+uninstall: build-optimized/build.ninja
 	@scripts/install --remove "$(PREFIX)" "$(DESTDIR)"
 
 clean:
-	rm -rf build build-asan build-asan-quick build-tsan build-without-amqp build-fuzz build-lint build-deb build-docs
+	rm -rf build build-optimized build-asan build-asan-quick build-tsan build-without-amqp build-fuzz build-lint build-deb build-docs

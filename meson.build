@@ -17,6 +17,8 @@ if get_option('b_ndebug') != 'false'
 endif
 
 sanitized = get_option('b_sanitize') != 'none'
+# For the code that most requests run: docs/design/development.md#build-time.
+hot_options = get_option('hot_lto') ? ['optimization=2'] : []
 
 add_project_arguments(
   '-D_GNU_SOURCE',
@@ -31,14 +33,10 @@ if sanitized
 elif get_option('optimization') not in ['0', 'plain']
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', language: 'c')
 endif
-# With b_lto, tests and benchmarks link the ordinary code in the program's objects. Without -fno-lto, gcc would optimize it again for each.
-test_link_args = []
-if get_option('b_lto') and get_option('tests')
-  add_project_arguments('-ffat-lto-objects', language: 'c')
-  test_link_args += '-fno-lto'
+if get_option('optimization') == 'g'
+  # At this level, gcc's analysis is too weak to avoid false reports. scripts/lint has the warning, at -O2.
+  add_project_arguments(cc.get_supported_arguments('-Wno-maybe-uninitialized'), language: 'c')
 endif
-# lld links the hundreds of test programs in a quarter of the time. It cannot run gcc's link-time optimizer, which the program needs.
-test_link_args += cc.get_supported_link_arguments('-fuse-ld=lld')
 if get_option('fuzz')
   # Coverage for the fuzzer in everything; its main() only in the targets.
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
@@ -78,36 +76,26 @@ if not llhttp.found()
       llhttp_src / 'api.c', llhttp_src / 'http.c', llhttp_src / 'llhttp.c',
       include_directories: llhttp_include,
       c_args: ['-w', '-DLLHTTP_STRICT_MODE=1'],
-      override_options: ['warning_level=0', 'werror=false'],
+      override_options: ['warning_level=0', 'werror=false'] + hot_options,
       gnu_symbol_visibility: 'hidden'))
 endif
 
 # -- the program ------------------------------------------------------------------------------------------
-
-# Link-time optimization nearly doubles a file's compile time. The package applies it to all files (b_lto), and `make` only to these
-# folders, which gain the most from it: docs/design/development.md#build-time.
-hot_folders = get_option('hot_lto') ? ['base', 'log', 'engine', 'net', 'service', 'http', 'amqp'] : []
-hot_args = get_option('hot_lto') ? ['-flto=auto'] : []
 
 # Each folder's meson.build adds its files, one a line in alphabetical order:
 #     core_sources += files(
 #       'bytes.c',
 #       'clock.c',
 #     )
+# A file in which an ordinary request spends its time goes to hot_sources instead.
+core_sources = []
 hot_sources = []
-other_sources = []
 foreach folder : ['base', 'model', 'wire', 'log', 'engine', 'net', 'service', 'credentials', 'replica', 'backup', 'outbound', 'sources', 'alerts', 'push', 'history', 'http', 'api', 'amqp', 'amqp1', 'servicebus', 'sqs', 'grpc', 'pubsub', 'otlp', 'desk', 'app', 'cli']
-  core_sources = []
   subdir('src' / folder)
-  if folder in hot_folders
-    hot_sources += core_sources
-  else
-    other_sources += core_sources
-  endif
 endforeach
 
 # --git-dir keeps Git from reporting an unrelated repository that encloses an unpacked source archive.
-other_sources += vcs_tag(input: 'src/base/commit.c.in', output: 'commit.c', fallback: 'unknown',
+core_sources += vcs_tag(input: 'src/base/commit.c.in', output: 'commit.c', fallback: 'unknown',
   command: ['git', '--git-dir=' + meson.project_source_root() / '.git', 'rev-parse', '--short', 'HEAD'])
 
 src_include = include_directories('src')
@@ -116,12 +104,25 @@ core_dependencies = [threads, libm, libuv, openssl, libcurl, pcre2, utf8proc, ya
 
 # Symbols are hidden, so that ours and a shared library's of the same name never meet.
 core_settings = {'include_directories': src_include, 'dependencies': core_dependencies, 'gnu_symbol_visibility': 'hidden'}
-core_libraries = [static_library('nixie_core', other_sources, kwargs: core_settings)]
 
-program = executable('nixie', 'src/app/main.c', hot_sources,
-  c_args: hot_args,
-  link_args: hot_args,
-  link_with: core_libraries,
+if get_option('hot_lto')
+  # The link-time optimizer runs once and writes an ordinary object, which the program and the tests share. Only gcc can do that.
+  is_gcc = cc.get_id() == 'gcc'
+  hot_library = static_library('nixie_hot', hot_sources,
+    c_args: is_gcc ? ['-flto'] : [],
+    pic: false,
+    override_options: hot_options,
+    kwargs: core_settings)
+  core_sources += custom_target(input: hot_library, output: 'hot.o',
+    command: [cc.cmd_array(), '-r', '-nostdlib', is_gcc ? ['-flto=auto', '-flinker-output=nolto-rel'] : [], '-o', '@OUTPUT@',
+      '-Wl,--whole-archive', '@INPUT@', '-Wl,--no-whole-archive'])
+else
+  core_sources += hot_sources
+endif
+core_library = static_library('nixie_core', core_sources, kwargs: core_settings)
+
+program = executable('nixie', 'src/app/main.c',
+  link_with: core_library,
   install: true,
   kwargs: core_settings)
 
@@ -136,12 +137,8 @@ if not get_option('tests')
   subdir_done()
 endif
 
-# The hot folders again, as ordinary objects: linking a test must not run the optimizer.
-if get_option('hot_lto')
-  core_libraries += static_library('nixie_hot', hot_sources, kwargs: core_settings)
-endif
 nixie_core_dep = declare_dependency(
-  link_with: core_libraries,
+  link_with: core_library,
   include_directories: src_include,
   dependencies: core_dependencies)
 
@@ -194,23 +191,29 @@ sim_dep = declare_dependency(
   link_with: static_library('sim_world', sim_sources,
     include_directories: tests_include,
     dependencies: nixie_core_dep,
-    override_options: ['b_lto=false'],
     gnu_symbol_visibility: 'hidden'),
   dependencies: nixie_core_dep)
 
 if get_option('fuzz') or 'address' in get_option('b_sanitize')
   subdir('tests/fuzz')
 endif
-if not get_option('fuzz')
-  subdir('tests/unit')
-  subdir('tests/sim')
+if get_option('fuzz')
+  subdir_done()
 endif
-if not sanitized
-  subdir('bench')
-  # For tests/lib/preload.py. They replace functions of libc, so they are built without the project's flags.
-  foreach source : files('tests/crash/fail_fdatasync.c', 'tests/lib/bad_disk.c', 'tests/lib/hung_disk.c', 'tests/lib/slow_disk.c',
-    'tests/lib/cold_disk.c', 'tests/lib/count_inflate.c', 'tests/pubsub/hold_fdatasync.c')
-    custom_target(input: source, output: '@BASENAME@.so', build_by_default: true,
-      command: [cc.cmd_array(), '-shared', '-fPIC', '-o', '@OUTPUT@', '@INPUT@', '-ldl'])
-  endforeach
+subdir('tests/unit')
+subdir('tests/sim')
+if sanitized
+  subdir_done()
 endif
+subdir('bench')
+
+# For tests/lib/preload.py. They replace functions of libc, so they are built without the project's flags.
+preloads = []
+foreach source : files('tests/crash/fail_fdatasync.c', 'tests/lib/bad_disk.c', 'tests/lib/hung_disk.c', 'tests/lib/slow_disk.c',
+  'tests/lib/cold_disk.c', 'tests/lib/count_inflate.c', 'tests/pubsub/hold_fdatasync.c')
+  preloads += custom_target(input: source, output: '@BASENAME@.so', build_by_default: true,
+    command: [cc.cmd_array(), '-shared', '-fPIC', '-o', '@OUTPUT@', '@INPUT@', '-ldl'])
+endforeach
+
+alias_target('test-programs', program, unit_program, sim_program, sim_cluster_program, preloads)
+alias_target('bench-programs', program, bench_executables, preloads)

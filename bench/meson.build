@@ -22,10 +22,7 @@ bench_programs = {
   'redis_peer': ['redis_peer.c', 'resp.c'],
 }
 
+bench_executables = []
 foreach name, sources : bench_programs
-  executable(name, sources,
-    dependencies: nixie_core_dep,
-    override_options: ['b_lto=false'],
-    link_args: test_link_args,
-    gnu_symbol_visibility: 'hidden')
+  bench_executables += executable(name, sources, dependencies: nixie_core_dep, gnu_symbol_visibility: 'hidden')
 endforeach

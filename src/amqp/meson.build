@@ -3,9 +3,8 @@ if not get_option('amqp')
   subdir_done()
 endif
 
-core_sources += files(
+hot_sources += files(
   'access.c',
-  'auth.c',
   'basic_methods.c',
   'bodies.c',
   'buffered.c',
@@ -13,23 +12,27 @@ core_sources += files(
   'consumer.c',
   'content_write.c',
   'deliveries.c',
+  'front.c',
+  'handout.c',
+  'publish.c',
+  'queue_methods.c',
+  'session.c',
+  'work.c',
+)
+
+core_sources += files(
+  'auth.c',
   'directory.c',
   'equivalence.c',
   'exchange_methods.c',
   'failed.c',
-  'front.c',
-  'handout.c',
   'handshake.c',
   'heartbeat.c',
   'names.c',
-  'publish.c',
   'publish_options.c',
   'purge.c',
-  'queue_methods.c',
   'reply.c',
-  'session.c',
   'settings.c',
   'tx.c',
   'users_file.c',
-  'work.c',
 )

@@ -1,4 +1,9 @@
 # main.c is not listed: it is the one file outside the library.
+hot_sources += files(
+  'fronts.c',
+  'serve.c',
+)
+
 core_sources += files(
   'check.c',
   'checkpoints.c',
@@ -9,7 +14,6 @@ core_sources += files(
   'cluster_repair.c',
   'cluster_settings.c',
   'config.c',
-  'fronts.c',
   'leadership.c',
   'preflight.c',
   'proxy_settings.c',
@@ -21,7 +25,6 @@ core_sources += files(
   'salvage.c',
   'salvage_report.c',
   'scrubber.c',
-  'serve.c',
   'serve_disk.c',
   'serve_settings.c',
   'shared_settings.c',

@@ -1,9 +1,12 @@
-core_sources += files(
+hot_sources += files(
   'connection.c',
   'origin.c',
   'query.c',
   'request.c',
   'response.c',
+)
+
+core_sources += files(
   'server.c',
   'stream.c',
 )

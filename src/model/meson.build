@@ -1,3 +1,10 @@
+hot_sources += files(
+  'fields.c',
+  'scope.c',
+  'metadata/envelope.c',
+  'metadata/metadata.c',
+)
+
 core_sources += files(
   'access.c',
   'arn.c',
@@ -6,7 +13,6 @@ core_sources += files(
   'export_manifest.c',
   'expression.c',
   'failure_trend.c',
-  'fields.c',
   'log_identity.c',
   'mask.c',
   'message.c',
@@ -14,7 +20,6 @@ core_sources += files(
   'protection/slowdown.c',
   'patch.c',
   'retry_key.c',
-  'scope.c',
   'source_record.c',
   'topic.c',
   'triage.c',
@@ -63,9 +68,7 @@ core_sources += files(
   'fingerprint/validation.c',
   'fingerprint/vocabulary.c',
   'metadata/death_attributes.c',
-  'metadata/envelope.c',
   'metadata/header_table.c',
-  'metadata/metadata.c',
   'metadata/properties.c',
   'metadata/report_keys.c',
   'metadata/told.c',

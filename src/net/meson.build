@@ -1,15 +1,18 @@
-core_sources += files(
-  'budget.c',
+hot_sources += files(
   'conn.c',
   'conn_out.c',
+  'loop.c',
+  'reply_budget.c',
+)
+
+core_sources += files(
+  'budget.c',
   'crypto.c',
   'destination.c',
   'forwarded.c',
   'listener.c',
-  'loop.c',
   'probe_reserve.c',
   'relay.c',
-  'reply_budget.c',
   'send_window.c',
   'tls.c',
 )

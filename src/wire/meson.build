@@ -1,3 +1,9 @@
+hot_sources += files(
+  'sqs/attributes.c',
+  'sqs/md5.c',
+  'sqs/text.c',
+)
+
 core_sources += files(
   'amqp1/decimal.c',
   'amqp1/frame_read.c',
@@ -20,18 +26,18 @@ core_sources += files(
   'pubsub/json_write.c',
   'pubsub/message.c',
   'pubsub/resource.c',
-  'sqs/attributes.c',
-  'sqs/md5.c',
   'sqs/sign.c',
-  'sqs/text.c',
 )
 
 if get_option('amqp')
-  core_sources += files(
+  hot_sources += files(
     'amqp/content.c',
-    'amqp/deaths.c',
     'amqp/frame.c',
     'amqp/method.c',
+  )
+
+  core_sources += files(
+    'amqp/deaths.c',
     'amqp/table.c',
     'amqp/table_json.c',
   )

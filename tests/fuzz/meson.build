@@ -84,7 +84,10 @@ fuzz_dependencies = {
 if get_option('fuzz')
   fuzz_main = declare_dependency(link_args: '-fsanitize=fuzzer')
 else
-  fuzz_main = declare_dependency(link_with: static_library('replay', 'replay.c'), link_args: test_link_args)
+  # lld links the many targets in a quarter of the time.
+  fuzz_main = declare_dependency(
+    link_with: static_library('replay', 'replay.c'),
+    link_args: cc.get_supported_link_arguments('-fuse-ld=lld'))
 endif
 
 fuzz_programs = []

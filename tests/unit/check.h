@@ -1,9 +1,20 @@
 /* The whole of the unit-test framework: CHECK says what failed and goes on; RUN names a case; check_done() prints the totals that
- * `make test` adds up. One program a module. */
+ * `make test` adds up. Each module has one suite, and all suites are linked into one program (main.c). */
 #pragma once
+
+#include "suites.h"
 
 #include <stdio.h>
 #include <string.h>
+
+/* A suite is written as a program. This turns its `int main(...)` into a static function, and registers it. */
+static int suite_main(int argc, char **argv);
+#define main(...)                                                                                  \
+    suite_main(int argc, char **argv);                                                             \
+    __attribute__((constructor)) static void register_this_suite(void) {                           \
+        suite_register(__FILE__, suite_main);                                                      \
+    }                                                                                              \
+    static int suite_main(__attribute__((unused)) int argc, __attribute__((unused)) char **argv)
 
 static int check_failed_in_case, check_cases_passed, check_cases_failed;
 

@@ -1,4 +1,4 @@
-# One program a module: NAME here is test_NAME.c; the last line each prints is "N passed, N failed".
+# One suite per module: NAME here is test_NAME.c, and `unit NAME` runs it.
 unit_tests = [
   'address_rules',
   'alert',
@@ -178,20 +178,26 @@ unit_tests = [
   'workers',
 ]
 
-# The tests are not optimized, which would take longer than running them. The code under test is.
+unit_suites = []
+unit_sources = ['main.c']
 foreach name : unit_tests
-  if name.startswith('amqp_') and not get_option('amqp')
-    continue
+  if get_option('amqp') or not name.startswith('amqp_')
+    unit_suites += name
+    unit_sources += 'test_' + name + '.c'
   endif
-  test(name,
-    executable('test_' + name,
-      'test_' + name + '.c',
-      include_directories: tests_include,
-      dependencies: sim_dep,
-      c_args: ['-U_FORTIFY_SOURCE'] + (name == 'policy_fields' ? ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())] : []),
-      override_options: ['b_lto=false', 'optimization=0'],
-      link_args: test_link_args,
-      gnu_symbol_visibility: 'hidden'),
+endforeach
+
+# The tests are not optimized, which would take longer than running them. The code under test is.
+unit_program = executable('unit', unit_sources,
+  include_directories: tests_include,
+  dependencies: sim_dep,
+  c_args: ['-U_FORTIFY_SOURCE', '-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())],
+  override_options: ['optimization=0'],
+  gnu_symbol_visibility: 'hidden')
+
+foreach name : unit_suites
+  test(name, unit_program,
+    args: name,
     timeout: name in ['lifecycle_sequences', 'log_cache', 'pacing_sim', 'salvage'] ? 300 : 30,
     suite: 'unit')
 endforeach

@@ -3,6 +3,7 @@
 #include "log/log_io.h"
 #include "log/log_prefetch.h"
 
+#include <dlfcn.h>
 #include <errno.h>
 #include <linux/magic.h>
 #include <stdio.h>
@@ -13,18 +14,22 @@
 
 enum { MIB = 1024 * 1024, WRITTEN_BYTES = 2 * MIB };
 
-static long file_system;
-static int handle; /* written pages, and then a hole */
+static long file_system; /* 0 while another suite runs */
+static int handle;       /* written pages, and then a hole */
 
-/* These two replace the C library's. */
+#define REAL(function) (__extension__(__typeof__(&function)) dlsym(RTLD_NEXT, #function))
+
+/* These two replace the C library's in the whole unit program, so they forward the calls of other suites. */
 ssize_t preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags) {
-    (void)fd, (void)parts, (void)count, (void)offset, (void)flags;
+    if (file_system == 0)
+        return REAL(preadv64v2)(fd, parts, count, offset, flags);
     errno = EOPNOTSUPP;
     return -1;
 }
 
 int fstatfs(int fd, struct statfs *ret) {
-    (void)fd;
+    if (file_system == 0)
+        return REAL(fstatfs64)(fd, (struct statfs64 *)ret);
     *ret = (struct statfs){.f_type = file_system};
     return 0;
 }
