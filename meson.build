@@ -82,20 +82,30 @@ endif
 
 # -- the program ------------------------------------------------------------------------------------------
 
+# With hot_lto, these folders are not optimized, except for their hot_sources. They mostly wait for a user, the network or other folders.
+cold_folders = get_option('hot_lto') ? ['credentials', 'backup', 'outbound', 'sources', 'alerts', 'api', 'app', 'cli'] : []
+
 # Each folder's meson.build adds its files, one a line in alphabetical order:
 #     core_sources += files(
 #       'bytes.c',
 #       'clock.c',
 #     )
 # A file in which an ordinary request spends its time goes to hot_sources instead.
-core_sources = []
 hot_sources = []
+warm_sources = []
+cold_sources = []
 foreach folder : ['base', 'model', 'wire', 'log', 'engine', 'net', 'service', 'credentials', 'replica', 'backup', 'outbound', 'sources', 'alerts', 'push', 'history', 'http', 'api', 'amqp', 'amqp1', 'servicebus', 'sqs', 'grpc', 'pubsub', 'otlp', 'desk', 'app', 'cli']
+  core_sources = []
   subdir('src' / folder)
+  if folder in cold_folders
+    cold_sources += core_sources
+  else
+    warm_sources += core_sources
+  endif
 endforeach
 
 # --git-dir keeps Git from reporting an unrelated repository that encloses an unpacked source archive.
-core_sources += vcs_tag(input: 'src/base/commit.c.in', output: 'commit.c', fallback: 'unknown',
+warm_sources += vcs_tag(input: 'src/base/commit.c.in', output: 'commit.c', fallback: 'unknown',
   command: ['git', '--git-dir=' + meson.project_source_root() / '.git', 'rev-parse', '--short', 'HEAD'])
 
 src_include = include_directories('src')
@@ -105,7 +115,12 @@ core_dependencies = [threads, libm, libuv, openssl, libcurl, pcre2, utf8proc, ya
 # Symbols are hidden, so that ours and a shared library's of the same name never meet.
 core_settings = {'include_directories': src_include, 'dependencies': core_dependencies, 'gnu_symbol_visibility': 'hidden'}
 
+core_libraries = []
 if get_option('hot_lto')
+  core_libraries += static_library('nixie_cold', cold_sources,
+    c_args: '-U_FORTIFY_SOURCE',
+    override_options: ['optimization=0'],
+    kwargs: core_settings)
   # The link-time optimizer runs once and writes an ordinary object, which the program and the tests share. Only gcc can do that.
   is_gcc = cc.get_id() == 'gcc'
   hot_library = static_library('nixie_hot', hot_sources,
@@ -113,16 +128,16 @@ if get_option('hot_lto')
     pic: false,
     override_options: hot_options,
     kwargs: core_settings)
-  core_sources += custom_target(input: hot_library, output: 'hot.o',
+  warm_sources += custom_target(input: hot_library, output: 'hot.o',
     command: [cc.cmd_array(), '-r', '-nostdlib', is_gcc ? ['-flto=auto', '-flinker-output=nolto-rel'] : [], '-o', '@OUTPUT@',
       '-Wl,--whole-archive', '@INPUT@', '-Wl,--no-whole-archive'])
 else
-  core_sources += hot_sources
+  warm_sources += hot_sources
 endif
-core_library = static_library('nixie_core', core_sources, kwargs: core_settings)
+core_libraries += static_library('nixie_core', warm_sources, kwargs: core_settings)
 
 program = executable('nixie', 'src/app/main.c',
-  link_with: core_library,
+  link_with: core_libraries,
   install: true,
   kwargs: core_settings)
 
@@ -138,7 +153,7 @@ if not get_option('tests')
 endif
 
 nixie_core_dep = declare_dependency(
-  link_with: core_library,
+  link_with: core_libraries,
   include_directories: src_include,
   dependencies: core_dependencies)
 
