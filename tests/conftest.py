@@ -1,4 +1,7 @@
 """What the API and crash tests share: servers, clients, and what a failure shows."""
+import fcntl
+import gc
+import http.client
 import itertools
 import os
 import pathlib
@@ -7,16 +10,17 @@ import signal
 import subprocess
 import sys
 
-import hypothesis.configuration
 import pytest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
+from lib import fast_headers  # noqa: E402
 from lib import server as server_module  # noqa: E402
 from lib.client import T0, Client  # noqa: E402
 from lib.server import NIXIE, ROOT, Server  # noqa: E402
 
-hypothesis.configuration.set_hypothesis_home_dir(str(ROOT / ".hypothesis"))
+http.client.parse_headers = fast_headers.parse_headers
+os.environ["HYPOTHESIS_STORAGE_DIRECTORY"] = str(ROOT / ".hypothesis")
 os.environ["XDG_CONFIG_HOME"] = "/nonexistent"  # where a person's settings of the client would be
 names = itertools.count(1)
 failed = pytest.StashKey[bool]()
@@ -28,6 +32,26 @@ signal.signal(signal.SIGHUP, signal.SIG_DFL)
 
 def pytest_addoption(parser):
     parser.addoption("--part", default="1/1", metavar="K/N", help="run every Nth test, starting with the Kth")
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_collection():
+    """The modules and tests stay until the end, so the garbage collector need never scan them."""
+    gc.disable()
+    yield
+    gc.freeze()
+    gc.enable()
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_make_collect_report(collector):
+    """Every xdist worker imports every test file. With the lock, one compiles it and the others read the cached bytecode."""
+    if not isinstance(collector, pytest.Module):
+        yield
+        return
+    with open(collector.path) as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
 
 
 @pytest.hookimpl(trylast=True)

@@ -56,8 +56,9 @@ class Cli:
     # -- the API, for setting up and looking ------------------------------------------------------------------------
 
     def api(self, method, path="", body=None):
-        return requests.request(method, f"{self.url}/queues/{urllib.parse.quote(self.queue, safe='')}{path}", json=body,
-                                timeout=30)
+        with requests.Session() as session:
+            session.trust_env = False  # looking for proxies and credentials takes a third of the time
+            return session.request(method, f"{self.url}/queues/{urllib.parse.quote(self.queue, safe='')}{path}", json=body, timeout=30)
 
     def put(self, *payloads, **fields):
         """Enqueues; returns the ids."""

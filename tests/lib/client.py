@@ -1,5 +1,6 @@
 """A small HTTP client over http.client that keeps its connection and checks the form of every reply."""
 import datetime
+import functools
 import http.client
 import json
 import re
@@ -13,6 +14,7 @@ FORM = "%Y-%m-%d %H:%M:%S"
 NOTHING = object()
 
 
+@functools.cache
 def at(seconds, base=T0):
     """The time so many seconds after T0, as the API writes it."""
     return (datetime.datetime.strptime(base, FORM) + datetime.timedelta(seconds=seconds)).strftime(FORM)
@@ -63,9 +65,9 @@ TERMS = ("succeeded", "died_again", "open", "discarded", "skipped", "remaining")
 
 def strict_json(body):
     def members(pairs):
-        names = [name for name, _ in pairs]
-        assert len(names) == len(set(names)), f"duplicate members in a reply: {names}"
-        return dict(pairs)
+        by_name = dict(pairs)
+        assert len(by_name) == len(pairs), f"duplicate members in a reply: {[name for name, _ in pairs]}"
+        return by_name
 
     def constant(text):
         raise AssertionError(f"{text} is not JSON")

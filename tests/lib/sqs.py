@@ -1,5 +1,6 @@
 """Amazon SQS without a client of Amazon's: the same request in JSON 1.0, or as a form whose reply is XML."""
 import base64
+import functools
 import http.client
 import json
 import os
@@ -21,10 +22,22 @@ MAPPED = {"Attribute": "Attributes", "MessageAttribute": "MessageAttributes", "T
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"  # nobody is asked for credentials
 
 
-def connect(server, service="sqs", key="key", secret="secret", **options):
+@functools.cache
+def shared_loader():
+    """It caches the service models, which each session would otherwise parse again."""
+    import botocore.loaders
+    return botocore.loaders.create_loader()
+
+
+def connect(server, service="sqs", key="key", secret="secret", botocore_session=None, **options):
     """A client of SQS as boto3 makes it, with credentials of nobody."""
     import boto3
-    session = boto3.session.Session(aws_access_key_id=key, aws_secret_access_key=secret, region_name="eu-west-1", **options)
+    import botocore.session
+    if botocore_session is None:
+        botocore_session = botocore.session.get_session()
+        botocore_session.register_component("data_loader", shared_loader())
+    session = boto3.session.Session(aws_access_key_id=key, aws_secret_access_key=secret, region_name="eu-west-1",
+                                    botocore_session=botocore_session, **options)
     return session.client(service, endpoint_url=f"http://127.0.0.1:{server.port}")
 
 
