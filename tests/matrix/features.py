@@ -4,10 +4,10 @@ import decimal
 import json
 import os
 
-from matrix.adapters import CONSUMERS, Unsupported
+from matrix.adapters import ADAPTERS, CONSUMERS, Http, Unsupported
 from matrix.places import PLACES
 
-Feature = collections.namedtuple("Feature", "title scenario produces consumes")
+Feature = collections.namedtuple("Feature", "title scenario produces consumes converts")
 FEATURES = []
 
 HEADERS = {"text": "grüß", "digits": "7", "count": 7, "large": 2**53 + 1, "bytes": b"\0\xff"}
@@ -15,10 +15,14 @@ NESTED = {"null": None, "empty": "", "flag": True, "list": [1, "a", b"\xff"], "t
 PRICE = {"price": decimal.Decimal("1.25")}
 
 
-def feature(title, produces=None, consumes=None):
-    """`produces` and `consumes` name the capability that the scenario needs from each adapter."""
+def feature(title, produces=None, consumes=None, converts=False):
+    """`produces` and `consumes` name the capability that the scenario needs from each adapter.
+
+    `converts`: the scenario compares headers or properties. These are stored in the producer's form and converted for the consumer, so
+    each pair of protocols can differ. Other scenarios depend only on the engine's own fields, such as the key and the delivery count.
+    """
     def register(scenario):
-        FEATURES.append(Feature(title, scenario, produces, consumes))
+        FEATURES.append(Feature(title, scenario, produces, consumes, converts))
         return scenario
     return register
 
@@ -28,15 +32,21 @@ def supports(capabilities, name):
 
 
 def is_tested(feature, producer, consumer, place):
-    """Each pair of protocols meets in the default place and in one other, which rotates. NIXIE_MATRIX=full tests every place."""
+    """Each protocol meets itself in every place, and HTTP in the default place. NIXIE_MATRIX=full tests every pair in every place.
+
+    If the feature converts metadata, each pair meets in the default place and in one other, which rotates.
+    """
     if not (supports(producer.produces, feature.produces) and supports(consumer.consumes, feature.consumes)):
         return False
     if place.only_for is not None:
         return producer is consumer is place.only_for and feature.title not in place.excluded
-    if producer is consumer or place is PLACES[0] or os.environ.get("NIXIE_MATRIX") == "full":
+    own_producer = consumer if consumer in ADAPTERS else Http
+    if producer is own_producer or os.environ.get("NIXIE_MATRIX") == "full":
         return True
+    if not feature.converts:
+        return place is PLACES[0] and Http in (producer, consumer)
     others = [p for p in PLACES[1:] if p.only_for is None]
-    return place is others[(FEATURES.index(feature) + CONSUMERS.index(producer) + CONSUMERS.index(consumer)) % len(others)]
+    return place in (PLACES[0], others[(FEATURES.index(feature) + CONSUMERS.index(producer) + CONSUMERS.index(consumer)) % len(others)])
 
 
 def properties_for(c):
@@ -108,7 +118,7 @@ def queue_ttl(c):
     check_expiry(c)
 
 
-@feature("Text headers")
+@feature("Text headers", converts=True)
 def text_headers(c):
     """Headers with text values arrive unchanged"""
     headers = {"text": "grüß", "json": '{"a": "\\n"}'}
@@ -116,7 +126,7 @@ def text_headers(c):
     assert c.consume().headers == headers
 
 
-@feature("Header types", produces="headers", consumes="headers")
+@feature("Header types", produces="headers", consumes="headers", converts=True)
 def header_types(c):
     """Strings, integers and bytes keep their type and value, and decimals keep their digits"""
     c.send("x", headers=HEADERS | PRICE)
@@ -125,14 +135,14 @@ def header_types(c):
     assert str(received["price"]) == "1.25"
 
 
-@feature("Structured headers", produces="nested", consumes="nested")
+@feature("Structured headers", produces="nested", consumes="nested", converts=True)
 def structured_headers(c):
     """Tables, arrays, booleans, nulls and empty values arrive unchanged and in order"""
     c.send("x", headers=NESTED)
     assert list(c.consume().headers.items()) == list(NESTED.items())
 
 
-@feature("Standard properties", produces="properties", consumes="properties")
+@feature("Standard properties", produces="properties", consumes="properties", converts=True)
 def properties(c):
     """The message id, correlation id and content type reach the consumer, filters and `nixie show`"""
     sent = properties_for(c)
@@ -181,7 +191,7 @@ def park(c):
     assert c.drain() == ["a1", "a2"]
 
 
-@feature("Edit")
+@feature("Edit", converts=True)
 def edit(c):
     """Only the edited copy is delivered, with the original's other headers and properties"""
     send_full_message(c)
@@ -194,7 +204,7 @@ def edit(c):
     assert c.drain() == c.drain(c.storage) == []
 
 
-@feature("Redrive")
+@feature("Redrive", converts=True)
 def redrive(c):
     """The message returns to its source queue unchanged, with a new set of attempts"""
     send_full_message(c)
@@ -215,7 +225,7 @@ def discard(c):
     assert c.letters() == c.drain() == c.drain(c.storage) == []
 
 
-@feature("Export and import")
+@feature("Export and import", converts=True)
 def export_and_import(c):
     """A dead letter that is imported and redriven on another server is unchanged"""
     send_full_message(c)
@@ -237,7 +247,7 @@ def dump_and_apply(c):
     delivery_limit(c)
 
 
-@feature("Restart")
+@feature("Restart")  # it restores the stored form, whose conversion the redrive covers
 def restart(c):
     """Dead letters and the messages parked behind them survive `kill -9` unchanged"""
     c.switch_server()  # its log is shorter
