@@ -32,6 +32,12 @@ def events_of(runner, monkeypatch, *arguments, failing=None):
     return events
 
 
+def layer_steps(runner, layer):
+    """Lists a layer's steps without running them."""
+    runner["at_once"] = dict.items
+    return list(runner[layer]())
+
+
 def test_the_gate_builds_before_any_test(runner, monkeypatch):
     events = events_of(runner, monkeypatch, "gate")
     assert events[:6:2] == events[1:6:2] == ["build", "build_asan_quick", "build_quick_drills"]
@@ -40,9 +46,20 @@ def test_the_gate_builds_before_any_test(runner, monkeypatch):
 
 def test_a_full_run_has_every_layer_of_the_gate(runner, monkeypatch):
     full = set(events_of(runner, monkeypatch))
-    supersets = {"stored_data": ["release"], "build_quick_drills": ["drills"], "quick_protocols": ["amqp", "sqs", "pubsub", "servicebus"]}
+    supersets = {"stored_data": ["release"], "build_quick_drills": ["drills"], "quick_protocols": ["amqp", "sqs", "pubsub", "servicebus"],
+                 "bulk": ["api", "cli", "pubsub"]}
     gate = {layer for name in events_of(runner, monkeypatch, "gate") for layer in supersets.get(name, [name.removeprefix("quick_")])}
     assert gate < full
+
+
+def test_the_old_releases_run_only_on_request(runner, monkeypatch):
+    assert not {"build_old_releases", "old_releases"} & set(events_of(runner, monkeypatch))
+    assert events_of(runner, monkeypatch, "old_releases")[::2] == ["build_old_releases", "old_releases"]
+
+
+def test_each_unit_suite_is_in_one_layer(runner):
+    suites = [name for layer in ("unit", "slow_unit") for name, _ in layer_steps(runner, layer)]
+    assert sorted(f"test_{name}.c" for name in suites) == sorted(path.name for path in ROOT.glob("tests/unit/test_*.c"))
 
 
 def test_the_parts_of_a_suite_have_each_test_once(runner):

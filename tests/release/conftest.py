@@ -12,6 +12,12 @@ VERSIONS = dict(FORMATS)  # release numbers by commit
 RELEASES = list(VERSIONS)
 
 
+def pytest_itemcollected(item):
+    """Tests that need the program of a release before the last two belong to the layer old_releases."""
+    if hasattr(item, "callspec") and item.callspec.params.get("release") in RELEASES[:-2]:
+        item.add_marker("old_release")
+
+
 def releases_since(commit):
     return RELEASES[RELEASES.index(commit):]
 
