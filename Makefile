@@ -4,7 +4,7 @@
 #   make optimized build-optimized/nixie, as fast as the package; for make install and make bench
 #   make run       builds, starts the server on ./data
 #   make test      the quick suite; the last line is "N passed, N failed"
-#   make test-all  every test: also sanitizers, linters, fuzzing, a browser, Kafka, packaging and third-party clients
+#   make test-all  every test but those of older releases: also sanitizers, linters, fuzzing, a browser, Kafka, packaging and third-party clients
 #   make drills    the incidents with real consumers; the last line is "N of M cells pass"
 #   make conformance  all RabbitMQ clients; PEER=rabbitmq runs them against rabbitmq-server
 #   make test-clients  the slow RabbitMQ and Amazon SQS clients
@@ -60,7 +60,7 @@ run: program
 	@scripts/run $(ADDRESS) $(DATA)
 
 test: needs-quick
-	@scripts/test build unit quick contract docs
+	@scripts/test quick_build unit quick contract docs
 
 test-all: needs-conformance
 	@scripts/test
