@@ -1,7 +1,7 @@
 # Meson and the scripts do the work. Each target first installs the Debian packages that it lacks, with sudo unless run as root.
 #
 #   make           build/nixie, the tests and the benchmarks
-#   make optimized build-optimized/nixie, as fast as the package; for make install and make bench
+#   make optimized build-optimized/nixie with the package's optimization, and the benchmarks
 #   make run       builds, starts the server on ./data
 #   make test      the quick suite; the last line is "N passed, N failed"
 #   make test-all  every test but those of older releases: also sanitizers, linters, fuzzing, a browser, Kafka, packaging and third-party clients
@@ -54,7 +54,7 @@ test-programs: build/build.ninja
 	@$(NINJA) -C build test-programs
 
 optimized: build-optimized/build.ninja
-	@$(NINJA) -C build-optimized nixie
+	@$(NINJA) -C build-optimized bench-programs
 
 run: program
 	@scripts/run $(ADDRESS) $(DATA)
@@ -86,9 +86,8 @@ demo-outage: needs-demo program
 demo-kafka: needs-demo-kafka program
 	@examples/demo-kafka/run
 
-bench: needs-test build-optimized/build.ninja
-	@$(NINJA) -C build-optimized bench-programs
-	@bench/run --build build-optimized
+bench: needs-test optimized
+	@bench/run
 
 docs: needs-docs
 	@/usr/bin/python3 -B -m mkdocs build --strict

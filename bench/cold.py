@@ -17,7 +17,7 @@ class ColdNixie(Nixie):
     def command(self) -> list[Any]:
         library = self.settings.build / "cold_disk.so"
         if not library.exists():
-            raise Trouble(f"{library} is missing: run make")
+            raise Trouble(f"{library} is missing: run make optimized")
         return ["env", f"LD_PRELOAD={library}", f"COLD_DISK_US={READ_US}", *super().command()]
 
     def call(self, method: str, path: str, body: object = None) -> Any:
