@@ -21,7 +21,7 @@ struct failure {
 };
 void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *reported);
 
-/* AMQP's two ways to give back a message in processing. */
+/* A consumer requeues a message in processing, or rejects it for good. */
 void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
 void reject_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
 /* Replaces both in a queue with `retry_rejected`. */

@@ -3,7 +3,7 @@
 
 #include "engine/store/context.h"
 
-/* 0 = never. */
+/* The earlier of two times, where 0 means never. */
 int64_t earlier_deadline(int64_t a, int64_t b);
 /* True if the retention of the queue that stores the letter covers it. */
 bool retention_covers(struct letter_place start, const struct slot *s, const struct letter *l);

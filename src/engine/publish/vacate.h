@@ -12,6 +12,6 @@ bool queue_make_way(struct engine *e, struct queue *q, uint32_t *budget) MUST_CH
 /* It is in use again: before anything comes to it. Its policy's texts move. False: no room. */
 bool queue_bring_back(struct engine *e, struct queue *q) MUST_CHECK;
 
-/* Removes up to `most` messages of such a queue, then the queue itself; returns the work done, or 0 without disk space. With
- * `may_postpone`, it also stops at an uncached resent letter. */
+/* Removes up to `most` messages of a dropped or deleted queue, and then the queue unless it keeps letters. Returns the work done, or 0
+ * without disk space. With `may_postpone`, it also stops at an uncached resent letter. */
 uint32_t queue_empty_some(struct engine *e, struct queue *q, uint32_t most, bool may_postpone);

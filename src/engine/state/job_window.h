@@ -1,5 +1,5 @@
 /* The window of a redrive: how many of its letters may await an outcome (docs/design/redrive.md#pacing).
- * Only arithmetic; engine/redrive/jobs/pacing.h supplies the events. Not durable: after a restart it starts small again.
+ * Only arithmetic; engine/store/job_feedback.h supplies the events. Not durable: after a restart it starts small again.
  *
  * W1 The size is never below the initial size.
  * W2 A success adds at most one letter, and a failure removes one.

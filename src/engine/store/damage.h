@@ -44,6 +44,7 @@ void damage_suspect_sharers(struct engine *e, uint64_t number);
 bool damage_begin_step(struct engine *e, int64_t now);
 /* The slot of the next suspect that is damaged and can be set aside; 0 if there is none, or the budget is spent. */
 uint32_t damage_next_confirmed(struct engine *e, struct time_budget *budget);
+/* True if the sweep or the suspects need another step. */
 bool damage_has_work(const struct engine *e);
 /* True if compaction should wait before it rewrites data that it has read (engine_set_repair_grace). */
 bool damage_awaits_repair(struct engine *e);

@@ -25,8 +25,8 @@ struct target {
     struct carry carry;
     size_t bytes;
 };
-/* `s` is NULL for a message that only arrives: then t->message is set. */
 void target_begin(struct target *t);
+/* `s` is NULL for a message that only arrives: then t->message is set. */
 void target_find(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
                  const struct failure_facts *facts, struct target *t);
 /* Moves the message, dead by now in the same frame, to its target. `facts`: of its last failure;

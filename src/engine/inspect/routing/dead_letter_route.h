@@ -1,11 +1,11 @@
-/* Dead-letter exchanges: a message that dies in a queue which names one goes through it by its
- * ordinary rules, to all queues found, in the frame of its death. Where none is found it stays. */
+/* Finds the queues to which a message moves when it dies: the queue's `dead_target`, or all that its dead-letter exchange routes
+ * to. If there are none, the message stays. */
 #pragma once
 
 #include "engine/inspect/routing/route.h"
 #include "engine/store/context.h"
 
-/* Only finds its queues, and adds the death to the message's envelope `v`. */
+/* Routes through the dead-letter exchange of `q`, and adds the death to the message's envelope `v`. */
 void dead_letter_route(struct engine *e, const struct queue *q, int64_t now,
                        const struct death_info *death, const struct record_message *m,
                        struct envelope *v, struct routes *r);

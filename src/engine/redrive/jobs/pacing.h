@@ -1,4 +1,4 @@
-/* Paces a redrive by its outcomes: feeds its window (state/job_window.h), and computes its share of failures and its duration.
+/* Paces a redrive by its outcomes: applies its window (state/job_window.h), and computes its share of failures and its duration.
  * Internal to src/engine/.
  *
  * By default, the window only gives `stop_if` the time to act: it changes no order, and never waits for a consumer indefinitely.
