@@ -136,10 +136,10 @@ build-asan/build.ninja:
 	@$(MESON) setup $(FOR_TESTS) -Db_sanitize=address,undefined build-asan
 
 # For the gate's short sample, where optimization costs more time than it saves. Undefined behavior traps, and AddressSanitizer prints the
-# stack: UBSan's own messages need tables that slow down every start.
+# stack: UBSan's own messages need tables that slow down every start. Checks compile faster as calls than inline.
 build-asan-quick/build.ninja:
-	@$(MESON) setup -Doptimization=0 -Ddebug=false -Dc_args="-g1 -fsanitize-undefined-trap-on-error" -Db_sanitize=address,undefined \
-		build-asan-quick
+	@$(MESON) setup -Doptimization=0 -Ddebug=false -Db_sanitize=address,undefined build-asan-quick \
+		-Dc_args="-g1 -fsanitize-undefined-trap-on-error --param=asan-instrumentation-with-call-threshold=0"
 
 build-without-amqp/build.ninja:
 	@$(MESON) setup $(FOR_TESTS) -Doptimization=0 -Damqp=false build-without-amqp
