@@ -46,8 +46,7 @@ def test_the_gate_builds_before_any_test(runner, monkeypatch):
 
 def test_a_full_run_has_every_layer_of_the_gate(runner, monkeypatch):
     full = set(events_of(runner, monkeypatch))
-    supersets = {"stored_data": ["release"], "build_quick_drills": ["drills"], "quick_protocols": ["amqp", "sqs", "pubsub", "servicebus"],
-                 "bulk": ["api", "cli", "pubsub"]}
+    supersets = {"stored_data": ["release"], "build_quick_drills": ["drills"], "quick_protocols": ["amqp", "sqs", "pubsub", "servicebus"]}
     gate = {layer for name in events_of(runner, monkeypatch, "gate") for layer in supersets.get(name, [name.removeprefix("quick_")])}
     assert gate < full
 

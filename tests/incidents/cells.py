@@ -21,9 +21,9 @@ CONSUMERS = {
 }
 # Row by row, so that the longest cell, kafka-01, starts early, and few brokers run at once.
 CELLS = {f"{consumer}-{row:02}": (consumer, row) for row in ALL_ROWS for consumer, (_, rows) in CONSUMERS.items() if row in rows}
-QUICK = {"celery-01", "celery-02", "python-03", "python-04", "python-05", "pika-06", "python-07", "typescript-08", "boto3-09",
-         "servicebus-10", "python-12"}
-SIMULATED_IN_GATE = {11, 13}  # the sample of tests/fleet has these incidents, at a quarter of the cost
+QUICK = {"celery-01", "celery-02", "python-03", "python-04", "typescript-08", "boto3-09", "servicebus-10", "python-12"}
+# These cost several times as much with real consumers. The simulators redrive as in 5 to 7, and the sample of tests/fleet has the others.
+SIMULATED_IN_GATE = {5, 6, 7, 11, 13}
 
 
 def adapter_class(consumer):
