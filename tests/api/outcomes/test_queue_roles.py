@@ -118,3 +118,17 @@ def test_a_letter_that_is_only_read_keeps_its_cause_in_the_next_dlq(world, endin
     world.wait(11)
     assert dlq.claim() is None
     assert (causes(), lot.counts()["pending"]) == (before, 1)
+
+
+def test_a_parked_letter_that_names_a_delay_queue_does_not_give_it_workers(world):
+    orders, errors = world.queue(max_retries=3), world.queue(error_queue=True)
+    delay = world.queue(protocols=leads_to(orders, 10))
+    delay.enqueue("scheduled")
+    world.wait(11)
+    orders.fail(orders.claim(), permanent=True)
+    errors.enqueue("parked", headers={"NServiceBus.FailedQ": delay.name})
+    assert len(delay.letters()) == 1
+    assert role(delay) == ("delay", "passes on expired messages")
+    delay.enqueue("scheduled later")
+    world.wait(11)
+    assert (len(delay.letters()), orders.claim()["payload"]) == (1, "scheduled later")

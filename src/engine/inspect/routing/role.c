@@ -7,6 +7,7 @@
 #include "engine/store/envelopes.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 #define HOPS_MAX 32 /* NServiceBus chains 28 delay queues */
 #define DELAYED_PER_SETTLED 100
@@ -17,11 +18,12 @@ static struct span name_of(const struct queue *q) {
 
 /* -- roles ------------------------------------------------------------------------------------- */
 
-/* An operator who removes a stuck message from a delay queue is not its consumer. */
+/* An operator who removes a stuck message from a delay queue is not its consumer. Nor does a failure without a delivery show one. */
 static bool is_consumed(const struct queue *q) {
     if (q->effective.role == QUEUE_ROLE_WORK || q->effective.role == QUEUE_ROLE_DELAY)
         return q->effective.role == QUEUE_ROLE_WORK;
-    const uint64_t settled = q->ledger.succeeded + q->failures + q->count[STATE_PROCESSING];
+    const uint64_t settled =
+        q->ledger.succeeded + MIN(q->failures, q->deliveries) + q->count[STATE_PROCESSING];
     uint64_t deaths = 0;
     for (size_t i = 0; i < REASON_COUNT; i++)
         deaths += q->deaths_by[i];
