@@ -151,3 +151,30 @@ def test_the_doctor_reports_a_misspelt_entry_that_hides_other_content(client, qu
     die(queue)
     die(queue, other)
     assert "D30" in [f["code"] for f in client.get(f"/doctor?queue={queue.name}").json["findings"]]
+
+
+def test_a_mask_survives_a_redrive_elsewhere_and_a_later_fan_out(start):
+    client = Client(start(test_clock=False))
+    first, work, masked, left, right = (client.queue(name) for name in ("first", "work", "masked", "left", "right"))
+    assert client.put("/topics/dead", {}).status == 201
+    for subscriber in (left, right):
+        assert client.put(f"/topics/dead/subscriptions/{subscriber.name}", {}).status == 201
+    first.put()
+    work.put(protocols={"amqp": {"arguments": {"x-dead-letter-exchange": "dead"}}})
+    masked.put(mask=MASK)
+
+    def redrive_and_fail(source, to, **fields):
+        plan = {"queue": source.name, "all": True, "to": to.name, "sample": 0, "force": True, **fields}
+        assert client.post("/redrives", plan).status == 202
+        eventually(lambda: to.list(status="pending"))
+        to.fail(to.claim(), permanent=True)
+
+    die(first, error="failed")
+    redrive_and_fail(first, work)
+    left.succeed(left.claim())
+    right.fail(right.claim(), permanent=True)
+    redrive_and_fail(right, masked, patch=[{"op": "set", "path": "payload.n", "value": 2}])  # its copy keeps only the first origin
+    redrive_and_fail(masked, work)
+    for subscriber in (left, right):
+        [letter] = [m for m in subscriber.all() if json.loads(m["payload"])["n"] == 2]
+        assert json.loads(letter["payload"])["customer"] == {"iban": HIDDEN}
