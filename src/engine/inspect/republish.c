@@ -187,19 +187,23 @@ static bool is_with_listener(const struct engine *e, const struct slot *s) {
     return !s->is_resent && slot_is_followed(&e->st, s);
 }
 
+struct queue *republish_owner(const struct engine *e, const struct slot *s) {
+    const struct span source = slot_source(&e->st, s);
+    return source.n > 0 ? queue_by_name(&e->st, source) : queue_at(&e->st, s->queue);
+}
+
 struct queue *republish_home(const struct engine *e, const struct slot *s) {
-    struct queue *owner =
-        is_with_listener(e, s) ? queue_by_name(&e->st, slot_source(&e->st, s)) : NULL;
+    struct queue *owner = is_with_listener(e, s) ? republish_owner(e, s) : NULL;
     return owner ? owner : queue_at(&e->st, s->queue);
 }
 
-/* A retry that has returned to its own queue also began in a delay, but that queue has senders. */
+/* A retry that has returned to its own queue also began in a delay, but that queue has senders. An edited copy is no retry. */
 static bool is_in_relay(struct engine *e, const struct slot *s) {
     if (queue_at(&e->st, s->queue)->ledger.accepted > 0)
         return false;
     struct record_message m;
     read_message_head(e, s, &e->republish->message, &m);
-    return message_began_in_delay(e, &m);
+    return m.parent_id == 0 && message_began_in_delay(e, &m);
 }
 
 bool republish_is_with_relay(struct engine *e, const struct slot *s) {
@@ -276,10 +280,7 @@ static void narrow_by_parking_lot(const struct engine *e, const struct queue *lo
                                   struct candidates *all) {
     size_t kept = 0;
     for (size_t i = 0; i < all->count; i++) {
-        const struct slot *s = slot_of(e, all->entries[i]);
-        const struct span source = slot_source(&e->st, s);
-        const struct queue *owner =
-            source.n > 0 ? queue_by_name(&e->st, source) : queue_at(&e->st, s->queue);
+        const struct queue *owner = republish_owner(e, slot_of(e, all->entries[i]));
         if (!owner || owner->parking_lot == 0 || owner->parking_lot == lot->number)
             all->entries[kept++] = all->entries[i];
     }
@@ -395,18 +396,18 @@ struct copy_match republish_match(struct engine *e, const struct copy_query *que
 
 void republish_each_in_flight(struct engine *e, const struct copy_query *query,
                               void (*visit)(void *ctx, const struct slot *s,
-                                            enum likelihood likelihood),
+                                            enum copy_objection objection),
                               void *ctx) {
     struct candidates all;
     find_candidates(e, query, &all);
     for (size_t i = 0; i < all.count; i++) {
         const struct slot *s = slot_of(e, all.entries[i]);
         if (is_with_other_subscriber(e, &all, s))
-            visit(ctx, s, LIKELY_OTHER_SUBSCRIBER);
+            visit(ctx, s, OBJECTION_OTHER_SUBSCRIBER);
         else if (all.entries[i]->marks.died_in != query->marks.died_in && is_in_relay(e, s))
-            visit(ctx, s, LIKELY_IN_RELAY);
+            visit(ctx, s, OBJECTION_IN_RELAY);
         else
-            visit(ctx, s, LIKELY);
+            visit(ctx, s, OBJECTION_NONE);
     }
 }
 

@@ -61,16 +61,20 @@ struct copy_match {
  * A doubtful copy sets `has_doubtful_copy` in the original's letter, so that its acknowledgement is no success of its job. */
 struct copy_match republish_match(struct engine *e, const struct copy_query *query);
 
-enum likelihood {
-    LIKELY,
-    LIKELY_IN_RELAY,         /* and the copy lacks the x-death of its delay */
-    LIKELY_OTHER_SUBSCRIBER, /* the publisher subscribes to its exchange through another queue */
+/* Evidence against a message in flight as the original of a copy. */
+enum copy_objection {
+    OBJECTION_NONE,
+    OBJECTION_IN_RELAY,         /* the message has passed a delay that the copy's x-death lacks */
+    OBJECTION_OTHER_SUBSCRIBER, /* the publisher consumes another queue of the message's exchange */
 };
+
+/* The queue that owns `s`: the source of a dead letter, or else the storing queue. NULL if that source is gone. */
+struct queue *republish_owner(const struct engine *e, const struct slot *s);
 
 /* Calls `visit` for the messages in flight that may be the copy's original, up to a limit. */
 void republish_each_in_flight(struct engine *e, const struct copy_query *query,
                               void (*visit)(void *ctx, const struct slot *s,
-                                            enum likelihood likelihood),
+                                            enum copy_objection objection),
                               void *ctx);
 /* The message has reached no queue. If it is a copy, it is doubtful. */
 void republish_note_unrouted(struct engine *e, const struct publisher *publisher,

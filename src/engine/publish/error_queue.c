@@ -174,22 +174,20 @@ static struct queue *find_death_queue(struct arriving *a) {
 }
 
 /* A listener on a dead-letter queue parks a letter on behalf of its owner. */
-static void consider_in_flight(void *ctx, const struct slot *s, enum likelihood likelihood) {
+static void consider_in_flight(void *ctx, const struct slot *s, enum copy_objection objection) {
     struct arriving *a = ctx;
     struct engine *e = a->engine;
-    const struct span source = slot_source(&e->st, s);
-    struct queue *stored_in = queue_at(&e->st, s->queue);
-    struct queue *owner = source.n > 0 ? queue_by_name(&e->st, source) : stored_in;
+    struct queue *stored_in = queue_at(&e->st, s->queue), *owner = republish_owner(e, s);
     add_masks(a, stored_in);
     if (owner != NULL && owner != stored_in)
         add_masks(a, owner);
-    if (likelihood == LIKELY_OTHER_SUBSCRIBER &&
+    if (objection == OBJECTION_OTHER_SUBSCRIBER &&
         !(slot_is_followed(&e->st, s) && a->queue->has_resent_letters))
         return;
-    const unsigned rank = likelihood == LIKELY_IN_RELAY ? 1
-                          : slot_is_followed(&e->st, s) ? 4
-                          : owner == a->died_in         ? 3
-                                                        : 2;
+    const unsigned rank = objection == OBJECTION_IN_RELAY ? 1
+                          : slot_is_followed(&e->st, s)   ? 4
+                          : owner == a->died_in           ? 3
+                                                          : 2;
     if (!may_be_origin(a->queue, owner) || !a->publisher->may_write(a->publisher, name_of(owner)) ||
         rank < a->copied_rank)
         return;
@@ -493,7 +491,7 @@ static void arriving_init(struct engine *e, int64_t now, const struct publisher 
 static void match_in_flight(struct arriving *a, const struct slot *original) {
     const struct copy_query query = query_of(a);
     if (original != NULL)
-        consider_in_flight(a, original, LIKELY);
+        consider_in_flight(a, original, OBJECTION_NONE);
     else
         republish_each_in_flight(a->engine, &query, consider_in_flight, a);
     a->redriven = original != NULL ? original : find_original(a);
