@@ -38,6 +38,7 @@ static struct ledger_entry read_entry(struct engine *e, const struct slot *s) {
         .is_ready = slot_set(s) == SET_READY,
         .is_resent = v.redrive_count > 0 && !slot_letter(&e->st, s)->dead_seq && !v.is_unroutable,
         .is_edited = v.edited_to != 0,
+        .has_failed = slot_extra(&e->st, s)->reason != REASON_NONE,
         /* A crash may interrupt the deletion of a queue. */
         .is_removed = q->dropping,
         .is_queue_deleted = q->deleted_at != 0};
@@ -48,6 +49,8 @@ static struct ledger_entry read_entry(struct engine *e, const struct slot *s) {
 
 static void take_inventory(struct world *w, struct inventory *ret) {
     const struct engine_state *st = &w->engine->st;
+    const struct queue *delay = queue_by_name(st, lifecycle_queue_name(DELAY));
+    ret->delay_deaths = delay ? delay->deaths_by[REASON_EXPIRED] : 0;
     ret->count = 0;
     for (uint32_t i = 1; i <= st->slot_count; i++) {
         const struct slot *s = slot_at(st, i);
@@ -88,14 +91,21 @@ static bool has_successor(struct lifecycle_world *l, const struct ledger_entry *
     return false;
 }
 
-/* A queue without workers counts as a parking lot. A message dies on its way there, and that queue's limit then applies. */
-static bool has_lot_that_drops(const struct world *w) {
-    for (int i = 0; i < WORK_QUEUES; i++) {
-        const struct queue *q = queue_in_use(&w->engine->st, lifecycle_queue_name(i));
-        if (q && w->lifecycle->queues[i].drops && !queue_role_of(&w->engine->st, q).has_workers)
-            return true;
-    }
-    return false;
+/* If its route does not return, a resent message leaves the delay as a dead letter, which the next queue's limit may drop in the same
+ * step. It has then failed before, or accounts for one of the delay's new deaths. */
+static bool may_have_left_delay_dead(struct lifecycle_world *l, const struct ledger_entry *old) {
+    if (old->queue != DELAY || old->has_failed)
+        return old->queue == DELAY;
+    if (l->before.delay_deaths >= l->after.delay_deaths)
+        return false;
+    l->before.delay_deaths++;
+    return true;
+}
+
+/* After a crash, the relay may hold a new message for a topic whose transient subscribers are gone. */
+static bool is_for_empty_topic(const struct world *w, const struct ledger_entry *old) {
+    const struct exchange *topic = exchange_by_name(&w->engine->st, span_str(FAN_OUT_TOPIC));
+    return old->queue == RELAY && !old->is_letter && topic && topic->first == 0;
 }
 
 /* A letter that leaves for another queue releases its key. The next message then counts against the limit, as a new one would. */
@@ -116,15 +126,15 @@ static void check_fate(struct world *w, const struct ledger_entry *old) {
     if (l->is_resend_step && old->queue < WORK_QUEUES && !old->is_letter &&
         !has_unparked(l, old->queue))
         require(w, m && m->queue == old->queue && m->state != STATE_DEAD, "L4: evicted", old);
-    const bool may_drop =
-        (!old->is_resent ||
-         (old->queue == DELAY && !old->is_queue_deleted && has_lot_that_drops(w))) &&
-        old->state != STATE_DEAD &&
-        (old->is_queue_deleted || old->is_republished || l->queues[old->queue].drops);
-    require(w,
-            m || old->is_acknowledged || old->may_be_passed_on || old->is_removed || may_drop ||
-                has_successor(l, old),
-            "L1: lost", old);
+    if (m || old->is_acknowledged || old->may_be_passed_on || old->is_removed ||
+        has_successor(l, old))
+        return;
+
+    const bool may_drop = old->is_resent
+                              ? l->queues[DELAY].drops && may_have_left_delay_dead(l, old)
+                              : old->is_queue_deleted || old->is_republished ||
+                                    l->queues[old->queue].drops || is_for_empty_topic(w, old);
+    require(w, may_drop && old->state != STATE_DEAD, "L1: lost", old);
 }
 
 static void check_resend(struct world *w, const struct ledger_entry *letter,
@@ -361,7 +371,10 @@ void lifecycle_audit(struct world *w) {
     take_inventory(w, &l->after);
     FOR_ENTRIES(m, l->after) {
         check_message(w, m);
-        l->has_died_in_delay[m->tag] |= m->queue == DELAY && m->state == STATE_DEAD;
+        const struct ledger_entry *old = find(&l->before, m->id);
+        const bool is_from_delay = old ? old->queue == DELAY : m->origin == DELAY;
+        const bool has_just_died = is_from_delay && l->after.delay_deaths > l->before.delay_deaths;
+        l->has_died_in_delay[m->tag] |= m->is_letter && (m->owner == DELAY || has_just_died);
         struct tag_life *life = &l->tags[m->tag];
         life->until = log_end(w->log);
         life->from = life->from ? life->from : life->until;
@@ -374,6 +387,7 @@ void lifecycle_audit(struct world *w) {
         check_fate(w, old);
     }
     l->before.count = l->after.count;
+    l->before.delay_deaths = l->after.delay_deaths;
     memcpy(l->before.entries, l->after.entries, l->after.count * sizeof *l->after.entries);
     l->is_resend_step = false;
 }

@@ -46,7 +46,7 @@ struct ledger_entry {
     enum job_part job_part;
     enum state state;
     int queue, owner, origin;
-    bool is_letter, is_ready, is_resent, is_masked, is_edited;
+    bool is_letter, is_ready, is_resent, is_masked, is_edited, has_failed;
     /* The clients' actions in the current step. */
     bool is_acknowledged, is_republished, is_removed, is_queue_deleted;
     bool may_be_passed_on; /* it was republished to a delay that may not lead back */
@@ -58,6 +58,7 @@ static inline bool is_copy_of_retry(const struct ledger_entry *letter) {
 }
 
 struct inventory {
+    uint64_t delay_deaths; /* expiries that the delay queue has counted as deaths */
     size_t count;
     struct ledger_entry entries[ENTRIES_MAX];
 };
@@ -82,7 +83,7 @@ struct lifecycle_world {
         uint64_t from,
             until; /* log positions between which the engine held a message with the tag */
     } tags[TAGS_MAX];
-    bool has_died_in_delay[TAGS_MAX]; /* it found no route there, or was withdrawn */
+    bool has_died_in_delay[TAGS_MAX]; /* its route did not return, or it was withdrawn */
     struct job_entry jobs[JOBS_MAX];  /* by number */
     bool is_resend_step;
 };
