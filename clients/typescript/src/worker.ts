@@ -152,7 +152,7 @@ class Worker {
       await presence.start();
       while (!this.#stopping.signal.aborted) {
         const free = this.#concurrency - this.#running.size;
-        if (free === 0) await new Promise<void>((resolve) => (this.#wake = resolve));
+        if (free <= 0) await new Promise<void>((resolve) => (this.#wake = resolve));
         else for (const claimed of await this.#claim(Math.min(free, CLAIM_MAX))) this.#start(claimed);
       }
     } finally {
