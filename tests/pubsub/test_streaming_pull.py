@@ -113,7 +113,7 @@ def test_a_stream_is_a_worker_named_by_its_client_id(bench):
     s = bench.subscription()
     s.publish("x")
     [received] = s.stream(client_id="worker-7").take(1)
-    [worker] = [w for w in bench.api.get("/workers").json["workers"] if w["queue"] == s.queue_name]
+    [worker] = bench.api.get(f"/workers?queue={s.queue_name}").json["workers"]
     assert (worker["worker"], worker["protocol"]) == ("worker-7", "pubsub")
     assert s.queue.attempts(received["ack_id"].split("-")[0])[0]["worker"] == "worker-7"
 
