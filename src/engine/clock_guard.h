@@ -6,6 +6,7 @@
  *    the restored data until engine_clock_release. Such messages are not delivered after their TTL.
  * T3 Server time moves back by itself only during a grace period, and only as far as it jumped.
  * T4 After it has moved back, timestamps in the future are corrected in bounded steps. A restart resumes that.
+ *    A hold on restored data also covers the data that arrives meanwhile.
  *
  * None of these functions fails on a full disk: the state changes at once, and is stored when there is room. */
 #pragma once

@@ -48,9 +48,6 @@ static void begin_grace(struct engine *e, int64_t now, int64_t jump_ms) {
     struct log_identity identity = e->st.identity;
     identity.clock.grace_since = now;
     identity.clock.jump_ms = jump_ms;
-    /* Timestamps of restored data that awaited correction may now lie in the past. */
-    if (identity.clock.reset_at && identity.clock.restored_before)
-        identity.clock.restored_before = now;
     store(e, now, identity, NULL);
 }
 
@@ -93,8 +90,6 @@ static int64_t move_back(struct engine *e, struct steady_clock *c, int64_t dista
     s->grace_since = continues ? now : 0;
     s->jump_ms = continues ? s->jump_ms - distance_ms : 0;
     s->reset_at = now;
-    /* Corrected timestamps become `now`, and restored ones among them must stay held. */
-    s->restored_before = s->restored_before ? now + 1 : 0;
     identity.forked_at = MIN(identity.forked_at, now - 1);
     identity.backup_at = MIN(identity.backup_at, now);
     for (size_t i = 0; i < identity.follower_count; i++)
@@ -185,6 +180,8 @@ int64_t clock_guard_tick(struct engine *e, int64_t now) {
     if (review_at == TIME_NEVER && e->st.identity.clock.reset_at) {
         struct log_identity identity = e->st.identity;
         identity.clock.reset_at = 0;
+        /* Until now, restored data may have had any later timestamp. */
+        identity.clock.restored_before = MIN(identity.clock.restored_before, now + 1);
         store(e, now, identity, NULL);
     }
     return MIN(review_at, grace_ends_at(e));
