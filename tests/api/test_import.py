@@ -102,7 +102,8 @@ def test_home_again_they_are_known(queue):
     assert (export(queue), queue.info(), queue.client.groups()) == before
 
 
-def test_an_id_of_another_message_refuses_all(queue, other):
+def test_an_id_of_another_message_refuses_all(client, queue, other):
+    client.queue(f"{queue.name}-first").enqueue()  # so no letter has the other server's first id
     letters = varied(queue)
     there = other.queue(queue.name)
     taken = there.enqueue("mine", now=at(1))
