@@ -153,8 +153,14 @@ def test_the_doctor_reports_a_misspelt_entry_that_hides_other_content(client, qu
     assert "D30" in [f["code"] for f in client.get(f"/doctor?queue={queue.name}").json["findings"]]
 
 
-def test_a_mask_survives_a_redrive_elsewhere_and_a_later_fan_out(start):
-    client = Client(start(test_clock=False))
+def redrive(source, to, **fields):
+    plan = {"queue": source.name, "all": True, "to": to.name, "sample": 0, "force": True, **fields}
+    assert source.client.post("/redrives", plan).status == 202
+    eventually(lambda: to.list(status="pending"))
+
+
+def redrive_out_of_a_masked_queue(client):
+    """Leaves a message in `work` that has a first origin, and whose origin alone names the masked queue."""
     first, work, masked, left, right = (client.queue(name) for name in ("first", "work", "masked", "left", "right"))
     assert client.put("/topics/dead", {}).status == 201
     for subscriber in (left, right):
@@ -163,18 +169,25 @@ def test_a_mask_survives_a_redrive_elsewhere_and_a_later_fan_out(start):
     work.put(protocols={"amqp": {"arguments": {"x-dead-letter-exchange": "dead"}}})
     masked.put(mask=MASK)
 
-    def redrive_and_fail(source, to, **fields):
-        plan = {"queue": source.name, "all": True, "to": to.name, "sample": 0, "force": True, **fields}
-        assert client.post("/redrives", plan).status == 202
-        eventually(lambda: to.list(status="pending"))
-        to.fail(to.claim(), permanent=True)
-
     die(first, error="failed")
-    redrive_and_fail(first, work)
+    redrive(first, work)
+    work.fail(work.claim(), permanent=True)
     left.succeed(left.claim())
     right.fail(right.claim(), permanent=True)
-    redrive_and_fail(right, masked, patch=[{"op": "set", "path": "payload.n", "value": 2}])  # its copy keeps only the first origin
-    redrive_and_fail(masked, work)
-    for subscriber in (left, right):
-        [letter] = [m for m in subscriber.all() if json.loads(m["payload"])["n"] == 2]
+    redrive(right, masked, patch=[{"op": "set", "path": "payload.n", "value": 2}])  # its copy keeps only the first origin
+    masked.fail(masked.claim(), permanent=True)
+    redrive(masked, work)
+
+
+def check_that_a_fan_out_keeps_the_mask(client):
+    work = client.queue("work")
+    work.fail(work.claim(), permanent=True)
+    for subscriber in ("left", "right"):
+        [letter] = [m for m in client.queue(subscriber).all() if json.loads(m["payload"])["n"] == 2]
         assert json.loads(letter["payload"])["customer"] == {"iban": HIDDEN}
+
+
+def test_a_mask_survives_a_redrive_elsewhere_and_a_later_fan_out(start):
+    client = Client(start(test_clock=False))
+    redrive_out_of_a_masked_queue(client)
+    check_that_a_fan_out_keeps_the_mask(client)

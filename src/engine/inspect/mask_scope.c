@@ -163,6 +163,19 @@ struct span mask_carry_from_stored(struct engine *e, const struct record_message
     return mask_carry(e, &view, to, stored->trail);
 }
 
+struct span mask_carry_origin(struct engine *e, const struct slot *s,
+                              const struct record_message *stored,
+                              uint8_t buffer[static TRAIL_MAX * TRAIL_ENTRY_BYTES]) {
+    if (stored->first_origin.n == 0 || queue_mask(e, stored->origin) == NULL)
+        return stored->trail;
+    const uint64_t origin = queue_by_name(&e->st, stored->origin)->number;
+    if (trail_includes(stored->trail, origin) || trail_includes(stored->trail, origin | MASK_ONLY))
+        return stored->trail;
+    const struct message_view view = mask_view_of(e, s, stored);
+    const struct span trail = mask_carry(e, &view, queue_at(&e->st, s->queue), stored->trail);
+    return span_of(memcpy(buffer, trail.p, trail.n), trail.n);
+}
+
 bool engine_mask_is_kept(const struct engine *e, struct span from, struct span to) {
     return mask_includes(queue_mask(e, to), queue_mask(e, from));
 }

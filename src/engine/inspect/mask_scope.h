@@ -27,6 +27,11 @@ struct span mask_carry(struct engine *e, const struct message_view *original,
 /* The same for an earlier record of a message that has since moved from the record's queue to `to`. */
 struct span mask_carry_from_stored(struct engine *e, const struct record_message *stored,
                                    const struct queue *to);
+/* Returns the trail for a move of the message. A move may replace the origin, which then becomes the first origin. If there is one
+ * already, the trail keeps the origin's mask, and the result is in `buffer`. */
+struct span mask_carry_origin(struct engine *e, const struct slot *s,
+                              const struct record_message *stored,
+                              uint8_t buffer[static TRAIL_MAX * TRAIL_ENTRY_BYTES]);
 
 /* The image of an empty, deleted queue that keeps the name and mask of `q`. Its texts are appended to the
  * empty buffer `storage`. False if `q` has no mask. */

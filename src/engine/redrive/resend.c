@@ -4,7 +4,6 @@
 #include "engine/delivery/arrival.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/successor.h"
-#include "engine/inspect/mask_scope.h"
 #include "engine/inspect/message_views.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/letters.h"
@@ -430,16 +429,10 @@ static struct record_state build_move(struct engine *e, struct resend_plan *p,
     m->image.letter.group = 0; /* in the record of the move, a group would count a death */
     m->image.letter.version = VERSION_NONE;
     enter_other_queue(e, p);
-    if (m->origin.n == 0 && p->slot->state == STATE_DEAD) {
+    if (m->origin.n == 0 && p->slot->state == STATE_DEAD)
         m->origin = name_of(from);
-        if (m->first_origin.n >
-            0) { /* it cannot keep this mask when a fan-out replaces the origin */
-            const struct message_view letter = mask_view_of(e, p->slot, m);
-            m->trail = mask_carry(e, &letter, to, m->trail);
-        }
-    } else if (span_equal(m->origin, name_of(to))) {
+    else if (span_equal(m->origin, name_of(to)))
         m->origin = (struct span){0};
-    }
 
     r.queue = to->number;
     r.image = m->image;

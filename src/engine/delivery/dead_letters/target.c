@@ -3,6 +3,7 @@
 #include "engine/delivery/arrival.h"
 #include "engine/delivery/successor.h"
 #include "engine/inspect/causes/groups.h"
+#include "engine/inspect/mask_scope.h"
 #include "engine/inspect/republish.h"
 #include "engine/inspect/routing/dead_letter_route.h"
 #include "engine/inspect/routing/redrive_mark.h"
@@ -225,6 +226,8 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
     t->priority = s ? (uint8_t)s->priority : m->image.priority;
     t->reason = reason;
     t->is_plain_move = s && is_plain_move(e, q, s, reason, m);
+    if (s)
+        m->trail = mask_carry_origin(e, s, m, t->masked_trail);
     if (!find_queues(e, q, s, now, facts, t))
         return;
     if (!leave_full_out(t, m->payload.n, has_exchange ? e->routed->queues : &t->one)) {
