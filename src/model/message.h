@@ -223,6 +223,7 @@ struct message_view {
         failed_id; /* of the message in whose place this copy of its dead letter was redriven, or 0 */
     struct span origin;              /* the queue it was accepted in, when that is another */
     struct span first_origin, trail; /* as in struct record_message; they select masks */
+    uint64_t failed_in; /* the number of the queue that it left after its last failure, or 0 */
     enum discard_reason discard_reason;
     struct span envelope; /* packed (model/metadata/envelope.h), or empty */
     /* its queue's dead-letter exchange led nowhere: it is dead, or pending until there is a way */

@@ -5,7 +5,7 @@ import pprint
 import pytest
 
 from lib.access import grant
-from lib.client import Client
+from lib.client import Client, at
 from lib.observe import eventually
 
 IBAN, HIDDEN = "ACCOUNT-of-Ann", "[masked]"
@@ -191,3 +191,39 @@ def test_a_mask_survives_a_redrive_elsewhere_and_a_later_fan_out(start):
     client = Client(start(test_clock=False))
     redrive_out_of_a_masked_queue(client)
     check_that_a_fan_out_keeps_the_mask(client)
+
+
+def route_to(queue, **arguments):
+    return {"amqp": {"arguments": {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue.name, **arguments}}}
+
+
+def schedule(client, **policy):
+    """Sends a message through a delay queue to a masked queue, and claims it there."""
+    delay, orders = client.queue("delay"), client.queue("orders")
+    orders.put(mask=MASK, **policy)
+    delay.put(protocols=route_to(orders, **{"x-message-ttl": 5000}))
+    delay.enqueue(PAYLOAD)
+    client.now = at(6)
+    eventually(lambda: orders.list(status="pending"))
+    return delay, orders, orders.claim()
+
+
+def test_a_retry_stays_masked_in_the_delay_queue_that_was_its_first_queue(start):
+    client = Client(start(), now=at(0))
+    delay, orders, message = schedule(client, protocols=route_to(client.queue("delay")))
+    orders.fail(message, permanent=True, error=f"no account {IBAN}")
+    [retry] = delay.all()
+    assert json.loads(retry["payload"])["customer"] == {"iban": HIDDEN}
+    assert IBAN not in json.dumps([retry, delay.attempts(retry)])
+
+
+def test_a_redrive_elsewhere_keeps_the_mask_of_the_queue_where_the_message_died(start):
+    client = Client(start(), now=at(0))
+    _, orders, message = schedule(client)
+    orders.fail(message, permanent=True, error=f"no account {IBAN}")
+    repair = client.queue("repair")
+    repair.put()
+    redrive(orders, repair)
+    [sent] = repair.all()
+    assert json.loads(sent["payload"])["customer"] == {"iban": HIDDEN}
+    assert IBAN not in json.dumps([sent, repair.attempts(sent)])

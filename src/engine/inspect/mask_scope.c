@@ -45,12 +45,12 @@ bool mask_queues_each(const struct engine *e, const struct message_view *m,
                       bool (*f)(void *ctx, struct span queue), void *ctx) {
     if (!f(ctx, m->queue) || !f(ctx, m->origin) || !f(ctx, m->source))
         return false;
-    /* A message that has returned to its first queue has no origin. */
+    /* A message that has returned to its first queue has no origin. Until a redrive, it keeps the mask of the queue where it failed. */
     const bool is_away = m->origin.n > 0 || m->first_origin.n > 0 || was_forwarded(m->trail);
     uint64_t number;
     for (size_t i = 0; (number = trail_queue(m->trail, i)) != 0; i++) {
-        const struct queue *q =
-            is_away || number & MASK_ONLY ? queue_or_heir(e, number & ~MASK_ONLY) : NULL;
+        const bool applies = is_away || number & MASK_ONLY || number == m->failed_in;
+        const struct queue *q = applies ? queue_or_heir(e, number & ~MASK_ONLY) : NULL;
         if (q != NULL && !f(ctx, span_of(q->name, q->name_bytes)))
             return false;
     }

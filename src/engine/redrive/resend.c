@@ -4,6 +4,7 @@
 #include "engine/delivery/arrival.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/successor.h"
+#include "engine/inspect/mask_scope.h"
 #include "engine/inspect/message_views.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/letters.h"
@@ -407,6 +408,20 @@ static struct record_state build_change(struct engine *e, const struct resend_pl
     return r;
 }
 
+/* A letter keeps the mask of the queue where it died: as its origin, or else in its trail. It has no origin in its first queue. */
+static void record_departure(struct engine *e, struct resend_plan *p, const struct queue *from) {
+    struct record_message *m = &p->message;
+    const bool is_dead = p->slot->state == STATE_DEAD;
+    if (is_dead && m->origin.n == 0) {
+        m->origin = name_of(from);
+    } else if (span_equal(m->origin, name_of(p->to))) {
+        m->origin = (struct span){0};
+    } else if (is_dead && slot_source(&e->st, p->slot).n == 0 && queue_mask(e, name_of(from))) {
+        const struct message_view letter = mask_view_of(e, p->slot, m);
+        m->trail = mask_carry(e, &letter, p->to, m->trail);
+    }
+}
+
 /* The next three complete p->message, and return the change of the letter. `text` stores the text of its event. */
 
 static struct record_state build_in_place(struct engine *e, struct resend_plan *p) {
@@ -429,10 +444,7 @@ static struct record_state build_move(struct engine *e, struct resend_plan *p,
     m->image.letter.group = 0; /* in the record of the move, a group would count a death */
     m->image.letter.version = VERSION_NONE;
     enter_other_queue(e, p);
-    if (m->origin.n == 0 && p->slot->state == STATE_DEAD)
-        m->origin = name_of(from);
-    else if (span_equal(m->origin, name_of(to)))
-        m->origin = (struct span){0};
+    record_departure(e, p, from);
 
     r.queue = to->number;
     r.image = m->image;

@@ -156,6 +156,7 @@ void view_set_record(struct message_view *v, const struct record_message *m) {
     v->origin = m->origin;
     v->first_origin = m->first_origin;
     v->trail = m->trail;
+    v->failed_in = m->source.queue;
     v->envelope = m->envelope;
     v->provenance = m->provenance;
 }

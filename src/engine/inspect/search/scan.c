@@ -103,6 +103,7 @@ static const struct context *find_context(struct scan *s, const struct item *ite
                                           const struct message_view *m) {
     buf_clear(&s->key);
     buf_add(&s->key, item->queues, sizeof item->queues);
+    buf_add(&s->key, &m->failed_in, sizeof m->failed_in);
     add_part(&s->key, m->origin);
     add_part(&s->key, m->first_origin);
     add_part(&s->key, m->trail);
