@@ -91,11 +91,22 @@ static bool has_successor(struct lifecycle_world *l, const struct ledger_entry *
     return false;
 }
 
+/* True if the delay may lead to a queue that drops messages. */
+static bool delay_leads_to_drops(const struct lifecycle_world *l) {
+    for (int i = 0; i < WORK_QUEUES; i++)
+        if (l->queues[i].drops && (i > 0) == l->delay_fans_out)
+            return true;
+    return false;
+}
+
 /* If its route does not return, a resent message leaves the delay as a dead letter, which the next queue's limit may drop in the same
- * step. It has then failed before, or accounts for one of the delay's new deaths. */
-static bool may_have_left_delay_dead(struct lifecycle_world *l, const struct ledger_entry *old) {
-    if (old->queue != DELAY || old->has_failed)
-        return old->queue == DELAY;
+ * step. Unless it has failed before, it uses up one of the delay's new deaths. False if nothing accounts for its drop. */
+static bool account_for_drop_after_delay(struct lifecycle_world *l,
+                                         const struct ledger_entry *old) {
+    if (old->queue != DELAY || old->is_queue_deleted || !delay_leads_to_drops(l))
+        return false;
+    if (old->has_failed)
+        return true;
     if (l->before.delay_deaths >= l->after.delay_deaths)
         return false;
     l->before.delay_deaths++;
@@ -131,7 +142,7 @@ static void check_fate(struct world *w, const struct ledger_entry *old) {
         return;
 
     const bool may_drop = old->is_resent
-                              ? l->queues[DELAY].drops && may_have_left_delay_dead(l, old)
+                              ? account_for_drop_after_delay(l, old)
                               : old->is_queue_deleted || old->is_republished ||
                                     l->queues[old->queue].drops || is_for_empty_topic(w, old);
     require(w, may_drop && old->state != STATE_DEAD, "L1: lost", old);
