@@ -94,8 +94,9 @@ static int64_t blocked_since(const struct engine *e, const struct queue *q, uint
     return blocks ? slot_extra(&e->st, s)->first_failed_at : 0;
 }
 
-struct health_facts failure_facts_of(const struct engine *e, const struct queue *q, int64_t now,
-                                     const struct queue_failures *failures) {
+/* Takes constant time, and so assumes that a queue with failures still has their letters. */
+static struct health_facts quick_facts_of(const struct engine *e, const struct queue *q,
+                                          int64_t now, const struct queue_failures *failures) {
     static const struct health_evidence none;
     const struct health_evidence *ev = q->guard != NULL ? &q->guard->health : &none;
     return (struct health_facts){
@@ -104,12 +105,18 @@ struct health_facts failure_facts_of(const struct engine *e, const struct queue 
         .breaker_since = q->breaker != BREAKER_CLOSED ? circuit_open_since(q) : 0,
         .retrying = q->retrying,
         .unrecovered = failures->unrecovered,
-        .has_letters = (ev->streak.since != 0 || evidence_shows_harm(ev, now)) &&
-                       queue_letter_count(&e->st, q) + q->resent > 0,
+        .has_letters = ev->streak.since != 0 || evidence_shows_harm(ev, now),
         .is_muted = failures->is_muted,
         .is_loop_alive = find_unfinished(e, q, ev->loop.id) != NULL,
         .blocked_since = blocked_since(e, q, ev->blocker_id),
         .ready = q->ready};
+}
+
+struct health_facts failure_facts_of(const struct engine *e, const struct queue *q, int64_t now,
+                                     const struct queue_failures *failures) {
+    struct health_facts facts = quick_facts_of(e, q, now, failures);
+    facts.has_letters = facts.has_letters && queue_letter_count(&e->st, q) + q->resent > 0;
+    return facts;
 }
 
 struct cause_sums {
@@ -141,6 +148,9 @@ static void find_top(void *ctx, const struct cause *c) {
 
 static void judge(const struct engine *e, const struct queue *q, int64_t now,
                   struct queue_failures *f) {
+    const struct health_facts before = failure_facts_of(e, q, now, f);
+    if (!health_may_fail(&before))
+        return;
     struct cause_sums sums = {.failures = f};
     each_cause(e, q, now, add_counts, &sums);
     f->unrecovered += q->retrying - MIN(sums.sorted, q->retrying); /* as after a new mask */
@@ -163,7 +173,7 @@ static void judge(const struct engine *e, const struct queue *q, int64_t now,
 struct queue_failures queue_failures_of(const struct engine *e, const struct queue *q,
                                         int64_t now) {
     struct queue_failures f = {0};
-    const struct health_facts facts = failure_facts_of(e, q, now, &f);
+    const struct health_facts facts = quick_facts_of(e, q, now, &f);
     if (!health_may_fail(&facts))
         return f;
     /* A list asks once for each cause. */
