@@ -6,10 +6,11 @@ import subprocess
 import time
 import urllib.parse
 
-from harness import Nixie, Trouble, count, note, pairs, settle_down, spread
+from harness import Nixie, Table, Trouble, count, note, pairs, settle_down, spread
 
 QUEUES = ["dead-0", "dead-1", "dead-2", "dead-3"]
 CAUSES = 50  # of each queue
+MANY_CAUSES = 10000
 LOOKS = 100
 REDRIVE_SECONDS_MAX = 120
 
@@ -167,9 +168,21 @@ def point_failures(settings, table):
     dying_line(settings, table, "  16 connections, batches of 100 of them", 40000, 16, 100)
 
 
+def many_causes_line(server: Nixie, table: Table) -> None:
+    """The list judges the health of each cause, which must not cost a scan of the queue's other causes."""
+    server.request("PUT", "/queues/noisy", {})
+    server.load("batch-enqueue", 1, MANY_CAUSES, queue="noisy", batch=100)
+    while messages := json.loads(server.request("POST", "/queues/noisy/claim", {"count": 100}))["messages"]:
+        failures = [{"id": m["id"], "action": "fail", "permanent": True, "fingerprint": str(m["id"])} for m in messages]
+        server.request("POST", "/queues/noisy/settle", {"items": failures})
+    look(server, table, f"first page of {count(MANY_CAUSES)} causes of one failing queue", "/groups", 100)
+
+
 def point_dead(settings, table):
     with Nixie(settings) as server:
         groups = make_letters(server, table)
         page_lines(server, table)
         filter_lines(server, table, groups)
         redrive_line(server, table)
+    with Nixie(settings) as server:
+        many_causes_line(server, table)
