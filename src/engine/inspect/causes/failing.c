@@ -148,8 +148,9 @@ static void find_top(void *ctx, const struct cause *c) {
 
 static void judge(const struct engine *e, const struct queue *q, int64_t now,
                   struct queue_failures *f) {
-    const struct health_facts before = failure_facts_of(e, q, now, f);
-    if (!health_may_fail(&before))
+    /* The caller's check did not count the letters. */
+    const struct health_facts with_letters = failure_facts_of(e, q, now, f);
+    if (!health_may_fail(&with_letters))
         return;
     struct cause_sums sums = {.failures = f};
     each_cause(e, q, now, add_counts, &sums);
