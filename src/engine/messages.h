@@ -38,7 +38,8 @@ struct isolated_message {
     int64_t time_limit_ms; /* of its queue's attempts or acknowledgements; 0 = none */
     bool lost_worker;      /* its last worker seems to have died; false after a restart */
     bool is_last;          /* the delivery limit allows no delivery after this one */
-    bool follows_poison;   /* a message of its queue has lately lost two workers in a row */
+    bool has_delivery_limit;
+    bool follows_poison; /* a message of its queue has lately lost two workers in a row */
 };
 
 enum isolated_action {

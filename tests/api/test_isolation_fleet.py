@@ -237,7 +237,7 @@ def test_a_suspect_that_is_lost_beside_healthy_messages_is_spared_twice(world, l
     assert queue.read(suspect)["deliveries"] == (4 if limit == "max_retries" else 2)
 
 
-def test_a_last_delivery_is_kept_apart_for_longer_after_poison(world):
+def test_a_last_delivery_is_kept_apart_for_one_minute_also_after_poison(world):
     queue, [poison, slow, innocent] = lost_batch(world, 3, "max_deliveries")
     worker = Worker(has_id=False)
     assert worker.claim_all(queue) == [poison]
@@ -245,7 +245,29 @@ def test_a_last_delivery_is_kept_apart_for_longer_after_poison(world):
     assert not worker.claim(queue)
     world.wait(LEASE - 59)
     assert worker.claim_all(queue, **LONG) == [slow]
-    world.wait(15 * 60 - LEASE - 1)
+    world.wait(59)
     assert not worker.claim(queue)
     world.wait(1)
     assert worker.claim(queue) == [innocent]
+
+
+@pytest.mark.parametrize("has_id", [True, False])
+@pytest.mark.parametrize("job_seconds", [2, 9, 600])
+@pytest.mark.parametrize(("limit", "crashes"), [("max_retries", 1), ("max_deliveries", 1), ("max_deliveries", 2), ("max_deliveries", 4)])
+def test_a_healthy_backlog_waits_at_most_a_minute_after_the_last_crash(world, limit, crashes, job_seconds, has_id):
+    queue = world.queue(**{limit: crashes + 1, **POLICY})
+    waiting = set(fill(queue, 50))
+    for _ in range(crashes):
+        killed = Worker(has_id)
+        for _ in range(4):
+            killed.claim_all(queue)
+            world.wait(APART)
+        world.wait(LEASE - APART)
+    worker, ends = Worker(has_id), {}
+    for second in range(61):
+        for message in ends.get(second, []):
+            queue.succeed(message)
+        ends[second + job_seconds] = worker.claim_all(queue, **LONG)
+        waiting -= set(ends[second + job_seconds])
+        world.wait(1)
+    assert not waiting

@@ -14,9 +14,9 @@ enum {
     WAIT_MS = 10 * 1000,        /* I4 */
     WAIT_PERIOD_MS = 60 * 1000, /* I4 */
     SURVIVORS = 8,              /* I5 */
+    BATCH_APART_MS = 60 * 1000, /* I10 */
     DOUBLINGS_MAX = 5,          /* I6 */
     LAST_APART_MS = 60 * 1000,  /* I9 */
-    LAST_APART_AFTER_POISON_MS = 15 * 60 * 1000,
     SUSPICION_KEPT_MS = 60 * 60 * 1000,
 };
 
@@ -25,8 +25,10 @@ struct suspicion {
     struct hash_link link; /* first; the hash of the queue's name */
     TAILQ_ENTRY(suspicion) in_order;
     int64_t used_at;
-    int64_t batch_at;   /* `survivors` clears the suspects that were isolated until then */
-    uint32_t survivors; /* in a row */
+    int64_t batch_at;    /* `survivors` clears the suspects that were isolated until then */
+    int64_t lost_at;     /* the latest loss of a suspect */
+    int64_t apart_since; /* the first delivery of a suspect after the latest loss, or 0 */
+    uint32_t survivors;  /* in a row */
     unsigned doublings;
     uint64_t latest_id;  /* of the suspect that was delivered last */
     uint64_t waiter;     /* the hash of the process that waits, unless its window has ended; or 0 */
@@ -137,7 +139,7 @@ static void wait_end(struct isolation *all, struct suspicion *s) {
 
 enum verdict {
     VERDICT_NONE,    /* the claim has met no suspect */
-    VERDICT_CLEARED, /* I5 */
+    VERDICT_CLEARED, /* I5, I10 */
     VERDICT_BESIDE,  /* delivered beside healthy messages */
     VERDICT_ALONE,   /* delivered to an idle process, which waits for its end */
     VERDICT_DRAIN,   /* the process waits until it is idle */
@@ -165,8 +167,8 @@ static bool may_be_closing(const struct isolation *all, const struct holder *h) 
            loop_now(all->service->loop) < h->scope->disconnect_at + CLOSING_MS;
 }
 
-static int64_t last_apart_ms(const struct isolated_message *m) {
-    return m->follows_poison ? LAST_APART_AFTER_POISON_MS : LAST_APART_MS;
+static int64_t last_crash_at(const struct request *r) {
+    return MAX(r->message.isolated_at, r->suspicion->lost_at);
 }
 
 /* I9 */
@@ -174,13 +176,25 @@ static bool is_exclusive(const struct request *r) {
     const struct isolated_message *m = &r->message;
     if (r->suspicion->fails_silently && m->isolated_at <= r->suspicion->batch_at)
         return false;
-    return m->is_last && m->lost_worker && is_within(r->now, m->isolated_at, last_apart_ms(m));
+    return m->is_last && m->lost_worker && is_within(r->now, last_crash_at(r), LAST_APART_MS);
 }
 
 /* I9. That is pointless after a process has drained in vain, and would stall a consumer that keeps the order. */
 static bool awaits_next_window(const struct request *r) {
     return is_exclusive(r) && r->message.follows_poison && r->holder->is_known &&
            !r->suspicion->is_draining && !r->keeps_order;
+}
+
+/* I5 and I10 */
+static bool is_cleared(const struct request *r) {
+    const struct suspicion *s = r->suspicion;
+    const struct isolated_message *m = &r->message;
+    if (m->isolated_at > s->batch_at)
+        return false;
+    if (s->survivors >= survivors_needed(s))
+        return true;
+    const int64_t apart_ms = (int64_t)BATCH_APART_MS << (m->has_delivery_limit ? 0 : s->doublings);
+    return m->lost_worker && s->apart_since != 0 && r->now - s->apart_since >= apart_ms;
 }
 
 static enum verdict decide(const struct request *r) {
@@ -190,8 +204,7 @@ static enum verdict decide(const struct request *r) {
         return VERDICT_SKIP;
     if (h->scope->live_suspects > 0 && (is_exclusive(r) || r->now < h->scope->exclusive_until))
         return VERDICT_SKIP;
-    if (!is_exclusive(r) && s->survivors >= survivors_needed(s) &&
-        r->message.isolated_at <= s->batch_at)
+    if (!is_exclusive(r) && is_cleared(r))
         return VERDICT_CLEARED;
     if (h->scope->live_suspects > 0 &&
         is_within(r->now, h->scope->reserved_at, h->scope->reserved_ms))
@@ -229,19 +242,20 @@ static void update_batch(const struct request *r) {
     struct suspicion *s = r->suspicion;
     const struct suspect *latest = suspect_find(r->all, s->latest_id);
     if (r->message.isolated_at > s->batch_at) {
-        s->batch_at = r->now;
+        s->batch_at = s->apart_since = r->now;
         s->survivors = 0;
         s->fails_silently = false;
     } else if (latest != NULL && !is_within(r->now, latest->delivered_at, WAIT_MS)) {
         s->survivors += survivors_needed(s) / 2;
     }
+    if (s->apart_since == 0)
+        s->apart_since = r->now;
 }
 
 static void suspect_begin(const struct request *r, uint64_t id) {
     struct suspicion *s = r->suspicion;
     struct process *scope = r->holder->scope;
-    scope->exclusive_until =
-        is_exclusive(r) ? r->message.isolated_at + last_apart_ms(&r->message) : 0;
+    scope->exclusive_until = is_exclusive(r) ? last_crash_at(r) + LAST_APART_MS : 0;
     update_batch(r);
     struct suspect *suspect = mem_alloc(sizeof *suspect);
     *suspect = (struct suspect){.queue = s->link.hash,
@@ -286,6 +300,8 @@ static void suspect_end(struct isolation *all, struct holder *h, struct suspect 
             s->doublings = MAX(s->doublings, suspect->doublings + 1);
         s->survivors = 0;
         s->fails_silently = false;
+        s->lost_at = at;
+        s->apart_since = 0;
         h->scope->lost_suspects++;
     } else if (event == EVENT_LEASE_EXPIRED && !h->is_known) {
         /* I7: its worker reports failures by silence, so each further suspect would take a whole lease. */

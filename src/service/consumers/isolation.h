@@ -14,9 +14,11 @@
  *    connection must have closed.
  * I8 The connections of a dead process close one by one. After one has closed with messages in flight, those of its scope that were
  *    open at that time get no suspect for CLOSING_MS.
- * I9 Nothing can spare the last delivery that a delivery limit allows. For LAST_APART_MS after its crash, it is therefore the only suspect
- *    in flight in its scope, whatever I1 and I5 would allow. If the queue has had poison, that lasts LAST_APART_AFTER_POISON_MS, and a
- *    known process gets the message only within a window of I4. A worker that fails by silence (I7) ends this rule.
+ * I9 Nothing can spare the last delivery that a delivery limit allows. For LAST_APART_MS after its crash, or after the loss of another
+ *    suspect of its queue, it is therefore the only suspect in flight in its scope, whatever I1, I5 and I10 would allow. If the queue has
+ *    had poison, a known process meanwhile gets the message only within a window of I4. A worker that fails by silence (I7) ends this rule.
+ * I10 The suspects of a crash are also cleared once workers have taken them for BATCH_APART_MS without a loss. I6 doubles that time only
+ *    in a queue without a delivery limit.
  *
  * See docs/design/delivery.md#isolation-per-worker. */
 #pragma once
