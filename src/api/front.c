@@ -69,6 +69,7 @@ void api_free(struct api *api) {
     backup_pins_free(api->backup_pins);
     http_server_release(&api->http);
     parts_forget(api);
+    hash_table_release(&api->waiters);
     buf_release(&api->later_body);
     buf_release(&api->scratch);
     buf_release(&api->name);

@@ -6,6 +6,7 @@
 #include "api/messages/bodies.h"
 #include "api/messages/waiters.h"
 #include "api/problem.h"
+#include "base/hash_table.h"
 #include "engine/letters.h"
 #include "http/request.h"
 #include "http/server.h"
@@ -46,6 +47,7 @@ struct api {
     uint64_t scans_started;
     struct backup_pins *backup_pins;
     struct follower_progress followers[FOLLOWERS_MAX];
+    struct hash_table waiters; /* the long polls that have a claim id (messages/waiters.c) */
 
     /* Memory of the request at work: there is one at a time, from dispatch to its reply, however
      * long that then waits for the disk. */

@@ -14,6 +14,7 @@
 #define LIMIT_WORKER 128
 #define LIMIT_BATCH 1000 /* messages in one enqueue, claim or settle */
 #define LIMIT_WAIT_SECONDS 20
+#define LIMIT_CLOSED_CLAIMS 16384 /* ids of reclaimed claims; the oldest is forgotten */
 /* Unfinished messages of one key in a fair queue; those beyond make way for others, and beyond the second also for
  * these. */
 #define LIMIT_FEW_OF_KEY 10

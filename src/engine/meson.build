@@ -10,6 +10,8 @@ hot_sources += files(
   'delivery/attempt_time.c',
   'delivery/circuit.c',
   'delivery/claim.c',
+  'delivery/claim_index.c',
+  'delivery/reclaim.c',
   'delivery/controller.c',
   'delivery/guard.c',
   'delivery/health_notes.c',

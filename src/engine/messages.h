@@ -49,6 +49,7 @@ enum isolated_action {
 };
 
 struct claim {
+    uint64_t id;      /* see engine/reclaim.h; 0 = none */
     size_t count;     /* 1..LIMIT_BATCH */
     int64_t lease_ms; /* 0 = the queue's; CLAIM_HELD: no time, it ends with the connection */
     /* of payload and headers together; the first message is given whatever its size */

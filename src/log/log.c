@@ -309,13 +309,17 @@ bool log_record_grow(struct log *log, uint64_t position, struct span more, size_
     if (!c || c->is_sealed || position < c->position)
         return false;
     uint8_t *p = c->p + (position - c->position);
-    size_t meta_bytes = le_get32(p), used = RECORD_HEADER_BYTES + meta_bytes;
+    size_t meta_bytes = le_get32(p), data_bytes = le_get32(p + 4);
+    size_t used = RECORD_HEADER_BYTES + meta_bytes + data_bytes;
     size_t added = align8(used + more.n) - align8(used);
     if (position + align8(used) != log->end || meta_bytes + more.n > meta_bytes_max ||
         c->cap - c->n < added ||
         offset_of(log, log->end) + added + FRAME_HEADER_BYTES > log->segment_bytes)
         return false;
-    memcpy(p + used, more.p, more.n);
+    uint8_t *data = p + RECORD_HEADER_BYTES + meta_bytes;
+    if (data_bytes > 0)
+        memmove(data + more.n, data, data_bytes);
+    memcpy(data, more.p, more.n);
     memset(p + used + more.n, 0, align8(used + more.n) - (used + more.n));
     le_put32(p, (uint32_t)(meta_bytes + more.n));
     le_put32(log->frame_before + 4, (uint32_t)(le_get32(log->frame_before + 4) + added));

@@ -186,7 +186,7 @@ void log_frame_end(struct log *log);
 bool log_transaction_begin(struct log *log, enum log_use use, size_t bytes) MUST_CHECK;
 void log_transaction_end(struct log *log);
 
-/* Adds to the end of the meta of the record there, which has no data. False: it was not done, because
+/* Adds to the end of the meta of the record there, and moves its data. False: it was not done, because
  * another record or a commit came after it, or its meta would be longer than that. */
 bool log_record_grow(struct log *log, uint64_t position, struct span more, size_t meta_bytes_max);
 

@@ -190,7 +190,8 @@ struct record_event {
     uint32_t attempt;
     int64_t at, next_at;
     uint64_t previous;
-    struct span worker, worker_version, error_class, error, detail, fingerprint;
+    struct span worker, worker_version, error_class, error, detail;
+    struct span fingerprint; /* of EVENT_CLAIMED: the claim's id, if it has one */
 };
 #define EVENT_SPANS 6
 
@@ -293,7 +294,8 @@ struct record_run {
     /* of a claim: */
     bool in_company;
     struct span worker, worker_version;
-    struct span ids; /* RUN_ID_BYTES each */
+    struct span claim_id; /* the record's data; may be empty */
+    struct span ids;      /* RUN_ID_BYTES each */
 };
 #define RUN_ID_BYTES 8
 
@@ -524,7 +526,7 @@ void record_parked_key_spans(const struct record_parked_key *r,
 enum err record_message_get(struct span meta, struct span data,
                             struct record_message *ret) MUST_CHECK;
 enum err record_state_get(struct span meta, struct span data, struct record_state *ret) MUST_CHECK;
-enum err record_run_get(struct span meta, struct record_run *ret) MUST_CHECK;
+enum err record_run_get(struct span meta, struct span data, struct record_run *ret) MUST_CHECK;
 void run_id_put(uint8_t out[static RUN_ID_BYTES], uint64_t id);
 uint64_t run_id(const struct record_run *r, size_t i);
 /* The line of each message's story, and what it takes when it is written by itself. */

@@ -21,7 +21,7 @@ size_t record_run_put(uint8_t meta[static RECORD_META_MAX], const struct record_
     return o.n + r->ids.n;
 }
 
-enum err record_run_get(struct span meta, struct record_run *ret) {
+enum err record_run_get(struct span meta, struct span data, struct record_run *ret) {
     struct in in = {.left = meta};
     struct record_run r = {0};
     r.queue = get64(&in);
@@ -33,11 +33,12 @@ enum err record_run_get(struct span meta, struct record_run *ret) {
         r.in_company = get_up_to(&in, 1);
         r.worker = get_text(&in);
         r.worker_version = get_text(&in);
+        r.claim_id = data;
     } else if (r.event != EVENT_SUCCEEDED && (r.event != EVENT_NONE || r.until == 0)) {
         return ERR_CORRUPT;
     }
     r.ids = in.left;
-    if (in.bad || r.ids.n == 0 || r.ids.n % RUN_ID_BYTES != 0)
+    if (in.bad || r.claim_id.n > LIMIT_FINGERPRINT || r.ids.n == 0 || r.ids.n % RUN_ID_BYTES != 0)
         return ERR_CORRUPT;
     *ret = r;
     for (size_t i = 0; i < r.ids.n / RUN_ID_BYTES; i++)
@@ -60,9 +61,10 @@ struct record_event run_event(const struct record_run *r) {
                                  .at = r->at,
                                  .next_at = r->until,
                                  .worker = r->worker,
-                                 .worker_version = r->worker_version};
+                                 .worker_version = r->worker_version,
+                                 .fingerprint = r->claim_id};
 }
 
 size_t run_event_bytes(const struct record_run *r) {
-    return log_record_bytes(HISTORY_META_BYTES, r->worker.n + r->worker_version.n);
+    return log_record_bytes(HISTORY_META_BYTES, r->worker.n + r->worker_version.n + r->claim_id.n);
 }

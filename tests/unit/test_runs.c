@@ -27,34 +27,38 @@ static void round_trip(void) {
          .in_company = true,
          .worker = span_str("w-1"),
          .worker_version = span_str("2.0"),
+         .claim_id = span_str("0123456789abcdef"),
          .ids = span_of(ids, sizeof ids)}};
     for (size_t i = 0; i < 2; i++) {
         const struct record_run *r = &runs[i];
         struct record_run s;
         size_t n = record_run_put(meta, r);
-        CHECK(record_run_get(span_of(meta, n), &s) == OK);
+        CHECK(record_run_get(span_of(meta, n), r->claim_id, &s) == OK);
         CHECK(s.queue == r->queue && s.event == r->event && s.at == r->at && s.until == r->until &&
               s.in_company == r->in_company && span_equal(s.worker, r->worker) &&
               span_equal(s.worker_version, r->worker_version) && span_equal(s.ids, r->ids));
+        CHECK(span_equal(s.claim_id, r->claim_id));
         CHECK(run_id(&s, 0) == 1 && run_id(&s, 2) == LIMIT_ID);
         for (size_t cut = 0; cut < n; cut++) {
             bool is_shorter_run = cut > n - sizeof ids && (n - cut) % RUN_ID_BYTES == 0;
-            CHECK((record_run_get(span_of(meta, cut), &s) == OK) == is_shorter_run);
+            CHECK((record_run_get(span_of(meta, cut), r->claim_id, &s) == OK) == is_shorter_run);
         }
         run_id_put(meta + n - RUN_ID_BYTES, 0);
-        CHECK(record_run_get(span_of(meta, n), &s) == ERR_CORRUPT);
+        CHECK(record_run_get(span_of(meta, n), r->claim_id, &s) == ERR_CORRUPT);
         meta[8] = EVENT_FAILED;
-        CHECK(record_run_get(span_of(meta, n), &s) == ERR_CORRUPT);
+        CHECK(record_run_get(span_of(meta, n), r->claim_id, &s) == ERR_CORRUPT);
     }
 }
 
 /* What is counted for a line is what cleaning writes for it. */
 static void a_line_takes_what_is_counted(void) {
     uint8_t meta[RECORD_META_MAX];
-    const struct record_run r = {
-        .event = EVENT_CLAIMED, .worker = span_str("somebody"), .worker_version = span_str("1")};
+    const struct record_run r = {.event = EVENT_CLAIMED,
+                                 .worker = span_str("somebody"),
+                                 .worker_version = span_str("1"),
+                                 .claim_id = span_str("0123456789abcdef")};
     const struct record_history line = {.id = 1, .event = run_event(&r)};
-    size_t texts = r.worker.n + r.worker_version.n;
+    size_t texts = r.worker.n + r.worker_version.n + r.claim_id.n;
     CHECK_EQ(run_event_bytes(&r), log_record_bytes(record_history_put(meta, &line), texts));
 }
 

@@ -4,10 +4,12 @@
 #include "api/parts.h"
 #include "api/reading.h"
 #include "api/view.h"
+#include "engine/reclaim.h"
 #include "service/consumers/presence.h"
 #include "service/consumers/reply_limit.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 /* Returns their number, without those that have become unreadable. */
 static size_t put_messages(struct api *api, struct reply *r, struct span queue, const uint64_t *ids,
@@ -59,8 +61,9 @@ static void begin_messages(struct reply *r, enum claim_shape shape, bool is_clai
         buf_add_str(r->body, ",\"messages\":[");
 }
 
-void claim_reply(struct api *api, struct reply *r, struct span queue, enum claim_shape shape,
-                 const uint64_t *ids, size_t n, int64_t now) {
+/* Leaves the reply's object open. */
+static void put_claimed(struct api *api, struct reply *r, struct span queue, enum claim_shape shape,
+                        const uint64_t *ids, size_t n, int64_t now) {
     const size_t begin = r->body->n;
     begin_messages(r, shape, n > 0);
     if (n > 0 && put_messages(api, r, queue, ids, n, now) == 0) {
@@ -71,6 +74,11 @@ void claim_reply(struct api *api, struct reply *r, struct span queue, enum claim
         buf_add_byte(r->body, ']');
     if (n == 0)
         put_brakes(api, r, queue);
+}
+
+void claim_reply(struct api *api, struct reply *r, struct span queue, enum claim_shape shape,
+                 const uint64_t *ids, size_t n, int64_t now) {
+    put_claimed(api, r, queue, shape, ids, n, now);
     buf_add_byte(r->body, '}');
 }
 
@@ -87,8 +95,38 @@ void claim_reply_error(struct reply *r, enum claim_shape shape, enum err e) {
     buf_add_byte(r->body, '}');
 }
 
-void claim_prepare(struct call *c) {
+struct span call_reclaim_id(const struct call *c) {
+    return request_header(c->request, "Nixie-Reclaim");
+}
+
+bool claim_prepare(struct call *c, struct claim *claim) {
     consumers_serve_queue(c->service->consumers, c->queue);
+    const struct span lost_id = call_reclaim_id(c);
+    const struct span id = lost_id.n > 0 ? lost_id : request_header(c->request, "Nixie-Claim");
+    if (id.n == 0)
+        return true;
+    claim->id = claim_id_hash(c->queue, id);
+    /* It is unknown which of two requests with one id the worker still reads, so neither may claim. */
+    if (waiter_end_by_claim_id(c->api, claim->id) || lost_id.n > 0)
+        engine_close_claim(c->service->engine, claim->id);
+    connection_begin_delivery(c->connection);
+    struct reply_account *account = connection_account(c->connection);
+    const enum err e =
+        engine_prepare_claim_id(c->service->engine, c->queue, claim->id, reply_bytes_max(account));
+    c->comes_again = e == ERR_UNCACHED;
+    if (e == ERR_MEMORY_FULL) {
+        reply_wait(account, NULL);
+        reply_problem(&c->reply, 503, "overloaded", "too many replies are waiting to be sent");
+    }
+    return e == OK;
+}
+
+static void reclaim(struct call *c, uint64_t claim_id, enum claim_shape shape) {
+    uint64_t *ids = c->api->ids;
+    const size_t n = engine_reclaim(call_engine(c), c->now, c->queue, claim_id, ids);
+    put_claimed(c->api, &c->reply, c->queue, shape, ids, shape == CLAIM_ONE ? MIN(n, 1) : n,
+                c->now);
+    buf_add_str(c->reply.body, ",\"reclaimed\":true}");
 }
 
 static uint32_t worker_of(struct call *c, const struct claim *claim) {
@@ -107,6 +145,10 @@ void claim_or_wait(struct call *c, struct claim_body *body, enum claim_shape sha
     struct api *api = c->api;
     size_t n = 0;
     c->is_stateful = true; /* the claim must be on disk before the reply leaves */
+    if (body->claim.id != 0 && engine_is_repeated_claim(call_engine(c), body->claim.id)) {
+        reclaim(c, body->claim.id, shape);
+        return;
+    }
     body->claim.knows_time_limit = true;
     body->claim.holder = worker_of(c, &body->claim);
     connection_begin_delivery(c->connection);
@@ -136,9 +178,7 @@ void handle_claim(struct call *c) {
         return;
     struct claim_body body;
     claim_body_read(&body, json, "", &c->api->errors);
-    if (call_is_valid(c)) {
-        claim_prepare(c);
+    if (call_is_valid(c) && claim_prepare(c, &body.claim))
         claim_or_wait(c, &body, body.has_count ? CLAIM_MANY : CLAIM_ONE);
-    }
     call_release_body(c, json);
 }

@@ -3,11 +3,16 @@
 
 #include "api/front.h"
 
-/* Serves the claims that wait for the queue: before anything of this call's reply is written. Else a
- * claim that is read between an enqueue and the end of the turn would overtake them. */
-void claim_prepare(struct call *c);
+/* The id of the lost claim that the request asks for (engine/reclaim.h), or nothing. */
+struct span call_reclaim_id(const struct call *c);
 
-/* Claims, and replies or waits. For CLAIM_AFTER_SETTLE the reply's body holds {"results":[...]
+/* Serves the claims that wait for the queue: before anything of this call's reply is written. Else a
+ * claim that is read between an enqueue and the end of the turn would overtake them.
+ *
+ * Also sets claim->id from the request. Returns false if the call has been refused, or must be repeated. */
+bool claim_prepare(struct call *c, struct claim *claim) MUST_CHECK;
+
+/* Claims or reclaims, and replies or waits. For CLAIM_AFTER_SETTLE the reply's body holds {"results":[...]
  * without its end. */
 void claim_or_wait(struct call *c, struct claim_body *body, enum claim_shape shape);
 

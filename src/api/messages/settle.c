@@ -122,10 +122,9 @@ static bool prefetch_items(struct call *c, const struct settle_body *body) {
 
 static void settle_many(struct call *c, struct settle_body *body) {
     struct api *api = c->api;
-    if (!prefetch_items(c, body))
+    const bool wants_messages = body->has_claim || call_reclaim_id(c).n > 0;
+    if (!prefetch_items(c, body) || (wants_messages && !claim_prepare(c, &body->claim.claim)))
         return;
-    if (body->has_claim)
-        claim_prepare(c);
     uint8_t retries[LIMIT_BATCH];
     read_retries(c, body, retries);
     if (body->count > 0) {
@@ -137,7 +136,7 @@ static void settle_many(struct call *c, struct settle_body *body) {
         }
     }
     put_results(c, body, api->results, retries);
-    if (body->has_claim)
+    if (wants_messages)
         claim_or_wait(c, &body->claim, CLAIM_AFTER_SETTLE);
     else
         buf_add_byte(c->reply.body, '}');

@@ -12,6 +12,7 @@
 struct waiter {
     struct long_poll poll; /* first */
     struct later later;
+    struct hash_link by_claim_id; /* in api->waiters, if the claim has an id */
     struct connection *connection;
     struct api *api;
     enum claim_shape shape;
@@ -60,6 +61,8 @@ enum err waiter_add(struct call *c, const struct claim_body *claim, enum claim_s
     w->connection = c->connection;
     w->api = c->api;
     w->shape = shape;
+    if (kept.id != 0)
+        hash_table_add(&w->api->waiters, &w->by_claim_id, kept.id);
     buf_init(&w->results, results.n);
     buf_add_span(&w->results, results);
 
@@ -72,6 +75,8 @@ enum err waiter_add(struct call *c, const struct claim_body *claim, enum claim_s
 }
 
 static void waiter_free(struct waiter *w) {
+    if (w->poll.consumer.claim.id != 0)
+        hash_table_remove(&w->api->waiters, &w->by_claim_id);
     connection_set_later(w->connection, NULL);
     long_poll_stop(&w->poll);
     buf_release(&w->results);
@@ -79,6 +84,15 @@ static void waiter_free(struct waiter *w) {
 }
 
 /* -- their ends ------------------------------------------------------------------------------ */
+
+bool waiter_end_by_claim_id(struct api *api, uint64_t claim_id) {
+    struct hash_link *link = hash_table_first(&api->waiters, claim_id);
+    if (link == NULL)
+        return false;
+    struct waiter *w = (void *)((char *)link - offsetof(struct waiter, by_claim_id));
+    consumer_end(&w->poll.consumer, OK);
+    return true;
+}
 
 static void begin_reply(const struct waiter *w, struct reply *r) {
     reply_init(r, &w->api->later_body);

@@ -7,6 +7,7 @@
 #include "api/messages/bodies.h"
 #include "net/loop.h"
 
+struct api;
 struct call;
 struct connection;
 
@@ -22,3 +23,6 @@ enum claim_shape {
  * is the JSON of CLAIM_AFTER_SETTLE. */
 enum err waiter_add(struct call *c, const struct claim_body *claim, enum claim_shape shape,
                     struct span results) MUST_CHECK;
+
+/* Answers the waiter with this claim id now, without messages. False if there is none. */
+bool waiter_end_by_claim_id(struct api *api, uint64_t claim_id);

@@ -3,6 +3,7 @@
 #include "engine/admin/letter_upgrade.h"
 #include "engine/admin/review.h"
 #include "engine/admin/storage/evacuation.h"
+#include "engine/delivery/claim_index.h"
 #include "engine/delivery/park.h"
 #include "engine/inspect/late_failure.h"
 #include "engine/inspect/republish.h"
@@ -87,6 +88,7 @@ void engine_free(struct engine *e) {
     buf_release(&e->provenance);
     decoding_free(e->decoding);
     lanes_free(e);
+    claim_index_free(e->claims);
     index_close(e);
     damage_release(e);
     evacuation_release(e);

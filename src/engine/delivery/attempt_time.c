@@ -4,6 +4,7 @@
 #include "engine/delivery/guard.h"
 #include "engine/messages.h"
 #include "engine/store/read.h"
+#include "engine/store/story.h"
 
 #include <sys/param.h>
 
@@ -31,6 +32,19 @@ int64_t attempt_deadline(struct engine *e, const struct slot *s) {
 bool attempt_has_timed_out(struct engine *e, const struct slot *s) {
     const int64_t lease_until = slot_extra(&e->st, s)->next_at;
     return lease_until == 0 || lease_until >= deadline_of(e, s, false);
+}
+
+void attempt_restart(struct engine *e, const struct slot *s, int64_t now) {
+    struct story_amendment claim = {.position = slot_extra(&e->st, s)->history};
+    size_t bytes;
+    if (claim.position == 0 || attempt_deadline(e, s) == TIME_NEVER ||
+        !read_event(e, claim.position, &e->cause, &claim.line, &bytes) ||
+        claim.line.event != EVENT_CLAIMED)
+        return;
+    claim.line.next_at += now - claim.line.at;
+    claim.line.at = now;
+    if (story_amend(e, s, &claim, 0))
+        log_frame_end(e->log);
 }
 
 int64_t attempt_elapsed_ms(struct engine *e, const struct slot *s, int64_t now) {

@@ -18,6 +18,8 @@ static inline int64_t attempt_first_lease_ms(const struct queue *q, const struct
 int64_t attempt_deadline(struct engine *e, const struct slot *s);
 /* For a delivery whose timer is due: true if it lasted until the time limit. */
 bool attempt_has_timed_out(struct engine *e, const struct slot *s);
+/* Lets the time limit of a delivery count from now, if the queue has one and the log has room. The caller then extends the lease. */
+void attempt_restart(struct engine *e, const struct slot *s, int64_t now);
 
 /* True until its first extension since the server started, which reads the time of its claim. */
 bool attempt_predates_start(const struct engine *e, const struct slot *s);

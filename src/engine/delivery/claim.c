@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "engine/delivery/attempt_time.h"
 #include "engine/delivery/circuit.h"
+#include "engine/delivery/claim_index.h"
 #include "engine/delivery/controller.h"
 #include "engine/delivery/dead_letters/death.h"
 #include "engine/delivery/dead_letters/set_aside.h"
@@ -52,6 +53,7 @@ static int64_t expiry_of(struct engine *e, const struct slot *s, int64_t now) {
 
 static void hand_out_first(struct engine *e, const struct slot *s, int64_t now, int64_t lease_ms,
                            const struct claim *claim, bool in_company) {
+    char claim_id[CLAIM_ID_DIGITS];
     struct record_run r = {
         .queue = queue_at(&e->st, s->queue)->number,
         .event = EVENT_CLAIMED,
@@ -60,6 +62,7 @@ static void hand_out_first(struct engine *e, const struct slot *s, int64_t now, 
         .in_company = in_company,
         .worker = claim->worker,
         .worker_version = claim->worker_version,
+        .claim_id = claim_id_text(claim->id, claim_id),
     };
     emit_run(e, s->id, &r);
 }
@@ -78,6 +81,8 @@ static void hand_out_again(struct engine *e, const struct slot *s, int64_t now, 
     r.event.attempt = r.image.deliveries;
     r.event.worker = claim->worker;
     r.event.worker_version = claim->worker_version;
+    char claim_id[CLAIM_ID_DIGITS];
+    r.event.fingerprint = claim_id_text(claim->id, claim_id);
     emit_state(e, &r);
 }
 
@@ -91,6 +96,8 @@ void hand_out(struct engine *e, struct slot *s, int64_t now, int64_t lease_ms,
     s->was_extended = false;
     s->has_no_grace = !claim->knows_time_limit;
     holder_set(&e->st, s, claim->holder);
+    if (claim->id != 0)
+        claim_index_add(e, claim->id, s);
     story_note(e, s);
     republish_note_claim(e, s, claim->connection);
 }

@@ -20,7 +20,7 @@ static struct history_entry entry_of(const struct record_event *ev) {
         .error_class = ev->error_class,
         .error = ev->error,
         .detail = ev->detail,
-        .fingerprint = ev->fingerprint,
+        .fingerprint = ev->event != EVENT_CLAIMED ? ev->fingerprint : (struct span){0},
     };
 }
 

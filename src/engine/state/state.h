@@ -371,6 +371,9 @@ struct queue {
     struct retry_cause *first_retry_cause;
     uint64_t retrying;
 
+    /* delivery/claim_index.c; not durable */
+    uint64_t claims_indexed_until; /* the arrival of the last restored delivery; UINT64_MAX = all */
+
     /* noted.c */
     bool on_over_list;    /* its length must be checked */
     bool has_cold_claim;  /* a consumer waits for a prefetch, so the length limit waits too */

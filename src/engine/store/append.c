@@ -235,8 +235,8 @@ void emit_run(struct engine *e, uint64_t id, struct record_run *r) {
     r->ids = span_of(one, sizeof one);
     if (!e->run || !log_record_grow(e->log, e->run, r->ids, RECORD_META_MAX)) {
         size_t n = record_run_put(meta, r);
-        log_frame_begin(e->log, log_record_bytes(n, 0));
-        e->run = log_record_append(e->log, RECORD_RUN, span_of(meta, n), NULL, 0);
+        log_frame_begin(e->log, log_record_bytes(n, r->claim_id.n));
+        e->run = log_record_append(e->log, RECORD_RUN, span_of(meta, n), &r->claim_id, 1);
         log_frame_end(e->log);
     }
     apply_run(&e->st, r, e->run);

@@ -94,6 +94,8 @@ struct engine {
     /* -- delivery/ */
     /* circuit.c: the numbers of the queues whose breakers changed state; the n-th is at n % BREAKERS_TURNED */
     uint64_t turned[BREAKERS_TURNED], turned_count;
+    /* claim_index.c */
+    struct claim_index *claims; /* NULL until it is needed */
 
     /* -- publish/ */
     /* forward.c */

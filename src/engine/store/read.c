@@ -81,7 +81,7 @@ enum err event_of_record(const struct log_record *r, struct record_event *ret, s
     struct record_history line;
     struct record_run run;
     enum err e = r->type == RECORD_STATE ? record_state_get(r->meta, r->data, &state)
-                 : r->type == RECORD_RUN ? record_run_get(r->meta, &run)
+                 : r->type == RECORD_RUN ? record_run_get(r->meta, r->data, &run)
                                          : record_history_get(r->meta, r->data, &line);
     if (e != OK)
         return e;

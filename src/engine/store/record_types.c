@@ -20,7 +20,7 @@ static_assert(RECORD_JOB_IDS <= RECORD_GONE_IDS, "one array holds the ids of bot
 DECODE(message, r->meta, r->data)
 DECODE(state, r->meta, r->data)
 DECODE(history, r->meta, r->data)
-DECODE(run, r->meta)
+DECODE(run, r->meta, r->data)
 DECODE(gone, r->meta, ids)
 DECODE(job_letters, r->meta, ids)
 
