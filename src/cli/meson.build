@@ -124,6 +124,7 @@ core_sources += files(
   'try/supervisor.c',
   'try/try.c',
   'work/presence.c',
+  'work/probe.c',
   'work/talk.c',
   'work/task.c',
   'work/work.c',

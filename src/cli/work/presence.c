@@ -40,9 +40,11 @@ static void open_connection(struct work *w) {
 
 void work_presence_close(struct work *w, int64_t now_ms) {
     struct remote *r = &w->presence;
-    (void)curl_easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, &r->status);
     (void)curl_multi_remove_handle(w->multi, r->easy);
-    const bool is_refused = r->status / 100 == 4 && !remote_refresh_token(r);
+    (void)curl_easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, &r->status);
+    if (r->status / 100 == 4 && r->reply == NULL)
+        remote_complete(r, CURLE_OK); /* parses the error */
+    const bool is_refused = work_is_nixie_error(r) && !remote_refresh_token(r);
     w->presence_at_ms = now_ms + (is_refused ? REFUSED_MS : RECONNECT_MS);
 }
 

@@ -2,9 +2,12 @@
 
 #include "base/clock.h"
 #include "base/json_member.h"
+#include "cli/servers.h"
 #include "cli/text.h"
 
 #include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 /* -- requests -------------------------------------------------------------------------------- */
@@ -15,13 +18,21 @@ void work_talk_init(struct work *w) {
     remote_init(&w->poll.remote, w->cli);
     remote_init(&w->settle.remote, w->cli);
     remote_init(&w->presence, w->cli);
+    remote_init(&w->probe, w->cli);
     w->poll.remote.repeats_writes = w->settle.remote.repeats_writes = true;
 }
 
 static void leave(struct work *w, struct talk *x) {
     (void)curl_multi_remove_handle(w->multi, x->remote.easy);
     x->is_busy = false;
-    assert(w->reserved >= x->claim_count);
+    if (w->probed == x)
+        work_probe_cancel(w);
+}
+
+/* Nixie has answered the request, so its claim is not lost. */
+static void end_claim(struct work *w, struct talk *x) {
+    assert(x->reserved >= x->claim_count);
+    x->reserved -= x->claim_count;
     w->reserved -= x->claim_count;
 }
 
@@ -36,6 +47,7 @@ void work_talk_release(struct work *w) {
         leave(w, &w->settle);
     work_presence_close(w, 0);
     remote_release(&w->presence);
+    remote_release(&w->probe);
     remote_release(&w->poll.remote);
     remote_release(&w->settle.remote);
     (void)curl_multi_cleanup(w->multi);
@@ -104,7 +116,18 @@ static void put_claim(struct json_writer *writer, const struct work *w, unsigned
     json_end(writer, '}');
 }
 
-/* Sends the request's items, and a claim of `count` (0: none). */
+static void begin_claim(struct work *w, struct talk *x, unsigned count) {
+    if (x->reserved > 0) {
+        remote_header(&x->remote, "Nixie-Reclaim: ", x->claim_id);
+        return;
+    }
+    (void)snprintf(x->claim_id, sizeof x->claim_id, "%s-%" PRIu64, w->process_id, ++w->claims);
+    remote_header(&x->remote, "Nixie-Claim: ", x->claim_id);
+    x->reserved = count;
+    w->reserved += count;
+}
+
+/* Sends the request's items, and a claim of `count` (0: none), which repeats the lost one if there is one. */
 static void start_talk(struct work *w, struct talk *x, unsigned count, int64_t wait_s,
                        int64_t now_ms) {
     struct json_writer writer;
@@ -112,6 +135,8 @@ static void start_talk(struct work *w, struct talk *x, unsigned count, int64_t w
     remote_begin_queue(&x->remote, w->queue);
     buf_add_str(&x->remote.path, "/settle");
     remote_header(&x->remote, "Nixie-Process: ", w->process_id);
+    if (count > 0)
+        begin_claim(w, x, count);
     json_writer_init(&writer, &x->remote.body);
     json_begin(&writer, '{');
     json_name(&writer, "items");
@@ -119,7 +144,8 @@ static void start_talk(struct work *w, struct talk *x, unsigned count, int64_t w
     for (unsigned i = 0; i < x->item_count; i++)
         put_item(&writer, w, x->items[i].task, x->items[i].is_renewal, x->tells_stop);
     json_end(&writer, ']');
-    if (count > 0)
+    if (count > 0 &&
+        !work_is_stopping(w)) /* an older server would take a reclaim for a new claim */
         put_claim(&writer, w, count, wait_s);
     json_end(&writer, '}');
 
@@ -129,16 +155,21 @@ static void start_talk(struct work *w, struct talk *x, unsigned count, int64_t w
     x->is_busy = true;
     x->sent_ms = now_ms;
     x->claim_count = count;
-    w->reserved += count;
+    x->overdue_at_ms = count > 0 ? now_ms + wait_s * 1000 + WORK_OVERDUE_MS : TIME_NEVER;
+}
+
+static unsigned count_free(const struct work *w) {
+    unsigned n = 0;
+    for (int64_t i = 0; i < w->task_count; i++)
+        n += w->tasks[i].state == TASK_FREE;
+    return n;
 }
 
 /* How many messages may be asked for when `freed` more tasks become free with the same reply. */
 static unsigned claimable(const struct work *w, unsigned freed, int64_t now_ms) {
-    unsigned n = freed;
     if (work_is_stopping(w) || now_ms < w->claim_hold_until_ms)
         return 0;
-    for (int64_t i = 0; i < w->task_count; i++)
-        n += w->tasks[i].state == TASK_FREE;
+    unsigned n = freed + count_free(w);
     n = n > w->reserved ? n - w->reserved : 0;
     if (w->is_once)
         return n > 0 && w->taken == 0 && w->reserved == 0 ? 1 : 0;
@@ -164,19 +195,27 @@ static void start_settle(struct work *w, int64_t now_ms) {
         results += is_result;
     }
     w->next_task = (w->next_task + i) % w->task_count;
-    if (x->item_count > 0)
-        start_talk(w, x, results > 0 ? claimable(w, results, now_ms) : 0, 0, now_ms);
+    unsigned count = 0;
+    if (x->reserved > 0) /* the lost claim may need the tasks of results that are still unsent */
+        count = results + count_free(w) >= w->reserved ? x->reserved : 0;
+    else if (results > 0)
+        count = claimable(w, results, now_ms);
+    if (x->item_count > 0 || count > 0)
+        start_talk(w, x, count, 0, now_ms);
 }
 
 static void start_poll(struct work *w, int64_t now_ms) {
     unsigned count = claimable(w, 0, now_ms);
-    int64_t wait_s = w->is_until_empty ? w->is_waiting : LIMIT_WAIT_SECONDS;
-    if (count > 0 && !(w->is_until_empty && w->is_empty))
-        start_talk(w, &w->poll, count, wait_s, now_ms);
+    int64_t wait_s = w->is_until_empty ? w->is_waiting : WORK_POLL_S;
+    if (w->poll.reserved > 0)
+        start_talk(w, &w->poll, w->poll.reserved, 0, now_ms);
+    else if (count > 0 && !(w->is_until_empty && w->is_empty))
+        start_talk(w, &w->poll, count, w->has_reached_nixie ? wait_s : 0, now_ms);
 }
 
 void work_talk_start(struct work *w, int64_t now_ms) {
     work_presence_keep(w, now_ms);
+    work_probe_start(w, now_ms);
     if (now_ms < w->hold_until_ms)
         return;
     if (!w->settle.is_busy)
@@ -290,6 +329,7 @@ static void trouble(struct work *w, struct talk *x, int64_t now_ms) {
         buf_release(&text);
     }
     w->is_unreachable = true;
+    w->reclaim_until_ms = 0;
     if (now_ms < w->hold_until_ms)
         return; /* the other request met the same trouble */
     w->backoff_ms = w->backoff_ms == 0 ? WORK_BACKOFF_FIRST_MS : w->backoff_ms * 2;
@@ -345,7 +385,7 @@ static struct task *free_task(struct work *w) {
 static void take_messages(struct work *w, const struct talk *x, int64_t now_ms) {
     const struct json *messages = json_get(x->remote.reply, "messages");
     size_t n = json_is(messages, JSON_ARRAY) ? json_count(messages) : 0;
-    if (x->claim_count > 0 && n == 0)
+    if (x->claim_count > 0 && n == 0 && json_get(x->remote.reply, "reclaimed") == NULL)
         w->is_empty = true;
     if (n > 0)
         w->is_waiting = false;
@@ -386,8 +426,6 @@ static void take_claim_error(struct work *w, const struct json *problem, int64_t
 /* An answer for each item, in order. */
 static bool results_fit(const struct talk *x) {
     const struct json *results = json_get(x->remote.reply, "results");
-    if (x->item_count == 0)
-        return true;
     if (!json_is(results, JSON_ARRAY) || json_count(results) != x->item_count)
         return false;
     for (unsigned i = 0; i < x->item_count; i++) {
@@ -395,6 +433,24 @@ static bool results_fit(const struct talk *x) {
             return false;
     }
     return true;
+}
+
+bool work_is_nixie_error(const struct remote *r) {
+    const struct span type = reply_text(r->reply, "type");
+    return r->status >= 400 && reply_number(r->reply, "status", 0) == r->status &&
+           reply_text(r->reply, "title").n > 0 &&
+           (type.n == 0 || span_equal_str(type, "about:blank"));
+}
+
+/* Before Nixie has answered, the error of another server means that the address is wrong. A proxy's 413 is about the request, and would
+ * never end. */
+static bool is_outage(const struct work *w, const struct talk *x) {
+    const struct remote *r = &x->remote;
+    if (remote_is_success(r))
+        return !results_fit(x);
+    if (r->status == 0 || r->status == 408 || r->status == 429 || r->status >= 500)
+        return true;
+    return w->has_reached_nixie && r->status != 413 && !work_is_nixie_error(r);
 }
 
 static void on_reply(struct work *w, struct talk *x, CURLcode result, int64_t now_ms) {
@@ -405,11 +461,14 @@ static void on_reply(struct work *w, struct talk *x, CURLcode result, int64_t no
         take_back(x, now_ms);
         return;
     }
-    if (r->status == 0 || r->status == 408 || r->status == 429 || r->status >= 500 ||
-        (remote_is_success(r) && (r->reply == NULL || !results_fit(x)))) {
+    if (is_outage(w, x)) {
+        if (!work_is_nixie_error(r))
+            servers_skip(w->cli->servers, r->server);
         trouble(w, x, now_ms);
         return;
     }
+    w->has_reached_nixie |= remote_is_success(r);
+    end_claim(w, x);
     is_back(w);
     if (!remote_is_success(r)) {
         refused(w, x, now_ms);
@@ -430,15 +489,30 @@ static void on_reply(struct work *w, struct talk *x, CURLcode result, int64_t no
         take_messages(w, x, now_ms);
 }
 
+static void on_probe(struct work *w, CURLcode result, int64_t now_ms) {
+    struct talk *lost = work_probe_complete(w, result, now_ms);
+    if (lost == NULL)
+        return;
+    work_say(w, "no reply to a claim from %s; asking for its messages again", lost->remote.server);
+    leave(w, lost);
+    take_back(lost, now_ms);
+}
+
 void work_talk_turn(struct work *w) {
     int running, left;
     (void)curl_multi_perform(w->multi, &running);
     const CURLMsg *message;
     while ((message = curl_multi_info_read(w->multi, &left)) != NULL) {
-        struct talk *x = message->easy_handle == w->poll.remote.easy ? &w->poll : &w->settle;
-        if (message->msg == CURLMSG_DONE && message->easy_handle == w->presence.easy)
-            work_presence_close(w, clock_monotonic_us() / 1000);
-        else if (message->msg == CURLMSG_DONE)
-            on_reply(w, x, message->data.result, clock_monotonic_us() / 1000);
+        if (message->msg != CURLMSG_DONE)
+            continue;
+        const CURL *easy = message->easy_handle;
+        const int64_t now_ms = clock_monotonic_us() / 1000;
+        if (easy == w->presence.easy)
+            work_presence_close(w, now_ms);
+        else if (easy == w->probe.easy)
+            on_probe(w, message->data.result, now_ms);
+        else
+            on_reply(w, easy == w->poll.remote.easy ? &w->poll : &w->settle, message->data.result,
+                     now_ms);
     }
 }

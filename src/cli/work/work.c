@@ -76,7 +76,11 @@ static void stop(struct work *w, int64_t now_ms) {
     w->stops++;
     w->grace_until_ms = w->stops == 1 && w->grace_s >= 0 ? now_ms + w->grace_s * 1000 : TIME_NEVER;
     work_talk_turn(w); /* a message that is here already is given back, not left to its lease */
-    work_talk_cancel_poll(w);
+    if (w->stops == 1) {
+        work_talk_cancel_poll(w);
+        w->hold_until_ms = 0;
+        w->reclaim_until_ms = now_ms + WORK_RECLAIM_MS;
+    }
     if (w->stops < 3 && !all_are(w, TASK_FREE))
         work_note(w, w->stops == 1
                          ? "stopping after running commands finish; signal again to terminate them"
@@ -128,16 +132,16 @@ static void read_signals(struct work *w, int64_t now_ms) {
         stop(w, now_ms);
 }
 
-static bool is_finished(const struct work *w) {
+static bool is_finished(const struct work *w, int64_t now_ms) {
     if (w->stops > 1 && w->is_unreachable && !any_is(w, TASK_RUNNING))
         return true; /* asked twice: nobody waits for a server that is gone */
-    if (!all_are(w, TASK_FREE) || w->settle.is_busy)
+    if (!all_are(w, TASK_FREE) || (w->settle.is_busy && w->settle.item_count > 0))
         return false;
     if (work_is_stopping(w))
-        return true;
+        return w->reserved == 0 || now_ms >= w->reclaim_until_ms;
     if (w->is_once && w->taken > 0)
         return true;
-    return w->is_until_empty && w->is_empty && !w->poll.is_busy;
+    return w->is_until_empty && w->is_empty && w->reserved == 0;
 }
 
 /* Whether the queue only seems empty: messages are ready, and its rate lets the next one go in a moment. */
@@ -160,7 +164,7 @@ static bool waits_for_rate(const struct work *w) {
 
 /* It has ended, unless the last claim came too early for the queue's rate: then the next one waits. */
 static bool has_ended(struct work *w, int64_t now_ms) {
-    if (!is_finished(w))
+    if (!is_finished(w, now_ms))
         return false;
     if (work_is_stopping(w) || (w->is_once && w->taken > 0) || !waits_for_rate(w))
         return true;
@@ -179,6 +183,9 @@ static void earlier(int64_t *at_ms, int64_t other_ms) {
 static int64_t next_ms(const struct work *w, int64_t now_ms) {
     int64_t at_ms = w->grace_until_ms;
     earlier(&at_ms, w->presence_at_ms);
+    earlier(&at_ms, work_probe_due_ms(w));
+    if (w->reclaim_until_ms > now_ms)
+        earlier(&at_ms, w->reclaim_until_ms);
     for (int64_t i = 0; i < w->task_count; i++) {
         const struct task *task = &w->tasks[i];
         earlier(&at_ms, task->limit_at_ms);

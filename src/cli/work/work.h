@@ -18,7 +18,9 @@
  * W5 A task whose lease is known to be lost sends no result: the message is somebody else's.
  * W6 Being stopped is no failure of a message: whoever stops us may stop the children as well
  *    (systemd sends its signal to every process of a service), before us or after us; and we may
- *    be killed while they run, so the server is told beforehand. */
+ *    be killed while they run, so the server is told beforehand.
+ * W7 A claim without a reply from Nixie is *lost*. Its tasks stay reserved, and its talk makes no
+ *    other claim until it has reclaimed the messages. */
 #pragma once
 
 #include "cli/error_output.h"
@@ -36,8 +38,11 @@ enum {
     WORK_DRAIN_MS = 2000, /* for our stderr to take a child's last words */
     WORK_TOLD_MS = 250,   /* for a signal that ended a child to reach us, too */
     WORK_LONG_LEASES = 3, /* a run that takes longer is told */
-    WORK_TAIL_BYTES = 8192, /* of standard error kept as detail */
-    WORK_ITEMS_MAX = 64,    /* in one request: with full details it stays far below LIMIT_BODY */
+    WORK_TAIL_BYTES = 8192,  /* of standard error kept as detail */
+    WORK_ITEMS_MAX = 64,     /* in one request: with full details it stays far below LIMIT_BODY */
+    WORK_POLL_S = 10,        /* below the timeouts of common proxies */
+    WORK_OVERDUE_MS = 10000, /* beyond its wait, until the reply to a claim is overdue */
+    WORK_RECLAIM_MS = 2000,  /* that a stop waits for a lost claim */
     WORK_BACKOFF_FIRST_MS = 200,
     WORK_BACKOFF_MAX_MS = 5000,
     WORK_SPAWN_HOLD_MS = 5000, /* no claims after a child could not be started */
@@ -100,6 +105,9 @@ struct talk {
     bool is_busy;
     int64_t sent_ms;
     unsigned claim_count; /* how many messages it asks for; 0: it does not claim */
+    unsigned reserved; /* its part of work.reserved; a claim is lost if this outlasts its request */
+    char claim_id[WORK_PROCESS_ID_DIGITS + 24];
+    int64_t overdue_at_ms; /* while it is busy; TIME_NEVER without a claim */
     unsigned item_count;
     bool tells_stop; /* its renewals say that we are being stopped */
     struct {
@@ -123,17 +131,21 @@ struct work {
     struct talk poll, settle;
     struct remote presence;
     int64_t presence_at_ms; /* of its next attempt; TIME_NEVER while it is open */
+    struct remote probe;
+    struct talk *probed; /* the overdue request for which `probe` is under way, or NULL */
     CURLM *multi;
     int signal_fd;
     sigset_t signals_before; /* the mask children get */
 
     unsigned reserved; /* free tasks promised to claims under way */
+    uint64_t claims;   /* so far; numbers their ids */
     uint64_t taken;    /* messages that came */
     bool is_empty;     /* the last claim found nothing, and no result was taken since */
     bool is_waiting;   /* until it is empty: the next claim waits a moment, for the queue's rate */
     unsigned stops;    /* signals to stop, so far; the end of the grace time is one */
-    int64_t grace_until_ms;
-    int failure; /* an exit code: no more claims; 0: none */
+    int64_t grace_until_ms, reclaim_until_ms;
+    int failure;            /* an exit code: no more claims; 0: none */
+    bool has_reached_nixie; /* from then on, an error of another server is an outage */
     bool is_unreachable;
     bool is_stop_unknown;              /* the server is too old to be told of it */
     int64_t backoff_ms, hold_until_ms; /* nothing is sent before */
@@ -179,8 +191,19 @@ void work_talk_release(struct work *w);
 void work_talk_start(struct work *w, int64_t now_ms);
 /* Moves bytes, and acts on the replies that came. */
 void work_talk_turn(struct work *w);
-/* Ends a claim that only waits. */
+/* Ends a claim that only waits. It is then lost (W7). */
 void work_talk_cancel_poll(struct work *w);
+
+/* Probes the server for a claim whose reply is overdue, if there is one. */
+void work_probe_start(struct work *w, int64_t now_ms);
+/* When work_probe_start is due, or TIME_NEVER. */
+int64_t work_probe_due_ms(const struct work *w);
+/* Returns the overdue request if it can be given up without losing its messages, else NULL. */
+struct talk *work_probe_complete(struct work *w, CURLcode result, int64_t now_ms);
+void work_probe_cancel(struct work *w);
+
+/* True if the completed request was refused by Nixie itself, and not by a proxy. */
+bool work_is_nixie_error(const struct remote *r);
 
 /* Opens the presence connection if that is due, and moves it to the current node. */
 void work_presence_keep(struct work *w, int64_t now_ms);
