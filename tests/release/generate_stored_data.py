@@ -23,8 +23,8 @@ from lib.sqs import Raw
 from . import test_source_data
 from .checkpoints import SMALL_SEGMENTS, write_checkpoint
 from .conftest import Released, build
-from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6, archive, history_answers, queue_answers,
-                          source_answers)
+from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6, SINCE_0_7, archive, history_answers,
+                          queue_answers, source_answers)
 from .test_protocol_data import fill_over_pubsub, fill_over_servicebus, fill_tokens
 from .test_sqs_data import SOURCES, fill_over_sqs
 from .test_storage import ERROR, Plain, fill_over_amqp, fill_over_http
@@ -211,6 +211,25 @@ def fill_with_limits(server, client):
     client.settle(client.claim("approval"), "succeed")
 
 
+def fill_with_format_7(server, client):
+    """The options of release 0.7, a named follower, and a message that awaits a delayed retry."""
+    alerts = [{"kind": "unhealthy", "url": "https://alerts.example/hook", "values": True},
+              {"kind": "redrive_stopped", "url": "https://alerts.example/hook", "awaiting_approval": True}]
+    client.ask("PUT", "/queues/outages", {"protect": True, "outage_share": 0.2, "outage_seconds": 7200, "alerts": alerts})
+    for _ in range(3):
+        client.kill("once", "x")
+    client.ask("POST", "/redrives", {"queue": "once", "all": True, "sample": 1, "once": True})
+    log = client.ask("GET", "/backup")
+    client.ask("POST", "/backup", {"log_id": log["log_id"], "at_ms": log["at_ms"], "backup_id": "fedcba9876543210", "follow": True,
+                                   "follower": "offsite"})
+    with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", server.amqp_port)) as connection:
+        channel = connection.channel()
+        channel.queue_declare("delayed.retry", durable=True, arguments={
+            "x-queue-type": "quorum", "x-delayed-retry-type": "all", "x-delayed-retry-min": 3_600_000})
+        channel.basic_publish("", "delayed.retry", b"x")
+        channel.basic_reject(channel.basic_get("delayed.retry")[0].delivery_tag, requeue=True)
+
+
 def fill(commit, server, client):
     """Uses the features of a release, and no later ones. Returns what is needed to read the data."""
     answers = {"project": None}
@@ -241,6 +260,8 @@ def fill(commit, server, client):
     if commit in SINCE_0_6:
         fill_with_format_6(client)
         fill_with_limits(server, client)
+    if commit in SINCE_0_7:
+        fill_with_format_7(server, client)
     client.now = NOW
     client.ask("GET", "/queues")
     return answers

@@ -16,6 +16,7 @@ from .conftest import releases_since
 from .test_storage import Plain, picture
 
 SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6 = map(releases_since, ["5a42c74", "d9e4408e", "22a81d51", "2b1f3a20", "21e1b961"])
+SINCE_0_7 = releases_since("0160b8b8")
 NOW = at(120)
 # The data names a webhook and a broker, which must not be contacted.
 OFFLINE = (*SMALL_SEGMENTS, "--outbound", "off")

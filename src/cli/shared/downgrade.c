@@ -7,9 +7,9 @@
 #include <string.h>
 #include <sys/param.h>
 
-const char *const release_names[] = {"0.1", "0.2", "0.3", "0.4", "0.5", "0.6", NULL};
-static const char *const release_commits[] = {"0d395d0",  "5a42c74",  "d9e4408e",
-                                              "22a81d51", "2b1f3a20", "21e1b961"};
+const char *const release_names[] = {"0.1", "0.2", "0.3", "0.4", "0.5", "0.6", "0.7", NULL};
+static const char *const release_commits[] = {"0d395d0",  "5a42c74",  "d9e4408e", "22a81d51",
+                                              "2b1f3a20", "21e1b961", "0160b8b8"};
 
 const char *release_name_of_commit(const char *text) {
     for (size_t i = 0; release_names[i] != NULL; i++) {
@@ -175,6 +175,10 @@ static void put_attempts(struct rewrite *r) {
 bool downgrade_letter(const struct json *letter, enum release release, struct buf *out) {
     struct rewrite r = {.letter = letter, .release = release};
     json_writer_init(&r.writer, out);
+    if (release >= RELEASE_0_7) {
+        put_exact(&r.writer, letter);
+        return false;
+    }
     json_begin(&r.writer, '{');
     if (release >= RELEASE_0_4) { /* only the attempts have changed since */
         copy_members_except(&r.writer, letter, (const char *const[]){"attempts", NULL});

@@ -4,7 +4,15 @@
 
 #include "base/json.h"
 
-enum release { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_5, RELEASE_0_6 };
+enum release {
+    RELEASE_0_1,
+    RELEASE_0_2,
+    RELEASE_0_3,
+    RELEASE_0_4,
+    RELEASE_0_5,
+    RELEASE_0_6,
+    RELEASE_0_7
+};
 extern const char *const release_names[]; /* by enum release; ends with NULL */
 /* Returns `text` unless it is the commit of a release. */
 const char *release_name_of_commit(const char *text);
