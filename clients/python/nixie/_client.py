@@ -53,7 +53,7 @@ class Client:
     def enqueue(self, queue: str, payload: Payload, **fields: Any) -> int:
         """Stores a message durably and returns its ID, or a `Duplicate`. `fields` are those of the HTTP API, such as `delay_seconds`."""
         item = message_fields(payload, fields)
-        reply = self._transport.request("POST", queue_path(queue, "messages"), encode(self._with_retry_key(item)))
+        reply = self._transport.request("POST", queue_path(queue, "messages"), encode(self._with_retry_key(item)), expect="id")
         return mark_duplicates([reply.json["id"]], int(reply.status == 200), [item])[0]
 
     def enqueue_batch(self, queue: str, payloads: Iterable[Payload | tuple[Payload, Mapping[str, Any]]], **fields: Any) -> list[int]:
@@ -74,16 +74,16 @@ class Client:
             items.append(message_fields(payload, {**fields, **overrides}))
         if not items:
             return []
-        reply = self._transport.post(queue_path(queue, "messages"), encode([self._with_retry_key(item) for item in items]))
+        reply = self._transport.post(queue_path(queue, "messages"), encode([self._with_retry_key(item) for item in items]), expect="ids")
         return mark_duplicates(reply["ids"], reply["duplicates"], items)
 
     def cancel(self, queue: str, message_id: int) -> bool:
         """Cancels a pending message. Returns False if it is being processed, has finished or is not in the queue."""
         check_id(message_id)
         try:
-            self._transport.request("DELETE", queue_path(queue, f"messages/{message_id}"), b"")
+            self._transport.request("DELETE", queue_path(queue, f"messages/{message_id}"), b"", expect="id")
         except ApiError as error:
-            if error.status not in (404, 409):
+            if error.status not in (404, 409) or not error._is_from_nixie:
                 raise
             return "is discarded" in error.detail  # as in a retry after a lost reply
         return True
@@ -92,9 +92,9 @@ class Client:
         """Returns None if no queue has the message, for example after its retention. The token needs the role `read`."""
         check_id(message_id)
         try:
-            found = self._transport.request("GET", f"/messages/{message_id}", b"").json
+            found = self._transport.request("GET", f"/messages/{message_id}", b"", expect="queue").json
         except ApiError as error:
-            if error.status != 404:
+            if error.status != 404 or not error._is_from_nixie:
                 raise
             return None
         is_in_dead_letter_queue = "death" in found and found["status"] in ("pending", "processing")

@@ -19,6 +19,8 @@ class NixieError(Exception):
 class ApiError(NixieError):
     """The server refused a request."""
 
+    _is_from_nixie = False
+
     def __init__(self, status: int, title: str, detail: str) -> None:
         super().__init__(status, title, detail)
         self.status, self.title, self.detail = status, title, detail

@@ -91,7 +91,7 @@ class Runner:
             error.__traceback__ = error.__traceback__.tb_next  # the trace starts in the handler
         with contextlib.suppress(BaseException):  # an exception that cannot be printed must not cost the slot
             log.warning("%r failed", message, exc_info=error)
-        return {"action": "fail", "permanent": isinstance(error, (PermanentError, self._permanent)), **describe(error)}
+        return {"action": "fail", "permanent": isinstance(error, (PermanentError, self._permanent)), "exception": error, **describe(error)}
 
     # The time limit
 
@@ -128,7 +128,7 @@ class Runner:
     def _report_hang(self, message: Message, stack: _stacks.Stack) -> None:
         fields = _stacks.describe_timeout(message._lease.limit_seconds, stack)
         log.warning("%r timed out\n%s", message, fields["detail"])
-        self._session.abandon(message, {"action": "fail", **fields})
+        self._session.abandon(message, {"action": "fail", "exception": TimeoutError(fields["detail"]), **fields})
 
     # Threads
 
@@ -150,13 +150,13 @@ class Runner:
             return True
         self._threads[message] = threading.current_thread()
         try:
-            if _django.is_in_use():
-                _django.close_broken_connections()
+            _django.before_function()
             result, outcome = self._handler(message), SUCCEED
             if result is not None and self._loop is None and inspect.isawaitable(result):
                 result, outcome = None, asyncio.run(self._await_alone(message, result))
         except BaseException as error:
             result, outcome = None, self._failure(message, error)
+        _django.after_function()
         if self._threads.pop(message, None) is None:
             discard(result)
             return False
@@ -197,20 +197,23 @@ class Runner:
         if message._lease.has_ended or (awaitable is None and self._session.is_stopping):
             discard(awaitable)
             return RELEASE
+        outcome = RELEASE
         try:
+            await _django.before_coroutine(message)
             await (self._handler(message) if awaitable is None else awaitable)
-            return SUCCEED
+            outcome = SUCCEED
         except BaseException as error:
-            if message._lease.has_ended:
+            if not message._lease.has_ended:
+                if is_cancelled := isinstance(error, asyncio.CancelledError):
+                    await asyncio.sleep(0)  # if all tasks were cancelled, this lets `run_async` begin the shutdown first
+                if not (is_cancelled and self._session.is_stopping):
+                    outcome = self._failure(message, error)
+            elif isinstance(error, GeneratorExit):  # a closed coroutine cannot wait
                 return RELEASE
-            if isinstance(error, asyncio.CancelledError):
-                await asyncio.sleep(0)  # if all tasks were cancelled, this lets `run_async` begin the shutdown first
-                if self._session.is_stopping:
-                    return RELEASE
-            outcome = self._failure(message, error)
-        if _django.is_in_use():  # only after a failure: a check before each job would queue behind the queries of all others
-            with contextlib.suppress(Exception):
-                await _django.close_broken_connections_async()
+        finally:
+            _django.running_coroutines.discard(message)
+        with contextlib.suppress(asyncio.CancelledError):  # the outcome stands
+            await _django.after_coroutine(has_failed=outcome is not SUCCEED)
         return outcome
 
     def _finish_task(self, message: Message, task: asyncio.Task[Outcome]) -> None:

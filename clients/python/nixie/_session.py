@@ -4,8 +4,8 @@
    returned or timed out, and its outcome is sent. A claimed message can therefore start at once.
 2. The poller thread long-polls for the free slots. The settler thread sends outcomes and extensions in batches, and claims for the slots
    that they free in the same request. It never long-polls, so an idle slot delays no outcome.
-3. A claim in flight is never aborted: its messages would stay leased and then count as failed. A request that must time out
-   early, to reach another node within a short lease, therefore carries no claim.
+3. A claim whose reply is lost keeps its slots until a reclaim has fetched its messages. An older server has no reclaim, so a claim in
+   flight is never aborted, and a request that must time out early, to reach another node within a short lease, carries no claim.
 4. One lock guards all state. It is reentrant, because `stop` runs in signal handlers.
 5. An unexpected error in any thread stops the worker. The messages that this thread had are dropped, or the shutdown would wait for them.
 """
@@ -19,6 +19,8 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from ._errors import ApiError, NixieError, UnavailableError
+from ._failure_log import FailureLog
+from ._identity import new_claim_id
 from ._message import Message
 from ._presence import Presence
 from ._transport import Backoff, Transport, encode, queue_path
@@ -29,11 +31,12 @@ POLL_SECONDS = 2  # also the time that an idle worker may need to stop
 LONG_POLL_SECONDS = 10  # if the server has accepted the presence connection, because it can then end a poll on request
 END_POLL_SECONDS = 0.2
 RELEASE_SECONDS = 5  # the timeout of a request after the grace period
+LAST_RECLAIM_SECONDS = 3  # the timeout of a reclaim in a shutdown
 LINGER_SECONDS = 0.001  # lets short jobs that were claimed together be settled together
 BATCH_MAX = 1000
 BATCH_BYTES = 1024 * 1024
 
-Outcome = dict[str, Any]
+Outcome = dict[str, Any]  # the members of a settle item and, for the log, the "exception" of a failure
 SUCCEED: Outcome = {"action": "succeed"}
 RELEASE: Outcome = {"action": "release"}
 
@@ -41,13 +44,16 @@ RELEASE: Outcome = {"action": "release"}
 class Item(NamedTuple):
     message: Message
     body: bytes
+    exception: BaseException | None = None
 
 
 def make_item(message: Message, fields: dict[str, Any]) -> Item:
     lease = message._lease
     if fields is SUCCEED:  # several times faster than encoding a dict
         return Item(message, b'{"id":%d,"lease":%b,"action":"succeed"}' % (lease.message_id, encode(lease.token)))
-    return Item(message, encode({"id": lease.message_id, "lease": lease.token, **fields}))
+    members = {"id": lease.message_id, "lease": lease.token, **fields}
+    exception = members.pop("exception", None)
+    return Item(message, encode(members), exception)
 
 
 class Session:
@@ -55,15 +61,18 @@ class Session:
         self._transport, self._claim = transport, claim
         self._claim_path, self._settle_path = queue_path(queue, "claim"), queue_path(queue, "settle")
         self._polls_path = queue_path(queue, "polls")
+        self._failure_log = FailureLog()
         self._presence = Presence(transport)
         self._poll_seconds = POLL_SECONDS
         self._grace_seconds = grace_seconds
         self._lock = threading.RLock()
         self._wake_poller, self._wake_settler = threading.Condition(self._lock), threading.Condition(self._lock)
-        self._free = concurrency  # `hold_slot` can make it negative
+        self._wake_reclaimers = threading.Condition(self._lock)
+        self._free = concurrency  # `hold_slot` and `_start_reclaimer` can make it negative
         self._running: set[Message] = set()
         self._outcomes: list[Item] = []
         self._is_polling = True
+        self._reclaimers = 0
         self._is_stop_announced = False
         self._stopped_at = self._abandon_at = math.inf
         self._lease_seconds = math.inf  # of the latest claim
@@ -85,6 +94,7 @@ class Session:
             self.fail(error)
         finally:
             self._presence.end()
+            self._failure_log.close()
 
     def finish(self, message: Message, outcome: Outcome) -> None:
         item = make_item(message, outcome)
@@ -108,6 +118,7 @@ class Session:
             if abandon:
                 self._abandon_at = 0
             self._wake_poller.notify()
+            self._wake_reclaimers.notify_all()
             self._wake_settler.notify()
 
     def fail(self, error: BaseException) -> None:
@@ -167,8 +178,45 @@ class Session:
 
     @staticmethod
     def _retry_delay(backoff: Backoff, action: str, error: UnavailableError) -> float:
-        log.log(logging.DEBUG if backoff.failures else logging.WARNING, "cannot %s messages, retrying: %s", action, error)
+        log.log(logging.WARNING if backoff.note_error(error) else logging.DEBUG, "cannot %s messages, retrying: %s", action, error)
         return backoff.next_delay(error)
+
+    # Lost replies
+
+    def _reclaim(self, claim_id: str) -> Any:
+        """Returns the messages of a claim whose reply was lost. In a shutdown, it tries each node once."""
+        backoff, last_tries = Backoff(self._transport), len(self._transport.nodes)
+        while last_tries:
+            timeout = self._transport.timeout
+            if self.is_stopping:
+                timeout, last_tries = min(timeout, LAST_RECLAIM_SECONDS), last_tries - 1
+            try:
+                reply = self._transport.attempt("POST", self._settle_path, b'{"items":[]}', timeout, "results", {"Nixie-Reclaim": claim_id})
+                return reply.json.get("messages", [])  # an older server ignores the header
+            except UnavailableError as error:
+                delay = self._retry_delay(backoff, "reclaim", error)
+            except NixieError:  # the queue was deleted, or the next claim meets the same error
+                break
+            with self._lock:
+                self._wake_reclaimers.wait_for(lambda: self.is_stopping, delay)
+        return []
+
+    def _start_reclaimer(self, claim_id: str, slots: int) -> None:
+        """Reclaims for the settler, which must go on extending leases."""
+        def run() -> None:
+            try:
+                self._accept(self._reclaim(claim_id), slots)
+            except BaseException as error:
+                self.fail(error)
+            finally:
+                with self._lock:
+                    self._reclaimers -= 1
+                    self._wake_settler.notify()
+
+        with self._lock:
+            self._free -= slots
+            self._reclaimers += 1
+        threading.Thread(target=run, name="nixie-reclaimer", daemon=True).start()
 
     # The poller
 
@@ -200,19 +248,23 @@ class Session:
                 slots = min(self._free, BATCH_MAX)
                 self._free -= slots
                 self._poll_seconds = LONG_POLL_SECONDS if self._presence.is_open else POLL_SECONDS
+            claim_id = new_claim_id()
             try:
-                self._accept(self._poll(slots), slots)
+                claimed = self._poll(claim_id, slots)
                 backoff.failures = 0
             except UnavailableError as error:
                 delay = self._retry_delay(backoff, "claim", error)
                 with self._lock:
-                    self._free += slots
                     self._wake_poller.wait_for(lambda: self.is_stopping, delay)
+                claimed = self._reclaim(claim_id)
+            self._accept(claimed, slots)
 
-    def _poll(self, slots: int) -> Any:
-        body = encode(self._claim | {"count": slots, "wait_seconds": self._poll_seconds})
+    def _poll(self, claim_id: str, slots: int) -> Any:
+        wait = self._poll_seconds if self._transport.has_answered else 0  # confirms the address at once
+        body = encode(self._claim | {"count": slots, "wait_seconds": wait})
         try:
-            return self._transport.attempt("POST", self._claim_path, body, self._poll_seconds + self._transport.timeout).json["messages"]
+            reply = self._transport.attempt("POST", self._claim_path, body, wait + self._transport.timeout, "messages", {"Nixie-Claim": claim_id})
+            return reply.json["messages"]
         except ApiError as error:
             if error.status == 409:  # for example, another consumer has exclusive access for now
                 raise UnavailableError(str(error)) from error
@@ -228,17 +280,23 @@ class Session:
                     return
                 outcomes, extensions = self._take_outcomes(), self._due_extensions()
                 timeout = self._settle_timeout(backoff)
-                count = 0 if self.is_stopping or timeout < self._transport.timeout else max(0, len(outcomes) + min(0, self._free))
+                may_claim = not self.is_stopping and not backoff.failures and timeout == self._transport.timeout
+                count = max(0, len(outcomes) + min(0, self._free)) if may_claim else 0
+            claim_id = new_claim_id() if count else None
             try:
-                claimed = self._settle(outcomes, extensions[:BATCH_MAX - len(outcomes)], count, timeout)
+                claimed = self._settle(outcomes, extensions[:BATCH_MAX - len(outcomes)], claim_id, count, timeout)
                 backoff.failures = 0
             except UnavailableError as error:
                 delay = self._retry_delay(backoff, "settle", error)
+                if claim_id:
+                    self._start_reclaimer(claim_id, count)
                 with self._lock:
                     self._outcomes[:0] = outcomes
                     is_late = backoff.is_exhausted() or (time.monotonic() >= self._abandon_at and backoff.rounds() > 0)
-                    if self.is_stopping and not self._running and is_late:
-                        raise
+                    gives_up = self.is_stopping and not self._running and is_late
+                if gives_up:
+                    self._log_unconfirmed(self._outcomes, str(error))
+                    raise
                 time.sleep(delay)
                 continue
             except NixieError as error:
@@ -246,6 +304,7 @@ class Session:
                     self._split_batch(outcomes, error)
                     continue
                 claimed = []
+                self._log_unconfirmed(outcomes, str(error))
                 for item in extensions:
                     item.message._lease.has_ended = True
                 self.fail(error)
@@ -262,9 +321,16 @@ class Session:
             if len(outcomes) > 1:
                 self._batch_bytes = sum(len(item.body) for item in outcomes) // 2
                 self._outcomes[:0] = outcomes
-            else:
-                log.warning("the outcome of %r was refused: %s", outcomes[0].message, error)
-                self._add_free(1)
+                return
+            self._add_free(1)
+        self._log_unconfirmed(outcomes, str(error))
+
+    def _log_unconfirmed(self, outcomes: list[Item], reason: str) -> None:
+        for item in outcomes:
+            if item.exception is None:
+                log.warning("the outcome of %r was not confirmed: %s", item.message, reason)
+            else:  # it may have been final
+                self._failure_log.add(item.exception, "%r failed, and that outcome was not confirmed: %s", item.message, reason)
 
     def _wait_for_work(self) -> bool:
         """Waits until there is an outcome to send or a lease to extend. Returns False once the shutdown is complete."""
@@ -286,7 +352,7 @@ class Session:
             if self._outcomes:
                 self._wake_settler.wait_for(lambda: not self._running, LINGER_SECONDS)
                 return True
-            if not self._running and not self._is_polling:
+            if not self._running and not self._is_polling and not self._reclaimers:
                 return False
             due = min((message._lease.extend_at for message in self._running if not message._lease.has_ended), default=math.inf)
             if due <= now:
@@ -311,7 +377,7 @@ class Session:
         return [make_item(message, {"action": "extend", "lease_seconds": message._lease.seconds, "stopping": self.is_stopping})
                 for message in self._running if message._lease.extend_at <= now and not message._lease.has_ended]
 
-    def _settle(self, outcomes: list[Item], extensions: list[Item], count: int, timeout: float) -> Any:
+    def _settle(self, outcomes: list[Item], extensions: list[Item], claim_id: str | None, count: int, timeout: float) -> Any:
         """Returns the newly claimed messages. A refused claim is left to the poller, which meets the same error."""
         items = outcomes + extensions
         if not items:
@@ -320,14 +386,16 @@ class Session:
         body = b'{"items":[%b]%b}' % (b",".join(item.body for item in items), claim)
         sent_at = time.monotonic()
         try:
-            reply = self._transport.attempt("POST", self._settle_path, body, timeout).json
+            reply = self._transport.attempt("POST", self._settle_path, body, timeout, "results", {"Nixie-Claim": claim_id} if claim_id else {}).json
         except ApiError as error:
             if error.status != 404:
                 raise
             reply = {"results": [{"error": {"status": 404, "title": error.title}}] * len(items)}  # the queue was deleted
         for item, result in zip(outcomes, reply["results"], strict=False):
             if "error" in result:
-                log.warning("the outcome of %r was a repetition, or was refused: %s", item.message, result["error"]["title"])
+                self._log_unconfirmed([item], result["error"]["title"])
+            elif result["status"] in ("dead", "discarded"):
+                self._failure_log.add(item.exception, "%r failed for the last time, and is %s", item.message, result["status"])
         for item, result in zip(extensions, reply["results"][len(outcomes):], strict=True):
             self._apply_extension(item.message, result, sent_at)
         return reply.get("messages", [])

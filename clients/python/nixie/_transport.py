@@ -23,6 +23,8 @@ BACKOFF_SECONDS_MIN = 0.1
 BACKOFF_SECONDS_MAX = 2.0
 KEY_MARGIN_SECONDS = 10
 KEY_SECONDS_MAX = 7 * 86400
+PROBLEM_MEMBERS = {"type", "title", "status", "detail"}
+WARNINGS_MAX = 8  # in one series of failed attempts
 
 
 def encode(value: object) -> bytes:
@@ -37,6 +39,13 @@ def queue_path(queue: str, action: str) -> str:
     if "/" in queue or queue in (".", "..", "-"):  # proxies rewrite such paths
         return f"/queues/-/{action}?path_name={quote(queue, safe='')}"
     return f"/queues/{quote(queue, safe='')}/{action}"
+
+
+class Request(NamedTuple):
+    method: str
+    path: str
+    body: bytes
+    headers: dict[str, str]
 
 
 class Reply(NamedTuple):
@@ -73,13 +82,24 @@ def read_token(path: str) -> str:
         return check_token(file.read())
 
 
-def api_error(response: http.client.HTTPResponse, body: bytes) -> ApiError:
+def parse_object(body: bytes) -> dict[str, Any] | None:
     try:
-        problem = json.loads(body)
+        value = json.loads(body or b"{}")
+    except ValueError:
+        return None
+    return value if isinstance(value, dict) else None
+
+
+def api_error(response: http.client.HTTPResponse, problem: dict[str, Any]) -> ApiError:
+    """Nixie's own errors have exactly these members, in every release."""
+    try:
         fields = "; ".join(f"{error['field']}: {error['message']}" for error in problem.get("errors", ()))
-        return ApiError(response.status, problem["title"], fields or problem.get("detail", ""))
-    except (ValueError, LookupError, TypeError, AttributeError):  # from a proxy
-        return ApiError(response.status, response.reason, "")
+        error = ApiError(response.status, problem["title"], fields or problem.get("detail", ""))
+    except (LookupError, TypeError):
+        return ApiError(response.status, response.reason, "the reply is not from Nixie")
+    error._is_from_nixie = (problem.keys() - {"errors"} == PROBLEM_MEMBERS
+                            and (problem["type"], problem["status"]) == ("about:blank", response.status))
+    return error
 
 
 def close_all(pools: list[list[http.client.HTTPConnection]]) -> None:
@@ -90,7 +110,10 @@ def close_all(pools: list[list[http.client.HTTPConnection]]) -> None:
 
 
 class Transport:
-    """Safe to share between threads, and to use after a fork."""
+    """Safe to share between threads, and to use after a fork.
+
+    Until Nixie has answered, a reply from another server or an untrusted certificate is a configuration error. Afterwards it is an outage.
+    """
 
     def __init__(self, server: str | Sequence[str] | None, token: str | None, cacert: str | None, timeout: float, retry_seconds: float) -> None:
         if trial := os.environ.get("NIXIE_TRY_SERVER"):  # set by `nixie try`, whose server has no token
@@ -111,6 +134,7 @@ class Transport:
                 self._tls = ssl.create_default_context(cafile=cacert)
             except OSError as error:
                 raise ValueError(f"cannot load the CA file {cacert}: {error}") from error
+        self.has_answered = False
         self._current = 0
         self._idle: list[list[http.client.HTTPConnection]] = [[] for _ in self.nodes]
         self._pid = os.getpid()
@@ -124,49 +148,69 @@ class Transport:
         seconds = self.retry_seconds + (1 + len(self.nodes)) * self.timeout + KEY_MARGIN_SECONDS
         return f"nixie-retry:{math.ceil(min(KEY_SECONDS_MAX, seconds))}:{uuid.uuid4().hex}"
 
-    def post(self, path: str, body: bytes | Callable[[], bytes]) -> Any:
-        return self.request("POST", path, body).json
+    def post(self, path: str, body: bytes | Callable[[], bytes], expect: str | None = None) -> Any:
+        return self.request("POST", path, body, expect).json
 
-    def request(self, method: str, path: str, body: bytes | Callable[[], bytes]) -> Reply:
+    def request(self, method: str, path: str, body: bytes | Callable[[], bytes], expect: str | None = None) -> Reply:
         """Repeats `attempt` for `retry_seconds`, so the request must be idempotent. A function gives the body of each attempt."""
         backoff = Backoff(self)
         while True:
             try:
-                return self.attempt(method, path, body() if callable(body) else body, self.timeout)
+                return self.attempt(method, path, body() if callable(body) else body, self.timeout, expect)
             except UnavailableError as error:
                 delay = backoff.next_delay(error)
                 if backoff.is_exhausted():
                     raise
             time.sleep(delay)
 
-    def attempt(self, method: str, path: str, body: bytes, timeout: float) -> Reply:
-        """Sends one request to the current node. If that node is unavailable, the next becomes current."""
+    def attempt(self, method: str, path: str, body: bytes, timeout: float, expect: str | None = None,
+                headers: dict[str, str] | None = None) -> Reply:
+        """Sends one request to the current node. If that node is unavailable, the next becomes current.
+
+        `expect` names a member by which a successful reply is recognized as Nixie's.
+        """
         index, token = self._current, self._token
         node = self.nodes[index]
         try:
-            response, reply = self._exchange(index, method, path, body, timeout)
+            response, data = self._exchange(index, Request(method, path, body, headers or {}), timeout)
         except ssl.SSLCertVerificationError as error:
-            raise NixieError(f"{node.host}:{node.port}: {error.verify_message}; check the certificate and NIXIE_CACERT") from error
+            raise self._foreign_error(index, f"{node.host}:{node.port}: {error.verify_message}; check the certificate and NIXIE_CACERT") from error
         except (OSError, http.client.HTTPException) as error:
-            self._current = (index + 1) % len(self.nodes)
+            if isinstance(error, TimeoutError):  # each idle connection could cost another timeout
+                close_all([self._idle[index]])
+            self._fail_over(index)
             raise UnavailableError(f"{node.host}:{node.port}: {error}") from error
 
+        reply = parse_object(data)
         if response.status // 100 == 2:
-            try:
-                return Reply(response.status, json.loads(reply) if reply else None)
-            except ValueError:
-                raise NixieError(f"{node.host}:{node.port} is not a Nixie server: its reply is not JSON") from None
+            if reply is None or (expect is not None and expect not in reply):
+                raise self._foreign_error(index, f"{node.host}:{node.port} is not a Nixie server: its reply is not JSON of the expected form")
+            self.has_answered = True
+            return Reply(response.status, reply)
         if response.status == 401 and self._reload_token() != token:
-            return self.attempt(method, path, body, timeout)
-        refusal = api_error(response, reply)
-        if response.status < 500 and response.status not in (408, 429):
+            return self.attempt(method, path, body, timeout, expect, headers)
+        refusal = api_error(response, reply or {})
+        if refusal._is_from_nixie:
+            self.has_answered = True
+        is_proxy_outage = self.has_answered and not refusal._is_from_nixie and response.status != 413  # the same body would never fit
+        if response.status < 500 and response.status not in (408, 429) and not is_proxy_outage:
             raise refusal
         if response.status != 429:  # a full queue is full on every node
-            self._current = (index + 1) % len(self.nodes)
+            self._fail_over(index)
         unavailable = UnavailableError(f"{node.host}:{node.port}: {refusal}")
         with contextlib.suppress(ValueError):
             unavailable.retry_after = int(response.getheader("Retry-After", "0"))
         raise unavailable from refusal
+
+    def _fail_over(self, index: int) -> None:
+        if self._current == index:  # otherwise another thread has already moved on
+            self._current = (index + 1) % len(self.nodes)
+
+    def _foreign_error(self, index: int, text: str) -> NixieError:
+        if not self.has_answered:
+            return NixieError(text)
+        self._fail_over(index)
+        return UnavailableError(text)
 
     def _reload_token(self) -> str:
         if self._token_file:
@@ -174,14 +218,14 @@ class Transport:
                 self._token = read_token(self._token_file)
         return self._token
 
-    def _exchange(self, index: int, method: str, path: str, body: bytes, timeout: float) -> tuple[http.client.HTTPResponse, bytes]:
+    def _exchange(self, index: int, request: Request, timeout: float) -> tuple[http.client.HTTPResponse, bytes]:
         if self._pid != os.getpid():  # the parent process still uses these connections
             self.close()
             self._pid = os.getpid()
         # The server may have closed an idle connection, which does not mean that it is unavailable.
         with contextlib.suppress(IndexError, ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError):
-            return self._send(index, self._idle[index].pop(), method, path, body, timeout)
-        return self._send(index, self._new_connection(self.nodes[index], timeout), method, path, body, timeout)
+            return self._send(index, self._idle[index].pop(), request, timeout)
+        return self._send(index, self._new_connection(self.nodes[index], timeout), request, timeout)
 
     def _new_connection(self, node: Node, timeout: float) -> http.client.HTTPConnection:
         timeout = min(timeout, self.timeout, CONNECT_SECONDS_MAX)
@@ -209,9 +253,11 @@ class Transport:
                 return sock
         if response.status == 401 and self._reload_token() != token:
             return self.open_presence()
+        if response.getheader("Content-Type") != "application/problem+json":
+            raise UnavailableError(f"{response.status} {response.reason} from a proxy")
         raise ApiError(response.status, response.reason, "")
 
-    def _send(self, index: int, connection: http.client.HTTPConnection, method: str, path: str, body: bytes,
+    def _send(self, index: int, connection: http.client.HTTPConnection, request: Request,
               timeout: float) -> tuple[http.client.HTTPResponse, bytes]:
         try:
             if connection.sock is None:
@@ -219,7 +265,7 @@ class Transport:
             assert connection.sock is not None
             connection.sock.settimeout(timeout)
             with contextlib.suppress(ConnectionError, ssl.SSLEOFError):  # a 413 can arrive before the whole body is sent
-                connection.request(method, self.nodes[index].prefix + path, body, self._headers())
+                connection.request(request.method, self.nodes[index].prefix + request.path, request.body, self._headers() | request.headers)
             response = connection.getresponse()
             reply = response.read()
         except BaseException:
@@ -236,7 +282,17 @@ class Backoff:
     def __init__(self, transport: Transport) -> None:
         self._nodes, self._retry_seconds = len(transport.nodes), transport.retry_seconds
         self._deadline = 0.0
+        self._errors: set[str] = set()
         self.failures = 0
+
+    def note_error(self, error: UnavailableError) -> bool:
+        """Returns True if the error is new in this series, and so deserves a warning. Call it before `next_delay`."""
+        if self.failures == 0:
+            self._errors.clear()
+        if str(error) in self._errors or len(self._errors) == WARNINGS_MAX:
+            return False
+        self._errors.add(str(error))
+        return True
 
     def next_delay(self, error: UnavailableError) -> float:
         if self.failures == 0:

@@ -81,7 +81,7 @@ def test_django_survives_broken_connections(recipe, charges):
     assert app.process.wait(60) == 0
 
 
-def test_django_coroutines_reconnect_after_one_failure(recipe, charges):
+def test_django_coroutines_survive_broken_connections(recipe, charges):
     app = recipe(DJANGO.format(orders=3) + """
 from asgiref.sync import sync_to_async
 async def charge(message):
@@ -89,4 +89,4 @@ async def charge(message):
     await sync_to_async(order.charge)()
 nixie.Worker("charges", charge).run()
 """, charges.server)
-    assert charged(app, charges, 3) == [1, 3]
+    assert charged(app, charges, 3) == [1, 2, 3]

@@ -61,7 +61,7 @@ class Unprintable(Exception):
 
 @pytest.mark.parametrize("style", ["function", "coroutine", "wrapped coroutine"])
 def test_outcomes(nixie, work, queue, caplog, style):
-    caplog.set_level("ERROR", "nixie")  # pytest-xdist cannot transfer a log with an unpaired surrogate
+    caplog.set_level("CRITICAL", "nixie")  # pytest-xdist cannot transfer a log with an unpaired surrogate
 
     def lookup():
         return {}["price"]
@@ -291,7 +291,8 @@ def test_errors_that_end_the_worker(nixie, work, queue, proxy):
         work(print, lease_seconds=10**6).done.result(120)
 
     queue.enqueue()
-    proxy.intercept = lambda path, forward: (403, b"") if path.endswith("/settle") else forward()
+    refusal = b'{"type":"about:blank","title":"forbidden","status":403,"detail":""}'
+    proxy.intercept = lambda path, forward: (403, refusal) if path.endswith("/settle") else forward()
     with pytest.raises(nixie.ApiError, match="403"):
         work(lambda _message: None, proxy.address).done.result(120)
 

@@ -1,0 +1,40 @@
+"""Logs final failures in a thread of its own, because an application's handler for errors may be slow, such as one that sends mail."""
+import contextlib
+import logging
+import threading
+from queue import Queue
+
+log = logging.getLogger("nixie")
+
+BACKLOG_MAX = 1000  # each exception keeps its frames alive
+
+
+class FailureLog:
+    """Only one thread may use it."""
+
+    def __init__(self) -> None:
+        self._backlog: Queue[tuple[BaseException | None, str, tuple[object, ...]] | None] = Queue(BACKLOG_MAX)
+        self._thread = threading.Thread(target=self._run, name="nixie-logger", daemon=True)
+
+    def add(self, exception: BaseException | None, template: str, *arguments: object) -> None:
+        if self._thread.ident is None:
+            self._thread.start()
+        self._backlog.put((exception, template, arguments))
+
+    def close(self) -> None:
+        """Waits until the backlog has been logged."""
+        if self._thread.is_alive():
+            self._backlog.put(None)
+            self._thread.join()
+
+    def _run(self) -> None:
+        while self._log_next():
+            pass
+
+    def _log_next(self) -> bool:
+        if (entry := self._backlog.get()) is None:
+            return False
+        exception, template, arguments = entry
+        with contextlib.suppress(BaseException):  # an exception that cannot be printed
+            log.error(template, *arguments, exc_info=exception)
+        return True
