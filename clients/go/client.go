@@ -150,6 +150,13 @@ func (c *Client) Enqueue(ctx context.Context, queue string, job Job) (EnqueueRes
 	return results[0], nil
 }
 
+type enqueueReply struct {
+	IDs        []int64
+	Duplicates int
+}
+
+func (r *enqueueReply) isFromNixie() bool { return r.IDs != nil }
+
 // EnqueueBatch stores up to 1000 messages atomically. The results are in the order of the jobs.
 func (c *Client) EnqueueBatch(ctx context.Context, queue string, jobs []Job) ([]EnqueueResult, error) {
 	if err := checkQueue(queue); err != nil || len(jobs) == 0 {
@@ -165,10 +172,7 @@ func (c *Client) EnqueueBatch(ctx context.Context, queue string, jobs []Job) ([]
 			return nil, wrap(err)
 		}
 	}
-	var reply struct {
-		IDs        []int64
-		Duplicates int
-	}
+	var reply enqueueReply
 	if err := c.transport.request(ctx, http.MethodPost, queuePath(queue, "messages"), items, &reply); err != nil {
 		return nil, wrap(err)
 	}
@@ -201,8 +205,8 @@ func (c *Client) Cancel(ctx context.Context, queue string, id int64) (bool, erro
 	if err := checkQueue(queue); err != nil {
 		return false, wrap(err)
 	}
-	err := c.transport.request(ctx, http.MethodDelete, queuePath(queue, "messages/"+strconv.FormatInt(id, 10)), nil, nil)
-	if status := statusOf(err); status == http.StatusNotFound || status == http.StatusConflict {
+	err := c.transport.request(ctx, http.MethodDelete, queuePath(queue, "messages/"+strconv.FormatInt(id, 10)), nil, new(messageReply))
+	if status := nixieStatusOf(err); status == http.StatusNotFound || status == http.StatusConflict {
 		return strings.Contains(err.Error(), "is discarded"), nil // as in a retry after a lost reply
 	}
 	return err == nil, wrap(err)
@@ -218,14 +222,18 @@ type MessageState struct {
 	LastError  string `json:"last_error"`
 }
 
+type messageReply struct {
+	MessageState
+	Death *struct{}
+}
+
+func (r *messageReply) isFromNixie() bool { return r.Queue != "" }
+
 // State returns nil if no queue has the message, for example after its retention. The token needs the role read.
 func (c *Client) State(ctx context.Context, id int64) (*MessageState, error) {
-	var reply struct {
-		MessageState
-		Death *struct{}
-	}
+	var reply messageReply
 	err := c.transport.request(ctx, http.MethodGet, "/messages/"+strconv.FormatInt(id, 10), nil, &reply)
-	if statusOf(err) == http.StatusNotFound {
+	if nixieStatusOf(err) == http.StatusNotFound {
 		return nil, nil
 	} else if err != nil {
 		return nil, wrap(err)

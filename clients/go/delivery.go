@@ -20,6 +20,29 @@ type action struct {
 	DelaySeconds int64 `json:"delay_seconds,omitempty"`
 	LeaseSeconds int64 `json:"lease_seconds,omitempty"`
 	Stopping     bool  `json:"stopping,omitempty"`
+
+	attempt int
+	err     error // of a failure
+}
+
+// loggedError gives a log handler the error of a job, with a text that is bounded and safe to read.
+type loggedError struct {
+	text  string
+	cause error
+}
+
+func (e loggedError) Error() string { return e.text }
+func (e loggedError) Unwrap() error { return e.cause }
+
+func (a *action) logAttributes() []any {
+	attributes := []any{"id", a.ID, "attempt", a.attempt}
+	if a.err != nil {
+		attributes = append(attributes, "class", a.Class, "error", loggedError{a.Error, a.err})
+	}
+	if a.Detail != "" {
+		attributes = append(attributes, "stack", a.Detail)
+	}
+	return attributes
 }
 
 var release = action{Action: "release"}
@@ -52,8 +75,8 @@ func (w *worker) process(message *claimed) {
 }
 
 func (d *delivery) submit(a action, reply chan result) {
-	a.ID, a.Lease = d.message.ID, d.message.Lease
-	d.items <- item{a, d.lease, reply}
+	a.ID, a.Lease, a.attempt = d.message.ID, d.message.Lease, d.message.Attempt
+	d.items <- item{action: a, lease: d.lease, reply: reply, holdsSlot: reply == nil}
 }
 
 func (d *delivery) supervise() action {
@@ -106,18 +129,15 @@ func (d *delivery) handle(ctx context.Context) {
 		case ctx.Err() != nil: // an error that follows the cancellation is not the message's fault
 			d.outcome <- release
 		default:
-			d.outcome <- d.failWith(describe(err), isPermanent)
+			d.outcome <- d.failWith(err, describe(err), isPermanent)
 		}
 	})
 }
 
-func (d *delivery) failWith(f failure, isPermanent bool) action {
-	attributes := []any{"id", d.message.ID, "attempt", d.message.Attempt, "class", f.Class, "error", f.Error}
-	if f.Detail != "" {
-		attributes = append(attributes, "stack", f.Detail)
-	}
-	d.logger.Warn("nixie: the attempt failed", attributes...)
-	return action{Action: "fail", failure: f, Permanent: isPermanent}
+func (d *delivery) failWith(err error, f failure, isPermanent bool) action {
+	outcome := action{ID: d.message.ID, Action: "fail", failure: f, Permanent: isPermanent, attempt: d.message.Attempt, err: err}
+	d.logger.Warn("nixie: the attempt failed", outcome.logAttributes()...)
+	return outcome
 }
 
 func (d *delivery) untilNextDeadline() time.Duration {
@@ -182,5 +202,5 @@ func (d *delivery) timeOut() action {
 		<-d.outcome
 		d.hung.Add(-1)
 	}()
-	return d.failWith(f, false)
+	return d.failWith(ErrTimeLimit, f, false)
 }

@@ -40,10 +40,18 @@ func (e *APIError) Error() string {
 // statusOf returns 0 unless the server refused the request.
 func statusOf(err error) int {
 	var refusal *APIError
-	if errors.As(err, &refusal) {
+	if errors.As(err, &refusal) && !errors.Is(err, ErrUnavailable) {
 		return refusal.Status
 	}
 	return 0
+}
+
+// nixieStatusOf is like statusOf, but returns 0 for the refusal of a proxy or another server.
+func nixieStatusOf(err error) int {
+	if errors.Is(err, errNotNixie) {
+		return 0
+	}
+	return statusOf(err)
 }
 
 // wrap prefixes an error that leaves the package. It returns nil for nil.

@@ -53,7 +53,8 @@ func (p *presence) run(ctx context.Context, tried func()) {
 		}
 		if response.StatusCode != http.StatusOK {
 			closeThis()
-			if response.StatusCode < 500 && !(response.StatusCode == http.StatusUnauthorized && p.transport.hasNewToken(token)) {
+			isRefused := response.StatusCode < 500 && response.Header.Get("Content-Type") == "application/problem+json" // not by a proxy
+			if isRefused && !(response.StatusCode == http.StatusUnauthorized && p.transport.hasNewToken(token)) {
 				delay = presenceRefused
 			}
 			continue
@@ -71,7 +72,7 @@ func (p *presence) run(ctx context.Context, tried func()) {
 func (p *presence) open(ctx context.Context, token string) (*http.Response, error) {
 	body := new(portBody)
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: body.setPort})
-	return p.transport.send(ctx, http.MethodPut, p.transport.nodes[p.transport.current.Load()]+"/presence", token, body)
+	return p.transport.send(ctx, http.MethodPut, p.transport.nodes[p.transport.current.Load()]+"/presence", token, nil, body)
 }
 
 // portBody names the local port, from which the server sees whether there is a proxy. That port is known only after the request has

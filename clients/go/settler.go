@@ -18,9 +18,22 @@ type item struct {
 	action action
 	lease  time.Duration
 	reply  chan result // nil for an outcome
+	// holdsSlot is true for an outcome, until a lost claim takes over its slot.
+	holdsSlot bool
+}
+
+func countSlots(batch []item) int {
+	slots := 0
+	for _, item := range batch {
+		if item.holdsSlot {
+			slots++
+		}
+	}
+	return slots
 }
 
 type result struct {
+	Status            string
 	Error             *APIError
 	MaxAttemptSeconds int64 `json:"max_attempt_seconds"`
 	sentAt            time.Time
@@ -36,6 +49,8 @@ type settleReply struct {
 	Results  []result
 	Messages []*claimed
 }
+
+func (r *settleReply) isFromNixie() bool { return r.Results != nil }
 
 // settler sends a worker's outcomes and extensions in order, one batch at a time.
 type settler struct {
@@ -89,7 +104,7 @@ func (s *settler) settle(batch []item) {
 			outcomes++
 		}
 	}
-	reply, sentAt, err := s.send(batch, outcomes)
+	reply, sentAt, err := s.send(batch)
 	status := statusOf(err)
 	if status == http.StatusRequestEntityTooLarge && len(batch) > 1 { // the server or a proxy accepts only smaller bodies
 		s.settle(batch[:len(batch)/2])
@@ -108,29 +123,47 @@ func (s *settler) settle(batch []item) {
 		}
 		if r.sentAt = sentAt; item.reply != nil {
 			item.reply <- r
-		} else if r.Error != nil {
-			s.logger.Warn("nixie: an outcome was not confirmed", "id", item.action.ID, "reason", r.Error.Title)
+		} else {
+			s.logResult(item.action, r)
 		}
 	}
-	s.accept(reply.Messages, outcomes)
+	s.accept(reply.Messages, countSlots(batch))
 	s.unsettled.Add(-outcomes)
 }
 
+// logResult logs errors in the background, because an application's handler for them may be slow.
+func (s *settler) logResult(outcome action, r result) {
+	logError := func(text string, attributes ...any) {
+		attributes = append(attributes, outcome.logAttributes()...)
+		s.inBackground(func() { s.logger.ErrorContext(s.base, text, attributes...) })
+	}
+	switch {
+	case r.Status == "dead" || r.Status == "discarded":
+		logError("nixie: the message failed for the last time", "status", r.Status)
+	case r.Error != nil && outcome.err != nil: // it may have been final
+		logError("nixie: the attempt failed, and that outcome was not confirmed", "reason", r.Error.Title)
+	case r.Error != nil:
+		s.logger.Warn("nixie: an outcome was not confirmed", "id", outcome.ID, "reason", r.Error.Title)
+	}
+}
+
 // send retries without a limit while the worker runs. In a shutdown, it gives up after RetryFor or the grace period.
-func (s *settler) send(batch []item, freedSlots int) (settleReply, time.Time, error) {
+func (s *settler) send(batch []item) (settleReply, time.Time, error) {
 	actions := make([]action, len(batch))
 	for i, item := range batch {
 		actions[i] = item.action
 	}
 	for {
 		request, timeout := settleRequest{Items: actions}, s.timeout(batch[0].lease)
+		claimID, header, freedSlots := "", http.Header{}, countSlots(batch)
 		if freedSlots > 0 && s.stopping.Err() == nil && timeout == s.transport.timeout { // an early timeout would abort the claim
 			claim := s.claim
-			claim.Count, request.Claim = freedSlots, &claim
+			claim.Count, request.Claim, claimID = freedSlots, &claim, randomID()
+			header.Set("Nixie-Claim", claimID)
 		}
 		var reply settleReply
 		sentAt := time.Now()
-		err := s.transport.attempt(s.base, http.MethodPost, queuePath(s.queue, "settle"), request, &reply, timeout)
+		err := s.transport.attempt(s.base, http.MethodPost, queuePath(s.queue, "settle"), header, request, &reply, timeout)
 		if err == nil && (len(reply.Results) != len(batch) || !fit(reply.Messages, freedSlots)) {
 			err = errNotNixie
 		}
@@ -140,6 +173,12 @@ func (s *settler) send(batch []item, freedSlots int) (settleReply, time.Time, er
 		if !errors.Is(err, ErrUnavailable) {
 			s.backoff.failures = 0
 			return reply, sentAt, err
+		}
+		if claimID != "" {
+			for i := range batch {
+				batch[i].holdsSlot = false
+			}
+			s.inBackground(func() { s.accept(s.reclaim(claimID, freedSlots), freedSlots) })
 		}
 		delay := s.retryDelay(&s.backoff, "settle", err)
 		isLate := s.backoff.isExhausted() || s.hasGraceEnded() && s.backoff.rounds() > 0

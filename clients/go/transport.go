@@ -12,12 +12,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -30,6 +32,7 @@ const (
 	maxBackoff     = 2 * time.Second
 	keyMargin      = 10 * time.Second
 	maxKeyWindow   = 7 * 24 * time.Hour
+	maxWarnings    = 8 // in one series of failed attempts
 )
 
 // processID tells the server which deliveries a crash of this process loses together.
@@ -52,6 +55,15 @@ type transport struct {
 	retryFor  time.Duration
 	token     atomic.Value // string
 	tokenFile string
+
+	// Until Nixie has answered, a reply from another server or an untrusted certificate is a configuration error. Afterwards it is an outage.
+	hasAnswered atomic.Bool
+}
+
+// replyBody is the decoded body of a successful reply.
+type replyBody interface {
+	// isFromNixie reports whether it has the members that Nixie always sends.
+	isFromNixie() bool
 }
 
 func newTransport(config Config) (*transport, error) {
@@ -167,10 +179,10 @@ func (e unavailableError) Unwrap() error        { return e.error }
 func (e unavailableError) Is(target error) bool { return target == ErrUnavailable }
 
 // request repeats attempt for retryFor, so the request must be idempotent. The body is encoded for each attempt.
-func (t *transport) request(ctx context.Context, method, path string, body, reply any) error {
+func (t *transport) request(ctx context.Context, method, path string, body any, reply replyBody) error {
 	backoff := backoff{transport: t}
 	for {
-		err := t.attempt(ctx, method, path, body, reply, t.timeout)
+		err := t.attempt(ctx, method, path, nil, body, reply, t.timeout)
 		if !errors.Is(err, ErrUnavailable) {
 			return err
 		}
@@ -185,7 +197,8 @@ func (t *transport) request(ctx context.Context, method, path string, body, repl
 }
 
 // attempt sends one request to the current node. If that node is unavailable, the next becomes current.
-func (t *transport) attempt(ctx context.Context, method, path string, body, reply any, timeout time.Duration) error {
+func (t *transport) attempt(ctx context.Context, method, path string, header http.Header, body any, reply replyBody,
+	timeout time.Duration) error {
 	var encoded []byte
 	if body != nil {
 		var err error
@@ -195,38 +208,70 @@ func (t *transport) attempt(ctx context.Context, method, path string, body, repl
 	}
 	index, token := t.current.Load(), t.token.Load().(string)
 	node := t.nodes[index]
-	failOver := func() { t.current.Store((index + 1) % int32(len(t.nodes))) }
-	response, data, err := t.exchange(ctx, method, node+path, token, encoded, timeout)
+	failOver := func() { t.current.CompareAndSwap(index, (index+1)%int32(len(t.nodes))) }
+	foreign := func(err error) error {
+		if !t.hasAnswered.Load() {
+			return err
+		}
+		failOver()
+		return unavailableError{err, 0}
+	}
+	response, data, err := t.exchange(ctx, method, node+path, token, header, encoded, timeout)
 	var untrusted *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, &untrusted):
-		return fmt.Errorf("%s: %w; check the certificate and NIXIE_CACERT", node, untrusted)
+		return foreign(fmt.Errorf("%s: %w; check the certificate and NIXIE_CACERT", node, untrusted))
 	case err != nil:
 		if ctx.Err() == nil {
 			failOver()
+			if errors.Is(err, context.DeadlineExceeded) { // each idle connection could cost another timeout
+				t.http.CloseIdleConnections()
+			}
 		}
 		return unavailableError{err, 0}
 	case response.StatusCode/100 == 2:
-		if reply != nil && json.Unmarshal(data, reply) != nil {
-			return fmt.Errorf("%s: %w", node, errNotNixie)
+		if !decodeReply(data, reply) {
+			return foreign(fmt.Errorf("%s: %w", node, errNotNixie))
 		}
+		t.hasAnswered.Store(true)
 		return nil
 	case response.StatusCode == http.StatusUnauthorized && t.hasNewToken(token):
-		return t.attempt(ctx, method, path, body, reply, timeout)
-	case response.StatusCode >= 500 || response.StatusCode == http.StatusRequestTimeout:
+		return t.attempt(ctx, method, path, header, body, reply, timeout)
+	}
+	status := response.StatusCode
+	var refusal error = parseProblem(status, data)
+	isOwn := isNixieProblem(status, data)
+	if isOwn {
+		t.hasAnswered.Store(true)
+	} else {
+		refusal = fmt.Errorf("%w: %w", refusal, errNotNixie)
+	}
+	switch {
+	case status >= 500 || status == http.StatusRequestTimeout:
 		failOver()
-	case response.StatusCode != http.StatusTooManyRequests: // a full queue is full on every node
-		return parseProblem(response.StatusCode, data)
+	case status == http.StatusTooManyRequests: // a full queue is full on every node
+	case isOwn || status == http.StatusRequestEntityTooLarge: // the same body would never fit
+		return refusal
+	default:
+		return foreign(fmt.Errorf("%s: %w", node, refusal))
 	}
 	seconds, _ := strconv.Atoi(response.Header.Get("Retry-After"))
-	return unavailableError{fmt.Errorf("%s: %w", node, parseProblem(response.StatusCode, data)), time.Duration(seconds) * time.Second}
+	return unavailableError{fmt.Errorf("%s: %w", node, refusal), time.Duration(seconds) * time.Second}
 }
 
-func (t *transport) exchange(ctx context.Context, method, url, token string, body []byte,
+// decodeReply returns false if the body is not Nixie's. The reply is nil if the caller needs none.
+func decodeReply(data []byte, reply replyBody) bool {
+	if reply == nil {
+		return len(data) == 0 || json.Valid(data)
+	}
+	return json.Unmarshal(data, reply) == nil && reply.isFromNixie()
+}
+
+func (t *transport) exchange(ctx context.Context, method, url, token string, header http.Header, body []byte,
 	timeout time.Duration) (*http.Response, []byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	response, err := t.send(ctx, method, url, token, bytes.NewReader(body))
+	response, err := t.send(ctx, method, url, token, header, bytes.NewReader(body))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -235,7 +280,7 @@ func (t *transport) exchange(ctx context.Context, method, url, token string, bod
 	return response, data, err
 }
 
-func (t *transport) send(ctx context.Context, method, url, token string, body io.Reader) (*http.Response, error) {
+func (t *transport) send(ctx context.Context, method, url, token string, header http.Header, body io.Reader) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, url, body)
 	if err != nil {
 		return nil, err
@@ -245,7 +290,19 @@ func (t *transport) send(ctx context.Context, method, url, token string, body io
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
+	maps.Copy(request.Header, header)
 	return t.http.Do(request)
+}
+
+// isNixieProblem recognizes Nixie's own errors, which have exactly these members in every release.
+func isNixieProblem(status int, body []byte) bool {
+	var members map[string]any
+	if json.Unmarshal(body, &members) != nil {
+		return false
+	}
+	delete(members, "errors")
+	return len(members) == 4 && members["type"] == "about:blank" && members["status"] == float64(status) &&
+		members["title"] != nil && members["detail"] != nil
 }
 
 func parseProblem(status int, body []byte) *APIError {
@@ -266,6 +323,19 @@ type backoff struct {
 	transport *transport
 	failures  int
 	since     time.Time
+	errors    []string
+}
+
+// noteError reports whether the error is new in this series, and so deserves a warning. Call it before next.
+func (b *backoff) noteError(err error) bool {
+	if b.failures == 0 {
+		b.errors = nil
+	}
+	if len(b.errors) == maxWarnings || slices.Contains(b.errors, err.Error()) {
+		return false
+	}
+	b.errors = append(b.errors, err.Error())
+	return true
 }
 
 func (b *backoff) next(err error) time.Duration {

@@ -18,9 +18,10 @@ import (
 const (
 	pollDuration = 2 * time.Second // also the time that an idle worker may need to stop
 	// longPollDuration applies if the server has accepted the presence connection, because it can then end a poll on request.
-	longPollDuration = 10 * time.Second
-	endPollInterval  = 200 * time.Millisecond
-	maxNameBytes     = 128
+	longPollDuration   = 10 * time.Second
+	endPollInterval    = 200 * time.Millisecond
+	lastReclaimTimeout = 3 * time.Second // in a shutdown
+	maxNameBytes       = 128
 )
 
 // WorkerConfig configures [Client.Work]. Its zero value is valid.
@@ -46,7 +47,8 @@ type WorkerConfig struct {
 //     can therefore start at once.
 //  2. The poller long-polls for the free slots. The settler sends outcomes and extensions in batches, and claims for the slots that they
 //     free in the same request. It never long-polls, so an idle slot delays no outcome.
-//  3. A claim in flight is never aborted: its messages would stay leased and then count as failed.
+//  3. A claim whose reply is lost keeps its slots until a reclaim has fetched its messages. An older server has no reclaim, so a claim in
+//     flight is never aborted.
 type worker struct {
 	transport *transport
 	logger    *slog.Logger
@@ -64,7 +66,7 @@ type worker struct {
 
 	slots     chan struct{}  // has an element for each slot that is not free
 	items     chan item      // never blocks, because a slot has at most one extension and one outcome
-	unsettled sync.WaitGroup // the poller, and each message until its outcome is sent
+	unsettled sync.WaitGroup // the poller, each reclaim, and each message until its outcome is sent and logged
 	running   atomic.Int64   // messages without an outcome
 	hung      atomic.Int64   // handlers that exceeded the time limit and have not returned
 }
@@ -76,6 +78,10 @@ type claimRequest struct {
 	Count         int    `json:"count"`
 	WaitSeconds   int64  `json:"wait_seconds,omitempty"`
 }
+
+type claimReply struct{ Messages []*claimed }
+
+func (r *claimReply) isFromNixie() bool { return r.Messages != nil }
 
 // identity returns the name and version in the attempt history.
 func identity(name, version string) (string, string) {
@@ -168,11 +174,13 @@ func (w *worker) poll() {
 			return
 		}
 		wait := pollDuration
-		if w.presence.isOpen.Load() {
+		if !w.transport.hasAnswered.Load() {
+			wait = 0 // confirms the address at once
+		} else if w.presence.isOpen.Load() {
 			wait = longPollDuration
 		}
 		request.WaitSeconds = roundUp(wait)
-		var reply struct{ Messages []*claimed }
+		claimID := randomID()
 		timeout := max(w.transport.timeout, wait+w.transport.timeout) // the sum can overflow
 		polling, endPolling := context.WithCancel(w.base)
 		cancelEnd := context.AfterFunc(w.stopping, func() {
@@ -180,31 +188,70 @@ func (w *worker) poll() {
 				w.endPoll(polling)
 			}
 		})
-		err := w.transport.attempt(w.base, http.MethodPost, queuePath(w.queue, "claim"), request, &reply, timeout)
+		messages, err := w.sendClaim(claimID, request, timeout)
 		cancelEnd()
 		endPolling()
-		if err == nil && (reply.Messages == nil || !fit(reply.Messages, request.Count)) {
-			err = errNotNixie
-		}
-		if err != nil {
-			reply.Messages = nil
-		}
-		w.accept(reply.Messages, request.Count)
 		switch {
 		case err == nil:
 			backoff.failures = 0
 		case errors.Is(err, ErrUnavailable) || statusOf(err) == http.StatusConflict: // such as another consumer's exclusive access
 			sleep(w.stopping, w.retryDelay(&backoff, "claim", err))
+			messages = w.reclaim(claimID, request.Count)
 		default:
 			w.fail(err)
 		}
+		w.accept(messages, request.Count)
 	}
+}
+
+func (w *worker) sendClaim(claimID string, request claimRequest, timeout time.Duration) ([]*claimed, error) {
+	header := http.Header{"Nixie-Claim": {claimID}}
+	var reply claimReply
+	if err := w.transport.attempt(w.base, http.MethodPost, queuePath(w.queue, "claim"), header, request, &reply, timeout); err != nil {
+		return nil, err
+	}
+	if !fit(reply.Messages, request.Count) {
+		return nil, errNotNixie
+	}
+	return reply.Messages, nil
+}
+
+// reclaim returns the messages of a claim whose reply was lost. In a shutdown, it tries each node once.
+func (w *worker) reclaim(claimID string, slots int) []*claimed {
+	backoff := backoff{transport: w.transport}
+	header, request := http.Header{"Nixie-Reclaim": {claimID}}, settleRequest{Items: []action{}}
+	for lastTries := len(w.transport.nodes); lastTries > 0; {
+		timeout := w.transport.timeout
+		if w.stopping.Err() != nil {
+			timeout = min(timeout, lastReclaimTimeout)
+			lastTries--
+		}
+		var reply settleReply
+		err := w.transport.attempt(w.base, http.MethodPost, queuePath(w.queue, "settle"), header, request, &reply, timeout)
+		if err == nil && fit(reply.Messages, slots) {
+			return reply.Messages // none from an older server, which ignores the header
+		}
+		if !errors.Is(err, ErrUnavailable) { // the queue was deleted, or the next claim meets the same error
+			break
+		}
+		sleep(w.stopping, w.retryDelay(&backoff, "reclaim", err))
+	}
+	return nil
+}
+
+// inBackground runs a task that must not delay the settler. A shutdown waits for it.
+func (w *worker) inBackground(task func()) {
+	w.unsettled.Add(1)
+	go func() {
+		defer w.unsettled.Done()
+		task()
+	}()
 }
 
 // endPoll repeats its request until the poll has returned, because it may overtake the poll.
 func (w *worker) endPoll(polling context.Context) {
 	for ok := true; ok; ok = sleep(polling, endPollInterval) {
-		_ = w.transport.attempt(polling, http.MethodDelete, queuePath(w.queue, "polls"), nil, nil, w.transport.timeout)
+		_ = w.transport.attempt(polling, http.MethodDelete, queuePath(w.queue, "polls"), nil, nil, nil, w.transport.timeout)
 	}
 }
 
@@ -243,7 +290,7 @@ func (w *worker) accept(messages []*claimed, slots int) {
 
 func (w *worker) retryDelay(backoff *backoff, action string, err error) time.Duration {
 	level := slog.LevelDebug
-	if backoff.failures == 0 {
+	if backoff.noteError(err) {
 		level = slog.LevelWarn
 	}
 	w.logger.Log(w.base, level, "nixie: cannot "+action+" messages, retrying", "error", err)
