@@ -13,7 +13,8 @@ CLIENTS = ROOT / "clients"
 # scripts/setup installs Go there if the system's is too old.
 GO_PATH = f"{os.environ.get('XDG_CACHE_HOME') or pathlib.Path.home() / '.cache'}/nixie/go-1.26/bin:{os.environ['PATH']}"
 JACKSON = ":".join(f"/usr/share/java/jackson-{name}.jar" for name in ("annotations", "core", "databind"))
-JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xshare:auto", "-Xmx256m"]
+# With two processors, Java 17 does not use its common pool for futures.
+JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xshare:auto", "-Xmx256m", "-XX:ActiveProcessorCount=4"]
 
 
 def newest(*paths):

@@ -3,14 +3,18 @@ package nixie;
 import static java.lang.System.Logger.Level.DEBUG;
 import static java.lang.System.Logger.Level.WARNING;
 
+import java.util.HashSet;
+import java.util.Set;
 import java.util.concurrent.ThreadLocalRandom;
 
 /** The delays in one series of failed attempts. There is none until every node has been tried. */
 final class Backoff {
     private static final long MIN_MILLIS = 100;
     private static final long MAX_MILLIS = 2000;
+    private static final int MAX_WARNINGS = 8;
 
     private final Transport transport;
+    private final Set<String> errors = new HashSet<>();
     private int failures;
     private long startedAt;
 
@@ -30,13 +34,15 @@ final class Backoff {
         return Math.max(ThreadLocalRandom.current().nextLong(ceiling / 2, ceiling), Math.min(requested, MAX_MILLIS));
     }
 
-    /** Only the first failure of a series is a warning. */
+    /** Only an error that is new in this series is a warning. */
     void logRetry(String action, NixieException error) {
-        NixieClient.LOG.log(failures == 0 ? WARNING : DEBUG, "cannot " + action + " messages, retrying: " + error.getMessage());
+        boolean isNew = errors.size() < MAX_WARNINGS && errors.add(error.getMessage());
+        NixieClient.LOG.log(isNew ? WARNING : DEBUG, "cannot " + action + " messages, retrying: " + error.getMessage());
     }
 
     void reset() {
         failures = 0;
+        errors.clear();
     }
 
     /** Returns how often every node has been tried. */

@@ -8,6 +8,7 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Duration;
 import java.time.LocalDateTime;
 import java.util.Arrays;
+import java.util.concurrent.TimeoutException;
 
 /** One message from its claim to its outcome. Times are those of {@link System#nanoTime}, so the worker's clock does not matter. */
 final class Delivery {
@@ -18,6 +19,7 @@ final class Delivery {
     private final Session session;
     private final JsonNode claimed;
     private final long claimedAt = System.nanoTime();
+    private volatile Throwable exception;
 
     // Guarded by this object, so that an interruption never reaches the thread's next message.
     private Thread thread; // while the handler runs
@@ -112,9 +114,25 @@ final class Delivery {
         finish(outcome);
     }
 
-    /** {@code thrown} is null if the handler is still running. */
+    /** Returns the reason why the attempt failed, or null. */
+    Throwable exception() {
+        return exception;
+    }
+
+    @Override
+    public String toString() {
+        return "message " + id + " of " + session.queue;
+    }
+
+    /** For a handler that is still running. The exception gets its stack. */
+    private ObjectNode failureAt(StackTraceElement[] stack, String errorClass, Exception reason) {
+        reason.setStackTrace(stack);
+        return failure(Failures.describe(errorClass, reason.getMessage(), stack), reason);
+    }
+
     private ObjectNode failure(ObjectNode fields, Throwable thrown) {
-        String text = "message " + id + " of " + session.queue + " failed: " + fields.get(thrown != null ? "error" : "detail").asText().strip();
+        exception = thrown;
+        String text = this + " failed: " + fields.get("error").asText().strip();
         try {
             NixieClient.LOG.log(WARNING, text, thrown);
         } catch (RuntimeException | Error e) {
@@ -177,7 +195,7 @@ final class Delivery {
             return;
         }
         String error = "the attempt exceeded the time limit of " + limitSeconds + " s";
-        ObjectNode outcome = failure(Failures.describe("attempt_timeout", error, thread.getStackTrace()), null);
+        ObjectNode outcome = failureAt(thread.getStackTrace(), "attempt_timeout", new TimeoutException(error));
         isHung = true;
         session.addHung(1);
         finish(outcome);
@@ -188,7 +206,7 @@ final class Delivery {
     private void failIfExiting() {
         StackTraceElement[] stack = thread.getStackTrace();
         if (Arrays.stream(stack).anyMatch(frame -> frame.getClassName().equals("java.lang.Shutdown"))) {
-            finish(failure(Failures.describe("exit", "the handler called System.exit", stack), null));
+            finish(failureAt(stack, "exit", new IllegalStateException("the handler called System.exit")));
         }
     }
 
@@ -209,7 +227,7 @@ final class Delivery {
     private void loseLease(String reason) {
         if (!isCancelled) {
             cancel();
-            NixieClient.LOG.log(WARNING, "message " + id + " of " + session.queue + " has lost its lease: " + reason);
+            NixieClient.LOG.log(WARNING, this + " has lost its lease: " + reason);
         }
     }
 }

@@ -69,7 +69,7 @@ public final class NixieClient {
             ObjectNode item = job.encode(mapper, codec);
             items.add(job.hasIdempotencyKey() ? item : item.put("idempotency_key", transport.retryKey()));
         }
-        JsonNode reply = transport.request("POST", path, () -> items);
+        JsonNode reply = transport.request("POST", path, () -> items, "ids");
         List<Long> ids = new ArrayList<>();
         Transport.array(reply, "ids", jobs.size()).forEach(id -> ids.add(id.asLong()));
         return markDuplicates(jobs, ids, reply.path("duplicates").asInt());
@@ -90,10 +90,10 @@ public final class NixieClient {
     /** Cancels a pending message. Returns false if it is being processed, has finished or is not in the queue. */
     public boolean cancel(String queue, long id) {
         try {
-            transport.request("DELETE", Transport.queuePath(queue, "messages/" + id), () -> null);
+            transport.request("DELETE", Transport.queuePath(queue, "messages/" + id), () -> null, "queue");
             return true;
         } catch (ApiException e) {
-            if (e.status() != 404 && e.status() != 409) {
+            if (!e.isFromNixie || e.status() != 404 && e.status() != 409) {
                 throw e;
             }
             return e.getMessage().contains("is discarded"); // as in a retry after a lost reply
@@ -104,9 +104,9 @@ public final class NixieClient {
     public Optional<MessageState> state(long id) {
         JsonNode found;
         try {
-            found = transport.request("GET", "/messages/" + id, () -> null);
+            found = transport.request("GET", "/messages/" + id, () -> null, "queue");
         } catch (ApiException e) {
-            if (e.status() != 404) {
+            if (!e.isFromNixie || e.status() != 404) {
                 throw e;
             }
             return Optional.empty();

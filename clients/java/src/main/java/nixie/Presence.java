@@ -3,7 +3,9 @@ package nixie;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
+import java.io.BufferedReader;
 import java.io.IOException;
+import java.io.InputStreamReader;
 import java.net.InetSocketAddress;
 import java.net.Proxy;
 import java.net.Socket;
@@ -72,7 +74,7 @@ final class Presence {
             Socket socket = request(plain, URI.create(transport.currentNode()), token);
             String head = new String(socket.getInputStream().readNBytes("HTTP/1.1 200".length()), ISO_8859_1);
             if (!head.endsWith(" 200")) {
-                boolean isRefused = head.contains(" 4") && !(head.endsWith(" 401") && transport.hasNewToken(token));
+                boolean isRefused = head.contains(" 4") && hasProblemType(socket) && !(head.endsWith(" 401") && transport.hasNewToken(token));
                 return isRefused ? REFUSED_MILLIS : RETRY_MILLIS;
             }
             close(held);
@@ -89,6 +91,12 @@ final class Presence {
                 close(plain);
             }
         }
+    }
+
+    /** Reads the rest of the head. An error with another content type is from a proxy. */
+    private static boolean hasProblemType(Socket socket) throws IOException {
+        return new BufferedReader(new InputStreamReader(socket.getInputStream(), ISO_8859_1)).lines().skip(1)
+                .takeWhile(line -> !line.isEmpty()).anyMatch("Content-Type: application/problem+json"::equalsIgnoreCase);
     }
 
     private Socket request(Socket plain, URI node, String token) throws IOException {

@@ -72,7 +72,7 @@ public final class Reporter {
     private void send(String path, ObjectNode body, long failedAt) {
         try {
             transport.request("POST", path,
-                    () -> System.currentTimeMillis() - failedAt < LATE_MILLIS ? body : body.put("timestamp_ms", failedAt));
+                    () -> System.currentTimeMillis() - failedAt < LATE_MILLIS ? body : body.put("timestamp_ms", failedAt), null);
             if (System.currentTimeMillis() - failedAt < maxWait.toMillis()) {
                 isSlow = false;
             }

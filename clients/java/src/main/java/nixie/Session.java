@@ -8,7 +8,9 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -28,7 +30,8 @@ import java.util.concurrent.locks.LockSupport;
  *       can therefore start at once.
  *   <li>The poller long-polls for the free slots. The {@link Settler} sends outcomes and extensions in batches, and claims for the slots
  *       that they free in the same request. The supervisor makes no requests, so a slow server delays no deadline.
- *   <li>A claim in flight is never aborted: its messages would stay leased and then count as failed.
+ *   <li>A claim whose reply is lost keeps its slots until a reclaim has fetched its messages. An older server has no reclaim, so a claim
+ *       in flight is never aborted.
  *   <li>Any allocation can fail. An unexpected error in any thread stops the worker, and the supervisor then waits only for running
  *       handlers without a limit. The steps that lead to the end allocate nothing, or are repeated.
  * </ol>
@@ -38,6 +41,7 @@ final class Session {
     private static final Duration POLL = Duration.ofSeconds(2); // also the time that an idle worker may need to stop
     /** Applies if the server has accepted the presence connection, because it can then end a poll on request. */
     private static final Duration LONG_POLL = Duration.ofSeconds(10);
+    private static final Duration LAST_RECLAIM_TIMEOUT = Duration.ofSeconds(3); // in a shutdown
     private static final long END_POLL_MILLIS = 200;
     private static final int MAX_STALLED_TICKS = 100;
     private static final int MAX_HUNG_HANDLERS = 32; // or the concurrency, if that is higher
@@ -58,6 +62,7 @@ final class Session {
     private final Semaphore freeSlots;
     private final Presence presence;
     private final ExecutorService handlers = Executors.newCachedThreadPool(daemons("nixie-handler"));
+    private final AtomicInteger reclaimers = new AtomicInteger();
     private final AtomicInteger hung = new AtomicInteger();
     private final NixieException unknownError = new NixieException("the worker failed, probably for lack of memory", null);
     private final CountDownLatch stopping = new CountDownLatch(1);
@@ -201,7 +206,7 @@ final class Session {
 
     /** Returns true once no delivery can add an item to the settler. */
     boolean isDrained() {
-        return !isPolling && running.isEmpty();
+        return !isPolling && reclaimers.get() == 0 && running.isEmpty();
     }
 
     /** Returns true if the worker has been started. */
@@ -262,7 +267,7 @@ final class Session {
     private void endPoll() {
         while (isPolling) {
             try {
-                transport.attempt("DELETE", Transport.queuePath(queue, "polls"), null, transport.timeout);
+                transport.attempt("DELETE", Transport.queuePath(queue, "polls"), Map.of(), null, null, transport.timeout);
             } catch (InterruptedException | NixieException e) {
                 // The poll also ends by itself.
             }
@@ -281,21 +286,63 @@ final class Session {
             if (isStopping()) {
                 return;
             }
+            String claimId = Identity.randomId();
             try {
                 isPollLong = presence.isOpen();
                 Duration wait = isPollLong ? LONG_POLL : POLL;
-                JsonNode reply = transport.attempt("POST", path, claim(slots).put("wait_seconds", wait.toSeconds()), wait.plus(transport.timeout));
+                long seconds = transport.hasAnswered() ? wait.toSeconds() : 0; // confirms the address at once
+                JsonNode reply = transport.attempt("POST", path, Map.of("Nixie-Claim", claimId), claim(slots).put("wait_seconds", seconds),
+                        "messages", transport.timeout.plusSeconds(seconds));
                 accept(Transport.array(reply, "messages", -1), slots);
                 backoff.reset();
             } catch (UnavailableException | ApiException e) {
                 if (e instanceof ApiException refusal && refusal.status() != 409) { // 409: such as another consumer's exclusive access
                     throw e;
                 }
-                freeSlots.release(slots);
                 backoff.logRetry("claim", e);
                 stopping.await(backoff.nextDelayMillis(e), MILLISECONDS);
+                accept(reclaim(claimId), slots);
             }
         }
+    }
+
+    /** Returns the messages of a claim whose reply was lost. In a shutdown, it tries each node once. */
+    private JsonNode reclaim(String claimId) throws InterruptedException {
+        String path = Transport.queuePath(queue, "settle");
+        JsonNode body = Json.object().set("items", Json.API.createArrayNode());
+        Backoff backoff = new Backoff(transport);
+        int lastTries = transport.nodes.size();
+        while (lastTries > 0) {
+            Duration timeout = transport.timeout;
+            if (isStopping()) {
+                timeout = Collections.min(List.of(timeout, LAST_RECLAIM_TIMEOUT));
+                lastTries--;
+            }
+            try {
+                JsonNode reply = transport.attempt("POST", path, Map.of("Nixie-Reclaim", claimId), body, "results", timeout);
+                return reply.path("messages"); // missing from an older server, which ignores the header
+            } catch (UnavailableException e) {
+                backoff.logRetry("reclaim", e);
+                stopping.await(backoff.nextDelayMillis(e), MILLISECONDS);
+            } catch (NixieException e) { // the queue was deleted, or the next claim meets the same error
+                break;
+            }
+        }
+        return Json.API.missingNode();
+    }
+
+    /** Reclaims for the settler, which must go on extending leases. Only the settler's thread may call it. */
+    void startReclaimer(String claimId, int slots) {
+        daemons("nixie-reclaimer").newThread(() -> {
+            try {
+                accept(reclaim(claimId), slots);
+            } catch (InterruptedException | RuntimeException | Error e) {
+                crash(e);
+            } finally {
+                reclaimers.decrementAndGet();
+            }
+        }).start();
+        reclaimers.incrementAndGet(); // last, because the start can fail
     }
 
     /** Starts the messages, and frees the remaining slots. */

@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 
@@ -21,7 +22,18 @@ final class Settler {
     private static final Duration RELEASE_TIMEOUT = Duration.ofSeconds(5); // of a request after the grace period
     private static final int MAX_CRASHES = 20; // for one batch
 
-    private record Item(Delivery delivery, ObjectNode action) {
+    private static final class Item {
+        final Delivery delivery;
+        final ObjectNode action;
+        /** True for an outcome, until a lost claim takes over its slot. */
+        boolean holdsSlot;
+
+        Item(Delivery delivery, ObjectNode action) {
+            this.delivery = delivery;
+            this.action = action;
+            holdsSlot = !isExtension();
+        }
+
         boolean isExtension() {
             return action.get("action").asText().equals("extend");
         }
@@ -36,6 +48,7 @@ final class Settler {
     private final Backoff backoff;
     private final BlockingQueue<Item> items = new LinkedBlockingQueue<>();
     private final List<Item> pending = new ArrayList<>();
+    private final FailureLog failureLog = new FailureLog();
     private long sentAt;
 
     Settler(Session session) {
@@ -67,6 +80,7 @@ final class Settler {
                 Session.pause(Session.TICK_MILLIS);
             }
         }
+        failureLog.close();
     }
 
     private void collect(Item first) throws InterruptedException {
@@ -83,14 +97,18 @@ final class Settler {
         }
     }
 
-    private void settle(List<Item> batch) throws InterruptedException {
-        int outcomes = 0;
+    private static int countSlots(List<Item> batch) {
+        int slots = 0;
         for (Item item : batch) {
-            outcomes += item.isExtension() ? 0 : 1;
+            slots += item.holdsSlot ? 1 : 0;
         }
+        return slots;
+    }
+
+    private void settle(List<Item> batch) throws InterruptedException {
         JsonNode messages = Json.API.missingNode(); // a refused claim is left to the poller, which meets the same error
         try {
-            JsonNode reply = send(batch, outcomes);
+            JsonNode reply = send(batch);
             JsonNode results = Transport.array(reply, "results", batch.size());
             for (int i = 0; i < batch.size(); i++) {
                 apply(batch.get(i), results.get(i));
@@ -109,34 +127,53 @@ final class Settler {
             JsonNode result = Json.object().set("error", Json.object().put("title", e.getMessage()));
             batch.forEach(item -> apply(item, result));
         }
-        session.accept(messages, outcomes);
+        session.accept(messages, countSlots(batch));
     }
 
     private void apply(Item item, JsonNode result) {
         if (item.isExtension()) {
             item.delivery.applyExtension(result, sentAt);
+        } else {
+            logResult(item.delivery, result);
+        }
+    }
+
+    private void logResult(Delivery delivery, JsonNode result) {
+        String status = result.path("status").asText();
+        String reason = result.path("error").path("title").asText();
+        if (status.equals("dead") || status.equals("discarded")) {
+            failureLog.add(delivery + " failed for the last time, and is " + status, delivery.exception());
+        } else if (result.has("error") && delivery.exception() != null) { // it may have been final
+            failureLog.add(delivery + " failed, and that outcome was not confirmed: " + reason, delivery.exception());
         } else if (result.has("error")) {
-            String reason = result.get("error").path("title").asText();
-            NixieClient.LOG.log(WARNING, "the outcome of message " + item.delivery.id + " was not confirmed: " + reason);
+            NixieClient.LOG.log(WARNING, "the outcome of message " + delivery.id + " was not confirmed: " + reason);
         }
     }
 
     /** Retries without a limit while the worker runs. In a shutdown, it gives up after {@code retryFor} or the grace period. */
-    private JsonNode send(List<Item> batch, int freedSlots) throws InterruptedException {
+    private JsonNode send(List<Item> batch) throws InterruptedException {
         ArrayNode actions = Json.API.createArrayNode();
         batch.forEach(item -> actions.add(item.action));
         while (true) {
             ObjectNode request = Json.object().set("items", actions);
             Duration timeout = timeout(batch.get(0).delivery.lease);
+            int freedSlots = countSlots(batch);
+            String claimId = null;
             if (freedSlots > 0 && !session.isStopping() && timeout.equals(session.transport.timeout)) { // an early timeout would abort it
                 request.set("claim", session.claim(freedSlots));
+                claimId = Identity.randomId();
             }
             try {
                 sentAt = System.nanoTime();
-                JsonNode reply = session.transport.attempt("POST", path, request, timeout);
+                Map<String, String> headers = claimId == null ? Map.of() : Map.of("Nixie-Claim", claimId);
+                JsonNode reply = session.transport.attempt("POST", path, headers, request, "results", timeout);
                 backoff.reset();
                 return reply;
             } catch (UnavailableException e) {
+                if (claimId != null) {
+                    batch.forEach(item -> item.holdsSlot = false);
+                    session.startReclaimer(claimId, freedSlots);
+                }
                 backoff.logRetry("settle", e);
                 long delay = backoff.nextDelayMillis(e);
                 boolean isLate = backoff.isExhausted() || session.remainingGrace().isNegative() && backoff.rounds() > 0;

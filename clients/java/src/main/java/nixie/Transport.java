@@ -1,7 +1,6 @@
 package nixie;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
-import static java.util.concurrent.TimeUnit.NANOSECONDS;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import java.io.IOException;
@@ -12,7 +11,6 @@ import java.net.URLEncoder;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
-import java.net.http.HttpTimeoutException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
@@ -23,12 +21,10 @@ import java.security.cert.CertificateFactory;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.StringJoiner;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Future;
-import java.util.concurrent.TimeoutException;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
@@ -36,19 +32,19 @@ import javax.net.ssl.TrustManagerFactory;
 /** Sends requests to the nodes of one server or cluster, with failover and backoff. It is thread-safe. */
 final class Transport {
     static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(5);
-    private static final Duration TIMER_MARGIN = Duration.ofSeconds(1);
     private static final Duration KEY_MARGIN = Duration.ofSeconds(10);
     private static final long MAX_KEY_SECONDS = 7 * 86400;
+    private static final String NOT_NIXIE = "the reply is not that of a Nixie server";
     private static final Set<String> DOT_NAMES = Set.of(".", "..", "-");
 
     final List<String> nodes;
     final Duration timeout;
     final Duration retryFor;
-    private final HttpClient.Builder httpBuilder;
+    private final HttpSender http;
     private final Path tokenFile;
-    private volatile HttpClient http;
+    private final AtomicInteger current = new AtomicInteger();
     private volatile String token;
-    private volatile int current;
+    private volatile boolean hasAnswered;
 
     Transport(String server, String token, Path caCert, Duration timeout, Duration retryFor) {
         String trial = Arguments.orVariable(null, "NIXIE_TRY_SERVER", null); // set by `nixie try`, whose server has no token
@@ -63,17 +59,22 @@ final class Transport {
             loadToken();
         }
         // No callback blocks, so a thread pool would only add latency.
-        httpBuilder = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).proxy(HttpClient.Builder.NO_PROXY)
+        HttpClient.Builder httpBuilder = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).proxy(HttpClient.Builder.NO_PROXY)
                 .connectTimeout(CONNECT_TIMEOUT).executor(Runnable::run);
         String caFile = Arguments.orVariable(caCert == null ? null : caCert.toString(), "NIXIE_CACERT", null);
         if (caFile != null && nodes.stream().anyMatch(node -> node.startsWith("https:"))) {
             httpBuilder.sslContext(trusting(Path.of(caFile)));
         }
-        http = httpBuilder.build();
+        http = new HttpSender(httpBuilder);
     }
 
     String currentNode() {
-        return nodes.get(current);
+        return nodes.get(current.get());
+    }
+
+    /** Until Nixie has answered, a reply from another server or an untrusted certificate is a configuration error, and then an outage. */
+    boolean hasAnswered() {
+        return hasAnswered;
     }
 
     String token() {
@@ -157,7 +158,7 @@ final class Transport {
     /** Returns an array of a reply. It must have the given size, unless that is negative. */
     static JsonNode array(JsonNode reply, String name, int size) {
         if (!reply.path(name).isArray() || size >= 0 && reply.get(name).size() != size) {
-            throw new NixieException("the reply is not that of a Nixie server", null);
+            throw new NixieException(NOT_NIXIE, null);
         }
         return reply.get(name);
     }
@@ -169,12 +170,12 @@ final class Transport {
     }
 
     /** Repeats {@link #attempt} for {@code retryFor}, so the request must be idempotent. */
-    JsonNode request(String method, String path, Supplier<JsonNode> body) {
+    JsonNode request(String method, String path, Supplier<JsonNode> body, String expected) {
         Backoff backoff = new Backoff(this);
         try {
             while (true) {
                 try {
-                    return attempt(method, path, body.get(), timeout);
+                    return attempt(method, path, Map.of(), body.get(), expected, timeout);
                 } catch (UnavailableException e) {
                     long delay = backoff.nextDelayMillis(e);
                     if (backoff.isExhausted()) {
@@ -189,34 +190,47 @@ final class Transport {
         }
     }
 
-    /** Sends one request to the current node. If that node is unavailable, the next becomes current. */
-    JsonNode attempt(String method, String path, JsonNode body, Duration limit) throws InterruptedException {
-        int index = current;
+    /**
+     * Sends one request to the current node. If that node is unavailable, the next becomes current.
+     *
+     * @param expected a member by which a successful reply is recognized as Nixie's, or null
+     */
+    JsonNode attempt(String method, String path, Map<String, String> headers, JsonNode body, String expected, Duration limit)
+            throws InterruptedException {
+        int index = current.get();
         String node = nodes.get(index);
         String sentToken = token;
         HttpResponse<byte[]> response;
         try {
-            response = exchange(method, node + path, sentToken, body, limit);
+            response = exchange(method, node + path, sentToken, headers, body, limit);
         } catch (IOException e) {
             for (Throwable cause = e; cause != null; cause = cause.getCause()) {
                 if (cause instanceof CertificateException) {
-                    throw new NixieException(node + ": " + cause.getMessage() + "; check the certificate and NIXIE_CACERT", e);
+                    throw foreignError(index, cause.getMessage() + "; check the certificate and NIXIE_CACERT", e);
                 }
             }
-            current = (index + 1) % nodes.size();
+            failOver(index);
             throw new UnavailableException(node + ": " + e, e, 0);
         }
         int status = response.statusCode();
         JsonNode reply = parse(response.body());
         if (status / 100 == 2) {
+            if (expected != null ? !reply.has(expected) : response.body().length > 0 && !reply.isObject()) {
+                throw foreignError(index, NOT_NIXIE, null);
+            }
+            hasAnswered = true;
             return reply;
         }
         if (status == 401 && hasNewToken(sentToken)) {
-            return attempt(method, path, body, limit);
+            return attempt(method, path, headers, body, expected, limit);
         }
         ApiException refusal = refusal(status, reply);
-        if (status >= 500 || status == 408) {
-            current = (index + 1) % nodes.size();
+        if (refusal.isFromNixie) {
+            hasAnswered = true;
+        }
+        boolean isProxyOutage = hasAnswered && !refusal.isFromNixie && status != 413; // the same body would never fit
+        if (status >= 500 || status == 408 || isProxyOutage) {
+            failOver(index);
         } else if (status != 429) { // a full queue is full on every node
             throw refusal;
         }
@@ -224,7 +238,20 @@ final class Transport {
         throw new UnavailableException(node + ": " + refusal.getMessage(), refusal, Long.parseLong(retryAfter));
     }
 
-    private HttpResponse<byte[]> exchange(String method, String url, String token, JsonNode body, Duration limit)
+    private void failOver(int index) {
+        current.compareAndSet(index, (index + 1) % nodes.size());
+    }
+
+    private NixieException foreignError(int index, String reason, Throwable cause) {
+        String text = nodes.get(index) + ": " + reason;
+        if (!hasAnswered) {
+            return new NixieException(text, cause);
+        }
+        failOver(index);
+        return new UnavailableException(text, cause, 0);
+    }
+
+    private HttpResponse<byte[]> exchange(String method, String url, String token, Map<String, String> headers, JsonNode body, Duration limit)
             throws IOException, InterruptedException {
         HttpRequest.Builder request = HttpRequest.newBuilder(URI.create(url)).timeout(limit)
                 .header("Content-Type", "application/json").header("Nixie-Process", Identity.PROCESS_ID)
@@ -232,46 +259,8 @@ final class Transport {
         if (!token.isEmpty()) {
             request.header("Authorization", "Bearer " + token);
         }
-        return send(request.build(), limit);
-    }
-
-    /**
-     * Allows {@code limit} for the head of the reply, and again for its body. An Error can end the thread of an HttpClient, which then never
-     * completes a request or times it out. So this thread watches the time too, and replaces such a client.
-     */
-    private HttpResponse<byte[]> send(HttpRequest request, Duration limit) throws IOException, InterruptedException {
-        HttpClient client = http;
-        AtomicBoolean hasHead = new AtomicBoolean();
-        Future<HttpResponse<byte[]>> response = client.sendAsync(request, head -> {
-            hasHead.set(true);
-            return HttpResponse.BodySubscribers.ofByteArray();
-        });
-        try {
-            try {
-                return response.get(limit.plus(TIMER_MARGIN).toNanos(), NANOSECONDS);
-            } catch (TimeoutException e) {
-                return response.get(hasHead.get() ? limit.toNanos() : 0, NANOSECONDS);
-            }
-        } catch (TimeoutException e) {
-            replace(client);
-            throw new HttpTimeoutException("no complete response in time");
-        } catch (ExecutionException e) {
-            if (e.getCause() instanceof IOException cause && !String.valueOf(cause.getMessage()).contains("selector manager closed")) {
-                throw cause;
-            }
-            replace(client);
-            throw new IOException(e.getCause());
-        } finally {
-            if (!response.isDone()) {
-                response.cancel(true);
-            }
-        }
-    }
-
-    private synchronized void replace(HttpClient broken) {
-        if (http == broken) {
-            http = httpBuilder.build();
-        }
+        headers.forEach(request::header);
+        return http.send(request.build(), limit);
     }
 
     private static JsonNode parse(byte[] body) {
@@ -283,8 +272,14 @@ final class Transport {
     }
 
     private static ApiException refusal(int status, JsonNode problem) {
-        StringJoiner fields = new StringJoiner("; ").setEmptyValue(problem.path("detail").asText());
+        StringJoiner fields = new StringJoiner("; ").setEmptyValue(problem.path("detail").asText(NOT_NIXIE));
         problem.path("errors").forEach(error -> fields.add(error.path("field").asText() + ": " + error.path("message").asText()));
-        return new ApiException(status, problem.path("title").asText("HTTP error"), fields.toString());
+        return new ApiException(status, problem.path("title").asText("HTTP error"), fields.toString(), isNixieProblem(status, problem));
+    }
+
+    /** Nixie's own errors have exactly these members, in every release. */
+    private static boolean isNixieProblem(int status, JsonNode problem) {
+        return problem.size() == (problem.has("errors") ? 5 : 4) && problem.path("type").asText().equals("about:blank")
+                && problem.path("status").intValue() == status && problem.has("title") && problem.has("detail");
     }
 }
