@@ -13,6 +13,7 @@ const OPTION_NAMES = Object.keys({
   name: true,
   version: true,
   warn: true,
+  logError: true,
   concurrency: true,
   leaseSeconds: true,
   graceSeconds: true,

@@ -1,7 +1,7 @@
 import { checkOptions, checkOptionsType, checkQueue } from './arguments.js';
 import { Connection, type Limits, retry } from './connection.js';
-import { NixieError } from './errors.js';
 import type { ConnectionOptions } from './options.js';
+import { isRefusal } from './response.js';
 
 /** Text and bytes are sent as they are, and other objects as JSON. */
 export type Payload = string | Uint8Array | object;
@@ -141,10 +141,10 @@ export class Client {
     checkQueue(queue);
     checkId(id);
     try {
-      await this.#retry((limits) => this.#connection.delete(queue, `messages/${String(id)}`, limits));
+      await this.#retry((limits) => this.#connection.delete(queue, `messages/${String(id)}`, limits, { expect: 'queue' }));
       return true;
     } catch (error) {
-      if (!(error instanceof NixieError) || (error.status !== 404 && error.status !== 409)) throw error;
+      if (!isRefusal(error, 404, 409)) throw error;
       return error.message.includes('is discarded'); // as in a retry after a lost response
     }
   }
@@ -153,19 +153,19 @@ export class Client {
   async state(id: number): Promise<MessageState | undefined> {
     checkId(id);
     try {
-      const raw = (await this.#retry((limits) => this.#connection.get(`/messages/${String(id)}`, limits))) as RawState;
+      const raw = (await this.#retry((limits) => this.#connection.get(`/messages/${String(id)}`, limits, { expect: 'queue' }))) as RawState;
       const isInDeadLetterQueue = raw.death && (raw.status === 'pending' || raw.status === 'processing');
       const status = isInDeadLetterQueue ? 'dead' : raw.status;
       return { queue: raw.queue, status, retryCount: raw.retry_count, lastError: raw.last_error ?? undefined };
     } catch (error) {
-      if (error instanceof NixieError && error.status === 404) return undefined;
+      if (isRefusal(error, 404)) return undefined;
       throw error;
     }
   }
 
   #post(queue: string, body: object): Promise<unknown> {
     checkQueue(queue);
-    return this.#retry((limits) => this.#connection.post(queue, 'messages', body, limits));
+    return this.#retry((limits) => this.#connection.post(queue, 'messages', body, limits, { expect: Array.isArray(body) ? 'ids' : 'id' }));
   }
 
   #retry(attempt: (limits: Limits) => Promise<unknown>): Promise<unknown> {

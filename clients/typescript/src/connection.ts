@@ -6,8 +6,10 @@ import * as https from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { NixieError } from './errors.js';
+import { lookup, prefetchAddresses } from './lookup.js';
 import type { ConnectionOptions } from './options.js';
 import { milliseconds, processId } from './process.js';
+import { errorOf, foreignError, isNixieProblem, parseObject, type Response } from './response.js';
 import { Semaphore } from './semaphore.js';
 
 const REQUESTS_MAX = 128; // in flight; each needs its own socket
@@ -22,16 +24,16 @@ interface Node {
   agent: http.Agent;
 }
 
-interface Request {
+interface Details {
+  /** A member by which a successful response is recognized as Nixie's. */
+  expect?: string;
+  headers?: Record<string, string>;
+}
+
+interface Request extends Details {
   method: 'GET' | 'POST' | 'DELETE';
   path: string;
   body: unknown;
-}
-
-interface Response {
-  status: number;
-  text: string;
-  retryAfterSeconds: number;
 }
 
 export interface Limits {
@@ -67,33 +69,6 @@ function pathOf(queue: string, route: string): string {
   return /\/|^[.-]*$/.test(queue) ? `/queues/-/${route}?path_name=${name}` : `/queues/${name}/${route}`;
 }
 
-/** The `application/problem+json` form of an error. */
-export interface Problem {
-  status: number;
-  title?: string;
-  detail?: string;
-  errors?: { field: string; message: string }[];
-}
-
-export function errorOf({ status, title, detail, errors }: Problem, retryAfterSeconds = 0): NixieError {
-  const reason = errors?.map(({ field, message }) => `${field} ${message}`).join('; ') ?? detail ?? title;
-  const transient = status === 408 || status === 429 || status >= 500;
-  return new NixieError(`HTTP ${String(status)}${reason ? `: ${reason}` : ''}`, { status, transient, retryAfterSeconds });
-}
-
-function parseResponse({ status, text, retryAfterSeconds }: Response): unknown {
-  const ok = status >= 200 && status < 300;
-  let body: unknown;
-  try {
-    body = text ? JSON.parse(text) : {};
-  } catch {
-    // The error page of a proxy, or another service.
-    throw errorOf({ status, title: 'the response is not from Nixie' }, retryAfterSeconds);
-  }
-  if (!ok) throw errorOf({ ...(body as object), status }, retryAfterSeconds);
-  return body;
-}
-
 export class Connection {
   readonly timeoutMs: number;
   readonly retryMs: number;
@@ -102,6 +77,7 @@ export class Connection {
   readonly #readToken: () => string | undefined;
   #authorization: Record<string, string>;
   #current = 0;
+  #hasAnswered = false;
   readonly #requests = new Semaphore(REQUESTS_MAX);
   #lastOutage: { error: NixieError; at: number } | undefined;
 
@@ -113,7 +89,7 @@ export class Connection {
     if (env.NIXIE_TRY_SERVER) options = { server: env.NIXIE_TRY_SERVER, token: '', cacert: '' };
     const server = options.server ?? (env.NIXIE_SERVER || '127.0.0.1:8072');
     this.#ca = readText(options.cacert ?? env.NIXIE_CACERT);
-    const agent = { keepAlive: true, timeout: IDLE_TIMEOUT_MS };
+    const agent = { keepAlive: true, timeout: IDLE_TIMEOUT_MS, lookup };
     this.#nodes = (typeof server === 'string' ? server.split(',') : server).map((address) => {
       const url = parseAddress(address.trim());
       return { url, agent: url.protocol === 'https:' ? new https.Agent({ ...agent, ca: this.#ca }) : new http.Agent(agent) };
@@ -123,6 +99,16 @@ export class Connection {
     const tokenFile = options.tokenFile ?? env.NIXIE_TOKEN_FILE;
     this.#readToken = () => token?.trim() ?? readText(tokenFile);
     this.#authorization = this.#readAuthorization();
+  }
+
+  /** Until Nixie has answered, another server's response or an untrusted certificate is a configuration error, and then an outage. */
+  get hasAnswered(): boolean {
+    return this.#hasAnswered;
+  }
+
+  /** Resolves the names of all nodes before handlers can occupy the thread pool. */
+  prefetchAddresses(): void {
+    for (const { url } of this.#nodes) prefetchAddresses(url);
   }
 
   #readAuthorization(): Record<string, string> {
@@ -145,6 +131,7 @@ export class Connection {
       path: `${url.pathname.replace(/\/$/, '')}/presence`,
       headers: { 'content-type': 'application/json', 'nixie-process': processId, ...this.#readAuthorization() },
       agent: false,
+      lookup,
       ca: this.#ca,
     });
     return request.on('socket', (socket) => {
@@ -152,16 +139,16 @@ export class Connection {
     });
   }
 
-  get(path: string, limits: Limits): Promise<unknown> {
-    return this.#inTurn({ method: 'GET', path, body: undefined }, limits);
+  get(path: string, limits: Limits, details?: Details): Promise<unknown> {
+    return this.#inTurn({ method: 'GET', path, body: undefined, ...details }, limits);
   }
 
-  post(queue: string, route: string, body: unknown, limits: Limits): Promise<unknown> {
-    return this.#inTurn({ method: 'POST', path: pathOf(queue, route), body }, limits);
+  post(queue: string, route: string, body: unknown, limits: Limits, details?: Details): Promise<unknown> {
+    return this.#inTurn({ method: 'POST', path: pathOf(queue, route), body, ...details }, limits);
   }
 
-  delete(queue: string, route: string, limits: Limits): Promise<unknown> {
-    return this.#inTurn({ method: 'DELETE', path: pathOf(queue, route), body: undefined }, limits);
+  delete(queue: string, route: string, limits: Limits, details?: Details): Promise<unknown> {
+    return this.#inTurn({ method: 'DELETE', path: pathOf(queue, route), body: undefined, ...details }, limits);
   }
 
   /** A request may wait for its turn beyond its deadline, unless all nodes have failed since the start of its retry period. */
@@ -190,7 +177,8 @@ export class Connection {
       try {
         return await this.#authorized(this.#nodes[index] as Node, request, limits);
       } catch (error) {
-        if (!(error instanceof NixieError) || (error.status !== undefined && error.status < 500)) throw error;
+        if (!(error instanceof NixieError) || (error.status !== undefined && !error.transient)) throw error;
+        if (error.status === 429) throw error; // a full queue is full on every node
         if (!failure?.transient) failure = error;
         if (limits.signal?.aborted) throw failure;
         if (this.#current === index) this.#current = (index + 1) % this.#nodes.length;
@@ -205,13 +193,28 @@ export class Connection {
     const used = this.#authorization.authorization;
     let response = await this.#send(node, request, limits);
     if (response.status === 401) {
-      this.#authorization = this.#readAuthorization();
+      try {
+        this.#authorization = this.#readAuthorization();
+      } catch {
+        // The token file is being replaced.
+      }
       if (this.#authorization.authorization !== used) response = await this.#send(node, request, limits);
     }
-    return parseResponse(response);
+    return this.#parse(response, request);
   }
 
-  #send(node: Node, { method, path, body }: Request, limits: Limits): Promise<Response> {
+  #parse(response: Response, { expect }: Request): unknown {
+    const body = parseObject(response.text);
+    const ok = response.status >= 200 && response.status < 300;
+    const isOwn = body && (ok ? expect === undefined || expect in body : isNixieProblem(response.status, body));
+    if (!isOwn) throw foreignError(response, this.#hasAnswered);
+    this.#hasAnswered = true;
+    if (!ok) throw errorOf({ ...body, status: response.status }, response.retryAfterSeconds);
+    return body;
+  }
+
+  #send(node: Node, call: Request, limits: Limits): Promise<Response> {
+    const { method, path, body, headers } = call;
     const { url, agent } = node;
     const { signal } = limits;
     const data = JSON.stringify(body);
@@ -219,7 +222,7 @@ export class Connection {
       const request = (url.protocol === 'https:' ? https : http).request(url, {
         method,
         path: url.pathname.replace(/\/$/, '') + path,
-        headers: { 'content-type': 'application/json', 'nixie-process': processId, ...this.#authorization },
+        headers: { 'content-type': 'application/json', 'nixie-process': processId, ...this.#authorization, ...headers },
         agent,
       });
       let finished = false;
@@ -234,12 +237,16 @@ export class Connection {
         const untrusted = Boolean((request.socket as TLSSocket | null)?.authorizationError);
         request.destroy();
         if (request.reusedSocket && (cause.code === 'ECONNRESET' || cause.code === 'EPIPE') && !signal?.aborted) {
-          resolve(this.#send(node, { method, path, body }, limits)); // the server had closed the idle connection
+          resolve(this.#send(node, call, limits)); // the server had closed the idle connection
         } else {
-          reject(new NixieError(`${url.origin}: ${cause.message || String(cause.code)}`, { cause, transient: !untrusted }));
+          reject(
+            new NixieError(`${url.origin}: ${cause.message || String(cause.code)}`, { cause, transient: !untrusted || this.#hasAnswered }),
+          );
         }
       };
       const expire = (): void => {
+        // Each idle connection could cost another timeout.
+        for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
         fail(new Error('no response in time'));
       };
       // Closing only the sending side ends a long poll, but still delivers messages that the server has just claimed for it.

@@ -1,6 +1,7 @@
 // The presence connection: an idle request that the kernel closes when this process dies. The server then ends the process's deliveries
 // before their leases. A handler can block the event loop at any moment, so an open connection is closed only after its replacement has
-// opened, or when the worker has ended.
+// opened, or when the worker has ended. A buffering proxy never delivers the response, so an unanswered request is closed once its
+// replacement has been sent.
 import type { ClientRequest } from 'node:http';
 import type { Connection } from './connection.js';
 
@@ -12,6 +13,7 @@ export class Presence {
   readonly #connection: Connection;
   readonly #requests = new Set<ClientRequest>();
   #current: ClientRequest | undefined; // only this one sets the timer
+  #answered: ClientRequest | undefined;
   #timer: NodeJS.Timeout | undefined;
   #hasEnded = false;
   #onTried: (() => void) | undefined;
@@ -44,6 +46,7 @@ export class Presence {
 
   readonly #connect = (): void => {
     this.#connectIn(SILENCE_MS);
+    this.#closeReplaced(); // for a replacement that could never be sent
     try {
       this.#watch((this.#current = this.#connection.requestPresence()));
     } catch {
@@ -51,10 +54,17 @@ export class Presence {
     }
   };
 
+  #closeReplaced(): void {
+    for (const request of this.#requests) if (request !== this.#current && request !== this.#answered) request.destroy();
+  }
+
   #watch(request: ClientRequest): void {
     let delayMs = RETRY_MS;
     this.#requests.add(request);
     request.on('error', () => undefined);
+    request.on('finish', () => {
+      this.#closeReplaced();
+    });
     request.on('close', () => {
       this.#requests.delete(request);
       if (request === this.#current) this.#connectIn(delayMs);
@@ -63,12 +73,12 @@ export class Presence {
     request.on('response', (response) => {
       const { statusCode = 0 } = response.on('error', () => undefined);
       if (statusCode !== 200) {
-        if (statusCode < 500) delayMs = REFUSED_MS;
+        if (statusCode < 500 && response.headers['content-type'] === 'application/problem+json') delayMs = REFUSED_MS; // not by a proxy
         request.destroy();
         return;
       }
-      this.#current = request;
-      for (const other of this.#requests) if (other !== request) other.destroy();
+      this.#current = this.#answered = request;
+      this.#closeReplaced();
       this.#onTried?.();
       response.on('data', () => {
         if (request === this.#current) this.#connectIn(SILENCE_MS);

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import { isGeneratorFunction } from 'node:util/types';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
-import { truncate } from './failure.js';
+import { describe, truncate } from './failure.js';
 import type { ProcessOptions } from './options.js';
 
 const NAME_MAX_BYTES = 128;
@@ -31,6 +31,24 @@ export function loggerOf({ warn = console.warn }: ProcessOptions): (message: str
       warn(`nixie: ${message}`);
     } catch {
       // A broken logger must not change the outcome of a message.
+    }
+  };
+}
+
+export type ErrorLogger = (message: string, error: unknown) => void;
+
+/** The returned function never throws. Only `logError` gets the error itself, whose properties can include credentials. */
+export function errorLoggerOf({ warn, logError }: ProcessOptions & { logError?: ErrorLogger | undefined }): ErrorLogger {
+  const logTrace: ErrorLogger = (message, thrown) => {
+    const { error_class: name, error, detail = error } = describe(thrown);
+    if (warn) warn(`${message}\n${detail}`);
+    else console.error(message, Object.defineProperties(new Error(error), { name: { value: name }, stack: { value: detail } }));
+  };
+  return (message, error) => {
+    try {
+      (logError ?? logTrace)(`nixie: ${message}`, error);
+    } catch {
+      // A broken logger must not stop the worker.
     }
   };
 }

@@ -3,19 +3,21 @@
 // 3. Every request about a message carries its lease token, so it is safe to repeat.
 import { setMaxListeners } from 'node:events';
 import { checkOptions, checkQueue } from './arguments.js';
-import { Connection, errorOf, isTransient, type Limits, type Problem, retry } from './connection.js';
+import { type Claimed, Claimer } from './claimer.js';
+import { Connection, type Limits, retry } from './connection.js';
 import { type ErrorClass, isPermanent, isPostpone, type NixieError } from './errors.js';
 import { describe } from './failure.js';
-import { type Message, messageOf, type RawMessage } from './message.js';
+import { type Message, messageOf } from './message.js';
 import type { ProcessOptions } from './options.js';
 import { Presence } from './presence.js';
-import { checkHandler, identityOf, loggerOf, milliseconds } from './process.js';
+import { checkHandler, type ErrorLogger, errorLoggerOf, identityOf, loggerOf, milliseconds } from './process.js';
+import { errorOf, type Problem } from './response.js';
 import { listen } from './signals.js';
 
 const CLAIM_MAX = 1000;
-const WAIT_SECONDS = 20;
 const RELEASE_TIMEOUT_MS = 2_000;
 const WARNING_INTERVAL_MS = 30_000;
+const WARNINGS_MAX = 8; // different ones in that interval
 const DUPLICATE_SIGNAL_MS = 500; // under `npm start`, one Ctrl-C arrives twice
 
 /** The message succeeds when the handler returns, and the attempt fails when it throws. */
@@ -35,20 +37,20 @@ export interface WorkerOptions extends ProcessOptions {
   permanent?: readonly ErrorClass[] | undefined;
   /** Wraps the handler, for example in a span or a transaction. */
   middleware?: Middleware | undefined;
+  /** Receives the final failure of a message, with the thrown value. Default: `warn` if that is set, or else `console.error`. */
+  logError?: ((message: string, error: unknown) => void) | undefined;
   /** Starts the shutdown, instead of SIGTERM and SIGINT. */
   signal?: AbortSignal | undefined;
-}
-
-interface Claimed extends RawMessage {
-  lease: string;
-  max_attempt_seconds?: number;
-  updated_at: string;
-  lease_expires_at: string;
 }
 
 interface Action {
   action: 'succeed' | 'fail' | 'release' | 'extend';
   [field: string]: unknown;
+}
+
+interface Outcome extends Action {
+  /** For the log; it is not sent. */
+  thrown?: unknown;
 }
 
 /** The queue's `max_attempt_seconds`, which can change while a handler runs. */
@@ -95,9 +97,11 @@ class Worker {
   readonly #handler: Handler;
   readonly #connection: Connection;
   readonly #warn: (message: string) => void;
+  readonly #logError: ErrorLogger;
+  readonly #warnings = new Set<string>();
   readonly #concurrency: number;
   readonly #graceMs: number;
-  readonly #claimFields: object;
+  readonly #claimer: Claimer;
   readonly #permanent: readonly ErrorClass[];
   readonly #stopping = new AbortController();
   readonly #graceEnded = new AbortController();
@@ -124,9 +128,11 @@ class Worker {
     this.#connection = new Connection(options);
     this.#handler = middleware ? combine(middleware, handler) : handler;
     this.#warn = loggerOf(options);
+    this.#logError = errorLoggerOf(options);
     this.#concurrency = concurrency;
     this.#graceMs = milliseconds('graceSeconds', graceSeconds);
-    this.#claimFields = { wait_seconds: WAIT_SECONDS, lease_seconds: leaseSeconds, worker: name, worker_version: version };
+    const fields = { lease_seconds: leaseSeconds, worker: name, worker_version: version };
+    this.#claimer = new Claimer(this.#connection, queue, fields, this.#stopping.signal, this.#warnOfRetry);
     this.#permanent = permanent;
     setMaxListeners(0, this.#stopping.signal, this.#graceEnded.signal);
   }
@@ -149,11 +155,12 @@ class Worker {
   async run(): Promise<void> {
     const presence = new Presence(this.#connection);
     try {
+      this.#connection.prefetchAddresses();
       await presence.start();
       while (!this.#stopping.signal.aborted) {
         const free = this.#concurrency - this.#running.size;
         if (free <= 0) await new Promise<void>((resolve) => (this.#wake = resolve));
-        else for (const claimed of await this.#claim(Math.min(free, CLAIM_MAX))) this.#start(claimed);
+        else for (const claimed of await this.#claimer.claim(Math.min(free, CLAIM_MAX))) this.#start(claimed);
       }
     } finally {
       this.stop();
@@ -171,21 +178,14 @@ class Worker {
   };
 
   readonly #warnOfRetry = (error: NixieError): void => {
-    if (performance.now() < this.#nextWarning) return;
-    this.#nextWarning = performance.now() + WARNING_INTERVAL_MS;
+    if (performance.now() >= this.#nextWarning) {
+      this.#nextWarning = performance.now() + WARNING_INTERVAL_MS;
+      this.#warnings.clear();
+    }
+    if (this.#warnings.has(error.message) || this.#warnings.size === WARNINGS_MAX) return;
+    this.#warnings.add(error.message);
     this.#warn(`${error.message}; retrying`);
   };
-
-  async #claim(count: number): Promise<Claimed[]> {
-    const limits = { timeoutMs: WAIT_SECONDS * 1000 + this.#connection.timeoutMs, signal: this.#stopping.signal };
-    const attempt = () => this.#connection.post(this.queue, 'claim', { ...this.#claimFields, count }, limits);
-    try {
-      return ((await retry(attempt, limits, this.#warnOfRetry)) as { messages: Claimed[] }).messages;
-    } catch (error) {
-      if (isTransient(error)) return []; // the worker is stopping
-      throw error;
-    }
-  }
 
   #start(claimed: Claimed): void {
     const task = this.#process(claimed)
@@ -205,24 +205,35 @@ class Worker {
     const extending = this.#keepLease(claimed, timeLimit, settled.signal, () => {
       if (!handled) cancelled.abort(new Error('the lease was lost'));
     }).catch(this.#fail);
-    const action = this.#stopping.signal.aborted ? { action: 'release' as const } : await this.#handle(claimed, timeLimit, cancelled);
+    const outcome: Outcome = this.#stopping.signal.aborted ? { action: 'release' } : await this.#handle(claimed, timeLimit, cancelled);
     handled = true;
-    try {
-      const limits = this.#outcomeLimits(claimed);
-      await retry(() => this.#settle(claimed, action, limits), limits, this.#warnOfRetry);
-    } catch (error) {
-      this.#warn(`message ${String(claimed.id)}: "${action.action}" was not confirmed: ${describe(error).error}`);
-    }
+    await this.#sendOutcome(claimed, outcome);
     settled.abort();
     await extending;
   }
 
+  async #sendOutcome(claimed: Claimed, { thrown, ...action }: Outcome): Promise<void> {
+    const subject = `message ${String(claimed.id)}`;
+    try {
+      const limits = this.#outcomeLimits(claimed);
+      const status = await retry(() => this.#settle(claimed, action, limits), limits, this.#warnOfRetry);
+      if (status === 'dead' || status === 'discarded') {
+        this.#logError(`${subject} failed for the last time, and is ${status}`, thrown);
+      }
+    } catch (error) {
+      const text = `${subject}: "${action.action}" was not confirmed: ${describe(error).error}`;
+      // A failure may have been final.
+      if (action.action === 'fail') this.#logError(text, thrown);
+      else this.#warn(text);
+    }
+  }
+
   /** Runs the handler until it ends, or abandons it at the end of the time limit or the grace period. */
-  async #handle(claimed: Claimed, timeLimit: TimeLimit, cancelled: AbortController): Promise<Action> {
+  async #handle(claimed: Claimed, timeLimit: TimeLimit, cancelled: AbortController): Promise<Outcome> {
     const graceEnded = this.#graceEnded.signal;
     let abandon = (): void => undefined;
     try {
-      return await new Promise<Action>((resolve, reject) => {
+      return await new Promise<Outcome>((resolve, reject) => {
         abandon = () => {
           cancelled.abort(new Error('the worker is shutting down'));
           resolve({ action: 'release' });
@@ -232,7 +243,7 @@ class Worker {
           const error = `the attempt exceeded the time limit of ${String(seconds)} s`;
           this.#warn(`message ${String(claimed.id)} failed: ${error}`);
           cancelled.abort(new Error(error));
-          resolve({ action: 'fail', error_class: 'attempt_timeout', error });
+          resolve({ action: 'fail', error_class: 'attempt_timeout', error, thrown: new Error(error) });
         };
         timeLimit.set(claimed.max_attempt_seconds);
         const handler = this.#handler; // as a method, its frame would be named after this class
@@ -246,7 +257,7 @@ class Worker {
       if (cancelled.signal.aborted) return { action: 'release' };
       const failure = describe(error);
       this.#warn(`message ${String(claimed.id)} failed: ${failure.error_class}: ${failure.error}`);
-      return { action: 'fail', ...failure, permanent: isPermanent(error, this.#permanent) };
+      return { action: 'fail', ...failure, permanent: isPermanent(error, this.#permanent), thrown: error };
     } finally {
       timeLimit.end();
       graceEnded.removeEventListener('abort', abandon);
@@ -302,11 +313,15 @@ class Worker {
     return Math.min(this.#connection.timeoutMs, Math.max(1000, (leaseSecondsOf(claimed) * 1000) / 3));
   }
 
-  async #settle({ id, lease }: Claimed, action: Action, limits: Limits, timeLimit?: TimeLimit): Promise<void> {
-    const response = await this.#connection.post(this.queue, 'settle', { items: [{ id, lease, ...action }] }, limits);
-    const result = (response as { results: { error?: Problem; max_attempt_seconds?: number }[] }).results[0];
+  /** Resolves to the message's new status. */
+  async #settle({ id, lease }: Claimed, action: Action, limits: Limits, timeLimit?: TimeLimit): Promise<string | undefined> {
+    const response = await this.#connection.post(this.queue, 'settle', { items: [{ id, lease, ...action }] }, limits, {
+      expect: 'results',
+    });
+    const result = (response as { results: { status?: string; error?: Problem; max_attempt_seconds?: number }[] }).results[0];
     timeLimit?.set(result?.max_attempt_seconds);
     if (result?.error) throw errorOf(result.error);
+    return result?.status;
   }
 }
 

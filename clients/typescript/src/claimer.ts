@@ -1,0 +1,99 @@
+// A worker's claims. If a response is lost, no new claim starts until a reclaim has fetched the messages of the lost one.
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Connection, isTransient, type Limits, retry } from './connection.js';
+import type { NixieError } from './errors.js';
+import type { RawMessage } from './message.js';
+
+const WAIT_SECONDS = 10; // below the timeouts of common proxies
+const END_POLL_TRIES = 5;
+const END_POLL_INTERVAL_MS = 200;
+const END_POLL_TIMEOUT_MS = 1_000;
+const LAST_RECLAIM_TIMEOUT_MS = 3_000; // in a shutdown
+
+export interface Claimed extends RawMessage {
+  lease: string;
+  max_attempt_seconds?: number;
+  updated_at: string;
+  lease_expires_at: string;
+}
+
+export class Claimer {
+  #lostId: string | undefined;
+
+  constructor(
+    private readonly connection: Connection,
+    private readonly queue: string,
+    private readonly fields: object,
+    private readonly stopping: AbortSignal,
+    private readonly onRetry: (error: NixieError) => void,
+  ) {}
+
+  /** Resolves to at most `count` messages. It retries until the shutdown, and then tries once more to reclaim on each node. */
+  async claim(count: number): Promise<Claimed[]> {
+    const limits = { timeoutMs: this.connection.timeoutMs, signal: this.stopping };
+    const attempt = async (): Promise<Claimed[]> => {
+      const reclaimed = await this.#reclaim(limits);
+      return reclaimed.length > 0 || this.stopping.aborted ? reclaimed : this.#poll(count);
+    };
+    try {
+      return await retry(attempt, limits, this.onRetry);
+    } catch (error) {
+      if (this.#lostId === undefined) throw error;
+      return this.#reclaim({ timeoutMs: Math.min(limits.timeoutMs, LAST_RECLAIM_TIMEOUT_MS) }).catch(() => []);
+    }
+  }
+
+  async #poll(count: number): Promise<Claimed[]> {
+    const seconds = this.connection.hasAnswered ? WAIT_SECONDS : 0; // confirms the address at once
+    const id = randomUUID();
+    const poll = new AbortController();
+    const end = (): void => void this.#endPoll(poll);
+    this.stopping.addEventListener('abort', end);
+    try {
+      const limits = { timeoutMs: seconds * 1000 + this.connection.timeoutMs, signal: poll.signal };
+      const body = { ...this.fields, count, wait_seconds: seconds };
+      const response = await this.connection.post(this.queue, 'claim', body, limits, {
+        expect: 'messages',
+        headers: { 'nixie-claim': id },
+      });
+      return (response as { messages: Claimed[] }).messages;
+    } catch (error) {
+      if (isTransient(error) || poll.signal.aborted) this.#lostId = id;
+      throw error;
+    } finally {
+      this.stopping.removeEventListener('abort', end);
+      poll.abort();
+    }
+  }
+
+  /**
+   * Asks the server to answer the poll, repeatedly because the request may overtake it. Closing the connection is the last resort: a proxy
+   * may then drop the response, or keep the poll open.
+   */
+  async #endPoll(poll: AbortController): Promise<void> {
+    try {
+      for (let tries = 0; tries < END_POLL_TRIES; tries++) {
+        await this.connection.delete(this.queue, 'polls', { timeoutMs: END_POLL_TIMEOUT_MS, background: true });
+        await sleep(END_POLL_INTERVAL_MS, undefined, { signal: poll.signal });
+      }
+    } catch {
+      // The poll has ended, or the server is unreachable or too old.
+    }
+    poll.abort();
+  }
+
+  async #reclaim(limits: Limits): Promise<Claimed[]> {
+    if (this.#lostId === undefined) return [];
+    let messages: Claimed[] = [];
+    try {
+      const details = { expect: 'results', headers: { 'nixie-reclaim': this.#lostId } };
+      const response = await this.connection.post(this.queue, 'settle', { items: [] }, limits, details);
+      messages = (response as { messages?: Claimed[] }).messages ?? []; // an older server ignores the header
+    } catch (error) {
+      if (isTransient(error)) throw error; // otherwise the queue was deleted, or the next claim meets the same error
+    }
+    this.#lostId = undefined;
+    return messages;
+  }
+}
