@@ -1,6 +1,7 @@
 // The TypeScript library's side of the contract in ../README.md.
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, open } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as nixie from '../../../../clients/typescript/build/esm/index.js';
@@ -20,6 +21,8 @@ class PaymentError extends Error {}
 
 const emit = (line) => console.log(JSON.stringify(line));
 
+console.error = (...parts) => console.warn('ERROR', ...parts);
+
 function charge(text = 'card declined') {
   return new PaymentError(text);
 }
@@ -34,6 +37,10 @@ async function handle(message) {
   if (job === 'permanent') throw new nixie.PermanentError('', { cause: charge() });
   if (job === 'postpone' && attempt === 1) throw new nixie.Postpone(Number(argument));
   while (job === 'gate' && !existsSync(argument)) await sleep(20);
+  if (job === 'occupy') {
+    execFileSync('mkfifo', ['pipe']);
+    for (let i = 0; i < 64; i++) open('pipe', () => {});
+  }
   if (job === 'limits') {
     emit({ event: 'limits', retry_count: message.retryCount, max_retries: message.maxRetries });
     throw charge();

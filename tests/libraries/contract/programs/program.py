@@ -1,6 +1,7 @@
 """The Python library's side of the contract in ../README.md."""
 import ctypes
 import json
+import logging
 import os
 import signal
 import sys
@@ -125,6 +126,7 @@ class Calls:
             worker.wait()
 
 
+logging.basicConfig()
 calls = Calls()
 for line in sys.stdin:
     request = json.loads(line)

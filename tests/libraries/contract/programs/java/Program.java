@@ -14,6 +14,7 @@ import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import nixie.*;
@@ -48,6 +49,12 @@ public final class Program {
         }
     }
 
+    static void occupyCommonPool() {
+        for (int i = 0; i < 64; i++) {
+            ForkJoinPool.commonPool().execute(() -> hold("never"));
+        }
+    }
+
     static void handle(Message m) throws Exception {
         emit(JSON.createObjectNode().put("event", "start").put("id", m.id()).put("queue", m.queue()).put("attempt", m.attempt())
                 .put("key", m.key().orElse(null)).putPOJO("headers", m.headers()).put("hex", HexFormat.of().formatHex(m.payload())));
@@ -62,6 +69,7 @@ public final class Program {
                 }
             }
             case "gate" -> hold(words[1]);
+            case "occupy" -> occupyCommonPool();
             case "limits" -> {
                 emit(JSON.createObjectNode().put("event", "limits").put("retry_count", m.retryCount()).put("max_retries", m.maxRetries()));
                 throw charge("card declined");
