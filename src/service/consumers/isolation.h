@@ -18,7 +18,7 @@
  *    suspect of its queue, it is therefore the only suspect in flight in its scope, whatever I1, I5 and I10 would allow. If the queue has
  *    had poison, a known process meanwhile gets the message only within a window of I4. A worker that fails by silence (I7) ends this rule.
  * I10 The suspects of a crash are also cleared once workers have taken them for BATCH_APART_MS without a loss. I6 doubles that time only
- *    in a queue without a delivery limit.
+ *    in a queue without a delivery limit. After poison, a known process first uses the window of I4 that I9 has made it wait for.
  *
  * See docs/design/delivery.md#isolation-per-worker. */
 #pragma once
