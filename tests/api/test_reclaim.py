@@ -7,6 +7,7 @@ import pytest
 from lib.client import T0, Client, at
 from lib.observe import eventually
 from lib.storage import SMALL, compact_past
+from release.checkpoints import write_checkpoint
 
 
 def post(queue, action, body, headers, **more):
@@ -114,8 +115,8 @@ def test_a_claim_outlasts_many_later_ones(queue):
     assert deliveries(reclaim(queue, "long")) == deliveries([first])
 
 
-@pytest.mark.parametrize("is_compacted", [False, True])
-def test_claims_survive_a_kill(start, is_compacted):
+@pytest.mark.parametrize("stored_in", ["log", "compacted log", "checkpoint"])
+def test_claims_survive_a_kill(start, stored_in):
     server = start(*SMALL, test_clock=False)
     with contextlib.closing(Client(server)) as client:
         queue = client.queue("orders")
@@ -123,10 +124,13 @@ def test_claims_survive_a_kill(start, is_compacted):
         queue.release(queue.claim())
         lost, resent = claim(queue, "lost", 300), claim(queue, "resent", 3)
         assert [m["attempt"] for m in lost[:2]] == [2, 1]
-        if is_compacted:
+        if stored_in == "compacted log":
             compact_past(server, 1)
+        elif stored_in == "checkpoint":
+            write_checkpoint(server, client)
         client.close()
         server.restart(kill=True)
+        assert stored_in != "checkpoint" or "and a checkpoint" in server.stderr()
         assert deliveries(claim(queue, "resent", 3)) == deliveries(resent)
         assert deliveries(reclaim(queue, "lost")) == deliveries(lost)
         assert queue.counts()["processing"] == 303
