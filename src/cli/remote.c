@@ -81,7 +81,7 @@ void remote_init(struct remote *r, const struct cli *cli) {
     *r = (struct remote){.cli = cli, .server = cli->server, .easy = curl_easy_init()};
     assert(r->easy != NULL);
     buf_init(&r->path, PATH_BYTES_MAX);
-    buf_init(&r->body, REMOTE_BODY_MAX);
+    buf_init(&r->body, SIZE_MAX); /* each input has its own limit */
     buf_init(&r->received, REMOTE_REPLY_MAX);
 
     remote_header(r, "Content-Type: ", "application/json");

@@ -12,7 +12,7 @@
 /* A longer reply is refused: a page of 16 MiB of payloads, six times as long when all of it needs
  * escapes, and one more of 128 MiB in base64. */
 #define REMOTE_REPLY_MAX ((size_t)288 * 1024 * 1024)
-/* Of what is sent. Whoever fills it is bounded well below by LIMIT_PAYLOAD_MOST and ARG_MAX. */
+/* No server accepts a larger request body. */
 #define REMOTE_BODY_MAX ((size_t)LIMIT_BODY_MOST)
 
 struct remote {
