@@ -138,7 +138,8 @@ static bool configure(SSL_CTX *ssl, const char *cert_file, const char *key_file,
 }
 
 static BIO_METHOD *method_new(void) {
-    BIO_METHOD *m = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "memory");
+    /* No code finds this BIO by its type, so it takes none of the 127 indexes that a process has. */
+    BIO_METHOD *m = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "memory");
     if (m != NULL) {
         BIO_meth_set_read(m, bio_read);
         BIO_meth_set_write(m, bio_write);
