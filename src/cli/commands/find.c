@@ -4,6 +4,7 @@
 #include "cli/options.h"
 #include "cli/out.h"
 #include "cli/shared/letters.h"
+#include "cli/shared/queue_walk.h"
 #include "cli/shared/search.h"
 #include "cli/text.h"
 #include "model/filter/filter_queue.h"
@@ -67,6 +68,48 @@ static bool applies_to_live_messages(const struct subject *s) {
     return applies;
 }
 
+enum { NAMED_MASKS_MAX = 5 };
+
+struct mask_notes {
+    const struct cli *cli;
+    uint64_t count;
+};
+
+static bool note_mask(void *ctx, const struct json *listed) {
+    struct mask_notes *notes = ctx;
+    const struct json *mask = json_get(json_get(listed, "policy"), "mask");
+    if (!json_is(mask, JSON_ARRAY) || json_count(mask) == 0 || ++notes->count > NAMED_MASKS_MAX)
+        return true;
+    struct buf text = {.max = TEXT_BYTES_MAX};
+    text_escape(reply_text(listed, "queue"), TEXT_ONE_LINE, &text);
+    for (size_t i = 0; i < json_count(mask); i++) {
+        buf_add_str(&text, i == 0 ? " hides " : ", ");
+        if (json_is(json_at(mask, i), JSON_STRING))
+            text_escape(json_string(json_at(mask, i)), TEXT_ONE_LINE, &text);
+    }
+    cli_note(notes->cli, "a search finds no masked value, and the mask of %.*s", (int)text.n,
+             (const char *)text.p);
+    buf_release(&text);
+    return true;
+}
+
+/* Names the masks that may hide a match, and returns false if there is none. A letter keeps the mask of the queue in which it died. */
+static bool note_masks(const struct cli *cli) {
+    struct remote *r = cli->remote;
+    struct mask_notes notes = {.cli = cli};
+    if (queue != NULL) {
+        remote_begin_queue(r, queue);
+        remote_run(r, "GET", 0);
+    }
+    if (queue == NULL || reply_number(r->reply, "moved_letters", 0) > 0)
+        (void)queue_walk(r, note_mask, &notes);
+    else
+        (void)note_mask(&notes, r->reply);
+    if (notes.count > NAMED_MASKS_MAX)
+        cli_note(cli, "%" PRIu64 " queues have a mask in all", notes.count);
+    return notes.count > 0;
+}
+
 static void explain_nothing(const struct cli *cli, const struct search *s) {
     const bool has_all = s->states == SEARCH_ALL_STATES;
     struct buf filter;
@@ -81,9 +124,12 @@ static void explain_nothing(const struct cli *cli, const struct search *s) {
                               : "dead",
              s->queues, s->queues == 1 ? "" : "s", s->scanned);
     buf_release(&filter);
+    const bool has_masks = note_masks(cli);
     if ((s->states & SEARCH_STATE(STATE_SUCCEEDED)) != 0)
-        cli_note(cli, "it may still have succeeded: succeeded messages are kept only for their "
-                      "queue's retention, and can lose their payload when the disk is full");
+        cli_note(cli,
+                 "%ssucceeded messages are kept only for their "
+                 "queue's retention, and can lose their payload when the disk is full",
+                 has_masks ? "" : "it may still have succeeded: ");
 }
 
 static int find(struct cli *cli, const struct subject *subject) {

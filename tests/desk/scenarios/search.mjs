@@ -105,3 +105,11 @@ export async function wrappedPayloadsAreShownDecoded(ui, api, { token }) {
   await ui.sees(/Pending/, 'h1');
   assert.equal((await api.work('tasks', 1))[0].payload, celery('[[12345678901234567890],{"n":1},null]'));
 }
+
+export async function aSearchWithoutAMatchNamesTheMasks(ui, api) {
+  await signInAsReader(ui, api);
+  await api.put('/queues/orders', { mask: ['payload.email'] });
+  await api.enqueue('orders', 1, { payload: '{"email":"ann@example.com"}' });
+  await ui.open('search?q=ann@example.com');
+  await ui.sees(/in 1 queue\. Succeeded messages.*The mask of orders hides payload\.email\./);
+}

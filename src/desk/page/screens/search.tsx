@@ -18,6 +18,7 @@ import { readableBy } from '../state/session';
 
 const ROWS = 20;
 const ROWS_MAX = 500;
+const NAMED_MASKS_MAX = 5;
 const QUEUE_PAGE = 1000;
 const PARALLEL_SEARCHES = 5;
 /** Up to this many requests run without a progress report. */
@@ -39,13 +40,15 @@ interface Data {
   finished?: Matches;
   /** The number of queues that were searched. Set when the search is complete. */
   searched?: number;
+  /** The queues with a mask. Set only if no message matches. */
+  masked?: ListedQueue[];
   error?: string;
 }
 
-async function listQueues(isReadable: (queue: string) => boolean, task: Task) {
+async function listQueues(isReadable: (queue: string) => boolean, task: Task, policy: 'yes' | 'no' = 'no') {
   const all: ListedQueue[] = [];
   for (;;) {
-    const { queues } = await get('/queues', { sort: 'name', after: all.at(-1)?.queue, limit: QUEUE_PAGE, policy: 'no' }, task);
+    const { queues } = await get('/queues', { sort: 'name', after: all.at(-1)?.queue, limit: QUEUE_PAGE, policy }, task);
     all.push(...queues);
     if (queues.length < QUEUE_PAGE) return all.filter(({ queue }) => isReadable(queue));
   }
@@ -116,7 +119,9 @@ async function load({ query: { q = '', more } }: Route, task: LoadTask<Data>): P
     publish({
       finished: (await withFilterError(findIn(await listQueues(isReadable, task), finishedCounts, liveFilter, rows, task))).result,
     });
-  return { ...data, searched: queues.length };
+  const hasMatch = [data.dead, data.waiting, data.finished].some((section) => section?.messages.length);
+  const masked = hasMatch ? [] : (await listQueues(isReadable, task, 'yes')).filter(({ policy }) => policy?.mask?.length);
+  return { ...data, masked, searched: queues.length };
 }
 
 const MessageTable = ({ label, messages, filter, empty }: { label: string; messages: Message[]; filter?: string; empty?: string }) => (
@@ -159,7 +164,7 @@ function Section({ label, matches, rows }: { label: string; matches?: Matches; r
   );
 }
 
-function Coverage({ q, dead, waiting, finished, searched }: Data) {
+function Coverage({ q, dead, waiting, finished, searched, masked = [] }: Data) {
   if (searched === undefined) return null;
   const sections = [dead, waiting, finished].filter((section) => section != null);
   const isEmpty = sections.every(({ messages }) => messages.length === 0);
@@ -169,8 +174,15 @@ function Coverage({ q, dead, waiting, finished, searched }: Data) {
       {finished && isEmpty && (
         <Notice>
           No message matches <code>{toFilter(q, { withIds: false })}</code>. Searched dead, waiting, in-progress, succeeded and discarded
-          messages in {count(searched, 'queue')}. It may still have succeeded: succeeded messages are kept only for their queue's retention,
-          and can lose their payload when the disk is full.
+          messages in {count(searched, 'queue')}. {masked.length > 0 ? 'Succeeded' : 'It may still have succeeded: succeeded'} messages are
+          kept only for their queue's retention, and can lose their payload when the disk is full.
+        </Notice>
+      )}
+      {masked.length > 0 && (
+        <Notice>
+          A search finds no masked value.
+          {masked.slice(0, NAMED_MASKS_MAX).map(({ queue, policy }) => ` The mask of ${queue} hides ${policy?.mask?.join(', ')}.`)}
+          {masked.length > NAMED_MASKS_MAX && ` ${count(masked.length, 'queue')} have a mask in all.`}
         </Notice>
       )}
       {isEmpty && <ClassHint />}
