@@ -28,6 +28,7 @@ sources_files = files(
   'kafka/probe.c',
   'kafka/properties.c',
   'kafka/reader.c',
+  'kafka/record_cache.c',
   'kafka/skip.c',
   'kafka/subscription.c',
   'kafka/survey.c',

@@ -68,6 +68,7 @@ unit_tests = [
   'json',
   'json_edit',
   'judge',
+  'kafka_record_cache',
   'kept',
   'key_expiry',
   'keys',

@@ -170,25 +170,24 @@ static bool restore_original(struct kafka_collector *c, const struct kafka_recor
     *ret_state = ORIGINAL_NOT_ALLOWED;
     if (!source_names_match(c->config->allow, o->topic))
         return true;
-    const rd_kafka_message_t *message;
-    if (!kafka_fetcher_get(c->fetcher, o->topic, (int32_t)o->partition, o->offset, &message))
+    const struct kafka_record *original;
+    if (!kafka_fetcher_get(c->fetcher, o->topic, (int32_t)o->partition, o->offset, &original))
         return false;
-    if (message == NULL) {
+    if (original == NULL) {
         *ret_state = kafka_fetcher_is_denied(c->fetcher, o->topic, (int32_t)o->partition)
                          ? ORIGINAL_DENIED
                          : ORIGINAL_GONE;
         return true;
     }
-    struct kafka_record original = kafka_message_view(&c->original, message);
     const struct kafka_record copy = without_failure_headers(c, record, letter);
-    enum kafka_match match = match_original(record, &copy, &original, letter);
+    enum kafka_match match = match_original(record, &copy, original, letter);
     *ret_state = match == KAFKA_MATCH_NONE    ? ORIGINAL_UNCERTAIN
                  : match == KAFKA_MATCH_EQUAL ? ORIGINAL_EQUAL
                                               : ORIGINAL_DIFFERENT;
-    if (match == KAFKA_MATCH_EQUAL && extends_headers(record, &copy, &original))
-        letter->origin.timestamp = original.timestamp; /* the letter has everything else */
+    if (match == KAFKA_MATCH_EQUAL && extends_headers(record, &copy, original))
+        letter->origin.timestamp = original->timestamp; /* the letter has everything else */
     else if (match != KAFKA_MATCH_NONE)
-        take_original(c, record, &original, letter);
+        take_original(c, record, original, letter);
     return true;
 }
 

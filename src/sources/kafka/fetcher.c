@@ -2,7 +2,8 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "sources/kafka/record.h"
+#include "sources/kafka/convert.h"
+#include "sources/kafka/record_cache.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,9 +12,7 @@
 #define CURSORS_MAX 256
 #define FETCHING_MAX 16 /* the other cursors only remember their range */
 #define DISTANT_FETCHING_MAX 64
-#define DISTANT_MS 100 /* for the three requests of a range */
-#define PASSED_MAX 256
-#define PASSED_BYTES_MAX 262144
+#define DISTANT_MS 100        /* for the three requests of a range */
 #define SKIP_RECORDS_MAX 1000 /* over a longer distance, a new fetch is cheaper than reading on */
 #define RANGE_CACHE_MS 5000
 #define MISSING_CACHE_MS 100
@@ -43,9 +42,8 @@ struct cursor {
     rd_kafka_queue_t *queue;     /* NULL: not fetching */
     int64_t requested;           /* the latest offset */
     rd_kafka_message_t *current; /* the first record at or after it, or NULL */
-    /* A ring of the records before `current`. Concurrent consumers do not fail in the order of the offsets. */
-    rd_kafka_message_t **passed;
-    size_t passed_first, passed_count, passed_bytes;
+    /* The records before `current`. Concurrent consumers do not fail in the order of the offsets. */
+    struct kafka_record_cache passed;
     int64_t checked_at, used_at; /* on the fetcher's clock */
     bool is_denied;              /* by the latest request */
 };
@@ -53,6 +51,8 @@ struct cursor {
 struct kafka_fetcher {
     struct kafka_client client;
     struct cursor cursors[CURSORS_MAX];
+    struct kafka_converter converter;
+    struct kafka_record view; /* of the latest result, unless that came from `passed` */
     int64_t waited_ms, call_began_at;
     int64_t range_ms; /* the duration of the latest range request */
 };
@@ -62,48 +62,23 @@ static int64_t fetcher_now(const struct kafka_fetcher *fetcher) {
     return clock_awake_ms() - fetcher->waited_ms;
 }
 
-static rd_kafka_message_t **passed_at(const struct cursor *c, size_t index) {
-    return &c->passed[(c->passed_first + index) % PASSED_MAX];
-}
-
-static void drop_oldest_passed(struct cursor *c) {
-    c->passed_bytes -= (*passed_at(c, 0))->len;
-    rd_kafka_message_destroy(*passed_at(c, 0));
-    c->passed_first++;
-    c->passed_count--;
-}
-
-static void cursor_pass_record(struct cursor *c) {
-    if (c->current == NULL)
-        return;
-    if (c->passed == NULL)
-        c->passed = (rd_kafka_message_t **)mem_alloc(PASSED_MAX * sizeof(rd_kafka_message_t *));
-    if (c->passed_count == PASSED_MAX)
-        drop_oldest_passed(c);
-    *passed_at(c, c->passed_count++) = c->current;
-    c->passed_bytes += c->current->len;
-    c->current = NULL;
-    while (c->passed_bytes > PASSED_BYTES_MAX)
-        drop_oldest_passed(c);
-}
-
-static const rd_kafka_message_t *find_passed(const struct cursor *c, int64_t offset) {
-    for (size_t i = c->passed_count; i > 0 && (*passed_at(c, i - 1))->offset >= offset; i--)
-        if ((*passed_at(c, i - 1))->offset == offset)
-            return *passed_at(c, i - 1);
-    return NULL;
-}
-
 static void cursor_drop_record(struct cursor *c) {
     if (c->current != NULL)
         rd_kafka_message_destroy(c->current);
     c->current = NULL;
 }
 
+static void cursor_pass_record(struct kafka_fetcher *fetcher, struct cursor *c) {
+    if (c->current == NULL)
+        return;
+    const struct kafka_record record = kafka_message_view(&fetcher->converter, c->current);
+    kafka_record_cache_add(&c->passed, c->current->offset, &record);
+    cursor_drop_record(c);
+}
+
 static void cursor_stop(struct cursor *c) {
     cursor_drop_record(c);
-    while (c->passed_count > 0)
-        drop_oldest_passed(c);
+    kafka_record_cache_clear(&c->passed);
     if (c->queue == NULL)
         return;
     (void)rd_kafka_consume_stop(c->topic, c->partition);
@@ -115,13 +90,13 @@ static void cursor_release(struct cursor *c) {
     cursor_stop(c);
     if (c->topic != NULL)
         rd_kafka_topic_destroy(c->topic);
-    free((void *)c->passed);
     *c = (struct cursor){0};
 }
 
 struct kafka_fetcher *kafka_fetcher_new(struct source_context *context) {
     struct kafka_fetcher *fetcher = mem_alloc(sizeof *fetcher);
     fetcher->client.context = context;
+    kafka_converter_init(&fetcher->converter);
     return fetcher;
 }
 
@@ -129,6 +104,7 @@ void kafka_fetcher_free(struct kafka_fetcher *fetcher) {
     for (size_t i = 0; i < CURSORS_MAX; i++)
         cursor_release(&fetcher->cursors[i]);
     kafka_client_close(&fetcher->client);
+    kafka_converter_release(&fetcher->converter);
     free(fetcher);
 }
 
@@ -187,7 +163,7 @@ static bool cursor_check_range(struct kafka_client *client, struct cursor *c) {
 static bool cursor_advance(struct kafka_fetcher *fetcher, struct cursor *c, int64_t offset) {
     struct kafka_client *client = &fetcher->client;
     while (c->current == NULL || c->current->offset < offset) {
-        cursor_pass_record(c);
+        cursor_pass_record(fetcher, c);
         c->current = kafka_client_consume(client, c->queue, 100);
         if (c->current != NULL && !c->current->err)
             continue;
@@ -242,7 +218,7 @@ static bool cursor_seek(struct kafka_fetcher *fetcher, struct cursor *c, int64_t
 }
 
 static bool cursor_get(struct kafka_fetcher *fetcher, struct cursor *c, int64_t offset,
-                       const rd_kafka_message_t **ret_message) {
+                       const struct kafka_record **ret_record) {
     const int64_t age_ms = c->used_at - c->checked_at;
     const bool is_known_missing = c->high < 0 && age_ms < MISSING_CACHE_MS;
     if (age_ms > RANGE_CACHE_MS || (offset >= c->high && !is_known_missing)) {
@@ -250,18 +226,22 @@ static bool cursor_get(struct kafka_fetcher *fetcher, struct cursor *c, int64_t 
             return false;
         fetcher->range_ms = MIN(clock_awake_ms() - fetcher->call_began_at, RANGE_CACHE_MS);
     }
-    *ret_message = NULL;
-    if (offset < c->low || offset >= c->high || (*ret_message = find_passed(c, offset)) != NULL)
+    *ret_record = NULL;
+    if (offset < c->low || offset >= c->high ||
+        (*ret_record = kafka_record_cache_find(&c->passed, offset)) != NULL)
         return true;
     if (!cursor_seek(fetcher, c, offset))
         return false;
     c->requested = offset;
-    *ret_message = c->current != NULL && c->current->offset == offset ? c->current : NULL;
+    if (c->current != NULL && c->current->offset == offset) {
+        fetcher->view = kafka_message_view(&fetcher->converter, c->current);
+        *ret_record = &fetcher->view;
+    }
     return true;
 }
 
 bool kafka_fetcher_get(struct kafka_fetcher *fetcher, struct span topic, int32_t partition,
-                       int64_t offset, const rd_kafka_message_t **ret_message) {
+                       int64_t offset, const struct kafka_record **ret_record) {
     struct kafka_client *client = &fetcher->client;
     if (client->rk == NULL && !kafka_client_open(client, client->context, RD_KAFKA_CONSUMER,
                                                  kafka_source_conf(client->context, properties)))
@@ -269,7 +249,7 @@ bool kafka_fetcher_get(struct kafka_fetcher *fetcher, struct span topic, int32_t
     struct cursor *c = find_cursor(fetcher, topic, partition);
     fetcher->call_began_at = clock_awake_ms();
     c->used_at = fetcher->call_began_at - fetcher->waited_ms;
-    const bool ok = cursor_get(fetcher, c, offset, ret_message);
+    const bool ok = cursor_get(fetcher, c, offset, ret_record);
     fetcher->waited_ms += clock_awake_ms() - fetcher->call_began_at;
     return ok;
 }

@@ -3,16 +3,17 @@
 #pragma once
 
 #include "sources/kafka/client.h"
+#include "sources/kafka/record.h"
 
 struct kafka_fetcher;
 
 struct kafka_fetcher *kafka_fetcher_new(struct source_context *context);
 void kafka_fetcher_free(struct kafka_fetcher *fetcher);
 
-/* `topic` must be a valid name. The message is NULL if no record can be read at exactly this offset; it is valid
+/* `topic` must be a valid name. The record is NULL if none can be read at exactly this offset; it is valid
  * until the next call. Returns false after source_fail() if the brokers do not answer. */
 bool kafka_fetcher_get(struct kafka_fetcher *fetcher, struct span topic, int32_t partition,
-                       int64_t offset, const rd_kafka_message_t **ret_message);
+                       int64_t offset, const struct kafka_record **ret_record);
 /* After kafka_fetcher_get() has found no record in this partition: whether the user may not read it. */
 bool kafka_fetcher_is_denied(struct kafka_fetcher *fetcher, struct span topic, int32_t partition);
 /* Stops prefetching from partitions that were not used for `idle_ms`, or longer with a distant broker. Call it regularly. */

@@ -19,14 +19,18 @@ bool kafka_peek(struct source_context *context, const struct record_address *add
     size_t bytes = 0;
     for (const struct record_address *a = addresses;
          ok && a < addresses + count && bytes < PEEK_BYTES_MAX; a++) {
-        const rd_kafka_message_t *message;
+        const struct kafka_record *found;
         if (!kafka_topic_name_is_valid(a->topic) ||
             !source_names_match(context->config->allow, a->topic)) {
             ok = source_fail(context, "the source does not allow the letters' topic");
-        } else if (!kafka_fetcher_get(fetcher, a->topic, a->partition, a->offset, &message)) {
+        } else if (!kafka_fetcher_get(fetcher, a->topic, a->partition, a->offset, &found)) {
             ok = false;
-        } else if (message != NULL) {
-            const struct source_record record = kafka_message_convert(&converter, message);
+        } else if (found != NULL) {
+            struct source_record record = kafka_record_convert(&converter, found);
+            record.origin.topic = a->topic;
+            record.origin.partition = a->partition;
+            record.origin.offset = a->offset;
+            record.origin.timestamp = found->timestamp;
             (void)source_batch_add(batch, &record);
             bytes += record.key.n + record.value.n + record.metadata.headers.n;
         } else if (kafka_fetcher_is_denied(fetcher, a->topic, a->partition)) {

@@ -55,10 +55,10 @@ struct item {
     bool may_be_stored;
 };
 
-static void mark_sent(struct item *item, const rd_kafka_message_t *message) {
+static void mark_sent(struct item *item, int32_t partition, int64_t offset) {
     struct source_delivery *d = item->delivery;
     d->outcome = SOURCE_SENT;
-    kafka_sent_id(d->topic, message->partition, message->offset, d->result);
+    kafka_sent_id(d->topic, partition, offset, d->result);
 }
 
 static void on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *message, void *opaque) {
@@ -68,7 +68,7 @@ static void on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *message, void 
     item->error = message->err;
     item->may_be_stored = rd_kafka_message_status(message) != RD_KAFKA_MSG_STATUS_NOT_PERSISTED;
     if (!message->err)
-        mark_sent(item, message);
+        mark_sent(item, message->partition, message->offset);
 }
 
 void *kafka_writer_open(struct source_context *context) {
@@ -165,23 +165,22 @@ static void route(const struct target *target, struct item *item) {
 
 struct search {
     struct kafka_fetcher *fetcher;
-    struct kafka_converter converter;
     struct hash_table items;
     int64_t deadline;
 };
 
-static void search_match(struct search *search, const rd_kafka_message_t *message) {
-    struct kafka_record record = kafka_message_view(&search->converter, message);
-    if (record.header_count == 0)
+static void search_match(struct search *search, const struct kafka_record *record,
+                         int32_t partition, int64_t offset) {
+    if (record->header_count == 0)
         return;
-    struct span mark = record.headers[record.header_count - 1].value;
+    struct span mark = record->headers[record->header_count - 1].value;
     for (struct hash_link *link = hash_table_first(&search->items, hash64(mark, 0)); link != NULL;
          link = hash_table_next(link)) {
         struct item *item = (struct item *)link;
         const struct source_delivery *d = item->delivery;
-        if (span_equal(d->mark, mark) && span_equal(d->record.key, record.key) &&
-            span_equal(d->record.value, record.value))
-            mark_sent(item, message);
+        if (span_equal(d->mark, mark) && span_equal(d->record.key, record->key) &&
+            span_equal(d->record.value, record->value))
+            mark_sent(item, partition, offset);
     }
 }
 
@@ -193,13 +192,13 @@ static bool search_partition(struct writer *w, struct search *search, const stru
         return false;
     for (int64_t offset = high - low > SEARCH_RECORDS ? high - SEARCH_RECORDS : low;
          offset < high && clock_awake_ms() < search->deadline; offset++) {
-        const rd_kafka_message_t *message;
+        const struct kafka_record *record;
         if (source_is_stopping(w->client.context))
             return source_fail(w->client.context, "the source is stopping");
-        if (!kafka_fetcher_get(search->fetcher, span_str(topic), partition, offset, &message))
+        if (!kafka_fetcher_get(search->fetcher, span_str(topic), partition, offset, &record))
             return false;
-        if (message != NULL)
-            search_match(search, message);
+        if (record != NULL)
+            search_match(search, record, partition, offset);
     }
     kafka_fetcher_expire(search->fetcher, 0);
     return true;
@@ -223,13 +222,11 @@ static bool find_repeats(struct writer *w, const struct target *target, struct i
     if (search.items.count == 0)
         return true;
     search.fetcher = kafka_fetcher_new(w->client.context);
-    kafka_converter_init(&search.converter);
     bool ok = true;
     for (int32_t partition = 0; ok && partition < target->metadata->topics[0].partition_cnt;
          partition++)
         ok = !may_contain_repeat(partition, items, count) ||
              search_partition(w, &search, target, partition);
-    kafka_converter_release(&search.converter);
     kafka_fetcher_free(search.fetcher);
     hash_table_release(&search.items);
     return ok;
