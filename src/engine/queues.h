@@ -114,6 +114,7 @@ struct queue_view {
     uint64_t ready;             /* part of pending that can be claimed */
     uint64_t retrying;          /* unfinished messages that have failed here */
     uint64_t scheduled;         /* part of pending: waiting for a time, and no retry */
+    uint64_t delayed;           /* part of pending: waiting for the time of another delivery */
     uint64_t suspended;         /* part of pending: retries that are due, but await evidence */
     uint64_t moved_letters;     /* part of pending: letters that died in other queues */
     uint64_t dead_letters;      /* that it owns or stores; not set by engine_queue_brief */

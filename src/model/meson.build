@@ -63,6 +63,7 @@ core_sources += files(
   'doctor/doctor_slowdown.c',
   'doctor/doctor_parked.c',
   'doctor/doctor_subscription.c',
+  'doctor/doctor_time.c',
   'fingerprint/bundle.c',
   'fingerprint/cause.c',
   'fingerprint/fingerprint.c',

@@ -57,7 +57,7 @@ bool management_deny(struct management_call *m, const char *kind, struct span na
 /* -- objects.c: each writes the members of an open object --------------------------------------- */
 
 struct queue_totals {
-    uint64_t ready, unacknowledged, consumers, published, delivered, acknowledged;
+    uint64_t ready, unacknowledged, delayed, consumers, published, delivered, acknowledged;
     double publish_rate, deliver_rate, ack_rate;
 };
 /* Rates are unavailable for a few loop iterations each minute. */

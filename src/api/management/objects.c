@@ -44,6 +44,9 @@ void queue_totals_add(struct queue_totals *t, const struct service *s, int64_t n
                       const struct queue_view *q) {
     t->ready += q->ready;
     t->unacknowledged += q->count[STATE_PROCESSING];
+    /* Only these queues delay messages in RabbitMQ or LavinMQ. */
+    if (q->effective->is_quorum || q->effective->requeue_delay.kinds != 0)
+        t->delayed += q->delayed;
     t->consumers += consumers_count(s->consumers, q->name);
     t->published += q->ledger.accepted;
     t->delivered += q->deliveries;
@@ -58,7 +61,7 @@ void queue_totals_add(struct queue_totals *t, const struct service *s, int64_t n
 }
 
 void write_message_counts(struct json_writer *w, const struct queue_totals *t) {
-    view_number(w, "messages", t->ready + t->unacknowledged);
+    view_number(w, "messages", t->ready + t->unacknowledged + t->delayed);
     view_number(w, "messages_ready", t->ready);
     view_number(w, "messages_unacknowledged", t->unacknowledged);
 }
@@ -106,6 +109,7 @@ void write_queue(struct json_writer *w, const struct queue_view *q,
     view_str(w, "state", "running");
     view_number(w, "consumers", t->consumers);
     write_message_counts(w, t);
+    view_number(w, "messages_delayed", t->delayed);
     view_number(w, "message_bytes", q->bytes);
     write_message_stats(w, t);
 }

@@ -22,6 +22,7 @@
 #define RATE_MAX 1e9
 #define YEAR_MS INT64_C(31536000000)
 #define FACTOR_MAX 100
+#define REQUEUES_MAX 1000000
 
 /* -- what is given --------------------------------------------------------------------------- */
 
@@ -216,14 +217,77 @@ static void read_protection(const struct given *g, const struct json *policy,
     plan->may_open_breaker |= p->breaker.is_on;
 }
 
-/* Adds the limits that other protocols and pattern policies impose. An older server does not report them. */
-static void read_delivery_limit(struct remote *r, const char *queue, struct plan_inputs *in) {
-    remote_begin_queue(r, queue);
+/* NULL if the effective policy does not list the setting. */
+static const struct json *find_setting(const struct json *effective, const char *name) {
+    const struct json *settings = json_get(effective, "settings");
+    for (size_t i = 0; json_is(settings, JSON_ARRAY) && i < json_count(settings); i++)
+        if (span_equal_str(member_text(json_at(settings, i), "name"), name))
+            return json_at(settings, i);
+    return NULL;
+}
+
+static int64_t setting_ms(const struct json *effective, const char *name) {
+    const struct json *value = json_get(find_setting(effective, name), "value");
+    return json_is(value, JSON_INTEGER) || json_is(value, JSON_REAL)
+               ? llround(fmin(fmax(json_number(value) * 1000, 0), (double)YEAR_MS))
+               : 0;
+}
+
+/* Without retry_rejected, only the delayed retry and the delivery limits apply to a requeued message. */
+static void read_delayed_retry(const struct cli *cli, const struct given *g,
+                               const struct json *effective, struct plan *plan) {
+    struct plan_inputs *in = &plan->in;
+    const struct requeue_delay delay = {
+        .kinds = 1U << REQUEUE_FAILED,
+        .min_ms = setting_ms(effective, "requeue_delay_seconds"),
+        .max_ms = setting_ms(effective, "max_requeue_delay_seconds"),
+        .multiplier =
+            member_integer(find_setting(effective, "requeue_delay_multiplier"), "value", 0)};
+    if (delay.min_ms == 0 || g->backoff != NULL)
+        return;
+    in->requeue_delay = delay;
+    if ((in->protects && !member_is_true(find_setting(effective, "protect"), "value")) ||
+        member_is_true(find_setting(effective, "retry_rejected"), "value")) {
+        cli_note(cli,
+                 "%s has a delayed retry, so this plan uses the longer of its wait and the backoff",
+                 g->queue);
+        return;
+    }
+    cli_note(
+        cli,
+        "%s has a delayed retry, so this plan is for messages that AMQP consumers requeue: its waits and the delivery limit replace that backoff and those attempts",
+        g->queue);
+    in->backoff = (struct backoff){.kind = BACKOFF_FIXED};
+    in->rule_attempts = 0;
+    in->protects = in->has_breaker = plan->may_open_breaker = false;
+    if (g->attempts != OPTION_NOT_GIVEN)
+        return;
+    const int64_t returns = member_integer(find_setting(effective, "max_returns"), "value", -1);
+    if (returns >= 0 && (in->deliveries_max == 0 || (uint64_t)returns < in->deliveries_max))
+        in->deliveries_max = (uint64_t)returns + 1;
+    in->retries_forever = true;
+    in->attempts = in->deliveries_max > 0 ? (unsigned)MIN(in->deliveries_max, REQUEUES_MAX)
+                                          : LIMIT_POLICY_RETRIES;
+    if (in->attempts != in->deliveries_max)
+        cli_note(cli, "this plan assumes a limit of %u deliveries", in->attempts);
+}
+
+/* Adds the limits and delays that other protocols and pattern policies impose. An older server does not report them. */
+static void read_effective_policy(struct remote *r, const struct given *g, unsigned attempts,
+                                  struct plan *plan) {
+    struct plan_inputs *in = &plan->in;
+    remote_begin_queue(r, g->queue);
     buf_add_str(&r->path, "/effective");
     remote_run(r, "GET", 0);
-    if (remote_is_success(r))
+    const struct json *effective = remote_is_success(r) ? r->reply : NULL;
+    if (in->attempts > 0) { /* --attempts replaces every limit of the queue */
+        in->deliveries_max = 0;
+    } else {
         in->deliveries_max =
-            (uint64_t)reply_number(r->reply, "delivery_limit", (int64_t)in->deliveries_max);
+            (uint64_t)reply_number(effective, "delivery_limit", (int64_t)in->deliveries_max);
+        in->attempts = (unsigned)MIN(attempts, in->deliveries_max ? in->deliveries_max : UNLIMITED);
+    }
+    read_delayed_retry(r->cli, g, effective, plan);
 }
 
 /* What was not given is as the queue's policy says. */
@@ -275,13 +339,7 @@ static int read_policy(struct remote *r, const struct given *g, struct plan *pla
     in->has_backoff = true;
     if (in->lease_s < 0)
         in->lease_s = (double)p.lease_ms / 1000;
-    if (in->attempts > 0) { /* --attempts replaces every limit of the queue */
-        in->deliveries_max = 0;
-        return -1;
-    }
-    read_delivery_limit(r, queue, in);
-    in->attempts =
-        (unsigned)MIN(p.max_retries, in->deliveries_max ? in->deliveries_max : UNLIMITED);
+    read_effective_policy(r, g, p.max_retries, plan);
     return -1;
 }
 

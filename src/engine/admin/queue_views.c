@@ -27,7 +27,7 @@ void view_deleted(const struct queue *q, struct queue_view *v) {
         if (i != STATE_DEAD && i != STATE_DISCARDED)
             v->count[i] = i == STATE_PENDING ? q->unrouted : 0;
     v->ready = v->held = v->parked_keys = v->moved_letters = v->retrying = v->scheduled = 0;
-    v->suspended = 0;
+    v->suspended = v->delayed = 0;
     v->bytes = q->bytes[STATE_DEAD];
 }
 
@@ -107,6 +107,7 @@ static void view_brief(const struct queue *q, struct queue_view *v) {
         .ready = q->ready,
         .retrying = q->retrying,
         .scheduled = q->scheduled,
+        .delayed = q->delayed,
         .suspended = q->suspended,
         .bytes = q->bytes[STATE_PENDING] + q->bytes[STATE_PROCESSING] + q->bytes[STATE_PARKED] +
                  q->bytes[STATE_DEAD],

@@ -73,8 +73,7 @@ enum intake intake_of(const struct queue *q, uint64_t messages, uint64_t bytes) 
     if (!queue_fits(q, messages, bytes))
         return q->effective.base.overflow == OVERFLOW_DEAD ? INTAKE_KILLS : INTAKE_REFUSES;
     const struct ready_limit *limit = &q->effective.ready;
-    if (limit->overflow == READY_DROP_OLDEST ||
-        ready_limit_allows(limit, q->ready + messages, q->ready_bytes + bytes))
+    if (limit->overflow == READY_DROP_OLDEST || queue_length_allows(q, messages, bytes))
         return INTAKE_TAKES;
     return limit->overflow == READY_REJECT ? INTAKE_REFUSES : INTAKE_REFUSES_DEAD;
 }

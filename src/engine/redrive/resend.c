@@ -151,8 +151,7 @@ static enum resend_verdict check_capacity(const struct resend_plan *p, uint64_t 
         return RESEND_NEVER_FITS;
     const bool is_counted = !p->is_move && p->slot->state == STATE_PENDING;
     const bool fits =
-        is_counted || (has_unfinished_room(q, bytes) &&
-                       ready_limit_allows(ready, q->ready + 1, q->ready_bytes + bytes));
+        is_counted || (has_unfinished_room(q, bytes) && queue_length_allows(q, 1, bytes));
     return p->request.is_dry_run || (fits && is_within_share(job, q)) ? RESEND_OK : RESEND_NO_ROOM;
 }
 

@@ -16,9 +16,21 @@ static void add(struct queue_numbers *l, uint64_t number) {
 
 /* -- lengths ------------------------------------------------------------------------------------- */
 
+uint64_t queue_length(const struct queue *q) {
+    return q->ready + (q->effective.ready.counts_delayed ? q->delayed : 0);
+}
+
+uint64_t queue_length_bytes(const struct queue *q) {
+    return q->ready_bytes + (q->effective.ready.counts_delayed ? q->delayed_bytes : 0);
+}
+
+bool queue_length_allows(const struct queue *q, uint64_t messages, uint64_t bytes) {
+    return ready_limit_allows(&q->effective.ready, queue_length(q) + messages,
+                              queue_length_bytes(q) + bytes);
+}
+
 bool queue_is_over(const struct queue *q) {
-    return !ready_limit_allows(&q->effective.ready, q->ready, q->ready_bytes) && !q->dropping &&
-           !q->deleted_at;
+    return !queue_length_allows(q, 0, 0) && !q->dropping && !q->deleted_at;
 }
 
 /* A length limit never drops retries, redriven messages or messages that were delayed. */
@@ -27,10 +39,18 @@ enum lane queue_last_lane_to_lose(const struct queue *q) {
 }
 
 /* Resent messages do not count, or they would evict others. */
+static bool is_over_without_resent(const struct queue *q) {
+    const struct ready_limit *limit = &q->effective.ready;
+    const uint64_t resent = q->ready_resent + (limit->counts_delayed ? q->delayed_resent : 0);
+    const uint64_t resent_bytes =
+        q->ready_resent_bytes + (limit->counts_delayed ? q->delayed_resent_bytes : 0);
+    return !ready_limit_allows(limit, queue_length(q) - resent,
+                               queue_length_bytes(q) - resent_bytes);
+}
+
 static bool loses_head(const struct queue *q) {
     return queue_is_over(q) && q->effective.ready.overflow == READY_DROP_OLDEST &&
-           !ready_limit_allows(&q->effective.ready, q->ready - q->ready_resent,
-                               q->ready_bytes - q->ready_resent_bytes) &&
+           is_over_without_resent(q) &&
            (q->ready_in[LANE_NEW] > 0 || q->ready_in[LANE_MANY] + q->ready_in[LANE_MOST] > 0 ||
             (queue_last_lane_to_lose(q) == LANE_RETURNED && q->ready_in[LANE_RETURNED] > 0));
 }

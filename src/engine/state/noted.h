@@ -7,6 +7,11 @@
 
 /* More is ready than its settings allow. */
 bool queue_is_over(const struct queue *q);
+/* The messages and payload bytes that count towards the queue's `struct ready_limit`. */
+uint64_t queue_length(const struct queue *q);
+uint64_t queue_length_bytes(const struct queue *q);
+/* True if that limit has room for this many more. */
+bool queue_length_allows(const struct queue *q, uint64_t messages, uint64_t bytes);
 /* Up to which lane its length may take what is ready. */
 enum lane queue_last_lane_to_lose(const struct queue *q);
 /* Notes it when it is longer than its settings allow and drops what is too much. */

@@ -251,6 +251,21 @@ static bool is_scheduled(const struct engine_state *st, const struct slot *s, en
     return set == SET_WAITING && !slot_extra(st, s)->is_retry && !slot_extra(st, s)->is_deferred;
 }
 
+bool slot_is_delayed(const struct engine_state *st, const struct slot *s) {
+    return s->returned && slot_set(s) == SET_WAITING && !slot_extra(st, s)->is_deferred &&
+           !slot_extra(st, s)->is_unroutable;
+}
+
+static void count_delayed(struct queue *q, const struct slot *s, int64_t n) {
+    const uint64_t bytes = (uint64_t)(n * s->payload_bytes);
+    q->delayed += (uint64_t)n;
+    q->delayed_bytes += bytes;
+    if (s->is_resent) {
+        q->delayed_resent += (uint64_t)n;
+        q->delayed_resent_bytes += bytes;
+    }
+}
+
 static void enter_set(struct engine_state *st, struct queue *q, uint32_t i) {
     struct slot *s = slot_at(st, i);
     enum set set = slot_set(s);
@@ -268,6 +283,10 @@ static void enter_set(struct engine_state *st, struct queue *q, uint32_t i) {
         }
         queue_wake(st, q);
         queue_note_length(st, q);
+    } else if (slot_is_delayed(st, s)) {
+        count_delayed(q, s, 1);
+        if (q->effective.ready.counts_delayed)
+            queue_note_length(st, q);
     }
     int64_t at = s->extra ? timer_at(st, s, extra_at(st, s->extra)) : 0;
     if (at)
@@ -299,6 +318,8 @@ static void leave_set(struct engine_state *st, struct queue *q, uint32_t i) {
             q->ready_resent--;
             q->ready_resent_bytes -= s->payload_bytes;
         }
+    } else if (slot_is_delayed(st, s)) {
+        count_delayed(q, s, -1);
     }
     if (s->extra)
         timers_clear(&st->timers, i);

@@ -44,3 +44,6 @@ void queue_plan_dead(struct queue *q, int64_t died_at);
 
 /* Held, or let go: moves the slot between sets. */
 void slot_set_held(struct engine_state *st, uint32_t i, bool held);
+
+/* True if the message was delivered from its queue, and waits for the time of its next delivery. */
+bool slot_is_delayed(const struct engine_state *st, const struct slot *s);

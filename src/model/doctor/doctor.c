@@ -5,17 +5,13 @@
 #include "model/doctor/doctor_push.h"
 #include "model/doctor/doctor_slowdown.h"
 #include "model/doctor/doctor_subscription.h"
+#include "model/doctor/doctor_time.h"
 #include "model/policy/rules.h"
 
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-
-#define SECOND_MS INT64_C(1000)
-#define MINUTE_MS (60 * SECOND_MS)
-#define HOUR_MS (60 * MINUTE_MS)
-#define DAY_MS (24 * HOUR_MS)
 
 #define RETRIES_SENSIBLE 100
 #define UNASKED_MOST_MS (10 * MINUTE_MS)
@@ -87,43 +83,6 @@ static void tell(struct check *c, const char *code, enum severity severity) {
     c->is_advisory = false;
 }
 
-static const struct time_unit {
-    int64_t ms;
-    const char *one, *many;
-} time_units[] = {
-    {DAY_MS, "day", "days"}, {HOUR_MS, "h", "h"}, {MINUTE_MS, "min", "min"}, {SECOND_MS, "s", "s"}};
-
-static void put_units(struct buf *out, int64_t ms, const struct time_unit *unit) {
-    uint64_t n = ms > 0 ? (uint64_t)(ms / unit->ms) : 0;
-    buf_printf(out, "%s %s", number_grouped(n).text, n == 1 ? unit->one : unit->many);
-}
-
-/* A setting, in the largest unit that is exact: "90 s", "5 min", "12 days". */
-static void put_time(struct buf *out, int64_t ms) {
-    for (size_t i = 0; i < sizeof time_units / sizeof time_units[0]; i++) {
-        if (ms >= time_units[i].ms && ms % time_units[i].ms == 0) {
-            put_units(out, ms, &time_units[i]);
-            return;
-        }
-    }
-    if (ms >= SECOND_MS)
-        buf_printf(out, "%.1f s", (double)ms / 1000.0);
-    else
-        buf_printf(out, "%" PRId64 " ms", ms);
-}
-
-/* A period, rounded down to two adjacent units: "7 min 30 s". */
-static void put_span(struct buf *out, int64_t ms) {
-    const struct time_unit *unit = time_units;
-    while (unit->ms > SECOND_MS && ms < unit->ms)
-        unit++;
-    put_units(out, ms, unit);
-    if (unit->ms > SECOND_MS && ms % unit->ms >= unit[1].ms) {
-        buf_add_byte(out, ' ');
-        put_units(out, ms % unit->ms, unit + 1);
-    }
-}
-
 static bool is_plain(uint8_t c) {
     return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
            strchr("._-/:+@%", c) != NULL;
@@ -178,14 +137,14 @@ static void check_keeping(struct check *c) {
         return;
     bool is_kept = keep_ms >= KEEP_DEAD_AT_ALL_MS;
     buf_add_str(&c->fact, "dead letters are discarded after ");
-    put_time(&c->fact, keep_ms);
+    doctor_put_time(&c->fact, keep_ms);
     if (!is_kept) {
         buf_add_str(&c->fact, ": failed messages are effectively lost");
     } else if (keep_ms < KEEP_DEAD_LEAST_MS) {
         buf_add_str(&c->fact, ": they can expire overnight, before they are reviewed");
     } else {
         buf_add_str(&c->fact, ", sooner than the ");
-        put_span(&c->fact, horizon_ms);
+        doctor_put_span(&c->fact, horizon_ms);
         buf_add_str(&c->fact, " for which a message is retried");
     }
     buf_printf(&c->fix, "retention.dead_seconds: %snull to keep them",
@@ -218,7 +177,30 @@ static bool survives_outage(const struct policy *p, bool is_immediate) {
                                              : doctor_horizon_ms(p) >= OUTAGE_MS);
 }
 
+static void check_delayed_retry(struct check *c, struct outage_retries retries) {
+    const bool is_guarded =
+        !outage_is_unnoticed(c->q) && (doctor_is_protected(c->q) || c->q->policy->breaker.is_on);
+    if (is_guarded || retries.total_ms >= OUTAGE_MS)
+        return;
+    buf_add_str(&c->fact, "with the delayed retry, ");
+    put_count(&c->fact, retries.attempts, "attempt");
+    buf_add_str(&c->fact, retries.attempts == 1 ? " takes " : " take ");
+    doctor_put_span(&c->fact, retries.total_ms);
+    buf_add_str(&c->fact, ": a longer outage dead-letters healthy messages");
+    if (retries.attempts > 1)
+        buf_printf(&c->fix, "raise delayed-retry-min and any delayed-retry-max to %" PRIu64 ", or ",
+                   ((uint64_t)OUTAGE_MS + retries.attempts - 2) / (retries.attempts - 1));
+    outage_advise(c->q, &c->fix);
+    c->is_advisory = doctor_is_protected(c->q) || survives_outage(c->q->policy, false);
+    tell(c, "D04", SEVERITY_INFO);
+}
+
 static void check_outage(struct check *c) {
+    struct outage_retries delayed;
+    if (outage_delayed_retry(c->q, &delayed)) {
+        check_delayed_retry(c, delayed);
+        return;
+    }
     const struct policy policy = outage_policy(c->q);
     const struct attempt_limit limit = attempt_limit_of(&policy);
     const bool is_immediate = doctor_redelivers_at_once(c->q);
@@ -237,7 +219,7 @@ static void check_outage(struct check *c) {
         put_count(&c->fact, limit.count, "attempt");
         put_origin(c, limit.name);
         buf_add_str(&c->fact, limit.count == 1 ? " takes " : " take ");
-        put_span(&c->fact, doctor_horizon_ms(&policy));
+        doctor_put_span(&c->fact, doctor_horizon_ms(&policy));
         buf_add_str(
             &c->fact,
             ", and the queue is not protected: a longer outage dead-letters healthy messages");
@@ -363,10 +345,10 @@ static void check_lease(struct check *c, const struct doctor_state *s) {
     if (attempts < ATTEMPTS_LEAST || lease_ms >= p99_ms)
         return;
     buf_add_str(&c->fact, "the lease is ");
-    put_time(&c->fact, lease_ms);
+    doctor_put_time(&c->fact, lease_ms);
     buf_printf(&c->fact, ", and the slowest 1%% of %s attempts took more than ",
                number_grouped(attempts).text);
-    put_time(&c->fact, p99_ms / 2);
+    doctor_put_time(&c->fact, p99_ms / 2);
     int64_t fit_s = (2 * p99_ms + SECOND_MS - 1) / SECOND_MS;
     buf_printf(&c->fix, "set lease_seconds: %" PRId64 ", or extend leases in the workers",
                fit_s < LIMIT_LEASE_SECONDS ? fit_s : LIMIT_LEASE_SECONDS);
@@ -389,7 +371,7 @@ static void check_workers(struct check *c, const struct doctor_state *s) {
         return;
     }
     buf_add_str(&c->fact, " ready, and no worker has asked for work for ");
-    put_span(&c->fact, unasked_ms);
+    doctor_put_span(&c->fact, unasked_ms);
     fix_command(c, "work", " -- COMMAND");
     tell(c, "D06", SEVERITY_CRITICAL);
 }
@@ -411,7 +393,7 @@ static void check_expiry(struct check *c, const struct doctor_state *s) {
         return;
     int64_t left_ms = s->soonest_expiry > s->now ? s->soonest_expiry - s->now : 0;
     buf_add_str(&c->fact, "retention discards the next dead letter in ");
-    put_span(&c->fact, left_ms);
+    doctor_put_span(&c->fact, left_ms);
     fix_command(c, "dead",
                 " 'expires:<1d'; redrive or export them, or raise "
                 "retention.dead_seconds (a longer time to live protects only later letters)");
@@ -438,7 +420,7 @@ static void check_groups(struct check *c, const struct doctor_state *s) {
         buf_add_str(&c->fact, " with ");
         put_count(&c->fact, l->waiting_letters, "letter");
         buf_add_str(&c->fact, ", the longest for ");
-        put_span(&c->fact, s->now - l->waiting_since);
+        doctor_put_span(&c->fact, s->now - l->waiting_since);
         fix_command(c, "groups", " state:open; then nixie group KEY --ack");
         tell(c, "D10", SEVERITY_WARN);
     }
@@ -507,7 +489,7 @@ static void check_clock(struct check *c, const struct doctor_state *s) {
     if (ahead_ms <= CLOCK_BEHIND_MOST_MS)
         return;
     buf_add_str(&c->fact, "the queue's latest event is ");
-    put_span(&c->fact, ahead_ms);
+    doctor_put_span(&c->fact, ahead_ms);
     buf_add_str(
         &c->fact,
         " ahead of the server's clock: retries, leases and retention are delayed by that amount");
@@ -632,7 +614,7 @@ void doctor_check_server(const struct doctor_server *s, doctor_found *found, voi
     }
     if (s->clock_behind_ms > CLOCK_BEHIND_MOST_MS) {
         buf_add_str(&c.fact, "the system's clock went back by ");
-        put_span(&c.fact, s->clock_behind_ms);
+        doctor_put_span(&c.fact, s->clock_behind_ms);
         buf_add_str(&c.fact, ": server time runs 10% slower until the clock catches up");
         buf_add_str(&c.fix,
                     "keep the system clock synchronized (NTP); if it is right: nixie clock reset");
@@ -660,7 +642,7 @@ void doctor_check_server(const struct doctor_server *s, doctor_found *found, voi
 static void check_node(struct check *c, const struct doctor_node *n, const char *leader_version) {
     if (n->is_away) {
         buf_printf(&c->fact, "node %s is unreachable: not seen for ", n->name);
-        put_span(&c->fact, n->heard_ms_ago);
+        doctor_put_span(&c->fact, n->heard_ms_ago);
         buf_printf(&c->fix, "check the log of node %s and restart it", n->name);
         tell(c, "D25", SEVERITY_WARN);
         return;

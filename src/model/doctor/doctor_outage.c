@@ -5,6 +5,7 @@
 #include "model/policy/sqs_settings.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 /* The mean wait after failure n. */
 static int64_t mean_delay_ms(const struct backoff *b, unsigned n) {
@@ -59,6 +60,23 @@ static bool needs_retry_rejected(const struct doctor_queue *q) {
 
 bool outage_is_unnoticed(const struct doctor_queue *q) {
     return q->state != NULL && q->state->may_reject && needs_retry_rejected(q);
+}
+
+bool outage_delayed_retry(const struct doctor_queue *q, struct outage_retries *ret) {
+    const struct effective_policy *e = q->sources != NULL ? q->sources->effective : NULL;
+    if (e == NULL || e->requeue_delay.kinds == 0 || e->is_push)
+        return false;
+    if (!e->retries_rejected) {
+        const uint64_t limit = effective_delivery_limit(e, true);
+        *ret =
+            (struct outage_retries){limit, requeue_retries_total_ms(&e->requeue_delay, limit - 1)};
+        return true;
+    }
+    const struct policy p = outage_policy(q);
+    *ret = (struct outage_retries){.attempts = MIN(attempt_limit_of(&p).count, p.max_retries)};
+    for (unsigned n = 1; n < ret->attempts; n++)
+        ret->total_ms += MAX(mean_delay_ms(&p.backoff, n), requeue_retry_ms(&e->requeue_delay, n));
+    return true;
 }
 
 void outage_advise(const struct doctor_queue *q, struct buf *out) {

@@ -13,3 +13,10 @@ bool outage_is_unnoticed(const struct doctor_queue *q);
 void outage_advise(const struct doctor_queue *q, struct buf *out);
 /* By its policy or, on a server, by the setting `protect`. */
 bool doctor_is_protected(const struct doctor_queue *q);
+
+struct outage_retries {
+    uint64_t attempts; /* or UNLIMITED */
+    int64_t total_ms;
+};
+/* The retries of a message that its consumer always requeues. False if the queue has no delayed retry. */
+bool outage_delayed_retry(const struct doctor_queue *q, struct outage_retries *ret);

@@ -32,6 +32,7 @@ struct ready_limit {
     uint64_t messages, bytes; /* or UNLIMITED */
     enum ready_overflow overflow;
     bool drops_returned; /* READY_DROP_OLDEST also drops messages that a consumer returned */
+    bool counts_delayed; /* messages that wait for another delivery count as ready */
 };
 
 enum priority_levels {
@@ -120,6 +121,7 @@ struct effective_policy {
     bool ignores_rule_errors;             /* a routing rule that fails leaves no dead letter */
     struct span forward_to;               /* the scoped name of a queue or topic; empty = none */
     struct requeue_delay requeue_delay;
+    bool is_quorum; /* declared with that x-queue-type */
     struct dead_topic dead_topic;
     struct archive_policy archive;
     bool expires_only_if_empty; /* for idle_expiry_ms, a message that arrives or remains is a use */

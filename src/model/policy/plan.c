@@ -31,10 +31,11 @@ static double average_of(enum jitter jitter) {
     return 1;
 }
 
-static double delay_s(const struct backoff *b, unsigned n) {
-    struct backoff plain = *b;
+static double delay_s(const struct plan_inputs *in, unsigned n) {
+    struct backoff plain = in->backoff;
     plain.jitter = JITTER_NONE;
-    return (double)backoff_delay_ms(&plain, n, 0) / 1000 * average_of(b->jitter);
+    return fmax((double)backoff_delay_ms(&plain, n, 0) / 1000 * average_of(in->backoff.jitter),
+                (double)requeue_retry_ms(&in->requeue_delay, n) / 1000);
 }
 
 /* Of a message: up to its last, or to the last within some time. */
@@ -46,7 +47,7 @@ struct retries {
 static struct retries retries_within(const struct plan_inputs *in, double most_s) {
     struct retries r = {0};
     for (unsigned n = 1; n < in->attempts; n++) {
-        double next_s = r.seconds + delay_s(&in->backoff, n);
+        double next_s = r.seconds + delay_s(in, n);
         if (next_s > most_s)
             break;
         r.count = n;
@@ -73,8 +74,7 @@ static double survived_s(const struct plan_inputs *in, double horizon_s) {
     const bool probes_use_attempts =
         in->deliveries_max > 0 &&
         in->deliveries_max < in->attempts + free_failures_max(in->suspension_ms);
-    const double later_delays_s =
-        probes_use_attempts ? 0 : fmax(0, horizon_s - delay_s(&in->backoff, 1));
+    const double later_delays_s = probes_use_attempts ? 0 : fmax(0, horizon_s - delay_s(in, 1));
     return fmax(horizon_s, suspension_s + later_delays_s);
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "model/policy/policy.h"
+#include "model/policy/requeue_delay.h"
 
 #define PLAN_NOT_GIVEN (-1.0)
 
@@ -16,8 +17,9 @@ struct plan_inputs {
     unsigned attempts;
     bool has_backoff;
     struct backoff backoff;
-    double poison;    /* share of messages that kill their worker, each time */
-    double handler_s; /* how long a message takes, or poison until it kills */
+    struct requeue_delay requeue_delay; /* the minimum of each delay */
+    double poison;                      /* share of messages that kill their worker, each time */
+    double handler_s;                   /* how long a message takes, or poison until it kills */
     double lease_s;   /* after it, a message whose worker was killed is handed out again */
     double transient; /* share of attempts that fail by chance */
     bool protects;

@@ -179,6 +179,9 @@ static void report_all_compiled(struct report *r) {
                       1000);
         report_number(r, "max_requeue_delay_seconds", COMPILED_REQUEUE_DELAY,
                       e->requeue_delay.max_ms, 1000);
+        if (requeue_retry_multiplier(&e->requeue_delay) > 0)
+            report_number(r, "requeue_delay_multiplier", COMPILED_REQUEUE_DELAY,
+                          requeue_retry_multiplier(&e->requeue_delay), 1);
     }
     if (e->origins[COMPILED_ERROR_QUEUE] == POLICY_FROM_PATTERN)
         report_flag(r, "error_queue", COMPILED_ERROR_QUEUE, e->is_error_queue);

@@ -26,3 +26,13 @@ static inline bool requeue_delay_applies(const struct requeue_delay *d, enum req
 
 /* The wait after a message's n-th delivery, or 0. */
 int64_t requeue_delay_ms(const struct requeue_delay *d, enum requeue kind, uint32_t n);
+
+/* The next three describe a message whose consumer always requeues it in a way that waits, as a failure if possible. */
+
+/* The factor from one wait to the next; 0 = the wait grows by min_ms. */
+int64_t requeue_retry_multiplier(const struct requeue_delay *d);
+/* The wait after its n-th delivery, or 0. */
+int64_t requeue_retry_ms(const struct requeue_delay *d, uint32_t n);
+/* The sum of its first `count` waits. It saturates at REQUEUE_TOTAL_MS_MAX. */
+int64_t requeue_retries_total_ms(const struct requeue_delay *d, uint64_t count);
+#define REQUEUE_TOTAL_MS_MAX (INT64_C(1) << 52)

@@ -17,10 +17,28 @@ static const char *const names[SETTINGS] = {[TYPE] = "x-delayed-retry-type",
                                             [MAX_MS] = "x-delayed-retry-max",
                                             [MULTIPLIER] = "x-delayed-retry-multiplier"};
 
+bool delayed_retry_has_type(const struct json *arguments, const struct json *definition) {
+    return json_get(arguments, names[TYPE]) != NULL ||
+           json_get(definition, names[TYPE] + 2) != NULL;
+}
+
+/* RabbitMQ takes the policy's type and the shorter delays. Otherwise the argument wins. */
 static const struct json *value_of(const struct json *arguments, const struct json *definition,
                                    enum setting s) {
-    const struct json *v = json_get(arguments, names[s]);
-    return v != NULL ? v : json_get(definition, names[s] + 2);
+    const struct json *own = json_get(arguments, names[s]),
+                      *policy = json_get(definition, names[s] + 2);
+    if (own == NULL || policy == NULL)
+        return own != NULL ? own : policy;
+    if (s == TYPE)
+        return policy;
+    const bool is_shorter = s != MULTIPLIER && json_is(own, JSON_INTEGER) &&
+                            json_is(policy, JSON_INTEGER) &&
+                            json_integer(policy) < json_integer(own);
+    return is_shorter && delayed_retry_has_type(arguments, definition) ? policy : own;
+}
+
+bool delayed_retry_is_from_policy(const struct json *arguments, const struct json *definition) {
+    return value_of(arguments, definition, MIN_MS) != json_get(arguments, names[MIN_MS]);
 }
 
 /* 0 unless it is a positive integer. */

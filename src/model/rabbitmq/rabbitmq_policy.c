@@ -87,9 +87,10 @@ static void compile_delayed_retry(const struct json *arguments, const struct jso
     p->requeue_delay = delayed_retry_read(arguments, definition);
     if (p->requeue_delay.kinds == 0)
         return;
-    p->origins[COMPILED_REQUEUE_DELAY] =
-        json_get(arguments, argument_names[COMPILED_REQUEUE_DELAY]) != NULL ? POLICY_FROM_AMQP
-                                                                            : POLICY_FROM_PATTERN;
+    p->origins[COMPILED_REQUEUE_DELAY] = delayed_retry_is_from_policy(arguments, definition)
+                                             ? POLICY_FROM_PATTERN
+                                             : POLICY_FROM_AMQP;
+    p->ready.counts_delayed = delayed_retry_has_type(arguments, definition);
     if (merged->delivery_limit == NO_LIMIT_GIVEN && p->base.deliveries_max == 0)
         p->returns_max = QUORUM_DELIVERY_LIMIT;
 }
@@ -110,6 +111,7 @@ struct queue_settings rabbitmq_policy_compile(const struct rabbitmq_sources *fro
         .overflow = overflow_of(&s, is_quorum),
         .drops_returned = d && !is_quorum,
     };
+    p->is_quorum = is_quorum;
     p->ttl_max_ms = s.message_ttl_ms;
     p->returns_max = s.delivery_limit < 0 ? -1 : s.delivery_limit;
     p->idle_expiry_ms = s.expires_ms;

@@ -110,8 +110,7 @@ static bool is_wanted(const struct seek *s, const struct record_message *m) {
 static bool has_room(const struct seek *s, const struct queue *q, uint64_t messages,
                      uint64_t bytes) {
     /* A queue that drops its oldest messages would take the copies at their expense (K6). */
-    if (s->is_resend &&
-        !ready_limit_allows(&q->effective.ready, q->ready + messages, q->ready_bytes + bytes))
+    if (s->is_resend && !queue_length_allows(q, messages, bytes))
         return false;
     return intake_of(q, messages, bytes) == INTAKE_TAKES;
 }

@@ -71,12 +71,12 @@ uint64_t engine_source_room(const struct engine *e, struct span name, uint64_t b
     const struct queue *q = queue_by_name(&e->st, name);
     if (q == NULL)
         return backlog;
-    if (!queue_fits(q, 1, 1) || q->ready_bytes >= q->effective.ready.bytes)
+    if (!queue_fits(q, 1, 1) || queue_length_bytes(q) >= q->effective.ready.bytes)
         return 0;
     if (q->effective.base.messages_max)
         backlog = min_u64(backlog, q->effective.base.messages_max);
     return min_u64(room_below(backlog, queue_undead(q)),
-                   room_below(q->effective.ready.messages, q->ready));
+                   room_below(q->effective.ready.messages, queue_length(q)));
 }
 
 /* -- planning -------------------------------------------------------------------------------- */
