@@ -59,6 +59,20 @@ static int64_t retry_ms(const struct rabbit_topology *t, const struct source_des
     return MIN(longest, RABBIT_RETRY_MS_MAX);
 }
 
+static int64_t delayed_retry_ms(const struct rabbit_topology *t, struct span queue) {
+    struct rabbit_settings s;
+    return rabbit_topology_settings(t, queue, &s) ? s.delayed_retry_ms : 0;
+}
+
+/* Neither AMQP nor the letter shows whether the broker delayed the deliveries up to its limit. */
+static bool shows_retries(const struct rabbit_topology *t, const struct source_record *r,
+                          struct span queue) {
+    struct rabbit_wait waits[RABBIT_WAITS_MAX];
+    return rabbit_message_waits(r, queue, waits) > 0 ||
+           (!rabbit_has_management(t->config) &&
+            rabbit_message_death_reason(r) == REASON_DELIVERY_LIMIT);
+}
+
 /* For a queue without a consumer: the queue to which it passes expired messages, or an empty span. Without the topology,
  * it is the queue that the routing key of an expired letter may name. */
 static struct span queue_after_wait(const struct rabbit_topology *t,
@@ -239,6 +253,25 @@ static bool check_routes(struct rabbit_router *router, struct source_destination
     return true;
 }
 
+static void forecast_retries(const struct rabbit_topology *t, struct source_destination *d,
+                             const struct rabbit_request *queue) {
+    const bool lacks_proof = t->bindings == NULL || queue->messages > 0;
+    int64_t ms = retry_ms(t, d);
+    for (size_t i = 0; ms == 0 && i < d->example_count; i++)
+        d->has_unknown_retries |= shows_retries(t, &d->examples[i], d->topic);
+    if (lacks_proof && !d->has_unknown_retries)
+        ms += delayed_retry_ms(t, d->topic);
+    d->forecast =
+        (struct source_forecast){.lacks_proof = lacks_proof,
+                                 .delay_ms = t->bindings != NULL ? RABBIT_STATISTICS_DELAY_MS : 0,
+                                 .retry_ms = ms};
+    if (d->observe_ms != 0 && d->observe_ms < ms)
+        source_destination_report(d, FINDING_WARNING,
+                                  "Retries of the queue %.*s can take %" PRId64
+                                  " seconds, which exceeds the observation period.",
+                                  TEXT(d->topic), (ms + 999) / 1000);
+}
+
 static bool check(struct rabbit_router *router, const struct rabbit_topology *t,
                   struct source_destination *d, const struct rabbit_request *queue,
                   bool may_use_default) {
@@ -262,21 +295,13 @@ static bool check(struct rabbit_router *router, const struct rabbit_topology *t,
         check_expiry(t, d);
         return true;
     }
+    if (rabbit_count_is_refused(queue))
+        source_destination_report(
+            d, FINDING_WARNING,
+            "No sample can pass in the queue %.*s. " RABBIT_COUNT_PERMISSION ".", TEXT(d->topic));
     check_consumers(t, d, queue);
     check_way_back(t, d, routes, count);
-    const int64_t ms = retry_ms(t, d);
-    struct rabbit_wait waits[RABBIT_WAITS_MAX];
-    for (size_t i = 0; ms == 0 && i < d->example_count; i++)
-        d->has_unknown_retries |= rabbit_message_waits(&d->examples[i], d->topic, waits) > 0;
-    d->forecast =
-        (struct source_forecast){.lacks_proof = t->bindings == NULL || queue->messages > 0,
-                                 .delay_ms = t->bindings != NULL ? RABBIT_STATISTICS_DELAY_MS : 0,
-                                 .retry_ms = ms};
-    if (d->observe_ms != 0 && d->observe_ms < ms)
-        source_destination_report(d, FINDING_WARNING,
-                                  "Retries of the queue %.*s can take %" PRId64
-                                  " seconds, which exceeds the observation period.",
-                                  TEXT(d->topic), (ms + 999) / 1000);
+    forecast_retries(t, d, queue);
     return true;
 }
 
@@ -304,7 +329,7 @@ bool rabbit_destinations_inspect(struct rabbit_router *router,
 /* -- evidence -------------------------------------------------------------------------------- */
 
 struct observation {
-    int64_t started_at, retry_ms, ttl_ms;
+    int64_t started_at, retry_ms, delayed_retry_ms, ttl_ms;
     char next[RABBIT_NAME_MAX + 1]; /* the queue after a wait queue, or empty */
     bool has_left_wait_queue, has_had_consumer, has_depth_changed;
     struct depth_history depth;
@@ -323,6 +348,7 @@ static bool start_observation(struct rabbit_client *c, const struct source_desti
     const bool ok = rabbit_requests_run(c, queues, 2);
     if (ok && queues[0].consumers == 0 && queues[1].consumers > 0)
         snprintf(o->next, sizeof o->next, "%.*s", TEXT(next));
+    o->delayed_retry_ms = delayed_retry_ms(&topology, o->next[0] != '\0' ? next : d->topic);
     rabbit_topology_release(&topology);
     return ok;
 }
@@ -403,6 +429,24 @@ static bool check_retry_queues(const struct observation *o, struct rabbit_client
     return true;
 }
 
+/* In a busy queue, other messages pass a letter that awaits a delayed retry. The wait therefore covers all retries, unless the statistics
+ * have shown no delayed message. If the delays are unknown, the rule for wait queues applies. */
+static void allow_for_delayed_retries(const struct observation *o, struct span queue,
+                                      struct source_cohort *cohort) {
+    const struct rabbit_statistics *s = &o->statistics;
+    if (cohort->evidence == EVIDENCE_PROVEN)
+        return;
+    if (s->has_had_delayed || !s->is_current)
+        cohort->retry_ms += o->delayed_retry_ms;
+    const int64_t elapsed_ms = clock_awake_ms() - o->started_at;
+    if (cohort->evidence == EVIDENCE_ACTIVE && s->has_delayed && o->delayed_retry_ms == 0 &&
+        !cohort->follows_sample && cohort->destination->observe_ms == 0 &&
+        elapsed_ms <= RETRY_QUEUE_MAX_MS) {
+        rabbit_conclude_delayed(queue, cohort);
+        cohort->progress = elapsed_ms;
+    }
+}
+
 bool rabbit_cohort_observe(struct rabbit_client *c, struct source_cohort *cohort) {
     if (cohort->state.n == 0) {
         struct observation first = {0};
@@ -431,6 +475,7 @@ bool rabbit_cohort_observe(struct rabbit_client *c, struct source_cohort *cohort
         follow_wait_queue(o, &queue, cohort);
     else
         conclude(o, c, &queue, cohort);
+    allow_for_delayed_retries(o, queue.queue, cohort);
     const bool has_left =
         cohort->evidence == EVIDENCE_PROVEN || cohort->evidence == EVIDENCE_ACTIVE;
     return !has_left || check_retry_queues(o, c, cohort);

@@ -49,7 +49,13 @@ static void report_queue(const struct rabbit_queue *q, const struct rabbit_reque
     }
     if (!rabbit_queue_is_missing(r))
         source_report_topic(report, span_str(q->name), q->is_live, r->messages);
-    if (r->code == CODE_ACCESS_REFUSED)
+    if (rabbit_count_is_refused(r))
+        source_report_note(
+            report, true,
+            "Collecting needs the read permission for the queue %s. " RABBIT_COUNT_PERMISSION
+            ": %s",
+            q->name, r->error);
+    else if (r->code == CODE_ACCESS_REFUSED)
         source_report_note(report, true,
                            "Collecting needs the read permission for the queue %s: %s", q->name,
                            r->error);

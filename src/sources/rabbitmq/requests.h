@@ -31,3 +31,10 @@ static inline struct rabbit_request rabbit_count_request(struct span queue) {
 static inline bool rabbit_queue_is_missing(const struct rabbit_request *r) {
     return r->messages < 0 && r->code == CODE_NOT_FOUND;
 }
+
+/* For a request that begins with a passive declaration. */
+static inline bool rabbit_count_is_refused(const struct rabbit_request *r) {
+    return r->code == CODE_ACCESS_REFUSED && r->messages < 0;
+}
+#define RABBIT_COUNT_PERMISSION                                                                    \
+    "Counting its messages needs a permission for it, which in RabbitMQ 4.2.6 and 4.3.0 must be configure"

@@ -12,6 +12,8 @@ enum { SNAPSHOTS_MAX_MS = 180000 }; /* after that, the statistics are ignored */
 
 struct figures {
     int64_t ready, unacknowledged;
+    int64_t
+        delayed; /* all others: they await a retry, or the confirmation of their dead-letter queue */
     int64_t deliveries, first_deliveries, reductions; /* counters */
 };
 
@@ -23,7 +25,8 @@ static int64_t read_count(const struct json *object, const char *name) {
 
 static bool read_figures(const struct rabbit_client *c, struct span name, struct figures *ret) {
     struct json *queue = rabbit_management_queue(
-        c, name, "messages_ready,messages_unacknowledged,message_stats,reductions");
+        c, name,
+        "messages,messages_ready,messages_unacknowledged,messages_delayed,message_stats,reductions");
     const struct json *counters = json_get(queue, "message_stats");
     *ret = (struct figures){.ready = read_count(queue, "messages_ready"),
                             .unacknowledged = read_count(queue, "messages_unacknowledged"),
@@ -31,9 +34,15 @@ static bool read_figures(const struct rabbit_client *c, struct span name, struct
                             .deliveries = read_count(counters, "deliver_get"),
                             .first_deliveries = read_count(counters, "deliver_get") -
                                                 read_count(counters, "redeliver")};
+    ret->delayed = MAX(read_count(queue, "messages_delayed"),
+                       read_count(queue, "messages") - ret->ready - ret->unacknowledged);
     const bool ok = json_is(json_get(queue, "messages_unacknowledged"), JSON_INTEGER);
     json_free(queue);
     return ok;
+}
+
+static int64_t settled_count(const struct figures *f) {
+    return f->first_deliveries - f->unacknowledged - f->delayed;
 }
 
 /* The cohort is at the end of the queue, so the consumers have not reached it before they settle as many messages as the
@@ -42,7 +51,13 @@ static void update_goal(struct rabbit_statistics *s, const struct figures *f) {
     if (s->goal == 0 || f->deliveries < s->deliveries)
         s->goal = f->first_deliveries + f->ready;
     s->deliveries = f->deliveries;
-    s->is_behind = f->deliveries > 0 && f->first_deliveries - f->unacknowledged < s->goal;
+    s->is_behind = f->deliveries > 0 && settled_count(f) < s->goal;
+}
+
+void rabbit_conclude_delayed(struct span queue, struct source_cohort *cohort) {
+    source_cohort_conclude(cohort, EVIDENCE_BEHIND,
+                           "the letters may be among the delayed messages of the queue %.*s",
+                           (int)queue.n, queue.p);
 }
 
 void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit_client *c,
@@ -60,19 +75,24 @@ void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit
     /* A compatible broker may not report that counter. */
     const bool is_current =
         now >= s->current_at && (s->snapshots == CURRENT_SNAPSHOT || f.reductions == 0);
+    s->is_current = has_figures && is_current;
+    if (has_figures)
+        s->has_delayed = f.delayed > 0;
+    s->has_had_delayed |= s->has_delayed;
     if (has_figures && !is_current && now > s->current_at + SNAPSHOTS_MAX_MS)
         return;
     if (has_figures && is_current)
         update_goal(s, &f);
     if (has_figures)
-        cohort->progress =
-            MIN(now, s->current_at) + s->snapshots + f.first_deliveries - f.unacknowledged;
+        cohort->progress = MIN(now, s->current_at) + s->snapshots + settled_count(&f);
     if (has_figures && !is_current)
         source_cohort_conclude(cohort, EVIDENCE_IDLE,
                                "the statistics of the queue %.*s do not include the letters yet",
                                (int)queue.n, queue.p);
-    else if (has_figures && ready + f.ready + f.unacknowledged == 0)
+    else if (has_figures && ready + f.ready + f.unacknowledged + f.delayed == 0)
         cohort->evidence = EVIDENCE_PROVEN;
+    else if (s->is_behind && f.delayed > 0)
+        rabbit_conclude_delayed(queue, cohort);
     else if (s->is_behind)
         source_cohort_conclude(
             cohort, EVIDENCE_BEHIND,

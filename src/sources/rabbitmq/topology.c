@@ -2,6 +2,8 @@
 
 #include "base/json_member.h"
 #include "engine/topology.h"
+#include "model/rabbitmq/delayed_retry.h"
+#include "model/rabbitmq/exchange.h"
 
 #include <stdio.h>
 #include <sys/param.h>
@@ -52,9 +54,20 @@ static int64_t limit_setting(const struct json *queue, const char *argument) {
         json_get(json_get(queue, "effective_policy_definition"), argument + 2)};
     int64_t limit = -1;
     for (size_t i = 0; i < 2; i++)
-        if (json_is(values[i], JSON_INTEGER) && (limit < 0 || json_integer(values[i]) < limit))
+        if (json_is(values[i], JSON_INTEGER) && json_integer(values[i]) >= 0 &&
+            (limit < 0 || json_integer(values[i]) < limit))
             limit = json_integer(values[i]);
     return limit;
+}
+
+/* Unlimited retries have no end to wait for, so the default limit applies to them too. */
+static int64_t delayed_retry_ms(const struct json *queue) {
+    const struct requeue_delay delay = delayed_retry_read(
+        json_get(queue, "arguments"), json_get(queue, "effective_policy_definition"));
+    const int64_t limit = limit_setting(queue, "x-delivery-limit");
+    const int64_t ms =
+        requeue_retries_total_ms(&delay, limit >= 0 ? (uint64_t)limit : QUORUM_DELIVERY_LIMIT);
+    return MIN(ms, RABBIT_RETRY_MS_MAX);
 }
 
 bool rabbit_topology_settings(const struct rabbit_topology *t, struct span queue,
@@ -68,6 +81,7 @@ bool rabbit_topology_settings(const struct rabbit_topology *t, struct span queue
         .ttl_ms = limit_setting(q, "x-message-ttl"),
         .max_length = limit_setting(q, "x-max-length"),
         .max_bytes = limit_setting(q, "x-max-length-bytes"),
+        .delayed_retry_ms = delayed_retry_ms(q),
         .drops_head = overflow.n == 0 || span_equal_str(overflow, "drop-head"),
         .dead_letter_exchange = text_setting(q, "x-dead-letter-exchange"),
         .dead_letter_key = text_setting(q, "x-dead-letter-routing-key")};

@@ -19,6 +19,7 @@ void rabbit_topology_release(struct rabbit_topology *t);
 /* From the queue's arguments and its policy. */
 struct rabbit_settings {
     int64_t ttl_ms, max_length, max_bytes; /* -1: none */
+    int64_t delayed_retry_ms; /* the sum of the waits up to the delivery limit; 0: none */
     bool drops_head;
     struct span dead_letter_exchange, dead_letter_key; /* p is NULL if not set */
 };

@@ -182,6 +182,7 @@ static struct bus_settings read_description(const struct xml *description, enum 
         .retry_ms = kind == ATOM_TOPIC ? 0 : MIN(retry_ms, RETRY_MS_MAX),
         .ttl_ms = s.ttl_ms,
         .active = count_of(xml_child(description, "CountDetails"), "ActiveMessageCount"),
+        .scheduled = count_of(xml_child(description, "CountDetails"), "ScheduledMessageCount"),
         .subscriptions = count_of(description, "SubscriptionCount")};
     copy_name(s.forward_to, result.forward_to);
     copy_name(s.forward_dead_letters_to, result.forward_dead_letters_to);

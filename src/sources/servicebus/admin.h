@@ -21,9 +21,9 @@ struct bus_settings {
     bool is_known, is_topic;
     bool refuses_receivers, detects_duplicates, requires_session, is_partitioned;
     bool dead_letters_expired;
-    int64_t retry_ms; /* LockDuration times MaxDeliveryCount */
-    int64_t ttl_ms;   /* 0: never */
-    int64_t active;   /* messages; -1: not reported */
+    int64_t retry_ms;          /* LockDuration times MaxDeliveryCount */
+    int64_t ttl_ms;            /* 0: never */
+    int64_t active, scheduled; /* messages; -1: not reported */
     int64_t subscriptions;
     char forward_to[BUS_NAME_BYTES_MAX + 1], forward_dead_letters_to[BUS_NAME_BYTES_MAX + 1];
 };

@@ -275,6 +275,9 @@ static void observe_by_counting(struct bus_writer *w, struct source_cohort *coho
                  "may have dropped the letters as duplicates, because message-id is keep", "");
     else if (now.active == 0 && clock_awake_ms() < watch->started_at + COUNT_LAG_MS)
         conclude(cohort, EVIDENCE_PENDING, "has counts that may not include the letters yet", "");
+    else if (now.active == 0 && now.scheduled > 0)
+        conclude(cohort, EVIDENCE_ACTIVE,
+                 "has scheduled messages, which may be retries of the letters", "");
     else if (now.active == 0)
         cohort->evidence = EVIDENCE_PROVEN;
     else
