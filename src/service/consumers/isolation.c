@@ -193,10 +193,9 @@ static bool is_cleared(const struct request *r) {
         return false;
     if (s->survivors >= survivors_needed(s))
         return true;
-    if (m->is_last && m->follows_poison && r->holder->is_known &&
-        may_wait(r->holder->process, r->now))
-        return false;
-    const int64_t apart_ms = (int64_t)BATCH_APART_MS << (m->has_delivery_limit ? 0 : s->doublings);
+    int64_t apart_ms = (int64_t)BATCH_APART_MS << (m->has_delivery_limit ? 0 : s->doublings);
+    if (m->is_last && m->follows_poison && r->holder->is_known)
+        apart_ms += WAIT_MS;
     return m->lost_worker && s->apart_since != 0 && r->now - s->apart_since >= apart_ms;
 }
 
