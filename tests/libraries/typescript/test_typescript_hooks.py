@@ -78,7 +78,8 @@ def test_a_late_report_falls_back_to_the_id_and_has_a_timestamp(node):
         const bodies = [];
         const server = createServer(async (request, response) => {
           const count = bodies.push(await json(request));
-          response.writeHead([202, 409, 503, 202][count - 1], { 'retry-after': 2, connection: 'close' }).end();
+          response.writeHead([202, 409, 503, 202][count - 1], { 'retry-after': 2, connection: 'close' });
+          response.end(count === 2 ? '{"type":"about:blank","title":"stale lease","status":409,"detail":""}' : '');
         }).unref();
         await once(server.listen(0, '127.0.0.1'), 'listening');
         const reporter = new nixie.Reporter({ server: `127.0.0.1:${server.address().port}`, token: 'a-token\\n', waitSeconds: 50 });
