@@ -102,6 +102,11 @@ static size_t follower_index(const struct log_identity *identity,
     return report->has_backup ? follower_named(identity, span_str(FOLLOWER_UNNAMED)) : named;
 }
 
+static void remove_follower(struct log_identity *identity, size_t i) {
+    memmove(identity->followers + i, identity->followers + i + 1,
+            (--identity->follower_count - i) * sizeof *identity->followers);
+}
+
 enum err engine_note_follower(struct engine *e, int64_t now, const struct follower_entry *report,
                               bool stores_time) {
     struct log_identity identity = e->st.identity;
@@ -120,9 +125,14 @@ enum err engine_note_follower(struct engine *e, int64_t now, const struct follow
     const int64_t at = !report->has_backup ? (is_new ? now : f->at)
                        : is_same           ? MAX(f->at, report->at)
                                            : report->at;
+    /* An upgraded follower whose folder was unverified announces itself without a backup, so it replaces the unnamed one only now. */
+    const bool is_first_backup = !is_new && !f->has_backup && report->has_backup;
     *f = *report;
     f->at = MIN(at, now);
     identity.follower_count += is_new;
+    const size_t unnamed = follower_named(&identity, span_str(FOLLOWER_UNNAMED));
+    if (is_first_backup && unnamed != i && unnamed < identity.follower_count)
+        remove_follower(&identity, unnamed);
     emit_identity(e, &identity, NULL);
     return OK;
 }
@@ -142,8 +152,7 @@ enum err engine_retire_follower(struct engine *e, int64_t now, struct span name,
                                       .result = span_str(result)};
     if (!log_has_room(e->log, LOG_USE_SETTLE, LOG_STATE_ROOM + audit_bytes(&entry)))
         return ERR_DISK_FULL;
-    memmove(identity.followers + i, identity.followers + i + 1,
-            (--identity.follower_count - i) * sizeof *identity.followers);
+    remove_follower(&identity, i);
     emit_identity(e, &identity, &entry);
     return OK;
 }
