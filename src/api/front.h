@@ -209,6 +209,7 @@ void handle_purge(struct call *c);
 void handle_source_return(struct call *c);
 /* undo.c */
 void handle_discards_undo(struct call *c);
+void handle_queue_undiscard(struct call *c);
 /* jobs.c */
 void handle_cancels(struct call *c);
 

@@ -66,6 +66,8 @@ static const struct route routes[] = {
     {METHOD_POST, "/queues/{queue}/seek", handle_seek, ACCESS_WORK, ACTION_OPERATE, ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/recall", handle_recall, ACCESS_WORK, ACTION_OPERATE, ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/adopt", handle_adopt, ACCESS_WORK, ACTION_OPERATE, ON_QUEUE},
+    {METHOD_POST, "/queues/{queue}/undiscard", handle_queue_undiscard, ACCESS_WORK, ACTION_OPERATE,
+     ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/purge", handle_purge, ACCESS_WORK, ACTION_OPERATE, ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/hurry", handle_hurry_many, ACCESS_WORK, ACTION_OPERATE,
      ON_QUEUE},

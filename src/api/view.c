@@ -17,6 +17,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 /* -- members of any object ------------------------------------------------------------------- */
 
@@ -436,7 +437,8 @@ static void put_letters(struct json_writer *w, const struct queue_view *q) {
     view_number(w, "groups", q->groups);
     view_time_or_null(w, "oldest_death", q->oldest_death_at);
     view_time_or_null(w, "soonest_expiry", q->soonest_expiry);
-    view_number(w, "expired_total", q->ledger.expired);
+    /* It is a part of discarded_total, which an undo lowers. */
+    view_number(w, "expired_total", MIN(q->ledger.expired, q->ledger.discarded));
     view_number(w, "deaths_total", q->deaths);
 }
 

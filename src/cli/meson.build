@@ -98,6 +98,7 @@ core_sources += files(
   'shared/progress.c',
   'shared/queue_state.c',
   'shared/queue_walk.c',
+  'shared/removals.c',
   'shared/search.c',
   'shared/setting_names.c',
   'shared/settings_patch.c',

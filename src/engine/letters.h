@@ -68,16 +68,17 @@ enum err engine_discard(struct engine *e, int64_t now, struct span queue, uint64
 enum err engine_undiscard(struct engine *e, int64_t now, struct span queue, uint64_t id,
                           const struct act *act) MUST_CHECK;
 
-/* The same for all letters that a job has discarded, some in each call. */
+/* The same for all letters that a job or policy changes have discarded, some in each call. */
 struct undo {
     uint32_t job;
-    bool is_dry_run; /* only counts */
-    uint64_t undone; /* so far */
+    struct span policy_of; /* instead of a job: the queue that stores or owns the letters */
+    bool is_dry_run;       /* only counts */
+    uint64_t undone;       /* so far */
     bool is_done;
     uint32_t queue; /* how far it has come */
     uint64_t arrival;
 };
-/* ERR_NO_JOB; ERR_WRONG_STATE: it is no discard, or goes on; ERR_DISK_FULL */
+/* ERR_NO_JOB, ERR_NO_QUEUE; ERR_WRONG_STATE: it is no discard, or goes on; ERR_DISK_FULL */
 enum err engine_undo_discards(struct engine *e, int64_t now, const struct act *act,
                               struct undo *u) MUST_CHECK;
 

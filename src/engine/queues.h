@@ -5,6 +5,7 @@
 #include "model/message.h"
 #include "model/policy/effective_policy.h"
 #include "model/policy/policy.h"
+#include "model/policy/policy_removal.h"
 #include "model/protection/slowdown.h"
 #include "model/triage.h"
 
@@ -30,11 +31,14 @@ struct queue_config {
     bool is_patch; /* based on the current policy, so a deleted queue's mask is not added back */
     bool may_postpone;   /* ERR_UNCACHED if a new mask has to read uncached letters */
     bool sets_retention; /* explicitly, even if to the current value (engine/retention.h) */
+    const struct queue_declare
+        *declaration; /* that the caller makes next, or NULL; its removals are counted too */
 };
 enum queue_change { QUEUE_UNCHANGED, QUEUE_CREATED, QUEUE_CHANGED };
 struct queue_plan {
     enum queue_change change;
     struct letter_place retention_start;
+    struct policy_removals removals;
 };
 /* The dry run of engine_queue_configure, with the same errors. */
 enum err engine_queue_plan(struct engine *e, int64_t now, struct span queue,

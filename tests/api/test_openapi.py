@@ -473,6 +473,8 @@ def provoke_jobs(queue, one):
     queue.client.queue(queue.name + "-parked").put(error_queue=True)
     for name, query in (queue.name + "-parked", ""), (queue.name, ""), (queue.name, "?after=x"), ("no-such-queue", ""):
         yield one("post", "/queues/{queue}/adopt", queue_name=name, query=query)
+    for name, body in (queue.name, {}), (queue.name, {"colour": 1}), ("no-such-queue", {}):
+        yield one("post", "/queues/{queue}/undiscard", body, queue_name=name)
     yield one("post", "/queues/{queue}/purge", {"confirm": "another"})
     yield one("post", "/queues/{queue}/purge", {"dry_run": True})
     yield one("post", "/queues/{queue}/purge", {"confirm": "no-such-queue"}, queue_name="no-such-queue")

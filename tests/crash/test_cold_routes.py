@@ -69,6 +69,7 @@ REQUESTS = [
     (200, "PATCH /groups/$group", {"split_by": "payload.n"}),
     (200, "PATCH /redrives/$redrive", {"state": "cancelled"}),
     (409, "PATCH /discards/$discard", {"state": "paused"}),  # a discard ends at once
+    (200, "POST /queues/discards/undiscard", {}),
     (200, "POST /discards/$discard/undo", {}),
     (200, "POST /queues/hooks/push/test"),
     (200, "POST /queues/hooks/alerts/test", {}),

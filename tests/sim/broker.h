@@ -64,11 +64,12 @@ enum doing_kind {
 struct doing {
     enum doing_kind kind;
     uint64_t id;
-    unsigned frame;   /* of the operation */
-    bool is_death;    /* else it goes on waiting */
-    bool waits;       /* dead, and there is no route yet */
-    bool is_at_limit; /* dead without a failure */
-    bool went;        /* dead, and on to other queues: */
+    unsigned frame;     /* of the operation */
+    bool is_death;      /* else it goes on waiting */
+    bool waits;         /* dead, and there is no route yet */
+    bool is_at_limit;   /* dead without a failure */
+    bool is_restorable; /* discarded because of a new length limit */
+    bool went;          /* dead, and on to other queues: */
     size_t to_count;
     uint64_t to[BROKER_QUEUES]; /* numbers */
     /* The world of the life cycle checks these decisions. */

@@ -401,7 +401,8 @@ static void dead_letter(struct broker_run *r, struct broker_message *x, enum rea
     const struct broker_policy *policy;
     bool has_waited = x->is_unrouted;
     x->is_unrouted = false;
-    find_ways(r, x, reason, take_death(r, x), &w);
+    struct doing *death = take_death(r, x);
+    find_ways(r, x, reason, death, &w);
     if (x->is_unroutable && broker_settings(r->b, q, &policy).strategy == 1) {
         q->failures += has_failed;
         broker_wait_for_route(r, x, reason, has_waited);
@@ -409,6 +410,7 @@ static void dead_letter(struct broker_run *r, struct broker_message *x, enum rea
     }
     if (w.n == 0 && !w.has_no_room && !has_waited && is_discarded(r->b, q, x, reason)) {
         q->ledger.discarded++;
+        q->has_discarded |= death && death->is_restorable;
         q->expired += reason == REASON_EXPIRED;
         q->max_length += reason == REASON_MAX_LENGTH;
         broker_remove(r->b, x);

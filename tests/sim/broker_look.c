@@ -7,6 +7,7 @@
 #include "engine/store/context.h"
 #include "engine/store/record_types.h"
 #include "log/log_int.h"
+#include "model/policy/policy_removal.h"
 
 #include <assert.h>
 #include <string.h>
@@ -67,6 +68,8 @@ static void look_at_state(struct broker_op *op, const struct record_state *r) {
     else if (event == EVENT_WITHDRAWN)
         add(op, DOING_WITHDRAWN, r->id, false)->withdrawn = (struct withdrawal){
             r->image.reason, r->image.letter.died_at, r->image.updated_at, r->image.is_retry};
+    else if (event_is_policy_discard(&r->event, POLICY_DISCARD_LENGTH))
+        add(op, DOING_LENGTH, r->id, true)->is_restorable = true;
     else if (event == EVENT_LEASE_EXPIRED)
         add(op, DOING_LEASE, r->id, is_dead);
     else if (is_dead && event == EVENT_EXPIRED && r->image.reason == REASON_EXPIRED)

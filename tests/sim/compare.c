@@ -3,6 +3,7 @@
 #include "sim/model_int.h"
 
 #include "base/limits.h"
+#include "model/policy/policy_removal.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -240,6 +241,10 @@ static struct line_texts texts_of(const struct model_line *line, char memory[sta
         t.error = error_kept(line->tag);
         t.detail = detail_kept(line->tag);
         t.fingerprint = span_cut_utf8(model_fingerprint(line->tag), LIMIT_FINGERPRINT);
+    } else if (line->is_by_policy) {
+        t.worker = span_str(POLICY_DISCARD_ACTOR);
+        t.class = span_str(discard_reason_name(line->why));
+        t.error = span_str(POLICY_DISCARD_RETENTION);
     } else if (line->event == EVENT_DISCARDED) {
         t.class = span_str(discard_reason_name(line->why));
         t.error = model_reason_kept(line->reason);

@@ -524,6 +524,9 @@ static void queue_put(struct run *r, struct outcome *ret) {
         q->breaker_until = q->breaker_at + policy.breaker.open_ms;
     if (q->policy.breaker.is_on && !policy.breaker.is_on)
         model_breaker_close(q, op->now);
+    if (policy.keep_dead_ms &&
+        (!q->policy.keep_dead_ms || policy.keep_dead_ms < q->policy.keep_dead_ms))
+        q->cut_next_id = r->m->next_id;
     q->policy = policy;
     q->texts = op->has_policy ? op->texts : (struct queue_texts){0};
 }

@@ -139,9 +139,10 @@ struct model_line {
     uint32_t attempt, tag;
     int64_t at, next_at;
     uint8_t worker, version;
-    uint8_t actor; /* a person's doing */
-    uint32_t job;  /* a job's doing */
-    uint64_t copy; /* edited, patched: its id */
+    uint8_t actor;     /* a person's doing */
+    uint32_t job;      /* a job's doing */
+    bool is_by_policy; /* discarded by a shortened retention */
+    uint64_t copy;     /* edited, patched: its id */
     enum discard_reason why;
     uint8_t reason;              /* discarded: the text */
     int8_t moved_from, moved_to; /* redriven to another queue; both 0 else */
@@ -227,6 +228,7 @@ struct model_queue {
     int64_t created_at;
     uint64_t serial; /* order of creation */
     struct policy policy;
+    uint64_t cut_next_id; /* when the retention was last shortened */
     struct queue_texts texts;
     enum breaker_state breaker;
     int64_t breaker_at, breaker_until;

@@ -4,6 +4,7 @@
 #include "sim/model_int.h"
 
 #include "base/limits.h"
+#include "engine/delivery/dead_letters/policy_discard.h"
 
 #include <stdio.h>
 
@@ -86,14 +87,17 @@ static void leaves_group(struct run *r, const struct model_message *x) {
         r->tick->group_left[x->group - 1] = true;
 }
 
-enum fate { STAYS, WENT, DISCARDED };
+enum fate { STAYS, WENT, DISCARDED, DISCARDED_BY_POLICY };
 
 static enum fate find_fate(struct run *r, const struct model_message *x, uint32_t *ret_job) {
     struct message_view v;
     if (engine_letter(r->look, x->id, &v) != OK)
         return WENT;
     *ret_job = v.job;
-    return v.state == STATE_DISCARDED ? DISCARDED : STAYS;
+    if (v.state != STATE_DISCARDED)
+        return STAYS;
+    const struct slot *s = slot_at(&r->look->st, slot_find(&r->look->st, x->id));
+    return is_discarded_by_policy(r->look, s) ? DISCARDED_BY_POLICY : DISCARDED;
 }
 
 /* The one of that kind that adopts: its letters are not known. */
@@ -127,6 +131,16 @@ static void went(struct run *r, struct model_message *x, bool is_due) {
     leaves_group(r, x);
 }
 
+static void discard_by_policy(struct run *r, struct model_message *x) {
+    struct model_queue *q = &r->m->queues[x->queue];
+    if (!retention_is_over(r, x) || x->id >= q->cut_next_id)
+        object(r, "no shortened retention has ended for letter %llu", (unsigned long long)x->id);
+    q->ledger.expired++;
+    discard(
+        r->m, x, r->op->now,
+        (struct model_line){.event = EVENT_DISCARDED, .why = DISCARD_OTHER, .is_by_policy = true});
+}
+
 static void must_stay(struct run *r, const struct model_message *x) {
     int64_t until = retained_until(r->m, x);
     if (until != INT64_MAX && !r->op->full && until + lateness(r->m, x->queue) <= r->op->now)
@@ -146,6 +160,10 @@ static bool letter_goes(struct run *r, struct model_message *x) {
     if (fate == WENT) {
         went(r, x, is_due);
         return true;
+    }
+    if (fate == DISCARDED_BY_POLICY) {
+        discard_by_policy(r, x);
+        return false;
     }
     if (fate == STAYS) {
         must_stay(r, x);
@@ -172,11 +190,15 @@ bool retention_is_over(const struct run *r, const struct model_message *x) {
 }
 
 bool returned_letter_expires(struct run *r, struct model_message *x) {
-    struct message_view v;
-    if (!retention_is_over(r, x) || !remember(r, r->look && !engine_has(r, x, &v)))
+    if (!retention_is_over(r, x))
         return false;
-    went(r, x, true);
-    return true;
+    uint32_t job;
+    const enum fate fate = (enum fate)remember(r, r->look ? find_fate(r, x, &job) : STAYS);
+    if (fate == DISCARDED_BY_POLICY)
+        discard_by_policy(r, x);
+    else if (fate == WENT)
+        went(r, x, true);
+    return fate == WENT;
 }
 
 void letters_go(struct run *r) {

@@ -1,5 +1,6 @@
-/* POST /discards/{id}/undo: its letters are dead again, some of them in each turn. */
+/* POST /discards/{id}/undo and POST /queues/{queue}/undiscard restore many letters, some in each turn. */
 #include "api/access.h"
+#include "api/kept.h"
 #include "api/view.h"
 #include "api/work.h"
 
@@ -12,6 +13,7 @@ struct undoing {
     struct work work; /* first */
     struct engine *engine;
     struct undo undo;
+    struct kept queue;
     size_t actor_bytes, reason_bytes;
     uint8_t actor[LIMIT_ACTOR], reason[LIMIT_AUDIT_REASON];
 };
@@ -40,14 +42,11 @@ static bool go_on(struct work *w) {
     return e != OK || u->undo.is_done;
 }
 
-void handle_discards_undo(struct call *c) {
+/* `job` is 0 for the discards of policy changes. */
+static void begin(struct call *c, uint32_t job) {
     static const char *const names[] = {"reason", "dry_run", NULL};
     struct json *json;
     struct span actor;
-    if (!call_sees_job(c, (uint32_t)c->id)) {
-        reply_error(&c->reply, ERR_NO_JOB);
-        return;
-    }
     if (!call_body(c, false, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
@@ -59,7 +58,11 @@ void handle_discards_undo(struct call *c) {
         u->work.step = go_on;
         u->work.release = release;
         u->engine = call_engine(c);
-        u->undo = (struct undo){.job = (uint32_t)c->id, .is_dry_run = is_dry_run, .queue = 1};
+        u->undo = (struct undo){.job = job, .is_dry_run = is_dry_run, .queue = 1};
+        if (job == 0) {
+            keep(&u->queue, c->queue);
+            u->undo.policy_of = kept(&u->queue);
+        }
         u->actor_bytes = actor.n;
         u->reason_bytes = reason.n;
         memcpy(u->actor, actor.p, actor.n);
@@ -68,4 +71,15 @@ void handle_discards_undo(struct call *c) {
         work_begin(c, &u->work);
     }
     json_free(json);
+}
+
+void handle_discards_undo(struct call *c) {
+    if (call_sees_job(c, (uint32_t)c->id))
+        begin(c, (uint32_t)c->id);
+    else
+        reply_error(&c->reply, ERR_NO_JOB);
+}
+
+void handle_queue_undiscard(struct call *c) {
+    begin(c, 0);
 }

@@ -35,7 +35,7 @@ struct update {
     struct queue_declare declaration;
     struct act act;
     struct span dead_letter_topic, forward_to;
-    bool is_patch, is_dry_run, expires_moved, sets_retention;
+    bool is_patch, is_dry_run, lists_removals, expires_moved, sets_retention;
 };
 
 static struct current current_of(struct call *c) {
@@ -120,14 +120,17 @@ static bool read_update(struct call *c, const struct current *q, const struct js
     u->declaration.name = c->queue;
     u->declares = has_amqp && !q->amqp.is_declared;
 
-    static const char *const names[] = {"reason", "dry_run", NULL};
-    struct span values[2];
+    static const char *const names[] = {"reason", "dry_run", "removals", NULL};
+    struct span values[3];
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     u->act.reason = parameter_text(values[0], "reason", LIMIT_AUDIT_REASON, errors);
     u->expires_moved = policy_expires_moved(document);
     u->dead_letter_topic = policy_dead_letter_topic(document);
     u->forward_to = policy_forward_to(document);
     u->is_dry_run = parameter_flag(values[1], "dry_run", errors);
+    u->lists_removals = parameter_flag(values[2], "removals", errors);
+    if (u->lists_removals && !u->is_dry_run)
+        field_error_add(errors, "", "removals", "conflict", "requires dry_run");
     if (!call_actor(c, &u->act.actor) || !call_is_valid(c) ||
         !queue_push_is_permitted(c, u->texts.extensions, extensions))
         return false;
@@ -196,7 +199,8 @@ static void apply_update(struct call *c, const struct update *u) {
                                         .is_always_audited = u->declares,
                                         .is_patch = u->is_patch,
                                         .may_postpone = true,
-                                        .sets_retention = u->sets_retention};
+                                        .sets_retention = u->sets_retention,
+                                        .declaration = u->declares ? &u->declaration : NULL};
     struct span vhost, name;
     scope_split(c->queue, &vhost, &name);
     struct queue_plan plan;
@@ -204,7 +208,7 @@ static void apply_update(struct call *c, const struct update *u) {
     if (e == OK && u->declares && !engine_vhost_is_there(call_engine(c), vhost))
         e = engine_vhost_check_new(call_engine(c), vhost);
     if (e == OK && u->is_dry_run)
-        dry_run_reply(c, &plan, u->policy.keep_dead_ms, u->expires_moved);
+        dry_run_reply(c, &plan, u->policy.keep_dead_ms, u->expires_moved, u->lists_removals);
     else if (e == OK)
         e = write_update(c, u, &config);
     if (e == ERR_UNCACHED)

@@ -1,6 +1,7 @@
 /* POST /definitions: RabbitMQ's definitions, taken in. */
 #include "api/topology/definitions.h"
 #include "api/parameters.h"
+#include "api/queues/dry_run.h"
 #include "api/view.h"
 
 #include "base/clock.h"
@@ -101,6 +102,25 @@ static void put_section(struct json_writer *w, const char *name, const struct se
     json_end(w, '}');
 }
 
+static void put_queue_removals(void *ctx, struct span queue,
+                               const struct policy_removals *removals) {
+    dry_run_put_removals(ctx, queue, removals);
+}
+
+static void put_removals(struct import *im) {
+    struct buf list = {.max = SIZE_MAX};
+    struct json_writer w;
+    json_writer_init(&w, &list);
+    json_begin(&w, '[');
+    engine_pattern_removals(im->engine, im->now, &im->draft, put_queue_removals, &w);
+    json_end(&w, ']');
+    if (!span_equal_str(buf_span(&list), "[]")) {
+        json_name(&im->w, "removals");
+        json_put_raw(&im->w, buf_span(&list));
+    }
+    buf_release(&list);
+}
+
 static void put_report(struct import *im) {
     struct json_writer *w = &im->w;
     json_end(w, ']');
@@ -111,6 +131,7 @@ static void put_report(struct import *im) {
         json_put_raw(w, buf_span(&im->warnings));
         json_end(w, ']');
     }
+    put_removals(im);
     put_section(w, "vhosts", &im->vhosts);
     put_section(w, "exchanges", &im->exchanges);
     put_section(w, "queues", &im->queues);
@@ -315,6 +336,7 @@ static void import_free(struct import *im) {
         connection_set_later(im->connection, NULL);
     loop_timer_close(&im->timer);
     json_free(im->definitions);
+    pattern_draft_release(&im->draft);
     free(im->made.places);
     free(im->users.places);
     struct buf *const buffers[] = {&im->report, &im->vhost_text, &im->actor,

@@ -3,6 +3,7 @@
 
 #include "api/front.h"
 
+#include "engine/pattern_draft.h"
 #include "engine/topology.h"
 
 #define NOT_CARRIED_MAX 1000  /* listed in the report; all are counted */
@@ -42,6 +43,7 @@ struct import {
     unsigned warning_count;
     struct json_writer w;           /* of the list in the report */
     struct names made;              /* by a dry run */
+    struct pattern_draft draft;     /* the policies of a dry run */
     struct names users;             /* what permissions say of them (definitions_users.c) */
     struct buf source, destination; /* scoped names */
     struct buf texts, what;

@@ -446,6 +446,8 @@ void import_policy(struct import *im, const struct json *item) {
     enum err e = OK;
     if (!c.is_same && !im->is_dry)
         e = engine_pattern_policy_put(im->engine, im->now, &p, &im->act);
+    else if (!c.is_same)
+        pattern_draft_put(&im->draft, &p);
     if (!note(im, e, counter))
         return;
     struct telling t = {.im = im,

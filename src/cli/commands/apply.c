@@ -6,6 +6,7 @@
 #include "cli/out.h"
 #include "cli/remote.h"
 #include "cli/shared/policy_file.h"
+#include "cli/shared/removals.h"
 #include "cli/shared/sources.h"
 #include "cli/shared/topology.h"
 #include "cli/text.h"
@@ -328,12 +329,10 @@ static void show_source(struct apply *a, const char *name, const struct json *gi
 
 /* -- asking the server ----------------------------------------------------------------------- */
 
-static void put(struct apply *a, struct remote *r, const struct policy_entry *e, bool is_dry_run) {
+static void begin_put(struct apply *a, struct remote *r, const struct policy_entry *e) {
     struct json_writer w;
     remote_begin_queue(r, e->queue);
     remote_query(r, "reason", a->reason);
-    if (is_dry_run)
-        remote_query(r, "dry_run", "true");
     json_writer_init(&w, &r->body);
     policy_to_json(&e->policy, &e->texts, &w);
     if (e->protocols != NULL) {
@@ -342,6 +341,12 @@ static void put(struct apply *a, struct remote *r, const struct policy_entry *e,
         json_dump(e->protocols, &r->body);
         buf_add_byte(&r->body, '}');
     }
+}
+
+static void put(struct apply *a, struct remote *r, const struct policy_entry *e, bool is_dry_run) {
+    begin_put(a, r, e);
+    if (is_dry_run)
+        remote_query(r, "dry_run", "true");
     const char *etag = a->etags[e - a->file.entries];
     if ((a->was_confirmed || a->keeps_omitted) && etag[0] != '\0')
         remote_header(r, "If-Match: ", etag);
@@ -460,6 +465,10 @@ static int compare_all(struct apply *a) {
             snprintf(a->etags[i], ETAG_MAX, "\"%.*s\"", (int)etag.n, (const char *)etag.p);
         a->created += a->stands[i] == STAND_NEW;
         a->changed += a->stands[i] == STAND_OTHER;
+        if (a->stands[i] == STAND_OTHER) {
+            begin_put(a, r, e);
+            (void)removals_preview_queue(r, "PUT");
+        }
     }
     int code = errors > 0 ? CLI_FAILED : compare_sources(a);
     return code < 0 ? compare_topology(a) : code;

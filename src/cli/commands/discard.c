@@ -1,4 +1,5 @@
 /* nixie discard, cancel and undiscard: by ids, by a filter, by the job that took them. */
+#include "base/number.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/shared/bulk.h"
@@ -17,6 +18,7 @@ static const struct column columns[] = {
 /* What the options say. */
 static const char *why, *filter;
 static int64_t job = OPTION_NOT_GIVEN;
+static bool is_by_policy;
 
 /* For struct bulk. */
 static void write_why(struct json_writer *w) {
@@ -103,6 +105,27 @@ static int undiscard_job(const struct cli *cli, const char *queue) {
         verb.failure = CLI_NOT_FOUND;
     }
     return verb_end(&verb);
+}
+
+/* -- the letters of policy changes ----------------------------------------------------------- */
+
+static int undiscard_by_policy(struct remote *r, const char *queue) {
+    remote_begin_queue(r, queue);
+    write_verb(r, NULL);
+    const int code = remote_call(r, "POST", queue);
+    if (code >= 0)
+        return code;
+    const int64_t count = reply_number(r->reply, "undiscarded", 0);
+    if (count <= 0) {
+        cli_error(r->cli, "%s: no message discarded by a policy change can still be restored",
+                  queue);
+        return CLI_NOT_FOUND;
+    }
+    if (r->cli->format == FORMAT_TABLE)
+        out_fact("restored", span_str(number_grouped((uint64_t)count).text));
+    else
+        out_document(r->cli, r->reply);
+    return out_check(r->cli, CLI_DONE);
 }
 
 /* -- the commands ---------------------------------------------------------------------------- */
@@ -228,26 +251,35 @@ static const struct option_spec undiscard_options[] = {
      .min = 1,
      .max = UINT32_MAX,
      .help = "restore the dead letters discarded by job N, instead of listing ids"},
+    {.name = "policy",
+     .flag = &is_by_policy,
+     .is_whole = true,
+     .help = "restore all messages that policy changes have discarded; correct the policy first"},
     OPTION_REASON(&bulk.reason),
     OPTION_END,
 };
 
 static int run_undiscard(struct cli *cli, char **args) {
     bool has_ids = args[1] != NULL, is_job = job != OPTION_NOT_GIVEN;
+    if (is_by_policy && (has_ids || is_job))
+        return cli_usage_error(cli, "--policy cannot be combined with ids or --job");
+    if (is_by_policy)
+        return undiscard_by_policy(cli->remote, args[0]);
     if (has_ids == is_job)
         return cli_usage_error(cli, has_ids ? "ids or --job, not both"
-                                            : "which letters? Give ids, or --job");
+                                            : "which letters? Give ids, or --job or --policy");
     return is_job ? undiscard_job(cli, args[0]) : verb_run(&verb, cli, args);
 }
 
 const struct command undiscard_command = {
     .name = "undiscard",
     .summary = "Restore discarded messages as dead letters",
-    .usage = "QUEUE ID... | --job N [options]",
+    .usage = "QUEUE ID... | --job N | --policy [options]",
     .help =
         "A discard can be undone for 24 hours. Use - as the id to read ids from standard input, one per line.\n",
     .examples = "  nixie undiscard emails 42\n"
-                "  nixie undiscard emails --job 7\n",
+                "  nixie undiscard emails --job 7\n"
+                "  nixie undiscard emails --policy\n",
     .args_min = 1,
     .args_max = -1,
     .takes_queue = true,

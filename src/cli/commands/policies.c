@@ -5,6 +5,7 @@
 #include "cli/options.h"
 #include "cli/out.h"
 #include "cli/remote.h"
+#include "cli/shared/removals.h"
 #include "cli/text.h"
 
 #include "base/json.h"
@@ -77,6 +78,7 @@ struct change {
     const char *name, *pattern, *definition; /* pattern is NULL: delete it */
     const char *vhost, *applies, *reason;
     int64_t priority;
+    bool is_sure;
 };
 
 static void begin(struct remote *r, const struct change *c) {
@@ -87,16 +89,37 @@ static void begin(struct remote *r, const struct change *c) {
     remote_query(r, "reason", c->reason);
 }
 
+static void put_members(struct json_writer *w, const struct change *c) {
+    body_put_text(w, "pattern", c->pattern);
+    body_put_text(w, "apply-to", c->applies);
+    body_put_number(w, "priority", c->priority);
+    json_name(w, "definition");
+    json_put_raw(w, span_str(c->definition));
+}
+
+/* A deletion can expose queues to a stricter policy. For them, it equals a policy that applies only to exchanges. */
+static int confirm_removals(const struct cli *cli, const struct change *c) {
+    static const struct change deleted = {
+        .pattern = "^", .applies = "exchanges", .definition = "{\"alternate-exchange\":\"none\"}"};
+    struct buf policy = {.max = SIZE_MAX};
+    struct json_writer w;
+    json_writer_init(&w, &policy);
+    json_begin(&w, '{');
+    body_put_text(&w, "name", c->name);
+    body_put_text(&w, "vhost", c->vhost);
+    put_members(&w, c->pattern != NULL ? c : &deleted);
+    json_end(&w, '}');
+    const bool removes = removals_preview_pattern(cli, buf_span(&policy));
+    buf_release(&policy);
+    return removes ? removals_confirm(cli, c->is_sure) : -1;
+}
+
 static int put(struct remote *r, const struct change *c) {
     struct json_writer w;
     begin(r, c);
     json_writer_init(&w, &r->body);
     json_begin(&w, '{');
-    body_put_text(&w, "pattern", c->pattern);
-    body_put_text(&w, "apply-to", c->applies);
-    body_put_number(&w, "priority", c->priority);
-    json_name(&w, "definition");
-    json_put_raw(&w, span_str(c->definition));
+    put_members(&w, c);
     json_end(&w, '}');
     int code = remote_call(r, "PUT", c->name);
     return code < 0 ? out_only(r->cli, r->reply) : code;
@@ -162,6 +185,7 @@ static const struct option_spec policy_options[] = {
      .min = 0,
      .max = INT32_MAX,
      .help = "the matching policy with the highest priority applies (default 0)"},
+    OPTION_YES(&given.is_sure),
     OPTION_REASON(&given.reason),
     OPTION_END,
 };
@@ -171,6 +195,8 @@ static int run_policy(struct cli *cli, char **args) {
     if (code < 0 && given.pattern == NULL &&
         (given.applies != NULL || given.priority != OPTION_NOT_GIVEN))
         code = cli_usage_error(cli, "--apply-to and --priority require put");
+    if (code < 0)
+        code = confirm_removals(cli, &given);
     if (code >= 0)
         return code;
     return given.pattern != NULL ? put(cli->remote, &given) : delete (cli->remote, &given);

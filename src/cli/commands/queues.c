@@ -8,6 +8,7 @@
 #include "cli/remote.h"
 #include "cli/shared/queue_state.h"
 #include "cli/shared/queue_walk.h"
+#include "cli/shared/removals.h"
 #include "cli/shared/setting_names.h"
 #include "cli/shared/settings_patch.h"
 #include "cli/text.h"
@@ -143,7 +144,12 @@ static int show_effective(struct remote *r, const char *queue) {
     return out_finish(&o, CLI_DONE);
 }
 
-static int put(struct remote *r, const char *queue, const char *file) {
+static int send_policy(struct remote *r, const char *method, const char *queue, bool is_sure) {
+    const int code = removals_preview_queue(r, method) ? removals_confirm(r->cli, is_sure) : -1;
+    return code < 0 ? remote_call(r, method, queue) : code;
+}
+
+static int put(struct remote *r, const char *queue, const char *file, bool is_sure) {
     int code = input_read_text(r->cli, file, POLICY_BYTES_MAX, &r->body);
     if (code >= 0)
         return code;
@@ -151,7 +157,7 @@ static int put(struct remote *r, const char *queue, const char *file) {
         cli_error(r->cli, "%s: empty; use {} for the default policy", file);
         return CLI_FAILED;
     }
-    return remote_call(r, "PUT", queue);
+    return send_policy(r, "PUT", queue, is_sure);
 }
 
 /* Asks for the queue's name on the terminal. The fence is of what is shown. */
@@ -268,11 +274,11 @@ static int change(struct remote *r, const char *queue) {
     if (given.etag != NULL)
         remote_header(r, "If-Match: ", given.etag);
     if (given.policy != NULL)
-        return put(r, queue, given.policy);
+        return put(r, queue, given.policy, given.is_sure);
     int code = settings_patch_build(r->cli, &given.sets, &r->body);
     if (code >= 0)
         return code;
-    code = remote_call(r, "PATCH", queue);
+    code = send_policy(r, "PATCH", queue, given.is_sure);
     if (code >= 0)
         explain_refused_settings(r);
     return code;

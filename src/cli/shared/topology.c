@@ -2,6 +2,7 @@
 
 #include "base/glob.h"
 #include "base/mem.h"
+#include "cli/shared/removals.h"
 #include "cli/text.h"
 #include "model/scope.h"
 
@@ -178,6 +179,7 @@ int topology_compare(struct remote *r, const struct policy_file *file, struct js
     int code = finish_import(r, &body);
     if (code >= 0)
         return code;
+    (void)removals_report(r->cli, r->reply);
     *ret_count = 0;
     for (const struct section *s = sections; s->name != NULL; s++) {
         const struct json *counts = json_get(r->reply, s->name);

@@ -27,11 +27,13 @@ enum err engine_queue_set_alert_state(struct engine *e, struct span queue, struc
     if (!q)
         return ERR_NO_QUEUE;
     struct record_queue r = queue_image(q);
-    struct buf storage = {.max = SIZE_MAX};
+    struct buf storage = {.max = SIZE_MAX}, cut_storage = {.max = SIZE_MAX};
     r.alert_state = state;
     retention_start_set(&r, q->retention_start, &storage);
+    retention_cut_set(&r, q->retention_cut, &cut_storage);
     const enum err err = write_if_changed(e, q, &r);
     buf_release(&storage);
+    buf_release(&cut_storage);
     return err;
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/number.h"
 #include "engine/admin/backlog.h"
+#include "engine/admin/policy_removals.h"
 #include "engine/admin/seek/archive_masks.h"
 #include "engine/admin/topology/topology.h"
 #include "engine/delivery/dead_letters/deferred_moves.h"
@@ -83,10 +84,12 @@ enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
 struct update {
     struct queue *queue; /* NULL if it is new */
     struct record_queue image;
-    struct buf extensions, alert_state; /* storage for the image */
+    struct buf extensions, alert_state, retention_cut; /* storage for the image */
+    struct policy_removals removals;
     enum queue_change change;
     bool changes_policy;
     const char *audit_result; /* NULL: no entry, as for a protocol's modification time */
+    struct buf result;        /* storage for it */
 };
 
 static enum err check_config(const struct engine *e, const struct queue *q, struct span name,
@@ -145,7 +148,32 @@ static enum err plan_policy(struct engine *e, const struct queue_config *config,
     return OK;
 }
 
+/* A discarded letter counts, because it may be restored. */
+static bool has_letters(const struct engine_state *st, const struct queue *q) {
+    for (const struct group *g = NULL; (g = group_next_in(st, q, g));)
+        if (g->dead.count + g->moved.count + g->in_flight > 0)
+            return true;
+    return q->count[STATE_DISCARDED] > 0;
+}
+
+static void plan_removals(struct engine *e, int64_t now, const struct queue_config *config,
+                          struct update *u) {
+    if (log_allows_format(e->log, 4) && policy_shortens_retention(u->queue, &u->image) &&
+        has_letters(&e->st, u->queue))
+        retention_cut_set(&u->image, (struct retention_cut){now, e->st.next_id}, &u->retention_cut);
+    struct record_queue after = u->image;
+    if (config->declaration)
+        queue_image_declare(&after, config->declaration);
+    u->removals = policy_removals_of(e, now, u->queue, &after);
+    buf_add_str(&u->result, u->audit_result);
+    policy_removals_describe(&u->removals, &u->result);
+    buf_add_byte(&u->result, 0);
+    u->audit_result = (const char *)u->result.p;
+}
+
 static void update_release(struct update *u) {
+    buf_release(&u->result);
+    buf_release(&u->retention_cut);
     buf_release(&u->extensions);
     buf_release(&u->alert_state);
 }
@@ -154,7 +182,11 @@ static void update_release(struct update *u) {
 static enum err plan_update(struct engine *e, int64_t now, struct span name,
                             const struct queue_config *config, struct update *u) {
     struct queue *q = queue_by_name(&e->st, name);
-    *u = (struct update){.queue = q, .extensions.max = SIZE_MAX, .alert_state.max = SIZE_MAX};
+    *u = (struct update){.queue = q,
+                         .extensions.max = SIZE_MAX,
+                         .alert_state.max = SIZE_MAX,
+                         .retention_cut.max = SIZE_MAX,
+                         .result.max = SIZE_MAX};
     enum err err = check_config(e, q, name, config);
     if (err != OK)
         return err;
@@ -167,6 +199,8 @@ static enum err plan_update(struct engine *e, int64_t now, struct span name,
         u->audit_result = "protocol settings";
     if (q && config->policy && (err = plan_policy(e, config, u)) != OK)
         return err;
+    if (q && u->audit_result)
+        plan_removals(e, now, config, u);
     u->change = !q || q->deleted_at ? QUEUE_CREATED
                 : u->audit_result   ? QUEUE_CHANGED
                                     : QUEUE_UNCHANGED;
@@ -201,7 +235,7 @@ enum err engine_queue_plan(struct engine *e, int64_t now, struct span queue,
     struct update u;
     const enum err err = plan_update(e, now, queue, config, &u);
     if (err == OK)
-        *ret = (struct queue_plan){u.change, retention_start_get(&u.image)};
+        *ret = (struct queue_plan){u.change, retention_start_get(&u.image), u.removals};
     update_release(&u);
     return err;
 }
@@ -270,6 +304,10 @@ enum err engine_queue_delete(struct engine *e, int64_t now, struct span queue, b
     r.dropping = true;
     buf_clear(&e->result);
     buf_printf(&e->result, "%s unfinished messages discarded", number_grouped(unfinished(q)).text);
+    const uint64_t restorable = q->count[STATE_DISCARDED] + q->not_returned;
+    if (unfinished(q) == 0 && restorable > 0)
+        buf_printf(&e->result, AUDIT_REMOVES "%s discarded or sent letters",
+                   number_grouped(restorable).text);
     buf_add_byte(&e->result, 0);
     const struct audit_entry entry =
         queue_audit_entry(&r, now, AUDIT_QUEUE_DELETED, act, (const char *)e->result.p);

@@ -1,6 +1,7 @@
 #include "engine/admin/retention.h"
 
 #include "base/clock.h"
+#include "engine/delivery/dead_letters/policy_discard.h"
 #include "engine/inspect/letter_expiry.h"
 #include "engine/inspect/search/letter_search.h"
 #include "engine/prefetch.h"
@@ -11,6 +12,8 @@
 #include "engine/store/copies.h"
 #include "engine/store/space.h"
 #include "engine/store/transition.h"
+
+#include <sys/param.h>
 
 /* The interval at which letters that consumers have returned are noticed. */
 #define RECHECK_MS 10000
@@ -87,11 +90,11 @@ static uint32_t trim_group(struct engine *e, struct queue *q, int64_t now, uint3
         if (!is_last && !retention_covers(q->retention_start, s, l)) /* the clock has moved back */
             over_at = TIME_NEVER;
         looked++;
-        if (over_at <= now)
-            removal_add(e, &removal, s);
-        else if (over_at < q->dead_trim_next_at)
-            q->dead_trim_next_at = over_at;
         q->dead_trim_after = place_of(l);
+        if (over_at > now)
+            q->dead_trim_next_at = MIN(q->dead_trim_next_at, over_at);
+        else if (!policy_discard_expired(e, q, s, now))
+            removal_add(e, &removal, s);
         i = is_last ? 0 : next_stored(st, g, q->dead_trim_after);
     }
     if (!i) {
@@ -145,7 +148,8 @@ static bool expire_oldest(struct engine *e, struct queue *owner, const struct le
             owner->moved_trim_at = due_at;
         return false;
     }
-    message_remove(e, s, ON_RETENTION);
+    if (!policy_discard_expired(e, owner, s, now))
+        message_remove(e, s, ON_RETENTION);
     return true;
 }
 

@@ -1,6 +1,5 @@
 /* What people do with one dead letter. Each is one frame: the change, and who did it and why. */
-#include "engine/redrive/letter_actions.h"
-
+#include "engine/delivery/dead_letters/policy_discard.h"
 #include "engine/inspect/letter_expiry.h"
 #include "engine/letters.h"
 #include "engine/masking.h"
@@ -15,6 +14,7 @@
 #include "engine/store/envelopes.h"
 #include "engine/store/find.h"
 #include "engine/store/letter_source.h"
+#include "engine/store/prefetch.h"
 #include "engine/store/transition.h"
 #include "model/content/edit.h"
 #include "model/content/exposure.h"
@@ -195,16 +195,6 @@ enum err engine_edit_content(struct engine *e, const struct message_view *letter
 
 /* -- ending it ------------------------------------------------------------------------------- */
 
-void discard_change(const struct engine *e, struct record_state *r, enum trigger trigger,
-                    int64_t now, enum discard_reason why, struct span text) {
-    r->image.is_retry |= r->image.state == STATE_PENDING; /* then undoing it makes it that again */
-    r->image.is_alone = false;
-    message_transition(e, r, trigger);
-    r->image.next_at = now + LIMIT_UNDISCARD_MS;
-    r->event.error_class = span_str(discard_reason_name(why));
-    r->event.error = text;
-}
-
 enum err engine_discard(struct engine *e, int64_t now, struct span queue, uint64_t id,
                         enum discard_reason why, const struct act *act) {
     uint32_t i;
@@ -253,16 +243,17 @@ enum err engine_undiscard(struct engine *e, int64_t now, struct span queue, uint
     struct audit_entry entry =
         letter_entry(e, queue, s, now, AUDIT_UNDISCARD, &who,
                      r.image.state == STATE_PENDING ? "pending again" : "dead again");
-    return emit_state_audited(e, LOG_USE_OPTIONAL, &r, &entry);
+    err = emit_state_audited(e, LOG_USE_OPTIONAL, &r, &entry);
+    queue_keep_surplus(queue_at(&e->st, s->queue));
+    return err;
 }
 
-/* -- taking back what a job did --------------------------------------------------------------- */
+/* -- taking back what a job or a policy change did -------------------------------------------- */
 
 #define UNDONE_A_FRAME 500
 
-/* The next discarded letter of the job within the budget; 0 = none, or the next call looks further. */
-static uint32_t next_discarded(struct engine *e, const struct job *j, struct undo *u,
-                               struct time_budget *budget) {
+/* The next letter to restore within the budget; 0 = none, or the next call looks further. */
+static uint32_t next_discarded(struct engine *e, struct undo *u, struct time_budget *budget) {
     struct engine_state *st = &e->st;
     for (; u->queue <= st->queue_count; u->queue++, u->arrival = 0) {
         const struct queue *q = queue_at(st, u->queue);
@@ -271,8 +262,13 @@ static uint32_t next_discarded(struct engine *e, const struct job *j, struct und
                (i = set_after(st, q, SET_DISCARDED, 0, u->arrival))) {
             const struct slot *s = slot_at(st, i);
             const struct letter *l = slot_letter(st, s);
+            uint32_t owned;
+            const bool reads = u->job == 0 && find_owned(e, u->policy_of, s->id, &owned) == OK;
+            if (reads && !message_prefetch_in_order(e, s, PREFETCH_HISTORY))
+                return 0;
+            budget_charge(budget, reads ? COST_CHANGE : 0);
             u->arrival = slot_arrival(st, s);
-            if (l && l->job == j->number)
+            if (u->job != 0 ? l && l->job == u->job : reads && is_discarded_by_policy(e, s))
                 return i;
         }
         if (!budget_take(budget, COST_VISIT))
@@ -285,22 +281,25 @@ static uint32_t next_discarded(struct engine *e, const struct job *j, struct und
 enum err engine_undo_discards(struct engine *e, int64_t now, const struct act *act,
                               struct undo *u) {
     const struct job *j = job_by_number(&e->st, u->job);
-    if (!j)
+    if (!j && u->policy_of.n == 0)
         return ERR_NO_JOB;
-    if (j->image.kind != JOB_DISCARD || !job_has_ended(j))
+    if (!j && !queue_by_name(&e->st, u->policy_of))
+        return ERR_NO_QUEUE;
+    if (j && (j->image.kind != JOB_DISCARD || !job_has_ended(j)))
         return ERR_WRONG_STATE;
     struct time_budget budget = {0}; /* without a clock, because each step has an audit entry */
     if (u->is_dry_run) {
-        while (next_discarded(e, j, u, &budget))
+        while (next_discarded(e, u, &budget))
             u->undone++;
         return OK;
     }
     struct act who = act_cut(act);
-    char result[48];
-    snprintf(result, sizeof result, "of discard %" PRIu32, u->job);
+    char result[48] = "of policy changes";
+    if (j)
+        snprintf(result, sizeof result, "of discard %" PRIu32, u->job);
     struct audit_entry entry = {.at = now,
                                 .action = AUDIT_UNDISCARD,
-                                .queue = j->image.queue_name,
+                                .queue = j ? j->image.queue_name : u->policy_of,
                                 .actor = who.actor,
                                 .reason = who.reason,
                                 .result = span_str(result)};
@@ -308,13 +307,14 @@ enum err engine_undo_discards(struct engine *e, int64_t now, const struct act *a
     size_t bytes = UNDONE_A_FRAME * one + audit_bytes(&entry);
     if (!log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
         return ERR_DISK_FULL;
-    uint32_t i = next_discarded(e, j, u, &budget);
+    uint32_t i = next_discarded(e, u, &budget);
     if (!i)
         return OK;
     log_frame_begin(e->log, bytes);
-    for (; i; i = entry.count < UNDONE_A_FRAME ? next_discarded(e, j, u, &budget) : 0) {
+    for (; i; i = entry.count < UNDONE_A_FRAME ? next_discarded(e, u, &budget) : 0) {
         struct record_state r = undiscarded(e, slot_at(&e->st, i), now, &who);
         append_state(e, &r);
+        queue_keep_surplus(queue_at(&e->st, slot_at(&e->st, i)->queue));
         entry.count++;
     }
     append_audit(e, &entry);

@@ -40,6 +40,23 @@ struct record_queue_amqp queue_undeclared(const struct queue *q, bool marks_temp
                                       .max_length = d.max_length};
 }
 
+void queue_image_declare(struct record_queue *r, const struct queue_declare *d) {
+    struct record_queue_amqp *a = &r->amqp;
+    r->has_amqp = true;
+    a->is_declared = true;
+    a->was_temporary = false;
+    a->durable = d->durable;
+    a->exclusive = d->exclusive;
+    a->auto_delete = d->auto_delete;
+    a->type = d->type;
+    a->settings = d->settings;
+    a->arguments = d->arguments;
+}
+
+enum queue_type queue_image_type(const struct record_queue *r) {
+    return r->amqp.type;
+}
+
 bool queue_is_exclusive(const struct queue *q) {
     return q->amqp && q->amqp->image.exclusive;
 }
@@ -74,31 +91,58 @@ void queue_compile_protection(struct engine_state *st, struct queue *q) {
     }
 }
 
+static struct queue_settings compile_amqp(const struct record_queue_amqp *a,
+                                          const struct pattern *pattern,
+                                          struct effective_policy *p) {
+    const struct queue_declare d = {.durable = a->durable,
+                                    .exclusive = a->exclusive,
+                                    .type = a->type,
+                                    .settings = a->settings,
+                                    .arguments = a->arguments};
+    const struct rabbitmq_sources sources = {.declaration = a->is_declared ? &d : NULL,
+                                             .pattern = pattern ? &pattern->settings : NULL,
+                                             .definition = pattern ? pattern->definition : NULL};
+    return rabbitmq_policy_compile(&sources, p);
+}
+
+static void compile_settings(const struct json *extensions, struct span extras,
+                             struct effective_policy *p) {
+    policy_extensions_compile(extensions, p);
+    servicebus_settings_compile(extras, p);
+    pubsub_settings_compile(extras, p);
+    sqs_settings_compile(extras, p);
+    push_policy_compile(p);
+}
+
+struct effective_policy queue_preview_policy(const struct record_queue *r,
+                                             const struct json *extensions,
+                                             const struct pattern *pattern) {
+    struct effective_policy p = {.base = r->policy, .texts = r->texts};
+    effective_policy_reset(&p);
+    if (pattern || r->amqp.is_declared)
+        (void)compile_amqp(&r->amqp, pattern, &p);
+    compile_settings(extensions, r->extras, &p);
+    return p;
+}
+
+static bool is_same_limit(const struct ready_limit *a, const struct ready_limit *b) {
+    return a->messages == b->messages && a->bytes == b->bytes && a->overflow == b->overflow &&
+           a->drops_returned == b->drops_returned && a->counts_delayed == b->counts_delayed;
+}
+
 void queue_compile_policy(struct engine_state *st, struct queue *q, const struct pattern *pattern) {
     int64_t idle_expiry_ms = q->effective.idle_expiry_ms;
     int64_t keep_sent_ms = q->effective.keep_sent_ms;
     int64_t attempt_max_ms = q->effective.attempt_max_ms;
+    const struct ready_limit limit = q->effective.ready;
     effective_policy_reset(&q->effective);
     if (pattern || q->amqp) {
         struct queue_amqp *a = need_amqp(q);
-        const struct queue_declare d = {.durable = a->image.durable,
-                                        .exclusive = a->image.exclusive,
-                                        .type = a->image.type,
-                                        .settings = a->image.settings,
-                                        .arguments = a->image.arguments};
-        const struct rabbitmq_sources sources = {.declaration = a->image.is_declared ? &d : NULL,
-                                                 .pattern = pattern ? &pattern->settings : NULL,
-                                                 .definition =
-                                                     pattern ? pattern->definition : NULL};
         a->pattern = pattern ? pattern->number : 0;
         q->effective.pattern = pattern ? pattern->image.policy.name : (struct span){0};
-        a->merged = rabbitmq_policy_compile(&sources, &q->effective);
+        a->merged = compile_amqp(&a->image, pattern, &q->effective);
     }
-    policy_extensions_compile(q->extensions, &q->effective);
-    servicebus_settings_compile(q->extras, &q->effective);
-    pubsub_settings_compile(q->extras, &q->effective);
-    sqs_settings_compile(q->extras, &q->effective);
-    push_policy_compile(&q->effective);
+    compile_settings(q->extensions, q->extras, &q->effective);
     queue_compile_protection(st, q);
     st->topology.has_had_archives |= q->effective.archive.is_set;
     st->topology.has_had_error_queues |= q->effective.is_error_queue;
@@ -110,6 +154,8 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
     if (attempt_max_ms > 0 || q->effective.attempt_max_ms > 0) /* `push` also affects the limit */
         queue_plan_deliveries(st, q);
     queue_note_length(st, q);
+    if (!is_same_limit(&limit, &q->effective.ready))
+        queue_keep_surplus(q);
     queue_note_forwarding(st, q);
 }
 

@@ -6,6 +6,7 @@
 #include "model/policy/effective_policy.h"
 
 struct engine_state;
+struct json;
 struct pattern;
 struct queue;
 
@@ -18,12 +19,20 @@ bool queue_is_exclusive(const struct queue *q);
 struct record_queue_amqp queue_undeclared(const struct queue *q, bool marks_temporary);
 /* The spans of `d` must live as long as the queue's texts. */
 void queue_set_declaration(struct queue *q, const struct record_queue_amqp *d);
+/* Adds a declaration to a queue's record, which borrows its spans. */
+void queue_image_declare(struct record_queue *r, const struct queue_declare *d);
+/* For matching pattern policies. */
+enum queue_type queue_image_type(const struct record_queue *r);
 /* Counts messages that were discarded without a dead letter. */
 void queue_count_evicted(struct queue *q, uint64_t expired, uint64_t over_length);
 void queue_release_declaration(struct queue *q);
 
 /* Recompiles q->effective. `pattern` is the matching pattern policy, or NULL. */
 void queue_compile_policy(struct engine_state *st, struct queue *q, const struct pattern *pattern);
+/* The limits and retention that a queue with this record would have. The result borrows from all arguments. */
+struct effective_policy queue_preview_policy(const struct record_queue *r,
+                                             const struct json *extensions,
+                                             const struct pattern *pattern);
 /* For display: that pattern policy, and its settings merged with the declaration's. */
 const struct pattern *queue_pattern(const struct engine_state *st, const struct queue *q);
 struct queue_settings queue_merged_settings(const struct queue *q);

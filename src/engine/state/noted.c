@@ -63,6 +63,10 @@ void queue_note_length(struct engine_state *st, struct queue *q) {
     q->has_cold_claim = false;
 }
 
+void queue_keep_surplus(struct queue *q) {
+    q->keeps_surplus = loses_head(q);
+}
+
 struct queue *state_over(struct engine_state *st) {
     struct queue_numbers *l = &st->topology.over;
     while (l->count > 0) {
@@ -70,7 +74,7 @@ struct queue *state_over(struct engine_state *st) {
         if (q && loses_head(q))
             return q;
         if (q)
-            q->on_over_list = false;
+            q->on_over_list = q->keeps_surplus = false;
         l->count--;
     }
     return NULL;

@@ -14,6 +14,8 @@ uint64_t queue_length_bytes(const struct queue *q);
 bool queue_length_allows(const struct queue *q, uint64_t messages, uint64_t bytes);
 /* Up to which lane its length may take what is ready. */
 enum lane queue_last_lane_to_lose(const struct queue *q);
+/* Until the queue is within its length limit again, the messages that it drops can be restored. Not durable. */
+void queue_keep_surplus(struct queue *q);
 /* Notes it when it is longer than its settings allow and drops what is too much. */
 void queue_note_length(struct engine_state *st, struct queue *q);
 void queue_note_forwarding(struct engine_state *st, struct queue *q); /* if it has forward_to */

@@ -3,6 +3,7 @@
 #include "base/json_member.h"
 
 #define MEMBER "retention_start"
+#define CUT_MEMBER "retention_cut"
 
 struct letter_place retention_start_get(const struct record_queue *r) {
     struct json *state = json_parse_stored(r->alert_state);
@@ -17,18 +18,31 @@ struct letter_place retention_start_get(const struct record_queue *r) {
     return is_first ? start : legacy;
 }
 
-void retention_start_set(struct record_queue *r, struct letter_place start, struct buf *storage) {
+/* Begins a copy of the object without one member. */
+static void begin_without(const struct record_queue *r, const char *member, struct json_writer *w,
+                          struct buf *storage) {
     struct json *state = json_parse_stored(r->alert_state);
-    struct json_writer w;
-    json_writer_init(&w, storage);
-    json_begin(&w, '{');
+    json_writer_init(w, storage);
+    json_begin(w, '{');
     for (size_t i = 0; i < json_count(state); i++) {
-        if (span_equal_str(json_name_at(state, i), MEMBER))
+        if (span_equal_str(json_name_at(state, i), member))
             continue;
-        member_put_name(&w, json_name_at(state, i));
-        json_put_value(&w, json_member_at(state, i));
+        member_put_name(w, json_name_at(state, i));
+        json_put_value(w, json_member_at(state, i));
     }
     json_free(state);
+}
+
+static void finish(struct record_queue *r, struct json_writer *w, struct buf *storage) {
+    json_end(w, '}');
+    if (span_equal_str(buf_span(storage), "{}"))
+        buf_clear(storage);
+    r->alert_state = buf_span(storage);
+}
+
+void retention_start_set(struct record_queue *r, struct letter_place start, struct buf *storage) {
+    struct json_writer w;
+    begin_without(r, MEMBER, &w, storage);
     if (start.dead_seq != 0) {
         json_name(&w, MEMBER);
         json_begin(&w, '{');
@@ -39,9 +53,29 @@ void retention_start_set(struct record_queue *r, struct letter_place start, stru
         member_put_number(&w, "dead_seq", start.dead_seq);
         json_end(&w, '}');
     }
-    json_end(&w, '}');
-    if (span_equal_str(buf_span(storage), "{}"))
-        buf_clear(storage);
-    r->alert_state = buf_span(storage);
+    finish(r, &w, storage);
     r->legacy_retention_start = (struct letter_place){0};
+}
+
+struct retention_cut retention_cut_get(const struct record_queue *r) {
+    struct json *state = json_parse_stored(r->alert_state);
+    const struct json *member = json_get(state, CUT_MEMBER);
+    const struct retention_cut cut = {member_integer(member, "at", 0),
+                                      (uint64_t)member_integer(member, "next_id", 0)};
+    json_free(state);
+    return cut;
+}
+
+void retention_cut_set(struct record_queue *r, struct retention_cut cut, struct buf *storage) {
+    struct json_writer w;
+    begin_without(r, CUT_MEMBER, &w, storage);
+    if (cut.next_id != 0) {
+        json_name(&w, CUT_MEMBER);
+        json_begin(&w, '{');
+        json_name(&w, "at");
+        json_put_i64(&w, cut.at);
+        member_put_number(&w, "next_id", cut.next_id);
+        json_end(&w, '}');
+    }
+    finish(r, &w, storage);
 }

@@ -1,5 +1,5 @@
-/* The start of a queue's retention (engine/retention.h) in its record. It is a member of the JSON object `alert_state`, where
- * release 0.4 ignores it; that release refuses the field in which 0.5 stored it. Pure functions. */
+/* The start of a queue's retention (engine/retention.h) and its last shortening, in its record. They are members of the JSON object
+ * `alert_state`, where earlier releases ignore them; 0.4 refuses the field in which 0.5 stored the start. Pure functions. */
 #pragma once
 
 #include "log/record.h"
@@ -12,3 +12,12 @@
 struct letter_place retention_start_get(const struct record_queue *r);
 /* Keeps the other members; zero removes the start. `storage` must be empty, and then holds r->alert_state. */
 void retention_start_set(struct record_queue *r, struct letter_place start, struct buf *storage);
+
+/* The last change that shortened the retention while the queue had dead letters; zero if there was none. */
+struct retention_cut {
+    int64_t at;
+    uint64_t next_id; /* messages with lower ids were stored at that time */
+};
+/* As for the start. */
+struct retention_cut retention_cut_get(const struct record_queue *r);
+void retention_cut_set(struct record_queue *r, struct retention_cut cut, struct buf *storage);

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/state/retention_start.h"
+#include "model/policy/policy_removal.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -171,6 +172,11 @@ static void count_death(const struct engine_state *st, struct queue *q,
     q->muted_deaths += g != NULL && g->image.rules.is_muted;
 }
 
+bool event_is_policy_discard(const struct record_event *event, const char *text) {
+    return event->event == EVENT_DISCARDED && span_equal_str(event->worker, POLICY_DISCARD_ACTOR) &&
+           span_equal_str(event->error, text);
+}
+
 static void count_event(const struct engine_state *st, struct queue *q,
                         const struct record_state *r) {
     bool was_redriven = r->image.has_letter && r->image.letter.redrive_count > 0;
@@ -201,6 +207,9 @@ static void count_event(const struct engine_state *st, struct queue *q,
         break;
     case EVENT_DISCARDED:
         q->ledger.discarded++;
+        q->ledger.expired += event_is_policy_discard(&r->event, POLICY_DISCARD_RETENTION);
+        if (event_is_policy_discard(&r->event, POLICY_DISCARD_LENGTH))
+            queue_count_evicted(q, 0, 1);
         break;
     case EVENT_UNDISCARDED:
         q->ledger.discarded--;
@@ -285,6 +294,7 @@ static void apply_retention(struct queue *q, const struct record_queue *r) {
         q->dead_trim_group = 0;
     }
     q->retention_start = start;
+    q->retention_cut = retention_cut_get(r);
 }
 
 void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t position,

@@ -53,6 +53,7 @@
 #include "engine/state/queue_table.h"
 #include "engine/state/renumbered.h"
 #include "engine/state/report_table.h"
+#include "engine/state/retention_start.h"
 #include "engine/state/retry_causes.h"
 #include "engine/state/runs.h"
 #include "engine/state/seen.h"
@@ -318,6 +319,7 @@ struct queue {
     uint32_t paused_by_bytes, pause_reason_bytes;
     struct backlog_change backlog_change;
     struct letter_place retention_start; /* engine/retention.h */
+    struct retention_cut retention_cut;
     /* state.c, runs.c: totals */
     struct ledger ledger;
     uint64_t deliveries, failures, alone_claims;
@@ -378,6 +380,7 @@ struct queue {
 
     /* noted.c */
     bool on_over_list;    /* its length must be checked */
+    bool keeps_surplus;   /* see queue_keep_surplus */
     bool has_cold_claim;  /* a consumer waits for a prefetch, so the length limit waits too */
     bool on_expires_list; /* its time to live without a use has changed */
     bool on_unrouted_list, on_forwarding_list;
@@ -547,3 +550,6 @@ static inline bool queue_has_successes(const struct queue *q) {
 /* Owners in the timer heap. */
 #define TIMER_OF_QUEUE 0x80000000U
 #define TIMER_OF_JOB 0x40000000U
+
+/* `text` is one of those in model/policy/policy_removal.h. */
+bool event_is_policy_discard(const struct record_event *event, const char *text);

@@ -404,14 +404,13 @@ static bool goes_before(const struct pattern *a, const struct pattern *b) {
                                       : span_compare(p->name, q->name) < 0;
 }
 
-/* The one that holds for the queue (or exchange) of that scoped name. */
-static const struct pattern *pattern_for(struct engine_state *st, struct span scoped, bool is_queue,
-                                         enum queue_type type) {
+const struct pattern *pattern_among(struct engine_state *st, struct pattern_list list,
+                                    struct span scoped, bool is_queue, enum queue_type type) {
     const struct pattern *best = NULL;
     struct span vhost, name;
     scope_split(scoped, &vhost, &name);
-    for (uint32_t i = 0; i < st->topology.pattern_count; i++) {
-        const struct pattern *p = st->topology.patterns[i];
+    for (uint32_t i = 0; i < list.count; i++) {
+        const struct pattern *p = list.items[i];
         enum policy_applies a = p->image.policy.applies;
         if (is_queue ? !rabbitmq_policy_applies(a, type)
                      : a != APPLIES_ALL && a != APPLIES_EXCHANGES)
@@ -422,6 +421,12 @@ static const struct pattern *pattern_for(struct engine_state *st, struct span sc
             best = p;
     }
     return best;
+}
+
+const struct pattern *pattern_for(struct engine_state *st, struct span scoped, bool is_queue,
+                                  enum queue_type type) {
+    const struct pattern_list all = {st->topology.patterns, st->topology.pattern_count};
+    return pattern_among(st, all, scoped, is_queue, type);
 }
 
 /* -- settings that follow -------------------------------------------------------------------- */
@@ -454,14 +459,14 @@ static void take_all_settings(struct engine_state *st) {
             exchange_take_settings(st, exchange_at(st, i));
 }
 
-static void pattern_destroy(struct pattern *p) {
+void pattern_destroy(struct pattern *p) {
     expression_free(p->expression);
     json_free(p->definition);
     free(p->texts);
     free(p);
 }
 
-static struct pattern *pattern_of(const struct record_pattern *r, uint64_t position, size_t bytes) {
+struct pattern *pattern_of(const struct record_pattern *r, uint64_t position, size_t bytes) {
     struct pattern *p = mem_alloc(sizeof *p);
     struct span texts[PATTERN_SPANS];
     record_pattern_spans(r, texts);

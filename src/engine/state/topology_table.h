@@ -146,6 +146,18 @@ bool queues_share_exchange(const struct engine_state *st, const struct queue *a,
                            const struct queue *b);
 /* All that lead to this queue go with it. */
 void queue_lose_bindings(struct engine_state *st, const struct queue *q);
+/* A compiled copy that is not in the table. */
+struct pattern *pattern_of(const struct record_pattern *r, uint64_t position, size_t bytes);
+void pattern_destroy(struct pattern *p);
+struct pattern_list {
+    struct pattern **items;
+    uint32_t count;
+};
+/* The policy that applies to the queue or exchange with that scoped name, or NULL. */
+const struct pattern *pattern_for(struct engine_state *st, struct span scoped, bool is_queue,
+                                  enum queue_type type);
+const struct pattern *pattern_among(struct engine_state *st, struct pattern_list list,
+                                    struct span scoped, bool is_queue, enum queue_type type);
 struct pattern *pattern_by_number(const struct engine_state *st, uint32_t number);
 struct pattern *pattern_by_name(const struct engine_state *st, struct span vhost, struct span name);
 struct record_binding binding_image(const struct engine_state *st, const struct binding *b);

@@ -360,6 +360,16 @@ void message_transition(const struct engine *e, struct record_state *r, enum tri
     }
 }
 
+void discard_change(const struct engine *e, struct record_state *r, enum trigger trigger,
+                    int64_t now, enum discard_reason why, struct span text) {
+    r->image.is_retry |= r->image.state == STATE_PENDING; /* then undoing it makes it that again */
+    r->image.is_alone = false;
+    message_transition(e, r, trigger);
+    r->image.next_at = now + LIMIT_UNDISCARD_MS;
+    r->event.error_class = span_str(discard_reason_name(why));
+    r->event.error = text;
+}
+
 void change_count_late_failure(struct record_state *r, uint32_t job) {
     assert(image_phase(&r->image) == PHASE_DEAD && r->job_was == JOB_PART_NONE);
     r->image.letter.job = job;

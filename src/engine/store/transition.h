@@ -63,6 +63,9 @@ bool trigger_is_possible(enum trigger trigger, enum message_phase phase);
 /* Sets the phase, the part in the job and the job's outcome of `r`, which change_of began. Call it once, after the event is
  * complete. */
 void message_transition(const struct engine *e, struct record_state *r, enum trigger trigger);
+/* Makes a change a discard, with ON_DISCARD or ON_CANCEL. */
+void discard_change(const struct engine *e, struct record_state *r, enum trigger trigger,
+                    int64_t now, enum discard_reason why, struct span text);
 /* After ON_FAILURE of a message in no job: turns one of this job's successes into a failure (late_failure.h). */
 void change_count_late_failure(struct record_state *r, uint32_t job);
 /* Sets only the phase: for a new message, whose image starts as live, and for ON_OUTBOUND. */

@@ -111,6 +111,27 @@ function SettingField({
   );
 }
 
+const REMOVED: Record<string, string> = { dead: 'dead letter', succeeded: 'succeeded message', sent: 'sent letter' };
+
+function RemovalNotice({ queue, kind, at_once, within_day, lower_bound, restorable }: Schema['PolicyRemoval']) {
+  const noun = REMOVED[kind] ?? 'pending message';
+  const amounts = [at_once > 0 && `${count(at_once, noun)} at once`, within_day > 0 && `${count(within_day, noun)} within a day`];
+  return (
+    <Notice tone="warn">
+      This change removes {lower_bound && 'at least '}
+      {amounts.filter(Boolean).join(' and ')}
+      {kind === 'idle' && ' if the queue stays unused'}.{' '}
+      {restorable ? (
+        <>
+          To undo that within 24 hours, correct the setting and run <code>nixie undiscard {queue} --policy</code>.
+        </>
+      ) : (
+        'This cannot be undone.'
+      )}
+    </Notice>
+  );
+}
+
 export function SettingsDialog({ queue }: { queue: Queue }) {
   const focus = useQuery().id;
   const [opened] = useState(queue);
@@ -121,10 +142,16 @@ export function SettingsDialog({ queue }: { queue: Queue }) {
   const isChanged = Object.keys(body).length > 0;
   const preview = useResource(format(body), async () =>
     isChanged
-      ? ((await request('patch', '/queues/{queue}', { queue: queue.queue, dry_run: true }, { body })) as Schema['PolicyStand'])
+      ? ((await request(
+          'patch',
+          '/queues/{queue}',
+          { queue: queue.queue, dry_run: true, removals: true },
+          { body },
+        )) as Schema['PolicyStand'])
       : null,
   );
   const discards = preview.data?.discards ?? 0;
+  const removals = preview.data?.removals ?? [];
   const focusesJson =
     focus != null &&
     !Object.values(SECTIONS)
@@ -140,7 +167,7 @@ export function SettingsDialog({ queue }: { queue: Queue }) {
       title={`Settings of ${queue.queue}`}
       wide
       confirm={discards ? `Save and delete ${count(discards, 'dead letter')}` : 'Save'}
-      danger={discards > 0}
+      danger={removals.length > 0}
       disabled={objectError(text) ?? (isChanged ? !preview.data && statusText(preview) : 'No changes yet.')}
       submit={submit}
     >
@@ -170,9 +197,9 @@ export function SettingsDialog({ queue }: { queue: Queue }) {
         />
       </details>
       <Diff before={format(original)} after={format(draft)} />
-      {discards > 0 && (
-        <Notice tone="warn">This retention immediately deletes {count(discards, 'dead letter')}. They cannot be restored.</Notice>
-      )}
+      {removals.map((removal) => (
+        <RemovalNotice key={removal.kind} {...removal} />
+      ))}
       {queue.etag !== opened.etag && (
         <>
           <Notice tone="warn">Someone else made these changes after you opened this dialog:</Notice>

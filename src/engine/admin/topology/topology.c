@@ -1,6 +1,7 @@
 #include "engine/admin/topology/topology.h"
 
 #include "base/mem.h"
+#include "engine/admin/policy_removals.h"
 #include "engine/admin/queues.h"
 #include "engine/admin/seek/archive_masks.h"
 #include "engine/delivery/failure.h"
@@ -8,6 +9,7 @@
 #include "engine/delivery/settle.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/republish.h"
+#include "engine/pattern_draft.h"
 #include "engine/publish/topic_keys.h"
 #include "engine/publish/vacate.h"
 #include "engine/store/append.h"
@@ -388,6 +390,24 @@ enum err engine_queue_amqp(const struct engine *e, struct span queue, struct que
     return OK;
 }
 
+/* A declaration is audited only if its length limit drops stored messages. `q` is NULL for a new queue. */
+static void emit_declaration(struct engine *e, int64_t now, const struct queue *q,
+                             const struct record_queue *r) {
+    const struct policy_removals removals =
+        q ? policy_removals_of(e, now, q, r) : (struct policy_removals){0};
+    if (removals.of[REMOVAL_OVERFLOW].at_once > 0) {
+        buf_clear(&e->result);
+        buf_add_str(&e->result, "declared");
+        policy_removals_describe(&removals, &e->result);
+        buf_add_byte(&e->result, 0);
+        const struct act act = {.actor = span_str("system")};
+        if (emit_queue_audited(e, r, now, AUDIT_QUEUE_CHANGED, &act, (const char *)e->result.p) ==
+            OK)
+            return;
+    }
+    emit_queue(e, r);
+}
+
 enum err engine_queue_declare(struct engine *e, int64_t now, const struct queue_declare *d,
                               bool *ret_created) {
     assert(d->name.n > 0 && d->name.n <= LIMIT_QUEUE_NAME);
@@ -406,20 +426,11 @@ enum err engine_queue_declare(struct engine *e, int64_t now, const struct queue_
     if (was_deleted && !queue_bring_back(e, q))
         return ERR_DISK_FULL;
     struct record_queue r = q ? queue_image(q) : new_queue(e, now, d->name, NULL, NULL);
-    struct record_queue_amqp *a = &r.amqp;
-    r.has_amqp = true;
-    a->is_declared = true;
-    a->was_temporary = false;
-    a->durable = d->durable;
-    a->exclusive = d->exclusive;
-    a->auto_delete = d->auto_delete;
-    a->type = d->type;
-    a->settings = d->settings;
-    a->arguments = d->arguments;
+    queue_image_declare(&r, d);
     /* Consumers declare a queue before they read it, even if another protocol created it. */
     if (!log_has_room(e->log, q && !was_deleted ? LOG_USE_SETTLE : LOG_USE_ACCEPT, queue_bytes(&r)))
         return ERR_DISK_FULL;
-    emit_queue(e, &r);
+    emit_declaration(e, now, q, &r);
     if (q)
         jobs_wake_for_room(&e->st, q);
     (void)relieve(e, now);
@@ -439,6 +450,33 @@ static struct audit_entry policy_entry(int64_t now, enum audit_action action, st
                                 .result = name};
 }
 
+static void add_removals(void *ctx, struct span queue, const struct policy_removals *removals) {
+    struct policy_removals *sum = ctx;
+    (void)queue;
+    for (size_t kind = 0; kind < REMOVAL_KIND_COUNT; kind++) {
+        sum->of[kind].at_once += removals->of[kind].at_once;
+        sum->of[kind].within_day += removals->of[kind].within_day;
+        sum->of[kind].is_lower_bound |= removals->of[kind].is_lower_bound;
+    }
+}
+
+/* Adds the messages that the change removes to its entry, in e->result. `p` is NULL for a deletion. */
+static void note_removals(struct engine *e, const struct pattern_policy *p,
+                          struct audit_entry *entry) {
+    struct pattern_draft draft = {0};
+    if (p)
+        pattern_draft_put(&draft, p);
+    else
+        pattern_draft_delete(&draft, entry->scope, entry->result);
+    struct policy_removals sum = {0};
+    engine_pattern_removals(e, entry->at, &draft, add_removals, &sum);
+    pattern_draft_release(&draft);
+    buf_clear(&e->result);
+    buf_add_span(&e->result, entry->result);
+    policy_removals_describe(&sum, &e->result);
+    entry->result = buf_span(&e->result);
+}
+
 enum err engine_pattern_policy_put(struct engine *e, int64_t now, const struct pattern_policy *p,
                                    const struct act *act) {
     if (!engine_vhost_is_there(e, p->vhost))
@@ -455,6 +493,7 @@ enum err engine_pattern_policy_put(struct engine *e, int64_t now, const struct p
                                      .policy = *p};
     struct act who = act_cut(act);
     struct audit_entry entry = policy_entry(now, AUDIT_POLICY_CHANGED, p->vhost, p->name, &who);
+    note_removals(e, p, &entry);
     size_t bytes = pattern_bytes(&r) + audit_bytes(&entry);
     if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
         return ERR_DISK_FULL;
@@ -473,6 +512,7 @@ enum err engine_pattern_policy_delete(struct engine *e, int64_t now, struct span
         return ERR_NO_POLICY;
     struct act who = act_cut(act);
     struct audit_entry entry = policy_entry(now, AUDIT_POLICY_DELETED, vhost, name, &who);
+    note_removals(e, NULL, &entry);
     size_t bytes = number_bytes() + audit_bytes(&entry);
     if (!has_room(e, bytes))
         return ERR_DISK_FULL;

@@ -1,5 +1,6 @@
 #include "engine/delivery/dead_letters/death.h"
 
+#include "engine/delivery/dead_letters/policy_discard.h"
 #include "engine/delivery/dead_letters/target.h"
 #include "engine/delivery/dead_letters/unrouted.h"
 #include "engine/delivery/guard.h"
@@ -135,7 +136,8 @@ void emit_death(struct engine *e, struct record_state *r, uint32_t slot, int64_t
             emit_state(e, r);
     } else if (trigger_removes(trigger, slot_phase(&e->st, s))) {
         end_note(q, false, r->image.deliveries);
-        message_remove(e, s, trigger);
+        if (trigger != ON_DROP_OVERFLOW || !policy_discard_overflow(e, s, now, &facts))
+            message_remove(e, s, trigger);
     } else {
         end_note(q, false, r->image.deliveries);
         message_transition(e, r, t.count > 0 ? target_failure_trigger(e, s, now, &t) : trigger);

@@ -8,7 +8,6 @@
 #include "engine/letters.h"
 #include "engine/messages.h"
 #include "engine/redrive/jobs/jobs.h"
-#include "engine/redrive/letter_actions.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
 #include "engine/store/find.h"

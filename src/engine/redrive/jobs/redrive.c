@@ -10,7 +10,6 @@
 #include "engine/redrive/jobs/jobs.h"
 #include "engine/redrive/jobs/order.h"
 #include "engine/redrive/jobs/pacing.h"
-#include "engine/redrive/letter_actions.h"
 #include "engine/redrive/resend.h"
 #include "engine/redrive/sources/lanes.h"
 #include "engine/store/append.h"

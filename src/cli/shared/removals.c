@@ -1,0 +1,132 @@
+#include "cli/shared/removals.h"
+
+#include "base/json_member.h"
+#include "base/number.h"
+#include "cli/ask.h"
+#include "cli/text.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+static const struct wording {
+    const char *kind, *noun, *suffix;
+} WORDINGS[] = {
+    {"dead", "dead letter", ""},
+    {"overflow", "pending message", " because of the length limit"},
+    {"succeeded", "succeeded message", ""},
+    {"sent", "sent letter", ""},
+    {"idle", "pending message", " if the queue stays unused"},
+    {NULL, "message", ""},
+};
+
+static void add_shell_word(struct span word, struct buf *out) {
+    bool is_plain = true;
+    for (size_t i = 0; i < word.n; i++)
+        is_plain &= isalnum(word.p[i]) || strchr("._-/:", word.p[i]) != NULL;
+    buf_add_str(out, is_plain ? "" : "'");
+    for (size_t i = 0; i < word.n; i++)
+        buf_add_span(out, word.p[i] == '\'' ? span_str("'\"'\"'") : span_of(word.p + i, 1));
+    buf_add_str(out, is_plain ? "" : "'");
+}
+
+static void warn(const struct cli *cli, struct span queue, const struct buf *text) {
+    struct buf line = {.max = SIZE_MAX};
+    text_escape(queue, TEXT_ONE_LINE, &line);
+    buf_add_str(&line, ": ");
+    text_escape(buf_span(text), TEXT_ONE_LINE, &line);
+    (void)fflush(stdout);
+    cli_error(cli, "warning: %.*s", (int)line.n, (const char *)line.p);
+    buf_release(&line);
+}
+
+static void report_one(const struct cli *cli, const struct json *removal) {
+    const struct wording *w = WORDINGS;
+    while (w->kind != NULL && !span_equal_str(reply_text(removal, "kind"), w->kind))
+        w++;
+    const struct span queue = reply_text(removal, "queue");
+    const uint64_t at_once = (uint64_t)reply_number(removal, "at_once", 0);
+    const uint64_t later = (uint64_t)reply_number(removal, "within_day", 0);
+    const uint64_t first = at_once > 0 ? at_once : later;
+    const bool is_restorable = member_is_true(removal, "restorable");
+    struct buf text = {.max = SIZE_MAX};
+    buf_printf(&text, "this change %s %s%s %s%s",
+               is_restorable ? "discards" : "permanently deletes",
+               member_is_true(removal, "lower_bound") ? "at least " : "",
+               number_grouped(first).text, w->noun, first == 1 ? "" : "s");
+    if (at_once > 0 && later > 0)
+        buf_printf(&text, " at once, and %s more", number_grouped(later).text);
+    buf_printf(&text, "%s%s", later > 0 ? " within a day" : "", w->suffix);
+    if (is_restorable) {
+        buf_add_str(
+            &text, "; to undo that within 24 hours, correct the setting and run: nixie undiscard ");
+        add_shell_word(queue, &text);
+        buf_add_str(&text, " --policy");
+    }
+    warn(cli, queue, &text);
+    buf_release(&text);
+}
+
+bool removals_report(const struct cli *cli, const struct json *reply) {
+    const struct json *removals = json_get(reply, "removals");
+    const size_t count = json_is(removals, JSON_ARRAY) ? json_count(removals) : 0;
+    for (size_t i = 0; i < count; i++)
+        report_one(cli, json_at(removals, i));
+    return count > 0;
+}
+
+static void run_dry(struct remote *r, const struct remote *change, const char *method,
+                    bool lists_removals) {
+    remote_begin(r);
+    buf_add_span(&r->path, buf_span(&change->path));
+    buf_add_span(&r->body, buf_span(&change->body));
+    remote_query(r, "dry_run", "true");
+    remote_query(r, "removals", lists_removals ? "true" : NULL);
+    remote_run(r, method, 0);
+}
+
+/* Up to release 0.7, a server counts only dead letters, and cannot restore them. */
+static bool preview_on_older_server(struct remote *r, const struct remote *change,
+                                    const char *method) {
+    run_dry(r, change, method, false);
+    const int64_t count = reply_number(r->reply, "discards", 0);
+    if (count <= 0)
+        return false;
+    struct buf text = {.max = SIZE_MAX};
+    buf_printf(&text, "this change permanently deletes %s dead letter%s",
+               number_grouped((uint64_t)count).text, count == 1 ? "" : "s");
+    warn(r->cli, span_str(change->queue), &text);
+    buf_release(&text);
+    return true;
+}
+
+bool removals_preview_queue(const struct remote *change, const char *method) {
+    struct remote r;
+    remote_init(&r, change->cli);
+    r.repeats_writes = true;
+    run_dry(&r, change, method, true);
+    const bool removes = r.status == 422 ? preview_on_older_server(&r, change, method)
+                                         : removals_report(r.cli, r.reply);
+    remote_release(&r);
+    return removes;
+}
+
+bool removals_preview_pattern(const struct cli *cli, struct span policy) {
+    struct remote r;
+    remote_init(&r, cli);
+    r.repeats_writes = true;
+    remote_begin(&r);
+    buf_add_str(&r.path, "/definitions?dry_run=true");
+    buf_printf(&r.body, "{\"policies\":[%.*s]}", (int)policy.n, (const char *)policy.p);
+    remote_run(&r, "POST", 0);
+    const bool removes = removals_report(cli, r.reply);
+    remote_release(&r);
+    return removes;
+}
+
+/* A script that captures the output may have inherited the terminal as its input, and would hide the question. */
+int removals_confirm(const struct cli *cli, bool is_sure) {
+    const bool is_interactive = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+    return is_interactive && !is_sure ? ask_yes(cli, "Apply the change?") : -1;
+}
