@@ -1,5 +1,7 @@
 #include "backup/undo_points.h"
 
+#include "model/policy/policy_removal.h"
+
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -7,19 +9,45 @@
 /* A point this long after its predecessor begins a series. Among more than UNDO_POINTS_MAX in an hour, some do not. */
 #define SERIES_GAP_MS (5 * 60 * 1000)
 
+/* The start of the count that the server appends if a change removes stored messages, or NULL. */
+static const uint8_t *find_removals(struct span result) {
+    return result.n > 0 ? memmem(result.p, result.n, AUDIT_REMOVES, strlen(AUDIT_REMOVES)) : NULL;
+}
+
+static bool is_pattern_change(const struct audit_entry *a) {
+    return a->action == AUDIT_POLICY_CHANGED || a->action == AUDIT_POLICY_DELETED;
+}
+
+static const char *job_name(struct span kind) {
+    return span_equal_str(kind, job_kind_name(JOB_PURGE))     ? "purge"
+           : span_equal_str(kind, job_kind_name(JOB_DISCARD)) ? "discard"
+           : span_equal_str(kind, job_kind_name(JOB_CANCEL))  ? "cancellation"
+                                                              : NULL;
+}
+
 /* NULL for any other action. Applications delete empty queues routinely, and those deletions lose no message. */
 static const char *action_name(const struct audit_entry *a) {
-    if (a->action ==
-        AUDIT_QUEUE_DELETED) /* the result begins with the number of discarded messages */
-        return a->result.n > 0 && a->result.p[0] >= '1' && a->result.p[0] <= '9' ? "deletion"
-                                                                                 : NULL;
+    if (a->action == AUDIT_QUEUE_DELETED) {
+        /* The result begins with the number of discarded messages. */
+        const bool discards = a->result.n > 0 && a->result.p[0] >= '1' && a->result.p[0] <= '9';
+        return discards || find_removals(a->result) ? "deletion" : NULL;
+    }
+    if (a->action == AUDIT_QUEUE_CHANGED || is_pattern_change(a))
+        return find_removals(a->result) ? "policy change" : NULL;
     if (a->action == AUDIT_JOB_CREATED)
-        return span_equal_str(a->result, job_kind_name(JOB_PURGE)) ? "purge" : NULL;
+        return job_name(a->result);
     if ((a->action != AUDIT_DISCARD && a->action != AUDIT_REPLAY) || a->target != 0)
         return NULL;
     return span_starts_with(a->result, "purged")     ? "purge"
            : span_starts_with(a->result, "seek to ") ? "seek"
                                                      : NULL;
+}
+
+/* The queue or pattern policy of an action that has a name. */
+static struct span action_subject(const struct audit_entry *a) {
+    if (is_pattern_change(a))
+        return span_of(a->result.p, (size_t)(find_removals(a->result) - a->result.p));
+    return a->queue.n > 0 ? a->queue : span_str("all queues");
 }
 
 static void add_point(struct undo_points *u, const struct frame_stream *stream,
@@ -61,8 +89,8 @@ void undo_points_note(struct undo_points *u, const struct frame_stream *stream,
     if (name == NULL)
         return;
     char text[BACKUP_BEFORE_BYTES];
-    (void)snprintf(text, sizeof text, "%s of %.*s", name, (int)a->queue.n,
-                   (const char *)a->queue.p);
+    const struct span subject = action_subject(a);
+    (void)snprintf(text, sizeof text, "%s of %.*s", name, (int)subject.n, (const char *)subject.p);
     if (strcmp(text, u->latest) == 0) /* a further step of the same action */
         return;
     memcpy(u->latest, text, sizeof text);
