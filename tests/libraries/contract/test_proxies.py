@@ -69,7 +69,7 @@ class Table(contextlib.ExitStack):
 
     def read(self, jobs):
         messages = {cell: self.client.queue(cell).read(job) for cell, job in jobs.items()}
-        return {cell: (message["status"], message["deliveries"]) for cell, message in messages.items()}
+        return {cell: (message["status"], message.get("deliveries", 0)) for cell, message in messages.items()}
 
     def await_status(self, jobs, status="succeeded"):
         wait(lambda: all(state[0] == status or self.workers[cell].process.poll() is not None for cell, state in self.read(jobs).items()))
