@@ -61,6 +61,7 @@ static void encode(struct any_record r, struct encoded_record *ret) {
         record_event_spans(&r.history.event, ret->data);
     } else if (r.type == RECORD_RUN) {
         ret->meta_bytes = record_run_put(ret->meta, &r.run);
+        ret->data[0] = r.run.claim_id;
     } else if (r.type == RECORD_GONE || r.type == RECORD_JOB_LETTERS) {
         uint8_t meta[RECORD_GONE_META_MAX];
         ret->meta_bytes = r.type == RECORD_GONE ? record_gone_put(meta, &r.gone)
