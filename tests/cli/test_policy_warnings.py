@@ -64,6 +64,16 @@ def test_apply_counts_the_removals_of_its_topology(cli):
     assert "discards 2 pending messages" in done.stderr and counts(cli)["pending"] == 3
 
 
+def test_an_import_counts_the_removals_of_its_policies(cli):
+    cli.policy(protocols={"amqp": {"arguments": {}}})
+    cli.put("a", "b", "c")
+    definitions = json.dumps({"policies": [{"name": "imported", "pattern": f"^{cli.queue}$", "definition": {"max-length": 1}}]}).encode()
+    for flags, pending in (["--dry-run"], 3), ([], 1):
+        done = cli.run("import-rabbitmq", "-", *flags, stdin=definitions)
+        assert done.returncode == 0 and done.stderr.count("discards 2 pending messages") == 1 and counts(cli)["pending"] == pending
+    cli.ok("policy", "delete", "imported")
+
+
 def test_no_undo_is_promised_for_an_older_server(fake):
     old = fake(lambda _, path, __: (422, {}) if "removals" in path else (200, {"discards": 437}))
     done = old.cli.run("queues", "orders", "--set", "retention.dead_seconds=14")

@@ -5,6 +5,7 @@
 #include "cli/options.h"
 #include "cli/remote.h"
 #include "cli/shared/carried.h"
+#include "cli/shared/removals.h"
 #include "model/rabbitmq/definitions.h"
 
 enum { FILE_BYTES_MAX = LIMIT_BODY_MOST };
@@ -13,7 +14,7 @@ static const char *const sections[] = {"vhosts", "policies", "exchanges",
                                        "queues", "bindings", NULL};
 
 static const char *vhost, *reason;
-static bool is_dry, is_strict;
+static bool is_dry, is_strict, is_sure;
 
 static const struct option_spec options[] = {
     {.name = "dry-run", .flag = &is_dry, .help = "preview the import without changing anything"},
@@ -24,6 +25,7 @@ static const struct option_spec options[] = {
      .max = LIMIT_QUEUE_NAME,
      .help = "vhost for entries that have none, as in a single-vhost export (default /)"},
     OPTION_REASON(&reason),
+    OPTION_YES(&is_sure),
     OPTION_END,
 };
 
@@ -37,8 +39,13 @@ static int run_import_rabbitmq(struct cli *cli, char **args) {
     int code = input_read_text(cli, args[0], FILE_BYTES_MAX, &r->body);
     if (code < 0) {
         definitions_mend(&r->body);
-        code = remote_call(r, "POST", args[0]);
+        if (!is_dry && removals_preview_definitions(r))
+            code = removals_confirm(cli, is_sure);
     }
+    if (code < 0)
+        code = remote_call(r, "POST", args[0]);
+    if (code < 0 && is_dry)
+        (void)removals_report(cli, r->reply);
     if (code < 0)
         code = carried_print(cli, r->reply, sections, is_strict);
     return code;

@@ -112,15 +112,23 @@ bool removals_preview_queue(const struct remote *change, const char *method) {
     return removes;
 }
 
+bool removals_preview_definitions(const struct remote *change) {
+    struct remote r;
+    remote_init(&r, change->cli);
+    r.repeats_writes = true;
+    run_dry(&r, change, "POST", false);
+    const bool removes = removals_report(r.cli, r.reply);
+    remote_release(&r);
+    return removes;
+}
+
 bool removals_preview_pattern(const struct cli *cli, struct span policy) {
     struct remote r;
     remote_init(&r, cli);
-    r.repeats_writes = true;
     remote_begin(&r);
-    buf_add_str(&r.path, "/definitions?dry_run=true");
+    buf_add_str(&r.path, "/definitions");
     buf_printf(&r.body, "{\"policies\":[%.*s]}", (int)policy.n, (const char *)policy.p);
-    remote_run(&r, "POST", 0);
-    const bool removes = removals_report(cli, r.reply);
+    const bool removes = removals_preview_definitions(&r);
     remote_release(&r);
     return removes;
 }
