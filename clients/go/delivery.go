@@ -76,7 +76,7 @@ func (w *worker) process(message *claimed) {
 
 func (d *delivery) submit(a action, reply chan result) {
 	a.ID, a.Lease, a.attempt = d.message.ID, d.message.Lease, d.message.Attempt
-	d.items <- item{action: a, lease: d.lease, reply: reply, holdsSlot: reply == nil}
+	d.items <- item{action: a, logged: a, lease: d.lease, reply: reply, holdsSlot: reply == nil}
 }
 
 func (d *delivery) supervise() action {

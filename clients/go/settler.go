@@ -3,6 +3,7 @@ package nixie
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 )
@@ -16,6 +17,7 @@ const (
 // item is an outcome, or an extension that awaits its result.
 type item struct {
 	action action
+	logged action // the action before it was shortened
 	lease  time.Duration
 	reply  chan result // nil for an outcome
 	// holdsSlot is true for an outcome, until a lost claim takes over its slot.
@@ -106,9 +108,16 @@ func (s *settler) settle(batch []item) {
 	}
 	reply, sentAt, err := s.send(batch)
 	status := statusOf(err)
-	if status == http.StatusRequestEntityTooLarge && len(batch) > 1 { // the server or a proxy accepts only smaller bodies
+	isBodyRefused := status == http.StatusRequestEntityTooLarge || errors.Is(err, errBodyRefused)
+	if isBodyRefused && len(batch) > 1 {
 		s.settle(batch[:len(batch)/2])
 		s.settle(batch[len(batch)/2:])
+		return
+	}
+	if isBodyRefused && isProxyRefusal(err) && batch[0].action.canShorten() {
+		s.logger.Warn("nixie: a proxy refused the failure, so it is sent with less text", "id", batch[0].action.ID, "error", err)
+		batch[0].action.shorten()
+		s.settle(batch)
 		return
 	}
 	if err != nil && status != http.StatusRequestEntityTooLarge && status != http.StatusNotFound { // 404: the queue was deleted
@@ -124,7 +133,7 @@ func (s *settler) settle(batch []item) {
 		if r.sentAt = sentAt; item.reply != nil {
 			item.reply <- r
 		} else {
-			s.logResult(item.action, r)
+			s.logResult(item.logged, r)
 		}
 	}
 	s.accept(reply.Messages, countSlots(batch))
@@ -153,6 +162,7 @@ func (s *settler) send(batch []item) (settleReply, time.Time, error) {
 	for i, item := range batch {
 		actions[i] = item.action
 	}
+	refusals := 0
 	for {
 		request, timeout := settleRequest{Items: actions}, s.timeout(batch[0].lease)
 		claimID, header, freedSlots := "", http.Header{}, countSlots(batch)
@@ -180,6 +190,15 @@ func (s *settler) send(batch []item) (settleReply, time.Time, error) {
 			}
 			s.inBackground(func() { s.accept(s.reclaim(claimID, freedSlots), freedSlots) })
 		}
+		if isProxyRefusal(err) && (len(batch) > 1 || actions[0].canShorten()) {
+			if refusals++; refusals > checkRounds {
+				return reply, sentAt, fmt.Errorf("%w: %w", errBodyRefused, err)
+			}
+			if s.answersEmptyRequests(refusals, timeout) {
+				continue
+			}
+		}
+		refusals = 0
 		delay := s.retryDelay(&s.backoff, "settle", err)
 		isLate := s.backoff.isExhausted() || s.hasGraceEnded() && s.backoff.rounds() > 0
 		if isLate && s.stopping.Err() != nil && s.running.Load() == 0 {

@@ -36,6 +36,7 @@ class Exchange(http.server.BaseHTTPRequestHandler):
 
     def reply(self, status, body, missing_bytes=0):
         self.send_response_only(status)
+        self.send_header("Content-Type", "application/json" if body.startswith(b"{") else "text/html")
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body[:len(body) - missing_bytes])
@@ -46,6 +47,22 @@ class Exchange(http.server.BaseHTTPRequestHandler):
 
     def hang(self):
         self.server.closed.wait()
+
+
+def firewall(status, word):
+    """Returns an `intercept` that refuses every body with the word."""
+    return lambda exchange: exchange.reply(status, b"<html>Blocked</html>") if word in exchange.body else exchange.relay()
+
+
+def round_robin(backends):
+    """Returns an `intercept` that rotates failures and empty settle requests through backends. The first answers 404, seven times."""
+    script = iter(([True] + [False] * (backends - 1)) * 7)
+
+    def intercept(exchange):
+        is_rotated = b'"fail"' in exchange.body or (exchange.body == b'{"items":[]}' and "Nixie-Reclaim" not in exchange.headers)
+        exchange.reply(*((404, b"no route") if is_rotated and next(script, False) else exchange.forward()))
+
+    return intercept
 
 
 class FaultyProxy(http.server.ThreadingHTTPServer):

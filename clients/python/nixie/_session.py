@@ -23,6 +23,7 @@ from ._failure_log import FailureLog
 from ._identity import new_claim_id
 from ._message import Message
 from ._presence import Presence
+from ._refusals import CHECK_ROUNDS, answers_empty_request, is_proxy_refusal, shorten
 from ._transport import Backoff, Transport, encode, queue_path
 
 log = logging.getLogger("nixie")
@@ -78,6 +79,8 @@ class Session:
         self._lease_seconds = math.inf  # of the latest claim
         self._next_deadline = math.inf  # no running message times out earlier
         self._batch_bytes = BATCH_BYTES
+        self._batch_items = BATCH_MAX  # halved when a proxy refuses a body, and doubled after each reply
+        self._refusals = 0  # by a proxy, in a row
         self.is_stopping = self.has_abandoned = False
         self.error: BaseException | None = None
 
@@ -278,18 +281,22 @@ class Session:
             with self._lock:
                 if not self._wait_for_work():
                     return
-                outcomes, extensions = self._take_outcomes(), self._due_extensions()
+                outcomes, extensions = self._take_batch()
                 timeout = self._settle_timeout(backoff)
-                may_claim = not self.is_stopping and not backoff.failures and timeout == self._transport.timeout
+                may_claim = not self.is_stopping and not backoff.failures and not self._refusals and timeout == self._transport.timeout
                 count = max(0, len(outcomes) + min(0, self._free)) if may_claim else 0
             claim_id = new_claim_id() if count else None
             try:
-                claimed = self._settle(outcomes, extensions[:BATCH_MAX - len(outcomes)], claim_id, count, timeout)
-                backoff.failures = 0
+                claimed = self._settle(outcomes, extensions, claim_id, count, timeout)
+                backoff.failures = self._refusals = 0
+                self._batch_items = min(2 * self._batch_items, BATCH_MAX)
             except UnavailableError as error:
-                delay = self._retry_delay(backoff, "settle", error)
                 if claim_id:
                     self._start_reclaimer(claim_id, count)
+                if is_proxy_refusal(error) and self._handle_refusal(outcomes, extensions, error, timeout):
+                    continue
+                self._refusals = 0
+                delay = self._retry_delay(backoff, "settle", error)
                 with self._lock:
                     self._outcomes[:0] = outcomes
                     is_late = backoff.is_exhausted() or (time.monotonic() >= self._abandon_at and backoff.rounds() > 0)
@@ -300,9 +307,13 @@ class Session:
                 time.sleep(delay)
                 continue
             except NixieError as error:
-                if isinstance(error, ApiError) and error.status == 413 and outcomes:
-                    self._split_batch(outcomes, error)
-                    continue
+                self._refusals = 0
+                if isinstance(error, ApiError) and error.status == 413:
+                    if not error._is_from_nixie and self._handle_refusal(outcomes, extensions, error, timeout):
+                        continue
+                    if outcomes:
+                        self._split_batch(outcomes, error)
+                        continue
                 claimed = []
                 self._log_unconfirmed(outcomes, str(error))
                 for item in extensions:
@@ -315,8 +326,27 @@ class Session:
         within_lease = max(1, self._lease_seconds / 3) * (1 + backoff.rounds())
         return min(self._transport.timeout, within_lease, max(RELEASE_SECONDS, self._abandon_at - time.monotonic()))
 
+    def _handle_refusal(self, outcomes: list[Item], extensions: list[Item], error: NixieError, timeout: float) -> bool:
+        """Puts back the outcomes that a proxy has refused. Returns False instead in an outage, or if the request cannot be reduced."""
+        items = outcomes + extensions
+        shorter = shorten(items[0].body) if len(items) == 1 else None
+        if len(items) == 1 and shorter is None:
+            return False
+        if isinstance(error, UnavailableError) and self._refusals < CHECK_ROUNDS:  # a 413 needs no check
+            self._refusals += 1
+            if not all(answers_empty_request(self._transport, self._settle_path, timeout) for _ in range(self._refusals)):
+                return False
+        else:
+            self._refusals, self._batch_items = 0, max(1, len(items) // 2)
+            if shorter is not None:
+                log.warning("%r: a proxy refused the failure, so it is sent with less text: %s", items[0].message, error)
+                outcomes = [items[0]._replace(body=shorter)]
+        with self._lock:
+            self._outcomes[:0] = outcomes
+        return True
+
     def _split_batch(self, outcomes: list[Item], error: ApiError) -> None:
-        """The server or a proxy accepts only smaller bodies."""
+        """The server accepts only smaller bodies."""
         with self._lock:
             if len(outcomes) > 1:
                 self._batch_bytes = sum(len(item.body) for item in outcomes) // 2
@@ -365,12 +395,14 @@ class Session:
             self._time_out(message)
         self._next_deadline = min((message._lease.deadline for message in self._running), default=math.inf)
 
-    def _take_outcomes(self) -> list[Item]:
-        """Takes at most half a batch, so that outcomes cannot crowd out extensions."""
-        sizes = itertools.accumulate(len(item.body) for item in self._outcomes[:BATCH_MAX // 2])
-        count = max(1, sum(size <= self._batch_bytes for size in sizes))
+    def _take_batch(self) -> tuple[list[Item], list[Item]]:
+        """Returns outcomes and extensions. The latter may fill half of the batch first, so that outcomes cannot crowd them out."""
+        extensions = self._due_extensions()
+        room = min(BATCH_MAX // 2, max(self._batch_items // 2, self._batch_items - len(extensions)))
+        sizes = itertools.accumulate(len(item.body) for item in self._outcomes[:room])
+        count = min(room, max(1, sum(size <= self._batch_bytes for size in sizes)))
         taken, self._outcomes = self._outcomes[:count], self._outcomes[count:]
-        return taken
+        return taken, extensions[:self._batch_items - len(taken)]
 
     def _due_extensions(self) -> list[Item]:
         now = time.monotonic()

@@ -51,3 +51,8 @@ export function foreignError({ status, retryAfterSeconds }: Response, hasNixieAn
 export function isRefusal(error: unknown, ...statuses: number[]): error is NixieError {
   return error instanceof NixieError && !(error instanceof ForeignError) && statuses.includes(error.status ?? 0);
 }
+
+/** Whether another server has answered with a status that can be about the request's body. */
+export function isProxyRefusal(error: unknown): error is NixieError {
+  return error instanceof ForeignError && error.status !== undefined && error.status >= 400 && !isTransientStatus(error.status);
+}

@@ -11,6 +11,7 @@ import { type Message, messageOf } from './message.js';
 import type { ProcessOptions } from './options.js';
 import { Presence } from './presence.js';
 import { checkHandler, type ErrorLogger, errorLoggerOf, identityOf, loggerOf, milliseconds } from './process.js';
+import { sendOrShorten } from './refusals.js';
 import { errorOf, type Problem } from './response.js';
 import { listen } from './signals.js';
 
@@ -216,7 +217,12 @@ class Worker {
     const subject = `message ${String(claimed.id)}`;
     try {
       const limits = this.#outcomeLimits(claimed);
-      const status = await retry(() => this.#settle(claimed, action, limits), limits, this.#warnOfRetry);
+      const send = (): Promise<string | undefined> => this.#settle(claimed, action, limits);
+      const sendEmpty = (): Promise<unknown> => this.#connection.post(this.queue, 'settle', { items: [] }, limits, { expect: 'results' });
+      const warn = (text: string): void => {
+        this.#warn(`${subject}: ${text}`);
+      };
+      const status = await retry(() => sendOrShorten(action, send, sendEmpty, warn), limits, this.#warnOfRetry);
       if (status === 'dead' || status === 'discarded') {
         this.#logError(`${subject} failed for the last time, and is ${status}`, thrown);
       }

@@ -5,7 +5,7 @@ import pytest
 
 from lib.client import Client, tls_context
 from lib.collector import certificate
-from lib.faulty_proxy import Exchange, FaultyProxy
+from lib.faulty_proxy import Exchange, FaultyProxy, firewall, round_robin
 
 FOREIGN_REPLIES = [
     (404, b"404 page not found"),
@@ -43,6 +43,31 @@ def test_a_worker_retries_claims_and_outcomes(work, connect, queue, proxy):
     assert [event["id"] for event in worker.events()] == ids
     assert "retrying" in worker.output.read_text() and "not confirmed" not in worker.output.read_text()
     worker.stop()
+
+
+@pytest.mark.parametrize(("status", "word"), [(403, b"declined"), (413, b"declined"), (403, b"PaymentError")])
+def test_a_failure_that_a_firewall_refuses_arrives_without_its_texts(work, connect, queue, proxy, status, word):
+    """The second address is a node that is down."""
+    proxy.intercept = firewall(status, word)
+    ids = [queue.enqueue(payload)["id"] for payload in ["good", "permanent"] * 6]
+    with FaultyProxy(proxy.upstream) as down:
+        down.intercept = lambda exchange: exchange.reply(503, b"")
+        worker = work(connect(f"{proxy.address},{down.address}"), concurrency=8)
+        worker.wait_for(lambda: (queue.counts()["succeeded"], queue.counts()["dead"]) == (6, 6))
+        worker.stop()
+    for letter in map(queue.read, ids[1::2]):
+        assert letter["last_error"] == "a proxy refused the text of this error"
+        assert ("PaymentError" in str(letter.get("error_class"))) == (word == b"declined")
+    assert sorted(event["id"] for event in worker.events()) == ids
+    assert "a proxy refused the failure" in worker.output.read_text()
+
+
+@pytest.mark.parametrize("backends", [1, 2, 3])
+def test_a_broken_backend_costs_no_error_text(work, connect, queue, proxy, backends):
+    proxy.intercept = round_robin(backends)
+    id = queue.enqueue("permanent")["id"]
+    work(connect(proxy.address)).wait_for(lambda: queue.counts()["dead"] == 1)
+    assert "card declined" in queue.read(id)["last_error"]
 
 
 @pytest.mark.parametrize("has_answered", [False, True])

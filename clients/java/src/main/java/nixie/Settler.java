@@ -116,9 +116,17 @@ final class Settler {
             messages = reply.path("messages");
         } catch (NixieException e) {
             int status = e instanceof ApiException refusal ? refusal.status() : 0;
-            if (status == 413 && batch.size() > 1) { // the server or a proxy accepts only smaller bodies
+            boolean isRefusedByProxy = e instanceof ApiException refusal && !refusal.isFromNixie;
+            if ((status == 413 || isRefusedByProxy) && batch.size() > 1) {
                 settle(batch.subList(0, batch.size() / 2));
                 settle(batch.subList(batch.size() / 2, batch.size()));
+                return;
+            }
+            Item first = batch.get(0);
+            if (isRefusedByProxy && Refusals.canShorten(first.action)) {
+                NixieClient.LOG.log(WARNING, first.delivery + ": a proxy refused the failure, so it is sent with less text: " + e.getMessage());
+                Refusals.shorten(first.action);
+                settle(batch);
                 return;
             }
             if (status != 413 && status != 404) { // 404: the queue was deleted
@@ -150,10 +158,15 @@ final class Settler {
         }
     }
 
-    /** Retries without a limit while the worker runs. In a shutdown, it gives up after {@code retryFor} or the grace period. */
+    /**
+     * Retries without a limit while the worker runs. In a shutdown, it gives up after {@code retryFor} or the grace period.
+     *
+     * @throws ApiException if Nixie refuses the request, or a proxy refuses its body
+     */
     private JsonNode send(List<Item> batch) throws InterruptedException {
         ArrayNode actions = Json.API.createArrayNode();
         batch.forEach(item -> actions.add(item.action));
+        int refusals = 0;
         while (true) {
             ObjectNode request = Json.object().set("items", actions);
             Duration timeout = timeout(batch.get(0).delivery.lease);
@@ -174,6 +187,15 @@ final class Settler {
                     batch.forEach(item -> item.holdsSlot = false);
                     session.startReclaimer(claimId, freedSlots);
                 }
+                if (Refusals.isProxyRefusal(e) && (batch.size() > 1 || Refusals.canShorten(batch.get(0).action))) {
+                    if (++refusals > Refusals.CHECK_ROUNDS) {
+                        throw (ApiException) e.getCause();
+                    }
+                    if (Refusals.answersEmptyRequests(session.transport, path, refusals, timeout)) {
+                        continue;
+                    }
+                }
+                refusals = 0;
                 backoff.logRetry("settle", e);
                 long delay = backoff.nextDelayMillis(e);
                 boolean isLate = backoff.isExhausted() || session.remainingGrace().isNegative() && backoff.rounds() > 0;
