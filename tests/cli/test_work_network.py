@@ -4,6 +4,7 @@ import contextlib
 import pytest
 
 from lib import contract
+from lib.faulty_proxy import FaultyProxy, firewall, round_robin
 from lib.observe import eventually
 from lib.reply_relay import ReplyRelay
 from lib.server import NIXIE
@@ -50,7 +51,8 @@ def test_a_stopping_worker_returns_the_jobs_of_a_lost_reply(work, live_queue):
 
 
 FOREIGN = [(404, b"404 page not found", "text/plain"), (404, {"message": "no route"}), (401, b"<html>", "text/html"), (302, b""),
-           (403, {"type": "https://gateway.example/blocked", "title": "blocked", "status": 403})]
+           (403, {"type": "https://gateway.example/blocked", "title": "blocked", "status": 403}),
+           (404, {"type": "about:blank", "title": "Not Found", "status": 404, "detail": "No route", "instance": "/queues"})]
 
 
 @pytest.mark.parametrize("error", FOREIGN, ids=str)
@@ -64,3 +66,33 @@ def test_a_foreign_error_is_an_outage_once_nixie_has_answered(fake, error):
 def test_a_foreign_error_at_the_start_means_a_wrong_address(fake):
     worker = fake(lambda *_: FOREIGN[0]).cli.work_all("--", "true")
     assert worker.code == 4 and "is that a Nixie server?" in worker.stderr()
+
+
+@pytest.fixture
+def work_behind(live, live_queue, tmp_path):
+    """work_behind(intercept, *statuses) runs a job for each exit status behind a proxy. It returns their messages and the log."""
+    def run(intercept, *statuses):
+        ids = [live_queue.enqueue(str(status))["id"] for status in statuses]
+        with FaultyProxy(live.port) as proxy:
+            proxy.intercept = intercept
+            command = [NIXIE, "work", live_queue.name, "--server", f"http://{proxy.address}", "-j", "4", "--until-empty", "--",
+                       "sh", "-c", 'echo card declined >&2; exit "$(cat)"']
+            with contract.running(command, tmp_path / "worker") as worker:
+                assert worker.process.wait(60) == 0
+        return [live_queue.read(id) for id in ids], worker.output.read_text()
+    return run
+
+
+@pytest.mark.parametrize(("status", "word"), [(403, b"declined"), (413, b"declined"), (403, b"exit 65")])
+def test_a_failure_that_a_firewall_refuses_arrives_without_its_texts(work_behind, status, word):
+    messages, log = work_behind(firewall(status, word), *[0, 65] * 3)
+    assert [(message["status"], message["deliveries"]) for message in messages] == [("succeeded", 1), ("dead", 1)] * 3
+    for letter in messages[1::2]:
+        assert letter["last_error"] == "a proxy refused the text of this error"
+        assert (letter.get("error_class") == "exit 65") == (word == b"declined")
+    assert "a proxy refused the failure" in log
+
+
+def test_a_broken_backend_costs_no_error_text(work_behind):
+    [letter], _ = work_behind(round_robin(2), 65)
+    assert letter["last_error"] == "card declined"

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* -- requests -------------------------------------------------------------------------------- */
 
@@ -20,6 +21,7 @@ void work_talk_init(struct work *w) {
     remote_init(&w->presence, w->cli);
     remote_init(&w->probe, w->cli);
     w->poll.remote.repeats_writes = w->settle.remote.repeats_writes = true;
+    w->items_max = WORK_ITEMS_MAX;
 }
 
 static void leave(struct work *w, struct talk *x) {
@@ -53,6 +55,10 @@ void work_talk_release(struct work *w) {
     (void)curl_multi_cleanup(w->multi);
 }
 
+static bool has_failed(const struct task *task) {
+    return task->outcome == OUTCOME_FAIL || task->outcome == OUTCOME_FAIL_PERMANENT;
+}
+
 static void put_result(struct json_writer *w, const struct task *task) {
     static const char *const actions[] = {
         [OUTCOME_SUCCEED] = "succeed",
@@ -63,13 +69,18 @@ static void put_result(struct json_writer *w, const struct task *task) {
     assert(task->outcome != OUTCOME_LOST);
     json_name(w, "action");
     json_put_str(w, actions[task->outcome]);
-    if (task->outcome != OUTCOME_FAIL && task->outcome != OUTCOME_FAIL_PERMANENT)
+    if (!has_failed(task))
         return;
-    json_name(w, "error_class");
-    json_put_str(w, task->error_class);
+    if (!task->omits_class) {
+        json_name(w, "error_class");
+        json_put_str(w, task->error_class);
+    }
     json_name(w, "error");
-    json_put_string(w, buf_span(&task->error));
-    if (task->output.tail.n > 0) {
+    if (task->omits_texts)
+        json_put_str(w, "a proxy refused the text of this error");
+    else
+        json_put_string(w, buf_span(&task->error));
+    if (task->output.tail.n > 0 && !task->omits_texts) {
         struct buf detail;
         buf_init(&detail, 4 * (size_t)WORK_TAIL_BYTES);
         error_output_detail(&task->output, WORK_TAIL_BYTES, &detail);
@@ -182,7 +193,11 @@ static void start_settle(struct work *w, int64_t now_ms) {
     unsigned results = 0;
     int64_t i;
     x->item_count = 0;
-    for (i = 0; i < w->task_count && x->item_count < WORK_ITEMS_MAX; i++) {
+    if (w->checks_due > 0) {
+        start_talk(w, x, 0, 0, now_ms);
+        return;
+    }
+    for (i = 0; i < w->task_count && x->item_count < w->items_max; i++) {
         struct task *task = &w->tasks[(w->next_task + i) % w->task_count];
         bool is_result = task->state == TASK_DONE;
         bool is_renewal =
@@ -435,22 +450,55 @@ static bool results_fit(const struct talk *x) {
     return true;
 }
 
+static bool has_only_problem_members(const struct json *body) {
+    static const char *const names[] = {"type", "title", "status", "detail", "errors"};
+    size_t known = 0;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        known += json_get(body, names[i]) != NULL;
+    return known == json_count(body);
+}
+
 bool work_is_nixie_error(const struct remote *r) {
     const struct span type = reply_text(r->reply, "type");
     return r->status >= 400 && reply_number(r->reply, "status", 0) == r->status &&
-           reply_text(r->reply, "title").n > 0 &&
+           reply_text(r->reply, "title").n > 0 && has_only_problem_members(r->reply) &&
            (type.n == 0 || span_equal_str(type, "about:blank"));
 }
 
-/* Before Nixie has answered, the error of another server means that the address is wrong. A proxy's 413 is about the request, and would
- * never end. */
+/* Before Nixie has answered, the error of another server means that the address is wrong. */
 static bool is_outage(const struct work *w, const struct talk *x) {
     const struct remote *r = &x->remote;
     if (remote_is_success(r))
         return !results_fit(x);
     if (r->status == 0 || r->status == 408 || r->status == 429 || r->status >= 500)
         return true;
-    return w->has_reached_nixie && r->status != 413 && !work_is_nixie_error(r);
+    return w->has_reached_nixie && !work_is_nixie_error(r);
+}
+
+/* Sets up the next request if the outage may be a proxy's refusal of this body. False if it is not, or if the body cannot be reduced. */
+static bool handle_refusal(struct work *w, struct talk *x, int64_t now_ms) {
+    const long status = x->remote.status;
+    if (status / 100 != 4 || status == 408 || status == 429 || x->item_count == 0)
+        return false;
+    struct task *first = x->items[0].task;
+    if (x->item_count == 1 && (x->items[0].is_renewal || !has_failed(first) || first->omits_class))
+        return false;
+    take_back(x, now_ms);
+    w->next_task = first - w->tasks;
+    if (status != 413 && w->refusals < WORK_CHECK_ROUNDS) {
+        w->checks_due = ++w->refusals;
+        return true;
+    }
+    w->refusals = 0;
+    w->items_max = MAX(1, x->item_count / 2);
+    if (x->item_count == 1) {
+        work_say(w,
+                 "%" PRIu64 ": a proxy refused the failure, so it is sent with less text: HTTP %ld",
+                 first->id, status);
+        first->omits_class = first->omits_texts;
+        first->omits_texts = true;
+    }
+    return true;
 }
 
 static void on_reply(struct work *w, struct talk *x, CURLcode result, int64_t now_ms) {
@@ -462,10 +510,22 @@ static void on_reply(struct work *w, struct talk *x, CURLcode result, int64_t no
         return;
     }
     if (is_outage(w, x)) {
+        if (handle_refusal(w, x, now_ms))
+            return;
+        if (x == &w->settle)
+            w->refusals = w->checks_due = 0;
         if (!work_is_nixie_error(r))
             servers_skip(w->cli->servers, r->server);
         trouble(w, x, now_ms);
         return;
+    }
+    if (x == &w->settle) {
+        if (w->checks_due > 0) {
+            w->checks_due--;
+            return;
+        }
+        w->refusals = 0;
+        w->items_max = MIN(2 * w->items_max, WORK_ITEMS_MAX);
     }
     w->has_reached_nixie |= remote_is_success(r);
     end_claim(w, x);

@@ -60,7 +60,7 @@ void task_free(struct task *task) {
     task->kill_at_ms = task->drain_until_ms = task->again_at_ms = TIME_NEVER;
     task->told_until_ms = task->long_at_ms = TIME_NEVER;
     task->is_timed_out = task->is_past_deadline = task->is_abandoned = task->is_lost = false;
-    task->was_sent = false;
+    task->was_sent = task->omits_texts = task->omits_class = false;
     buf_release(&task->payload); /* a free task keeps no memory: the next payload may be small */
     buf_release(&task->environment);
     forget_run(task);

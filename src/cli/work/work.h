@@ -43,6 +43,7 @@ enum {
     WORK_POLL_S = 10,        /* below the timeouts of common proxies */
     WORK_OVERDUE_MS = 10000, /* beyond its wait, until the reply to a claim is overdue */
     WORK_RECLAIM_MS = 2000,  /* that a stop waits for a lost claim */
+    WORK_CHECK_ROUNDS = 3,   /* until a proxy's refusals are attributed to the body */
     WORK_BACKOFF_FIRST_MS = 200,
     WORK_BACKOFF_MAX_MS = 5000,
     WORK_SPAWN_HOLD_MS = 5000, /* no claims after a child could not be started */
@@ -95,8 +96,9 @@ struct task {
     /* the result, in TASK_DONE */
     enum task_outcome outcome;
     char error_class[64];
-    struct buf error; /* UTF-8 */
-    bool was_sent;    /* a request with it got no answer */
+    struct buf error;              /* UTF-8 */
+    bool was_sent;                 /* a request with it got no answer */
+    bool omits_texts, omits_class; /* because a proxy refuses them */
 };
 
 /* Under way, or idle. */
@@ -151,6 +153,11 @@ struct work {
     int64_t backoff_ms, hold_until_ms; /* nothing is sent before */
     int64_t claim_hold_until_ms;       /* nothing is claimed before */
     bool is_stderr_blocked;            /* ours: then nothing is read from the children's */
+
+    /* docs/design/delivery.md, "Refused outcomes" */
+    unsigned refusals;   /* of `settle` by a proxy, in a row */
+    unsigned checks_due; /* empty requests that Nixie must answer before the items are repeated */
+    unsigned items_max;  /* halved when a proxy refuses a body, and doubled after each reply */
 
     uint64_t succeeded, failed, dead, released, lost;
 };
