@@ -151,6 +151,18 @@ def test_the_surplus_over_a_new_length_limit_is_restorable(world, declared, limi
     assert restore(orders) == 5 and sorted(ids(orders.letters()))[:5] == messages[:5]
 
 
+def test_stored_messages_that_a_new_limit_drops_later_are_restorable(world, declared):
+    stored = fill(declared, 8)
+    held = declared.claim_many(5)
+    world.client.put(f"/policies/{declared.name}", pattern(declared, {"max-length": 2}))
+    for message in held:
+        declared.release(message)
+    for _ in range(5):
+        declared.enqueue()
+    world.client.delete(f"/policies/{declared.name}")
+    assert restore(declared) == 8 and sorted(ids(declared.letters())) == stored
+
+
 def test_letters_that_are_restored_into_a_full_dlq_stay_restorable(world, declared):
     orders = world.queue(dead_target={"queue": declared.name})
     finish(orders, 7)

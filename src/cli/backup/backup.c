@@ -58,7 +58,7 @@ static const struct option_spec options[] = {
      .flag = &follows,
      .help =
          "keep running, and copy new writes twice a second; with --keep, add a generation every hour "
-         "and before each purge, deletion or seek"},
+         "and before each bulk removal or seek"},
     {.name = "list",
      .flag = &is_list,
      .help = "list the backups in the folder instead of creating one"},

@@ -150,9 +150,12 @@ void engine_attach(struct engine *e, struct log *log) {
         (!e->st.is_identity_stored && log_has_room(log, LOG_USE_SETTLE, LOG_STATE_ROOM)))
         emit_engine(e);
     begin_parked_keys(e);
-    /* The previous run may have ended while a queue was shrinking to a new limit. */
-    for (uint32_t i = e->st.oldest_queue; i; i = queue_at(&e->st, i)->newer)
+    /* The previous run may have ended while a queue was shrinking to a new limit. A replay cannot tell a new limit from a
+     * relocated record. */
+    for (uint32_t i = e->st.oldest_queue; i; i = queue_at(&e->st, i)->newer) {
         queue_keep_surplus(queue_at(&e->st, i));
+        queue_at(&e->st, i)->limit_cut_id = 0;
+    }
 }
 
 struct engine_stats engine_stats(const struct engine *e) {

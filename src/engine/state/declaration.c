@@ -125,6 +125,12 @@ struct effective_policy queue_preview_policy(const struct record_queue *r,
     return p;
 }
 
+static bool drops_more(const struct ready_limit *before, const struct ready_limit *after) {
+    return after->overflow == READY_DROP_OLDEST &&
+           (before->overflow != READY_DROP_OLDEST || after->messages < before->messages ||
+            after->bytes < before->bytes);
+}
+
 static bool is_same_limit(const struct ready_limit *a, const struct ready_limit *b) {
     return a->messages == b->messages && a->bytes == b->bytes && a->overflow == b->overflow &&
            a->drops_returned == b->drops_returned && a->counts_delayed == b->counts_delayed;
@@ -156,6 +162,8 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
     queue_note_length(st, q);
     if (!is_same_limit(&limit, &q->effective.ready))
         queue_keep_surplus(q);
+    if (drops_more(&limit, &q->effective.ready) && queue_undead(q) > 0)
+        q->limit_cut_id = st->next_id;
     queue_note_forwarding(st, q);
 }
 

@@ -378,6 +378,10 @@ struct queue {
     /* delivery/claim_index.c; not durable */
     uint64_t claims_indexed_until; /* the arrival of the last restored delivery; UINT64_MAX = all */
 
+    /* declaration.c; not durable */
+    uint64_t
+        limit_cut_id; /* messages with lower ids predate the last lowering of its length limit */
+
     /* noted.c */
     bool on_over_list;    /* its length must be checked */
     bool keeps_surplus;   /* see queue_keep_surplus */

@@ -55,7 +55,8 @@ static void discard_as_new_letter(struct engine *e, const struct slot *s, int64_
 
 bool policy_discard_overflow(struct engine *e, const struct slot *s, int64_t now,
                              const struct failure_facts *facts) {
-    if (!queue_at(&e->st, s->queue)->keeps_surplus || !policy_discard_has_room(e))
+    const struct queue *q = queue_at(&e->st, s->queue);
+    if ((!q->keeps_surplus && s->id >= q->limit_cut_id) || !policy_discard_has_room(e))
         return false;
     if (slot_is_letter(s, slot_letter(&e->st, s))) {
         const struct record_state r = discarded(e, s, now, ON_DISCARD, POLICY_DISCARD_LENGTH);
