@@ -5,6 +5,7 @@
  * C2 A reclaim returns those deliveries. They keep their attempt and lease token, and count toward no limit a second time.
  * C3 A request that the worker has given up can still arrive, so a reclaim closes its id. Only the latest LIMIT_CLOSED_CLAIMS are
  *    kept, in memory.
+ * C4 Only the first few reclaims of an id renew its deliveries, so a worker that can never receive the reply loses them to another.
  *
  * See docs/design/delivery.md#lost-replies. */
 #pragma once
@@ -23,7 +24,7 @@ enum err engine_prepare_claim_id(struct engine *e, struct span queue, uint64_t c
 bool engine_is_repeated_claim(struct engine *e, uint64_t claim_id);
 void engine_close_claim(struct engine *e, uint64_t claim_id);
 
-/* Closes the id, and returns the number of its deliveries that are in flight, at most LIMIT_BATCH. Unless the disk is full, their
- * leases and time limits start again. */
+/* Closes the id, and returns the number of its deliveries that are in flight, at most LIMIT_BATCH. Their leases and time limits
+ * start again, except under C4 or on a full disk. */
 size_t engine_reclaim(struct engine *e, int64_t now, struct span queue, uint64_t claim_id,
                       uint64_t *ret_ids);

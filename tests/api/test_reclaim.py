@@ -98,6 +98,13 @@ def test_the_lease_and_the_time_limit_start_again(queue, policy, is_retry):
     assert history.count("'claimed'") == 1 + is_retry and "fingerprint" not in history
 
 
+def test_a_worker_that_never_gets_the_reply_loses_the_lease(queue):
+    fill(queue, 1)
+    claim(queue, "a", lease_seconds=30)
+    leases = [[m["lease_expires_at"] for m in reclaim(queue, "a", now=at(seconds))] for seconds in (10, 20, 30, 40, 61)]
+    assert leases == [[at(40)], [at(50)], [at(60)], [at(60)], []]
+
+
 def test_a_later_delivery_to_another_worker_is_not_reclaimed(queue):
     fill(queue, 1)
     claim(queue, "a", lease_seconds=30)

@@ -21,6 +21,7 @@ struct indexed_claim {
     TAILQ_ENTRY(indexed_claim) in_order;
     struct indexed_delivery *deliveries; /* some may have ended */
     uint32_t count, cap;
+    uint64_t reclaims; /* of a closed id */
 };
 
 struct claim_set {
@@ -188,4 +189,9 @@ void claim_index_close(struct engine *e, uint64_t claim_id) {
     (void)claim_set_add(closed, claim_id);
     if (closed->by_id.count > LIMIT_CLOSED_CLAIMS)
         claim_set_remove(closed, TAILQ_FIRST(&closed->in_order));
+}
+
+uint64_t claim_index_note_reclaim(struct engine *e, uint64_t claim_id) {
+    claim_index_close(e, claim_id);
+    return ++claim_set_find(&e->claims->closed, claim_id)->reclaims;
 }

@@ -19,6 +19,8 @@ void claim_index_add(struct engine *e, uint64_t claim_id, const struct slot *s);
 size_t claim_index_find(const struct engine *e, uint64_t claim_id, uint64_t *ret_ids);
 
 void claim_index_close(struct engine *e, uint64_t claim_id);
+/* Closes the id, and returns the number of its reclaims, including this one. */
+uint64_t claim_index_note_reclaim(struct engine *e, uint64_t claim_id);
 bool claim_index_is_closed(const struct engine *e, uint64_t claim_id);
 
 void claim_index_free(struct claim_index *index); /* accepts NULL */

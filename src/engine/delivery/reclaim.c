@@ -9,6 +9,8 @@
 
 #include <sys/param.h>
 
+enum { RENEWALS_MAX = 3 }; /* C4 */
+
 uint64_t claim_id_hash(struct span queue, struct span text) {
     const uint64_t hash = hash64(text, hash64(queue, 0));
     return hash != 0 ? hash : 1;
@@ -38,29 +40,30 @@ void engine_close_claim(struct engine *e, uint64_t claim_id) {
     claim_index_close(e, claim_id);
 }
 
-/* False if the worker could not settle the delivery. */
-static bool renew(struct engine *e, int64_t now, struct span queue, uint64_t id) {
-    const struct queue *q = queue_in_use(&e->st, queue);
-    struct settle extension = {.id = id, .action = SETTLE_EXTEND};
-    if (!q || settle_check(e, q, &extension) != OK)
-        return false;
-    const struct slot *s = slot_at(&e->st, slot_find(&e->st, id));
+static void renew(struct engine *e, int64_t now, struct span queue, struct settle extension) {
+    const struct slot *s = slot_at(&e->st, slot_find(&e->st, extension.id));
     const struct record_event claim = read_claim(e, slot_extra(&e->st, s)->history, &e->story);
-    extension.lease_ms =
-        MAX(claim.next_at - claim.at, 0); /* the queue's if the history is damaged */
+    /* With a damaged history, 0 selects the queue's lease. */
+    extension.lease_ms = MAX(claim.next_at - claim.at, 0);
     attempt_restart(e, s, now);
-    enum err result = OK;
+    enum err result;
     const enum err err = engine_settle(e, now, queue, &extension, 1, &result);
-    return err == ERR_DISK_FULL || (err == OK && result == OK);
+    (void)err; /* on a full disk, the old lease stays */
 }
 
 size_t engine_reclaim(struct engine *e, int64_t now, struct span queue, uint64_t claim_id,
                       uint64_t *ret_ids) {
-    claim_index_close(e, claim_id);
+    const bool renews = claim_index_note_reclaim(e, claim_id) <= RENEWALS_MAX;
     const size_t found = claim_index_find(e, claim_id, ret_ids);
     size_t n = 0;
-    for (size_t i = 0; i < found; i++)
-        if (renew(e, now, queue, ret_ids[i]))
-            ret_ids[n++] = ret_ids[i];
+    for (size_t i = 0; i < found; i++) {
+        const struct queue *q = queue_in_use(&e->st, queue);
+        const struct settle extension = {.id = ret_ids[i], .action = SETTLE_EXTEND};
+        if (!q || settle_check(e, q, &extension) != OK)
+            continue;
+        if (renews)
+            renew(e, now, queue, extension);
+        ret_ids[n++] = extension.id;
+    }
     return n;
 }
