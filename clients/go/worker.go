@@ -20,6 +20,7 @@ const (
 	// longPollDuration applies if the server has accepted the presence connection, because it can then end a poll on request.
 	longPollDuration   = 10 * time.Second
 	endPollInterval    = 200 * time.Millisecond
+	reclaimTimeoutsMax = 4               // the longest timeout of a reclaim, as a multiple of the client's
 	lastReclaimTimeout = 3 * time.Second // in a shutdown
 	maxNameBytes       = 128
 )
@@ -216,23 +217,28 @@ func (w *worker) sendClaim(claimID string, request claimRequest, timeout time.Du
 	return reply.Messages, nil
 }
 
-// reclaim returns the messages of a claim whose reply was lost. In a shutdown, it tries each node once.
+// reclaim returns the messages of a claim whose reply was lost. In a shutdown, it tries each node once. The reply may be too large
+// for the timeout on a slow link, so each timeout extends the next.
 func (w *worker) reclaim(claimID string, slots int) []*claimed {
 	backoff := backoff{transport: w.transport}
 	header, request := http.Header{"Nixie-Reclaim": {claimID}}, settleRequest{Items: []action{}}
+	timeout := w.transport.timeout
 	for lastTries := len(w.transport.nodes); lastTries > 0; {
-		timeout := w.transport.timeout
 		if w.stopping.Err() != nil {
 			timeout = min(timeout, lastReclaimTimeout)
 			lastTries--
 		}
 		var reply settleReply
+		sentAt := time.Now()
 		err := w.transport.attempt(w.base, http.MethodPost, queuePath(w.queue, "settle"), header, request, &reply, timeout)
 		if err == nil && fit(reply.Messages, slots) {
 			return reply.Messages // none from an older server, which ignores the header
 		}
 		if !errors.Is(err, ErrUnavailable) { // the queue was deleted, or the next claim meets the same error
 			break
+		}
+		if time.Since(sentAt) >= timeout {
+			timeout = min(timeout+w.transport.timeout, reclaimTimeoutsMax*w.transport.timeout)
 		}
 		sleep(w.stopping, w.retryDelay(&backoff, "reclaim", err))
 	}

@@ -9,6 +9,7 @@ const WAIT_SECONDS = 10; // below the timeouts of common proxies
 const END_POLL_TRIES = 5;
 const END_POLL_INTERVAL_MS = 200;
 const END_POLL_TIMEOUT_MS = 1_000;
+const RECLAIM_TIMEOUTS_MAX = 4; // the longest timeout of a reclaim, as a multiple of the client's
 const LAST_RECLAIM_TIMEOUT_MS = 3_000; // in a shutdown
 
 export interface Claimed extends RawMessage {
@@ -32,8 +33,14 @@ export class Claimer {
   /** Resolves to at most `count` messages. It retries until the shutdown, and then tries once more to reclaim on each node. */
   async claim(count: number): Promise<Claimed[]> {
     const limits = { timeoutMs: this.connection.timeoutMs, signal: this.stopping };
+    let timeouts = 1; // the response may be too large for the timeout on a slow link, so each timeout extends the next
     const attempt = async (): Promise<Claimed[]> => {
-      const reclaimed = await this.#reclaim(limits);
+      const timeoutMs = timeouts * limits.timeoutMs;
+      const sentAt = performance.now();
+      const reclaimed = await this.#reclaim({ ...limits, timeoutMs }).finally(() => {
+        const hasTimedOut = performance.now() - sentAt >= timeoutMs * 0.99; // a timer can fire slightly early
+        if (hasTimedOut) timeouts = Math.min(timeouts + 1, RECLAIM_TIMEOUTS_MAX);
+      });
       return reclaimed.length > 0 || this.stopping.aborted ? reclaimed : this.#poll(count);
     };
     try {

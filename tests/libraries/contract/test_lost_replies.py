@@ -1,5 +1,6 @@
 """The reply to a claim is lost. The server's clock stands still, so no lease expires, and a second delivery would exceed the limit."""
 import threading
+import time
 
 import pytest
 
@@ -147,3 +148,20 @@ def test_the_worker_continues_if_the_server_ignores_the_ids(work, connect, queue
     worker = work(connect(proxy.address, timeout=60))
     worker.wait_for(lambda: queue.counts()["succeeded"] == 4)
     assert queue.counts()["processing"] == 1
+
+
+def test_a_reply_that_takes_longer_than_the_timeout_arrives(work, connect, queue, proxy):
+    def trickle(exchange):
+        status, body = exchange.forward()
+        if b'"lease"' not in body:
+            return exchange.reply(status, body)
+        if "Nixie-Reclaim" not in exchange.headers:
+            return exchange.reply(502, b"")
+        exchange.reply(status, body + b" " * 15, missing_bytes=15)
+        for _ in range(15):
+            time.sleep(0.2)
+            exchange.wfile.write(b" ")
+
+    proxy.intercept = trickle
+    queue.enqueue("good")
+    assert_each_job_ran_once(work(connect(proxy.address, timeout=2)), queue)

@@ -41,6 +41,7 @@ final class Session {
     private static final Duration POLL = Duration.ofSeconds(2); // also the time that an idle worker may need to stop
     /** Applies if the server has accepted the presence connection, because it can then end a poll on request. */
     private static final Duration LONG_POLL = Duration.ofSeconds(10);
+    private static final int RECLAIM_TIMEOUTS_MAX = 4; // the longest timeout of a reclaim, as a multiple of the client's
     private static final Duration LAST_RECLAIM_TIMEOUT = Duration.ofSeconds(3); // in a shutdown
     private static final long END_POLL_MILLIS = 200;
     private static final int MAX_STALLED_TICKS = 100;
@@ -306,22 +307,30 @@ final class Session {
         }
     }
 
-    /** Returns the messages of a claim whose reply was lost. In a shutdown, it tries each node once. */
+    /**
+     * Returns the messages of a claim whose reply was lost. In a shutdown, it tries each node once. The reply may be too large for the
+     * timeout on a slow link, so each timeout extends the next.
+     */
     private JsonNode reclaim(String claimId) throws InterruptedException {
         String path = Transport.queuePath(queue, "settle");
         JsonNode body = Json.object().set("items", Json.API.createArrayNode());
         Backoff backoff = new Backoff(transport);
         int lastTries = transport.nodes.size();
+        int timeouts = 1;
         while (lastTries > 0) {
-            Duration timeout = transport.timeout;
+            Duration timeout = transport.timeout.multipliedBy(timeouts);
             if (isStopping()) {
                 timeout = Collections.min(List.of(timeout, LAST_RECLAIM_TIMEOUT));
                 lastTries--;
             }
+            long sentAt = System.nanoTime();
             try {
                 JsonNode reply = transport.attempt("POST", path, Map.of("Nixie-Reclaim", claimId), body, "results", timeout);
                 return reply.path("messages"); // missing from an older server, which ignores the header
             } catch (UnavailableException e) {
+                if (Duration.ofNanos(System.nanoTime() - sentAt).compareTo(timeout) >= 0) {
+                    timeouts = Math.min(timeouts + 1, RECLAIM_TIMEOUTS_MAX);
+                }
                 backoff.logRetry("reclaim", e);
                 stopping.await(backoff.nextDelayMillis(e), MILLISECONDS);
             } catch (NixieException e) { // the queue was deleted, or the next claim meets the same error
