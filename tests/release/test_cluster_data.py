@@ -40,6 +40,7 @@ def snapshot(server):
     result = picture(Plain(server, now=at(120)))
     for queue in result["queues"].values():
         queue.pop("no_worker_since", None)  # measured from the start of the server
+        queue.pop("health", None)  # its evidence is not stored
     return result
 
 

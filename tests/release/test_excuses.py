@@ -24,7 +24,8 @@ def test_a_release_hides_and_keeps_an_excuse(release, tmp_path):
     with Released(release / "build/nixie", server.data, *SMALL_SEGMENTS) as old:
         client = Client(old)
         path = f"/queues/orders/messages/{message['id']}"
-        assert client.get(path + "/attempts").json["attempts"] == [{k: line[k] for k in line.keys() - NEW_MEMBERS} for line in lines]
+        hidden = set() if release.name in releases_since("0160b8b8") else NEW_MEMBERS
+        assert client.get(path + "/attempts").json["attempts"] == [{k: line[k] for k in line.keys() - hidden} for line in lines]
         queue = client.queue("orders")
         queue.fail(queue.claim(), permanent=True)
     with Server(server.data, *SMALL_SEGMENTS) as server:

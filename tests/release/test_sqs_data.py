@@ -54,6 +54,7 @@ def snapshot(client, sqs):
     result["audit"] = {entry["number"]: entry for entry in result.pop("/audit?limit=1000")["entries"]}  # a restore adds an entry
     for queue in result["queues"].values():
         queue.pop("no_worker_since", None)  # measured from the start of the server
+        queue.pop("health", None)  # its evidence is not stored
     for queue in queues:
         result[queue] = sqs("GetQueueAttributes", QueueUrl=queue, AttributeNames=["All"]) | sqs("ListQueueTags", QueueUrl=queue)
     return result
