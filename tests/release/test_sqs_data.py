@@ -54,7 +54,6 @@ def snapshot(client, sqs):
     result["audit"] = {entry["number"]: entry for entry in result.pop("/audit?limit=1000")["entries"]}  # a restore adds an entry
     for queue in result["queues"].values():
         queue.pop("no_worker_since", None)  # measured from the start of the server
-        queue.pop("health", None)  # its evidence is not stored
     for queue in queues:
         result[queue] = sqs("GetQueueAttributes", QueueUrl=queue, AttributeNames=["All"]) | sqs("ListQueueTags", QueueUrl=queue)
     return result
@@ -70,7 +69,10 @@ def old(program, tmp_path):
         sent = {queue: fill_over_sqs(sqs, queue, kind) for queue, kind in SOURCES.items()}
         client.now = at(120)
         client.ask("GET", "/queues")
-        yield types.SimpleNamespace(server=server, client=client, sent=sent, snapshot=snapshot(client, sqs))
+        expected = snapshot(client, sqs)
+        for queue in expected["queues"].values():
+            queue.pop("health", None)  # its evidence is not stored
+        yield types.SimpleNamespace(server=server, client=client, sent=sent, snapshot=expected)
 
 
 def assert_opens_whole(data, old):
