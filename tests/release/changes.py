@@ -1,56 +1,71 @@
-"""Which tests of a file read otherwise than those of another: themselves, or anything in their file that they use."""
-import ast
+"""Finds the released tests that have no equal in today's tree.
+
+Two tests are equal if they have the same code, and each global and fixture that they use leads to equal code in turn. The files that hold
+the code do not matter, so a test or a helper can move without a change.
+"""
+import itertools
+import pathlib
+
+from .modules import UNNAMED, Definition, Module, Target, Tree
 
 
-def definitions(source):
-    """Everything that a module's own statements name, each with all statements that do."""
-    named = {}
-    for node in parse_without_docstrings(source).body:
-        names = {node.name} if hasattr(node, "name") else {
-            part.asname or part.name.partition(".")[0] if isinstance(part, ast.alias) else part.id for part in ast.walk(node)
-            if isinstance(part, ast.alias) or isinstance(part, ast.Name) and not isinstance(part.ctx, ast.Load)}
-        for name in names or {""}:  # what names nothing counts for everybody
-            named.setdefault(name, []).append(node)
-    return named
+def fixtures(test_module: Module, name: str) -> list[Definition]:
+    """The nearest one comes first. It may request the one that it overrides."""
+    targets = dict.fromkeys(scope.resolve(name) for scope in test_module.scopes)
+    return [target for target in targets if isinstance(target, Definition) and target.code.may_be_fixture]
 
 
-def is_for_all(nodes):
-    """A fixture that nobody asks for by name."""
-    return any("autouse" in ast.dump(decorator) for node in nodes for decorator in getattr(node, "decorator_list", []))
+def implicit(test_module: Module) -> list[Target]:
+    named = [(name, scope) for scope in test_module.scopes for name in scope.implicit_names]
+    return [scope.resolve(name) for name, scope in sorted(named, key=lambda pair: pair[0])]
 
 
-def used(name, named):
-    """The names of the module that a test uses, directly or not: arguments are fixtures, strings may name some."""
-    found, left = set(), [name, "", "pytestmark", *(other for other, nodes in named.items() if is_for_all(nodes))]
-    while left:
-        name = left.pop()
-        if name in found or name not in named:
+def is_shared(old: Module, new: Module) -> bool:
+    """Whether both are the same helper module, such as one of tests/lib."""
+    return old.source == new.source and old.path == new.path and not old.path.name.startswith("test_")
+
+
+def used_globals(old: Definition, new: Definition) -> list[tuple[Target, Target]]:
+    code, pairs = old.code, []
+    for name in code.globals | {UNNAMED} | (old.module.names.keys() if code.globals & {"globals", "eval"} else set()):
+        before, after = old.module.resolve(name), new.module.resolve(name)
+        if isinstance(before, Module) and isinstance(after, Module):
+            members = before.names.keys() if code.globals & {"getattr", "vars"} else code.attributes & before.names.keys()
+            pairs += [(before.resolve(member), after.resolve(member)) for member in members]
+        else:
+            pairs.append((before, after))
+    return pairs
+
+
+def is_equal(test: str, old_file: Module, new_file: Module) -> bool:
+    pending = [*itertools.zip_longest(implicit(old_file), implicit(new_file)), (old_file.resolve(test), new_file.resolve(test))]
+    seen = set()
+    while pending:
+        old, new = pair = pending.pop()
+        if pair in seen or old == new or isinstance(old, Module) and isinstance(new, Module) and is_shared(old, new):
             continue
-        found.add(name)
-        for part in (part for node in named[name] for part in ast.walk(node)):
-            left += [value for value in (getattr(part, "id", None), getattr(part, "arg", None), getattr(part, "value", None))
-                     if isinstance(value, str)]
-    return found
+        seen.add(pair)
+        if not (isinstance(old, Definition) and isinstance(new, Definition) and old.code.text == new.code.text):
+            return False
+        requested = old.code.parameters
+        shared = is_shared(old.module, new.module)
+        if not shared or old.code.attributes & {"usefixtures", "getfixturevalue"}:
+            requested = requested | old.code.strings
+        if not shared or old.code.may_be_fixture or "Test" in old.code.text:  # an alias or a base class may lead to further fixtures
+            pending += used_globals(old, new)
+        for name in requested:
+            pending += itertools.zip_longest(fixtures(old_file, name), fixtures(new_file, name))
+    return True
 
 
-def is_docstring(node):
-    return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant) and isinstance(node.value.value, str)
+def has_equal(test: str, old_file: Module, today: Tree) -> bool:
+    if (same_file := today.module(old_file.path)) and test in same_file.names:
+        return is_equal(test, old_file, same_file)
+    return any(test in module.source and is_equal(test, old_file, module) for module in today.test_modules)
 
 
-def parse_without_docstrings(source):
-    tree = ast.parse(source)
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef):
-            node.body = [statement for statement in node.body if not is_docstring(statement)]
-    return tree
-
-
-def changed_tests(old, new):
-    """Names of the tests, and classes of them, of `old` that `new` does not have as they were."""
-    old, new = definitions(old), definitions(new)
-
-    def text(name, named):
-        return [ast.dump(node) for node in named.get(name, [])]
-
-    differ = {name for name in old.keys() | new.keys() if text(name, old) != text(name, new)}
-    return [name for name in old if name.lower().startswith("test") and (used(name, old) | used(name, new)) & differ]
+def changed_tests(path: pathlib.Path, released: Tree, today: Tree) -> list[str]:
+    """The names of the changed or removed tests, and classes of tests, of a released file."""
+    module = released.module(path)
+    tests = [name for name in module.names if name.startswith(("test", "Test")) and isinstance(module.resolve(name), Definition)]
+    return [test for test in tests if not has_equal(test, module, today)]

@@ -2,7 +2,7 @@
 import dataclasses
 import re
 
-from .changes import definitions
+from .modules import definitions
 
 REASON = re.compile(r"(?:corrected|added|changed|harness)( \(client\))?: \S.*\n(?:  \S.*\n)*")
 PATCH = re.compile(r"@ (\S+)::(\w+)((?: \d+\.\d+)+)\n((?:- .*\n)+)((?:\+ .*\n)*)")

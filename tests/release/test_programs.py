@@ -1,7 +1,7 @@
 """Programs written against a release keep working.
 
 Each released test that differs from today's runs in its released form, with the rewordings of reworded.tsv and the patches of
-exemptions.txt. Tests that do not differ run anyway, in their own folder.
+exemptions.txt. Tests that do not differ run anyway, wherever they are today.
 """
 import ast
 
@@ -9,8 +9,9 @@ import pytest
 
 from lib.server import NIXIE, ROOT
 
-from .changes import changed_tests, definitions
+from .changes import changed_tests
 from .conftest import releases_since
+from .modules import Tree, definitions
 from .released_tests import assert_pass, make_tree, patches_of, released_source, reworded
 
 SUITES = ["api", "cli", "amqp", "sqs", "crash", "pubsub", "servicebus", "matrix", "conformance", "openapi", "libraries"]
@@ -24,6 +25,7 @@ NOT_RERUN = {
     "incidents": "the drills ship with their server; test_libraries.py runs the crash drill with the released libraries",
     "package": "it tests the build of today's tree",
     "release": "this folder",
+    "tooling": "it tests the scripts of today's tree",
 }
 CLIENT = ["test_golden_path.py", "test_redrive.py", "test_work.py"]  # an operator's commands in an incident, and the worker
 COLLECTOR = "tests/lib/collector.py"
@@ -31,20 +33,20 @@ COLLECTOR = "tests/lib/collector.py"
 
 @pytest.fixture
 def tree(release, tmp_path):
-    return make_tree(release, tmp_path)
+    """Has every released test file at its released path, because they import each other."""
+    make_tree(release, tmp_path)
+    for path in release.glob("tests/**/test_*.py"):
+        file = str(path.relative_to(release))
+        if (tmp_path / file).exists():
+            (tmp_path / file).write_text(released_source(release, file))
+    return tmp_path
 
 
-def restore_tests(release, tree, paths, old_base="", new_base=""):
-    """Writes released test files to the tree, and returns the tests that differ today. The bases are the code that they inherit."""
-    tests = []
-    for file in sorted(str(path.relative_to(release)) for path in paths):
-        source = released_source(release, file)
-        (tree / file).write_text(source)
-        # A moved page is no change. The source that runs keeps the old address, because it reads the released manual.
-        old = old_base + reworded(source, ["manual"])
-        new = new_base + ((ROOT / file).read_text() if (ROOT / file).exists() else "")
-        if old != new:
-            tests += [f"{file}::{test}" for test in changed_tests(old, new)]
+def select_changed(release, tree, paths):
+    # A moved page is no change. The source that runs keeps the old address, because it reads the released manual.
+    released, today = Tree(tree / "tests", lambda source: reworded(source, ["manual"])), Tree(ROOT / "tests")
+    files = sorted(path.relative_to(release / "tests") for path in paths)
+    tests = [f"tests/{file}::{test}" for file in files for test in changed_tests(file, released, today)]
     if not tests:
         pytest.skip("no test has changed since")
     return tests
@@ -52,7 +54,7 @@ def restore_tests(release, tree, paths, old_base="", new_base=""):
 
 def broker_tests(collector_source):
     """The class of tests that several source suites inherit."""
-    return ast.unparse(definitions(collector_source)["QueueBrokerTests"][0]) + "\n"
+    return ast.get_source_segment(collector_source, definitions(collector_source)["QueueBrokerTests"][0])
 
 
 def test_no_suite_is_forgotten(release):
@@ -68,16 +70,15 @@ def test_every_exemption_applies(release):
 def test_released_tests_pass(release, tree):
     # Today's TypeScript fixtures cannot read a released manual. test_libraries.py runs that whole suite with its own.
     paths = [path for suite in SUITES for path in release.glob(f"tests/{suite}/**/test_*.py") if path.parent.name != "typescript"]
-    assert_pass(tree, restore_tests(release, tree, paths), workers=4)
+    assert_pass(tree, select_changed(release, tree, paths), workers=4)
 
 
 @pytest.mark.parametrize("suite", SOURCE_SUITES)
 @pytest.mark.parametrize("release", releases_since("d9e4408e"), indirect=True)
 def test_released_source_tests_pass(release, tree, suite):
     collector = (tree / COLLECTOR).read_text()
-    old_base, new_base = broker_tests(released_source(release, COLLECTOR)), broker_tests(collector)
-    (tree / COLLECTOR).write_text(collector + old_base)
-    tests = restore_tests(release, tree, release.glob(f"tests/{suite}/test_*.py"), old_base, new_base)
+    (tree / COLLECTOR).write_text(collector.replace(broker_tests(collector), broker_tests(released_source(release, COLLECTOR))))
+    tests = select_changed(release, tree, release.glob(f"tests/{suite}/test_*.py"))
     assert_pass(tree, tests, workers=0)  # each worker would start its own broker
 
 
@@ -92,6 +93,4 @@ def test_the_released_client_works_with_this_server(release, tree):
 
 
 def test_the_released_example_workers_work_with_this_server(release, tree):
-    file = "tests/demo/test_examples.py"
-    (tree / file).write_text(released_source(release, file))
-    assert_pass(tree, [file], workers=0)
+    assert_pass(tree, ["tests/demo/test_examples.py"], workers=0)
