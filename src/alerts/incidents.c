@@ -217,7 +217,7 @@ void incidents_open_failing(struct watch *w, size_t i, struct incident_context a
 /* -- an unhealthy queue ---------------------------------------------------------------------- */
 
 /* In place of the key and the error of a cause. */
-enum { PART_STALL = 1, PART_UNEXPLAINED };
+enum { PART_STALL = 1, PART_UNEXPLAINED, PART_REFUSAL };
 
 struct news_search {
     struct failing_search search;
@@ -250,10 +250,28 @@ static void add_if_involved(void *ctx, const struct group_view *g) {
         add_if_new(ctx, g->key, error_hash(g->title), g->retrying.is_failing);
 }
 
+/* Failures that have paged also make messages late. That joins their incident without a trigger. */
+static void join_lateness(struct watch *w, size_t i, const struct health *health) {
+    const struct parts parts = parts_of(w, i);
+    const bool is_explained =
+        health->late_reason == LATE_RETRYING || (health->failure_rule != HEALTH_RULE_NONE &&
+                                                 health->failure_rule != HEALTH_RULE_DEAD_SHARE);
+    if (health->stall_rule != HEALTH_RULE_LATE || !is_explained || parts.count == 0)
+        return;
+    for (size_t k = 0; k < w->state.count; k++)
+        if (belongs_to(&w->state.incidents[k], w, i) && w->state.incidents[k].cause == PART_STALL)
+            return;
+    struct incident part = *parts.newest;
+    part.cause = PART_STALL;
+    part.errors = (struct error_set){.hashes = {PART_STALL}};
+    (void)alert_state_add(&w->state, part);
+}
+
 /* One trigger covers all errors that have appeared by then, because an outage often has several. */
 void incidents_open_unhealthy(struct watch *w, size_t i, const struct health *health,
                               struct incident_context all, int64_t now) {
     struct news_search s = {.search = {.watch = w, .alert = i}};
+    join_lateness(w, i, health);
     const size_t known = parts_of(w, i).count;
     const struct group_query query = {.queue = watch_name(w),
                                       .order = GROUPS_BY_FAILING,
@@ -261,7 +279,11 @@ void incidents_open_unhealthy(struct watch *w, size_t i, const struct health *he
                                       .with_retrying = true,
                                       .limit = SIZE_MAX};
     uint64_t ignored;
-    if (health->state == HEALTH_STALLED)
+    if (health->rule == HEALTH_RULE_REFUSED)
+        add_if_new(&s, PART_REFUSAL, PART_REFUSAL, true);
+    /* An excess of deaths can last for days, and must not hide a stall. */
+    if (health->state == HEALTH_STALLED ||
+        (health->rule == HEALTH_RULE_DEAD_SHARE && health->stall_rule != HEALTH_RULE_NONE))
         add_if_new(&s, PART_STALL, PART_STALL, true);
     if (health->failure_rule != HEALTH_RULE_NONE)
         engine_groups(all.engine, now, &query, add_if_involved, &s, &ignored);
@@ -365,7 +387,7 @@ static bool keeps_failing(const struct watch *w, const struct incident *part, st
 /* A pause repairs nothing. */
 static bool stays_unhealthy(const struct watch *w, struct engine *e, int64_t now) {
     const struct health h = engine_health(e, now, watch_name(w));
-    return h.state != HEALTH_HEALTHY || h.awaits_success;
+    return h.state != HEALTH_HEALTHY || h.awaits_success || h.is_catching_up;
 }
 
 /* A restart loses the evidence of a verdict. Until a message succeeds, unfinished work and dead letters stand in for it. */

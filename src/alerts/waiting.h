@@ -2,17 +2,8 @@
 #pragma once
 
 #include "engine/queues.h"
+#include "model/backlog_trend.h"
 #include "model/policy/alert.h"
-
-struct backlog_sample {
-    int64_t at; /* 0: none */
-    uint64_t ready, deliveries;
-};
-
-/* Samples of one uninterrupted backlog, at least a quarter of the alert's time apart. Starts as zeros. */
-struct backlog_trend {
-    struct backlog_sample older, newer;
-};
 
 /* True if a message has been ready for that long in a queue that should be delivering. `q` is no brief view. */
 bool waiting_exceeds(const struct engine *e, const struct queue_view *q, int64_t age_ms,

@@ -92,7 +92,7 @@ struct session {
     bool has_no_ack_timeout, has_crash_limit;
     /* what the client said it can do */
     bool can_cancel_notify, can_blocked, can_auth_close;
-    bool has_published, was_told_blocked;
+    bool has_published, was_told_blocked, was_reported_blocked;
     struct channel **channels; /* by number; NULL = not open */
     uint32_t channel_cap, channel_count;
     uint32_t consumer_count;     /* of all channels */
@@ -374,6 +374,9 @@ enum published_how publish_try(struct channel *c, const struct publication *p,
                                struct publish_trial *trial);
 /* Goes on with the one that waits for room, or goes to many queues; false: there is none. */
 bool publish_again(struct channel *c);
+/* A blocked connection is not read, so the engine sees no message to refuse. A dry run with each channel's last exchange and key tells
+ * it, once, which queues have lost their producer. */
+void publish_report_blocked(struct session *s);
 /* Goes on with those that go to many queues; true when they still do. */
 bool publishings_go_on(struct amqp *a);
 /* The channel's publish or commit continues in a later iteration. Until then its session is not read. */

@@ -549,3 +549,42 @@ void publish_frame(struct channel *c, const struct frame *f) {
         body_frame(c, f->payload);
     method_pool_clear(c->session->amqp->pool);
 }
+
+static void report_blocked_channel(struct channel *c) {
+    struct amqp *a = c->session->amqp;
+    const struct publishing *w = c->publishing;
+    if (w == NULL)
+        return;
+    struct envelope *v = a->envelope;
+    *v = (struct envelope){.exchange = span_of(w->names, w->exchange_bytes), .key_count = 1};
+    v->keys[0] = span_of(w->names + w->exchange_bytes, w->key_bytes);
+    if (!scope_name(session_vhost(c->session), v->exchange, &a->name))
+        return;
+    buf_clear(&a->packed_envelope);
+    envelope_pack(&a->packed_envelope, v);
+    const struct message_new empty = {
+        .envelope = buf_span(&a->packed_envelope), .delay_ms = -1, .ttl_ms = -1};
+    struct publish_trial trial = {0};
+    const struct publish request = {.topic = buf_span(&a->name),
+                                    .messages = &empty,
+                                    .count = 1,
+                                    .publisher =
+                                        principal_publisher(a->service, &c->session->principal),
+                                    .envelope = v,
+                                    .is_partial = true,
+                                    .trial = &trial};
+    struct enqueued unused;
+    const enum err refusal =
+        engine_publish(a->service->engine, service_now(a->service), &request, &unused);
+    (void)refusal;
+}
+
+void publish_report_blocked(struct session *s) {
+    const bool was_reported = s->was_reported_blocked;
+    s->was_reported_blocked = s->amqp->is_blocked && s->phase == OPEN && s->has_published;
+    if (was_reported || !s->was_reported_blocked)
+        return;
+    for (uint32_t i = 0; i < s->channel_cap; i++)
+        if (s->channels[i] != NULL)
+            report_blocked_channel(s->channels[i]);
+}

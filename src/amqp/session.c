@@ -305,6 +305,7 @@ void session_look_at_disk(struct amqp *a) {
     bool has_changed = is_full != a->is_blocked;
     a->is_blocked = a->awaits_disk_space = is_full;
     for (struct session *s = a->sessions; s != NULL; s = s->next) {
+        publish_report_blocked(s);
         if (s->phase != OPEN || !s->has_published || (!has_changed && s->no_room == NULL))
             continue;
         if (!is_full)

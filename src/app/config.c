@@ -27,6 +27,7 @@ enum {
     SET_TLS_KEY,
     SET_INSECURE,
     SET_PROTECT,
+    SET_OBJECTIVES_DEFAULT,
     SET_ALERTS_DEFAULT,
     SET_ALERTS_PRIVATE,
     SET_OUTBOUND,
@@ -109,6 +110,12 @@ static const struct setting own_rows[] = {
      .id = SET_PROTECT,
      .traits = SETTING_LIVE,
      .help = "protect all queues whose policy does not set protect"},
+    {.name = "objectives-default",
+     .value = "JSON",
+     .id = SET_OBJECTIVES_DEFAULT,
+     .traits = SETTING_LIVE,
+     .otherwise = "none",
+     .help = "objectives for the queues that have none of their own"},
     {.name = "alerts-default",
      .value = "JSON",
      .id = SET_ALERTS_DEFAULT,
@@ -389,6 +396,19 @@ static bool set_storage(struct config *c, int id, const char *text, struct troub
     }
 }
 
+static bool value_objectives(const char *text, struct objectives *ret, struct trouble *t) {
+    struct json_error ignored;
+    struct json *value = json_parse(span_str(text), &ignored);
+    struct field_errors errors = {0};
+    objectives_check(value, &errors);
+    if (errors.count == 0)
+        *ret = objectives_read(value);
+    json_free(value);
+    if (errors.count > 0)
+        return trouble_say(t, "%s %s", errors.items[0].field, errors.items[0].message);
+    return true;
+}
+
 static bool set_own(struct config *c, int id, const char *text, struct trouble *t) {
     switch (id) {
     case SET_DATA:
@@ -413,6 +433,8 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
     case SET_ALERTS_DEFAULT:
         c->alerts.defaults = span_str(text);
         return true;
+    case SET_OBJECTIVES_DEFAULT:
+        return value_objectives(text, &c->objectives, t);
     case SET_PROTECT:
         return value_switch(text, &c->protects, t);
     case SET_ALERTS_PRIVATE:

@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "base/logging.h"
 #include "engine/reports.h"
+#include "model/objectives.h"
 #include "service/identity.h"
 #include "service/service.h"
 #include "service/settings.h"
@@ -23,6 +24,7 @@ struct config {
     const char *tls_cert, *tls_key;
     const char *secrets_dir;
     struct alerts_settings alerts;
+    struct objectives objectives;
     struct proxy proxy;
     bool insecure, outbound, protects, test_clock, is_check;
     enum log_level log_level;

@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/notify.h"
+#include "engine/health.h"
 #include "engine/leader_audit.h"
 #include "engine/lineage.h"
 #include "engine/memory.h"
@@ -131,6 +132,8 @@ static void on_serving_turn(struct serve *v) {
     if (engine_upgrade_letters(v->service.engine) || engine_regroup_step(v->service.engine, now))
         loop_again(v->service.loop);
     if (engine_sort_retrying(v->service.engine, now))
+        loop_again(v->service.loop);
+    if (now > 0 && engine_review_health(v->service.engine, now))
         loop_again(v->service.loop);
     if (engine_evict(v->service.engine))
         loop_again(v->service.loop);
@@ -392,6 +395,7 @@ static bool begin_serving(struct serve *v) {
     engine_keep_succeeded(v->service.engine, v->config->succeeded_percent);
     engine_set_compaction_ratio(v->service.engine, v->config->compaction_ratio);
     engine_protect_by_default(v->service.engine, v->config->protects);
+    engine_set_default_objectives(v->service.engine, v->config->objectives);
     engine_limit_reports(v->service.engine, v->config->reports);
     resources_limit_memory(&v->service, v->config->memory_bytes_max);
     begin_engine(v, service_now(&v->service));

@@ -5,6 +5,7 @@
 #include "app/preflight.h"
 #include "base/notify.h"
 #include "base/secrets.h"
+#include "engine/health.h"
 #include "engine/queues.h"
 #include "engine/upkeep.h"
 #include "net/tls.h"
@@ -70,6 +71,7 @@ void serve_on_reloaded(struct reload *r) {
         engine_keep_succeeded(v->service.engine, v->config->succeeded_percent);
         engine_set_compaction_ratio(v->service.engine, v->config->compaction_ratio);
         engine_protect_by_default(v->service.engine, v->config->protects);
+        engine_set_default_objectives(v->service.engine, v->config->objectives);
         engine_limit_reports(v->service.engine, v->config->reports);
         resources_limit_memory(&v->service, v->config->memory_bytes_max);
         alerts_configure(v->service.alerts, &v->config->alerts);

@@ -116,6 +116,7 @@ static const struct {
     {"sso-user-grant", NULL},
     {"sso-groups-separator", NULL},
     {"protect", hash_protect},
+    {"objectives-default", NULL},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

@@ -16,6 +16,7 @@ hot_sources += files(
 )
 
 core_sources += files(
+  'duration.c',
   'encoding.c',
   'err.c',
   'glob.c',

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/duration.h"
 
 /* Beyond this a text is not built: no reply that is let in grows to it, whatever it holds (see
  * REMOTE_REPLY_MAX). */
@@ -35,9 +36,6 @@ void text_add_grouped(uint64_t v, struct buf *out);
 
 /* Appends "1 letter" or "12,345 letters". */
 void text_add_counted(uint64_t v, const char *one, const char *many, struct buf *out);
-
-/* Appends a duration of at least 0 in two units at most: 350ms, 2.5s, 12s, 5m02s, 3h12m, 12d04h. */
-void text_add_duration(int64_t ms, struct buf *out);
 
 /* A duration as setting_duration reads it, "12" or "1h30m", in whole seconds; ERR_INVALID for anything
  * else or outside min..max. text_number is for "12" only. */

@@ -1,4 +1,4 @@
-/* A queue's health (model/health.h). Derived from the state and from recent outcomes; nothing is stored. Loop thread. */
+/* A queue's health (model/health.h). Derived from the state and from recent outcomes. Loop thread. */
 #pragma once
 
 #include "model/health.h"
@@ -9,3 +9,19 @@ struct engine;
 struct health engine_health(const struct engine *e, int64_t now, struct span queue);
 /* The masked title of the verdict's leading cause, or an empty span. Valid until the next change. */
 struct span engine_health_error(const struct engine *e, const struct health *h);
+
+/* A queue's objectives, and the figures that they are compared with. */
+struct objective_view {
+    struct objectives declared;
+    int64_t oldest_due_ms; /* the time for which its oldest unfinished message has been due */
+    struct finish_counts last_hour;
+    double excess; /* in messages */
+};
+/* Zeros for a missing or deleted queue. */
+struct objective_view engine_objectives(const struct engine *e, int64_t now, struct span queue);
+/* For the queues whose policy has no `objectives`. Not durable. */
+void engine_set_default_objectives(struct engine *e, struct objectives objectives);
+
+/* Call it in every loop iteration, before the log's batch is taken, so that a death and the excess reach the disk together. Does a
+ * bounded amount of work, and returns true when it should be called again at once. */
+bool engine_review_health(struct engine *e, int64_t now);

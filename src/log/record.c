@@ -191,6 +191,33 @@ enum {
     MESSAGE_HAS_SHARED_PAYLOAD = 128
 };
 
+/* Stored in place of MESSAGE_CARRIED if `due_at` follows. */
+#define MESSAGE_CARRIED_WITH_DUE_AT 5U
+
+static void origin_put(struct out *o, const struct record_message *r) {
+    if (r->how == MESSAGE_CARRIED && r->due_at != 0) {
+        put8(o, MESSAGE_CARRIED_WITH_DUE_AT);
+        put_time(o, r->due_at);
+        return;
+    }
+    put8(o, r->how);
+    if (r->how == MESSAGE_MOVED)
+        put64(o, r->moved_from);
+}
+
+static void origin_get(struct in *in, struct record_message *ret) {
+    const unsigned how = get_up_to(in, MESSAGE_CARRIED_WITH_DUE_AT);
+    if (how == MESSAGE_CARRIED_WITH_DUE_AT) {
+        ret->how = MESSAGE_CARRIED;
+        ret->due_at = get_time(in);
+        in->bad |= ret->due_at == 0;
+        return;
+    }
+    ret->how = how;
+    if (how == MESSAGE_MOVED)
+        ret->moved_from = get64(in);
+}
+
 static void source_put(struct out *o, const struct source_image *m) {
     put64(o, m->queue);
     put_time(o, m->ttl_ms);
@@ -214,9 +241,7 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
     struct out o = {meta, 0};
     put64(&o, r->id);
     put64(&o, r->queue);
-    put8(&o, r->how);
-    if (r->how == MESSAGE_MOVED)
-        put64(&o, r->moved_from);
+    origin_put(&o, r);
     image_put(&o, &r->image);
     put_time(&o, r->created_at);
     put_time(&o, r->ttl_ms);
@@ -293,9 +318,7 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
     *ret = (struct record_message){0};
     ret->id = get64(&in);
     ret->queue = get64(&in);
-    ret->how = get_up_to(&in, MESSAGE_COPIED);
-    if (ret->how == MESSAGE_MOVED)
-        ret->moved_from = get64(&in);
+    origin_get(&in, ret);
     image_get(&in, &ret->image);
     ret->created_at = get_time(&in);
     ret->ttl_ms = get_time(&in);

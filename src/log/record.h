@@ -245,6 +245,8 @@ struct record_message {
     struct source_image source;
     /* Format 4: the content was lost with the record at this position, and `payload` is empty; 0 = it is intact. */
     uint64_t damaged_at;
+    /* Format 8, only with MESSAGE_CARRIED: the time since which it has been due (engine/state/due_times.h); 0 = not stored. */
+    int64_t due_at;
 };
 
 /* The effect of a record on the message's job. Stored by number: append only. */

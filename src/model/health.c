@@ -1,6 +1,5 @@
 #include "model/health.h"
 
-#include <inttypes.h>
 #include <sys/param.h>
 
 enum {
@@ -8,7 +7,6 @@ enum {
     SUCCESSES_PER_STREAK = 10,
     FAILURES_PER_RECOVERY = 4,
     SILENCE_MS = 15 * 60 * 1000, /* after it, dead letters are old */
-    CATCH_UP_MS = 10 * HEALTH_STALL_MS,
 };
 
 static struct health verdict(enum health_state state, enum health_rule rule, int64_t since,
@@ -41,6 +39,8 @@ static bool streak_has_lasted(const struct health_facts *f) {
 /* A few bad messages at the end of a large batch are followed by no success either. */
 static bool has_no_success(const struct health_facts *f) {
     const struct failure_streak *s = &f->evidence->streak;
+    if (f->objectives.declared.has_dead_share && s->messages < HEALTH_MANY)
+        return false;
     return streak_has_lasted(f) && (s->last_new_at - s->since >= STREAK_SPREAD_MS ||
                                     (s->messages >= HEALTH_SEVERAL &&
                                      s->messages >= s->successes_before / SUCCESSES_PER_STREAK));
@@ -51,7 +51,9 @@ static bool has_harm(const struct health_facts *f) {
 }
 
 static bool has_surge(const struct health_facts *f) {
-    return surge_counts(&f->evidence->surge, f->now) && f->unrecovered >= HEALTH_MANY;
+    const struct failure_surge *s = &f->evidence->surge;
+    return surge_counts(s, f->now) && f->unrecovered >= HEALTH_MANY &&
+           beyond_dead_share(&f->objectives.declared, s->failed, s->succeeded) >= HEALTH_MANY;
 }
 
 /* A version explains its workers, and a worker its host. NULL if there is none. */
@@ -99,10 +101,12 @@ static struct health judge_loop(const struct health_facts *f) {
         h = verdict(HEALTH_DEGRADED, HEALTH_RULE_LOOP, f->blocked_since, 1);
         h.message_id = ev->blocker_id;
     }
+    if (f->objectives.declared.has_dead_share && !h.is_crash)
+        return (struct health){0};
     return h;
 }
 
-static struct health judge_failures(const struct health_facts *f) {
+static struct health judge_evidence(const struct health_facts *f) {
     if (f->is_muted)
         return (struct health){0};
     struct health h = judge_failing(f);
@@ -123,27 +127,75 @@ static struct health judge_failures(const struct health_facts *f) {
     return h;
 }
 
+/* An outage explains the deaths, and so comes first. */
+static struct health judge_failures(const struct health_facts *f) {
+    const int64_t since = f->objectives.excess.failing_since;
+    struct health h = judge_evidence(f);
+    if (since == 0)
+        return h;
+    if (h.state == HEALTH_FAILING) {
+        h.since = MIN(h.since, since);
+        return h;
+    }
+    /* A bad host keeps its place in the reason. */
+    h.state = HEALTH_FAILING;
+    h.rule = HEALTH_RULE_DEAD_SHARE;
+    h.since = since;
+    h.messages = f->objectives.excess.total.died;
+    h.message_id = 0;
+    return h;
+}
+
+static bool has_late_retries(const struct health_facts *f) {
+    return f->objectives.late_since != 0 && f->objectives.stage == DUE_RETRYING;
+}
+
+/* A message that kept failing or waiting has died, which ends its rule, but nothing has succeeded. */
+static bool has_ended_in_death(const struct health_facts *f) {
+    return evidence_ends_in_death(f->evidence, f->now) && !f->is_muted && !is_cleared(f);
+}
+
 bool health_may_fail(const struct health_facts *f) {
     struct health_facts worst = *f;
     worst.unrecovered = f->retrying;
     worst.is_muted = false;
-    return judge_failures(&worst).rule != HEALTH_RULE_NONE;
+    return has_late_retries(f) || judge_failures(&worst).rule != HEALTH_RULE_NONE;
 }
 
 /* -- stalls ------------------------------------------------------------------------------------ */
 
-/* False also if too few messages have finished to tell. */
-static bool falls_behind(const struct health_facts *f) {
-    uint64_t ready;
-    int64_t at;
-    if (evidence_counts(f->evidence, f->now).succeeded < HEALTH_MANY ||
-        !evidence_first_backlog(f->evidence, f->now, &ready, &at) || f->now - at < HEALTH_LINGER_MS)
+/* A batch of long jobs finishes too few of them to show a rate, so it counts only if it grows. */
+bool health_falls_behind(const struct health_facts *f) {
+    const struct backlog_sample current = {f->now, f->ready, f->deliveries};
+    if (f->waiting_since == 0 || f->is_limited || !trend_is_known(&f->trend))
         return false;
-    return ready <= f->ready ||
-           (double)(ready - f->ready) * CATCH_UP_MS < (double)f->ready * (double)(f->now - at);
+    if (trend_catches_up(&f->trend, current, HEALTH_STALL_MS))
+        return false;
+    return f->has_fallen_behind || f->ready > f->trend.older.ready ||
+           evidence_counts(f->evidence, f->now).succeeded >= HEALTH_MANY;
+}
+
+static enum late_reason late_reason_of(const struct health_facts *f) {
+    if (f->paused_at != 0)
+        return LATE_PAUSED;
+    if (f->absent_since != 0)
+        return LATE_NO_WORKER;
+    switch (f->objectives.stage) {
+    case DUE_BLOCKED:
+        return LATE_BLOCKED;
+    case DUE_RUNNING:
+        return LATE_RUNNING;
+    case DUE_RETRYING:
+        return LATE_RETRYING;
+    case DUE_READY:
+        break;
+    }
+    return f->is_limited ? LATE_LIMITED : LATE_BACKLOG;
 }
 
 static struct health judge_stall(const struct health_facts *f) {
+    if (f->objectives.late_since != 0)
+        return verdict(HEALTH_STALLED, HEALTH_RULE_LATE, f->objectives.late_since, f->ready);
     if (f->waiting_since == 0)
         return (struct health){0};
     if (f->absent_since != 0 && f->now - f->absent_since >= HEALTH_STALL_MS)
@@ -155,28 +207,51 @@ static struct health judge_stall(const struct health_facts *f) {
     const int64_t progress_at = MAX(is_known ? active_at : f->started_at, f->waiting_since);
     if (f->processing > 0 && f->now - progress_at >= MAX(HEALTH_STALL_MS, f->attempt_ms))
         return verdict(HEALTH_STALLED, HEALTH_RULE_HUNG, progress_at, f->ready);
-    if (!f->is_limited && falls_behind(f))
+    if (health_falls_behind(f))
         return verdict(HEALTH_STALLED, HEALTH_RULE_SLOW, f->waiting_since, f->ready);
     return (struct health){0};
 }
 
+/* The worst state wins. A pause, and then the absence of workers, hide the inferred rules, but no objective. */
+static struct health choose(const struct health_facts *f, const struct health *failures,
+                            const struct health *stall) {
+    if (f->refusal.since != 0)
+        return verdict(HEALTH_FAILING, HEALTH_RULE_REFUSED, f->refusal.since, 0);
+    if (f->is_endpoint_gone)
+        return verdict(HEALTH_FAILING, HEALTH_RULE_GONE, f->paused_at, f->ready);
+    if (f->objectives.excess.failing_since != 0)
+        return *failures;
+    if (f->paused_at != 0 && stall->rule != HEALTH_RULE_LATE)
+        return verdict(HEALTH_PAUSED, HEALTH_RULE_PAUSE, f->paused_at, f->ready);
+    /* Without workers, the failures are at least as old as the stall. */
+    if (f->paused_at != 0 || stall->rule == HEALTH_RULE_ABSENT)
+        return *stall;
+    return stall->state > failures->state ? *stall : *failures;
+}
+
 struct health health_judge(const struct health_facts *f) {
     const struct health failures = judge_failures(f), stall = judge_stall(f);
-    /* Without workers, the failures are at least as old as the stall. */
-    struct health h =
-        stall.rule == HEALTH_RULE_ABSENT || stall.state > failures.state ? stall : failures;
-    if (f->is_endpoint_gone)
-        h = verdict(HEALTH_FAILING, HEALTH_RULE_GONE, f->paused_at, f->ready);
-    else if (f->paused_at != 0)
-        h = verdict(HEALTH_PAUSED, HEALTH_RULE_PAUSE, f->paused_at, f->ready);
+    struct health h = choose(f, &failures, &stall);
     h.all_fail = !failures.has_suspect &&
                  (failures.state == HEALTH_FAILING ||
                   (has_streak(f) && f->evidence->streak.messages >= HEALTH_SEVERAL));
-    h.awaits_success = is_silent(f, SILENCE_MS) && (has_no_success(f) || has_harm(f));
+    h.awaits_success =
+        has_ended_in_death(f) || (is_silent(f, SILENCE_MS) && (has_no_success(f) || has_harm(f)));
+    h.is_catching_up = f->has_fallen_behind && f->waiting_since != 0 && !f->is_limited;
     h.is_muted = f->is_muted;
     h.succeeded_at = f->evidence->succeeded_at;
     h.failure_rule = failures.rule;
     h.failing_since = failures.since;
+    if (failures.rule == HEALTH_RULE_NONE && has_late_retries(f)) {
+        h.failure_rule = HEALTH_RULE_LATE;
+        h.failing_since = stall.since;
+    }
+    h.stall_rule =
+        f->paused_at == 0 || stall.rule == HEALTH_RULE_LATE ? stall.rule : HEALTH_RULE_NONE;
+    h.waiting = f->ready;
+    h.objectives = f->objectives;
+    h.late_reason = late_reason_of(f);
+    h.lacks_memory = f->refusal.lacks_memory;
     return h;
 }
 
@@ -188,6 +263,8 @@ uint64_t cause_unrecovered(struct cause_counts c) {
 
 uint64_t cause_weight(struct cause_counts c, enum health_rule rule) {
     const uint64_t failures = MAX(c.retrying, c.failures);
+    if (rule == HEALTH_RULE_DEAD_SHARE)
+        return c.died_in_excess;
     /* The failures of a bad host or version succeed elsewhere. */
     const uint64_t undone = rule == HEALTH_RULE_SUSPECT ? 0 : FAILURES_PER_RECOVERY * c.recoveries;
     return c.died + failures - MIN(failures, undone);
@@ -195,81 +272,7 @@ uint64_t cause_weight(struct cause_counts c, enum health_rule rule) {
 
 bool cause_is_significant(struct cause_counts c, enum health_rule rule, uint64_t top_weight) {
     const uint64_t weight = cause_weight(c, rule);
+    if (rule == HEALTH_RULE_DEAD_SHARE)
+        return weight > 0 && (c.allows_no_deaths || 4 * weight >= top_weight);
     return weight > 0 && (4 * weight >= top_weight || c.died + cause_unrecovered(c) >= HEALTH_MANY);
-}
-
-/* -- texts ------------------------------------------------------------------------------------- */
-
-const char *health_state_name(enum health_state state) {
-    static const char *const names[HEALTH_STATE_COUNT] = {[HEALTH_HEALTHY] = "healthy",
-                                                          [HEALTH_PAUSED] = "paused",
-                                                          [HEALTH_DEGRADED] = "degraded",
-                                                          [HEALTH_STALLED] = "stalled",
-                                                          [HEALTH_FAILING] = "failing"};
-    return names[state];
-}
-
-static void add_suspect(const struct health *h, struct buf *out) {
-    static const char *const nouns[] = {[SUSPECT_HOST] = "host",
-                                        [SUSPECT_WORKER] = "worker",
-                                        [SUSPECT_VERSION] = "version",
-                                        [SUSPECT_KEY] = "key"};
-    if (h->suspect.bytes > 0)
-        buf_printf(out, "%s \"%.*s\"", nouns[h->suspect_kind], h->suspect.bytes, h->suspect.chars);
-    else
-        buf_printf(out, "one %s", nouns[h->suspect_kind]);
-    buf_add_str(out, " fails far more often than the others");
-}
-
-static void add_waiting(const struct health *h, const char *why, struct buf *out) {
-    buf_printf(out, "%" PRIu64 " %s, and %s", h->messages,
-               h->messages == 1 ? "message waits" : "messages wait", why);
-}
-
-void health_describe(const struct health *h, struct buf *out) {
-    switch (h->rule) {
-    case HEALTH_RULE_NONE:
-        buf_add_str(out, "no failures or delays need attention");
-        return;
-    case HEALTH_RULE_PAUSE:
-        buf_add_str(out, "an operator has paused the queue");
-        return;
-    case HEALTH_RULE_GONE:
-        buf_add_str(out, "the webhook has answered 410 Gone, which pauses the queue");
-        return;
-    case HEALTH_RULE_BREAKER:
-        add_waiting(h, "the circuit breaker has not closed", out);
-        return;
-    case HEALTH_RULE_NO_SUCCESS:
-        buf_printf(out, "%" PRIu64 " messages have failed in a row", h->messages);
-        break;
-    case HEALTH_RULE_HARM:
-        buf_add_str(out, "many messages have died or failed repeatedly");
-        break;
-    case HEALTH_RULE_SURGE:
-        buf_printf(out, "%" PRIu64 " messages have failed and await a retry", h->messages);
-        break;
-    case HEALTH_RULE_ABSENT:
-        add_waiting(h, "no worker asks for work", out);
-        return;
-    case HEALTH_RULE_HUNG:
-        add_waiting(h, "the workers finish nothing: they hang, or their jobs take that long", out);
-        return;
-    case HEALTH_RULE_SLOW:
-        add_waiting(h, "the workers are too slow to catch up", out);
-        return;
-    case HEALTH_RULE_SUSPECT:
-        add_suspect(h, out);
-        return;
-    case HEALTH_RULE_LOOP:
-        buf_printf(out, "message %" PRIu64 " keeps %s", h->message_id,
-                   h->is_crash ? "crashing its worker" : "failing");
-        return;
-    }
-    if (h->died > 0)
-        buf_printf(out, " (%" PRIu64 " dead in the last three minutes)", h->died);
-    if (h->has_suspect) {
-        buf_add_str(out, ", and ");
-        add_suspect(h, out);
-    }
 }

@@ -1,6 +1,7 @@
 /* The one verdict on a queue's health (docs/design/health.md#rules). Pure functions; any thread. */
 #pragma once
 
+#include "model/backlog_trend.h"
 #include "model/health_evidence.h"
 
 /* From the best to the worst. The metric nixie_queue_health has these numbers. */
@@ -24,19 +25,51 @@ enum health_rule {
     HEALTH_RULE_NO_SUCCESS,
     HEALTH_RULE_HARM,
     HEALTH_RULE_SURGE,
+    HEALTH_RULE_DEAD_SHARE,
+    HEALTH_RULE_REFUSED,
     /* Stalled: */
     HEALTH_RULE_ABSENT,
     HEALTH_RULE_HUNG,
     HEALTH_RULE_SLOW,
+    HEALTH_RULE_LATE,
     /* Degraded: */
     HEALTH_RULE_SUSPECT,
     HEALTH_RULE_LOOP,
+};
+
+/* The reasons for HEALTH_RULE_LATE. */
+enum late_reason {
+    LATE_PAUSED,
+    LATE_NO_WORKER,
+    LATE_LIMITED,
+    LATE_BACKLOG,
+    LATE_BLOCKED,
+    LATE_RUNNING,
+    LATE_RETRYING,
+};
+
+/* The server has refused messages for the queue. Zeros if it has not. */
+struct producer_refusal {
+    int64_t since, last_at;
+    uint64_t accepted; /* the queue's total at `last_at` */
+    bool lacks_memory; /* and not disk space */
+};
+
+/* A queue's objectives, and its current figures for them. */
+struct objective_facts {
+    struct objectives declared;
+    int64_t late_since; /* 0 if `finish_ms` holds */
+    int64_t age_ms;     /* of the oldest unfinished message, with `finish_ms` */
+    enum due_stage stage;
+    struct death_excess excess; /* advanced to the present */
 };
 
 /* A time is 0 if its condition does not apply. */
 struct health_facts {
     int64_t now;
     const struct health_evidence *evidence;
+    struct objective_facts objectives;
+    struct producer_refusal refusal;
     int64_t paused_at;
     bool is_endpoint_gone; /* the server has paused it for that reason */
     int64_t breaker_since; /* it has not closed since */
@@ -50,11 +83,14 @@ struct health_facts {
         blocked_since; /* the first failure of the evidence's blocker, while others of its key wait for it */
     uint64_t ready, processing;
     int64_t
-        waiting_since; /* of the oldest ready message, from HEALTH_STALL_MS on, if the queue needs workers */
+        waiting_since; /* of the oldest ready message, from HEALTH_STALL_MS on, if the queue needs workers and has no `finish_ms` */
     int64_t absent_since; /* of the workers */
     int64_t started_at;   /* of the server */
     int64_t attempt_ms;   /* the longest that is usual or declared */
-    bool is_limited;      /* in its rate or concurrency */
+    bool is_limited;      /* max_rate or max_processing holds ready messages back */
+    struct backlog_trend trend;
+    uint64_t deliveries;    /* the queue's total, for the trend */
+    bool has_fallen_behind; /* HEALTH_RULE_SLOW has applied to this backlog */
 };
 
 struct health {
@@ -64,7 +100,13 @@ struct health {
     /* The rule about failures that applies, even if a pause or a stall takes precedence. */
     enum health_rule failure_rule;
     int64_t failing_since;
-    bool is_muted;        /* its failures would be harmful */
+    enum health_rule stall_rule; /* the same for stalls, even if failures take precedence */
+    uint64_t waiting;            /* ready messages */
+    bool is_catching_up;         /* after a stall, but messages still wait as long */
+    struct objective_facts objectives;
+    enum late_reason late_reason; /* of HEALTH_RULE_LATE */
+    bool lacks_memory;            /* of HEALTH_RULE_REFUSED */
+    bool is_muted;                /* its failures would be harmful */
     bool awaits_success;  /* its failures are too old for a verdict, but nothing shows a recovery */
     int64_t succeeded_at; /* 0 if no message has since the server started */
     uint64_t messages, died; /* that are affected; and of those in the window */
@@ -80,6 +122,8 @@ struct health {
 /* False if no rule about failures can apply, so that the facts about causes are not needed. */
 bool health_may_fail(const struct health_facts *f);
 struct health health_judge(const struct health_facts *f);
+/* The condition of HEALTH_RULE_SLOW, which needs only the evidence and the facts about the backlog. */
+bool health_falls_behind(const struct health_facts *f);
 
 const char *health_state_name(enum health_state state);
 /* Appends one sentence in lower case, without a final period. It quotes nothing from messages. */
@@ -92,6 +136,8 @@ static inline bool health_is_bad(const struct health *h) {
 /* The recent counts of one cause. */
 struct cause_counts {
     uint64_t retrying, died, failures, recoveries;
+    uint64_t died_in_excess; /* since the excess over `dead_share` began */
+    bool allows_no_deaths;   /* that share is 0 */
 };
 
 /* Its retrying messages, unless a fifth of them recover. */

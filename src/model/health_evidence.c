@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -17,11 +18,22 @@ enum {
     SUSPECT_FACTOR = 5,          /* times the others' share of failures */
     DELIVERIES_PER_FAILURE = 20, /* a suspect with more is none */
     HALF_LIFE_MS = 60 * 1000,
+    LUCKY_RUN_ODDS = 1000, /* against a run of successes that ends a verdict during a steady bug */
+    RECOVERY_FACTOR = 3,   /* by which the share of deaths must fall */
+    BLAME_ODDS = 1000000,  /* against blaming an ordinary host; every failure repeats the test */
 };
 
 void evidence_release(struct health_evidence *ev) {
     free(ev->suspects);
     *ev = (struct health_evidence){0};
+}
+
+void evidence_declare_dead_share(struct health_evidence *ev) {
+    if (ev->has_dead_share)
+        return;
+    ev->has_dead_share = true;
+    ev->harm = (struct health_signal){0};
+    ev->streak.has_harm = false;
 }
 
 /* -- the window -------------------------------------------------------------------------------- */
@@ -31,16 +43,16 @@ static void advance(struct health_evidence *ev, struct health_moment at) {
         at.now < ev->bucket_at ? HEALTH_BUCKETS : (at.now - ev->bucket_at) / HEALTH_BUCKET_MS;
     for (int64_t i = 0; i < MIN(steps, HEALTH_BUCKETS); i++) {
         ev->newest = (ev->newest + 1) % HEALTH_BUCKETS;
-        ev->buckets[ev->newest] = (struct outcome_bucket){0};
+        ev->buckets[ev->newest] = (struct outcome_counts){0};
     }
     ev->bucket_at = at.now - at.now % HEALTH_BUCKET_MS;
-    ev->buckets[ev->newest].ready = (uint32_t)MIN(at.ready, UINT32_MAX);
+    ev->has_dead_share = at.objectives->has_dead_share;
 }
 
 static struct outcome_counts *current(struct health_evidence *ev, struct health_moment at) {
     if ((uint64_t)(at.now - ev->bucket_at) >= HEALTH_BUCKET_MS)
         advance(ev, at);
-    return &ev->buckets[ev->newest].counts;
+    return &ev->buckets[ev->newest];
 }
 
 /* The number of buckets that are still in the window. */
@@ -49,14 +61,14 @@ static int live_buckets(const struct health_evidence *ev, int64_t now) {
     return steps < 0 || steps >= HEALTH_BUCKETS ? 0 : HEALTH_BUCKETS - (int)steps;
 }
 
-static const struct outcome_bucket *bucket_back(const struct health_evidence *ev, int age) {
+static const struct outcome_counts *bucket_back(const struct health_evidence *ev, int age) {
     return &ev->buckets[(ev->newest + HEALTH_BUCKETS - (unsigned)age) % HEALTH_BUCKETS];
 }
 
 struct outcome_counts evidence_counts(const struct health_evidence *ev, int64_t now) {
     struct outcome_counts sum = {0};
     for (int age = live_buckets(ev, now); age-- > 0;) {
-        const struct outcome_counts *c = &bucket_back(ev, age)->counts;
+        const struct outcome_counts *c = bucket_back(ev, age);
         sum.succeeded += c->succeeded;
         sum.failed += c->failed;
         sum.harmed += c->harmed;
@@ -64,18 +76,6 @@ struct outcome_counts evidence_counts(const struct health_evidence *ev, int64_t 
         sum.recovered += c->recovered;
     }
     return sum;
-}
-
-bool evidence_first_backlog(const struct health_evidence *ev, int64_t now, uint64_t *ret_ready,
-                            int64_t *ret_at) {
-    for (int age = live_buckets(ev, now); age-- > 0;) {
-        if (bucket_back(ev, age)->counts.succeeded == 0)
-            continue;
-        *ret_ready = bucket_back(ev, age)->ready;
-        *ret_at = ev->bucket_at - (int64_t)age * HEALTH_BUCKET_MS;
-        return true;
-    }
-    return false;
 }
 
 /* -- signals ----------------------------------------------------------------------------------- */
@@ -97,18 +97,48 @@ bool evidence_shows_harm(const struct health_evidence *ev, int64_t now) {
             now - ev->harm.confirmed_at < HEALTH_KEPT_MS);
 }
 
-/* A recovery needs as many successes as came with HEALTH_MANY harmed messages. */
-static void confirm_harm(struct health_evidence *ev, int64_t since, int64_t now,
+/* The successes that come with HEALTH_MANY harmed messages. A rate from fewer messages is uncertain, and needs a longer run: after n
+ * of them with s successes, r further successes in a row have a probability of about (1 + r / s) ^ -n. */
+static uint64_t recovery_run(uint64_t harmed, uint64_t successes) {
+    const double n = (double)MAX(harmed, FEW_DEATHS);
+    const double factor = MAX(HEALTH_MANY / n, pow(LUCKY_RUN_ODDS, 1 / n) - 1);
+    return MAX((uint64_t)(factor * (double)successes), HEALTH_SEVERAL);
+}
+
+/* `harmed` and `successes` are the outcomes that confirm it. The last few deaths may be closer together than usual, so the rate of the
+ * whole incident counts too. */
+static void confirm_harm(struct health_evidence *ev, int64_t since, int64_t now, uint64_t harmed,
                          uint64_t successes) {
-    confirm(&ev->harm, evidence_shows_harm(ev, now), since, now);
-    ev->harm_end = ev->successes + MAX(successes, HEALTH_SEVERAL);
+    struct harm_rate *rate = &ev->harm_rate;
+    const bool is_on = evidence_shows_harm(ev, now);
+    if (is_on) {
+        rate->harmed += ev->harmed - rate->harmed_mark;
+        rate->successes += ev->successes - rate->successes_mark;
+    } else {
+        *rate = (struct harm_rate){.harmed = harmed, .successes = successes};
+    }
+    rate->harmed_mark = ev->harmed;
+    rate->successes_mark = ev->successes;
+    confirm(&ev->harm, is_on, since, now);
+    ev->harm_end = ev->successes + MAX(HEALTH_MANY * successes / harmed,
+                                       recovery_run(rate->harmed, rate->successes));
+}
+
+/* A death that reaches no threshold still sets the recovery back. */
+static void delay_recovery(struct health_evidence *ev, int64_t now) {
+    const struct harm_rate *rate = &ev->harm_rate;
+    if (!evidence_shows_harm(ev, now) || rate->harmed == 0)
+        return;
+    const uint64_t delayed = ev->harm_end + RECOVERY_FACTOR * rate->successes / rate->harmed;
+    const uint64_t restarted = ev->successes + recovery_run(rate->harmed, rate->successes);
+    ev->harm_end = MAX(ev->harm_end, MIN(delayed, restarted));
 }
 
 /* The time by which a quarter of the window's harm was done, so that an earlier bad message does not date the incident. */
 static int64_t harm_began_at(const struct health_evidence *ev, int64_t now, uint32_t harmed) {
     int age = HEALTH_BUCKETS - 1;
     for (uint64_t sum = 0; age > 0; age--) {
-        sum += bucket_back(ev, age)->counts.harmed;
+        sum += bucket_back(ev, age)->harmed;
         if (4 * sum > harmed)
             break;
     }
@@ -122,8 +152,7 @@ static bool judge_window(struct health_evidence *ev, int64_t now, struct outcome
     const uint64_t weight = evidence_shows_harm(ev, now) ? 2 * count : count;
     if (weight < HEALTH_MANY || weight * OUTCOMES_PER_HARM < (uint64_t)all.succeeded + all.failed)
         return false;
-    confirm_harm(ev, harm_began_at(ev, now, all.harmed), now,
-                 HEALTH_MANY * (uint64_t)all.succeeded / count);
+    confirm_harm(ev, harm_began_at(ev, now, all.harmed), now, count, all.succeeded);
     return true;
 }
 
@@ -145,7 +174,7 @@ static void judge_trail(struct health_evidence *ev, const struct event_mark *fir
     const int64_t age = first->at != 0 ? now - first->at : INT64_MAX;
     if (age >= HEALTH_WINDOW_MS - HEALTH_BUCKET_MS && age <= TRAIL_MS &&
         weight * OUTCOMES_PER_SLOW_HARM >= successes)
-        confirm_harm(ev, first->at, now, successes);
+        confirm_harm(ev, first->at, now, HEALTH_MANY, successes);
 }
 
 /* Half as many deaths suffice on a small queue. The window's successes excuse a few bad rows at the end of a large batch. */
@@ -155,7 +184,7 @@ static bool judge_last_deaths(struct health_evidence *ev, int64_t now, struct ou
     const uint32_t successes = MAX((uint32_t)ev->successes - first->successes, all.succeeded);
     if (first->at == 0 || now - first->at > TRAIL_MS || successes > FEW_DEATHS_SUCCESSES_MAX)
         return false;
-    confirm_harm(ev, first->at, now, 2 * (uint64_t)successes);
+    confirm_harm(ev, first->at, now, FEW_DEATHS, successes);
     return true;
 }
 
@@ -242,6 +271,27 @@ static bool stands_out(const struct health_suspect *s, int64_t now) {
                SUSPECT_FACTOR * MAX(other_failures, 1) * MAX(s->deliveries, s->failures);
 }
 
+static double x_log_x(double x) {
+    return x > 0 ? x * log(x) : 0;
+}
+
+/* Of these outcomes, if the chance of a failure is their own share. */
+static double log_likelihood(double failures, double deliveries) {
+    return x_log_x(failures) + x_log_x(deliveries - failures) - x_log_x(deliveries);
+}
+
+/* The likelihood-ratio test for two binomial shares. */
+static bool is_beyond_chance(const struct health_suspect *s) {
+    const double failures = s->failures, deliveries = MAX(s->deliveries, s->failures);
+    const double other_failures = s->all_failures - s->failures;
+    const double other_deliveries = MAX(s->all_deliveries - s->deliveries, other_failures);
+    const double if_different =
+        log_likelihood(failures, deliveries) + log_likelihood(other_failures, other_deliveries);
+    const double if_equal =
+        log_likelihood(failures + other_failures, deliveries + other_deliveries);
+    return if_different - if_equal >= log(BLAME_ODDS);
+}
+
 static void blame(struct health_evidence *ev, enum suspect_kind kind, uint32_t id, struct span name,
                   int64_t now) {
     if (id == 0)
@@ -258,8 +308,12 @@ static void blame(struct health_evidence *ev, enum suspect_kind kind, uint32_t i
     }
     s->failures++;
     s->failed_at = now;
-    if (stands_out(s, now))
+    if (stands_out(s, now)) {
+        /* Without the halving, the evidence grows until it decides. */
+        if (!signal_is_on(&s->signal, now) && !is_beyond_chance(s))
+            return;
         confirm(&s->signal, false, MAX(s->since, now - HEALTH_WINDOW_MS), now);
+    }
     if (now - s->halved_at < HALF_LIFE_MS ||
         (s->failures < SUSPECT_FAILURES && now - s->halved_at < HEALTH_WINDOW_MS))
         return;
@@ -282,7 +336,7 @@ void evidence_note_slowdown(struct health_evidence *ev, int64_t now, const struc
     struct health_suspect *slowed = &ev->suspects[HEALTH_SUSPECTS];
     if (s->kind != SLOWDOWN_WORKER && s->kind != SLOWDOWN_KEY) {
         if (s->kind != SLOWDOWN_NONE)
-            confirm_harm(ev, s->since != 0 ? s->since : now, now, 0);
+            confirm_harm(ev, s->since != 0 ? s->since : now, now, HEALTH_MANY, 0);
         return;
     }
     slowed->kind = s->kind == SLOWDOWN_KEY ? SUSPECT_KEY : SUSPECT_WORKER;
@@ -318,16 +372,28 @@ void evidence_note_success(struct health_evidence *ev, struct health_moment at, 
         s->since = 0;
 }
 
-static void note_repeat(struct health_evidence *ev, struct health_moment at,
-                        const struct health_failure *f) {
+/* With a `dead_share`, repeated failures count only as an outage: many messages at once, beyond those that may die. */
+static void judge_repeats(struct health_evidence *ev, struct health_moment at, bool is_second) {
     const struct outcome_counts all = evidence_counts(ev, at.now);
     const uint32_t unrecovered = all.harmed / 2 > all.recovered ? all.harmed - all.recovered : 0;
-    if (f->number == 2)
+    const uint64_t count = MAX(unrecovered, at.suspended);
+    if (is_second)
         extend_trail(ev, &ev->repeats, at.now);
+    if (at.objectives->has_dead_share) {
+        if (at.retrying >= HEALTH_MANY)
+            (void)judge_window(ev, at.now, all,
+                               beyond_dead_share(at.objectives, count, all.succeeded));
+        return;
+    }
     const struct event_mark *first = &ev->repeats.marks[ev->repeats.oldest];
-    if (!judge_window(ev, at.now, all, MAX(unrecovered, at.suspended)) && f->number == 2 &&
+    if (!judge_window(ev, at.now, all, count) && is_second &&
         (uint32_t)ev->recoveries - first->recoveries < HEALTH_SEVERAL)
         judge_trail(ev, first, at.now);
+}
+
+static void note_repeat(struct health_evidence *ev, struct health_moment at,
+                        const struct health_failure *f) {
+    judge_repeats(ev, at, f->number == 2);
     if (f->is_ordered && f->number >= HEALTH_SEVERAL && !f->is_free)
         ev->blocker_id = f->id;
     if (f->is_crash ? f->number < HEALTH_SEVERAL : f->number < LOOP_FAILURES || f->is_free)
@@ -343,6 +409,7 @@ void evidence_note_failure(struct health_evidence *ev, struct health_moment at,
     struct outcome_counts *c = current(ev, at);
     c->failed += f->number == 1;
     c->harmed += f->number == 2;
+    ev->harmed += f->number == 2;
     if (ev->suspects == NULL)
         ev->suspects = mem_alloc((HEALTH_SUSPECTS + 1) * sizeof *ev->suspects);
     extend_streak(ev, at, f);
@@ -362,9 +429,13 @@ void evidence_note_failure(struct health_evidence *ev, struct health_moment at,
 void evidence_note_death(struct health_evidence *ev, struct health_moment at, uint32_t failures) {
     struct outcome_counts *c = current(ev, at);
     c->died++;
-    c->harmed += failures < 2;
-    ev->streak.has_harm |= failures > 0;
     ev->died_at = at.now;
+    if (at.objectives->has_dead_share)
+        return;
+    c->harmed += failures < 2;
+    ev->harmed += failures < 2;
+    ev->streak.has_harm |= failures > 0;
+    delay_recovery(ev, at.now);
     extend_trail(ev, &ev->deaths, at.now);
     const struct outcome_counts all = evidence_counts(ev, at.now);
     if (!judge_window(ev, at.now, all, all.died) && !judge_last_deaths(ev, at.now, all)) {

@@ -4,6 +4,7 @@
  * Thresholds are compared when a failure arrives, so a success costs a few increments, and an idle queue nothing. */
 #pragma once
 
+#include "model/objectives.h"
 #include "model/protection/scopes.h"
 #include "model/protection/slowdown.h"
 
@@ -41,6 +42,12 @@ struct event_trail {
         uint32_t successes, recoveries; /* the queue's totals at that time, modulo 2^32 */
     } marks[HEALTH_MANY];
     unsigned oldest;
+};
+
+/* The outcomes from the start of an incident to its last confirmation. */
+struct harm_rate {
+    uint64_t harmed, successes;
+    uint64_t harmed_mark, successes_mark; /* the queue's totals at that confirmation */
 };
 
 /* The failures since the last success. */
@@ -81,18 +88,17 @@ struct failure_loop {
 };
 
 struct health_evidence {
-    struct outcome_bucket {
-        struct outcome_counts counts;
-        uint32_t ready; /* at its first outcome */
-    } buckets[HEALTH_BUCKETS];
+    struct outcome_counts buckets[HEALTH_BUCKETS];
     int64_t bucket_at; /* the start of the newest */
     unsigned newest;
     int64_t delivered_at, succeeded_at, failed_at, died_at;
     int64_t retry_succeeded_at;
-    uint64_t successes, recoveries;
+    uint64_t successes, recoveries, harmed;
+    bool has_dead_share; /* so no rule counts deaths */
     struct event_trail deaths, repeats;
     struct health_signal harm;
     uint64_t harm_end; /* the value of `successes` that disproves it */
+    struct harm_rate harm_rate;
     struct failure_streak streak;
     struct failure_surge surge;
     struct failure_loop loop;
@@ -104,7 +110,8 @@ struct health_evidence {
 /* The queue at the time of an outcome. */
 struct health_moment {
     int64_t now;
-    uint64_t ready, retrying, suspended;
+    uint64_t retrying, suspended;
+    const struct objectives *objectives;
 };
 
 struct worker_identity {
@@ -123,6 +130,9 @@ struct health_failure {
 /* Leaves the initial state. */
 void evidence_release(struct health_evidence *ev);
 
+/* Withdraws the verdicts that the objective replaces, unless it was declared before. */
+void evidence_declare_dead_share(struct health_evidence *ev);
+
 void evidence_note_deliveries(struct health_evidence *ev, int64_t now, uint32_t host,
                               struct span version, uint32_t count);
 /* `failures` are the message's earlier ones. */
@@ -140,9 +150,6 @@ void evidence_note_stored_harm(struct health_evidence *ev, struct health_moment 
 void evidence_note_stored(struct health_evidence *ev, int64_t now, uint64_t id);
 
 struct outcome_counts evidence_counts(const struct health_evidence *ev, int64_t now);
-/* The number of ready messages at the window's first outcome, and the start of that bucket. False if there is none. */
-bool evidence_first_backlog(const struct health_evidence *ev, int64_t now, uint64_t *ret_ready,
-                            int64_t *ret_at);
 
 static inline bool signal_is_due(const struct health_signal *s, int64_t now) {
     return s->due_at != 0 && now >= s->due_at;
@@ -159,6 +166,11 @@ static inline bool surge_counts(const struct failure_surge *s, int64_t now) {
 
 static inline bool streak_is_current(const struct failure_streak *s, int64_t now) {
     return s->since != 0 && now - s->last_at < HEALTH_KEPT_MS;
+}
+
+/* True if no message has succeeded since a while before the last death. */
+static inline bool evidence_ends_in_death(const struct health_evidence *ev, int64_t now) {
+    return ev->died_at - ev->succeeded_at >= HEALTH_HOLD_MS && now - ev->died_at < HEALTH_KEPT_MS;
 }
 
 /* True from many deaths or repeated failures until enough messages have succeeded. */

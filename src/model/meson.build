@@ -1,6 +1,7 @@
 hot_sources += files(
   'fields.c',
   'health_evidence.c',
+  'objectives.c',
   'scope.c',
   'metadata/envelope.c',
   'metadata/metadata.c',
@@ -12,6 +13,7 @@ hot_sources += files(
 )
 
 core_sources += files(
+  'backlog_trend.c',
   'access.c',
   'arn.c',
   'backup.c',
@@ -19,6 +21,7 @@ core_sources += files(
   'export_manifest.c',
   'expression.c',
   'health.c',
+  'health_text.c',
   'log_identity.c',
   'mask.c',
   'message.c',

@@ -31,9 +31,12 @@ enum err engine_queue_set_alert_state(struct engine *e, struct span queue, struc
     r.alert_state = state;
     retention_start_set(&r, q->retention_start, &storage);
     retention_cut_set(&r, q->retention_cut, &cut_storage);
+    struct buf objective_storage = {.max = SIZE_MAX};
+    objective_state_set(&r, &q->stored_objective_state, &objective_storage);
     const enum err err = write_if_changed(e, q, &r);
     buf_release(&storage);
     buf_release(&cut_storage);
+    buf_release(&objective_storage);
     return err;
 }
 

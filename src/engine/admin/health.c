@@ -1,18 +1,27 @@
 #include "engine/health.h"
 
+#include "engine/admin/health.h"
 #include "engine/admin/queue_views.h"
+#include "engine/delivery/guard.h"
 #include "engine/inspect/causes/failing.h"
+#include "engine/inspect/objective_facts.h"
 #include "engine/inspect/routing/role.h"
+#include "engine/memory.h"
 #include "engine/queues.h"
 #include "model/policy/push_policy.h"
 
 #include <sys/param.h>
 
-static void add_backlog(const struct engine *e, const struct queue *q, struct health_facts *f) {
-    const int64_t oldest = q->ready > 0 ? queue_oldest_ready_at(e, q) : 0;
-    if (oldest == 0 || f->now - oldest < HEALTH_STALL_MS ||
-        !role_needs_workers(queue_role_of(&e->st, q)))
+void health_add_backlog(const struct engine *e, const struct queue *q, struct health_facts *f) {
+    const bool has_objective = queue_objectives(e, q).finish_ms != 0;
+    if (q->ready == 0 || (has_objective && f->objectives.late_since == 0))
         return;
+    const int64_t oldest = queue_oldest_ready_at(e, q);
+    if (!has_objective) {
+        if (f->now - oldest < HEALTH_STALL_MS || !role_needs_workers(queue_role_of(&e->st, q)))
+            return;
+        f->waiting_since = oldest;
+    }
     const struct effective_policy *p = &q->effective;
     const struct queue_view view = {.name = span_of(q->name, q->name_bytes),
                                     .created_at = q->created_at,
@@ -21,14 +30,27 @@ static void add_backlog(const struct engine *e, const struct queue *q, struct he
                                     .ready = q->ready,
                                     .waiting = q->watchers,
                                     .count[STATE_PROCESSING] = q->count[STATE_PROCESSING]};
-    f->waiting_since = oldest;
     if (engine_queue_unattended(e, f->now, &view) != 0) /* a restart is no request for work */
         f->absent_since = MAX(oldest, MAX(q->created_at, q->claimed_at));
     f->processing = q->count[STATE_PROCESSING];
     f->started_at = e->first_tick_at;
     f->attempt_ms = MAX(MAX(p->base.lease_ms, p->attempt_max_ms),
                         q->guard != NULL ? 2 * q->guard->usual_attempt_ms : 0);
-    f->is_limited = p->base.rate_milli != 0 || p->base.processing_max != 0;
+    f->is_limited = limits_hold_back(q, f->now);
+    f->trend = q->trend;
+    f->deliveries = q->deliveries;
+    f->has_fallen_behind = q->has_fallen_behind;
+}
+
+/* A blocked producer does not try again, so a refusal lasts while the server is full. A large message can be refused before that. */
+struct producer_refusal health_refusal_of(const struct engine *e, const struct queue *q,
+                                          int64_t now) {
+    const struct producer_refusal *r = &q->refusal;
+    if (r->since == 0 || engine_memory_is_full(e) || !log_has_room(e->log, LOG_USE_ACCEPT, 0))
+        return *r;
+    const bool is_over =
+        q->ledger.accepted != r->accepted || (uint64_t)(now - r->last_at) >= HEALTH_LINGER_MS;
+    return is_over ? (struct producer_refusal){0} : *r;
 }
 
 struct health engine_health(const struct engine *e, int64_t now, struct span queue) {
@@ -42,7 +64,8 @@ struct health engine_health(const struct engine *e, int64_t now, struct span que
         q->paused_at != 0 &&
         span_equal_str(span_of(q->pause_texts + q->paused_by_bytes, q->pause_reason_bytes),
                        PUSH_GONE_REASON);
-    add_backlog(e, q, &f);
+    f.refusal = health_refusal_of(e, q, now);
+    health_add_backlog(e, q, &f);
     struct health h = health_judge(&f);
     h.cause = h.rule != HEALTH_RULE_NONE && h.rule == h.failure_rule ? failures.top_cause : 0;
     return h;
@@ -52,4 +75,26 @@ struct span engine_health_error(const struct engine *e, const struct health *h) 
     const struct group *g = h->cause != 0 ? cause_primary(&e->st, h->cause) : NULL;
     const struct retry_cause *c = h->cause != 0 ? retry_cause_by_key(&e->st, h->cause) : NULL;
     return g != NULL ? g->image.title : c != NULL ? c->image.title : (struct span){0};
+}
+
+struct objective_view engine_objectives(const struct engine *e, int64_t now, struct span queue) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    if (q == NULL || q->deleted_at != 0)
+        return (struct objective_view){0};
+    const struct objective_facts facts = objective_facts_of(e, q, now);
+    const struct oldest_due oldest = queue_oldest_due(&e->st, q);
+    struct objective_view view = {.declared = facts.declared,
+                                  .oldest_due_ms = oldest_due_age_ms(&oldest, now),
+                                  .excess = (double)facts.excess.amount / EXCESS_PER_LETTER};
+    if (q->guard != NULL)
+        view.last_hour = finish_window_sum(&q->guard->finishes, now);
+    return view;
+}
+
+void engine_set_default_objectives(struct engine *e, struct objectives objectives) {
+    struct engine_state *st = &e->st;
+    st->default_objectives = objectives;
+    st->default_objectives.is_default = true;
+    for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
+        queue_compile_objectives(st, queue_at(st, i));
 }

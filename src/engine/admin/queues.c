@@ -112,6 +112,9 @@ static enum err check_config(const struct engine *e, const struct queue *q, stru
     if (texts && !log_allows_format(e->log, 7) &&
         (alerts_need_format_7(texts->alerts) || policy_extensions_need_format_7(texts->extensions)))
         return ERR_OLD_NODE;
+    if (texts && !log_allows_format(e->log, 8) &&
+        policy_extensions_need_format_8(texts->extensions))
+        return ERR_OLD_NODE;
     if (!q && (err = check_new_queue(e, name)) != OK)
         return err;
     if (!q)

@@ -347,6 +347,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     }
     *ret_n = n;
     health_note_claim(q, now, claim, n);
+    limits_note_holding(q, now, n < claim->count);
     if (claim->is_held_back)
         *claim->is_held_back = n == 0 && cursor.is_held_back;
     rate_plan(e, q, now);

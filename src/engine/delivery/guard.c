@@ -91,6 +91,25 @@ size_t limits_allow(const struct queue *q, int64_t now, size_t wanted) {
     return left;
 }
 
+/* An empty bucket alone proves nothing, because at a low rate every delivery empties it. */
+static bool is_at_limit(const struct queue *q, int64_t now, bool has_demand) {
+    const struct policy *p = &q->effective.base;
+    if (p->processing_max != 0 && q->count[STATE_PROCESSING] >= p->processing_max)
+        return true;
+    return p->rate_milli != 0 && has_demand && tokens_of(q, now) < MILLION;
+}
+
+void limits_note_holding(struct queue *q, int64_t now, bool has_demand) {
+    if (q->ready > 0 && is_at_limit(q, now, has_demand))
+        guard_of(q)->limited_at = now;
+}
+
+bool limits_hold_back(const struct queue *q, int64_t now) {
+    if (is_at_limit(q, now, q->watchers > 0))
+        return true;
+    return q->guard != NULL && (uint64_t)(now - q->guard->limited_at) < HEALTH_WINDOW_MS;
+}
+
 bool limits_are_exceeded(const struct queue *q, int64_t now) {
     uint64_t processing_max = q->effective.base.processing_max;
     return (processing_max && q->count[STATE_PROCESSING] > processing_max) ||

@@ -21,6 +21,10 @@ void budget_note(struct queue *q, int64_t now, bool is_retry);
 size_t limits_allow(const struct queue *q, int64_t now, size_t wanted);
 /* True while the queue is above a limit, as it can be after deferred messages were fetched. */
 bool limits_are_exceeded(const struct queue *q, int64_t now);
+/* `has_demand`: a worker wants more messages than it has got. */
+void limits_note_holding(struct queue *q, int64_t now, bool has_demand);
+/* True if max_rate or max_processing has held a ready message back within the window of the health verdict. */
+bool limits_hold_back(const struct queue *q, int64_t now);
 /* One was handed out. */
 void rate_note(struct queue *q, int64_t now);
 /* After a claim: when the rate holds back what is ready, those who wait are woken when more may go. */

@@ -7,6 +7,7 @@
 #include "engine/delivery/retrying.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/excess_notes.h"
 #include "engine/store/read.h"
 #include "model/dialect/attempt.h"
 #include "model/dialect/workflow.h"
@@ -14,7 +15,7 @@
 #include <sys/param.h>
 
 static struct health_moment moment_of(const struct queue *q, int64_t now) {
-    return (struct health_moment){now, q->ready, q->retrying, q->suspended};
+    return (struct health_moment){now, q->retrying, q->suspended, &q->effective.objectives};
 }
 
 void health_note_claim(struct queue *q, int64_t now, const struct claim *claim, size_t count) {
@@ -121,6 +122,8 @@ void health_note_ack(struct engine *e, const struct slot *s, int64_t now, bool i
     /* Headers are read only while republished retries are failing. */
     if (g->copy_failed_at != 0 && now - g->copy_failed_at < HEALTH_WINDOW_MS)
         failures += failures_of_copy(e, s);
+    if (!s->is_resent) /* else it takes a whole letter off */
+        excess_count_finish(e, q, now, false);
     evidence_note_success(&g->health, moment_of(q, now),
                           g->health.streak.since != 0 ? now - attempt_elapsed_ms(e, s, now) : now,
                           failures);
@@ -150,4 +153,5 @@ void health_note_death(struct engine *e, struct queue *q, const struct slot *s, 
         (failures == 0 && queue_role_of(&e->st, q).role != QUEUE_ROLE_WORK))
         return;
     evidence_note_death(&guard_of(q)->health, moment_of(q, now), failures);
+    excess_count_finish(e, q, now, true);
 }

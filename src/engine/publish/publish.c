@@ -128,6 +128,13 @@ static bool lacks_memory(const struct batch *b) {
            engine_memory_is_full(b->engine);
 }
 
+static void note_refused_queue(struct queue *q, int64_t now, enum err err) {
+    q->refusal = (struct producer_refusal){.since = q->refusal.since != 0 ? q->refusal.since : now,
+                                           .last_at = now,
+                                           .accepted = q->ledger.accepted,
+                                           .lacks_memory = err == ERR_MEMORY_FULL};
+}
+
 /* Does not create a queue for a batch that is certain to be refused. */
 static enum err create_queue(const struct batch *b, struct queue **ret) {
     const struct publish *p = b->request;
@@ -288,8 +295,11 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
         return ERR_TOO_LARGE;
     b->bytes += plan_sharing(b, r->n + r->rule_copy_count, &c);
     if (p->rest && r->rule_copy_count == 0 && exceeds_step(r->n, c.bytes)) {
-        if (lacks_memory(b))
+        if (lacks_memory(b)) {
+            for (size_t i = 0; i < r->n; i++)
+                note_refused_queue(r->queues[i], b->now, ERR_MEMORY_FULL);
             return ERR_MEMORY_FULL;
+        }
         defer(r, p->rest);
         return OK;
     }
@@ -512,6 +522,15 @@ static enum err plan_and_store(struct batch *b) {
     return err;
 }
 
+/* Returns `err`. */
+static enum err note_refusal(const struct batch *b, enum err err) {
+    if (err != ERR_DISK_FULL && err != ERR_MEMORY_FULL)
+        return err;
+    for (const struct copy *c = b->copies; c < b->copies + b->count; c++)
+        note_refused_queue(c->queue, b->now, err);
+    return err;
+}
+
 enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
                         struct enqueued *ret) {
     assert(p->count > 0 && p->count <= LIMIT_BATCH);
@@ -520,11 +539,11 @@ enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
     struct batch b = {.engine = e, .now = now, .request = p, .results = ret, .copies = e->copies};
     buf_clear(&e->envelope);
     if (p->rest && p->rest->queues)
-        return resume(&b, p->rest);
+        return note_refusal(&b, resume(&b, p->rest));
     if (!log_allows_format(e->log, 3) && needs_format_3(p))
         return ERR_OLD_NODE;
     memset(ret, 0, p->count * sizeof *ret);
-    enum err err = plan_and_store(&b);
+    enum err err = note_refusal(&b, plan_and_store(&b));
     for (size_t i = 0; p->queue.n == 0 && i < b.count; i++)
         changed_message_free(b.copies[i].changed);
     return err;

@@ -139,7 +139,6 @@ static bool is_same_limit(const struct ready_limit *a, const struct ready_limit 
 void queue_compile_policy(struct engine_state *st, struct queue *q, const struct pattern *pattern) {
     int64_t idle_expiry_ms = q->effective.idle_expiry_ms;
     int64_t keep_sent_ms = q->effective.keep_sent_ms;
-    int64_t attempt_max_ms = q->effective.attempt_max_ms;
     const struct ready_limit limit = q->effective.ready;
     effective_policy_reset(&q->effective);
     if (pattern || q->amqp) {
@@ -150,6 +149,7 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
     }
     compile_settings(q->extensions, q->extras, &q->effective);
     queue_compile_protection(st, q);
+    queue_compile_objectives(st, q);
     st->topology.has_had_archives |= q->effective.archive.is_set;
     st->topology.has_had_error_queues |= q->effective.is_error_queue;
     st->topology.has_had_masks |= policy_extension(q->extensions, "mask") != NULL;
@@ -157,8 +157,10 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
         queue_note_expires(st, q);
     if (q->effective.keep_sent_ms != keep_sent_ms)
         queue_plan_kept_copies(st, q);
-    if (attempt_max_ms > 0 || q->effective.attempt_max_ms > 0) /* `push` also affects the limit */
+    const int64_t lease_total_ms = effective_lease_total_ms(&q->effective, false);
+    if (lease_total_ms != q->planned_lease_total_ms)
         queue_plan_deliveries(st, q);
+    q->planned_lease_total_ms = lease_total_ms;
     queue_note_length(st, q);
     if (!is_same_limit(&limit, &q->effective.ready))
         queue_keep_surplus(q);

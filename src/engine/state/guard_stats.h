@@ -37,6 +37,8 @@ struct guard {
     struct throttle throttle;
     struct recovery recovery;
     struct health_evidence health;
+    struct finish_window finishes;
+    int64_t limited_at; /* when max_rate or max_processing last held a ready message back */
     struct queue_failures failures; /* a cache */
     uint64_t unacked_retries; /* were published, and their originals are still in processing */
     int64_t copy_failed_at;   /* when a republished retry last failed */

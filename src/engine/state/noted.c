@@ -105,6 +105,13 @@ void queue_note_expires(struct engine_state *st, struct queue *q) {
     q->on_expires_list = true;
 }
 
+void queue_note_health(struct engine_state *st, struct queue *q) {
+    if (q->on_health_list)
+        return;
+    add(&st->changed_health, q->number);
+    q->on_health_list = true;
+}
+
 void queue_note_forwarding(struct engine_state *st, struct queue *q) {
     if (q->effective.forward_to.n == 0 || q->on_forwarding_list)
         return;

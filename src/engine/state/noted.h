@@ -21,6 +21,8 @@ void queue_note_length(struct engine_state *st, struct queue *q);
 void queue_note_forwarding(struct engine_state *st, struct queue *q); /* if it has forward_to */
 void queue_note_expires(struct engine_state *st, struct queue *q);
 void queue_note_unrouted(struct engine_state *st, struct queue *q);
+/* Its objective_state may have to be stored. */
+void queue_note_health(struct engine_state *st, struct queue *q);
 /* A noted queue, or NULL. One with waiting consumers only after its messages were offered to them. */
 struct queue *state_over(struct engine_state *st);
 void state_over_was_offered(struct engine_state *st);

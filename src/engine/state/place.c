@@ -270,6 +270,8 @@ static void enter_set(struct engine_state *st, struct queue *q, uint32_t i) {
     struct slot *s = slot_at(st, i);
     enum set set = slot_set(s);
     set_add(st, q, set, i);
+    if (s->extra)
+        due_times_add(st, q, s);
     footprint_add(&st->footprint, st, s);
     q->held += set == SET_HELD;
     q->scheduled += is_scheduled(st, s, set);
@@ -321,8 +323,10 @@ static void leave_set(struct engine_state *st, struct queue *q, uint32_t i) {
     } else if (slot_is_delayed(st, s)) {
         count_delayed(q, s, -1);
     }
-    if (s->extra)
+    if (s->extra) {
         timers_clear(&st->timers, i);
+        due_times_remove(st, q, s);
+    }
 }
 
 bool is_unrouted(const struct slot *s, const struct extra *x) {

@@ -1,6 +1,7 @@
 #include "engine/state/retention_start.h"
 
 #include "base/json_member.h"
+#include "engine/state/queue_json.h"
 
 #define MEMBER "retention_start"
 #define CUT_MEMBER "retention_cut"
@@ -18,31 +19,9 @@ struct letter_place retention_start_get(const struct record_queue *r) {
     return is_first ? start : legacy;
 }
 
-/* Begins a copy of the object without one member. */
-static void begin_without(const struct record_queue *r, const char *member, struct json_writer *w,
-                          struct buf *storage) {
-    struct json *state = json_parse_stored(r->alert_state);
-    json_writer_init(w, storage);
-    json_begin(w, '{');
-    for (size_t i = 0; i < json_count(state); i++) {
-        if (span_equal_str(json_name_at(state, i), member))
-            continue;
-        member_put_name(w, json_name_at(state, i));
-        json_put_value(w, json_member_at(state, i));
-    }
-    json_free(state);
-}
-
-static void finish(struct record_queue *r, struct json_writer *w, struct buf *storage) {
-    json_end(w, '}');
-    if (span_equal_str(buf_span(storage), "{}"))
-        buf_clear(storage);
-    r->alert_state = buf_span(storage);
-}
-
 void retention_start_set(struct record_queue *r, struct letter_place start, struct buf *storage) {
     struct json_writer w;
-    begin_without(r, MEMBER, &w, storage);
+    queue_json_begin_without(r, MEMBER, &w, storage);
     if (start.dead_seq != 0) {
         json_name(&w, MEMBER);
         json_begin(&w, '{');
@@ -53,7 +32,7 @@ void retention_start_set(struct record_queue *r, struct letter_place start, stru
         member_put_number(&w, "dead_seq", start.dead_seq);
         json_end(&w, '}');
     }
-    finish(r, &w, storage);
+    queue_json_finish(r, &w, storage);
     r->legacy_retention_start = (struct letter_place){0};
 }
 
@@ -68,7 +47,7 @@ struct retention_cut retention_cut_get(const struct record_queue *r) {
 
 void retention_cut_set(struct record_queue *r, struct retention_cut cut, struct buf *storage) {
     struct json_writer w;
-    begin_without(r, CUT_MEMBER, &w, storage);
+    queue_json_begin_without(r, CUT_MEMBER, &w, storage);
     if (cut.next_id != 0) {
         json_name(&w, CUT_MEMBER);
         json_begin(&w, '{');
@@ -77,5 +56,5 @@ void retention_cut_set(struct record_queue *r, struct retention_cut cut, struct 
         member_put_number(&w, "next_id", cut.next_id);
         json_end(&w, '}');
     }
-    finish(r, &w, storage);
+    queue_json_finish(r, &w, storage);
 }

@@ -22,10 +22,12 @@ bool slot_has_no_story(const struct engine_state *st, const struct slot *s) {
 
 static void claim(struct engine_state *st, struct slot *s, const struct record_run *r,
                   uint64_t position) {
+    const int64_t due_at = slot_due_at(st, s);
     struct extra *x = slot_need_extra(st, s);
+    x->due_second = due_second_of(due_at);
     s->state = STATE_PROCESSING;
     s->deliveries = 1;
-    x->next_at = r->until;
+    x->next_at = r->until & EXTRA_TIME_MAX;
     x->in_company = r->in_company;
     x->history = position;
     x->history_bytes = (uint32_t)run_event_bytes(r);
@@ -47,7 +49,7 @@ static void extend(struct engine_state *st, uint32_t i, const struct record_run 
         return;
     struct extra *x = slot_need_extra(st, s);
     s->updated_at = (uint64_t)r->at & UPDATED_AT_MOST;
-    x->next_at = r->until;
+    x->next_at = r->until & EXTRA_TIME_MAX;
     x->is_excused = false;
     timers_set(&st->timers, i, r->until);
     holder_follow(st, s, EVENT_NONE, r->at, true);
@@ -74,11 +76,11 @@ void apply_run(struct engine_state *st, const struct record_run *r, uint64_t pos
         slot_detach(st, i);
         if (s->by_hand)
             line_clear(st, i);
-        s->updated_at = (uint64_t)r->at & UPDATED_AT_MOST;
         if (r->event == EVENT_CLAIMED)
             claim(st, s, r, position);
         else
             succeed(st, s, r);
+        s->updated_at = (uint64_t)r->at & UPDATED_AT_MOST;
         slot_attach(st, i);
     }
 }

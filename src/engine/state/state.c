@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* -- what the indexes need to know ----------------------------------------------------------- */
 
@@ -146,6 +147,8 @@ void state_release(struct engine_state *st) {
     renumbered_release(&st->renumbered);
     free(st->keys);
     free(st->copies.nodes);
+    free(st->due_seconds.nodes);
+    free(st->changed_health.items);
     hash_index_release(&st->by_id);
     hash_index_release(&st->fan_outs);
     hash_index_release(&st->queues_by_number);
@@ -304,6 +307,7 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
         st->next_queue = r->queue + 1;
     q->created_at = r->created_at;
     apply_retention(q, r);
+    queue_apply_objective_state(q, r);
     bool has_new_limits = q->effective.base.processing_max != r->policy.processing_max ||
                           q->effective.base.rate_milli != r->policy.rate_milli;
     st->topology.has_new_routes |= may_open_routes(q, r);
@@ -408,6 +412,20 @@ static enum crowd crowd_in(const struct message_image *m) {
     return m->state == STATE_PENDING || m->state == STATE_PROCESSING ? m->crowd : CROWD_NONE;
 }
 
+/* The limits are a million years away. A time from another system can be negative. */
+static int64_t clamp_time(int64_t at) {
+    return MAX(-EXTRA_TIME_MAX, MIN(at, EXTRA_TIME_MAX));
+}
+
+static void take_times(struct extra *x, const struct message_image *m) {
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wconversion" /* C has no cast to a signed bit-field */
+    x->next_at = clamp_time(m->next_at);
+    x->expires_at = clamp_time(m->expires_at);
+    x->first_failed_at = clamp_time(m->first_failed_at);
+#pragma GCC diagnostic pop
+}
+
 void slot_take_image(struct engine_state *st, uint32_t i, const struct message_image *m) {
     struct slot *s = slot_at(st, i);
     if (s->by_hand) /* whoever changed it finds it again */
@@ -428,9 +446,7 @@ void slot_take_image(struct engine_state *st, uint32_t i, const struct message_i
     if (plain && !s->extra)
         return;
     struct extra *x = slot_need_extra(st, s);
-    x->next_at = m->next_at;
-    x->expires_at = m->expires_at;
-    x->first_failed_at = m->first_failed_at;
+    take_times(x, m);
     x->retry_count = m->retry_count;
     x->reason = (uint8_t)m->reason;
     x->is_retry = m->is_retry;
@@ -439,7 +455,7 @@ void slot_take_image(struct engine_state *st, uint32_t i, const struct message_i
     x->is_excused = m->is_excused;
     x->is_unroutable = m->is_unroutable && phase_keeps_unroutable(image_phase(m));
     x->is_deferred = m->is_deferred;
-    x->arrival = m->arrival;
+    x->arrival = m->arrival & LIMIT_ID;
     if (m->has_letter)
         take_letter(st, i, &m->letter);
     if (m->is_ordered)
@@ -499,10 +515,12 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
     uint32_t i = slot_find(st, r->id);
     bool was_on_time = false; /* its wait was over: it does not begin again */
     struct letter_lease lease = {0};
+    int64_t due_at = r->due_at;
     if (i) {
         assert(r->how == MESSAGE_CARRIED || r->how == MESSAGE_MOVED);
         lease = letter_lease_of(st, slot_at(st, i));
         was_on_time = r->how == MESSAGE_CARRIED && !slot_at(st, i)->aside;
+        due_at = r->how == MESSAGE_CARRIED ? slot_due_at(st, slot_at(st, i)) : 0;
         slot_detach(st, i);
     } else {
         i = slot_new(st, r->id);
@@ -524,6 +542,7 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
     if (s->extra)
         forget_story(st, extra_at(st, s->extra)); /* its lines follow, carried */
     slot_take_image(st, i, &r->image);
+    slot_set_due_at(st, s, due_at);
     if (s->crowd)
         crowd_join(st, i, r->crowd_key);
     if (r->idempotency_until) {
@@ -592,7 +611,9 @@ void apply_state(struct engine_state *st, const struct record_state *r, uint64_t
     slot_detach(st, i);
     struct slot *s = slot_at(st, i);
     bool was_held = s->state == STATE_PROCESSING && s->extra;
+    const int64_t due_at = slot_due_at_after(st, s, r);
     slot_take_image(st, i, &r->image);
+    slot_set_due_at(st, s, due_at);
     if (was_held)
         holder_follow(st, s, r->event.event, r->image.updated_at,
                       r->image.state == STATE_PROCESSING);

@@ -29,6 +29,7 @@
 #include "engine/state/crowds.h"
 #include "engine/state/declaration.h"
 #include "engine/state/destinations.h"
+#include "engine/state/due_times.h"
 #include "engine/state/engine_record.h"
 #include "engine/state/fan_outs.h"
 #include "engine/state/footprint.h"
@@ -46,6 +47,7 @@
 #include "engine/state/letter_lease.h"
 #include "engine/state/lines.h"
 #include "engine/state/noted.h"
+#include "engine/state/objective_state.h"
 #include "engine/state/parked_keys.h"
 #include "engine/state/payload_table.h"
 #include "engine/state/phase.h"
@@ -109,25 +111,24 @@ struct slot {
 };
 #define UPDATED_AT_MOST ((UINT64_C(1) << 42) - 1)
 #define IDEMPOTENCY_UNTIL_MAX ((UINT64_C(1) << 48) - 1) /* above LIMIT_TIME_MS */
+#define EXTRA_TIME_MAX ((INT64_C(1) << 55) - 1)         /* the same */
 #define BYTES8_MAX ((UINT32_C(1) << 30) - 1)
 #define POSITION8_MOST ((UINT64_C(1) << 56) - 1)
 _Static_assert(sizeof(struct slot) == 56, "the memory of a pending message is a promise");
 
+/* The small members fill the words of the large ones. */
 struct extra {
-    int64_t next_at, expires_at, first_failed_at; /* 0 = none */
-    uint64_t idempotency_until : 48;              /* the same */
-    uint64_t retry_cause : 16;                    /* retry_causes.h; not durable */
-    uint64_t history; /* position of the newest line of its story, 0 = none */
-    uint64_t arrival; /* its place among those of its queue, 0 = its id */
-    uint64_t error;   /* position of the newest failure since the last replay */
-    uint32_t history_bytes;
-    uint32_t timer;  /* place in the heap */
-    uint32_t letter; /* 0 = none */
-    uint32_t line;   /* its place in the line of its key, or its crowd; 0 = none */
-    /* Free: the next free one. Processing: holders.h. Dead: letter_lease.h. A pending letter: group_letters.c. */
-    uint32_t next;
-    uint8_t retry_count, reason;
+    int64_t next_at : 56; /* 0 = none, as for the other times */
+    uint8_t retry_count;
+    int64_t expires_at : 56;
+    uint8_t reason;
+    int64_t first_failed_at : 56;
     uint8_t destination; /* see destination_cache_add */
+    uint64_t idempotency_until : 48;
+    uint64_t retry_cause : 16; /* retry_causes.h; not durable */
+    uint64_t arrival : 53;     /* its place among those of its queue, 0 = its id */
+    uint64_t due_stage : 2;    /* with has_due_node: due_times.h */
+    bool has_due_node : 1;
     bool is_retry : 1;
     bool has_story : 1; /* more happened than a claim and a success */
     bool is_alone : 1;
@@ -136,6 +137,15 @@ struct extra {
     bool is_unroutable : 1;
     bool is_outbound : 1;
     bool is_deferred : 1;
+    uint64_t history; /* position of the newest line of its story, 0 = none */
+    uint64_t error;   /* position of the newest failure since the last replay */
+    uint32_t history_bytes;
+    uint32_t timer;  /* place in the heap */
+    uint32_t letter; /* 0 = none */
+    uint32_t line;   /* its place in the line of its key, or its crowd; 0 = none */
+    /* Free: the next free one. Processing: holders.h. Dead: letter_lease.h. A pending letter: group_letters.c. */
+    uint32_t next;
+    uint32_t due_second; /* due_times.h; 0 = it follows from the image */
 };
 
 static inline int64_t idempotency_until(const struct extra *x) {
@@ -356,6 +366,12 @@ struct queue {
     uint32_t last[SET_COUNT];            /* of each set, 0 = not known */
     uint64_t isolated_until[LANE_COUNT]; /* see lane_first_not_isolated; not durable */
 
+    /* due_times.c */
+    uint32_t due_trees[DUE_STAGES];
+
+    /* objective_state.c; higher layers count in the first */
+    struct objective_state objective_state, stored_objective_state;
+
     /* suspended.c */
     uint32_t first_suspended[SUSPENDED_LISTS], suspended_in[SUSPENDED_LISTS];
 
@@ -379,6 +395,7 @@ struct queue {
     uint64_t claims_indexed_until; /* the arrival of the last restored delivery; UINT64_MAX = all */
 
     /* declaration.c; not durable */
+    int64_t planned_lease_total_ms; /* which the timers of its deliveries follow */
     uint64_t
         limit_cut_id; /* messages with lower ids predate the last lowering of its length limit */
 
@@ -387,7 +404,7 @@ struct queue {
     bool keeps_surplus;   /* see queue_keep_surplus */
     bool has_cold_claim;  /* a consumer waits for a prefetch, so the length limit waits too */
     bool on_expires_list; /* its time to live without a use has changed */
-    bool on_unrouted_list, on_forwarding_list;
+    bool on_unrouted_list, on_forwarding_list, on_health_list;
 
     /* seen.c */
     struct queue_seen seen;
@@ -417,7 +434,12 @@ struct queue {
 
     /* publish/publish.c: the latest trial, and the messages and bytes that it routed here */
     uint64_t trial, tried, tried_bytes;
+    /* publish/publish.c: messages were refused for lack of disk space or memory */
+    struct producer_refusal refusal;
 
+    /* admin/health_review.c */
+    struct backlog_trend trend;
+    bool has_fallen_behind; /* since a message was last ready for less than HEALTH_STALL_MS */
     /* admin/backlog.c */
     struct backlog_update backlog_update; /* of backlog_resume */
     int64_t backlog_resume_at;
@@ -517,7 +539,10 @@ struct engine_state {
     struct timers timers;
     struct holders holders;
     uint64_t hash_seed;
-    bool protects_by_default; /* not durable */
+    bool protects_by_default;             /* not durable */
+    struct objectives default_objectives; /* the same */
+    struct due_seconds due_seconds;
+    struct queue_numbers changed_health; /* see queue_note_health */
     struct footprint footprint;
     uint64_t live_bytes;
     uint64_t succeeded_bytes; /* of them: of succeeded messages and their stories */

@@ -143,6 +143,10 @@ struct engine {
     /* tick.c */
     int64_t back_at, away_ms; /* engine_came_back */
     int64_t first_tick_at;    /* workers could connect from then on */
+    struct health_review {
+        int64_t began_at;
+        uint32_t queues_left; /* also the index of the next one */
+    } health_review;          /* admin/health_review.c */
     /* topology/topology.c */
     uint64_t begun; /* the queue that engine_begin has reached */
 };

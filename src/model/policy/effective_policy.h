@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "model/message.h"
+#include "model/objectives.h"
 #include "model/policy/archive_policy.h"
 #include "model/policy/policy.h"
 #include "model/policy/queue_role.h"
@@ -120,6 +121,7 @@ struct effective_policy {
     bool refuses_sends, refuses_receives; /* for the Service Bus front end, rules and forwarding */
     bool ignores_rule_errors;             /* a routing rule that fails leaves no dead letter */
     struct span forward_to;               /* the scoped name of a queue or topic; empty = none */
+    struct objectives objectives;
     struct requeue_delay requeue_delay;
     bool is_quorum; /* declared with that x-queue-type */
     struct dead_topic dead_topic;

@@ -3,6 +3,7 @@
 #include "model/fingerprint/group_by.h"
 #include "model/mask.h"
 #include "model/message.h"
+#include "model/objectives.h"
 #include "model/policy/alert.h"
 #include "model/policy/archive_policy.h"
 #include "model/policy/effective_policy.h"
@@ -141,6 +142,7 @@ const struct policy_field policy_fields[] = {
     {"protect", POLICY_BOOL, EXTENSION},
     {"outage_share", POLICY_SHARE, EXTENSION, 0.001, 1},
     {"outage_seconds", POLICY_INTEGER, EXTENSION, 1, OUTAGE_SECONDS_MAX},
+    {"objectives", POLICY_OBJECT, EXTENSION, .check = objectives_check},
     {0},
 };
 // clang-format on

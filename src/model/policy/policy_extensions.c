@@ -161,3 +161,10 @@ bool policy_extensions_need_format_7(struct span stored) {
     json_free(members);
     return does;
 }
+
+bool policy_extensions_need_format_8(struct span stored) {
+    struct json *members = json_parse_stored(stored);
+    const bool has_objectives = json_get(members, "objectives") != NULL;
+    json_free(members);
+    return has_objectives;
+}

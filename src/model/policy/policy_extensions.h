@@ -35,3 +35,5 @@ void policy_protect_compile(const struct json *members, bool by_default,
 
 /* True for members that a cluster node of release 0.6 would ignore. */
 bool policy_extensions_need_format_7(struct span stored);
+/* The same for release 0.7. */
+bool policy_extensions_need_format_8(struct span stored);

@@ -20,6 +20,9 @@ enum {
     IS_OUTBOUND = 1 << 15,
 };
 
+/* The upper bits of COLUMN_UNTRIED, which earlier releases ignore, hold the time from a message's due time to its last change. */
+enum { DUE_AGE_SHIFT = 16 };
+
 static void put_flag(uint64_t *c, unsigned flag, bool is_set) {
     c[COLUMN_FLAGS] |= is_set ? flag : 0;
 }
@@ -142,6 +145,9 @@ void message_row_of(const struct engine_state *st, const struct slot *s, struct 
     c[COLUMN_PAYLOAD_BYTES] = s->payload_bytes;
     c[COLUMN_SHARED_PAYLOAD] = s->is_shared ? slot_shared_payload(st, s)->number : 0;
     put_image(c, &image);
+    const int64_t due_at = slot_due_at(st, s);
+    if (due_at != 0 && due_at < image.updated_at)
+        c[COLUMN_UNTRIED] |= (uint64_t)(image.updated_at - due_at) << DUE_AGE_SHIFT;
     if (image.has_letter)
         put_letter(c, &image.letter, key_hold_of(st, s));
     if (s->crowd)
@@ -195,6 +201,8 @@ bool message_row_apply(struct engine_state *st, const struct row *row) {
     st->live_bytes += slot_record_bytes(s) + slot_extra(st, s)->history_bytes;
     const struct message_image image = get_image(c);
     slot_take_image(st, i, &image);
+    const int64_t due_age_ms = (int64_t)(c[COLUMN_UNTRIED] >> DUE_AGE_SHIFT);
+    slot_set_due_at(st, s, due_age_ms > 0 ? (int64_t)s->updated_at - due_age_ms : 0);
     if (s->crowd)
         crowd_join(st, i, c[COLUMN_KEY]);
     if (c[COLUMN_HOLD_RANK])

@@ -1,13 +1,14 @@
 #include "engine/inspect/causes/failing.h"
 
 #include "engine/inspect/causes/retry_views.h"
+#include "engine/inspect/objective_facts.h"
 #include "engine/letters.h"
 #include "model/fingerprint/placeholder.h"
 #include "model/protection/breaker.h"
 
 #include <sys/param.h>
 
-enum { MINUTE_MS = 60000, MUTED_PER_OTHER = 10 };
+enum { MINUTE_MS = 60000, HOUR_MS = 60 * MINUTE_MS, MUTED_PER_OTHER = 10 };
 
 /* It has a primary group, a retry cause, or both. */
 struct cause {
@@ -27,6 +28,25 @@ static uint64_t in_window(const struct record_group *r, int64_t now) {
     return sum;
 }
 
+/* A group counts its last hour by minutes, and its last day by hours. */
+static uint64_t deaths_since(const struct record_group *r, int64_t since) {
+    uint64_t sum = 0;
+    if (r->minute_at - since / MINUTE_MS < GROUP_MINUTES) {
+        for (int64_t at = since / MINUTE_MS; at <= r->minute_at; at++)
+            sum += r->minutes[at % GROUP_MINUTES];
+        return sum;
+    }
+    for (int64_t at = MAX(since / HOUR_MS, r->hour_at - GROUP_HOURS + 1); at <= r->hour_at; at++)
+        sum += r->hours[at % GROUP_HOURS];
+    return sum;
+}
+
+static uint64_t deaths_in_excess(const struct queue *q, const struct record_group *r, int64_t now) {
+    struct death_excess excess = q->objective_state.excess;
+    excess_advance(&excess, q->effective.objectives.dead_share, now);
+    return excess.failing_since != 0 ? deaths_since(r, excess.began_at) : 0;
+}
+
 /* The window of the causes ends with the queue's last failure or successful retry, because a verdict can outlast that. */
 static int64_t window_end(const struct queue *q, int64_t now) {
     const struct health_evidence *ev = q->guard != NULL ? &q->guard->health : NULL;
@@ -44,6 +64,8 @@ static struct cause cause_of(const struct engine *e, const struct queue *q, uint
     if (c.group != NULL &&
         span_equal(group_owner(&e->st, c.group), span_of(q->name, q->name_bytes))) {
         c.counts.died = in_window(&c.group->image, end);
+        c.counts.died_in_excess = deaths_in_excess(q, &c.group->image, now);
+        c.counts.allows_no_deaths = q->effective.objectives.dead_share == 0;
         c.is_muted = c.group->image.rules.is_muted;
     }
     if (c.retries != NULL && c.retries->queue == q->place) {
@@ -102,10 +124,12 @@ static struct health_facts quick_facts_of(const struct engine *e, const struct q
     return (struct health_facts){
         .now = now,
         .evidence = ev,
+        .objectives = objective_facts_of(e, q, now),
         .breaker_since = q->breaker != BREAKER_CLOSED ? circuit_open_since(q) : 0,
         .retrying = q->retrying,
         .unrecovered = failures->unrecovered,
-        .has_letters = ev->streak.since != 0 || evidence_shows_harm(ev, now),
+        .has_letters = ev->streak.since != 0 || evidence_shows_harm(ev, now) ||
+                       evidence_ends_in_death(ev, now),
         .is_muted = failures->is_muted,
         .is_loop_alive = find_unfinished(e, q, ev->loop.id) != NULL,
         .blocked_since = blocked_since(e, q, ev->blocker_id),

@@ -1,0 +1,187 @@
+#include "engine/state/due_times.h"
+
+#include "base/mem.h"
+#include "engine/state/state.h"
+#include "engine/state/treap.h"
+
+#include <sys/param.h>
+
+/* -- one message ------------------------------------------------------------------------------- */
+
+uint32_t due_second_of(int64_t at) {
+    return (uint32_t)MIN(((uint64_t)at + 999) / 1000, UINT32_MAX);
+}
+
+static bool awaits_worker(const struct slot *s, const struct extra *x) {
+    if (s->state == STATE_PROCESSING)
+        return !x->is_outbound;
+    return s->state == STATE_PENDING && !x->is_deferred && !x->is_unroutable;
+}
+
+/* The due time of a message that has just arrived with this image. */
+static int64_t new_due_at(const struct slot *s, const struct extra *x) {
+    const bool may_have_delay = s->state == STATE_PENDING && !x->is_retry;
+    return MAX((int64_t)s->updated_at, may_have_delay ? x->next_at : 0);
+}
+
+int64_t slot_due_at(const struct engine_state *st, const struct slot *s) {
+    const struct extra *x = slot_extra(st, s);
+    if (!awaits_worker(s, x))
+        return 0;
+    return x->due_second != 0 ? x->due_second * INT64_C(1000) : new_due_at(s, x);
+}
+
+/* RabbitMQ's delayed retry has the same record, but is a retry. */
+static bool is_postponement(const struct queue *q, const struct record_state *r) {
+    const int64_t delay_ms = r->image.next_at - r->image.updated_at;
+    const struct requeue_delay *retry = &q->effective.requeue_delay;
+    if (r->event.event != EVENT_RELEASED || r->image.is_retry || delay_ms <= 0)
+        return false;
+    return retry->kinds == 0 || delay_ms > retry->max_ms;
+}
+
+int64_t slot_due_at_after(const struct engine_state *st, const struct slot *s,
+                          const struct record_state *change) {
+    const enum event event = change->event.event;
+    if (event == EVENT_REPLAYED || event == EVENT_REDRIVEN ||
+        is_postponement(queue_at(st, s->queue), change))
+        return 0;
+    return slot_due_at(st, s);
+}
+
+void slot_set_due_at(struct engine_state *st, struct slot *s, int64_t kept_at) {
+    const struct extra *x = slot_extra(st, s);
+    if (!awaits_worker(s, x))
+        return;
+    /* The new time is the earlier one if a delay was cut short, or the clock was set back. */
+    const int64_t new_at = new_due_at(s, x);
+    const int64_t due_at = kept_at != 0 ? MIN(kept_at, new_at) : new_at;
+    if (s->extra || s->deliveries > 0 || due_at != new_at) /* D2, D3 */
+        slot_need_extra(st, s)->due_second = due_second_of(due_at);
+}
+
+/* -- the tree ---------------------------------------------------------------------------------- */
+
+static void *node_at(const struct engine_state *st, uint32_t i) {
+    return &st->due_seconds.nodes[i];
+}
+
+static struct treap_links links(void *item) {
+    struct due_second *node = item;
+    return (struct treap_links){&node->left, &node->right};
+}
+
+static uint64_t number(const void *item) {
+    return ((const struct due_second *)item)->second;
+}
+
+static bool is_before(const struct engine_state *st, const void *item, const void *second) {
+    (void)st;
+    return number(item) < *(const uint32_t *)second;
+}
+
+static bool is_behind(const struct engine_state *st, const void *item, const void *second) {
+    (void)st;
+    return number(item) > *(const uint32_t *)second;
+}
+
+static const struct treap_kind seconds = {node_at, links, number, is_before, is_behind};
+
+static uint32_t find_node(const struct engine_state *st, uint32_t root, uint32_t second) {
+    const struct due_second *nodes = st->due_seconds.nodes;
+    uint32_t i = root;
+    while (i != 0 && nodes[i].second != second)
+        i = second < nodes[i].second ? nodes[i].left : nodes[i].right;
+    return i;
+}
+
+static uint32_t add_node(struct engine_state *st, uint32_t *root, uint32_t second) {
+    struct due_seconds *all = &st->due_seconds;
+    uint32_t i = all->first_free;
+    if (i != 0)
+        all->first_free = all->nodes[i].left;
+    else
+        i = ++all->count;
+    if (i >= all->capacity) {
+        all->capacity = MAX(2 * all->capacity, 64);
+        all->nodes = mem_grow(all->nodes, all->capacity * sizeof *all->nodes);
+    }
+    all->nodes[i] = (struct due_second){.second = second};
+    treap_add(&seconds, st, root, i, &second);
+    return i;
+}
+
+static void remove_node(struct engine_state *st, uint32_t *root, uint32_t i) {
+    struct due_seconds *all = &st->due_seconds;
+    treap_remove(&seconds, st, root, i, &all->nodes[i].second);
+    all->nodes[i].left = all->first_free;
+    all->first_free = i;
+}
+
+/* D3 */
+static bool needs_node(const struct slot *s, const struct extra *x) {
+    if (!awaits_worker(s, x))
+        return false;
+    if (s->state == STATE_PROCESSING)
+        return true;
+    if (slot_set(s) == SET_WAITING && !x->is_retry) /* a delayed message is added when it is due */
+        return x->due_second < due_second_of(x->next_at);
+    return slot_set(s) != SET_READY || slot_lane(s) != LANE_NEW;
+}
+
+static enum due_stage stage_of(const struct engine_state *st, const struct slot *s,
+                               const struct extra *x) {
+    if (s->held)
+        return DUE_BLOCKED;
+    if (x->is_retry || x->retry_count > 0 || x->error != 0)
+        return DUE_RETRYING;
+    if (s->deliveries > 1 && tries_of(st, s) >= HEALTH_SEVERAL) /* a requeue leaves no error */
+        return DUE_RETRYING;
+    return s->state == STATE_PROCESSING ? DUE_RUNNING : DUE_READY;
+}
+
+void due_times_add(struct engine_state *st, struct queue *q, const struct slot *s) {
+    struct extra *x = extra_at(st, s->extra);
+    if (x->due_second == 0) /* D2 */
+        x->due_second = due_second_of(new_due_at(s, x));
+    if (!needs_node(s, x))
+        return;
+    x->has_due_node = true;
+    x->due_stage = (unsigned)stage_of(st, s, x) & 3;
+    uint32_t *root = &q->due_trees[x->due_stage];
+    uint32_t i = find_node(st, *root, x->due_second);
+    if (i == 0)
+        i = add_node(st, root, x->due_second);
+    st->due_seconds.nodes[i].messages++;
+}
+
+void due_times_remove(struct engine_state *st, struct queue *q, const struct slot *s) {
+    struct extra *x = extra_at(st, s->extra);
+    if (!x->has_due_node)
+        return;
+    x->has_due_node = false;
+    uint32_t *root = &q->due_trees[x->due_stage];
+    const uint32_t i = find_node(st, *root, x->due_second);
+    assert(i != 0);
+    if (--st->due_seconds.nodes[i].messages == 0)
+        remove_node(st, root, i);
+}
+
+struct oldest_due queue_oldest_due(const struct engine_state *st, const struct queue *q) {
+    struct oldest_due oldest = {0};
+    for (int stage = 0; stage < DUE_STAGES; stage++) {
+        const uint32_t first = treap_first(&seconds, st, q->due_trees[stage]);
+        if (first != 0)
+            oldest.at[stage] = st->due_seconds.nodes[first].second * INT64_C(1000);
+    }
+    /* D3: the first message of each priority. */
+    uint32_t i = set_first(st, q, SET_READY);
+    while (i != 0 && slot_lane(slot_at(st, i)) == LANE_NEW) {
+        const struct slot *s = slot_at(st, i);
+        const int64_t due_at = slot_due_at(st, s);
+        if (oldest.at[DUE_READY] == 0 || due_at < oldest.at[DUE_READY])
+            oldest.at[DUE_READY] = due_at;
+        i = set_after(st, q, SET_READY, slot_line(s) + 1, 0);
+    }
+    return oldest;
+}

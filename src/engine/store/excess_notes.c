@@ -1,0 +1,68 @@
+#include "engine/store/excess_notes.h"
+
+#include "model/policy/policy_removal.h"
+
+void excess_count_finish(struct engine *e, struct queue *q, int64_t now, bool is_death) {
+    const struct objectives *o = &q->effective.objectives;
+    finish_window_add(&q->guard->finishes, now, is_death);
+    if (!o->has_dead_share)
+        return;
+    excess_note_finish(&q->objective_state.excess, o->dead_share, now, is_death);
+    if (is_death)
+        queue_note_health(&e->st, q);
+}
+
+/* The queue in which the letter failed, if that has a `dead_share`; otherwise NULL. */
+static struct queue *counting_queue(const struct engine *e, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    /* One copy stands for a failure, and an edited copy for its original. */
+    if (l == NULL || l->group == 0 || l->is_spare || l->edited_to != 0)
+        return NULL;
+    struct queue *q = queue_by_name(&e->st, group_owner(&e->st, group_at(&e->st, l->group)));
+    return q != NULL && q->effective.objectives.has_dead_share ? q : NULL;
+}
+
+static void count_resolved(struct engine *e, const struct slot *s) {
+    struct queue *q = counting_queue(e, s);
+    if (q == NULL)
+        return;
+    excess_note_resolved(&q->objective_state.excess);
+    queue_note_health(&e->st, q);
+}
+
+/* With any other share, the discard may have taken nothing off. */
+static void count_undone_discard(struct engine *e, const struct slot *s, int64_t now) {
+    struct queue *q = counting_queue(e, s);
+    if (q == NULL || q->effective.objectives.dead_share != 0)
+        return;
+    excess_note_finish(&q->objective_state.excess, 0, now, true);
+    queue_note_health(&e->st, q);
+}
+
+static bool is_successful_redrive(const struct slot *s, const struct record_state *r) {
+    if (r->event.event != EVENT_SUCCEEDED || r->job_outcome == JOB_OUTCOME_UNVERIFIED)
+        return false;
+    /* A message that its consumer has republished has passed its count of redrives on. */
+    return (s->is_resent || r->image.letter.is_outbound) && r->image.letter.redrive_count > 0;
+}
+
+static bool is_discard_by_operator(const struct record_event *event) {
+    return event->event == EVENT_DISCARDED && !span_equal_str(event->worker, POLICY_DISCARD_ACTOR);
+}
+
+void excess_count_change(struct engine *e, const struct record_state *r) {
+    if (!r->image.has_letter)
+        return;
+    const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->id));
+    if (is_discard_by_operator(&r->event) || is_successful_redrive(s, r))
+        count_resolved(e, s);
+    else if (r->event.event == EVENT_UNDISCARDED)
+        count_undone_discard(e, s, r->event.at);
+}
+
+void excess_count_removal(struct engine *e, const struct record_gone *r) {
+    if (r->cause != GONE_PURGED && r->cause != GONE_CLEARED)
+        return;
+    for (uint32_t i = 0; i < r->count; i++)
+        count_resolved(e, slot_at(&e->st, slot_find(&e->st, r->ids[i])));
+}
