@@ -8,6 +8,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "base/redact.h"
+#include "engine/alert_state.h"
 #include "engine/messages.h"
 #include "engine/prefetch.h"
 #include "engine/queues.h"
@@ -79,18 +80,13 @@ static const struct alert *find_retired(const struct alerts_post *p, uint64_t re
 }
 
 static enum err need_queue(struct engine *e, int64_t now) {
-    struct queue_view q;
-    if (engine_queue_brief(e, span_str(ALERTS_QUEUE), &q) == OK)
-        return OK;
-    static const struct policy_texts none;
     struct policy policy = policy_default();
     policy.max_retries = RETRIES;
     policy.backoff.base_ms = BACKOFF_BASE_MS;
     policy.backoff.cap_ms = BACKOFF_CAP_MS;
     policy.backoff.jitter = JITTER_EQUAL;
     const struct act act = {.actor = span_str("nixie"), .reason = span_str("the first alert")};
-    bool is_created;
-    return engine_queue_put(e, now, span_str(ALERTS_QUEUE), &policy, &none, &act, &is_created);
+    return engine_create_alert_queue(e, now, span_str(ALERTS_QUEUE), &policy, &act);
 }
 
 enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
@@ -123,8 +119,10 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
                                      .delay_ms = -1,
                                      .ttl_ms = -1,
                                      .ignores_memory_max = true};
-    struct enqueued ignored;
-    err = engine_enqueue(e, now, span_str(ALERTS_QUEUE), &item, 1, &ignored);
+    const struct publish publish = {
+        .queue = span_str(ALERTS_QUEUE), .messages = &item, .count = 1, .is_alert = true};
+    struct enqueued stored;
+    err = engine_publish(e, now, &publish, &stored);
     buf_release(&headers);
     if (err == OK)
         dispatch_wake(p->target);

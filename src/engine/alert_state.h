@@ -3,6 +3,13 @@
 
 #include "engine/engine.h"
 
+struct policy;
+
+/* Creates the queue that stores alerts, unless it exists. It may use the disk's reserve, and omits the audit entry if that has no room.
+ * ERR_DISK_FULL, ERR_TOO_MANY_QUEUES. */
+enum err engine_create_alert_queue(struct engine *e, int64_t now, struct span queue,
+                                   const struct policy *policy, const struct act *act) MUST_CHECK;
+
 /* 0 seconds is the end of a snooze. A full disk does not prevent a snooze, so the entry is then omitted. */
 void engine_audit_snooze(struct engine *e, int64_t now, struct span queue, int64_t seconds,
                          const struct act *act);

@@ -63,6 +63,7 @@ struct publish {
     bool needs_queue;
     /* Fail with ERR_UNCACHED instead of waiting for the disk, if a message is a consumer's copy of an uncached one. */
     bool may_postpone;
+    bool is_alert; /* raised by the server, so it may use the disk's reserve */
 
     /* Gives up atomicity: a full queue refuses only its own copy, and the copies may span several frames.
      * Requires a single message without an idempotency key. */

@@ -121,6 +121,7 @@ void log_free(struct log *log);
 enum log_use {
     LOG_USE_ACCEPT,   /* new messages, queues and topology */
     LOG_USE_OPTIONAL, /* adds live data, and is not needed to empty the log */
+    LOG_USE_ALERT,    /* alerts, their queue and their state */
     LOG_USE_CLAIM,    /* deliveries */
     LOG_USE_SETTLE,   /* failures, expiry, discarding, cancelling, resuming */
     LOG_USE_REMOVE,   /* successes, purging, deleting, retention */

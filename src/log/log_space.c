@@ -13,12 +13,10 @@
  * frees enough for consumers to continue. */
 #include "log/log_int.h"
 
-/* The space that each class must leave, in eighths of a segment. */
-static const unsigned FLOOR[] = {[LOG_USE_ACCEPT] = 18,
-                                 [LOG_USE_OPTIONAL] = 15,
-                                 [LOG_USE_CLAIM] = 13,
-                                 [LOG_USE_SETTLE] = 11,
-                                 [LOG_USE_REMOVE] = 9};
+/* The space that each class must leave, in sixteenths of a segment. */
+static const unsigned FLOOR[] = {
+    [LOG_USE_ACCEPT] = 36, [LOG_USE_OPTIONAL] = 30, [LOG_USE_ALERT] = 29,
+    [LOG_USE_CLAIM] = 26,  [LOG_USE_SETTLE] = 22,   [LOG_USE_REMOVE] = 18};
 
 /* A frame's header, a mark after it, and the frame that ends the segment. */
 #define FRAMING_BYTES (3 * FRAME_HEADER_BYTES)
@@ -31,7 +29,7 @@ int64_t log_bytes_max_min(int64_t segment_bytes) {
 }
 
 int64_t log_accept_reserve(const struct log *log) {
-    return (int64_t)(log->segment_bytes / 8 * FLOOR[LOG_USE_ACCEPT] + log->segment_bytes / 2);
+    return (int64_t)(log->segment_bytes / 16 * FLOOR[LOG_USE_ACCEPT] + log->segment_bytes / 2);
 }
 
 uint64_t log_room(const struct log *log) {
@@ -123,18 +121,20 @@ bool log_has_room(const struct log *log, enum log_use use, size_t bytes) {
     if (use == LOG_USE_CLEAN || (use == LOG_USE_REMOVE && log->is_stalled))
         return true;
     struct log_space s = space_of(log);
-    /* The disk filled up before a small log took its reserve: consumers get the part that is allocated. */
+    /* The disk filled up before a small log took its reserve: consumers get the part that is allocated, and alerts half of it. */
     if (s.used + s.free == s.segment)
-        return use >= LOG_USE_CLAIM && s.used + (int64_t)advance <= s.segment / LOG_BEGIN_PART;
+        return use >= LOG_USE_ALERT &&
+               s.used + (int64_t)advance <=
+                   s.segment / LOG_BEGIN_PART / (use == LOG_USE_ALERT ? 2 : 1);
 
     int64_t left = s.free - s.debt - s.overhead;
     if (use == LOG_USE_ACCEPT)
         left -= s.over_limit + ((int64_t)bytes > s.segment / 2 ? (int64_t)bytes : s.segment / 2);
     else
         left -= (int64_t)advance;
-    if (use <= LOG_USE_OPTIONAL)
+    if (use <= LOG_USE_ALERT)
         left -= s.promised;
     else if (use == LOG_USE_CLAIM)
         left -= (int64_t)log->demand.settle_bytes;
-    return left >= s.segment / 8 * FLOOR[use];
+    return left >= s.segment / 16 * FLOOR[use];
 }

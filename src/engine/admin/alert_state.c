@@ -5,10 +5,26 @@
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
 #include "engine/store/context.h"
+#include "engine/store/queue_records.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
+
+enum err engine_create_alert_queue(struct engine *e, int64_t now, struct span queue,
+                                   const struct policy *policy, const struct act *act) {
+    if (queue_by_name(&e->st, queue))
+        return OK;
+    const enum err err = check_new_queue(e, queue);
+    if (err != OK)
+        return err;
+    const struct record_queue r = new_queue(e, now, queue, policy, NULL);
+    if (!log_has_room(e->log, LOG_USE_ALERT, queue_bytes(&r)))
+        return ERR_DISK_FULL;
+    if (emit_queue_audited(e, &r, now, AUDIT_QUEUE_CREATED, act, "") != OK)
+        emit_queue(e, &r);
+    return OK;
+}
 
 static enum err write_if_changed(struct engine *e, const struct queue *q,
                                  const struct record_queue *r) {
@@ -16,7 +32,7 @@ static enum err write_if_changed(struct engine *e, const struct queue *q,
         return OK;
     if (!log_allows_format(e->log, 4))
         return ERR_OLD_NODE;
-    if (!log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(r)))
+    if (!log_has_room(e->log, LOG_USE_ALERT, queue_bytes(r)))
         return ERR_DISK_FULL;
     emit_queue(e, r);
     return OK;

@@ -10,5 +10,7 @@ int64_t forward_step(struct engine *e, int64_t now);
 
 /* Forwarding continues on a full disk, because its source has no other consumer that could free space. */
 static inline enum log_use publish_log_use(const struct publish *p) {
+    if (p->is_alert)
+        return LOG_USE_ALERT;
     return p->trail.n > 0 ? LOG_USE_OPTIONAL : LOG_USE_ACCEPT;
 }

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-/* Thresholds in eighths of a segment. New messages are refused below 22, optional writes below 15, and
+/* Thresholds in eighths of a segment. New messages are refused below 22, optional writes below 15, alerts below 14.5, and
  * deliveries below 13 (log/log_space.c). */
 #define AMPLE 32
 #define NEARLY_FULL 24

@@ -4,7 +4,7 @@
  * The log guarantees that compaction can always pass over all of it (log/log_space.c). Such a pass
  * restores the space that consumers need, because live data can only grow in three ways:
  *
- * G1 by LOG_USE_ACCEPT and LOG_USE_OPTIONAL writes and deferred moves, which stop above the floor of deliveries;
+ * G1 by LOG_USE_ACCEPT, LOG_USE_OPTIONAL and LOG_USE_ALERT writes and deferred moves, which stop above the floor of deliveries;
  * G2 by the fields that a message gains when it fails or dies, which are reserved when it is accepted;
  * G3 by attempt history, which has no useful bound, and which compaction therefore drops as a last resort.
  *
