@@ -518,6 +518,8 @@ void differences_add(struct differences *d, enum sample_side side, const struct 
     d->cause_keys[index] = m->group_key;
     add_integer(&v, begin_root(&v, ROOT_SIZE), (int64_t)payload_bytes);
     if (side == SAMPLE_LETTERS) {
+        if (!m->has_error || span_equal_str(m->error_class, "connection_lost"))
+            d->abandoned_at[index] = m->failed_at;
         add_consumer(&v, ROOT_WORKER, m->holder, m->worker);
         add_consumer(&v, ROOT_VERSION, m->holder_version, m->worker_version);
     }

@@ -98,6 +98,8 @@ struct differences {
     uint64_t
         retried[DIFFERENCES_LETTERS_MAX]; /* the content hashes of letters that were republished */
     size_t retried_count;
+    /* When a letter's attempt ended without a report from its worker, as in a crash; otherwise 0. */
+    int64_t abandoned_at[DIFFERENCES_LETTERS_MAX];
     /* From the first few errors of each side, as words_add writes them. */
     struct buf error_words[SAMPLE_SIDES], line_words;
     /* The messages whose error describes an outage, minus the others; the same for letters that report bad data. */

@@ -5,12 +5,14 @@
 
 #include <math.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define FEW 0.1
 #define LEAD_GAP_MIN 0.5
 #define SUBSET_SHARE_MIN 0.4 /* of the letters, for one of several triggers of a cause */
 #define MENTION_BONUS 0.1    /* for each way in which the error points to a field */
 #define TIE_BREAK 0.005      /* for each point of preference */
+#define CRASH_MS 1000        /* within which the attempts of a crashed process end */
 enum { BURST_LETTERS_MIN = 8, ONSET_LETTERS_MIN = 3, NAMED_FAMILIES = 10 };
 
 struct ranking {
@@ -191,6 +193,18 @@ static bool is_about_consumer(const struct finding *f) {
     return f->field->root == ROOT_WORKER || f->field->root == ROOT_VERSION;
 }
 
+/* The messages that a process held when it died are one observation, however many it had prefetched. */
+static bool is_single_crash(const struct differences *d, const struct finding *f) {
+    int64_t first = INT64_MAX, last = 0;
+    for (size_t m = 0; m < d->sample_sizes[SAMPLE_LETTERS]; m++) {
+        if (message_set_has(&f->messages, m)) {
+            first = MIN(first, d->abandoned_at[m]);
+            last = MAX(last, d->abandoned_at[m]);
+        }
+    }
+    return first != 0 && last - first < CRASH_MS;
+}
+
 static bool is_clear(const struct finding *f) {
     return share(f, SAMPLE_LETTERS) >= NEARLY_ALL && share(f, SAMPLE_SUCCESSES) <= FEW;
 }
@@ -266,7 +280,8 @@ static bool is_plausible(const struct ranking *r, const struct finding *f) {
     if (!suits_baseline(r, f) || describes_failure(r->d, f->field))
         return false;
     if (is_about_consumer(f))
-        return f->field->root == ROOT_VERSION || share(f, SAMPLE_SUCCESSES) <= FEW;
+        return f->field->root == ROOT_VERSION ||
+               (share(f, SAMPLE_SUCCESSES) <= FEW && !is_single_crash(r->d, f));
     /* There are many shapes, and every missing member changes the size of an object. */
     if (f->kind >= DIFFERENCE_TRAIT && !f->is_named &&
         (share(f, SAMPLE_SUCCESSES) > FEW || f->type == FIELD_OBJECT))

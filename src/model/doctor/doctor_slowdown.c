@@ -25,7 +25,8 @@ void doctor_check_slowdown(const struct doctor_queue *q, doctor_found *found, vo
                               .is_advisory = !warns,
                               .queue = q->name,
                               .fact = buf_span(&fact),
-                              .fix = span_str(fixes[s->kind])};
+                              .fix =
+                                  span_str(fixes[s->is_only_worker ? SLOWDOWN_OUTAGE : s->kind])};
     found(ctx, &f);
     buf_release(&fact);
 }

@@ -68,6 +68,7 @@ struct slowdown protection_slowdown(const struct protection *p) {
     struct slowdown out = describe_slowed(SLOWDOWN_WORKER, &p->workers);
     if (is_slowed(&p->queue) && out.count > 1)
         return describe(SLOWDOWN_OUTAGE, &p->queue);
+    out.is_only_worker = out.count == 1 && is_slowed(&p->queue);
     if (out.count == 0 && !is_slowed(&p->queue))
         out = describe_slowed(SLOWDOWN_KEY, &p->keys);
     if (out.count > 0 || p->suspension_since == 0)

@@ -22,8 +22,9 @@ struct slowdown {
     int64_t since;
     struct span name, address;
     uint16_t port;
-    struct span error;  /* its class */
-    bool is_suspension; /* an outage holds back only the retries */
+    struct span error;   /* its class */
+    bool is_only_worker; /* no other worker succeeds, so it may be an outage */
+    bool is_suspension;  /* an outage holds back only the retries */
 };
 
 const char *slowdown_kind_name(enum slowdown_kind kind);

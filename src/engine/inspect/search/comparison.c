@@ -362,7 +362,9 @@ static char *keep_event(const struct record_event *event, struct record_event *r
     struct span texts[] = {event->worker, event->worker_version, event->error_class, event->error,
                            event->detail};
     char *memory = spans_keep(texts, sizeof texts / sizeof *texts);
-    *ret = (struct record_event){.worker = texts[0],
+    *ret = (struct record_event){.event = event->event,
+                                 .at = event->at,
+                                 .worker = texts[0],
                                  .worker_version = texts[1],
                                  .error_class = texts[2],
                                  .error = texts[3],
@@ -538,6 +540,8 @@ static void parse_item(struct parser *p, const struct item *item, enum sample_si
                        struct differences *d) {
     struct message_view m = {.id = item->id,
                              .group_key = item->group_key,
+                             .has_error = item->failure.event == EVENT_FAILED,
+                             .failed_at = item->failure.at,
                              .error_class = item->failure.error_class,
                              .error = item->failure.error,
                              .detail = item->failure.detail,
