@@ -43,7 +43,7 @@ MAY_INCLUDE = {
     "backup": {"base", "model", "log", "engine/damage.h", "engine/lineage.h", "engine/upkeep.h", "api/view.h",
                "api/messages/story.h", "engine/decode.h"} | VERBS,
     "outbound": {"base", "net/loop.h", "wire/atom/xml.h"},
-    "alerts": {"sources/sources.h", "base", "model", "net", "outbound", "service/diagnosis.h", "service/dispatcher.h",
+    "alerts": {"sources/sources.h", "base", "model", "net", "outbound", "service/cluster.h", "service/diagnosis.h", "service/dispatcher.h",
                "service/service.h"} | VERBS,
     "sources": PROTOCOL | {"amqp1", "credentials", "outbound/answer.h", "outbound/proxy.h",
                            "service/dispatcher.h", "wire"},

@@ -3,6 +3,7 @@
 #include "alerts/digest.h"
 #include "alerts/incidents.h"
 #include "alerts/post.h"
+#include "alerts/server.h"
 #include "alerts/watch.h"
 #include "base/hash.h"
 #include "base/logging.h"
@@ -26,6 +27,8 @@ struct alerts {
     struct service *service;
     struct address_rules rules;
     struct alerts_post *post;
+    struct server_alerts *server;
+    struct server_checks server_checks;
     /* Of the queues with alerts, in no order. Under the default, a queue gets one only once something fails in it. */
     struct watch **watches;
     struct hash_table by_name;
@@ -52,7 +55,8 @@ static struct watch *find(const struct alerts *a, struct span queue) {
 }
 
 static const struct watch *find_for_post(void *ctx, struct span queue) {
-    return find(ctx, queue);
+    const struct alerts *a = ctx;
+    return queue.n > 0 ? find(a, queue) : server_alerts_watch(a->server);
 }
 
 static struct watch *add(struct alerts *a, const struct queue_view *q) {
@@ -203,6 +207,7 @@ struct alerts *alerts_new(struct service *service, const struct alerts_settings 
     a->service = service;
     a->rules = rules_of(settings);
     a->post = alerts_post_new(service, &a->rules, (struct alerts_lookup){find_for_post, a});
+    a->server = server_alerts_new(service, a->post, settings->server);
     a->defaults = alert_list_new(settings->defaults);
     a->none = alert_list_new(span_of(NULL, 0));
     buf_init(&a->body, ALERT_BODY_MAX);
@@ -215,6 +220,7 @@ struct alerts *alerts_new(struct service *service, const struct alerts_settings 
 void alerts_configure(struct alerts *a, const struct alerts_settings *settings) {
     a->rules = rules_of(settings);
     alerts_post_set_rules(a->post, &a->rules);
+    server_alerts_configure(a->server, settings->server);
     if (span_equal(settings->defaults, buf_span(&a->defaults->text)))
         return;
     alert_list_unref(a->defaults);
@@ -226,6 +232,7 @@ void alerts_free(struct alerts *a) {
     if (a == NULL)
         return;
     alerts_post_free(a->post);
+    server_alerts_free(a->server);
     for (size_t i = 0; i < a->count; i++)
         watch_free(a->watches[i]);
     free(a->watches);
@@ -436,6 +443,8 @@ void alerts_turn(struct alerts *a, int64_t now) {
     const bool looks = is_due && now > 0 && !a->service->draining;
     if (looks) {
         a->look_at = now + LOOK_MS;
+        if (a->server_checks.run != NULL)
+            server_alerts_check(a->server, a->server_checks, now);
         look_around(a, now);
     }
     alerts_scan_causes(a);
@@ -479,20 +488,38 @@ void alerts_check_urls(const struct alerts *a, struct span text, struct field_er
         check_urls(&a->rules, text, errors);
 }
 
-void alerts_check_settings(const struct alerts_settings *settings, struct field_errors *errors) {
-    if (settings->defaults.n == 0)
+static void check_setting(const struct address_rules *rules, struct span text,
+                          struct field_errors *errors) {
+    if (text.n == 0)
         return;
     struct json_error ignored;
-    struct json *alerts = json_parse(settings->defaults, &ignored);
+    struct json *alerts = json_parse(text, &ignored);
     alerts_check(alerts, errors);
     json_free(alerts);
     if (errors->count > 0)
         return;
-    const struct address_rules rules = rules_of(settings);
     struct buf unused = {.max = SIZE_MAX};
-    alerts_unmask(settings->defaults, span_of(NULL, 0), &unused, errors); /* refuses masks */
-    check_urls(&rules, settings->defaults, errors);
+    alerts_unmask(text, span_of(NULL, 0), &unused, errors); /* refuses masks */
+    check_urls(rules, text, errors);
     buf_release(&unused);
+}
+
+const char *alerts_check_settings(const struct alerts_settings *settings,
+                                  struct field_errors *errors) {
+    const struct address_rules rules = rules_of(settings);
+    check_setting(&rules, settings->defaults, errors);
+    if (errors->count > 0)
+        return "alerts-default";
+    struct buf server = {.max = SIZE_MAX};
+    server_alerts_expand(settings->server, &server, errors);
+    check_setting(&rules, buf_span(&server), errors);
+    buf_release(&server);
+    return errors->count > 0 ? "alerts-server" : NULL;
+}
+
+void alerts_set_server_checks(struct alerts *a, struct server_checks checks) {
+    if (a != NULL)
+        a->server_checks = checks;
 }
 
 struct span alerts_default_of(const struct alerts *a, const struct queue_view *q) {

@@ -15,8 +15,10 @@
 #include "model/fields.h"
 
 #define ALERTS_QUEUE "nixie.alerts"
+#define ALERT_BODY_MAX (64 * 1024)    /* what is sent, at most */
 #define ALERTS_SNOOZE_SECONDS 2592000 /* at most */
 
+struct finding;
 struct queue_view;
 struct service;
 struct alerts;
@@ -24,10 +26,19 @@ struct alerts;
 struct alerts_settings {
     bool allows_private;  /* any address may be called */
     struct span defaults; /* a JSON array of alerts, or empty */
+    struct span server;   /* the receivers of the server's own problems, in the same form */
 };
 
-/* Adds an error for each fault in the default alerts. Any thread. */
-void alerts_check_settings(const struct alerts_settings *settings, struct field_errors *errors);
+/* The doctor's checks of the server. With a margin, they count disk and memory as that much smaller. */
+struct server_checks {
+    void (*run)(void *ctx, unsigned margin_percent,
+                void (*found)(void *found_ctx, const struct finding *f), void *found_ctx);
+    void *ctx;
+};
+
+/* Returns the name of the first faulty setting and adds its errors, or returns NULL. Any thread. */
+const char *alerts_check_settings(const struct alerts_settings *settings,
+                                  struct field_errors *errors);
 /* Of a server whose engine is ready; looks once at all queues. The settings are checked, and are copied. */
 struct alerts *alerts_new(struct service *service, const struct alerts_settings *settings);
 void alerts_configure(struct alerts *a, const struct alerts_settings *settings);
@@ -43,6 +54,8 @@ void alerts_drain(struct alerts *a);
 
 /* -- for the front end; NULL is fine: a server without alerts --------------------------------- */
 
+/* `checks.ctx` must be valid in every later alerts_turn. */
+void alerts_set_server_checks(struct alerts *a, struct server_checks checks);
 /* Adds an error for each alert (a policy's text, checked) whose URL is none that this server may
  * call, as far as the URL itself tells. */
 void alerts_check_urls(const struct alerts *a, struct span text, struct field_errors *errors);

@@ -5,15 +5,19 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { ENTRIES_MAX = 5, QUEUES_NAMED_MAX = 50, DETAIL_COUNT = 3 };
 
 /* The members that an entry has only if all its causes agree on them. */
 static const char *const detail_names[DETAIL_COUNT] = {"culprit", "versions", "trigger"};
 
+bool alert_is_for_chat(const struct alert *a) {
+    return a->format == ALERT_SLACK || a->format == ALERT_TEAMS;
+}
+
 bool digest_applies(const struct alert *a) {
-    return (alert_is_about_causes(a->kind) || a->kind == ALERT_FAILING) &&
-           (a->format == ALERT_SLACK || a->format == ALERT_TEAMS);
+    return (alert_is_about_causes(a->kind) || a->kind == ALERT_FAILING) && alert_is_for_chat(a);
 }
 
 /* -- the document ---------------------------------------------------------------------------- */
@@ -101,8 +105,68 @@ static void add_queue_names(struct json *const *documents, size_t count, struct 
         buf_printf(out, " and %zu more", queues - QUEUES_NAMED_MAX);
 }
 
-void digest_write(enum alert_kind kind, struct json *const *documents, size_t count,
-                  struct buf *out) {
+/* What a health alert says of its queue. A mute ends an incident too, but must not read as a recovery. */
+static const char *const verdicts[] = {"failing", "stalled", "degraded", "recovered", "muted"};
+
+static struct span verdict_of(const struct json *document) {
+    static const char muted[] = "are muted";
+    const struct span state = member_text(document, "state"),
+                      summary = member_text(document, "summary");
+    const size_t n = sizeof muted - 1;
+    if (!span_equal_str(state, "healthy"))
+        return state;
+    return span_str(summary.n >= n && span_equal_str(span_of(summary.p + summary.n - n, n), muted)
+                        ? "muted"
+                        : "recovered");
+}
+
+/* "2 queues are failing: a, b; 1 queue is stalled: c" */
+static void add_verdicts(struct json *const *documents, size_t count, struct buf *out) {
+    struct json **matching = mem_alloc(count * sizeof(struct json *));
+    const char *separator = "";
+    for (size_t v = 0; v < sizeof verdicts / sizeof *verdicts; v++) {
+        size_t n = 0;
+        for (size_t i = 0; i < count; i++) {
+            if (span_equal_str(verdict_of(documents[i]), verdicts[v]))
+                matching[n++] = documents[i];
+        }
+        if (n == 0)
+            continue;
+        const bool is_recovery = strcmp(verdicts[v], "recovered") == 0;
+        const char *one = is_recovery ? "queue has" : "queue is",
+                   *many = is_recovery ? "queues have" : "queues are";
+        buf_printf(out, "%s%zu %s %s: ", separator, n, n == 1 ? one : many, verdicts[v]);
+        add_queue_names(matching, n, out);
+        separator = "; ";
+    }
+    free(matching);
+}
+
+/* A queue's latest health alert replaces its earlier ones. Moves the remaining ones to the front, and returns their number. */
+static size_t keep_latest(struct json **documents, size_t count) {
+    struct span *queues = mem_alloc(count * sizeof *queues);
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct json *document = documents[i];
+        size_t k = 0;
+        queues[kept] = member_text(document, "queue");
+        while (!span_equal(queues[k], queues[kept]))
+            k++;
+        documents[i] = documents[k];
+        documents[k] = document;
+        kept += k == kept;
+    }
+    free(queues);
+    return kept;
+}
+
+void digest_write(enum alert_kind kind, struct json **documents, size_t count, struct buf *out) {
+    if (kind == ALERT_UNHEALTHY)
+        count = keep_latest(documents, count);
+    if (count == 1 && documents[0] != NULL) {
+        json_dump(documents[0], out);
+        return;
+    }
     struct digest d = {0};
     for (size_t i = 0; i < count; i++) {
         const struct json *causes = member_array(documents[i], "causes");
@@ -111,11 +175,15 @@ void digest_write(enum alert_kind kind, struct json *const *documents, size_t co
             add_cause(&d, member_text(documents[i], "queue"), json_at(causes, k));
     }
     struct buf summary = {.max = SIZE_MAX};
-    buf_printf(&summary, "%" PRIu64 " %s in ", d.causes,
-               kind == ALERT_NEW_GROUP ? "new failure causes"
-               : kind == ALERT_FAILING ? "failing causes"
-                                       : "resolved causes recurred");
-    add_queue_names(documents, count, &summary);
+    if (kind == ALERT_UNHEALTHY) {
+        add_verdicts(documents, count, &summary);
+    } else {
+        buf_printf(&summary, "%" PRIu64 " %s in ", d.causes,
+                   kind == ALERT_NEW_GROUP ? "new failure causes"
+                   : kind == ALERT_FAILING ? "failing causes"
+                                           : "resolved causes recurred");
+        add_queue_names(documents, count, &summary);
+    }
     struct json_writer w;
     json_writer_init(&w, out);
     json_begin(&w, '{');

@@ -1,14 +1,16 @@
-/* Combines the alerts about the causes of several queues into one chat message (docs/design/outbound.md#alerts).
+/* Combines the alerts about the causes or the health of several queues into one chat message (docs/design/outbound.md#alerts).
  * Internal to src/alerts/. Loop thread. */
 #pragma once
 
 #include "base/json.h"
 #include "model/policy/alert.h"
 
+bool alert_is_for_chat(const struct alert *a);
+/* True for the alerts that follow the schedule below. Those about health form waves instead (backlog.h). */
 bool digest_applies(const struct alert *a);
-/* Appends one document for alerts of one kind. The documents are untrusted. Causes with the same title become one entry. */
-void digest_write(enum alert_kind kind, struct json *const *documents, size_t count,
-                  struct buf *out);
+/* Appends one document for alerts of one kind. The documents are untrusted, and may be reordered.
+ * Causes with the same title become one entry. */
+void digest_write(enum alert_kind kind, struct json **documents, size_t count, struct buf *out);
 
 /* The channels that have recently received a digest. Their next alerts are held back, to be raised together. Starts as zeros. */
 struct digest_schedule {

@@ -30,7 +30,7 @@ struct cause {
 };
 
 struct content {
-    struct span summary, kind, queue, link;
+    struct span summary, kind, source, link;
     char footer[TEXT_MAX + 1]; /* may be empty */
     struct cause causes[CAUSES_MAX];
     size_t count;
@@ -120,12 +120,13 @@ static void read_causes(const struct json *causes, struct span desk_url, struct 
 /* The result borrows from the document. */
 static void read_content(const struct json *document, struct span desk_url, struct content *c) {
     const struct json *retrying = member_array(document, "retrying_causes");
-    const struct span owner = member_text(document, "owner");
-    *c = (struct content){.summary = member_text(document, "summary"),
-                          .kind = member_text(document, "kind"),
-                          .queue = member_text(document, "queue"),
-                          .link = read_link(document, desk_url),
-                          .is_approval = member_is_true(document, "awaiting_approval")};
+    const struct span owner = member_text(document, "owner"), fix = member_text(document, "fix");
+    *c = (struct content){
+        .summary = member_text(document, "summary"),
+        .kind = member_text(document, "kind"),
+        .source = member_text(document, json_get(document, "server") != NULL ? "server" : "queue"),
+        .link = read_link(document, desk_url),
+        .is_approval = member_is_true(document, "awaiting_approval")};
     read_causes(retrying, desk_url, c);
     read_causes(member_array(document, "causes"), desk_url, c);
     const int64_t total =
@@ -135,6 +136,8 @@ static void read_content(const struct json *document, struct span desk_url, stru
                  owner.n > 0 ? " " : "");
     if (owner.n > 0)
         add_text(c->footer, sizeof c->footer, "Owner: %.*s", SPAN_ARGS(owner));
+    if (fix.n > 0)
+        add_text(c->footer, sizeof c->footer, "Fix: %.*s", SPAN_ARGS(fix));
 }
 
 /* The replacement of an ASCII character that the receiver would interpret; NULL if it needs none. */
@@ -366,7 +369,7 @@ static void write_pagerduty(struct json_writer *w, const struct alert_event *eve
     json_name(w, "payload");
     json_begin(w, '{');
     put_headline(w, "summary", ALERT_PAGERDUTY, c, PAGERDUTY_SUMMARY_MAX);
-    put_escaped(w, "source", ALERT_PAGERDUTY, c->queue, TEXT_MAX);
+    put_escaped(w, "source", ALERT_PAGERDUTY, c->source, TEXT_MAX);
     put_escaped(w, "class", ALERT_PAGERDUTY,
                 c->is_approval ? span_str("awaiting_approval") : c->kind, TEXT_MAX);
     const bool is_info = c->is_approval || span_equal_str(c->kind, "test");

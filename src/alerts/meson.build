@@ -1,10 +1,13 @@
 core_sources += files(
   'alerts.c',
+  'backlog.c',
   'causes.c',
   'digest.c',
   'formats.c',
   'incidents.c',
+  'order.c',
   'post.c',
+  'server.c',
   'sign.c',
   'source_alerts.c',
   'state.c',

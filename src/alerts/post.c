@@ -1,5 +1,6 @@
 #include "alerts/post.h"
 
+#include "alerts/backlog.h"
 #include "alerts/digest.h"
 #include "alerts/formats.h"
 #include "alerts/sign.h"
@@ -31,14 +32,13 @@
 #define RETRIES 10 /* together some 80 minutes */
 #define HEADERS_BYTES_MAX (16 * 1024)
 #define WINDOW 32768
-/* Further alerts for a slow receiver are deferred, so that they do not fill the window. */
-#define RECEIVER_BACKLOG_MAX 1024
 #define DIGEST_BYTES_MAX (2 * 1024 * 1024) /* of the combined documents */
 #define DEFER_MS 30000
-/* From the claim of an alert. It is then sent with the triggers that are known. */
+/* From the claim of an alert, or the end of its wave. It is then sent with the triggers that are known. */
 #define DIAGNOSIS_WAIT_MS 3000
 #define DIAGNOSIS_POLL_MS 10
 #define DIAGNOSED_PER_DIGEST 5
+#define WAVE_POLL_MS 50
 #define ERROR_SIZE 600
 #define RETIRED_MAX 64
 #define REFUSAL "the address is private: only a server with --alerts-private calls it"
@@ -49,22 +49,22 @@ struct receiver {
     LIST_ENTRY(receiver) link;
     struct alerts_post *post;
     char *name; /* see receiver_name */
-    struct dispatch *backlog[RECEIVER_BACKLOG_MAX];
-    int64_t claimed_at[RECEIVER_BACKLOG_MAX]; /* by loop_now */
-    unsigned first, count;
-    unsigned eligible; /* alerts that the next call may combine; 0: not decided yet */
-    unsigned sending;  /* alerts in the current call, from the first */
-    int64_t retry_ms;  /* if that call fails; 0 leaves the delay to the policy */
+    struct alert_backlog backlog;
+    unsigned eligible;     /* alerts that the next call may combine; 0: not decided yet */
+    int64_t waiting_since; /* for their diagnoses; by loop_now */
+    unsigned sending;      /* alerts in the current call, from the first */
+    int64_t retry_ms;      /* if that call fails; 0 leaves the delay to the policy */
     int64_t paused_at, pause_ms;
 };
 
 struct alerts_post {
-    struct loop_timer retry; /* first; after a prefetch or a diagnosis */
+    struct loop_timer retry; /* first; after a prefetch, a wave or a diagnosis */
     struct service *service;
     struct webhook_client *client;
     struct dispatch_target *target;
     LIST_HEAD(receiver_list, receiver) receivers;
     struct alerts_lookup lookup;
+    struct alert_order order;
     struct alert *retired; /* a ring of RETIRED_MAX, or NULL */
     size_t retired_count;
 };
@@ -109,6 +109,8 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
         alert_id_put(&w, "incident", route->incident);
         member_put_text(&w, "action", span_str(route->resolves ? "resolve" : "trigger"));
     }
+    if (route->problem != 0)
+        alert_id_put(&w, "problem", route->problem);
     json_name(&w, "kind");
     json_put_str(&w, alert_kind_name(alert->kind));
     json_name(&w, "queue");
@@ -123,9 +125,11 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
         .queue = span_str(ALERTS_QUEUE), .messages = &item, .count = 1, .is_alert = true};
     struct enqueued stored;
     err = engine_publish(e, now, &publish, &stored);
-    buf_release(&headers);
-    if (err == OK)
+    if (err == OK) {
+        alert_order_add(&p->order, alert_position_of(stored.id, item.headers, body));
         dispatch_wake(p->target);
+    }
+    buf_release(&headers);
     return err;
 }
 
@@ -231,7 +235,7 @@ static bool add_call(struct alerts_post *p, struct webhook_call *call,
 static void on_call_done(struct webhook_call *call);
 
 static struct dispatch *backlog_at(const struct receiver *r, unsigned i) {
-    return r->backlog[(r->first + i) % RECEIVER_BACKLOG_MAX];
+    return r->backlog.items[i].dispatch;
 }
 
 /* Valid until the next call of the engine. */
@@ -240,7 +244,21 @@ struct queued_alert {
     const struct watch *watch; /* NULL for the resolution of a removed alert */
     struct span queue;         /* of the watch, or empty */
     uint64_t failures;
+    bool is_redriven;
+    bool is_open; /* its subject has an incident with this alert */
 };
+
+static bool has_incident(const struct watch *w, const struct json *headers) {
+    const uint64_t problem = alert_id_get(headers, "problem");
+    for (size_t k = 0; w != NULL && k < w->state.count; k++) {
+        const struct incident *part = &w->state.incidents[k];
+        const int i = alert_list_find(w->alerts, part->kind, part->receiver);
+        if (i >= 0 && part->until != 0 && (problem == 0 || part->cause == problem) &&
+            is_addressed(w, (size_t)i, headers))
+            return true;
+    }
+    return false;
+}
 
 static struct queued_alert read_alert(const struct alerts_post *p, const struct dispatch *d) {
     struct message_view m;
@@ -255,9 +273,14 @@ static struct queued_alert read_alert(const struct alerts_post *p, const struct 
                                 .resolves =
                                     span_equal_str(member_text(headers, "action"), "resolve")};
     event.alert = find_alert(p, w, headers, event.resolves);
+    const bool is_open = has_incident(w, headers);
     json_free(headers);
     const struct span queue = w != NULL ? watch_name(w) : span_of(NULL, 0);
-    return (struct queued_alert){event, w, queue, m.retry_count};
+    return (struct queued_alert){event, w, queue, m.retry_count, m.redrive_count > 0, is_open};
+}
+
+static bool forms_digest(const struct receiver *r, const struct alert *alert) {
+    return r->backlog.items[0].wave != WAVE_NONE || digest_applies(alert);
 }
 
 /* True while the next call waits for the triggers of its causes. */
@@ -265,14 +288,14 @@ static bool awaits_diagnosis(const struct receiver *r) {
     struct service *s = r->post->service;
     bool is_ready = true;
     if (s->draining || s->is_outbound_off || pause_left_ms(r) > 0 ||
-        loop_now(s->loop) - r->claimed_at[r->first] >= DIAGNOSIS_WAIT_MS)
+        loop_now(s->loop) - r->waiting_since >= DIAGNOSIS_WAIT_MS)
         return false;
     for (unsigned i = 0; i < r->eligible && i < DIAGNOSED_PER_DIGEST; i++) {
         const struct queued_alert queued = read_alert(r->post, backlog_at(r, i));
         if (queued.event.alert == NULL)
             break;
         is_ready &= triggers_prepare(s, queued.queue, queued.event.document);
-        if (!digest_applies(queued.event.alert))
+        if (!forms_digest(r, queued.event.alert))
             break;
     }
     return !is_ready;
@@ -281,8 +304,8 @@ static bool awaits_diagnosis(const struct receiver *r) {
 /* Appends the document for the next call, and returns the number of alerts in it: those of a digest, or else one. */
 static unsigned write_document(const struct receiver *r, const struct alert *alert,
                                struct buf *out) {
-    struct json *documents[RECEIVER_BACKLOG_MAX];
-    const unsigned count_max = digest_applies(alert) ? r->eligible : 1;
+    struct json *documents[ALERT_BACKLOG_MAX];
+    const unsigned count_max = forms_digest(r, alert) ? r->eligible : 1;
     unsigned count = 0;
     struct buf text = {.max = SIZE_MAX};
     for (size_t bytes = 0; count < count_max && bytes < DIGEST_BYTES_MAX; count++) {
@@ -349,10 +372,47 @@ static bool start_call(struct receiver *r, struct dispatch *d) {
     return false;
 }
 
-static void remove_first(struct receiver *r) {
-    r->first = (r->first + 1) % RECEIVER_BACKLOG_MAX;
-    r->count--;
-    r->eligible = 0;
+/* Completes the dispatch and returns true if the alert must not be sent now. */
+static bool withhold(struct alerts_post *p, const struct claimed_alert *a) {
+    if (a->position.subject == 0)
+        return false;
+    const struct queued_alert queued = read_alert(p, a->dispatch);
+    const bool is_recovery = a->position.is_recovery;
+    const bool is_outdated = is_recovery ? queued.is_open : queued.is_redriven && !queued.is_open;
+    if (queued.event.alert == NULL)
+        return false;
+    const struct alert_opposites opposites =
+        alert_order_opposites(&p->order, a->position, service_now(p->service));
+    if (is_outdated && !opposites.has_later) {
+        alert_order_remove(&p->order, a->position);
+        dispatch_complete(a->dispatch,
+                          &(struct dispatch_outcome){
+                              .result = DISPATCH_SUCCEEDED,
+                              .detail = span_str("not sent: the state has changed since")});
+        return true;
+    }
+    if (!is_recovery || opposites.wait_ms == 0)
+        return false;
+    dispatch_complete(a->dispatch, &(struct dispatch_outcome){.result = DISPATCH_RELEASED,
+                                                              .delay_ms = opposites.wait_ms});
+    return true;
+}
+
+/* Sets `eligible`. Returns false if all alerts wait for their waves. */
+static bool select_alerts(struct receiver *r) {
+    r->eligible = alert_backlog_select(&r->backlog, r->post->service);
+    if (r->eligible == 0)
+        return false;
+    /* Outside a wave, a recovery may follow its alert in this backlog, so it is examined only at the front. */
+    const bool is_wave = r->backlog.items[0].wave != WAVE_NONE;
+    r->waiting_since = is_wave ? loop_now(r->post->service->loop) : r->backlog.items[0].claimed_at;
+    for (unsigned i = is_wave ? r->eligible : 1; i-- > 0;) {
+        if (withhold(r->post, &r->backlog.items[i])) {
+            alert_backlog_remove(&r->backlog, i, 1);
+            r->eligible = is_wave ? r->eligible - 1 : 0;
+        }
+    }
+    return true;
 }
 
 static void receiver_free(struct receiver *r) {
@@ -362,27 +422,33 @@ static void receiver_free(struct receiver *r) {
 }
 
 static bool prefetch_backlog(const struct receiver *r) {
-    uint64_t ids[RECEIVER_BACKLOG_MAX];
-    for (unsigned i = 0; i < r->count; i++)
+    uint64_t ids[ALERT_BACKLOG_MAX];
+    for (unsigned i = 0; i < r->backlog.count; i++)
         ids[i] = dispatch_message_id(backlog_at(r, i));
-    return engine_prefetch(r->post->service->engine, ids, r->count, PREFETCH_VIEW);
+    return engine_prefetch(r->post->service->engine, ids, r->backlog.count, PREFETCH_VIEW);
 }
 
 /* Starts the receiver's next call, or frees the receiver unless it is paused. */
 static void advance(struct receiver *r) {
-    if (!prefetch_backlog(r)) {
+    if (!alert_order_load(&r->post->order) || !prefetch_backlog(r)) {
         loop_timer_start(&r->post->retry, PREFETCH_RETRY_MS);
         return;
     }
-    for (; r->count > 0; remove_first(r)) {
-        if (r->eligible == 0) /* alerts that arrive during the wait do not join the call */
-            r->eligible = r->count;
+    while (r->backlog.count > 0) {
+        if (r->eligible == 0) { /* alerts that arrive during a diagnosis do not join the call */
+            if (select_alerts(r))
+                continue;
+            loop_timer_start(&r->post->retry, WAVE_POLL_MS);
+            return;
+        }
         if (awaits_diagnosis(r)) {
             loop_timer_start(&r->post->retry, DIAGNOSIS_POLL_MS);
             return;
         }
-        if (start_call(r, r->backlog[r->first]))
+        if (start_call(r, backlog_at(r, 0)))
             return;
+        alert_backlog_remove(&r->backlog, 0, 1);
+        r->eligible = 0;
     }
     if (pause_left_ms(r) == 0)
         receiver_free(r);
@@ -410,11 +476,13 @@ static void on_call_done(struct webhook_call *call) {
                                                                             : DISPATCH_SUCCEEDED};
     if (has_failed)
         fail_call(r);
-    for (; r->sending > 0; r->sending--) {
-        if (!has_failed)
-            dispatch_complete(backlog_at(r, 0), &outcome);
-        remove_first(r);
+    for (unsigned i = 0; !has_failed && i < r->sending; i++) {
+        if (!result->is_cancelled)
+            alert_order_remove(&r->post->order, r->backlog.items[i].position);
+        dispatch_complete(backlog_at(r, i), &outcome);
     }
+    alert_backlog_remove(&r->backlog, 0, r->sending);
+    r->sending = r->eligible = 0;
     webhook_call_release(call);
     advance(r);
 }
@@ -437,20 +505,34 @@ static struct receiver *need_receiver(struct alerts_post *p, struct span name) {
     return r;
 }
 
+static enum alert_wave wave_of(const struct alerts_post *p, const struct json *headers,
+                               struct alert_position position) {
+    const struct span queue = member_text(headers, "queue");
+    const struct alert *alert = find_alert(p, p->lookup.find(p->lookup.ctx, queue), headers, false);
+    if (position.subject == 0 || queue.n == 0 || alert == NULL || !alert_is_for_chat(alert))
+        return WAVE_NONE;
+    return position.is_recovery ? WAVE_RECOVERED : WAVE_UNHEALTHY;
+}
+
 static void send_alert(void *ctx, int64_t now, struct dispatch *d, const struct message_view *m) {
     (void)now;
+    struct alerts_post *p = ctx;
     struct json_error ignored;
     struct json *headers = json_parse(m->headers, &ignored);
-    struct receiver *r = need_receiver(ctx, receiver_name(headers));
-    json_free(headers);
-    if (r->count == RECEIVER_BACKLOG_MAX) {
+    struct receiver *r = need_receiver(p, receiver_name(headers));
+    const struct alert_position position = alert_position_of(m->id, m->headers, m->payload);
+    alert_order_add(&p->order, position); /* it may have been redriven */
+    if (r->backlog.count == ALERT_BACKLOG_MAX)
         dispatch_complete(
             d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED, .delay_ms = DEFER_MS});
-        return;
-    }
-    const unsigned place = (r->first + r->count++) % RECEIVER_BACKLOG_MAX;
-    r->backlog[place] = d;
-    r->claimed_at[place] = loop_now(r->post->service->loop);
+    else
+        r->backlog.items[r->backlog.count++] =
+            (struct claimed_alert){.dispatch = d,
+                                   .position = position,
+                                   .wave = wave_of(p, headers, position),
+                                   .raised_at = m->created_at,
+                                   .claimed_at = loop_now(p->service->loop)};
+    json_free(headers);
 }
 
 /* Calls start only here, after the whole batch has arrived, so that its alerts can form a digest. */
@@ -526,6 +608,7 @@ struct alerts_post *alerts_post_new(struct service *service, const struct addres
     p->service = service;
     loop_timer_init(service->loop, &p->retry, on_retry);
     p->lookup = lookup;
+    alert_order_init(&p->order, service->engine);
     p->client = webhook_client_new(service->loop);
     p->target = dispatch_open(service->dispatcher, &config);
     alerts_post_set_rules(p, rules);
@@ -548,6 +631,7 @@ void alerts_post_free(struct alerts_post *p) {
         next = LIST_NEXT(r, link);
         receiver_free(r);
     }
+    alert_order_release(&p->order);
     free(p->retired);
     free(p);
 }

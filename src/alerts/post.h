@@ -3,15 +3,13 @@
  *
  * A message's payload is the alert as a JSON document, which triggers.h completes and formats.h translates at delivery.
  * Its headers are kind, queue, and either url or, if the destination is a secret, receiver.
- * Those for PagerDuty add incident and action.
+ * Those for PagerDuty add incident and action. Those about the server add problem, and their queue is empty.
  * A message is sent only while the queue has such an alert. Credentials are looked up then, so that no message holds
  * one and nothing else put into that queue is ever sent. */
 #pragma once
 
 #include "alerts/alerts.h"
 #include "alerts/watch.h"
-
-#define ALERT_BODY_MAX (64 * 1024) /* what is sent, at most */
 
 struct address_rules;
 struct service;
@@ -27,6 +25,7 @@ struct alert_route {
     bool is_default;   /* of the server, whose URLs are secret */
     uint64_t incident; /* PagerDuty's; otherwise 0 */
     bool resolves;
+    uint64_t problem; /* of the server itself: the `cause` of its incident; otherwise 0 */
 };
 
 struct alerts_post *alerts_post_new(struct service *service, const struct address_rules *rules,

@@ -1,8 +1,10 @@
 /* The API as the server sees it (service/front.h): what it is told, its start and its end. */
 #include "api/front.h"
 
+#include "alerts/alerts.h"
 #include "api/admin/backup_pins.h"
 #include "api/admin/events.h"
+#include "api/admin/server_findings.h"
 #include "api/parts.h"
 #include "api/work.h"
 
@@ -54,6 +56,7 @@ struct api *api_new(struct service *s) {
     buf_init(&api->name, LIMIT_HEAD);
     buf_init(&api->key, LIMIT_HEAD);
     buf_init(&api->policy, SIZE_MAX);
+    alerts_set_server_checks(s->alerts, (struct server_checks){server_alert_findings, api});
     api->events = events_new(api);
     api->backup_pins = backup_pins_new(s);
     enqueue_body_init(&api->enqueue, s->limits.body_bytes_max);

@@ -49,6 +49,7 @@ core_sources += files(
   'admin/metrics_server.c',
   'admin/repair.c',
   'admin/scrub_report.c',
+  'admin/server_findings.c',
   'admin/session.c',
   'admin/source_findings.c',
   'admin/source_metrics.c',

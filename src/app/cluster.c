@@ -353,6 +353,7 @@ void cluster_housekeeping(struct cluster *c) {
         kafka_check_retention(n->carrier, replica_first_needed_offset(&c->replica));
     if (n->report.has_aside_log && !n->report.is_hung)
         n->report.has_aside_log = has_aside_log(c->directory);
+    n->report.has_damage = c->service->scrub.damaged > 0;
     report_worst_error(n);
     shared_settings_tags(&c->shared, leader != NULL ? leader->report.public_key : "",
                          n->report.tags);
@@ -418,6 +419,7 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret) {
             .clock_offset_ms = p->clock_base_ms + now - clock_now_ms(),
             .is_incomplete = p->report.is_incomplete,
             .has_aside_log = p->report.has_aside_log,
+            .has_damage = p->report.has_damage,
             .error = p->report.error,
             .different_settings = c->different_settings[p - n->peers],
         };

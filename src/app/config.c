@@ -29,6 +29,7 @@ enum {
     SET_PROTECT,
     SET_OBJECTIVES_DEFAULT,
     SET_ALERTS_DEFAULT,
+    SET_ALERTS_SERVER,
     SET_ALERTS_PRIVATE,
     SET_OUTBOUND,
     SET_SECRETS_DIR,
@@ -122,6 +123,12 @@ static const struct setting own_rows[] = {
      .traits = SETTING_LIVE | SETTING_SECRET,
      .otherwise = "none",
      .help = "array of alerts for the queues that have none of their own"},
+    {.name = "alerts-server",
+     .value = "JSON",
+     .id = SET_ALERTS_SERVER,
+     .traits = SETTING_LIVE | SETTING_SECRET,
+     .otherwise = "none",
+     .help = "array of receivers for alerts about the server's own problems"},
     {.name = "alerts-private",
      .id = SET_ALERTS_PRIVATE,
      .traits = SETTING_LIVE,
@@ -409,6 +416,23 @@ static bool value_objectives(const char *text, struct objectives *ret, struct tr
     return true;
 }
 
+static bool set_alerting(struct config *c, int id, const char *text, struct trouble *t) {
+    switch (id) {
+    case SET_ALERTS_SERVER:
+        c->alerts.server = span_str(text);
+        return true;
+    case SET_ALERTS_DEFAULT:
+        c->alerts.defaults = span_str(text);
+        return true;
+    case SET_OBJECTIVES_DEFAULT:
+        return value_objectives(text, &c->objectives, t);
+    case SET_ALERTS_PRIVATE:
+        return value_switch(text, &c->alerts.allows_private, t);
+    default:
+        return set_storage(c, id, text, t);
+    }
+}
+
 static bool set_own(struct config *c, int id, const char *text, struct trouble *t) {
     switch (id) {
     case SET_DATA:
@@ -430,15 +454,8 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
         return true;
     case SET_INSECURE:
         return value_switch(text, &c->insecure, t);
-    case SET_ALERTS_DEFAULT:
-        c->alerts.defaults = span_str(text);
-        return true;
-    case SET_OBJECTIVES_DEFAULT:
-        return value_objectives(text, &c->objectives, t);
     case SET_PROTECT:
         return value_switch(text, &c->protects, t);
-    case SET_ALERTS_PRIVATE:
-        return value_switch(text, &c->alerts.allows_private, t);
     case SET_OUTBOUND:
         return value_switch(text, &c->outbound, t);
     case SET_SECRETS_DIR:
@@ -474,7 +491,7 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
         c->clock_grace_ms = 0;
         return strcmp(text, "0") == 0 || value_seconds(text, 30 * 86400, &c->clock_grace_ms, t);
     default:
-        return set_storage(c, id, text, t);
+        return set_alerting(c, id, text, t);
     }
 }
 
@@ -507,9 +524,9 @@ static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t
     if (!c->tls_cert != !c->tls_key)
         return trouble_say(t, "--tls-cert and --tls-key must be set together");
     struct field_errors errors = {0};
-    alerts_check_settings(&c->alerts, &errors);
-    if (errors.count > 0)
-        return trouble_say(t, "--alerts-default: %s %s", errors.items[0].field,
+    const char *faulty = alerts_check_settings(&c->alerts, &errors);
+    if (faulty != NULL)
+        return trouble_say(t, "--%s: %s %s", faulty, errors.items[0].field,
                            errors.items[0].message);
     const struct common_settings common = {
         .has_tls = c->tls_cert != NULL,

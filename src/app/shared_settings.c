@@ -117,6 +117,7 @@ static const struct {
     {"sso-groups-separator", NULL},
     {"protect", hash_protect},
     {"objectives-default", NULL},
+    {"alerts-server", NULL},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

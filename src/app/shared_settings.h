@@ -9,7 +9,7 @@
 struct config;
 struct tls_context;
 
-#define SHARED_SETTINGS_MAX 32
+#define SHARED_SETTINGS_MAX 40
 
 struct shared_settings {
     struct key_pair keys;

@@ -2,6 +2,8 @@
 
 #include "base/json.h"
 
+#define FIRST_TAGS_DIGITS 256 /* release 0.7 ignores a longer member `tags` */
+
 const char *failover_reason_name(enum failover_reason reason) {
     static const char *const names[FAILOVER_REASONS] = {
         [FAILOVER_NONE] = "none",
@@ -53,6 +55,10 @@ static void put_optional(struct json_writer *w, const struct report *r) {
         json_name(w, "clock_ms");
         json_put_u64(w, (uint64_t)r->clock_ms);
     }
+    if (r->has_damage) {
+        json_name(w, "damaged");
+        json_put_bool(w, true);
+    }
     if (r->has_aside_log) {
         json_name(w, "aside");
         json_put_bool(w, true);
@@ -66,7 +72,11 @@ static void put_optional(struct json_writer *w, const struct report *r) {
     if (r->public_key[0] != '\0')
         put_text(w, "public_key", r->public_key);
     if (r->tags[0] != '\0') {
-        put_text(w, "tags", r->tags);
+        const size_t digits = strnlen(r->tags, FIRST_TAGS_DIGITS);
+        json_name(w, "tags");
+        json_put_string(w, span_of(r->tags, digits));
+        if (r->tags[digits] != '\0')
+            put_text(w, "more_tags", r->tags + digits);
         json_name(w, "tags_epoch");
         json_put_u64(w, r->tags_epoch);
     }
@@ -114,6 +124,8 @@ static void take_optional(const struct json *v, struct report *r) {
     if (json_is(capacity, JSON_INTEGER) && json_integer(capacity) > 0)
         r->capacity = (uint64_t)json_integer(capacity);
     r->has_aside_log = json_is(aside, JSON_BOOL) && json_bool(aside);
+    const struct json *damaged = json_get(v, "damaged");
+    r->has_damage = json_is(damaged, JSON_BOOL) && json_bool(damaged);
     const struct json *hung = json_get(v, "hung"), *wait = json_get(v, "disk_wait_ms");
     r->is_hung = json_is(hung, JSON_BOOL) && json_bool(hung);
     if (json_is(wait, JSON_INTEGER) && json_integer(wait) > 0)
@@ -131,7 +143,10 @@ static void take_optional(const struct json *v, struct report *r) {
     (void)take_text(v, "error", r->error, sizeof r->error);
     (void)take_text(v, "relay_key", r->relay_key, sizeof r->relay_key);
     (void)take_text(v, "public_key", r->public_key, sizeof r->public_key);
-    (void)take_text(v, "tags", r->tags, sizeof r->tags);
+    (void)take_text(v, "tags", r->tags, FIRST_TAGS_DIGITS + 1);
+    if (strlen(r->tags) == FIRST_TAGS_DIGITS)
+        (void)take_text(v, "more_tags", r->tags + FIRST_TAGS_DIGITS,
+                        sizeof r->tags - FIRST_TAGS_DIGITS);
 }
 
 bool report_get(struct span text, struct report *ret) {

@@ -4,7 +4,7 @@
 #include "base/bytes.h"
 
 #define NODE_NAME_MAX 63
-#define REPORT_TAGS_BYTES 257
+#define REPORT_TAGS_BYTES 321
 
 /* Why the leader of a cluster changed. */
 enum failover_reason {
@@ -42,6 +42,7 @@ struct report {
     bool requests_lead;           /* it is the preferred leader, and ready to take over */
     uint64_t capacity;            /* bytes that its log may take; reported only with is_full */
     bool has_aside_log;           /* its data directory holds a log that was moved aside */
+    bool has_damage;              /* in its log, and not repaired */
     char error[256];              /* its current Kafka error */
     int64_t clock_ms;             /* its system clock when it sent the report; 0 = unknown */
     char relay_key[33];           /* net/forwarded.h */

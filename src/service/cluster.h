@@ -22,6 +22,7 @@ struct cluster_node {
     int64_t clock_offset_ms; /* its time minus this node's */
     bool is_incomplete;      /* its log lacks records, so it cannot lead */
     bool has_aside_log;      /* its data directory holds a log that was moved aside */
+    bool has_damage;         /* in its log, and not repaired */
     const char *error;       /* its current Kafka error; empty: none */
     const char
         *different_settings; /* from the leader's, separated by ", "; known to the leader only */

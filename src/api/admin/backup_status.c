@@ -117,6 +117,7 @@ void backup_findings(struct api *api, int64_t now, doctor_found *found, void *ct
                  follower->name, lag_ms_of(follower, now) / 1000,
                  follower->has_backup ? "lacks all later writes" : "has no verified copy");
         f.code = "D151";
+        f.subject = span_str(follower->name);
         f.severity = SEVERITY_WARN;
         f.fact = span_str(fact);
         f.fix = span_str(
@@ -126,6 +127,7 @@ void backup_findings(struct api *api, int64_t now, doctor_found *found, void *ct
     /* The data of a server with a test clock is disposable. */
     if (identity.backup_at == 0 && engine_stats(s->engine).messages > 0 && !s->test_clock) {
         f.code = "D150";
+        f.subject = (struct span){0};
         f.severity = SEVERITY_INFO;
         f.fact = span_str("the server stores messages, and has never had a backup");
         f.fix = span_str(

@@ -91,6 +91,8 @@ static void check_peer(const struct sink *s, const struct cluster_node *self,
     else if (n->is_incomplete && !n->is_full)
         add(s, "D51", SEVERITY_WARN, "wait until it has caught up; otherwise see its log",
             "node %s has an incomplete log and cannot take over", n->name);
+    if (n->has_damage)
+        node_damage_finding(n->name, true, s->found, s->ctx);
     if (n->error[0] != '\0')
         add(s, "D52", SEVERITY_WARN, "see the log of that node", "Kafka error on node %s: %s",
             n->name, n->error);

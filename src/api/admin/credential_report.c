@@ -93,8 +93,11 @@ static void report(const char *code, const char *queue, const char *owner,
                  s->error);
     const char *fix =
         "check the identity provider, the role and the server's environment; Nixie keeps retrying";
-    found(ctx, &(struct finding){code, s->is_valid ? SEVERITY_WARN : SEVERITY_CRITICAL,
-                                 span_str(queue), span_str(fact), span_str(fix), false});
+    found(ctx, &(struct finding){.code = code,
+                                 .severity = s->is_valid ? SEVERITY_WARN : SEVERITY_CRITICAL,
+                                 .queue = span_str(queue),
+                                 .fact = span_str(fact),
+                                 .fix = span_str(fix)});
 }
 
 void source_credential_findings(const struct source_status *s, doctor_found *found, void *ctx) {

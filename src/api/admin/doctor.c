@@ -6,6 +6,7 @@
 #include "api/admin/cluster_findings.h"
 #include "api/admin/compaction_findings.h"
 #include "api/admin/credential_report.h"
+#include "api/admin/server_findings.h"
 #include "api/admin/source_findings.h"
 #include "api/admin/token_expiry.h"
 #include "api/kept.h"
@@ -19,16 +20,12 @@
 #include "api/admin/scrub_report.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "engine/damage.h"
 #include "engine/masking.h"
-#include "engine/memory.h"
 #include "engine/prefetch.h"
 #include "engine/sources.h"
 #include "engine/topology.h"
-#include "log/log_damage.h"
 #include "model/differences/differences.h"
 #include "model/doctor/doctor.h"
-#include "model/doctor/doctor_damage.h"
 #include "model/doctor/doctor_ignored.h"
 #include "model/doctor/doctor_no_effect.h"
 #include "model/doctor/doctor_parked.h"
@@ -546,23 +543,10 @@ static void check_guest(struct round *d) {
 
 static void check_server(struct round *d) {
     const struct service *s = d->work.api->service;
-    const struct doctor_server facts = {
-        .is_disk_full = !service_has_room(s),
-        .is_open_to_all = s->is_open,
-        .clock_behind_ms = s->test_clock ? 0 : d->now - clock_now_ms(),
-        .audit_entries = engine_stats(d->engine).audit_entries,
-    };
-    doctor_check_server(&facts, put_finding, d);
+    server_findings(s, d->now, put_finding, d);
     check_guest(d);
     clock_findings(s, put_finding, d);
-    const struct engine_memory m = engine_memory(d->engine);
-    const struct doctor_memory memory = {.used_bytes = m.used_bytes,
-                                         .capacity_bytes = m.capacity_bytes,
-                                         .key_bytes = engine_memory_key_bytes(d->engine),
-                                         .uploads_waiting = s->bodies.waiting};
-    doctor_check_memory(&memory, put_finding, d);
-    doctor_check_damage(engine_damaged_count(d->engine), s->log ? log_damage_count(s->log) : 0,
-                        put_finding, d);
+    resource_findings(s, 0, put_finding, d);
     scrub_findings(&s->scrub, put_finding, d);
     compaction_findings(d->engine, put_finding, d);
     backup_findings(d->work.api, d->now, put_finding, d);

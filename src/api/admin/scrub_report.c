@@ -42,13 +42,17 @@ void scrub_findings(const struct scrub_status *s, doctor_found *found, void *ctx
 
 void scrub_findings_of_node(const struct cluster_view *v, doctor_found *found, void *ctx) {
     scrub_findings(&v->scrub, found, ctx);
-    if (v->scrub.damaged == 0)
-        return;
+    if (v->scrub.damaged > 0)
+        node_damage_finding(v->name, false, found, ctx);
+}
+
+void node_damage_finding(const char *node, bool is_advisory, doctor_found *found, void *ctx) {
     char fact[160];
     snprintf(fact, sizeof fact, "node %s has damage in its log that the topic has not repaired",
-             v->name);
+             node);
     found(ctx, &(struct finding){
                    .code = "D115",
+                   .is_advisory = is_advisory,
                    .severity = SEVERITY_WARN,
                    .fact = span_str(fact),
                    .fix = span_str(

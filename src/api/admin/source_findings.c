@@ -23,8 +23,11 @@ add(const struct sink *s, const char *code, enum severity severity, const char *
     va_start(ap, format);
     vsnprintf(fact, sizeof fact, format, ap);
     va_end(ap);
-    s->found(s->ctx, &(struct finding){code, severity, span_str(s->source), span_str(fact),
-                                       span_str(fix), false});
+    s->found(s->ctx, &(struct finding){.code = code,
+                                       .severity = severity,
+                                       .queue = span_str(s->source),
+                                       .fact = span_str(fact),
+                                       .fix = span_str(fix)});
 }
 
 /* Connectors report errors as text, in which every failure at the HTTP proxy names it. */

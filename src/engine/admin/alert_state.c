@@ -1,6 +1,8 @@
 #include "engine/alert_state.h"
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "engine/queues.h"
+#include "engine/state/queue_json.h"
 #include "engine/state/retention_start.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
@@ -38,6 +40,31 @@ static enum err write_if_changed(struct engine *e, const struct queue *q,
     return OK;
 }
 
+static enum err write_with_incidents(struct engine *e, const struct queue *q, struct record_queue r,
+                                     const struct json *incidents) {
+    struct buf storage = {.max = SIZE_MAX};
+    struct json_writer w;
+    queue_json_begin_without(&r, SERVER_INCIDENTS_MEMBER, &w, &storage);
+    if (incidents != NULL) {
+        json_name(&w, SERVER_INCIDENTS_MEMBER);
+        json_put_value(&w, incidents);
+    }
+    queue_json_finish(&r, &w, &storage);
+    const enum err err = write_if_changed(e, q, &r);
+    buf_release(&storage);
+    return err;
+}
+
+enum err engine_set_server_incidents(struct engine *e, struct span queue, struct span incidents) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    if (!q)
+        return ERR_NO_QUEUE;
+    struct json *value = json_parse_stored(incidents);
+    const enum err err = write_with_incidents(e, q, queue_image(q), value);
+    json_free(value);
+    return err;
+}
+
 enum err engine_queue_set_alert_state(struct engine *e, struct span queue, struct span state) {
     const struct queue *q = queue_by_name(&e->st, queue);
     if (!q)
@@ -49,7 +76,9 @@ enum err engine_queue_set_alert_state(struct engine *e, struct span queue, struc
     retention_cut_set(&r, q->retention_cut, &cut_storage);
     struct buf objective_storage = {.max = SIZE_MAX};
     objective_state_set(&r, &q->stored_objective_state, &objective_storage);
-    const enum err err = write_if_changed(e, q, &r);
+    struct json *before = json_parse_stored(q->alert_state);
+    const enum err err = write_with_incidents(e, q, r, json_get(before, SERVER_INCIDENTS_MEMBER));
+    json_free(before);
     buf_release(&storage);
     buf_release(&cut_storage);
     buf_release(&objective_storage);

@@ -53,6 +53,7 @@ struct check {
     void *ctx;
     struct buf fact, fix;
     bool is_advisory;
+    struct span subject;
 };
 
 static void check_init(struct check *c, const struct doctor_queue *q, doctor_found *found,
@@ -76,11 +77,13 @@ static void tell(struct check *c, const char *code, enum severity severity) {
         .fact = buf_span(&c->fact),
         .fix = buf_span(&c->fix),
         .is_advisory = c->is_advisory,
+        .subject = c->subject,
     };
     c->found(c->ctx, &f);
     buf_clear(&c->fact);
     buf_clear(&c->fix);
     c->is_advisory = false;
+    c->subject = (struct span){0};
 }
 
 static bool is_plain(uint8_t c) {
@@ -644,6 +647,7 @@ static void check_node(struct check *c, const struct doctor_node *n, const char 
         buf_printf(&c->fact, "node %s is unreachable: not seen for ", n->name);
         doctor_put_span(&c->fact, n->heard_ms_ago);
         buf_printf(&c->fix, "check the log of node %s and restart it", n->name);
+        c->subject = span_str(n->name);
         tell(c, "D25", SEVERITY_WARN);
         return;
     }

@@ -19,10 +19,11 @@ int severity_parse(struct span name); /* -1 when it is none */
 struct finding {
     const char *code; /* "D04"; a row of checks.tsv */
     enum severity severity;
-    struct span queue; /* empty: it is about the server */
-    struct span fact;  /* a sentence, with the numbers */
-    struct span fix;   /* a command, or a change of the policy */
-    bool is_advisory;  /* it does not affect the command's exit status */
+    struct span queue;   /* empty: it is about the server */
+    struct span fact;    /* a sentence, with the numbers */
+    struct span fix;     /* a command, or a change of the policy */
+    bool is_advisory;    /* it does not affect the command's exit status */
+    struct span subject; /* the node of D25, or the follower of D151 */
 };
 /* The spans live for the call. */
 typedef void doctor_found(void *ctx, const struct finding *finding);

@@ -15,7 +15,11 @@ struct report {
 
 static void add_finding(const struct report *r, const char *code, enum severity severity,
                         struct span fact, const char *fix) {
-    r->found(r->ctx, &(struct finding){code, severity, r->queue, fact, span_str(fix), false});
+    r->found(r->ctx, &(struct finding){.code = code,
+                                       .severity = severity,
+                                       .queue = r->queue,
+                                       .fact = fact,
+                                       .fix = span_str(fix)});
 }
 
 static void check_servicebus(const struct report *r, const struct doctor_queue *q) {

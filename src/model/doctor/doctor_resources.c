@@ -5,8 +5,37 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#define DISK_WARN_PERCENT 80 /* as in dist/alerts.yml */
 #define MEMORY_WARN_PERCENT 80
 #define CERTIFICATE_WARN_MS (14 * INT64_C(86400000))
+
+static uint64_t percent_of(uint64_t used, uint64_t capacity) {
+    return capacity > 0 ? used * 100 / capacity : 0;
+}
+
+void doctor_check_disk(uint64_t retained_bytes, uint64_t capacity_bytes, doctor_found *found,
+                       void *ctx) {
+    const uint64_t percent = percent_of(retained_bytes, capacity_bytes);
+    if (percent < DISK_WARN_PERCENT)
+        return;
+    char fact[160];
+    snprintf(fact, sizeof fact,
+             "the disk is filling up: data that compaction cannot free uses %" PRIu64
+             "%% of the space",
+             percent);
+    found(ctx, &(struct finding){
+                   .code = "D44",
+                   .severity = SEVERITY_WARN,
+                   .is_advisory = true,
+                   .fact = span_str(fact),
+                   .fix = span_str("consume or discard messages, free disk space on the server, "
+                                   "or raise data-max-bytes if it is set"),
+               });
+}
+
+bool doctor_memory_is_short(const struct doctor_memory *m) {
+    return percent_of(m->used_bytes, m->capacity_bytes) >= MEMORY_WARN_PERCENT;
+}
 
 static const char *memory_fix(const struct doctor_memory *m) {
     if (m->key_bytes > m->used_bytes / 2)
@@ -17,8 +46,8 @@ static const char *memory_fix(const struct doctor_memory *m) {
 
 void doctor_check_memory(const struct doctor_memory *m, doctor_found *found, void *ctx) {
     char fact[160];
-    uint64_t percent = m->capacity_bytes > 0 ? m->used_bytes * 100 / m->capacity_bytes : 0;
-    if (percent >= MEMORY_WARN_PERCENT) {
+    uint64_t percent = percent_of(m->used_bytes, m->capacity_bytes);
+    if (doctor_memory_is_short(m)) {
         snprintf(fact, sizeof fact,
                  "messages and queues use %" PRIu64 "%% of their memory: new messages %s", percent,
                  percent >= 100 ? "are refused" : "will be refused at 100%");

@@ -1,0 +1,433 @@
+#include "alerts/server.h"
+
+#include "alerts/causes.h"
+#include "base/hash.h"
+#include "base/json_member.h"
+#include "base/logging.h"
+#include "base/mem.h"
+#include "engine/alert_state.h"
+#include "model/doctor/doctor.h"
+#include "model/log_identity.h"
+#include "service/cluster.h"
+#include "service/service.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#define CLEAR_MS 60000
+#define CLEAR_MARGIN_PERCENT 5
+#define PROBLEMS_MAX 64
+#define CODES_MAX 3
+#define SUBJECT_SIZE (FOLLOWER_NAME_MAX + 1)
+#define TEXT_SIZE 320
+
+enum problem_kind {
+    PROBLEM_DISK,
+    PROBLEM_MEMORY,
+    PROBLEM_BACKUP,
+    PROBLEM_CERTIFICATE,
+    PROBLEM_NODE,
+    PROBLEM_DAMAGE,
+    PROBLEM_KINDS
+};
+
+static const struct {
+    const char *name;
+    const char *codes[CODES_MAX];
+    int64_t confirm_ms; /* bridges a restart of a node, or a follower's reconnection */
+    const char *recovery;
+} kinds[PROBLEM_KINDS] = {
+    [PROBLEM_DISK] = {"disk", {"D12", "D26", "D44"}, 0, "the disk has room again"},
+    [PROBLEM_MEMORY] = {"memory", {"D40"}, 0, "memory is no longer near its limit"},
+    [PROBLEM_BACKUP] = {"backup", {"D151"}, 60000, "has caught up or was retired"},
+    [PROBLEM_CERTIFICATE] = {"certificate", {"D42"}, 0, "the TLS certificate was replaced"},
+    [PROBLEM_NODE] = {"node", {"D25"}, 30000, "is no longer missing"},
+    [PROBLEM_DAMAGE] = {"damage", {"D113", "D115"}, 0, "no damaged data is known"},
+};
+
+/* It has an incident for each receiver that was alerted. */
+struct problem {
+    enum problem_kind kind;
+    char subject[SUBJECT_SIZE]; /* a node or a follower, or empty */
+    uint64_t key;               /* the `cause` of its incidents */
+    int64_t since;
+    /* Not durable: */
+    int64_t clear_since; /* 0 while it lasts */
+    bool is_found;       /* by the current check */
+    const char *code;    /* of its latest finding; NULL if it has had none since the start */
+    char fact[TEXT_SIZE], fix[TEXT_SIZE];
+};
+
+struct server_alerts {
+    struct service *service;
+    struct alerts_post *post;
+    struct watch *watch;
+    struct problem problems[PROBLEMS_MAX];
+    size_t count;
+    char host[256];
+    /* Of the current check: */
+    int64_t now;
+    bool lacks_nodes;
+};
+
+/* -- problems -------------------------------------------------------------------------------- */
+
+static void copy_text(struct span text, size_t size, char *ret) {
+    const struct span kept = span_cut_utf8(text, size - 1);
+    if (kept.n > 0)
+        memcpy(ret, kept.p, kept.n);
+    ret[kept.n] = '\0';
+}
+
+static uint64_t key_of(enum problem_kind kind, struct span subject) {
+    return hash64(span_cut_utf8(subject, SUBJECT_SIZE - 1), hash64(span_str(kinds[kind].name), 0)) |
+           1;
+}
+
+static struct problem *find_problem(struct server_alerts *s, uint64_t key) {
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->problems[i].key == key)
+            return &s->problems[i];
+    }
+    return NULL;
+}
+
+/* NULL if there are too many. */
+static struct problem *need_problem(struct server_alerts *s, enum problem_kind kind,
+                                    struct span subject, int64_t since) {
+    struct problem *p = find_problem(s, key_of(kind, subject));
+    if (p != NULL || s->count == PROBLEMS_MAX)
+        return p;
+    p = &s->problems[s->count++];
+    *p = (struct problem){.kind = kind, .key = key_of(kind, subject), .since = since};
+    copy_text(subject, sizeof p->subject, p->subject);
+    return p;
+}
+
+/* PROBLEM_KINDS if the finding raises no alert. */
+static enum problem_kind kind_of(const struct finding *f) {
+    for (enum problem_kind kind = 0; kind < PROBLEM_KINDS; kind++) {
+        for (size_t i = 0; i < CODES_MAX && kinds[kind].codes[i] != NULL; i++)
+            if (strcmp(f->code, kinds[kind].codes[i]) == 0)
+                return kind;
+    }
+    return PROBLEM_KINDS;
+}
+
+static void note_finding(void *ctx, const struct finding *f) {
+    struct server_alerts *s = ctx;
+    const enum problem_kind kind = kind_of(f);
+    s->lacks_nodes |= strcmp(f->code, "D28") == 0;
+    struct problem *p = kind < PROBLEM_KINDS ? need_problem(s, kind, f->subject, s->now) : NULL;
+    if (p == NULL || p->is_found)
+        return;
+    p->is_found = true;
+    p->code = f->code;
+    copy_text(f->fact, sizeof p->fact, p->fact);
+    copy_text(f->fix, sizeof p->fix, p->fix);
+}
+
+static void note_within_margin(void *ctx, const struct finding *f) {
+    const enum problem_kind kind = kind_of(f);
+    struct problem *p = kind < PROBLEM_KINDS ? find_problem(ctx, key_of(kind, f->subject)) : NULL;
+    if (p != NULL)
+        p->clear_since = 0;
+}
+
+/* True if the lack of a finding proves nothing. A restart forgets damage until the scrub finds it again, and also absent nodes. */
+static bool is_unexamined(const struct server_alerts *s, const struct problem *p) {
+    const struct service *service = s->service;
+    if (p->kind == PROBLEM_DAMAGE && p->code == NULL && service->scrub.is_on &&
+        service->scrub.passes == 0)
+        return true;
+    if (service->cluster == NULL)
+        return false;
+    struct cluster_view view;
+    service->cluster->look(service, &view);
+    bool is_forgotten = p->kind == PROBLEM_NODE && s->lacks_nodes;
+    for (unsigned i = 0; i < view.count; i++)
+        is_forgotten &= strcmp(view.nodes[i].name, p->subject) != 0;
+    return is_forgotten || view.is_disconnected || view.is_hung;
+}
+
+/* -- the stored incidents -------------------------------------------------------------------- */
+
+static void restore_incident(struct server_alerts *s, const struct json *v) {
+    for (enum problem_kind kind = 0; kind < PROBLEM_KINDS; kind++) {
+        if (!span_equal_str(member_text(v, "problem"), kinds[kind].name))
+            continue;
+        const struct problem *p =
+            need_problem(s, kind, member_text(v, "subject"), member_integer(v, "since", 0));
+        if (p != NULL)
+            (void)alert_state_add(&s->watch->state,
+                                  (struct incident){.id = alert_id_get(v, "id"),
+                                                    .receiver = alert_id_get(v, "receiver"),
+                                                    .kind = ALERT_UNHEALTHY,
+                                                    .cause = p->key,
+                                                    .until = member_integer(v, "until", 0)});
+    }
+}
+
+static void restore(struct server_alerts *s) {
+    struct queue_view q;
+    if (engine_queue_brief(s->service->engine, span_str(ALERTS_QUEUE), &q) != OK)
+        return;
+    struct json *state = json_parse_stored(q.alert_state);
+    const struct json *incidents = member_array(state, SERVER_INCIDENTS_MEMBER);
+    for (size_t i = 0; i < json_count(incidents); i++)
+        restore_incident(s, json_at(incidents, i));
+    json_free(state);
+}
+
+static void put_problem(struct json_writer *w, const struct problem *p) {
+    member_put_text(w, "problem", span_str(kinds[p->kind].name));
+    if (p->subject[0] != '\0')
+        member_put_text(w, "subject", span_str(p->subject));
+}
+
+static void save(struct server_alerts *s) {
+    struct alert_state *state = &s->watch->state;
+    struct buf text = {.max = SIZE_MAX};
+    struct json_writer w;
+    json_writer_init(&w, &text);
+    json_begin(&w, '[');
+    for (size_t k = 0; k < state->count; k++) {
+        const struct incident *incident = &state->incidents[k];
+        const struct problem *p = find_problem(s, incident->cause);
+        assert(p != NULL); /* it outlives its incidents */
+        json_begin(&w, '{');
+        put_problem(&w, p);
+        alert_id_put(&w, "id", incident->id);
+        alert_id_put(&w, "receiver", incident->receiver);
+        member_put_number(&w, "since", (uint64_t)p->since);
+        member_put_number(&w, "until", (uint64_t)incident->until);
+        json_end(&w, '}');
+    }
+    json_end(&w, ']');
+    if (state->count == 0)
+        buf_clear(&text);
+    state->is_changed = engine_set_server_incidents(s->service->engine, span_str(ALERTS_QUEUE),
+                                                    buf_span(&text)) != OK;
+    buf_release(&text);
+}
+
+/* -- alerts and recoveries ------------------------------------------------------------------- */
+
+/* Without the member `queue`, the event stream does not take it for a queue's alert. */
+static void write_document(const struct server_alerts *s, const struct problem *p, bool is_recovery,
+                           struct buf *out) {
+    struct buf text = {.max = SIZE_MAX};
+    buf_printf(&text, "Nixie on %s%s: ", s->host, is_recovery ? " has recovered" : "");
+    if (is_recovery && p->subject[0] != '\0')
+        buf_printf(&text, "%s %s ", kinds[p->kind].name, p->subject);
+    buf_add_str(&text, is_recovery ? kinds[p->kind].recovery : p->fact);
+    struct json_writer w;
+    json_writer_init(&w, out);
+    json_begin(&w, '{');
+    member_put_text(&w, "kind", span_str("server"));
+    member_put_text(&w, "server", span_str(s->host));
+    put_problem(&w, p);
+    member_put_text(&w, "state", span_str(is_recovery ? "healthy" : "failing"));
+    alert_put_time(&w, "at", service_now(s->service));
+    member_put_text(&w, "summary", buf_span(&text));
+    if (!is_recovery) {
+        alert_put_time(&w, "since", p->since);
+        member_put_text(&w, "code", span_str(p->code));
+        member_put_text(&w, "fix", span_str(p->fix));
+    }
+    if (s->service->desk_url.n > 0) {
+        buf_clear(&text);
+        buf_add_span(&text, s->service->desk_url);
+        buf_add_str(&text, "/#/doctor");
+        member_put_text(&w, "link", buf_span(&text));
+    }
+    json_end(&w, '}');
+    buf_release(&text);
+}
+
+static bool enqueue(struct server_alerts *s, const struct problem *p, const struct alert *alert,
+                    uint64_t incident, bool is_recovery) {
+    const struct alert_route route = {.is_default = true,
+                                      .incident = alert->format == ALERT_PAGERDUTY ? incident : 0,
+                                      .resolves = is_recovery,
+                                      .problem = p->key};
+    struct buf body = {.max = ALERT_BODY_MAX};
+    write_document(s, p, is_recovery, &body);
+    const enum err err = alerts_post_put(s->post, service_now(s->service), span_str(""), alert,
+                                         &route, buf_span(&body));
+    if (err != OK)
+        log_warn("cannot raise an alert about the server: %s", err_text(err));
+    buf_release(&body);
+    return err == OK;
+}
+
+/* `receiver` 0 matches any. */
+static struct incident *find_incident(const struct server_alerts *s, const struct problem *p,
+                                      uint64_t receiver) {
+    for (size_t k = 0; k < s->watch->state.count; k++) {
+        struct incident *incident = &s->watch->state.incidents[k];
+        if (incident->cause == p->key && (receiver == 0 || incident->receiver == receiver))
+            return incident;
+    }
+    return NULL;
+}
+
+static void raise_problem(struct server_alerts *s, const struct problem *p) {
+    const struct alert_list *list = s->watch->alerts;
+    for (size_t i = 0; i < list->count; i++) {
+        struct incident *incident = find_incident(s, p, list->receivers[i]);
+        if (incident != NULL && s->now - incident->until < list->items[i].repeat_ms)
+            continue;
+        const uint64_t seed[] = {(uint64_t)s->now, list->receivers[i], p->key};
+        const uint64_t id =
+            incident != NULL ? incident->id
+                             : hash64(span_of(seed, sizeof seed), hash64(span_str(s->host), 0)) | 1;
+        if (!enqueue(s, p, &list->items[i], id, false))
+            continue;
+        if (incident == NULL)
+            incident =
+                alert_state_add(&s->watch->state, (struct incident){.id = id,
+                                                                    .receiver = list->receivers[i],
+                                                                    .kind = ALERT_UNHEALTHY,
+                                                                    .cause = p->key});
+        incident->until = s->now;
+        s->watch->state.is_changed = true;
+    }
+}
+
+static void resolve_problem(struct server_alerts *s, const struct problem *p) {
+    struct alert_state *state = &s->watch->state;
+    for (const struct incident *incident; (incident = find_incident(s, p, 0)) != NULL;) {
+        const int i = alert_list_find(s->watch->alerts, ALERT_UNHEALTHY, incident->receiver);
+        if (i >= 0 && !enqueue(s, p, &s->watch->alerts->items[i], incident->id, true))
+            return;
+        alert_state_remove(state, (size_t)(incident - state->incidents));
+    }
+}
+
+/* Returns false if the problem has ended. */
+static bool review(struct server_alerts *s, struct problem *p) {
+    p->since = MIN(p->since, s->now); /* the clock may have been reset */
+    if (p->is_found && s->now - p->since >= kinds[p->kind].confirm_ms)
+        raise_problem(s, p);
+    if (p->is_found || is_unexamined(s, p))
+        p->clear_since = 0;
+    if (p->clear_since != 0 && s->now - p->clear_since >= CLEAR_MS)
+        resolve_problem(s, p);
+    return p->is_found || find_incident(s, p, 0) != NULL;
+}
+
+void server_alerts_check(struct server_alerts *s, struct server_checks checks, int64_t now) {
+    s->now = now;
+    s->lacks_nodes = false;
+    for (struct problem *p = s->problems; p < s->problems + s->count; p++) {
+        p->is_found = false;
+        if (p->clear_since == 0 || p->clear_since > now)
+            p->clear_since = now;
+    }
+    if (s->count + s->watch->alerts->count > 0)
+        checks.run(checks.ctx, 0, note_finding, s);
+    if (s->count > 0)
+        checks.run(checks.ctx, CLEAR_MARGIN_PERCENT, note_within_margin, s);
+    for (size_t i = s->count; i-- > 0;) {
+        if (!review(s, &s->problems[i]))
+            s->problems[i] = s->problems[--s->count];
+    }
+    if (s->watch->state.is_changed)
+        save(s);
+}
+
+/* -- the setting ----------------------------------------------------------------------------- */
+
+static void expand_alert(const struct json *alert, size_t index, struct json_writer *w,
+                         struct field_errors *errors) {
+    char prefix[32];
+    snprintf(prefix, sizeof prefix, "alerts[%zu].", index);
+    for (const char *const *name = (const char *const[]){"values", "share_incidents", NULL};
+         *name != NULL; name++) {
+        if (json_get(alert, *name) != NULL)
+            field_error_add(errors, prefix, *name, "not_allowed", "applies only to queues");
+    }
+    json_begin(w, '{');
+    if (json_get(alert, "kind") == NULL)
+        member_put_text(w, "kind", span_str("unhealthy"));
+    else if (!span_equal_str(member_text(alert, "kind"), "unhealthy"))
+        field_error_add(errors, prefix, "kind", "out_of_range", "must be unhealthy, or be omitted");
+    for (size_t i = 0; i < json_count(alert); i++) {
+        member_put_name(w, json_name_at(alert, i));
+        json_put_value(w, json_member_at(alert, i));
+    }
+    json_end(w, '}');
+}
+
+void server_alerts_expand(struct span setting, struct buf *out, struct field_errors *errors) {
+    struct json *alerts = json_parse_stored(setting);
+    if (json_is(alerts, JSON_ARRAY)) {
+        struct json_writer w;
+        json_writer_init(&w, out);
+        json_begin(&w, '[');
+        for (size_t i = 0; i < json_count(alerts); i++) {
+            if (json_is(json_at(alerts, i), JSON_OBJECT))
+                expand_alert(json_at(alerts, i), i, &w, errors);
+            else
+                json_put_value(&w, json_at(alerts, i));
+        }
+        json_end(&w, ']');
+    } else {
+        buf_add_span(out, setting);
+    }
+    json_free(alerts);
+}
+
+/* Ends the incidents of the receivers that a reload removes. Only PagerDuty is told, because nothing has recovered. */
+static void retire_receivers(struct server_alerts *s, const struct alert_list *next) {
+    struct watch *w = s->watch;
+    for (size_t k = w->state.count; k-- > 0;) {
+        const struct incident *incident = &w->state.incidents[k];
+        const struct problem *p = find_problem(s, incident->cause);
+        const int i = alert_list_find(w->alerts, ALERT_UNHEALTHY, incident->receiver);
+        if (p == NULL || i < 0 || alert_list_find(next, ALERT_UNHEALTHY, incident->receiver) >= 0)
+            continue;
+        if (w->alerts->items[i].format == ALERT_PAGERDUTY) {
+            alerts_post_retire(s->post, &w->alerts->items[i]);
+            (void)enqueue(s, p, &w->alerts->items[i], incident->id, true);
+        }
+        alert_state_remove(&w->state, k);
+    }
+}
+
+void server_alerts_configure(struct server_alerts *s, struct span setting) {
+    struct buf text = {.max = SIZE_MAX};
+    server_alerts_expand(setting, &text, &(struct field_errors){0});
+    struct alert_list *next = alert_list_new(buf_span(&text));
+    retire_receivers(s, next);
+    alert_list_unref(s->watch->alerts);
+    s->watch->alerts = next;
+    buf_release(&text);
+}
+
+struct server_alerts *server_alerts_new(struct service *service, struct alerts_post *post,
+                                        struct span setting) {
+    struct server_alerts *s = mem_alloc(sizeof *s);
+    s->service = service;
+    s->post = post;
+    s->watch = watch_new(&(struct queue_view){.name = span_str("")});
+    if (gethostname(s->host, sizeof s->host - 1) != 0 || !span_is_utf8(span_str(s->host)))
+        snprintf(s->host, sizeof s->host, "unknown");
+    server_alerts_configure(s, setting);
+    restore(s);
+    return s;
+}
+
+void server_alerts_free(struct server_alerts *s) {
+    watch_free(s->watch);
+    free(s);
+}
+
+const struct watch *server_alerts_watch(const struct server_alerts *s) {
+    return s->watch;
+}

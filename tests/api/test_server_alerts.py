@@ -1,0 +1,191 @@
+"""The setting alerts-server. tests/cluster/test_node_alerts.py covers the problems of a cluster."""
+import json
+import ssl
+import subprocess
+
+import pytest
+
+from lib.alerting import ROUTING_KEY, SMALL_DISK, Timeline, bodies, receiver
+from lib.observe import eventually, findings, metric
+from lib.server import run
+from lib.storage import SMALL, flip, locate
+from lib.webhooks import Endpoint, reload
+
+
+@pytest.fixture
+def endpoint():
+    with Endpoint(200) as mock:
+        yield mock
+
+
+@pytest.fixture
+def config(tmp_path):
+    (tmp_path / "conf").touch()
+    return tmp_path / "conf"
+
+
+@pytest.fixture
+def serve(start, endpoint, config):
+    def begin(*flags, form="json", tls=None, **members):
+        setting = json.dumps([receiver(endpoint, form, **members)])
+        return Timeline(start("--config", config, "--alerts-private", "--alerts-server", setting, *flags), tls=tls)
+    return begin
+
+
+def states(line):
+    line.await_delivery()
+    return [json.loads(m["payload"])["state"] for m in line.alerts()]
+
+
+def check_pages_once(line, endpoint, problem, code):
+    line.wait(1, 60)
+    line.await_delivery()
+    line.restart()
+    line.wait(60, 7200, 60)
+    line.await_delivery()
+    assert [(body["kind"], body["problem"], body["code"]) for body in bodies(endpoint)] == [("server", problem, code)]
+
+
+def check_recovers(line, endpoint):
+    line.wait(0, 60)
+    line.await_delivery()
+    assert [body["state"] for body in bodies(endpoint)] == ["failing", "healthy"]
+    assert len({body["problem"] for body in bodies(endpoint)}) == 1
+
+
+def report_backup(line, name="vault"):
+    log = line.client.get("/backup").json
+    assert line.client.post("/backup", {"log_id": log["log_id"], "at_ms": log["at_ms"], "follow": True, "follower": name}).status < 300
+
+
+def let_backup_lag(line):
+    report_backup(line)
+    line.wait(61, 60)
+    line.await_delivery()
+
+
+def test_a_disk_that_fills_up_and_is_then_full(serve, endpoint):
+    line = serve(*SMALL_DISK)
+    line.fill(20000, 1)
+    assert findings(line.client).keys() & {"D12", "D44"} == {"D12"}
+    check_pages_once(line, endpoint, "disk", "D44")
+    line.client.queue("backlog").delete(discard=True)
+    eventually(lambda: not findings(line.client).keys() & {"D12", "D44"})
+    check_recovers(line, endpoint)
+
+
+def test_memory_that_hovers_around_the_threshold(serve, endpoint):
+    line = serve("--memory-max", "4M")
+    while "D40" not in findings(line.client):
+        line.client.raw("POST", "/queues/backlog/messages", json.dumps([{"payload": "x"}] * 200).encode(), {"Content-Type": "application/json"})
+    line.wait(1)
+    queue = line.client.queue("backlog")
+    queue.settle([{"id": m["id"], "action": "succeed"} for m in queue.claim_many(300)])
+    eventually(lambda: "D40" not in findings(line.client))
+    check_pages_once(line, endpoint, "memory", "D40")
+    line.client.queue("backlog").delete(discard=True)
+    eventually(lambda: metric(line.client, "nixie_memory_used_bytes") < 100000)
+    check_recovers(line, endpoint)
+
+
+def test_a_lagging_backup(serve, endpoint):
+    line = serve()
+    report_backup(line)
+    line.wait(61, 30)
+    assert "D151" in findings(line.client) and states(line) == []
+    check_pages_once(line, endpoint, "backup", "D151")
+    report_backup(line)
+    check_recovers(line, endpoint)
+
+
+def test_an_expiring_certificate(serve, endpoint, config, tmp_path):
+    context = ssl.create_default_context()
+    context.check_hostname = False
+
+    def issue(days):
+        cert, key = tmp_path / f"{days}.pem", tmp_path / f"{days}.key"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={days}",
+                        "-days", str(days), "-out", cert, "-keyout", key], check=True, capture_output=True)
+        context.load_verify_locations(cert)
+        return f"tls-cert = {cert}\ntls-key = {key}\n"
+    config.write_text(issue(13))
+    line = serve(tls=context)
+    check_pages_once(line, endpoint, "certificate", "D42")
+    reload(line.server, config, issue(15))
+    check_recovers(line, endpoint)
+
+
+def test_damage_stays_open_until_a_scrub_has_verified_the_log(serve, endpoint, config):
+    config.write_text("scrub-interval = 1\n")
+    line = serve(*SMALL, "--payload-max", "100K")
+    queue = line.client.queue("orders")
+    queue.enqueue("NEEDLE" + "x" * 80000)
+    queue.succeed(queue.claim())
+    for _ in range(8):
+        queue.enqueue("x" * 80000)
+    place = locate(line.server.data, "NEEDLE")
+    flip(*place)
+    eventually(lambda: "D113" in findings(line.client))
+    config.write_text("")
+    check_pages_once(line, endpoint, "damage", "D113")
+    flip(*place)
+    reload(line.server, config, "scrub-interval = 1\n")
+    eventually(lambda: metric(line.client, "nixie_scrub_passes_total") > 0 and "D113" not in findings(line.client))
+    check_recovers(line, endpoint)
+
+
+def test_each_follower_is_its_own_problem(serve, endpoint):
+    line = serve()
+    let_backup_lag(line)
+    report_backup(line, "second")
+    line.wait(61, 60)
+    line.await_delivery()
+    assert [body["subject"] for body in bodies(endpoint)] == ["vault", "second"]
+
+
+def test_it_repeats_on_request_and_is_signed(serve, endpoint):
+    line = serve(kind="unhealthy", repeat_seconds=600, secret="s")
+    let_backup_lag(line)
+    line.wait(599, 1)
+    assert states(line) == ["failing"] * 2 and "Nixie-Signature" in endpoint.take().headers
+
+
+def test_the_queue_of_alerts_can_have_its_own_alert_state(serve, endpoint):
+    line = serve()
+    let_backup_lag(line)
+    line.client.queue("nixie.alerts").put(alerts=[receiver(endpoint, kind="new_group")])
+    check_pages_once(line, endpoint, "backup", "D151")
+
+
+@pytest.mark.parametrize("form, recovery", [("slack", b"vault has caught up"), ("teams", b"vault has caught up"), ("pagerduty", b'"resolve"')])
+def test_formats_and_secrecy(serve, endpoint, form, recovery):
+    line = serve(form=form)
+    let_backup_lag(line)
+    report_backup(line)
+    line.wait(0, 60)
+    line.await_delivery()
+    first, second = (request.body for request in endpoint.received)
+    assert b"vault is 121 seconds behind" in first and b"nixie backup --retire" in first and recovery in second
+    shown = json.dumps([line.alerts(), line.client.get("/config").json, line.server.stderr()])
+    assert "alerts-server" in shown and endpoint.url not in shown and ROUTING_KEY not in shown
+
+
+def test_a_reload_alerts_a_new_receiver_and_resolves_a_removed_one(start, endpoint, config):
+    line = Timeline(start("--config", config, "--alerts-private"))
+    let_backup_lag(line)
+    assert states(line) == []
+    setting = f"alerts-server = {json.dumps([receiver(endpoint, 'pagerduty')])}\n"
+    for text in setting, setting, "":
+        reload(line.server, config, text)
+        line.wait(1, 60)
+        line.await_delivery()
+    trigger, resolution = bodies(endpoint)
+    assert (resolution["event_action"], resolution["dedup_key"]) == ("resolve", trigger["dedup_key"])
+
+
+@pytest.mark.parametrize("value, error", [
+    ("[", "must be an array"), ("[1]", "must be an object"), ("[{}]", "url is required"), ('[{"url": "URL"}]', "private address"),
+    ('[{"url": "URL", "kind": "rate"}]', "must be unhealthy"), ('[{"url": "URL", "values": true}]', "only to queues")])
+def test_a_faulty_setting_is_refused(endpoint, value, error):
+    done = run("serve", "--check", "--alerts-server", value.replace("URL", endpoint.url))
+    assert done.returncode != 0 and "--alerts-server: " in done.stderr and error in done.stderr and endpoint.url not in done.stderr
