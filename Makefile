@@ -4,7 +4,10 @@
 #   make optimized build-optimized/nixie with the package's optimization, and the benchmarks
 #   make run       builds, starts the server on ./data
 #   make test      the quick suite; the last line is "N passed, N failed"
-#   make test-all  every test but those of older releases: also sanitizers, linters, fuzzing, a browser, Kafka, packaging and third-party clients
+#   make test-all  every test: also sanitizers, linters, a browser, Kafka, packaging, third-party clients and older releases
+#   make release-check  the same steps, except those that have passed on the same inputs; MINUTES=n bounds the run
+#   make release-status  the table of those steps
+#   make explore   searches for faults with new seeds, and then runs make fuzz
 #   make drills    the incidents with real consumers; the last line is "N of M cells pass"
 #   make conformance  all RabbitMQ clients; PEER=rabbitmq runs them against rabbitmq-server
 #   make test-clients  the slow RabbitMQ and Amazon SQS clients
@@ -38,7 +41,7 @@ ADDRESS ?= 127.0.0.1:8072
 DATA ?= data
 
 .PHONY: all program test-programs optimized run test test-all drills conformance test-clients test-cluster demo demo-outage bench lint sim fuzz asan \
-	tsan without-amqp fuzz-build asan-quick demo-kafka docs format deb install uninstall clean
+	tsan without-amqp fuzz-build asan-quick demo-kafka docs format deb install uninstall clean release-check release-status explore
 # One verb after the other: what builds has all cores.
 .NOTPARALLEL:
 
@@ -64,6 +67,16 @@ test: needs-quick
 
 test-all: needs-conformance
 	@scripts/test
+
+release-check: needs-conformance
+	@scripts/release_check $(if $(MINUTES),--minutes $(MINUTES))
+
+release-status:
+	@scripts/release_check --status
+
+explore: needs-conformance
+	@scripts/test build new_seeds
+	@$(MAKE) fuzz
 
 drills: needs-conformance program
 	@tests/incidents/run

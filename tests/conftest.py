@@ -22,6 +22,7 @@ from lib.server import NIXIE, ROOT, Server  # noqa: E402
 http.client.parse_headers = fast_headers.parse_headers
 os.environ["HYPOTHESIS_STORAGE_DIRECTORY"] = str(ROOT / ".hypothesis")
 os.environ["XDG_CONFIG_HOME"] = "/nonexistent"  # where a person's settings of the client would be
+DEFAULT_SEED = 1
 names = itertools.count(1)
 failed = pytest.StashKey[bool]()
 
@@ -31,7 +32,22 @@ signal.signal(signal.SIGHUP, signal.SIG_DFL)
 
 
 def pytest_addoption(parser):
-    parser.addoption("--part", default="1/1", metavar="K/N", help="run every Nth test, starting with the Kth")
+    parser.addoption("--part", default="1/1", metavar="K/N", help="run every Nth file, starting with the Kth")
+    parser.addoption("--split-files", action="store_true", help="let --part count tests instead of files")
+    parser.addoption("--seed", type=int, help="replace the fixed seed of the random tests")
+
+
+def pytest_configure(config):
+    if config.option.seed is not None:
+        os.environ.update(dict.fromkeys(["CRASH_SEED", "CLUSTER_SEED", "FLEET_SEEDS", "SEED"], str(config.option.seed)))
+    for name in ("CRASH_SEED", "CLUSTER_SEED"):
+        os.environ.setdefault(name, str(DEFAULT_SEED))
+
+
+def pytest_collection_finish(session):
+    """Acts like --hypothesis-seed, which would import Hypothesis in every run. With a seed, it ignores the examples of earlier runs."""
+    if (hypothesis := sys.modules.get("hypothesis.core")) and hypothesis.global_force_seed is None:
+        hypothesis.global_force_seed = session.config.option.seed or DEFAULT_SEED
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -57,7 +73,11 @@ def pytest_make_collect_report(collector):
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
     part, parts = map(int, config.getoption("part").split("/"))
-    items[:] = items[part - 1::parts]
+    if config.option.split_files:
+        items[:] = items[part - 1::parts]
+    else:
+        files = set(sorted({item.path for item in items})[part - 1::parts])
+        items[:] = [item for item in items if item.path in files]
 
 
 def pytest_sessionstart(session):

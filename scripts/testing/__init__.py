@@ -1,0 +1,1 @@
+"""The implementation of scripts/test and scripts/release_check."""

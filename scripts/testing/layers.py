@@ -1,0 +1,385 @@
+"""The layers of tests. Each is a function that yields steps, which should take at most about ten minutes on two cores."""
+import dataclasses
+import os
+import random
+import re
+import subprocess
+from collections.abc import Callable, Iterable
+
+from .steps import ROOT, Command, Step, build_command, pytest, single, totals
+
+Steps = Iterable[Step]
+Layer = Callable[[], Steps]
+
+SIM_WORLDS = ["queues", "brokers", "subscriptions", "sources", "lifecycle", "clock", "delivery"]
+SLOW_SIM_WORLDS = ["queues", "brokers"]
+FIRST_SEED = 1000
+SIM_SEEDS = 15  # of 20000 steps, in each world
+SIM_CLUSTER_SEEDS = 200  # of 5000 steps
+
+# Each takes about a second of processor time, or more.
+SLOW_UNIT_SUITES = """damage_sim differences fair large_messages lifecycle_sequences log log_cache log_damage log_pressure log_reuse
+    pacing_sim park record record_triage return_time salvage settlement_model""".split()
+
+QUICK_TESTS = {
+    "api": "auth batch claim conservation discard enqueue fail groups guards_breaker lease redrive restart",
+    "amqp": "both_ways dead_letter_queue properties",
+    "sqs": "boto3 dead_letters fifo messages",
+    "pubsub": "dead_letters",
+    "servicebus": "servicebus_messages",
+    "cli": "commands dead",
+}
+
+# Sources whose broker is a second Nixie, which are cheap enough to repeat under the sanitizers. They mostly wait.
+LIGHT_SOURCE_TESTS = ["-n", "3", "--dist", "loadfile", "-k", "not Elastic and not TestEmulator",
+                      *(f"tests/sources/{name}" for name in ("sqs", "pubsub", "servicebus"))]
+SOURCE_PARTS = {"kafka": 3, "pulsar": 2, "rabbitmq": 2}
+
+# These limit the server's peak memory, which AddressSanitizer multiplies.
+WITHOUT_MEMORY_PEAKS = ["-k", "not test_many_queues_get_one and not test_128_MiB_by_one_setting"]
+
+FOUR_AT_A_TIME = ["-n", "4"]  # for tests that wait for their servers more than they compute
+FILES_APART = ["-n", "2", "--dist", "loadfile"]
+HEAVY, NOT_HEAVY = ["-m", "heavy"], ["-m", "not heavy"]
+
+
+def paths(pattern: str) -> list[str]:
+    return sorted(str(path.relative_to(ROOT)) for path in ROOT.glob(pattern))
+
+
+def test_files(**names_by_folder: str) -> list[str]:
+    """Finds files in any subfolder. A name without a file stays in the list, so that pytest fails."""
+    patterns = [f"tests/{folder}/**/test_{name}.py" for folder, names in names_by_folder.items() for name in names.split()]
+    return [path for pattern in patterns for path in paths(pattern) or [pattern]]
+
+
+def without_slow() -> list[str]:
+    lines = (ROOT / "tests/slow.txt").read_text().splitlines()
+    return [f"--deselect={line}" for line in lines if line and not line.startswith("#")]
+
+
+def not_in_gate() -> list[str]:
+    """pytest's options that omit the slow tests, and those that `make test` has just run."""
+    return without_slow() + [f"--ignore={path}" for path in test_files(**QUICK_TESTS)]
+
+
+def is_peer_nixie() -> bool:
+    return os.environ.get("PEER", "nixie") == "nixie"
+
+
+def is_quick_sanitized() -> bool:
+    return os.environ.get("SANITIZE") == "1"
+
+
+# -- Unit tests, simulators and fuzz targets
+
+
+def unit_suites(folder: str) -> dict[str, Command]:
+    """Taken from the sources, so that a suite that is not built fails."""
+    names = sorted(source.stem.removeprefix("test_") for source in ROOT.glob("tests/unit/**/test_*.c"))
+    if b"built without AMQP" in subprocess.run(f"{folder}/nixie serve --help", shell=True, cwd=ROOT, capture_output=True).stdout:
+        names = [name for name in names if not name.startswith("amqp_")]
+    return {name: totals(f"{folder}/tests/unit/unit", name) for name in names}
+
+
+def unit() -> Steps:
+    yield Step("", {name: command for name, command in unit_suites("build").items() if name not in SLOW_UNIT_SUITES})
+
+
+def slow_unit() -> Steps:
+    yield Step("", {name: totals("build/tests/unit/unit", name) for name in SLOW_UNIT_SUITES})
+
+
+def simulators(folder: str, first: int, count: int, cluster_count: int, *options: object) -> dict[str, Command]:
+    sim = f"{folder}/tests/sim/sim"
+    worlds = {world: totals(sim, "--world", world, "--seed", first, "--seeds", count, *options) for world in SIM_WORLDS}
+    return worlds | {"cluster": totals(f"{sim}-cluster", "--seed", first, "--seeds", cluster_count, *options)}
+
+
+def recorded_seeds(worlds: Iterable[str]) -> dict[str, Command]:
+    return {world: totals("build/tests/sim/sim", "--world", world, "--fixed") for world in worlds}
+
+
+def seeds() -> Steps:
+    """The simulators' recorded seeds and negative controls."""
+    yield Step("", recorded_seeds(SIM_WORLDS) | {"cluster": totals("build/tests/sim/sim-cluster", "--fixed")})
+
+
+def quick_seeds() -> Steps:
+    yield Step("", recorded_seeds(world for world in SIM_WORLDS if world not in SLOW_SIM_WORLDS))
+
+
+def further_seeds(first: int) -> Steps:
+    yield Step("further", simulators("build", first, SIM_SEEDS, SIM_CLUSTER_SEEDS))
+    yield Step("ratio 6", simulators("build", first, SIM_SEEDS // 3, SIM_CLUSTER_SEEDS // 3, "--compaction-ratio", 6))
+
+
+def simulation() -> Steps:
+    yield from further_seeds(FIRST_SEED)
+    yield single("all sequences", totals("build/tests/unit/unit", "lifecycle_sequences", "--all"))
+
+
+def new_seeds() -> Steps:
+    """The simulators and the random tests with a new seed."""
+    seed = random.randrange(10**12)
+    yield from further_seeds(seed)
+    for file in test_files(api="stateful", crash="kill", incidents="follower_kills", fleet="seeds", cluster="chaos"):
+        yield from pytest(f"--seed={seed}", file, name=f"{file} --seed={seed}")
+
+
+def fuzz() -> Steps:
+    """A few seconds of new inputs for each target. `make fuzz` searches for longer."""
+    yield single("", totals("scripts/fuzz", 5))
+
+
+def corpora() -> Steps:
+    """Each fuzz target on its stored inputs, under AddressSanitizer. A target without inputs fails."""
+    names = sorted(source.stem.removeprefix("fuzz_") for source in ROOT.glob("tests/fuzz/fuzz_*.c"))
+    yield Step("", {name: totals(f"build-asan-quick/tests/fuzz/fuzz_{name}", *paths(f"tests/fuzz/corpus/{name}/*")) for name in names})
+
+
+# -- The server and the command line
+
+
+def quick() -> Steps:
+    """A sample of the simulators and of every protocol. Needs neither root nor the network."""
+    nixie = "build-asan-quick/nixie" if is_quick_sanitized() else "build/nixie"
+    yield from pytest(*FOUR_AT_A_TIME, "--dist", "loadfile", *without_slow(), *test_files(**QUICK_TESTS), nixie=nixie)
+    yield Step("sim", simulators("build", FIRST_SEED, 1, 10))
+
+
+def contract() -> Steps:
+    yield single("", totals("tests/contract/run"))
+
+
+def api() -> Steps:
+    return pytest(*FOUR_AT_A_TIME, "tests/api")
+
+
+def crash() -> Steps:
+    return pytest(*FILES_APART, "tests/crash")
+
+
+def cli() -> Steps:
+    return pytest(*FOUR_AT_A_TIME, "tests/cli")
+
+
+def quick_api() -> Steps:
+    return pytest(*FOUR_AT_A_TIME, *not_in_gate(), "tests/api")
+
+
+def quick_crash() -> Steps:
+    return pytest(*FILES_APART, *not_in_gate(), "tests/crash")
+
+
+def quick_cli() -> Steps:
+    return pytest(*FOUR_AT_A_TIME, *not_in_gate(), "tests/cli")
+
+
+def desk() -> Steps:
+    return pytest("tests/desk", parts=2)
+
+
+def cluster() -> Steps:
+    """CLUSTER_SECONDS makes the chaos test longer."""
+    return pytest("tests/cluster", parts=3)
+
+
+def sources() -> Steps:
+    """The connectors against real brokers, one broker at a time."""
+    folders = sorted(conftest.parent.name for conftest in ROOT.glob("tests/sources/*/conftest.py"))
+    for folder in folders:
+        yield from pytest(f"tests/sources/{folder}", name=folder, parts=SOURCE_PARTS.get(folder, 1))
+    yield from pytest(*(f"--ignore=tests/sources/{folder}" for folder in folders), "tests/sources", name="common")
+
+
+def drills() -> Steps:
+    """Every incident with every consumer."""
+    cells = "tests/incidents/test_drills.py"
+    yield from pytest(*FOUR_AT_A_TIME, "--split-files", cells, parts=4)
+    yield from pytest(*FOUR_AT_A_TIME, f"--ignore={cells}", "tests/incidents", name="others", parts=2)
+
+
+def quick_drills() -> Steps:
+    return pytest(*FOUR_AT_A_TIME, "-m", "quick", "tests/incidents")
+
+
+def fleet() -> Steps:
+    return pytest("-n", "2", "--split-files", "tests/fleet", parts=2)
+
+
+def quick_fleet() -> Steps:
+    return pytest("-n", "2", "tests/fleet/test_sample.py")
+
+
+# -- Protocols and clients
+
+
+def amqp(*options: str) -> Steps:
+    if is_peer_nixie():
+        yield from pytest(*FOUR_AT_A_TIME, "--dist", "loadfile", *NOT_HEAVY, *options, "tests/amqp", name="both ways")
+    yield from pytest(*FILES_APART, *NOT_HEAVY, "tests/conformance", name="conformance")
+
+
+def sqs(*options: str) -> Steps:
+    return pytest(*FILES_APART, *NOT_HEAVY, *options, "tests/sqs")
+
+
+def pubsub(*options: str) -> Steps:
+    return pytest(*FILES_APART, *NOT_HEAVY, *options, "tests/pubsub")
+
+
+def servicebus(*options: str) -> Steps:
+    return pytest(*FILES_APART, *NOT_HEAVY, *options, "tests/servicebus")
+
+
+def quick_protocols() -> Steps:
+    for layer in (amqp, sqs, pubsub, servicebus):
+        yield from (dataclasses.replace(step, name=f"{layer.__name__} {step.name}") for step in layer(*not_in_gate()))
+
+
+def matrix() -> Steps:
+    return pytest(*FOUR_AT_A_TIME, "tests/matrix")
+
+
+def conformance() -> Steps:
+    return pytest("tests/openapi")
+
+
+def clients() -> Steps:
+    """The slow third-party clients of each protocol."""
+    for folder in ["conformance", *(["amqp", "sqs", "pubsub", "servicebus"] if is_peer_nixie() else [])]:
+        yield from pytest(*HEAVY, f"tests/{folder}", name=folder)
+
+
+def libraries() -> Steps:
+    return pytest("tests/libraries", parts=4)
+
+
+# -- Other builds
+
+
+def asan() -> Steps:
+    """AddressSanitizer, leaks and UBSan."""
+    nixie = "build-asan/nixie"
+    yield Step("unit", unit_suites("build-asan"))
+    yield Step("sim", simulators("build-asan", FIRST_SEED, 1, SIM_CLUSTER_SEEDS // 20))
+    yield from pytest(*FOUR_AT_A_TIME, "tests/api", name="api", parts=2, nixie=nixie)
+    yield from pytest(*FOUR_AT_A_TIME, "--dist", "loadfile", *NOT_HEAVY, *WITHOUT_MEMORY_PEAKS, "tests/amqp", name="amqp", nixie=nixie)
+    yield from pytest(*FOUR_AT_A_TIME, *NOT_HEAVY, "tests/sqs", "tests/pubsub", "tests/servicebus", "tests/matrix",
+                      name="protocols", nixie=nixie)
+    yield from pytest(*test_files(cli=QUICK_TESTS["cli"]), name="cli", nixie=nixie)
+    yield from pytest(*test_files(crash="cold_*"), name="cold log", nixie=nixie)
+    yield from pytest(*LIGHT_SOURCE_TESTS, name="sources", nixie=nixie)
+
+
+def tsan() -> Steps:
+    """ThreadSanitizer, on the tests in which the server's threads interact most."""
+    nixie = "build-tsan/nixie"
+    yield from pytest(*test_files(api="background_search claim idempotency otlp outbound raw restart shutdown tls"),
+                      name="api", nixie=nixie)
+    yield from pytest(*test_files(crash="cold_*"), name="cold log", nixie=nixie)
+    yield from pytest(*LIGHT_SOURCE_TESTS, name="sources", nixie=nixie)
+
+
+def without_amqp() -> Steps:
+    return pytest(*FOUR_AT_A_TIME, *test_files(api="alerts auth claim enqueue metrics redrive serve"), nixie="build-without-amqp/nixie")
+
+
+def package() -> Steps:
+    return pytest("tests/package", parts=2)
+
+
+def release() -> Steps:
+    """The data that the last two releases stored, and the programs written for them."""
+    return pytest(*FILES_APART, "--split-files", "-m", "not old_release", "tests/release", parts=7)
+
+
+def old_releases() -> Steps:
+    """The same for all earlier releases."""
+    return pytest(*FILES_APART, "--split-files", "-m", "old_release", "tests/release", parts=11)
+
+
+def stored_data() -> Steps:
+    """Needs no build of a release."""
+    return pytest(*test_files(release="stored_data aborted_move"))
+
+
+# -- The manual, the scripts and the linters
+
+
+def docs() -> Steps:
+    return pytest(*NOT_HEAVY, "tests/docs")
+
+
+def site() -> Steps:
+    return pytest(*HEAVY, "tests/docs")
+
+
+def demo() -> Steps:
+    return pytest("tests/demo")
+
+
+def tooling() -> Steps:
+    return pytest("tests/tooling")
+
+
+def lint() -> Steps:
+    for group in ("sources", "compilers", "analyzers 1/2", "analyzers 2/2"):
+        yield single(group, totals("scripts/lint", *group.split()))
+
+
+def quick_lint() -> Steps:
+    yield single("", totals("scripts/lint", "--quick"))
+
+
+# -- Builds and lists of layers
+
+
+def make(target: str) -> Command:
+    return build_command("make", target)
+
+
+def build() -> Steps:
+    """Only builds; see builds_of."""
+    return []
+
+
+def quick_build() -> Steps:
+    """Only builds the programs of `make test`."""
+    return []
+
+
+def builds_of(layer: Layer) -> list[Command]:
+    """Most layers also need the layer `build`."""
+    commits = dict.fromkeys(re.findall(r"^\| \d+ \| `(\w+)` \|", (ROOT / "docs/storage-format.md").read_text(), re.MULTILINE))
+    releases = [build_command("scripts/released", commit) for commit in commits]
+    builds: dict[Layer, list[Command]] = {
+        build: [make("all")],
+        quick_build: [make("test-programs")],
+        quick: [make("asan-quick")] if is_quick_sanitized() else [],
+        quick_lint: [make("all")],
+        corpora: [make("asan-quick")],
+        asan: [make("asan")],
+        tsan: [make("tsan")],
+        without_amqp: [make("without-amqp")],
+        fuzz: [make("fuzz-build")],
+        release: releases[-2:],
+        old_releases: releases,
+        drills: [build_command("tests/incidents/run", "--prepare")],
+        quick_drills: [build_command("tests/incidents/run", "--prepare", "--quick")],
+    }
+    return builds.get(layer, [])
+
+
+def steps_of(layer: Layer) -> list[Step]:
+    return [Step(f"{layer.__name__} {step.name}".strip(), step.commands, builds_of(build) + builds_of(layer)) for step in layer()]
+
+
+# The layers of `make test-all` and of the release check. The cheap ones, and those that most often require a change, come first.
+ALL: list[Layer] = [build, unit, contract, docs, site, lint, slow_unit, seeds, api, cli, crash, amqp, sqs, pubsub, servicebus, matrix,
+                    corpora, asan, tsan, simulation, release, old_releases, drills, fleet, sources, cluster, libraries, clients,
+                    conformance, desk, demo, package, without_amqp, tooling]
+GATE: list[Layer] = [quick_lint, quick_api, quick_cli, quick_crash, quick_protocols, matrix, quick_seeds, corpora, slow_unit, stored_data,
+                     quick_drills, quick_fleet]
+BY_NAME: dict[str, Layer] = {layer.__name__: layer for layer in [*ALL, *GATE, quick_build, quick, new_seeds, fuzz]}

@@ -1,0 +1,5 @@
+import sys
+
+from lib.server import ROOT
+
+sys.path.append(str(ROOT / "scripts"))
