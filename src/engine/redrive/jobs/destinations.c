@@ -47,6 +47,33 @@ void destination_note_send(struct job *j, uint64_t id, int64_t now) {
         buf_add(&d->ids, &id, sizeof id);
 }
 
+static bool remove_id(struct job_destination *d, uint64_t id) {
+    uint64_t *ids = (void *)d->ids.p;
+    for (size_t i = 0; i < id_count(d); i++) {
+        if (ids[i] == id) {
+            ids[i] = ids[id_count(d) - 1];
+            d->ids.n -= sizeof id;
+            return true;
+        }
+    }
+    return false;
+}
+
+void destination_note_withdrawal(struct job *j, uint64_t id) {
+    struct job_sending *s = &j->sending;
+    for (size_t i = 0; i < s->destination_count; i++) {
+        struct job_destination *d = &s->destinations[i];
+        if (d->has_progress || !remove_id(d, id))
+            continue;
+        /* Without an open letter, no outcome could end a stall. */
+        if (id_count(d) == 0) {
+            buf_release(&d->ids);
+            *d = s->destinations[--s->destination_count];
+        }
+        return;
+    }
+}
+
 void destination_note_progress(struct job *j, struct span name) {
     struct job_destination *d = find(&j->sending, hash64(name, 0));
     if (d)

@@ -13,6 +13,8 @@ bool destination_has_room(const struct job *j, struct span name);
 /* Names the destination of the next letter, before destination_note_send. */
 void destination_select(struct job *j, struct span name);
 void destination_note_send(struct job *j, uint64_t id, int64_t now);
+/* For a letter that never reached its destination, and is therefore no outcome of it. */
+void destination_note_withdrawal(struct job *j, uint64_t id);
 /* For letters that are known to be consumed, but are still open. */
 void destination_note_progress(struct job *j, struct span name);
 /* Updates `sending.stalled`, and may write the job's image. Returns the time at which the next destination stalls, or TIME_NEVER. */

@@ -3,6 +3,7 @@
 #include "engine/delivery/dead_letters/recall.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/search/letter_search.h"
+#include "engine/redrive/jobs/destinations.h"
 #include "engine/redrive/sources/cohorts.h"
 #include "engine/redrive/sources/identities.h"
 #include "engine/redrive/sources/return_time.h"
@@ -254,11 +255,16 @@ enum err outbound_withdraw(struct engine *e, const struct slot *s, int64_t now, 
     struct job *j = outbound_job(e, s);
     if (j && is_refused)
         text_replace(&j->sending.refusal, text);
+    const uint64_t id = s->id;
+    enum err err = OK;
     if (log_allows_format(e->log, 4))
-        return letter_withdraw(e, s, now, ON_WITHDRAW, span_str(is_refused ? REFUSAL_CLASS : ""),
-                               text);
-    die_unsent(e, s, now, text);
-    return OK;
+        err = letter_withdraw(e, s, now, ON_WITHDRAW, span_str(is_refused ? REFUSAL_CLASS : ""),
+                              text);
+    else
+        die_unsent(e, s, now, text);
+    if (j && err == OK)
+        destination_note_withdrawal(j, id);
+    return err;
 }
 
 static void emit_not_returned(struct engine *e, const struct slot *s, int64_t now, bool is_proven) {
