@@ -10,6 +10,8 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
 
 #define RIG_SEEN_MAX 20000
 
@@ -45,17 +47,30 @@ static inline struct crash_io *rig_on_new_disk(struct rig *r, uint64_t seed) {
 }
 
 /* Data of record `tag`: any piece of it is unlike that of another. */
+enum { RIG_RUN_BYTES = 251 };
+
+/* The run of a record's data that starts at `offset`. Byte i of the data is tag * 31 + i * 7 + i / RIG_RUN_BYTES. */
+static inline const uint8_t *rig_run(uint64_t tag, size_t offset) {
+    static uint8_t runs[256][RIG_RUN_BYTES];
+    const uint8_t first = (uint8_t)(tag * 31 + offset * 7 + offset / RIG_RUN_BYTES);
+    uint8_t *run = runs[first];
+    if (run[0] == run[1]) /* not yet filled */
+        for (size_t i = 0; i < RIG_RUN_BYTES; i++)
+            run[i] = (uint8_t)(first + i * 7);
+    return run;
+}
+
 static inline void rig_fill(uint8_t *p, size_t n, uint64_t tag) {
-    for (size_t i = 0; i < n; i++)
-        p[i] = (uint8_t)(tag * 31 + i * 7 + i / 251);
+    for (size_t i = 0; i < n; i += RIG_RUN_BYTES)
+        memcpy(p + i, rig_run(tag, i), MIN(n - i, RIG_RUN_BYTES));
 }
 
 static inline bool rig_is_record(struct span meta, struct span data) {
     if (meta.n < 8)
         return false;
     uint64_t tag = le_get64(meta.p);
-    for (size_t i = 0; data.p && i < data.n; i++)
-        if (data.p[i] != (uint8_t)(tag * 31 + i * 7 + i / 251))
+    for (size_t i = 0; data.p && i < data.n; i += RIG_RUN_BYTES)
+        if (memcmp(data.p + i, rig_run(tag, i), MIN(data.n - i, RIG_RUN_BYTES)) != 0)
             return false;
     return true;
 }

@@ -90,10 +90,13 @@ static void check_torn(struct crash_io *d, uint64_t torn_at, uint64_t nonzero_en
 static uint64_t nonzero_end(const struct crash_io *d, uint64_t from) {
     int64_t size;
     const uint8_t *p = crash_io_bytes(d, rig_segment(1), &size);
-    uint64_t end = from;
-    for (uint64_t at = from; at < (uint64_t)size + SEGMENT; at++)
-        if (p[at - SEGMENT])
-            end = at + 1;
+    static const uint8_t zeros[256];
+    uint64_t end = (uint64_t)size + SEGMENT;
+    while (end >= from + sizeof zeros &&
+           memcmp(p + (end - SEGMENT - sizeof zeros), zeros, sizeof zeros) == 0)
+        end -= sizeof zeros;
+    while (end > from && p[end - SEGMENT - 1] == 0)
+        end--;
     return end;
 }
 
