@@ -9,6 +9,8 @@ import ssl
 import time
 import urllib.parse
 
+from . import fast_http
+
 T0 = "2026-06-01 00:00:00"
 FORM = "%Y-%m-%d %H:%M:%S"
 NOTHING = object()
@@ -64,16 +66,21 @@ ENTRY = {"number", "at", "actor", "action", "queue", "scope", "target", "count",
 TERMS = ("succeeded", "died_again", "open", "discarded", "skipped", "remaining")  # of a job: their sum is what it selected
 
 
+def unique_members(pairs):
+    by_name = dict(pairs)
+    assert len(by_name) == len(pairs), f"duplicate members in a reply: {[name for name, _ in pairs]}"
+    return by_name
+
+
+def reject_constant(text):
+    raise AssertionError(f"{text} is not JSON")
+
+
+STRICT_DECODER = json.JSONDecoder(object_pairs_hook=unique_members, parse_constant=reject_constant)
+
+
 def strict_json(body):
-    def members(pairs):
-        by_name = dict(pairs)
-        assert len(by_name) == len(pairs), f"duplicate members in a reply: {[name for name, _ in pairs]}"
-        return by_name
-
-    def constant(text):
-        raise AssertionError(f"{text} is not JSON")
-
-    return json.loads(body.decode("utf-8"), object_pairs_hook=members, parse_constant=constant)
+    return STRICT_DECODER.decode(body.decode("utf-8"))
 
 
 def is_whole(value):
@@ -384,10 +391,17 @@ class Client:
             self.connect()
         self.used_at = time.monotonic()
         try:
-            self.connection.request(method, path, body=body, headers=headers or {})
-            r = self.connection.getresponse()
+            if fast_http.send(self.connection, method, path, body, headers or {}):
+                if simple := fast_http.receive(self.connection.sock):
+                    return Reply(*simple)
+                r = http.client.HTTPResponse(self.connection.sock, method=method)
+                r.begin()
+            else:
+                self.connection.request(method, path, body=body, headers=headers or {})
+                r = self.connection.getresponse()
             endless = r.headers.get_content_type() == "text/event-stream" and method != "HEAD" or (path, r.status) == ("/presence", 200)
             reply = Reply(r.status, r.headers, r.readline() if endless else r.read())
+            r.close()
             if r.will_close or endless:
                 self.close()
             return reply
