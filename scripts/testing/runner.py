@@ -14,6 +14,7 @@ from collections.abc import Callable
 from .steps import PYTHON, ROOT, Command, Result, Step, single
 
 COMMAND_SECONDS_MAX = 2400
+LOW_PRIORITY_FACTOR = 5  # such a command mostly waits for idle time
 SUMMARY_LINES_MAX = 20  # of each failed command
 SHOWN_PREFIXES = ("| ", "SKIPPED ", "ok     ")  # of the lines that a successful command shows: tables, skips and the linters' times
 SANITIZERS = {
@@ -76,8 +77,9 @@ class Runner:
             process = self.start(command, log)
         except (FileNotFoundError, PermissionError) as error:
             return Result(failed=1, note=str(error)), 0
-        deadline = time.monotonic() + COMMAND_SECONDS_MAX
-        timeout = threading.Timer(COMMAND_SECONDS_MAX, self.end, [process.pid, signal.SIGKILL])
+        seconds_max = COMMAND_SECONDS_MAX * (LOW_PRIORITY_FACTOR if os.nice(0) > 0 else 1)
+        deadline = time.monotonic() + seconds_max
+        timeout = threading.Timer(seconds_max, self.end, [process.pid, signal.SIGKILL])
         timeout.start()
         _, status, usage = os.wait4(process.pid, 0)
         timeout.cancel()
@@ -88,7 +90,7 @@ class Runner:
                 raise InterruptedError
         result = command.count(process.returncode, log.read_text(errors="replace"))
         if time.monotonic() >= deadline:
-            result = Result(failed=1, note=f"killed after {COMMAND_SECONDS_MAX} s")
+            result = Result(failed=1, note=f"killed after {seconds_max} s")
         return result, usage.ru_utime + usage.ru_stime
 
     def run_command(self, name: str, command: Command, logs: pathlib.Path) -> Result:

@@ -18,10 +18,13 @@ from .steps import Result
 
 COMPILING = "lint fuzz conformance libraries clients demo package".split()
 BROKERS = "cluster drills sources new_seeds".split()  # these start several brokers each, so they share one slot
-BACKGROUND = "quick_lint seeds quick_seeds simulation slow_unit corpora".split()
+LINTERS = ["quick_lint"]  # they install packages under a lock that tests also need, so they must not starve
+COMPUTING = "seeds quick_seeds simulation slow_unit corpora".split()
+BACKGROUND = LINTERS + COMPUTING
+# The longest layers, and those that mostly wait, would leave a core idle at the end.
 FIRST = "old_releases release asan fleet api quick_api quick_protocols crash quick_crash quick_drills desk cli quick_cli quick".split()
 LAYERS_AT_ONCE = 2
-NICENESS = 15
+LINTERS_NICENESS, COMPUTING_NICENESS = 5, 15
 
 
 def run_layers(runner: Runner, names: Sequence[str], logs: pathlib.Path) -> Result:
@@ -37,10 +40,11 @@ def run_layers(runner: Runner, names: Sequence[str], logs: pathlib.Path) -> Resu
     total = run(*among(COMPILING))
     # A thread's priority passes to the threads and processes that it starts.
     with (concurrent.futures.ThreadPoolExecutor(LAYERS_AT_ONCE) as tests,
-          concurrent.futures.ThreadPoolExecutor(LAYERS_AT_ONCE, initializer=os.nice, initargs=(NICENESS,)) as background):
+          concurrent.futures.ThreadPoolExecutor(1, initializer=os.nice, initargs=(LINTERS_NICENESS,)) as linters,
+          concurrent.futures.ThreadPoolExecutor(1, initializer=os.nice, initargs=(COMPUTING_NICENESS,)) as computing):
         futures = [tests.submit(run, *among(BROKERS))]
         futures += [tests.submit(run, name) for name in among([*FIRST, *names]) if name not in COMPILING + BROKERS + BACKGROUND]
-        futures += [background.submit(run, name) for name in among(BACKGROUND)]
+        futures += [linters.submit(run, *among(LINTERS)), computing.submit(run, *among(COMPUTING))]
     return sum((future.result() for future in futures), total)
 
 
