@@ -129,6 +129,8 @@ static void hide_one(struct world *w, const struct broker_op *op) {
         hide(st, &queues[i]);
 }
 
+#define FAR_FUTURE (INT64_C(1) << 46) /* fits into the bit field next_at */
+
 /* What connections held looks as if it had a lease. */
 static void hide_held(struct world *w, bool begins) {
     const struct broker *b = &w->broker->live;
@@ -137,11 +139,11 @@ static void hide_held(struct world *w, bool begins) {
         struct slot *s = slot ? slot_at(&w->engine->st, slot) : NULL;
         if (!s || s->state != STATE_PROCESSING || !s->extra)
             continue;
-        int64_t *next_at = &extra_at(&w->engine->st, s->extra)->next_at;
-        if (begins && *next_at == 0)
-            *next_at = INT64_MAX;
-        else if (!begins && *next_at == INT64_MAX)
-            *next_at = 0;
+        struct extra *extra = extra_at(&w->engine->st, s->extra);
+        if (begins && extra->next_at == 0)
+            extra->next_at = FAR_FUTURE;
+        else if (!begins && extra->next_at == FAR_FUTURE)
+            extra->next_at = 0;
     }
 }
 
