@@ -89,8 +89,9 @@ static struct incident_context incident_context_of(const struct alerts *a) {
 
 static void sample_deaths(const struct alerts *a, struct watch *w, const struct queue_view *q,
                           int64_t now) {
-    watch_look(w, (struct deaths_sample){now, q->deaths,
-                                         engine_muted_deaths(a->service->engine, q->name)});
+    const struct engine *e = a->service->engine;
+    watch_look(w, (struct deaths_sample){now, q->deaths + engine_adopted_letters(e, q->name),
+                                         engine_muted_deaths(e, q->name)});
 }
 
 static void save(const struct alerts *a, struct watch *w) {

@@ -29,5 +29,7 @@ void engine_cause_events(const struct engine *e, int64_t since,
 
 /* A counter of the queue's deaths in muted causes. Only differences within one run of the server are meaningful. */
 uint64_t engine_muted_deaths(const struct engine *e, struct span queue);
+/* The same for the letters that were parked in it without an origin, which its total of deaths omits. */
+uint64_t engine_adopted_letters(const struct engine *e, struct span queue);
 /* The time of death of the queue's oldest letter whose cause is not muted, or 0. */
 int64_t engine_oldest_unmuted_death(const struct engine *e, struct span queue);

@@ -198,6 +198,7 @@ struct retry_view {
     bool has_failures; /* that were retried */
     /* It has a significant part in its queue's verdict (model/health.h); and has had it for HEALTH_HOLD_MS. */
     bool is_involved, is_failing;
+    bool is_steady; /* it keeps using up attempts, at half the rate that also sets `is_failing` */
     int64_t failing_since, first_failed_at, last_failed_at;
     uint32_t minutes[GROUP_VIEW_MINUTES]; /* failed attempts that were retried, the newest last */
     size_t version_count;

@@ -6,7 +6,6 @@ enum {
     STREAK_SPREAD_MS = 30 * 1000,
     SUCCESSES_PER_STREAK = 10,
     FAILURES_PER_RECOVERY = 4,
-    SILENCE_MS = 15 * 60 * 1000, /* after it, dead letters are old */
 };
 
 static struct health verdict(enum health_state state, enum health_rule rule, int64_t since,
@@ -67,7 +66,7 @@ static const struct health_suspect *find_suspect(const struct health_facts *f) {
 
 static struct health judge_failing(const struct health_facts *f) {
     struct health h = {0};
-    if (is_silent(f, SILENCE_MS))
+    if (is_silent(f, HEALTH_SILENCE_MS))
         return h;
     const struct health_evidence *ev = f->evidence;
     const struct outcome_counts counts = evidence_counts(ev, f->now);
@@ -84,11 +83,18 @@ static struct health judge_failing(const struct health_facts *f) {
     return h;
 }
 
+static bool loop_blocks_queue(const struct health_facts *f) {
+    const struct failure_loop *loop = &f->evidence->loop;
+    return f->ready > 0 && loop->blocking_since > f->evidence->succeeded_at &&
+           loop->signal.confirmed_at - loop->blocking_since >= HEALTH_HOLD_MS;
+}
+
 static struct health judge_loop(const struct health_facts *f) {
     const struct health_evidence *ev = f->evidence;
     struct health h = {0};
     if (f->is_loop_alive && signal_is_on(&ev->loop.signal, f->now)) {
-        h = verdict(HEALTH_DEGRADED, HEALTH_RULE_LOOP, ev->loop.signal.since, 1);
+        h = verdict(loop_blocks_queue(f) ? HEALTH_FAILING : HEALTH_DEGRADED, HEALTH_RULE_LOOP,
+                    ev->loop.signal.since, 1);
         h.message_id = ev->loop.id;
         h.is_crash = ev->loop.is_crash;
     } else if (streak_has_lasted(f) && ev->streak.stuck_id != 0 && f->unrecovered > 0 &&
@@ -101,7 +107,7 @@ static struct health judge_loop(const struct health_facts *f) {
         h = verdict(HEALTH_DEGRADED, HEALTH_RULE_LOOP, f->blocked_since, 1);
         h.message_id = ev->blocker_id;
     }
-    if (f->objectives.declared.has_dead_share && !h.is_crash)
+    if (f->objectives.declared.has_dead_share && !h.is_crash && h.state != HEALTH_FAILING)
         return (struct health){0};
     return h;
 }
@@ -235,8 +241,8 @@ struct health health_judge(const struct health_facts *f) {
     h.all_fail = !failures.has_suspect &&
                  (failures.state == HEALTH_FAILING ||
                   (has_streak(f) && f->evidence->streak.messages >= HEALTH_SEVERAL));
-    h.awaits_success =
-        has_ended_in_death(f) || (is_silent(f, SILENCE_MS) && (has_no_success(f) || has_harm(f)));
+    h.awaits_success = has_ended_in_death(f) ||
+                       (is_silent(f, HEALTH_SILENCE_MS) && (has_no_success(f) || has_harm(f)));
     h.is_catching_up = f->has_fallen_behind && f->waiting_since != 0 && !f->is_limited;
     h.is_muted = f->is_muted;
     h.succeeded_at = f->evidence->succeeded_at;

@@ -94,7 +94,8 @@ static void confirm(struct health_signal *s, bool is_on, int64_t since, int64_t 
 bool evidence_shows_harm(const struct health_evidence *ev, int64_t now) {
     return signal_is_on(&ev->harm, now) ||
            (signal_is_due(&ev->harm, now) && ev->successes < ev->harm_end &&
-            now - ev->harm.confirmed_at < HEALTH_KEPT_MS);
+            now - ev->harm.confirmed_at <
+                (ev->lacks_successes ? HEALTH_SILENCE_MS : HEALTH_KEPT_MS));
 }
 
 /* The successes that come with HEALTH_MANY harmed messages. A rate from fewer messages is uncertain, and needs a longer run: after n
@@ -182,7 +183,8 @@ static bool judge_last_deaths(struct health_evidence *ev, int64_t now, struct ou
     const struct event_mark *first =
         &ev->deaths.marks[(ev->deaths.oldest + FEW_DEATHS) % HEALTH_MANY];
     const uint32_t successes = MAX((uint32_t)ev->successes - first->successes, all.succeeded);
-    if (first->at == 0 || now - first->at > TRAIL_MS || successes > FEW_DEATHS_SUCCESSES_MAX)
+    if (ev->lacks_successes || first->at == 0 || now - first->at > TRAIL_MS ||
+        successes > FEW_DEATHS_SUCCESSES_MAX)
         return false;
     confirm_harm(ev, first->at, now, FEW_DEATHS, successes);
     return true;
@@ -399,9 +401,20 @@ static void note_repeat(struct health_evidence *ev, struct health_moment at,
     if (f->is_crash ? f->number < HEALTH_SEVERAL : f->number < LOOP_FAILURES || f->is_free)
         return;
     confirm(&ev->loop.signal, false, at.now, at.now);
+    if (!f->has_backlog || f->is_crash)
+        ev->loop.blocking_since = 0;
+    else if (ev->loop.blocking_since <= ev->succeeded_at ||
+             ev->loop.blocking_since < ev->loop.signal.since)
+        ev->loop.blocking_since = at.now;
     ev->loop.id = f->id;
     ev->loop.failures = f->number;
     ev->loop.is_crash = f->is_crash;
+}
+
+void evidence_note_other_successes(struct health_evidence *ev, struct health_moment at,
+                                   uint64_t count, uint32_t recent) {
+    current(ev, at)->succeeded += (uint32_t)MIN(count, recent);
+    ev->successes += count;
 }
 
 void evidence_note_failure(struct health_evidence *ev, struct health_moment at,

@@ -15,7 +15,8 @@ enum {
     HEALTH_HOLD_MS = 45 * 1000,    /* failures may end within this time without a verdict */
     HEALTH_SURGE_MS = 90 * 1000,   /* before the first retry, a bug and a brief outage look alike */
     HEALTH_LINGER_MS = 120 * 1000, /* a verdict outlasts its last failure by this time */
-    HEALTH_KEPT_MS = 24 * 3600 * 1000, /* and by this time if too few messages succeed */
+    HEALTH_KEPT_MS = 24 * 3600 * 1000,  /* and by this time if too few messages succeed */
+    HEALTH_SILENCE_MS = 15 * 60 * 1000, /* after it, dead letters are old */
     HEALTH_MANY = 10,
     HEALTH_SEVERAL = 3,
     HEALTH_SUSPECTS = 8,
@@ -85,6 +86,7 @@ struct failure_loop {
     uint64_t id;
     uint32_t failures;
     bool is_crash;
+    int64_t blocking_since; /* others have been ready, and none has succeeded; or 0 */
 };
 
 struct health_evidence {
@@ -94,7 +96,8 @@ struct health_evidence {
     int64_t delivered_at, succeeded_at, failed_at, died_at;
     int64_t retry_succeeded_at;
     uint64_t successes, recoveries, harmed;
-    bool has_dead_share; /* so no rule counts deaths */
+    bool has_dead_share;  /* so no rule counts deaths */
+    bool lacks_successes; /* its last letter failed elsewhere, where the successes are too */
     struct event_trail deaths, repeats;
     struct health_signal harm;
     uint64_t harm_end; /* the value of `successes` that disproves it */
@@ -124,6 +127,7 @@ struct health_failure {
     uint32_t number; /* among the message's failures, from 1 */
     bool is_free;    /* it has used no attempt */
     bool is_crash, is_ordered;
+    bool has_backlog; /* other messages are ready */
     struct worker_identity worker;
 };
 
@@ -138,6 +142,9 @@ void evidence_note_deliveries(struct health_evidence *ev, int64_t now, uint32_t 
 /* `failures` are the message's earlier ones. */
 void evidence_note_success(struct health_evidence *ev, struct health_moment at, int64_t began_at,
                            uint32_t failures);
+/* Successes of the queue whose consumer parks its letters here: `count` since the last call, and `recent` in the window. */
+void evidence_note_other_successes(struct health_evidence *ev, struct health_moment at,
+                                   uint64_t count, uint32_t recent);
 void evidence_note_failure(struct health_evidence *ev, struct health_moment at,
                            const struct health_failure *f);
 /* `failures` includes the last one, for which evidence_note_failure is called as well. */
@@ -170,7 +177,8 @@ static inline bool streak_is_current(const struct failure_streak *s, int64_t now
 
 /* True if no message has succeeded since a while before the last death. */
 static inline bool evidence_ends_in_death(const struct health_evidence *ev, int64_t now) {
-    return ev->died_at - ev->succeeded_at >= HEALTH_HOLD_MS && now - ev->died_at < HEALTH_KEPT_MS;
+    return !ev->lacks_successes && ev->died_at - ev->succeeded_at >= HEALTH_HOLD_MS &&
+           now - ev->died_at < HEALTH_KEPT_MS;
 }
 
 /* True from many deaths or repeated failures until enough messages have succeeded. */

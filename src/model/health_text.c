@@ -112,6 +112,8 @@ static void add_rule(const struct health *h, enum health_rule rule, struct buf *
     case HEALTH_RULE_LOOP:
         buf_printf(out, "message %" PRIu64 " keeps %s", h->message_id,
                    h->is_crash ? "crashing its worker" : "failing");
+        if (h->state == HEALTH_FAILING)
+            buf_add_str(out, ", and blocks the queue");
         return;
     }
     if (h->died > 0)

@@ -127,6 +127,11 @@ uint64_t engine_muted_deaths(const struct engine *e, struct span queue) {
     return q != NULL ? q->muted_deaths : 0;
 }
 
+uint64_t engine_adopted_letters(const struct engine *e, struct span queue) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    return q != NULL && q->guard != NULL ? q->guard->adopted_letters : 0;
+}
+
 int64_t engine_oldest_unmuted_death(const struct engine *e, struct span queue) {
     const struct queue *q = queue_by_name(&e->st, queue);
     int64_t oldest = TIME_NEVER;

@@ -5,6 +5,7 @@
 #include "engine/admin/storage/evacuation.h"
 #include "engine/delivery/claim_index.h"
 #include "engine/delivery/park.h"
+#include "engine/delivery/reports/acked_failures.h"
 #include "engine/inspect/late_failure.h"
 #include "engine/inspect/republish.h"
 #include "engine/inspect/routing/route.h"
@@ -32,6 +33,7 @@ struct engine *engine_new(uint64_t seed) {
     republish_index_init(e->republish);
     e->acked_letters = mem_alloc(sizeof *e->acked_letters);
     acked_letters_init(e->acked_letters);
+    acked_failures_init(e);
     e->routed = mem_alloc(sizeof *e->routed);
     e->published = mem_alloc(sizeof *e->published);
     e->clock = mem_alloc(sizeof *e->clock);
@@ -90,6 +92,7 @@ void engine_free(struct engine *e) {
     lanes_free(e);
     claim_index_free(e->claims);
     index_close(e);
+    acked_failures_release(e);
     damage_release(e);
     evacuation_release(e);
     free(e->copies);

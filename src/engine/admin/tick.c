@@ -16,6 +16,7 @@
 #include "engine/delivery/length.h"
 #include "engine/delivery/park.h"
 #include "engine/delivery/prefetch_delivery.h"
+#include "engine/delivery/reports/acked_failures.h"
 #include "engine/delivery/reports/reports.h"
 #include "engine/delivery/rewind.h"
 #include "engine/delivery/settle.h"
@@ -352,6 +353,6 @@ static int64_t run_timers(struct engine *e, int64_t now) {
 
 int64_t engine_tick(struct engine *e, int64_t now) {
     const int64_t guard_at = clock_guard_tick(e, now), timers_at = run_timers(e, now);
-    const int64_t reports_at = reports_step(e, now);
-    return MIN(MIN(guard_at, timers_at), reports_at);
+    const int64_t acked_at = acked_failures_step(e, now), reports_at = reports_step(e, now);
+    return MIN(MIN(guard_at, timers_at), MIN(acked_at, reports_at));
 }

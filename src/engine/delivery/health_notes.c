@@ -3,7 +3,9 @@
 #include "engine/delivery/attempt_time.h"
 #include "engine/delivery/controller.h"
 #include "engine/delivery/guard.h"
+#include "engine/delivery/reports/acked_failures.h"
 #include "engine/delivery/reports/error_report.h"
+#include "engine/delivery/reports/retry_copies.h"
 #include "engine/delivery/retrying.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/store/envelopes.h"
@@ -24,7 +26,9 @@ void health_note_claim(struct queue *q, int64_t now, const struct claim *claim, 
                                  (uint32_t)count);
 }
 
-void health_note_publish(struct queue *q, int64_t now, const struct message_new *m) {
+/* For a queue that does not match retries with their originals (inspect/republish.h): a Celery task that arrives as a retry is a
+ * failure, and the next acknowledgement is no success. */
+static void note_celery_retry(struct queue *q, int64_t now, const struct record_message *m) {
     if (m->headers.n == 0 || q->count[STATE_PROCESSING] == 0 || q->effective.retries_rejected)
         return;
     const struct health_failure f = {.number = celery_retries(m->headers), .is_free = true};
@@ -34,6 +38,13 @@ void health_note_publish(struct queue *q, int64_t now, const struct message_new 
     g->unacked_retries = MIN(g->unacked_retries + 1, q->count[STATE_PROCESSING]);
     g->copy_failed_at = now;
     evidence_note_failure(&g->health, moment_of(q, now), &f);
+}
+
+void health_note_publish(struct engine *e, struct queue *q, int64_t now,
+                         const struct publisher *publisher, const struct record_message *m) {
+    note_celery_retry(q, now, m);
+    if (e->reports.copies != NULL)
+        retry_copies_note_publish(e, now, publisher, q, m);
 }
 
 /* The failures that a retry's headers count. */
@@ -62,6 +73,7 @@ void health_note_failure(struct engine *e, const struct slot *s, int64_t now,
                                .number = failure_number(e, s),
                                .is_free = kind == FAILURE_FREE,
                                .is_crash = kind == FAILURE_CRASH,
+                               .has_backlog = q->ready > 0,
                                .is_ordered = slot_is_ordered(&e->st, s),
                                .worker = holder_identity(&e->st, s)};
     const uint32_t earlier = kind == FAILURE_REJECTION ? failures_of_copy(e, s) : 0;
@@ -87,24 +99,52 @@ void health_note_pushback(struct engine *e, const struct slot *s, int64_t now) {
     evidence_note_slowdown(&g->health, now, &slowdown);
 }
 
+bool health_note_reported_cause(struct engine *e, const struct slot *s,
+                                const struct record_event *error) {
+    struct rule rule;
+    if (s->is_resent ||
+        (rules_find(queue_at(&e->st, s->queue)->rules, error->error_class, error->error, &rule) &&
+         rule.action == RULE_RELEASE))
+        return false;
+    retrying_note_handled(e, s, error);
+    return true;
+}
+
+/* Decrements a counter, unless it is 0. */
+static bool take_one(uint64_t *count) {
+    if (*count == 0)
+        return false;
+    --*count;
+    return true;
+}
+
 /* Returns false if the worker has reported no error for this delivery. */
 static bool note_reported_error(struct engine *e, const struct slot *s, int64_t now) {
     struct record_event error;
-    struct rule rule;
     if (s->state != STATE_PROCESSING || !error_find_specific(e, s, false, &error))
         return false;
-    if (s->is_resent ||
-        (rules_find(queue_at(&e->st, s->queue)->rules, error.error_class, error.error, &rule) &&
-         rule.action == RULE_RELEASE))
+    if (!health_note_reported_cause(e, s, &error))
         return true;
-    retrying_note_handled(e, s, &error);
-    health_note_failure(e, s, now, FAILURE_REJECTION);
+    struct guard *g = guard_of(queue_at(&e->st, s->queue));
+    if (take_one(&g->unacked_parked))
+        return true;
+    const uint32_t failures = MAX(failure_number(e, s), failures_of_copy(e, s) + 1);
+    /* Celery's retry has counted the failure, but without the worker, which matters for a first one. */
+    if (!take_one(&g->unacked_retries) || failures == 1)
+        health_note_failure(e, s, now, FAILURE_REJECTION);
+    acked_failures_note_ack(e, s, now, failures);
     return true;
 }
 
 void health_note_ack(struct engine *e, const struct slot *s, int64_t now, bool is_republished) {
     if (slot_extra(&e->st, s)->error != 0 && note_reported_error(e, s, now))
         return;
+    struct queue *q = queue_at(&e->st, s->queue);
+    struct guard *g = q->guard;
+    if (take_one(&g->unacked_parked))
+        return;
+    if (s->deliveries == 1)
+        acked_failures_note_success(e, s->id);
     if (is_republished) {
         struct record_message m;
         read_message_head(e, s, &e->message, &m);
@@ -112,12 +152,8 @@ void health_note_ack(struct engine *e, const struct slot *s, int64_t now, bool i
             health_note_failure(e, s, now, FAILURE_REJECTION);
         return;
     }
-    struct queue *q = queue_at(&e->st, s->queue);
-    struct guard *g = q->guard;
-    if (g->unacked_retries > 0) {
-        g->unacked_retries--;
+    if (take_one(&g->unacked_retries))
         return;
-    }
     uint32_t failures = s->deliveries > 1 && !s->is_resent ? failure_number(e, s) - 1 : 0;
     /* Headers are read only while republished retries are failing. */
     if (g->copy_failed_at != 0 && now - g->copy_failed_at < HEALTH_WINDOW_MS)
@@ -143,15 +179,72 @@ void health_note_stored(struct engine *e, const struct slot *s, int64_t now) {
         evidence_note_stored(ev, now, s->id);
 }
 
-void health_note_death(struct engine *e, struct queue *q, const struct slot *s, int64_t now) {
-    uint32_t failures = 1;
-    if (s != NULL && s->state == STATE_PROCESSING)
-        failures = failure_number(e, s);
-    else if (s != NULL)
-        failures = tries_of(&e->st, s);
-    if ((s != NULL && s->is_resent) ||
-        (failures == 0 && queue_role_of(&e->st, q).role != QUEUE_ROLE_WORK))
-        return;
-    evidence_note_death(&guard_of(q)->health, moment_of(q, now), failures);
+/* -- final failures ---------------------------------------------------------------------------- */
+
+#define FAILED_ELSEWHERE UINT32_MAX /* in place of the number of failures */
+
+static void note_final(struct engine *e, struct queue *q, int64_t now, uint32_t failures) {
+    guard_of(q)->health.lacks_successes = failures == FAILED_ELSEWHERE;
+    evidence_note_death(&q->guard->health, moment_of(q, now),
+                        failures == FAILED_ELSEWHERE ? 1 : failures);
     excess_count_finish(e, q, now, true);
+}
+
+void health_note_death(struct engine *e, struct queue *q, const struct slot *s, int64_t now) {
+    if (s != NULL && s->is_resent)
+        return;
+    const uint32_t failures = s == NULL                      ? 0
+                              : s->state == STATE_PROCESSING ? failure_number(e, s)
+                                                             : tries_of(&e->st, s);
+    if (failures > 0 || queue_role_of(&e->st, q).role == QUEUE_ROLE_WORK)
+        note_final(e, q, now, failures);
+}
+
+void health_note_undeliverable(struct engine *e, struct queue *q, const struct slot *s,
+                               int64_t now) {
+    if (!s->is_resent)
+        note_final(e, q, now, 0);
+}
+
+void health_note_parked(struct engine *e, struct queue *origin, const struct slot *original,
+                        int64_t now) {
+    if (original != NULL && original->is_resent)
+        return;
+    if (original != NULL && original->queue == origin->place) {
+        struct guard *g = guard_of(origin);
+        g->unacked_parked = MIN(g->unacked_parked + 1, origin->count[STATE_PROCESSING]);
+        health_note_failure(e, original, now, FAILURE_REJECTION);
+    } else if (e->reports.copies != NULL) {
+        retry_copies_note_parked(e, now, origin);
+    }
+    note_final(e, origin, now, 1);
+}
+
+/* The consumer's queue is too uncertain to be blamed, but its successes show whether parking is rare. */
+static void lend_successes(struct guard *from, struct queue *to, int64_t now) {
+    const uint64_t total = from->health.successes, count = total - MIN(from->lent_successes, total);
+    from->lent_successes = total + 1; /* the acknowledgement of the parked message */
+    evidence_note_other_successes(&to->guard->health, moment_of(to, now), count,
+                                  evidence_counts(&from->health, now).succeeded);
+    excess_count_other_successes(to, now, count);
+}
+
+void health_note_adopted(struct engine *e, struct queue *q, const struct publisher *publisher,
+                         const struct group *cause, int64_t now) {
+    guard_of(q)->adopted_letters += cause != NULL;
+    q->muted_deaths += cause != NULL && cause->image.rules.is_muted;
+    const struct queue *consumed =
+        publisher->consumed_queue.n > 0 ? queue_by_name(&e->st, publisher->consumed_queue) : NULL;
+    if (consumed != NULL && consumed != q && consumed->guard != NULL)
+        lend_successes(consumed->guard, q, now);
+    note_final(e, q, now, FAILED_ELSEWHERE);
+}
+
+void health_note_collected(struct engine *e, struct queue *q, int64_t now) {
+    note_final(e, q, now, FAILED_ELSEWHERE);
+}
+
+void health_note_loss(struct engine *e, struct queue *q, int64_t now, uint32_t failures) {
+    guard_of(q)->lost_at = now;
+    note_final(e, q, now, failures);
 }

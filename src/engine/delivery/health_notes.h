@@ -3,13 +3,14 @@
 #pragma once
 
 #include "engine/messages.h"
+#include "engine/publish.h"
 #include "engine/store/context.h"
 
 void health_note_claim(struct queue *q, int64_t now, const struct claim *claim, size_t count);
 
-/* For a queue that does not match retries with their originals (inspect/republish.h): a Celery task that arrives as a retry is a
- * failure, and the next acknowledgement is no success. */
-void health_note_publish(struct queue *q, int64_t now, const struct message_new *m);
+/* The message may be a consumer's retry of another one. */
+void health_note_publish(struct engine *e, struct queue *q, int64_t now,
+                         const struct publisher *publisher, const struct record_message *m);
 
 /* Call these before the outcome is recorded. */
 
@@ -28,5 +29,24 @@ void health_note_failure(struct engine *e, const struct slot *s, int64_t now,
 void health_note_stored(struct engine *e, const struct slot *s, int64_t now);
 /* A throttled call. It is a failure only if the queue has had no success for longer than a rate limit explains. */
 void health_note_pushback(struct engine *e, const struct slot *s, int64_t now);
-/* `s` may be NULL for a message that its consumer has published to an error queue. */
+/* Counts the reported error of an acknowledged message in its cause. False if that error is no failure. */
+bool health_note_reported_cause(struct engine *e, const struct slot *s,
+                                const struct record_event *error);
+
+/* Final failures. Each counts as one death. */
+
+/* `s` is NULL for a message that dies on arrival, because the queue is full. */
 void health_note_death(struct engine *e, struct queue *q, const struct slot *s, int64_t now);
+/* The server cannot route or read it. */
+void health_note_undeliverable(struct engine *e, struct queue *q, const struct slot *s,
+                               int64_t now);
+/* A consumer of `origin` has published a message to an error queue. `original` is the message in flight that it copies, or NULL. */
+void health_note_parked(struct engine *e, struct queue *origin, const struct slot *original,
+                        int64_t now);
+/* The same without an origin. It counts in the error queue, which owns the letter. `cause` is NULL if that queue is full. */
+void health_note_adopted(struct engine *e, struct queue *q, const struct publisher *publisher,
+                         const struct group *cause, int64_t now);
+/* A source has collected a new letter. */
+void health_note_collected(struct engine *e, struct queue *q, int64_t now);
+/* Its worker has reported an error and acknowledged it, and no retry has followed. */
+void health_note_loss(struct engine *e, struct queue *q, int64_t now, uint32_t failures);

@@ -140,8 +140,9 @@ static void remember_id(struct retry_cause *c, uint64_t id) {
     c->recent_next = (c->recent_next + 1) % RECENT_IDS_MAX;
 }
 
-static void sort(struct engine *e, const struct slot *s, const struct record_event *failure,
-                 enum reason reason) {
+/* Returns the cause, or NULL. */
+static struct retry_cause *sort(struct engine *e, const struct slot *s,
+                                const struct record_event *failure, enum reason reason) {
     struct failure_facts facts = facts_without_placeholder(facts_of_failure(e, s, failure, reason));
     facts = mask_cause(e, s, error_group_by(e, s, facts));
     /* A letter that was sent to another queue keeps its owner, but a retry cause counts the messages of one queue. */
@@ -162,8 +163,10 @@ static void sort(struct engine *e, const struct slot *s, const struct record_eve
         c->arrivals += slot_retry_cause(&e->st, s) != c;
         remember_id(c, s->id);
     }
-    slot_set_retry_cause(&e->st, slot_at(&e->st, slot_find(&e->st, s->id)),
-                         c != NULL ? c->index : RETRY_UNLISTED);
+    if (s->state != STATE_SUCCEEDED)
+        slot_set_retry_cause(&e->st, slot_at(&e->st, slot_find(&e->st, s->id)),
+                             c != NULL ? c->index : RETRY_UNLISTED);
+    return c;
 }
 
 void retrying_note_failure(struct engine *e, const struct slot *s,
@@ -180,7 +183,9 @@ void retrying_note_crash(struct engine *e, struct slot *s, const struct record_e
 
 void retrying_note_handled(struct engine *e, const struct slot *s,
                            const struct record_event *failure) {
-    sort(e, s, failure, REASON_REJECTED);
+    struct retry_cause *c = sort(e, s, failure, REASON_REJECTED);
+    if (c != NULL)
+        c->has_acked_failures = true;
 }
 
 void retrying_note_success(struct engine *e, const struct slot *s, int64_t now) {

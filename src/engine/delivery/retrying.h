@@ -14,6 +14,6 @@ void retrying_note_crash(struct engine *e, struct slot *s, const struct record_e
 void retrying_note_late_error(struct engine *e, const struct slot *s);
 /* Call these before the outcome is recorded. */
 void retrying_note_success(struct engine *e, const struct slot *s, int64_t now);
-/* Its consumer acknowledges it after reporting this error, usually because it has published a retry. */
+/* Its consumer reports this error and acknowledges it, in either order. */
 void retrying_note_handled(struct engine *e, const struct slot *s,
                            const struct record_event *failure);

@@ -336,6 +336,9 @@ static void append_own_letter(struct arriving *a) {
     (void)append_cause(a, a->queue, a->queue, true, &a->record.image);
     append_message(a->engine, &a->record);
     append_error(a, 0);
+    const struct engine_state *st = &a->engine->st;
+    health_note_adopted(a->engine, queue_at(st, a->queue->place), a->publisher,
+                        group_by_number(st, a->record.image.letter.group), a->now);
 }
 
 /* The consumer is about to acknowledge the resent message, which must not count as a success of the redrive. `successor` is NULL if the
@@ -404,7 +407,8 @@ static void record_address(struct arriving *a, const struct queue *origin, struc
 static void append_moved_letter(struct arriving *a, const struct queue *origin,
                                 const struct message_new *m) {
     struct engine *e = a->engine;
-    health_note_death(e, queue_at(&e->st, origin->place), NULL, a->now);
+    health_note_parked(e, queue_at(&e->st, origin->place),
+                       origin == a->copied_from ? a->copied : NULL, a->now);
     struct buf envelope = {.max = SIZE_MAX};
     record_address(a, origin, &envelope);
     append_in_origin(a, origin, m);
@@ -531,7 +535,11 @@ const struct slot *error_queue_overflow(struct engine *e, int64_t now,
     struct arriving a;
     arriving_init(e, now, publisher, record, &a);
     match_in_flight(&a, NULL);
-    const struct queue *origin = find_origin(&a);
+    struct queue *origin = find_origin(&a);
+    if (may_write(&a, origin))
+        health_note_parked(e, origin, origin == a.copied_from ? a.copied : NULL, now);
+    else
+        health_note_adopted(e, queue_at(&e->st, a.queue->place), publisher, NULL, now);
     record->trail = a.record.trail;
     republished_release(&a.failure);
     return (!origin || origin == a.redriven_to) && may_write(&a, a.redriven_to) ? a.redriven : NULL;

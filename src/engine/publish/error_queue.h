@@ -24,7 +24,7 @@ bool error_queue_adopt(struct engine *e, int64_t now, const struct publisher *pu
                        const struct slot *s);
 
 /* For a `record` that overflows its error queue instead: adds the masks of its origin, and returns the redriven message whose failure
- * it reports, or NULL. Writes nothing. */
+ * it reports, or NULL. It counts the failure for the health, but writes nothing. */
 const struct slot *error_queue_overflow(struct engine *e, int64_t now,
                                         const struct publisher *publisher,
                                         struct record_message *record);

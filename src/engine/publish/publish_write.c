@@ -309,7 +309,7 @@ static void write_copy(struct batch *b, const struct copy *c) {
     if (predecessor && is_taken(b, c) && is_heir(b->succession, c))
         successor_join_job(b->engine, predecessor, &r);
     if (is_taken(b, c)) {
-        health_note_publish(c->queue, b->now, message_of(b, c));
+        health_note_publish(b->engine, c->queue, b->now, &b->request->publisher, &r);
         if (!predecessor)
             late_failure_note_publish(b->engine, b->now, c->queue, message_of(b, c), &r);
         if (predecessor && !c->error)

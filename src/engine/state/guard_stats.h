@@ -41,6 +41,10 @@ struct guard {
     int64_t limited_at; /* when max_rate or max_processing last held a ready message back */
     struct queue_failures failures; /* a cache */
     uint64_t unacked_retries; /* were published, and their originals are still in processing */
+    uint64_t unacked_parked;  /* the same for copies in an error queue */
+    uint64_t adopted_letters; /* were parked here without an origin */
+    uint64_t lent_successes;  /* `health.successes` when its consumer last parked such a letter */
+    int64_t lost_at;          /* of the last final failure without a dead letter */
     int64_t copy_failed_at;   /* when a republished retry last failed */
     int64_t review_at;        /* of the suspended retries and the recovery; 0 = never */
     int64_t slow_retry_at;    /* when a webhook's retry last timed out */

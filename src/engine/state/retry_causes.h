@@ -28,6 +28,8 @@ struct retry_cause {
     uint16_t index;
     /* Masks or rules have changed. It is no longer found, and is freed when its messages have been sorted again. */
     bool is_stale;
+    bool has_acked_failures;   /* which leave no dead letter */
+    bool has_foreign_messages; /* the masks of other queues may apply to them */
     uint64_t count, arrivals;  /* messages now, and so far */
     struct record_group image; /* its totals count failed attempts instead of deaths */
     char *texts;
@@ -74,4 +76,6 @@ struct retry_cause *retry_cause_new(struct engine_state *st, struct queue *q,
 void retry_cause_free(struct engine_state *st, struct retry_cause *c); /* it has no messages */
 /* Has the retrying messages of `scope`, or of all queues, sorted again. */
 void retry_causes_invalidate(struct engine_state *st, const struct queue *scope);
+/* The same for the causes to which the mask of `q` may apply. */
+void retry_causes_invalidate_masked(struct engine_state *st, const struct queue *q);
 void retry_causes_release(struct engine_state *st);

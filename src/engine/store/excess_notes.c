@@ -12,6 +12,14 @@ void excess_count_finish(struct engine *e, struct queue *q, int64_t now, bool is
         queue_note_health(&e->st, q);
 }
 
+void excess_count_other_successes(struct queue *q, int64_t now, uint64_t count) {
+    const struct objectives *o = &q->effective.objectives;
+    if (!o->has_dead_share)
+        return;
+    excess_advance(&q->objective_state.excess, o->dead_share, now);
+    q->objective_state.excess.minute.finished += count;
+}
+
 /* The queue in which the letter failed, if that has a `dead_share`; otherwise NULL. */
 static struct queue *counting_queue(const struct engine *e, const struct slot *s) {
     const struct letter *l = slot_letter(&e->st, s);

@@ -184,14 +184,19 @@ void index_add_alias(struct engine *e, uint64_t id, struct span alias) {
 
 /* -- reading ----------------------------------------------------------------------------------- */
 
-static void add_message(struct engine *e, int64_t now, const struct slot *s) {
+int64_t index_read_keys(struct engine *e, const struct slot *s, struct report_keys *ret) {
     struct record_message stored;
     read_message_head(e, s, &e->message, &stored);
     struct message_view m = {0};
     view_set_record(&m, &stored);
     m.headers = message_headers(e, &stored);
+    report_keys_read(&m, ret);
+    return stored.created_at;
+}
+
+static void add_message(struct engine *e, int64_t now, const struct slot *s) {
     struct report_keys keys;
-    report_keys_read(&m, &keys);
+    (void)index_read_keys(e, s, &keys);
     for (size_t i = 0; i < keys.count; i++)
         add_key(e, now,
                 (struct index_entry){.key = keys.items[i],

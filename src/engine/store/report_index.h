@@ -45,6 +45,8 @@ struct report_index {
 /* What an engine keeps for reports, besides the durable table. */
 struct report_work {
     struct report_index *index; /* or NULL */
+    struct acked_failures *acked;
+    struct retry_copies *copies; /* or NULL */
     struct report_limits limits;
     int64_t reported_at;
     uint64_t cause_fence;      /* the highest fence that was used with a filter on the cause */
@@ -60,6 +62,8 @@ void index_note_change(struct engine *e, uint64_t id);
 /* Adds an id that the message does not store. */
 void index_add_alias(struct engine *e, uint64_t id, struct span alias);
 
+/* Returns the time at which the message was created. */
+int64_t index_read_keys(struct engine *e, const struct slot *s, struct report_keys *ret);
 /* Reads noted messages, and lists the reports with their keys as due. True when all are indexed. */
 bool index_update(struct engine *e, int64_t now, bool with_claims, struct time_budget *budget);
 void index_list_due(struct engine *e, uint64_t identity);

@@ -66,6 +66,10 @@ bool attempt_may_be_retry(const struct message_new *m) {
            symfony_is_envelope(m->payload) || json_object_contains(m->payload, DRAMATIQ_MEMBER);
 }
 
+bool attempt_payload_has_counter(struct span payload) {
+    return has_counter_word(span_of(payload.p, MIN(payload.n, SHORT_PAYLOAD_MAX)));
+}
+
 static uint64_t count_retries(struct dialect_headers headers) {
     uint64_t sum = 0;
     for (const struct typed_header *h = headers.items; headers.count-- > 0; h++) {
@@ -137,9 +141,11 @@ struct attempt_marks attempt_marks_read(const struct message_new *m) {
     struct republished r;
     republished_init(&r, (struct span){0}, m);
     const struct span dramatiq = dramatiq_id(&r.view);
-    /* A Celery task may retry with other arguments. */
-    const struct span task_id =
-        dialect_text(&r.view, "task").n > 0 ? dialect_text(&r.view, "id") : dramatiq;
+    /* A Celery task may retry with other arguments, and Taskiq counts its retries in the payload too. */
+    const struct span task_id = dialect_text(&r.view, "task").n > 0 ? dialect_text(&r.view, "id")
+                                : dialect_text(&r.view, "task_name").n > 0
+                                    ? dialect_text(&r.view, "task_id")
+                                    : dramatiq;
     const struct span message_id = metadata_unpack(m->envelope).properties[STANDARD_MESSAGE_ID];
     struct attempt_marks marks = {
         .content = hash64(m->key, task_id.n > 0 ? hash64(task_id, 0) : republished_digest(m)),

@@ -30,6 +30,8 @@ struct attempt_marks {
 
 /* A quick check: if it is false, the message has neither `retries` nor a stamp. */
 bool attempt_may_be_retry(const struct message_new *m);
+/* True if the beginning of the payload mentions retries or attempts. */
+bool attempt_payload_has_counter(struct span payload);
 struct attempt_marks attempt_marks_read(const struct message_new *m);
 /* Only `content`, which is much faster for most messages. */
 uint64_t attempt_content(const struct message_new *m);

@@ -155,8 +155,10 @@ static bool is_trace_header(struct span name) {
 static void add_headers(struct report_keys *keys, const struct json *headers, bool has_lost_id) {
     if (!json_is(headers, JSON_OBJECT))
         return;
-    const struct span task = member_text(headers, "id"); /* Celery's */
-    if (task.n > 0 && member_text(headers, "task").n > 0) {
+    const bool is_celery = member_text(headers, "task").n > 0;
+    const bool is_taskiq = member_text(headers, "task_name").n > 0;
+    const struct span task = member_text(headers, is_celery ? "id" : "task_id");
+    if (task.n > 0 && (is_celery || is_taskiq)) {
         keys->task = report_key_of_id(task);
         add_key(keys, keys->task);
     }

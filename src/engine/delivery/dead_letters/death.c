@@ -168,8 +168,8 @@ void arrival_plan(struct engine *e, int64_t now, const struct queue *q, struct r
     }
     image_set_unroutable(&m->image, t->is_unroutable);
     m->image.next_at = t->is_deferred ? now : 0;
-    group_choose(e, now, q, &facts, (struct span){0}, target_keeps_letter(e, q, now, t),
-                 &ret->choice);
+    ret->is_final = target_keeps_letter(e, q, now, t);
+    group_choose(e, now, q, &facts, (struct span){0}, ret->is_final, &ret->choice);
     m->image.letter.group = ret->choice.group;
     m->image.letter.version = ret->choice.version;
     ret->bytes = ret->choice.bytes + message_bytes(m) + (t->count ? t->bytes : 0);
@@ -178,6 +178,9 @@ void arrival_plan(struct engine *e, int64_t now, const struct queue *q, struct r
 void arrival_append(struct engine *e, int64_t now, const struct record_message *m,
                     struct arrival *a) {
     const struct failure_facts facts = {.reason = REASON_MAX_LENGTH};
+    struct queue *q = queue_by_number(&e->st, m->queue);
+    if (a->is_final)
+        health_note_death(e, q, NULL, now);
     group_append(e, &a->choice);
     append_message(e, m);
     if (a->target.count)
@@ -200,6 +203,7 @@ void append_unroutable(struct engine *e, uint32_t slot, int64_t now, struct span
     if (may_move && (q->effective.dead_topic.is_set || q->effective.texts.target.n > 0))
         r.image.next_at = now; /* a deferred move */
     end_note(q, false, r.image.deliveries);
+    health_note_undeliverable(e, q, s, now);
     struct group_choice choice;
     group_choose(e, now, q, &facts, (struct span){0}, true, &choice);
     r.image.letter.group = choice.group;

@@ -15,7 +15,8 @@ void die_of_length(struct engine *e, struct slot *s, int64_t now);
 struct arrival {
     struct target target;
     struct group_choice choice;
-    size_t bytes; /* of the frame */
+    bool is_final; /* its target does not return it */
+    size_t bytes;  /* of the frame */
 };
 /* Makes `m` dead. `room`: for its going on; where that is not enough, it stays. */
 void arrival_plan(struct engine *e, int64_t now, const struct queue *q, struct record_message *m,

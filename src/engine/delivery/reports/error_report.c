@@ -1,5 +1,6 @@
 #include "engine/delivery/reports/error_report.h"
 
+#include "engine/delivery/reports/retry_copies.h"
 #include "engine/reports.h"
 #include "engine/store/append.h"
 #include "engine/store/find.h"
@@ -61,6 +62,8 @@ enum err error_attach(struct engine *e, int64_t now, const struct slot *s,
     append_history(e, &line, &position);
     log_frame_end(e->log);
     story_note(e, s);
+    retry_copies_open(e, now);
+    retry_copies_note_report(e, now, s, error->at != 0 ? error->at : now);
     return OK;
 }
 

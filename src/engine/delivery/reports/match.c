@@ -39,6 +39,13 @@ static bool is_named_in_other_case(const struct engine *e, const struct record_r
            queue_by_name(&e->st, r->queue) == NULL;
 }
 
+/* A worker knows its queue without the virtual host, project or topic. */
+bool report_names_queue(const struct engine *e, const struct record_report *r, struct span queue) {
+    return is_in_scope(r, queue) ||
+           (queue_patterns_match(r->permitted, queue) &&
+            (is_remote_in_scope(r, queue) || is_named_in_other_case(e, r, queue)));
+}
+
 static struct span failed_in(const struct engine *e, const struct slot *s) {
     const struct letter *l = slot_letter(&e->st, s);
     const struct queue *q = queue_at(&e->st, s->queue);
@@ -151,11 +158,8 @@ static struct report_match candidate_of(struct engine *e, const struct index_ent
     if (r->is_external && !is_collected)
         return none;
     const struct span queue = failed_in(e, s);
-    /* A worker knows its queue without the virtual host, project or topic. */
-    const bool is_named = is_in_scope(r, queue) ||
-                          (queue_patterns_match(r->permitted, queue) &&
-                           (is_remote_in_scope(r, queue) || is_named_in_other_case(e, r, queue)));
-    if (!is_named && !(is_collected && is_origin_in_scope(r, &origin, queue)))
+    if (!report_names_queue(e, r, queue) &&
+        !(is_collected && is_origin_in_scope(r, &origin, queue)))
         return none;
     const struct delivery d = delivery_of(e, s, is_collected, r);
     if (d.attempt == 0 || (d.is_amqp && entry->is_shadowed))

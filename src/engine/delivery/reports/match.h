@@ -18,6 +18,7 @@ struct report_match {
     bool is_collected; /* by a source, so that `attempt` stands for all on the other broker */
 };
 
+bool report_names_queue(const struct engine *e, const struct record_report *r, struct span queue);
 /* The index must be up to date for these. */
 bool report_prefetch(struct engine *e, const struct record_report *r);
 struct report_match report_match(struct engine *e, const struct record_report *r);

@@ -2,6 +2,7 @@
 #include "engine/delivery/reports/reports.h"
 
 #include "base/clock.h"
+#include "engine/delivery/reports/acked_failures.h"
 #include "engine/delivery/reports/error_report.h"
 #include "engine/delivery/reports/late_error.h"
 #include "engine/delivery/reports/match.h"
@@ -274,6 +275,7 @@ enum err engine_report_error(struct engine *e, int64_t now, const struct error_r
         const enum err err = store(e, now, r, !can_match, &outcome);
         if (err != OK)
             return err;
+        acked_failures_note_report(e, &r);
     } else if (report_find(&e->st.reports, report_identity(&r)) != NULL) {
         (void)remove_report(e, now, report_identity(&r), REPORT_DUPLICATE);
     }

@@ -69,6 +69,9 @@ static struct cause cause_of(const struct engine *e, const struct queue *q, uint
         c.is_muted = c.group->image.rules.is_muted;
     }
     if (c.retries != NULL && c.retries->queue == q->place) {
+        if (c.retries->has_acked_failures && q->guard != NULL &&
+            q->guard->lost_at > q->objective_state.excess.began_at)
+            c.counts.died_in_excess += deaths_in_excess(q, &c.retries->image, now);
         c.counts.retrying = c.retries->count;
         c.counts.failures = in_window(&c.retries->image, end);
         c.counts.recoveries = window_sum(&c.retries->recoveries, end, HEALTH_WINDOW_MS).events;
@@ -139,7 +142,11 @@ static struct health_facts quick_facts_of(const struct engine *e, const struct q
 struct health_facts failure_facts_of(const struct engine *e, const struct queue *q, int64_t now,
                                      const struct queue_failures *failures) {
     struct health_facts facts = quick_facts_of(e, q, now, failures);
-    facts.has_letters = facts.has_letters && queue_letter_count(&e->st, q) + q->resent > 0;
+    /* No operator can remove a failure that left no letter. */
+    const bool has_loss = q->guard != NULL && q->guard->lost_at != 0 &&
+                          facts.evidence->died_at - q->guard->lost_at < HEALTH_WINDOW_MS;
+    facts.has_letters =
+        facts.has_letters && (has_loss || queue_letter_count(&e->st, q) + q->resent > 0);
     return facts;
 }
 

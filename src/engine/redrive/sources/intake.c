@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "base/number.h"
 #include "engine/delivery/arrival.h"
+#include "engine/delivery/health_notes.h"
 #include "engine/inspect/causes/group_by.h"
 #include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/groups.h"
@@ -226,10 +227,21 @@ static int64_t time_of_death(const struct frame *f, const struct source_item *it
     return is_usable ? item->died_at : f->now;
 }
 
+/* False for the old letters with which a source begins, and for those that an operator has resent or skipped. */
+static bool is_new_failure(const struct frame *f, const struct source_item *item,
+                           const struct plan *p) {
+    if (p->lineage.redrive_count > 0 || f->intake->skipped_by != NULL)
+        return false;
+    return item->died_at > 0 ? f->now - item->died_at < HEALTH_STALL_MS
+                             : source_definition(f->engine, f->name)->has_caught_up;
+}
+
 static uint64_t append_letter(const struct frame *f, const struct source_item *item,
                               const struct plan *p) {
     struct engine *e = f->engine;
     int64_t died_at = time_of_death(f, item);
+    if (is_new_failure(f, item, p))
+        health_note_collected(e, queue_at(&e->st, f->queue->place), f->now);
     uint32_t group = append_cause(f, item, p);
     struct record_message m = {
         .id = e->st.next_id,
