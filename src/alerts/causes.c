@@ -206,7 +206,8 @@ static void select_causes(struct selection *s, int64_t now) {
         .order = kind == ALERT_NEW_GROUP         ? GROUPS_BY_FIRST_SEEN
                  : kind == ALERT_REGRESSED_GROUP ? GROUPS_BY_LAST_SEEN
                                                  : GROUPS_BY_COUNT,
-        .with_empty = alert_is_about_causes(kind) || kind == ALERT_UNHEALTHY,
+        .with_empty =
+            alert_is_about_causes(kind) || kind == ALERT_FAILING || kind == ALERT_UNHEALTHY,
         .with_retrying = true,
         .limit = SIZE_MAX,
     };

@@ -209,7 +209,7 @@ static void open_if_failing(void *ctx, const struct group_view *g) {
 void incidents_open_failing(struct watch *w, size_t i, struct incident_context all, int64_t now) {
     struct failing_search s = {.watch = w, .alert = i, .all = all, .now = now};
     const struct group_query query = {
-        .queue = watch_name(w), .with_retrying = true, .limit = SIZE_MAX};
+        .queue = watch_name(w), .with_empty = true, .with_retrying = true, .limit = SIZE_MAX};
     uint64_t ignored;
     engine_groups(all.engine, now, &query, open_if_failing, &s, &ignored);
 }
@@ -376,9 +376,12 @@ static bool keeps_failing(const struct watch *w, const struct incident *part, st
                           int64_t now) {
     const struct health h = engine_health(e, now, watch_name(w));
     struct group_view g;
+    const bool is_known = engine_group(e, now, part->cause, &g) == OK;
+    if (is_known && g.retrying.is_steady && !g.rules->is_muted)
+        return true;
     if (h.failure_rule == HEALTH_RULE_NONE)
         return h.awaits_success;
-    if (engine_group(e, now, part->cause, &g) != OK)
+    if (!is_known)
         return true; /* a new mask has changed its key */
     /* On a quiet queue, the window may show only another cause of the same outage. */
     return group_is_involved(&g) || h.succeeded_at < MAX(g.last_seen, g.retrying.last_failed_at);

@@ -130,6 +130,7 @@ core_sources += files(
   'inspect/causes/groups.c',
   'inspect/causes/regroup.c',
   'inspect/causes/retry_views.c',
+  'inspect/causes/steady_deaths.c',
   'inspect/late_failure.c',
   'inspect/letter_expiry.c',
   'inspect/letter_facts.c',

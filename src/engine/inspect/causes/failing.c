@@ -1,6 +1,7 @@
 #include "engine/inspect/causes/failing.h"
 
 #include "engine/inspect/causes/retry_views.h"
+#include "engine/inspect/causes/steady_deaths.h"
 #include "engine/inspect/objective_facts.h"
 #include "engine/letters.h"
 #include "model/fingerprint/placeholder.h"
@@ -15,6 +16,7 @@ struct cause {
     uint64_t key;
     const struct group *group;
     const struct retry_cause *retries;
+    bool owns_letters; /* the letters of the group have failed in this queue */
     bool is_muted;
     struct cause_counts counts;
 };
@@ -63,6 +65,7 @@ static struct cause cause_of(const struct engine *e, const struct queue *q, uint
                       .retries = retry_cause_by_key(&e->st, key)};
     if (c.group != NULL &&
         span_equal(group_owner(&e->st, c.group), span_of(q->name, q->name_bytes))) {
+        c.owns_letters = true;
         c.counts.died = in_window(&c.group->image, end);
         c.counts.died_in_excess = deaths_in_excess(q, &c.group->image, now);
         c.counts.allows_no_deaths = q->effective.objectives.dead_share == 0;
@@ -222,40 +225,67 @@ struct queue_failures queue_failures_of(const struct engine *e, const struct que
 
 /* -- its causes -------------------------------------------------------------------------------- */
 
-static struct cause_health judge_cause(const struct cause *c, const struct queue_failures *f,
-                                       int64_t now) {
+static bool may_have_steady_deaths(const struct queue *q, int64_t now) {
+    return q->guard != NULL && !q->effective.objectives.has_dead_share &&
+           now - q->guard->health.died_at < STEADY_SILENCE_MAX_MS;
+}
+
+static bool uses_up_attempts(const struct queue *q, enum reason reason) {
+    return reason == REASON_MAX_RETRIES || reason == REASON_DELIVERY_LIMIT ||
+           reason == REASON_LEASE_EXPIRED ||
+           (reason == REASON_REJECTED && q->effective.retries_rejected);
+}
+
+static struct cause_health judge_involvement(const struct cause *c, const struct queue_failures *f,
+                                             int64_t now) {
     if (f->rule == HEALTH_RULE_NONE || !cause_is_significant(c->counts, f->rule, f->top_weight))
         return (struct cause_health){0};
     const int64_t own = c->retries != NULL ? c->retries->active_since : c->group->image.first_seen;
     const int64_t since = MAX(own, f->since);
-    return (struct cause_health){true, now - since >= HEALTH_HOLD_MS ? since : 0};
+    return (struct cause_health){.is_involved = true,
+                                 .failing_since = now - since >= HEALTH_HOLD_MS ? since : 0};
+}
+
+static struct cause_health judge_cause(const struct queue *q, const struct cause *c,
+                                       const struct queue_failures *f, int64_t now) {
+    struct cause_health h = judge_involvement(c, f, now);
+    if (!c->owns_letters || !may_have_steady_deaths(q, now) ||
+        !uses_up_attempts(q, c->group->image.reason))
+        return h;
+    const struct steady_deaths deaths = steady_deaths_of(&c->group->image, now);
+    h.is_steady = deaths.is_steady;
+    if (h.failing_since == 0)
+        h.failing_since = deaths.failing_since;
+    return h;
 }
 
 struct cause_health cause_health_of(const struct engine *e, const struct queue *q, uint64_t key,
                                     int64_t now) {
     const struct queue_failures f = queue_failures_of(e, q, now);
-    if (f.rule == HEALTH_RULE_NONE)
+    if (f.rule == HEALTH_RULE_NONE && !may_have_steady_deaths(q, now))
         return (struct cause_health){0};
     const struct cause c = cause_of(e, q, key, now);
-    return judge_cause(&c, &f, now);
+    return judge_cause(q, &c, &f, now);
 }
 
 struct failing_count {
+    const struct queue *queue;
+    int64_t now;
     struct queue_failures failures;
     uint64_t count;
 };
 
 static void count_failing(void *ctx, const struct cause *c) {
     struct failing_count *f = ctx;
-    f->count += !c->is_muted && judge_cause(c, &f->failures, f->failures.at).failing_since != 0;
+    f->count += !c->is_muted && judge_cause(f->queue, c, &f->failures, f->now).failing_since != 0;
 }
 
 uint64_t engine_failing_causes(const struct engine *e, int64_t now, struct span queue) {
     const struct queue *q = queue_by_name(&e->st, queue);
     if (q == NULL)
         return 0;
-    struct failing_count f = {.failures = queue_failures_of(e, q, now)};
-    if (f.failures.rule != HEALTH_RULE_NONE)
+    struct failing_count f = {.queue = q, .now = now, .failures = queue_failures_of(e, q, now)};
+    if (f.failures.rule != HEALTH_RULE_NONE || may_have_steady_deaths(q, now))
         each_cause(e, q, now, count_failing, &f);
     return f.count;
 }

@@ -12,7 +12,9 @@ struct queue_failures queue_failures_of(const struct engine *e, const struct que
 struct cause_health {
     bool
         is_involved; /* it has a significant part in the failures of `q`, or would have if it were not muted */
-    int64_t failing_since; /* 0 until it has had that part for HEALTH_HOLD_MS */
+    int64_t
+        failing_since; /* 0 until it has had that part for HEALTH_HOLD_MS, or has many steady deaths */
+    bool is_steady;    /* steady_deaths.h */
 };
 struct cause_health cause_health_of(const struct engine *e, const struct queue *q, uint64_t key,
                                     int64_t now);

@@ -99,7 +99,8 @@ static struct cause find_cause(const struct engine *e, uint64_t key, int64_t now
 
 /* Only then do lists show its failures. A recovered cause can still be opened by its key. */
 static bool is_active(struct cause c) {
-    return c.health.is_involved || (c.retries != NULL && c.retries->count > 0);
+    return c.health.is_involved || c.health.failing_since != 0 ||
+           (c.retries != NULL && c.retries->count > 0);
 }
 
 static void add_deaths(const struct record_group *r, struct group_view *v) {
@@ -152,6 +153,7 @@ static struct group_view brief_of(const struct engine *e, struct cause c,
         .rules = &r->rules,
         .retrying = {.is_involved = c.health.is_involved,
                      .is_failing = c.health.failing_since != 0,
+                     .is_steady = c.health.is_steady,
                      .failing_since = c.health.failing_since,
                      .first_failed_at = r->first_seen,
                      .last_failed_at = r->last_seen},
