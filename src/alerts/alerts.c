@@ -95,7 +95,7 @@ static void sample_deaths(const struct alerts *a, struct watch *w, const struct 
 }
 
 static void save(const struct alerts *a, struct watch *w) {
-    alert_state_save(&w->state, a->service->engine, watch_name(w));
+    alert_state_save(&w->state, a->service->engine, service_now(a->service), watch_name(w));
 }
 
 /* Brings the watch's alerts up to date with the policy and the default. */
@@ -193,8 +193,12 @@ static void sweep(struct alerts *a, int64_t now) {
 }
 
 static bool add_if_alerted(void *ctx, const struct queue_view *q) {
-    if (q->texts->alerts.n > 0 || q->alert_state.n > 0)
-        sample_deaths(ctx, add(ctx, q), q, 0); /* the baseline for the rate */
+    struct alerts *a = ctx;
+    if (q->texts->alerts.n + q->alert_state.n == 0)
+        return true;
+    struct watch *w = add(a, q);
+    alert_state_restore_health(&w->state, q->alert_state, a->service->engine, q->name);
+    sample_deaths(a, w, q, 0); /* the baseline for the rate */
     return true;
 }
 

@@ -393,7 +393,8 @@ static bool stays_unhealthy(const struct watch *w, struct engine *e, int64_t now
     return h.state != HEALTH_HEALTHY || h.awaits_success || h.is_catching_up;
 }
 
-/* A restart loses the evidence of a verdict. Until a message succeeds, unfinished work and dead letters stand in for it. */
+/* The protection stores no evidence, nor does release 0.7 or a server with a full disk.
+ * Until a message succeeds, unfinished work and dead letters stand in for it. */
 static bool awaits_evidence(const struct incident *part, struct engine *e,
                             const struct queue_view *q, int64_t now) {
     const bool needs_evidence = part->kind == ALERT_FAILING || part->kind == ALERT_UNHEALTHY ||
@@ -403,7 +404,7 @@ static bool awaits_evidence(const struct incident *part, struct engine *e,
         return false;
     const bool has_remains = q->ready + q->retrying + q->dead_letters > 0;
     return age < HEALTH_WINDOW_MS ||
-           (has_remains && engine_health(e, now, q->name).succeeded_at == 0) ||
+           (has_remains && engine_health(e, now, q->name).succeeded_at < part->restored_at) ||
            (age < RESTORED_MS && error_continues(e, now, q->name, part->errors.hashes[0],
                                                  MAX(part->restored_at, now - HEALTH_STALL_MS)));
 }

@@ -1,8 +1,11 @@
 #include "alerts/state.h"
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "engine/health.h"
+#include "engine/health_snapshot.h"
 #include "engine/queues.h"
 
 #include <inttypes.h>
@@ -10,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ID_DIGITS = 16 };
+enum { ID_DIGITS = 16, SNAPSHOT_INTERVAL_MS = 15 * 1000 };
 
 void alert_id_put(struct json_writer *w, const char *name, uint64_t id) {
     char text[ID_DIGITS + 1];
@@ -60,6 +63,53 @@ void alert_state_read(struct span json, struct alert_state *ret) {
     json_free(state);
 }
 
+static bool is_about_health(const struct incident *incident) {
+    return incident->kind == ALERT_FAILING || incident->kind == ALERT_UNHEALTHY;
+}
+
+void alert_state_restore_health(struct alert_state *s, struct span json, struct engine *e,
+                                struct span queue) {
+    struct json *state = json_parse_stored(json);
+    s->must_resume = engine_health_restore(e, queue, json_get(state, "health"));
+    json_free(state);
+    for (size_t i = 0; s->must_resume && i < s->count; i++)
+        if (is_about_health(&s->incidents[i]))
+            s->incidents[i].restored_at = 0;
+}
+
+/* While an incident has lost its evidence, a snapshot would tell the next start that the queue has recovered. */
+static bool needs_snapshot(const struct alert_state *s, const struct health *h) {
+    bool is_needed = health_is_bad(h);
+    for (size_t i = 0; i < s->count; i++) {
+        if (is_about_health(&s->incidents[i]) && s->incidents[i].restored_at != 0)
+            return false;
+        is_needed |= is_about_health(&s->incidents[i]);
+    }
+    return is_needed;
+}
+
+/* Marks the state as changed if its snapshot is outdated. Returns true if it needs one. */
+static bool review_snapshot(struct alert_state *s, struct engine *e, int64_t now,
+                            struct span queue) {
+    if (s->must_resume && now > 0) {
+        engine_health_resume(e, now, queue);
+        s->must_resume = false;
+    }
+    if (s->count == 0)
+        return false;
+    const struct health h = engine_health(e, now, queue);
+    const bool is_needed = needs_snapshot(s, &h);
+    const uint64_t parts[] = {h.state, h.rule, h.failure_rule, h.awaits_success, is_needed};
+    const uint64_t verdict = hash64(span_of(parts, sizeof parts), 0);
+    const bool is_old = is_needed && (uint64_t)(now - s->snapshot_at) >= SNAPSHOT_INTERVAL_MS;
+    s->is_changed |= (is_old || verdict != s->verdict) && engine_health_snapshot_fits(e);
+    if (s->is_changed) {
+        s->snapshot_at = now;
+        s->verdict = verdict;
+    }
+    return is_needed;
+}
+
 void alert_state_release(struct alert_state *s) {
     free(s->incidents);
 }
@@ -84,7 +134,7 @@ static size_t write_cursors(const struct alert_state *s, struct json_writer *w) 
 }
 
 /* Leaves `out` empty for an empty state. */
-static void write_state(const struct alert_state *s, struct buf *out) {
+static void write_state(const struct alert_state *s, struct span snapshot, struct buf *out) {
     struct json_writer w;
     json_writer_init(&w, out);
     json_begin(&w, '{');
@@ -112,16 +162,27 @@ static void write_state(const struct alert_state *s, struct buf *out) {
     }
     json_end(&w, ']');
     const size_t cursors = write_cursors(s, &w);
+    if (snapshot.n > 0) {
+        json_name(&w, "health");
+        json_put_raw(&w, snapshot);
+    }
     json_end(&w, '}');
     if (s->snoozed_until == 0 && s->count + cursors == 0)
         buf_clear(out);
 }
 
-void alert_state_save(struct alert_state *s, struct engine *e, struct span queue) {
+void alert_state_save(struct alert_state *s, struct engine *e, int64_t now, struct span queue) {
+    const bool has_snapshot = review_snapshot(s, e, now, queue);
     if (!s->is_changed)
         return;
-    struct buf json = {.max = SIZE_MAX};
-    write_state(s, &json);
+    struct buf json = {.max = SIZE_MAX}, snapshot = {.max = SIZE_MAX};
+    if (has_snapshot) {
+        struct json_writer w;
+        json_writer_init(&w, &snapshot);
+        engine_health_snapshot(e, now, queue, &w);
+    }
+    write_state(s, buf_span(&snapshot), &json);
+    buf_release(&snapshot);
     const enum err err = engine_queue_set_alert_state(e, queue, buf_span(&json));
     s->is_changed = err != OK && err != ERR_NO_QUEUE;
     buf_release(&json);

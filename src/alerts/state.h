@@ -1,5 +1,5 @@
-/* The part of a queue's alerting that survives a restart and a failover: its snooze, its open incidents and
- * the progress of its announcements. The queue's record stores it as JSON. Internal to src/alerts/. Loop thread. */
+/* The part of a queue's alerting that survives a restart and a failover: its snooze, its open incidents with their
+ * evidence, and the progress of its announcements. The queue's record stores it as JSON. Internal to src/alerts/. Loop thread. */
 #pragma once
 
 #include "base/json.h"
@@ -24,7 +24,8 @@ struct incident {
     int64_t since, until;
     /* ALERT_FAILING has a part for each cause, and ALERT_UNHEALTHY for each error. Its `until` is 0 before the first trigger. */
     uint64_t cause;
-    /* Its first review after a start, or TIME_NEVER before that; 0 once its condition has held again. Not durable. */
+    /* Its first review after a start, or TIME_NEVER before that; 0 if its evidence was restored, or its condition has held
+     * again. Not durable. */
     int64_t restored_at;
     int64_t clear_since; /* when its condition ended; 0: it has not. Not durable */
     /* Alerts about these errors may join it until then. Durable only with a `cause`. */
@@ -46,13 +47,20 @@ struct alert_state {
     size_t count;
     struct alert_cursor cursors[ALERTS_MAX]; /* by the index of the alert */
     bool is_changed;                         /* since it was last saved */
+    /* Of the queue's health (engine/health_snapshot.h): */
+    int64_t snapshot_at;
+    uint64_t verdict; /* a hash of the one that was last saved */
+    bool must_resume;
 };
 
 /* Ignores what it does not understand. */
 void alert_state_read(struct span json, struct alert_state *ret);
+/* Gives the engine the evidence in the same JSON. Only at the server's start. */
+void alert_state_restore_health(struct alert_state *s, struct span json, struct engine *e,
+                                struct span queue);
 void alert_state_release(struct alert_state *s);
 /* Stores a changed state. While the disk is full, or a node of the cluster is too old, it stays changed. */
-void alert_state_save(struct alert_state *s, struct engine *e, struct span queue);
+void alert_state_save(struct alert_state *s, struct engine *e, int64_t now, struct span queue);
 
 void alert_state_snooze(struct alert_state *s, int64_t until);
 /* The result is valid until the next addition or removal. */

@@ -64,6 +64,7 @@ core_sources += files(
   'admin/happened.c',
   'admin/health.c',
   'admin/health_review.c',
+  'admin/health_snapshot.c',
   'admin/import.c',
   'admin/letter_upgrade.c',
   'admin/policy_removals.c',

@@ -199,6 +199,17 @@ static enum late_reason late_reason_of(const struct health_facts *f) {
     return f->is_limited ? LATE_LIMITED : LATE_BACKLOG;
 }
 
+/* A stall from before a restart lasts until a worker takes a message or, if the workers hung, finishes one. */
+static struct health judge_stored_stall(const struct health_facts *f) {
+    const struct health_evidence *ev = f->evidence;
+    const struct stored_verdict *s = &ev->stored;
+    if (f->waiting_since <= s->absent_since && evidence_active_at(ev) <= s->active_at)
+        return verdict(HEALTH_STALLED, HEALTH_RULE_ABSENT, s->absent_since, f->ready);
+    if (f->waiting_since <= s->hung_since && MAX(ev->succeeded_at, ev->failed_at) <= s->active_at)
+        return verdict(HEALTH_STALLED, HEALTH_RULE_HUNG, s->hung_since, f->ready);
+    return (struct health){0};
+}
+
 static struct health judge_stall(const struct health_facts *f) {
     if (f->objectives.late_since != 0)
         return verdict(HEALTH_STALLED, HEALTH_RULE_LATE, f->objectives.late_since, f->ready);
@@ -207,15 +218,16 @@ static struct health judge_stall(const struct health_facts *f) {
     if (f->absent_since != 0 && f->now - f->absent_since >= HEALTH_STALL_MS)
         return verdict(HEALTH_STALLED, HEALTH_RULE_ABSENT, f->absent_since, f->ready);
     const struct health_evidence *ev = f->evidence;
-    const int64_t active_at = MAX(ev->delivered_at, MAX(ev->succeeded_at, ev->failed_at));
+    const int64_t active_at = evidence_active_at(ev);
     /* The times of the claims from before a restart are known once their leases have been extended. */
     const bool is_known = active_at != 0 && f->now - f->started_at >= HEALTH_WINDOW_MS;
     const int64_t progress_at = MAX(is_known ? active_at : f->started_at, f->waiting_since);
     if (f->processing > 0 && f->now - progress_at >= MAX(HEALTH_STALL_MS, f->attempt_ms))
         return verdict(HEALTH_STALLED, HEALTH_RULE_HUNG, progress_at, f->ready);
-    if (health_falls_behind(f))
+    const struct health stored = judge_stored_stall(f);
+    if (stored.rule == HEALTH_RULE_NONE && health_falls_behind(f))
         return verdict(HEALTH_STALLED, HEALTH_RULE_SLOW, f->waiting_since, f->ready);
-    return (struct health){0};
+    return stored;
 }
 
 /* The worst state wins. A pause, and then the absence of workers, hide the inferred rules, but no objective. */

@@ -108,7 +108,7 @@ struct health {
     bool lacks_memory;            /* of HEALTH_RULE_REFUSED */
     bool is_muted;                /* its failures would be harmful */
     bool awaits_success;  /* its failures are too old for a verdict, but nothing shows a recovery */
-    int64_t succeeded_at; /* 0 if no message has since the server started */
+    int64_t succeeded_at; /* 0 if no success is known */
     uint64_t messages, died; /* that are affected; and of those in the window */
     uint64_t message_id;     /* of HEALTH_RULE_LOOP */
     bool is_crash;

@@ -78,6 +78,10 @@ struct outcome_counts evidence_counts(const struct health_evidence *ev, int64_t 
     return sum;
 }
 
+int64_t evidence_active_at(const struct health_evidence *ev) {
+    return MAX(ev->delivered_at, MAX(ev->succeeded_at, ev->failed_at));
+}
+
 /* -- signals ----------------------------------------------------------------------------------- */
 
 /* `since` applies only if the signal is new or has lapsed. */
@@ -87,6 +91,19 @@ static void confirm(struct health_signal *s, bool is_on, int64_t since, int64_t 
     s->confirmed_at = now;
     if (s->due_at == 0 && now - s->since >= HEALTH_HOLD_MS)
         s->due_at = now;
+}
+
+static void renew(struct health_signal *s, int64_t stopped_at, int64_t now) {
+    if (signal_is_on(s, stopped_at))
+        s->confirmed_at = now;
+}
+
+void evidence_resume(struct health_evidence *ev, int64_t now) {
+    if (!ev->stored.has_failures)
+        return;
+    renew(&ev->loop.signal, ev->stored.active_at, now);
+    for (size_t i = 0; ev->suspects != NULL && i <= HEALTH_SUSPECTS; i++)
+        renew(&ev->suspects[i].signal, ev->stored.active_at, now);
 }
 
 /* -- harm -------------------------------------------------------------------------------------- */

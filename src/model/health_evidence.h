@@ -1,4 +1,4 @@
-/* The recent outcomes of one queue, from which model/health.h judges it (docs/design/health.md#evidence). Bounded and not durable.
+/* The recent outcomes of one queue, from which model/health.h judges it (docs/design/health.md#evidence). Bounded, and stored only with an open alert.
  * Pure functions; one owner. Zeros are the initial state.
  *
  * Thresholds are compared when a failure arrives, so a success costs a few increments, and an idle queue nothing. */
@@ -89,6 +89,14 @@ struct failure_loop {
     int64_t blocking_since; /* others have been ready, and none has succeeded; or 0 */
 };
 
+/* The parts of the verdict before a restart that the outcomes do not show. A time is 0 if its rule did not apply. */
+struct stored_verdict {
+    int64_t absent_since, hung_since;
+    int64_t active_at; /* evidence_active_at */
+    bool has_failures; /* a rule about them applied */
+};
+
+/* engine/admin/health_snapshot.c lists the members that a restart keeps. */
 struct health_evidence {
     struct outcome_counts buckets[HEALTH_BUCKETS];
     int64_t bucket_at; /* the start of the newest */
@@ -105,6 +113,8 @@ struct health_evidence {
     struct failure_streak streak;
     struct failure_surge surge;
     struct failure_loop loop;
+    bool is_restored;
+    struct stored_verdict stored;
     uint64_t blocker_id; /* the ordered message that has last failed after several attempts, or 0 */
     struct health_suspect
         *suspects; /* from the first failure on: HEALTH_SUSPECTS, and one for the protection */
@@ -156,6 +166,11 @@ void evidence_note_stored_harm(struct health_evidence *ev, struct health_moment 
 /* A message that had failed several times before the server started. */
 void evidence_note_stored(struct health_evidence *ev, int64_t now, uint64_t id);
 
+/* Renews the restored signals that only further failures sustain, because none could arrive without a server. */
+void evidence_resume(struct health_evidence *ev, int64_t now);
+
+/* The time of the last delivery or outcome, or 0. */
+int64_t evidence_active_at(const struct health_evidence *ev);
 struct outcome_counts evidence_counts(const struct health_evidence *ev, int64_t now);
 
 static inline bool signal_is_due(const struct health_signal *s, int64_t now) {

@@ -172,6 +172,8 @@ void health_note_stored(struct engine *e, const struct slot *s, int64_t now) {
         return;
     struct queue *q = queue_at(&e->st, s->queue);
     struct health_evidence *ev = &guard_of(q)->health;
+    if (ev->is_restored)
+        return;
     /* Bad messages with long backoffs may have accumulated over days. */
     if (!s->is_resent && x->next_at < now + HEALTH_WINDOW_MS)
         evidence_note_stored_harm(ev, moment_of(q, MAX(now, ev->bucket_at)));

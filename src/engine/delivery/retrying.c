@@ -140,6 +140,15 @@ static void remember_id(struct retry_cause *c, uint64_t id) {
     c->recent_next = (c->recent_next + 1) % RECENT_IDS_MAX;
 }
 
+/* True if it may have been in another queue. */
+static bool may_be_foreign(struct engine *e, const struct slot *s) {
+    if (slot_letter(&e->st, s) != NULL || !message_prefetch(e, s, PREFETCH_RECORD))
+        return true;
+    struct record_message m;
+    read_message_but(e, s, 0, &e->keys, &m);
+    return m.origin.n + m.first_origin.n + m.trail.n > 0;
+}
+
 /* Returns the cause, or NULL. */
 static struct retry_cause *sort(struct engine *e, const struct slot *s,
                                 const struct record_event *failure, enum reason reason) {
@@ -162,6 +171,7 @@ static struct retry_cause *sort(struct engine *e, const struct slot *s,
         group_count_death(&c->image, failure->at, need_version(c, version));
         c->arrivals += slot_retry_cause(&e->st, s) != c;
         remember_id(c, s->id);
+        c->has_foreign_messages = c->has_foreign_messages || may_be_foreign(e, s);
     }
     if (s->state != STATE_SUCCEEDED)
         slot_set_retry_cause(&e->st, slot_at(&e->st, slot_find(&e->st, s->id)),

@@ -428,10 +428,22 @@ bool mask_prefetch_causes(struct engine *e, const struct queue *q) {
     return is_cached;
 }
 
+/* The mask of `q` also applies to messages that have left it, and to the causes of the queues whose dead letters it receives. */
+static void invalidate_retry_causes(struct engine *e, const struct queue *q) {
+    retry_causes_invalidate(&e->st, q);
+    for (struct retry_cause *c = NULL; (c = retry_cause_next(&e->st, NULL, c));) {
+        const struct queue *home = queue_at(&e->st, c->queue);
+        if (c->has_foreign_messages ||
+            !mask_destinations_each(e, span_of(home->name, home->name_bytes), is_other_queue,
+                                    (void *)(uintptr_t)q))
+            retry_cause_invalidate(&e->st, c);
+    }
+}
+
 enum err mask_stored_causes(struct engine *e, const struct queue *q) {
     enum err err = OK;
     size_t read_bytes = 0;
-    retry_causes_invalidate(&e->st, NULL); /* its messages may be retrying in any queue */
+    invalidate_retry_causes(e, q);
     for (uint32_t i = 1; i <= e->st.group_count && err == OK; i++) {
         const struct group *g = e->st.groups[i];
         if (g == NULL || g->position == 0 || has_fixed_title(g))

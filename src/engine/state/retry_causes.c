@@ -115,6 +115,19 @@ static uint32_t take_position(struct engine_state *st) {
     return i;
 }
 
+/* A cause that is sorted again under the same key continues its history. */
+static void inherit_history(struct retry_cause *c) {
+    const struct retry_cause *old = c->next_of_queue;
+    while (old != NULL && old->image.key != c->image.key)
+        old = old->next_of_queue;
+    if (old == NULL)
+        return;
+    c->active_since = old->active_since;
+    c->recoveries = old->recoveries;
+    c->image.first_seen = old->image.first_seen;
+    c->image.last_seen = old->image.last_seen;
+}
+
 struct retry_cause *retry_cause_new(struct engine_state *st, struct queue *q,
                                     const struct record_group *image) {
     const uint32_t position = take_position(st);
@@ -127,6 +140,7 @@ struct retry_cause *retry_cause_new(struct engine_state *st, struct queue *q,
                               .image = *image,
                               .recent_ids.max = SIZE_MAX};
     group_keep_texts(&c->image, &c->texts);
+    inherit_history(c);
     q->first_retry_cause = st->retries.items[position] = c;
     hash_table_add(&st->retries.by_key, &c->by_key, image->key);
     return c;
@@ -149,12 +163,15 @@ void retry_cause_free(struct engine_state *st, struct retry_cause *c) {
     destroy(c);
 }
 
+void retry_cause_invalidate(struct engine_state *st, struct retry_cause *c) {
+    c->is_stale = true;
+    st->retries.unsorted += c->count;
+}
+
 void retry_causes_invalidate(struct engine_state *st, const struct queue *scope) {
     memset(st->retries.shapes, 0, sizeof st->retries.shapes);
-    for (struct retry_cause *c = NULL; (c = retry_cause_next(st, scope, c));) {
-        c->is_stale = true;
-        st->retries.unsorted += c->count;
-    }
+    for (struct retry_cause *c = NULL; (c = retry_cause_next(st, scope, c));)
+        retry_cause_invalidate(st, c);
 }
 
 void retry_causes_release(struct engine_state *st) {

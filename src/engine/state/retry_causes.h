@@ -76,6 +76,6 @@ struct retry_cause *retry_cause_new(struct engine_state *st, struct queue *q,
 void retry_cause_free(struct engine_state *st, struct retry_cause *c); /* it has no messages */
 /* Has the retrying messages of `scope`, or of all queues, sorted again. */
 void retry_causes_invalidate(struct engine_state *st, const struct queue *scope);
-/* The same for the causes to which the mask of `q` may apply. */
-void retry_causes_invalidate_masked(struct engine_state *st, const struct queue *q);
+/* The same for one current cause. */
+void retry_cause_invalidate(struct engine_state *st, struct retry_cause *c);
 void retry_causes_release(struct engine_state *st);

@@ -21,7 +21,7 @@ struct cause {
     struct cause_counts counts;
 };
 
-static uint64_t in_window(const struct record_group *r, int64_t now) {
+uint64_t group_count_in_window(const struct record_group *r, int64_t now) {
     uint64_t sum = 0;
     const int64_t first = MAX(0, (now - HEALTH_WINDOW_MS) / MINUTE_MS + 1);
     for (int64_t at = MAX(first, r->minute_at - GROUP_MINUTES + 1);
@@ -66,7 +66,7 @@ static struct cause cause_of(const struct engine *e, const struct queue *q, uint
     if (c.group != NULL &&
         span_equal(group_owner(&e->st, c.group), span_of(q->name, q->name_bytes))) {
         c.owns_letters = true;
-        c.counts.died = in_window(&c.group->image, end);
+        c.counts.died = group_count_in_window(&c.group->image, end);
         c.counts.died_in_excess = deaths_in_excess(q, &c.group->image, now);
         c.counts.allows_no_deaths = q->effective.objectives.dead_share == 0;
         c.is_muted = c.group->image.rules.is_muted;
@@ -76,7 +76,7 @@ static struct cause cause_of(const struct engine *e, const struct queue *q, uint
             q->guard->lost_at > q->objective_state.excess.began_at)
             c.counts.died_in_excess += deaths_in_excess(q, &c.retries->image, now);
         c.counts.retrying = c.retries->count;
-        c.counts.failures = in_window(&c.retries->image, end);
+        c.counts.failures = group_count_in_window(&c.retries->image, end);
         c.counts.recoveries = window_sum(&c.retries->recoveries, end, HEALTH_WINDOW_MS).events;
         c.is_muted = retrying_rules(e, c.retries)->is_muted;
     }

@@ -21,3 +21,5 @@ struct cause_health cause_health_of(const struct engine *e, const struct queue *
 
 /* The time since which the breaker has not been closed. */
 int64_t circuit_open_since(const struct queue *q);
+/* The deaths or failures of a cause in the window that ends at `now`. */
+uint64_t group_count_in_window(const struct record_group *r, int64_t now);

@@ -1,0 +1,29 @@
+"""A new leader keeps the verdict and the cause of a queue with an open alert."""
+import json
+
+from lib.client import Client
+from lib.source_client import wait_for
+from lib.traffic import pager
+from lib.webhooks import Endpoint
+
+
+def test_the_verdict_survives_a_failover(new_cluster):
+    cluster = new_cluster("--alerts-private")
+    cluster.init()
+    cluster.start()
+    with Endpoint(status=202) as endpoint:
+        first = cluster.leader()
+        client = Client(first, timeout=90)
+        wait_for(lambda: client.put("/queues/orders", {"alerts": [pager(endpoint, "unhealthy")]}).status == 201)
+        for _ in range(12):
+            client.queue("orders").dead()
+        wait_for(lambda: client.get("/queues/orders") and endpoint.received)
+        wait_for(lambda: client.queue("nixie.alerts").info()["counts"]["succeeded"] == 1)
+        before = client.queue("orders").info()["health"]
+        assert before["state"] == "failing" and before["cause"]
+
+        first.kill()
+        client = Client(cluster.wait_for_leader(other_than=first), timeout=90)
+        assert client.queue("orders").info()["health"] == before
+        assert b'nixie_queue_failing_causes{queue="orders"} 1' in client.raw("GET", "/metrics").body
+        assert [json.loads(request.body)["event_action"] for request in endpoint.received] == ["trigger"]
