@@ -6,7 +6,7 @@ import time
 import urllib.parse
 
 from .rabbitmq import RabbitMQ
-from .server import Server
+from .server import NIXIE, Server
 
 PEER = os.environ.get("PEER", "nixie")
 
@@ -38,7 +38,7 @@ class NixieBroker(Server):
         raise AssertionError(f"no line `listening amqp ADDR:PORT` within {timeout} s: {self.stdout!r}")
 
     def request(self, method, path, body=None):
-        connection = http.client.HTTPConnection(self.host, self.port, timeout=10)
+        connection = http.client.HTTPConnection(self.host, self.port, timeout=120 if "asan" in NIXIE else 10)
         try:
             connection.request(method, path, None if body is None else json.dumps(body), {"Content-Type": "application/json"})
             reply = connection.getresponse()
