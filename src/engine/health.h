@@ -16,6 +16,7 @@ struct objective_view {
     int64_t oldest_due_ms; /* the time for which its oldest unfinished message has been due */
     struct finish_counts last_hour;
     double excess; /* in messages */
+    bool misses_finish_time, misses_dead_share;
 };
 /* Zeros for a missing or deleted queue. */
 struct objective_view engine_objectives(const struct engine *e, int64_t now, struct span queue);

@@ -15,6 +15,10 @@ struct objectives {
     bool is_default; /* from the setting `objectives-default` */
 };
 
+static inline bool objectives_are_set(const struct objectives *o) {
+    return o->finish_ms != 0 || o->has_dead_share;
+}
+
 void objectives_check(const struct json *value, struct field_errors *errors);
 /* `value` has passed that check, or is NULL. */
 struct objectives objectives_read(const struct json *value);

@@ -85,7 +85,9 @@ struct objective_view engine_objectives(const struct engine *e, int64_t now, str
     const struct oldest_due oldest = queue_oldest_due(&e->st, q);
     struct objective_view view = {.declared = facts.declared,
                                   .oldest_due_ms = oldest_due_age_ms(&oldest, now),
-                                  .excess = (double)facts.excess.amount / EXCESS_PER_LETTER};
+                                  .excess = (double)facts.excess.amount / EXCESS_PER_LETTER,
+                                  .misses_finish_time = facts.late_since != 0,
+                                  .misses_dead_share = facts.excess.failing_since != 0};
     if (q->guard != NULL)
         view.last_hour = finish_window_sum(&q->guard->finishes, now);
     return view;

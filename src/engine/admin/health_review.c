@@ -35,7 +35,7 @@ static void store_objective_state(struct engine *e, struct queue *q, struct time
     struct record_queue r = queue_image(q);
     struct buf storage = {.max = SIZE_MAX};
     objective_state_set(&r, &state, &storage);
-    if (log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(&r)))
+    if (log_has_room(e->log, LOG_USE_ALERT, queue_bytes(&r)))
         emit_queue(e, &r);
     q->objective_state = current; /* with the counts that were left out */
     buf_release(&storage);

@@ -6,6 +6,8 @@
 
 #include <sys/param.h>
 
+enum { SKIPPED_LETTERS_MAX = 16 };
+
 /* -- one message ------------------------------------------------------------------------------- */
 
 uint32_t due_second_of(int64_t at) {
@@ -126,7 +128,7 @@ static bool needs_node(const struct slot *s, const struct extra *x) {
         return true;
     if (slot_set(s) == SET_WAITING && !x->is_retry) /* a delayed message is added when it is due */
         return x->due_second < due_second_of(x->next_at);
-    return slot_set(s) != SET_READY || slot_lane(s) != LANE_NEW;
+    return slot_set(s) != SET_READY || slot_lane(s) != LANE_NEW || x->letter != 0;
 }
 
 static enum due_stage stage_of(const struct engine_state *st, const struct slot *s,
@@ -174,10 +176,15 @@ struct oldest_due queue_oldest_due(const struct engine_state *st, const struct q
         if (first != 0)
             oldest.at[stage] = st->due_seconds.nodes[first].second * INT64_C(1000);
     }
-    /* D3: the first message of each priority. */
+    /* D3: the first new message of each priority. Behind many letters, it counts as due since they arrived. */
+    unsigned skipped = 0;
     uint32_t i = set_first(st, q, SET_READY);
     while (i != 0 && slot_lane(slot_at(st, i)) == LANE_NEW) {
         const struct slot *s = slot_at(st, i);
+        if (slot_extra(st, s)->has_due_node && skipped++ < SKIPPED_LETTERS_MAX) {
+            i = set_after(st, q, SET_READY, slot_line(s), slot_arrival(st, s));
+            continue;
+        }
         const int64_t due_at = slot_due_at(st, s);
         if (oldest.at[DUE_READY] == 0 || due_at < oldest.at[DUE_READY])
             oldest.at[DUE_READY] = due_at;

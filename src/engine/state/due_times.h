@@ -4,8 +4,8 @@
  * D1 A message becomes due when it arrives in a queue, or when its delay ends. A postponement and a redrive set a new time; claims,
  *    retries and returns keep it.
  * D2 A message without an `extra` has not changed since it became due.
- * D3 The ready messages of LANE_NEW are ordered by their arrival, so they need no index. Every other due message is counted in its
- *    queue's tree for its stage, which has one node for each second. */
+ * D3 The ready messages of LANE_NEW are ordered by their arrival, so they need no index, unless they have been letters. Every other
+ *    due message is counted in its queue's tree for its stage, which has one node for each second. */
 #pragma once
 
 #include "log/record.h"

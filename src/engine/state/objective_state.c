@@ -64,6 +64,7 @@ void queue_apply_objective_state(struct queue *q, const struct record_queue *r) 
 void queue_compile_objectives(struct engine_state *st, struct queue *q) {
     const struct json *own = policy_extension(q->extensions, "objectives");
     q->effective.objectives = own != NULL ? objectives_read(own) : st->default_objectives;
+    st->has_had_dead_share |= q->effective.objectives.has_dead_share;
     if (q->effective.objectives.has_dead_share && q->guard != NULL)
         evidence_declare_dead_share(&q->guard->health);
     if (q->objective_state.late_since != 0 || q->objective_state.excess.died_at != 0)

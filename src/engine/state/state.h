@@ -541,6 +541,7 @@ struct engine_state {
     uint64_t hash_seed;
     bool protects_by_default;             /* not durable */
     struct objectives default_objectives; /* the same */
+    bool has_had_dead_share;              /* in any queue */
     struct due_seconds due_seconds;
     struct queue_numbers changed_health; /* see queue_note_health */
     struct footprint footprint;

@@ -1,5 +1,6 @@
 #include "engine/store/excess_notes.h"
 
+#include "engine/store/read.h"
 #include "model/policy/policy_removal.h"
 
 void excess_count_finish(struct engine *e, struct queue *q, int64_t now, bool is_death) {
@@ -20,13 +21,27 @@ void excess_count_other_successes(struct queue *q, int64_t now, uint64_t count) 
     q->objective_state.excess.minute.finished += count;
 }
 
+/* An edited copy, and a letter that was sent to another queue, have left their cause. */
+static struct queue *origin_of_resent(struct engine *e, const struct slot *s) {
+    struct buf storage = {.max = SIZE_MAX};
+    struct record_message m;
+    read_message_head(e, s, &storage, &m);
+    struct queue *q = m.origin.n > 0 ? queue_by_name(&e->st, m.origin) : queue_at(&e->st, s->queue);
+    buf_release(&storage);
+    return q;
+}
+
 /* The queue in which the letter failed, if that has a `dead_share`; otherwise NULL. */
-static struct queue *counting_queue(const struct engine *e, const struct slot *s) {
+static struct queue *counting_queue(struct engine *e, const struct slot *s) {
     const struct letter *l = slot_letter(&e->st, s);
     /* One copy stands for a failure, and an edited copy for its original. */
-    if (l == NULL || l->group == 0 || l->is_spare || l->edited_to != 0)
+    if (l == NULL || l->is_spare || l->edited_to != 0)
         return NULL;
-    struct queue *q = queue_by_name(&e->st, group_owner(&e->st, group_at(&e->st, l->group)));
+    struct queue *q = NULL;
+    if (l->group != 0)
+        q = queue_by_name(&e->st, group_owner(&e->st, group_at(&e->st, l->group)));
+    else if (s->is_resent)
+        q = origin_of_resent(e, s);
     return q != NULL && q->effective.objectives.has_dead_share ? q : NULL;
 }
 
@@ -50,6 +65,8 @@ static void count_undone_discard(struct engine *e, const struct slot *s, int64_t
 static bool is_successful_redrive(const struct slot *s, const struct record_state *r) {
     if (r->event.event != EVENT_SUCCEEDED || r->job_outcome == JOB_OUTCOME_UNVERIFIED)
         return false;
+    if (s->behind && r->job_was == JOB_PART_NONE) /* its job awaits other copies of a fan-out */
+        return false;
     /* A message that its consumer has republished has passed its count of redrives on. */
     return (s->is_resent || r->image.letter.is_outbound) && r->image.letter.redrive_count > 0;
 }
@@ -59,7 +76,7 @@ static bool is_discard_by_operator(const struct record_event *event) {
 }
 
 void excess_count_change(struct engine *e, const struct record_state *r) {
-    if (!r->image.has_letter)
+    if (!r->image.has_letter || !e->st.has_had_dead_share)
         return;
     const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->id));
     if (is_discard_by_operator(&r->event) || is_successful_redrive(s, r))
@@ -69,7 +86,7 @@ void excess_count_change(struct engine *e, const struct record_state *r) {
 }
 
 void excess_count_removal(struct engine *e, const struct record_gone *r) {
-    if (r->cause != GONE_PURGED && r->cause != GONE_CLEARED)
+    if (!e->st.has_had_dead_share || (r->cause != GONE_PURGED && r->cause != GONE_CLEARED))
         return;
     for (uint32_t i = 0; i < r->count; i++)
         count_resolved(e, slot_at(&e->st, slot_find(&e->st, r->ids[i])));

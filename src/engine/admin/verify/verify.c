@@ -124,7 +124,13 @@ struct recount {
     uint64_t bytes[STATE_COUNT];
     uint64_t ready, ready_bytes, live_bytes, succeeded_bytes, messages, timers, crowded;
     uint64_t finished_payload_bytes, ready_resent, delayed;
+    uint32_t first_due_second; /* of the messages that are not waiting for it; 0 = none */
 };
+
+static void take_earlier(uint32_t *first_second, int64_t due_at) {
+    if (due_at != 0 && (*first_second == 0 || due_second_of(due_at) < *first_second))
+        *first_second = due_second_of(due_at);
+}
 
 static bool verify_set(const struct engine *e, const struct queue *q, enum set set,
                        struct recount *r, const struct complaint *c) {
@@ -151,6 +157,8 @@ static bool verify_set(const struct engine *e, const struct queue *q, enum set s
         r->live_bytes += bytes;
         r->succeeded_bytes += slot_is_succeeded(s) ? bytes : 0;
         r->messages++;
+        if (set != SET_WAITING || x->has_due_node)
+            take_earlier(&r->first_due_second, slot_due_at(&e->st, s));
         r->timers += x->timer != 0;
         r->crowded += s->crowd != CROWD_NONE;
         i = set_after(&e->st, q, set, slot_line(s), slot_arrival(&e->st, s));
@@ -173,6 +181,13 @@ static bool verify_queue(const struct engine *e, const struct queue *q, struct r
     if (r.ready != q->ready || r.ready_resent != q->ready_resent || r.delayed != q->delayed ||
         r.ready_bytes != q->ready_bytes || memcmp(r.bytes, q->bytes, sizeof r.bytes) != 0)
         return complain(c, "queue %.*s: ready or bytes are counted wrong", (int)q->name_bytes,
+                        q->name);
+    const struct oldest_due oldest = queue_oldest_due(&e->st, q);
+    uint32_t indexed = 0;
+    for (int stage = 0; stage < DUE_STAGES; stage++)
+        take_earlier(&indexed, oldest.at[stage]);
+    if (indexed != 0 && (r.first_due_second == 0 || indexed < r.first_due_second))
+        return complain(c, "queue %.*s: no message has its oldest due time", (int)q->name_bytes,
                         q->name);
     struct queue_view v = {.ledger = q->ledger};
     memcpy(v.count, q->count, sizeof v.count);
