@@ -47,6 +47,7 @@ core_sources += files(
   'admin/mask_findings.c',
   'admin/metrics.c',
   'admin/metrics_server.c',
+  'admin/objective_metrics.c',
   'admin/repair.c',
   'admin/scrub_report.c',
   'admin/server_findings.c',

@@ -10,6 +10,7 @@
 #include "api/queues/queue_document.h"
 #include "api/sources/origin_json.h"
 #include "base/clock.h"
+#include "engine/health.h"
 #include "model/content/content.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/metadata/trace.h"
@@ -486,6 +487,36 @@ static void put_health(struct json_writer *w, const struct health *h, struct spa
     buf_release(&reason);
 }
 
+static void put_double_or_null(struct json_writer *w, const char *name, bool is_set, double value) {
+    json_name(w, name);
+    if (is_set)
+        json_put_double(w, value);
+    else
+        json_put_null(w);
+}
+
+static void put_objectives(struct json_writer *w, const struct objective_view *v) {
+    const struct objectives *declared = &v->declared;
+    const struct finish_counts hour = v->last_hour;
+    json_name(w, "objectives");
+    json_begin(w, '{');
+    view_number_or_null(w, "finish_seconds", (uint64_t)declared->finish_ms / 1000);
+    view_number(w, "oldest_unfinished_seconds", (uint64_t)v->oldest_due_ms / 1000);
+    put_double_or_null(w, "dead_share", declared->has_dead_share, declared->dead_share);
+    put_double_or_null(w, "dead_share_last_hour", hour.finished > 0,
+                       hour.died > 0 ? (double)hour.died / (double)hour.finished : 0);
+    put_double_or_null(w, "excess", declared->has_dead_share, v->excess);
+    json_name(w, "missed");
+    json_begin(w, '[');
+    if (v->misses_finish_time)
+        json_put_str(w, "finish_seconds");
+    if (v->misses_dead_share)
+        json_put_str(w, "dead_share");
+    json_end(w, ']');
+    view_flag(w, "default", declared->is_default && objectives_are_set(declared));
+    json_end(w, '}');
+}
+
 void view_queue(const struct queue_view *q, const struct queue_more *more, struct json_writer *w) {
     json_begin(w, '{');
     view_text(w, "queue", q->name);
@@ -501,6 +532,8 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
     }
     if (more->health != NULL)
         put_health(w, more->health, more->health_error);
+    if (more->objectives != NULL)
+        put_objectives(w, more->objectives);
     put_counts(w, q);
     if (q->retrying > 0)
         view_number(w, "retrying", q->retrying);

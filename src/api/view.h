@@ -30,8 +30,9 @@ void view_health_reason(const struct health *h, struct span error, struct buf *o
 
 /* What is told of a queue beside its view. */
 struct queue_more {
-    const struct health *health; /* may be NULL */
-    struct span health_error;    /* engine_health_error */
+    const struct health *health;             /* may be NULL */
+    struct span health_error;                /* engine_health_error */
+    const struct objective_view *objectives; /* may be NULL */
     uint64_t failing_causes;
     struct span default_alerts;         /* JSON; empty unless the server's default applies */
     int64_t snoozed_until;              /* its alerts; 0 = they are not */
@@ -46,7 +47,8 @@ struct queue_more {
 void view_queue(const struct queue_view *q, const struct queue_more *more, struct json_writer *w);
 struct queue_options {
     bool has_no_policy;
-    bool with_failing; /* which a restart may change, unlike the rest */
+    bool with_failing;    /* which a restart may change, unlike the rest */
+    bool with_objectives; /* even if it declares none; its figures change with time */
 };
 /* The same, with all that the service knows of it. (queues.c) */
 void view_whole_queue(struct service *s, const struct principal *p, int64_t now,

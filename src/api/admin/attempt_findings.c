@@ -55,21 +55,41 @@ static void find_failing_causes(struct engine *e, int64_t now, struct span queue
                       &total);
 }
 
+static const char *health_fix(const struct health *h) {
+    static const char *const late_fixes[] = {
+        [LATE_PAUSED] = "resume the queue",
+        [LATE_NO_WORKER] = "start a worker",
+        [LATE_LIMITED] = "raise that limit, or the objective",
+        [LATE_BACKLOG] = "add workers",
+        [LATE_BLOCKED] = "unpark the key, or redrive or discard the letter that blocks it",
+        [LATE_RUNNING] = "restart its worker, and set max_attempt_seconds",
+        [LATE_RETRYING] = "nixie groups --retrying shows the causes"};
+    if (h->rule == HEALTH_RULE_LATE)
+        return late_fixes[h->late_reason];
+    if (h->rule == HEALTH_RULE_HUNG)
+        return "restart the workers, and set max_attempt_seconds";
+    if (h->rule == HEALTH_RULE_SLOW)
+        return "add workers";
+    if (h->rule == HEALTH_RULE_SUSPECT)
+        return "repair it, stop it or roll it back";
+    if (h->rule == HEALTH_RULE_LOOP)
+        return "nixie show has its attempts; max_deliveries ends such loops";
+    if (h->rule == HEALTH_RULE_DEAD_SHARE)
+        return "fix the cause that nixie groups shows, and redrive or discard the letters";
+    return "nixie groups --retrying shows the causes";
+}
+
 /* The verdicts that no other check reports. */
 static void find_bad_health(struct engine *e, int64_t now, struct span queue, doctor_found *found,
                             void *ctx) {
     const struct health h = engine_health(e, now, queue);
     const bool has_own_check =
         h.rule == HEALTH_RULE_ABSENT || h.rule == HEALTH_RULE_GONE ||
+        h.rule == HEALTH_RULE_REFUSED ||
         (h.state == HEALTH_FAILING && engine_failing_causes(e, now, queue) > 0);
     if (!health_is_bad(&h) || has_own_check)
         return;
-    const char *fix =
-        h.rule == HEALTH_RULE_HUNG      ? "restart the workers, and set max_attempt_seconds"
-        : h.rule == HEALTH_RULE_SLOW    ? "add workers"
-        : h.rule == HEALTH_RULE_SUSPECT ? "repair it, stop it or roll it back"
-        : h.rule == HEALTH_RULE_LOOP ? "nixie show has its attempts; max_deliveries ends such loops"
-                                     : "nixie groups --retrying shows the causes";
+    const char *fix = health_fix(&h);
     struct buf fact = {.max = SIZE_MAX};
     buf_printf(&fact, "%s for %" PRId64 " s: ", health_state_name(h.state), (now - h.since) / 1000);
     view_health_reason(&h, engine_health_error(e, &h), &fact);

@@ -5,6 +5,7 @@
 
 #include "api/access.h"
 #include "api/admin/credential_report.h"
+#include "api/admin/objective_metrics.h"
 #include "api/admin/source_metrics.h"
 #include "api/front.h"
 #include "engine/health.h"
@@ -36,6 +37,7 @@ struct numbers {
     int64_t keep_dead_ms;
     uint64_t failing_causes;
     enum health_state health;
+    struct objective_view objectives;
     struct push_stats push;
     bool holds, needs_consumers, is_push, was_temporary;
 };
@@ -79,6 +81,7 @@ static bool copy_queue(void *ctx, const struct queue_view *q) {
         .keep_dead_ms = q->policy->keep_dead_ms,
         .failing_causes = engine_failing_causes(m->engine, m->now, q->name),
         .health = engine_health(m->engine, m->now, q->name).state,
+        .objectives = engine_objectives(m->engine, m->now, q->name),
         .was_temporary = engine_queue_was_temporary(m->engine, q->name),
         .holds = queue_view_holds(q),
         .needs_consumers = role_needs_workers(engine_queue_role(m->engine, q->name)),
@@ -472,6 +475,23 @@ static void put_needs_consumers(const struct metrics *m) {
         put_sample(m, name, &m->queues[i], NULL, NULL, m->queues[i].needs_consumers);
 }
 
+static void put_objectives(const struct metrics *m) {
+    for (const struct objective_series *s = OBJECTIVE_SERIES; s->name != NULL; s++) {
+        size_t shown = 0;
+        for (size_t i = 0; i < m->count; i++) {
+            const struct numbers *n = &m->queues[i];
+            const double value = s->value(&n->objectives);
+            if (value < 0 || n->was_temporary)
+                continue;
+            if (shown++ == 0)
+                put_head(m->out, s->name, s->type, s->help);
+            buf_printf(m->out, "%s{queue=\"", s->name);
+            buf_add(m->out, m->names.p + n->name_at, n->name_bytes);
+            buf_printf(m->out, "\"} %.12g\n", value);
+        }
+    }
+}
+
 /* -- push queues ----------------------------------------------------------------------------- */
 
 static void put_push_calls(const struct metrics *m, const char *name, const struct numbers *n) {
@@ -525,6 +545,7 @@ static void put_queues(const struct metrics *m) {
     put_dead(m);
     put_deliveries(m);
     put_needs_consumers(m);
+    put_objectives(m);
     put_push(m);
     for (int s = 0; s < SERIES_COUNT; s++) {
         put_head(m->out, one_series[s].name, one_series[s].type, one_series[s].help);

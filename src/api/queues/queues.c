@@ -7,8 +7,10 @@
 
 #include "alerts/alerts.h"
 #include "api/queues/attention.h"
+#include "base/setting.h"
 #include "engine/alert_state.h"
 #include "engine/topics.h"
+#include "http/query.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_report.h"
 #include "model/policy/pubsub_settings.h"
@@ -54,6 +56,11 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
         .amqp = has_amqp ? &amqp : NULL,
         .has_no_policy = options.has_no_policy,
     };
+    struct objective_view objectives;
+    if (options.with_objectives || objectives_are_set(&q->effective->objectives)) {
+        objectives = engine_objectives(s->engine, now, q->name);
+        more.objectives = &objectives;
+    }
     history_deaths(s->history, now, q->name, more.deaths);
     more.default_alerts = alerts_default_of(s->alerts, q);
     struct buf storage;
@@ -68,7 +75,7 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
     buf_release(&storage);
 }
 
-void reply_queue(struct call *c, unsigned status) {
+static void reply_queue_with(struct call *c, unsigned status, struct queue_options options) {
     struct queue_view q;
     enum err e = engine_queue(call_engine(c), c->queue, &q);
     if (e != OK) {
@@ -85,12 +92,20 @@ void reply_queue(struct call *c, unsigned status) {
     c->reply.status = status;
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
-    view_whole_queue(c->service, &c->principal, c->now, &q, (struct queue_options){0}, &w);
+    view_whole_queue(c->service, &c->principal, c->now, &q, options, &w);
     buf_release(&storage);
 }
 
+void reply_queue(struct call *c, unsigned status) {
+    reply_queue_with(c, status, (struct queue_options){0});
+}
+
+/* This route has always ignored unknown parameters. */
 void handle_queue(struct call *c) {
-    reply_queue(c, 200);
+    struct queue_options options = {0};
+    for (struct span rest = c->request->query, name, value; query_next(&rest, &name, &value);)
+        options.with_objectives |= span_equal_str(name, "objectives") && setting_switch(value) == 1;
+    reply_queue_with(c, 200, options);
 }
 
 static void put_setting(void *ctx, const struct reported_setting *s) {
@@ -295,15 +310,15 @@ struct queue_page {
     struct call *call;
     struct json_writer w;
     uint64_t count, limit;
-    bool has_no_policy;
+    struct queue_options options;
 };
 
 static bool add_queue(void *ctx, const struct queue_view *q) {
     struct queue_page *page = ctx;
     if (!call_permits(page->call, ACTION_INSPECT, q->name))
         return true;
-    view_whole_queue(page->call->service, &page->call->principal, page->call->now, q,
-                     (struct queue_options){.has_no_policy = page->has_no_policy}, &page->w);
+    view_whole_queue(page->call->service, &page->call->principal, page->call->now, q, page->options,
+                     &page->w);
     return ++page->count < page->limit;
 }
 
@@ -325,16 +340,19 @@ static bool read_ranking(struct call *c, const struct span *sort, const struct s
 }
 
 void handle_queues(struct call *c) {
-    static const char *const names[] = {"limit", "policy", "sort", "name", "after", NULL};
-    struct span values[5];
+    static const char *const names[] = {"limit", "policy",     "sort", "name",
+                                        "after", "objectives", NULL};
+    struct span values[6];
     struct field_errors *errors = &c->api->errors;
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     struct queue_page page = {
         .call = c,
         .limit = parameter_number(values[0], "limit", 1, LIMIT_BATCH, 100, errors),
-        .has_no_policy = values[1].p != NULL && !parameter_flag(values[1], "policy", errors),
+        .options.with_objectives = parameter_flag(values[5], "objectives", errors),
+        .options.has_no_policy =
+            values[1].p != NULL && !parameter_flag(values[1], "policy", errors),
     };
-    struct ranking_query ranking = {.limit = page.limit, .has_no_policy = page.has_no_policy};
+    struct ranking_query ranking = {.limit = page.limit, .options = page.options};
     bool is_ranked = read_ranking(c, &values[2], &values[3], &values[4], &ranking);
     if (!call_is_valid(c))
         return;

@@ -22,7 +22,7 @@ struct ranked {
 struct ranking {
     struct work work; /* first */
     enum ranked_by by;
-    bool has_no_policy;
+    struct queue_options options;
     uint64_t limit, count, queues, attention_total;
     struct ranked *first; /* `limit` of them, the highest value first */
     struct kept part, after;
@@ -137,9 +137,7 @@ static void write(struct ranking *r) {
     for (uint64_t i = 0; i < r->count; i++) {
         if (engine_queue(r->work.api->service->engine, kept(&r->first[i].name), &q) != OK)
             continue; /* it is gone since */
-        view_whole_queue(
-            r->work.api->service, &r->work.principal, r->work.now, &q,
-            (struct queue_options){.has_no_policy = r->has_no_policy, .with_failing = true}, &w);
+        view_whole_queue(r->work.api->service, &r->work.principal, r->work.now, &q, r->options, &w);
         count++;
     }
     json_end(&w, ']');
@@ -184,7 +182,8 @@ void ranking_begin(struct call *c, const struct ranking_query *query) {
     struct ranking *r = mem_alloc(sizeof *r);
     r->by = query->by;
     r->limit = query->limit;
-    r->has_no_policy = query->has_no_policy;
+    r->options = query->options;
+    r->options.with_failing = true;
     keep(&r->part, query->part);
     keep(&r->after, query->after);
     r->first = mem_alloc(query->limit * sizeof *r->first);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "api/front.h"
+#include "api/view.h"
 
 enum ranked_by {
     RANKED_BY_DEAD,
@@ -18,7 +19,7 @@ struct ranking_query {
     struct span part;  /* of their names, in small letters or capitals; empty: all */
     struct span after; /* by name: only those behind it */
     uint64_t limit;
-    bool has_no_policy;
+    struct queue_options options;
 };
 
 /* Answers the call. */

@@ -147,8 +147,17 @@ static void report_implied(struct report *r, const char *name, bool is_on) {
 static void report_default(struct report *r, const char *name, double value) {
     if (json_get(r->own, name) != NULL)
         return;
-    buf_printf(&r->value, "%g", value);
+    buf_printf(&r->value, "%.9g", value);
     emit(r, (struct reported_setting){.name = name});
+}
+
+static void report_default_objectives(struct report *r, const struct objectives *o) {
+    if (!o->is_default)
+        return;
+    if (o->finish_ms != 0)
+        report_default(r, "objectives.finish_seconds", (double)o->finish_ms / 1000);
+    if (o->has_dead_share)
+        report_default(r, "objectives.dead_share", o->dead_share);
 }
 
 static void report_all_compiled(struct report *r) {
@@ -216,6 +225,7 @@ void policy_report(const struct policy_sources *from,
         report_default(&r, "outage_share", e->outage_share_ppm / 1e6);
         report_default(&r, "outage_seconds", (double)e->outage_ms / 1000);
     }
+    report_default_objectives(&r, &e->objectives);
     report_all_compiled(&r);
     buf_release(&r.value);
     json_free(r.own);

@@ -1,4 +1,4 @@
-// Edits a queue's alerts, and tests them before they are saved.
+// Edits a queue's objectives and alerts, and tests the alerts before they are saved.
 import { useState } from 'react';
 import { post, request } from '../api/client';
 import type { Queue, Schema } from '../api/types';
@@ -6,6 +6,7 @@ import { Notice } from '../components/basics';
 import { Dialog } from '../components/dialog';
 import { AuditFields, Choice, Input, type Values } from '../components/forms';
 import { duration, sentence } from '../lib/format';
+import { ObjectiveFields, objectivesOf, objectivesPatch } from './objectives';
 
 type Alert = Schema['Alert'];
 type Format = NonNullable<Alert['format']>;
@@ -171,6 +172,7 @@ export function AlertsDialog({ queue }: { queue: Queue }) {
     rows: (opened.policy.alerts ?? []).map((alert, key) => ({ alert, key })),
     nextKey: ALERTS_MAX,
   }));
+  const [objectives, setObjectives] = useState(objectivesOf(opened));
   const alerts = rows.map(({ alert }) => alert);
   const setRows = (next: typeof rows) => setState({ rows: next, nextKey: nextKey + 1 });
   const submit = ({ reason, silent }: Values) =>
@@ -178,11 +180,12 @@ export function AlertsDialog({ queue }: { queue: Queue }) {
       'patch',
       '/queues/{queue}',
       { queue: name, reason },
-      { body: { alerts: alerts.length || silent ? alerts : null }, etag: opened.etag },
+      { body: { alerts: alerts.length || silent ? alerts : null, objectives: objectivesPatch(opened, objectives) }, etag: opened.etag },
     );
 
   return (
     <Dialog title={`Alerts of ${name}`} wide confirm="Save" submit={submit}>
+      <ObjectiveFields draft={objectives} isDefault={opened.objectives?.default} onChange={setObjectives} />
       {rows.map(({ alert, key }, index) => (
         <fieldset key={key} className="alert">
           <legend>Alert {index + 1}</legend>

@@ -36,8 +36,8 @@ async function causesIn(state: string) {
 
 async function load({ query: { sort = 'harm', range } }: Route) {
   const [byHarm, sorted, troubled, { groups: ranked }, open, acknowledged, jobs, running, doctor, history, external] = await Promise.all([
-    get('/queues', { sort: 'harm', limit: QUEUES_MAX, policy: 'no' }),
-    sort === 'harm' ? null : get('/queues', { sort, limit: QUEUES_MAX, policy: 'no' }),
+    get('/queues', { sort: 'harm', limit: QUEUES_MAX, policy: 'no', objectives: true }),
+    sort === 'harm' ? null : get('/queues', { sort, limit: QUEUES_MAX, policy: 'no', objectives: true }),
     get('/queues', { sort: 'trouble', limit: QUEUES_MAX, policy: 'no' }),
     get('/groups', { retrying: true, sort: 'failing', limit: FAILING_CAUSES_MAX }),
     causesIn('open'),

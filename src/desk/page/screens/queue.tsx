@@ -10,6 +10,7 @@ import { ErrorPreview, PayloadPreview, UnjudgedNotice } from '../components/lett
 import { DeadLetterRoute, PolicyCard, loadPolicy } from '../components/policy';
 import { HEALTH_TONES, QueueBadge, causesHref, isBreakerOpen, isUnhealthy, slowdownSentence } from '../components/queues';
 import { NextAttempt } from '../components/message';
+import { ObjectivesCard } from '../components/objectives';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager, Table, Tabs } from '../components/table';
 import { AlertsDialog } from '../dialogs/alerts';
@@ -54,7 +55,7 @@ async function load({ id, query: { show = '', q, after, range } }: Route, task: 
   const tab = Object.hasOwn(TABS, show) ? show : 'ready';
   const params = { queue: id };
   const [queue, policy, page, history, parked, doctor, isCollecting] = await Promise.all([
-    get('/queues/{queue}', params),
+    get('/queues/{queue}', { ...params, objectives: true }),
     optional(loadPolicy(id)),
     optional(withFilterError(findMessages({ ...params, ...TABS[tab].params, q: toFilter(q, { isDead: false }), after }, PAGE, task))),
     loadHistory(id, range),
@@ -255,6 +256,7 @@ function View(data: Data) {
           <Stat label="Size" value={bytes(queue.bytes)} />
         </Stats>
       </Card>
+      {queue.objectives && !queue.deleted_at && <ObjectivesCard {...queue.objectives} />}
       {parkedKeys.length > 0 && <ParkedKeys keys={parkedKeys} />}
       {history && <History {...history} />}
       <Messages {...data} />

@@ -18,7 +18,7 @@ export const CREATE_QUEUE: Action = { name: 'create', label: 'Create queue', rol
 
 async function load({ query: { sort = 'harm', name, after } }: Route) {
   const limit = sort === 'name' ? PAGE : RANKED_MAX;
-  const { queues, total = 0 } = await get('/queues', { sort, name, after, limit: limit + 1, policy: 'no' });
+  const { queues, total = 0 } = await get('/queues', { sort, name, after, limit: limit + 1, policy: 'no', objectives: true });
   const hasMore = queues.length > limit;
   return { queues: queues.slice(0, limit), total, next: hasMore && sort === 'name' && queues[limit - 1].queue, hasMore };
 }

@@ -1,0 +1,61 @@
+"""Verdicts without objectives that take long: backlogs, recoveries, and hosts that fail by chance."""
+import random
+
+import pytest
+
+from lib.on_call import DIE, FAIL, HOUR, MINUTE, SUCCEED, OnCall
+
+
+@pytest.mark.parametrize("policy, wanted, arrivals, pages", [
+    ({}, 1, 2, ["trigger"]),
+    ({}, 1, 0, []),
+    ({"max_processing": 50}, 1, 2, ["trigger"]),
+    ({"max_processing": 1}, 5, 2, []),
+    ({"max_rate": 1}, 1, 2, ["trigger"]),
+    ({"max_rate": 0.01}, 5, 2, []),
+], ids=["growing", "a batch", "unused concurrency", "limited concurrency", "unused rate", "limited rate"])
+def test_a_growing_backlog_of_long_jobs_pages_unless_a_limit_holds_it_back(start, policy, wanted, arrivals, pages):
+    site = OnCall(start, **policy)
+    site.send(200)
+    for _ in range(20):
+        running = site.claim(wanted)
+        if arrivals:
+            site.send(arrivals)
+        state = site.wait(2 * MINUTE)
+        site.settle(running, [SUCCEED])
+    assert site.pages() == pages and state == ("stalled" if pages else "healthy")
+
+
+def test_the_death_of_a_lone_message_is_no_recovery(start):
+    site = OnCall(start, max_retries=5, backoff={"kind": "fixed", "base_seconds": MINUTE, "jitter": "none"})
+    site.send()
+    for _ in range(10):
+        site.settle(site.claim(), [FAIL])
+        site.wait(MINUTE)
+    site.wait(HOUR)
+    assert site.queue.counts()["dead"] == 1 and site.pages() == ["trigger"]
+    site.process([SUCCEED])
+    site.wait(2 * MINUTE)
+    assert site.pages() == ["trigger", "resolve"]
+
+
+@pytest.mark.parametrize("per_minute", [1, 4])
+def test_a_steady_bug_is_one_incident(start, per_minute):
+    site, dice = OnCall(start), random.Random(per_minute)
+    site.process([DIE, SUCCEED, SUCCEED] * 5)  # closer together than the later deaths
+    for share, minutes, pages in (0.15, 500, ["trigger"]), (0, 100 // per_minute, ["trigger", "resolve"]):
+        for _ in range(minutes):
+            site.process([DIE if dice.random() < share else SUCCEED for _ in range(per_minute)])
+            site.wait(MINUTE)
+        assert site.pages() == pages
+
+
+@pytest.mark.parametrize("failures, state", [(9, "healthy"), (25, "degraded")])
+def test_a_host_is_blamed_only_beyond_chance(start, failures, state):
+    """One of two equal hosts has nine failures in a row about once in 256 times."""
+    site = OnCall(start, backoff={"kind": "fixed", "base_seconds": HOUR})
+    for _ in range(failures):
+        site.process([FAIL] + [SUCCEED] * 9, worker="unlucky:1")
+        site.process([SUCCEED] * 10, worker="lucky:1")
+        site.wait(10)
+    assert site.wait(0) == state

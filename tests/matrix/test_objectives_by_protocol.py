@@ -1,0 +1,53 @@
+"""Objectives and refused producers, through each protocol."""
+import pika
+import pytest
+
+from lib.full_disk import Backlog
+from lib.observe import eventually
+from matrix.adapters import Amqp, Http, PubSub, ServiceBus, Sqs
+from matrix.cell import Cell, Node
+from matrix.places import PLACES
+
+SMALL_DISK = ("--segment-bytes", "256K", "--payload-max", "64K", "--data-max-bytes", "4M")
+
+
+@pytest.mark.parametrize("protocol", [Http, Amqp, Sqs, PubSub, ServiceBus])
+def test_a_message_is_due_until_it_dies(node, protocol):
+    cell = Cell(node, None, protocol, protocol, PLACES[0])
+    cell.configure(objectives={"finish_seconds": 60, "dead_share": 0})
+    cell.send("order")
+    node.advance(60)
+    assert cell.info()["objectives"]["missed"] == ["finish_seconds"]
+    cell.exhaust()
+    node.advance(60)
+    assert cell.info()["objectives"]["missed"] == ["dead_share"] and cell.info()["objectives"]["excess"] == 1
+
+
+def health(node, queue):
+    return node.call("GET", f"/queues/{queue}")["health"]
+
+
+@pytest.mark.parametrize("flags, size, why", [(SMALL_DISK, 200, "its disk is full"), (("--memory-max", "64M"), 1, "memory-max is reached")])
+def test_a_queue_whose_producers_are_refused_is_failing(start, flags, size, why):
+    node = Node(start(*flags))
+    for queue in "orders", "idle":
+        node.call("PUT", f"/queues/{queue}")
+    Backlog(node.server).fill(size, 1000 // size * 20 if size > 1 else 1000)
+    while node.client.post("/queues/orders/messages", {"payload": "x" * 1000}).status != 507:
+        pass
+    assert health(node, "orders")["state"] == "failing" and health(node, "orders")["reason"].endswith(why)
+    assert health(node, "idle")["state"] == "healthy"
+    node.client.queue("q").delete(discard=True)
+    eventually(lambda: node.client.post("/queues/orders/messages", {"payload": "x"}).status == 201 and health(node, "orders")["since"] is None)
+
+
+def test_a_blocked_amqp_connection_is_a_refused_producer(start):
+    node = Node(start(*SMALL_DISK, amqp="127.0.0.1:0"))
+    node.call("PUT", "/queues/orders")
+    channel = pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", node.server.amqp_port)).channel()
+    channel.confirm_delivery()
+    channel.basic_publish("", "orders", "x")
+    backlog = Backlog(node.server)
+    backlog.fill(200, 100)
+    eventually(lambda: backlog.fill(200, 1) >= 0 and health(node, "orders")["state"] == "failing", 20)
+    assert node.call("GET", "/queues/orders")["counts"]["pending"] == 1
