@@ -58,6 +58,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D41: ['Requests wait for memory'],
   D42: ['Certificate expiry'],
   D43: ['Expired messages accumulate', 'retention'],
+  D44: ['Disk is filling up'],
   D50: ['Kafka does not confirm writes'],
   D51: ['Standby is not ready'],
   D52: ['Kafka errors'],
