@@ -5,7 +5,7 @@
 
 #include "base/be.h"
 #include "base/mem.h"
-#include "grpc/wire.h"
+#include "protocols/grpc/wire.h"
 #include "wire/pubsub/codec.h"
 
 #include <nghttp2/nghttp2.h>

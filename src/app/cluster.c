@@ -11,11 +11,11 @@
 #include "engine/upkeep.h"
 #include "net/forwarded.h"
 #include "net/loop.h"
+#include "protocols/sqs/sqs.h"
 #include "replica/kafka.h"
 #include "replica/replica.h"
 #include "service/barrier.h"
 #include "service/cluster.h"
-#include "sqs/sqs.h"
 
 #include <assert.h>
 #include <dirent.h>

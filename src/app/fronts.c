@@ -1,6 +1,5 @@
 #include "app/fronts.h"
 
-#include "amqp/amqp.h"
 #include "api/api.h"
 #include "base/bytes.h"
 #include "base/limits.h"
@@ -11,12 +10,13 @@
 #include "net/conn.h"
 #include "net/forwarded.h"
 #include "net/relay.h"
-#include "otlp/otlp.h"
-#include "pubsub/pubsub.h"
+#include "protocols/amqp/amqp.h"
+#include "protocols/otlp/otlp.h"
+#include "protocols/pubsub/pubsub.h"
+#include "protocols/servicebus/servicebus.h"
+#include "protocols/sqs/sqs.h"
 #include "push/push.h"
-#include "servicebus/servicebus.h"
 #include "sources/sources.h"
-#include "sqs/sqs.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "fuzz/amqp_conn.h"
 
-#include "amqp/front.h"
+#include "protocols/amqp/front.h"
 
 #include <assert.h>
 

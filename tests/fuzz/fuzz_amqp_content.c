@@ -1,6 +1,6 @@
 /* Header frames: what is read lies within the input; the list that is kept is one, without BCC and
  * expiration; a delivery made of it fits its frame and is read as the same, whatever else is put in. */
-#include "amqp/content_write.h"
+#include "protocols/amqp/content_write.h"
 
 #include <assert.h>
 #include <string.h>

@@ -5,8 +5,8 @@
  * - what a client gets is whole frames; content is one header and exactly its bytes; delivery tags rise;
  * - a confirm comes when what it confirms is on disk, and not before (A1 of front.h);
  * - when all connections are gone, no message is held by anybody, and the engine's books are right. */
-#include "amqp/front.h"
 #include "base/be.h"
+#include "protocols/amqp/front.h"
 #include "wire/amqp/content.h"
 
 #include "base/clock.h"

@@ -4,7 +4,7 @@
 #include "base/be.h"
 #include "base/mem.h"
 #include "fuzz/checks.h"
-#include "grpc/server.h"
+#include "protocols/grpc/server.h"
 
 #include <stdlib.h>
 

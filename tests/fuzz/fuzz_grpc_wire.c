@@ -1,6 +1,6 @@
 /* gRPC's framing, gzip and header values. The messages must not depend on how the input is split. */
 #include "base/gzip.h"
-#include "grpc/wire.h"
+#include "protocols/grpc/wire.h"
 
 #include <assert.h>
 

@@ -1,7 +1,7 @@
 /* Pub/Sub requests as protobuf, as JSON and as a REST path. The first byte selects the message type. Whatever is read from JSON
  * must pass the protobuf decoder's checks, and must read back unchanged from its own JSON. */
 #include "fuzz/checks.h"
-#include "pubsub/route.h"
+#include "protocols/pubsub/route.h"
 #include "wire/pubsub/json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,5 +1,5 @@
 /* The input is a request's URL, its body, and a user's text. What is written must be well-formed and read back the same. */
-#include "servicebus/admin/target.h"
+#include "protocols/servicebus/admin/target.h"
 #include "wire/atom/description.h"
 #include "wire/atom/rule.h"
 

@@ -1,7 +1,7 @@
 /* Whatever headers a message has, a client of SQS is told a whole result, in both forms. */
 #include "model/metadata/properties.h"
 #include "model/metadata/value.h"
-#include "sqs/attributes.h"
+#include "protocols/sqs/attributes.h"
 
 #include <assert.h>
 

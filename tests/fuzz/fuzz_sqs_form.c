@@ -1,5 +1,5 @@
 /* Whatever a form says is one JSON object, or nothing. */
-#include "sqs/form.h"
+#include "protocols/sqs/form.h"
 
 #include "base/json.h"
 

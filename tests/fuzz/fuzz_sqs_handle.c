@@ -1,7 +1,7 @@
 /* What is taken for a receipt handle or a MessageId is written again as the same text. */
 #include "model/arn.h"
+#include "protocols/sqs/handle.h"
 #include "service/receipt.h"
-#include "sqs/handle.h"
 
 #include <assert.h>
 #include <strings.h>

@@ -2,7 +2,7 @@
 #include "checks.h"
 
 #include "http/request.h"
-#include "sqs/signature.h"
+#include "protocols/sqs/signature.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -30,9 +30,9 @@ def table(files, pattern):
 ROUTE = r'\{METHOD_(\w+),\s+"([^"]+)",\s+\w+,\s+(?:ACCESS_\w+,\s+)?ACTION_(\w+)'
 ROUTES = table("api/route.c", ROUTE)
 MANAGEMENT_ROUTES = [(method, "/api/" + path, action) for method, path, action in table("api/management/routes.c", ROUTE)]
-SQS_OPERATIONS = table("sqs/operations.c", r'\{"(\w+)", \w+, ACTION_')
-PUBSUB_METHODS = table("pubsub/*_methods.c", r'\{(?:PUBLISHER|SUBSCRIBER) "(\w+)"')
-SERVICEBUS_RESOURCES = table("servicebus/admin/target.h", r"\n    ADMIN_(\w+),")
+SQS_OPERATIONS = table("protocols/sqs/operations.c", r'\{"(\w+)", \w+, ACTION_')
+PUBSUB_METHODS = table("protocols/pubsub/*_methods.c", r'\{(?:PUBLISHER|SUBSCRIBER) "(\w+)"')
+SERVICEBUS_RESOURCES = table("protocols/servicebus/admin/target.h", r"\n    ADMIN_(\w+),")
 SERVICEBUS_PATHS = {"NAMESPACE": "$namespaceinfo", "QUEUES": "$Resources/queues", "TOPICS": "$Resources/topics", "ENTITY": "servicebus",
                     "SUBSCRIPTIONS": "middle/Subscriptions", "SUBSCRIPTION": "middle/Subscriptions/bound",
                     "RULES": "middle/Subscriptions/bound/Rules", "RULE": "middle/Subscriptions/bound/Rules/r"}

@@ -20,7 +20,7 @@ ACTIONS = {
              "DeleteSnapshot",
 }
 ACTION_OF = {method: action for action, methods in ACTIONS.items() for method in methods.split()}
-METHODS = sorted(name for table in (ROOT / "src/pubsub").glob("*_methods.c")
+METHODS = sorted(name for table in (ROOT / "src/protocols/pubsub").glob("*_methods.c")
                  for name in re.findall(r'\{(?:PUBLISHER|SUBSCRIBER) "(\w+)"', table.read_text()))
 PROJECT_LISTS = {"ListTopics": "topics", "ListSubscriptions": "subscriptions", "ListSnapshots": "snapshots"}
 

@@ -30,7 +30,7 @@ ACTIONS = {
                "set-session-state get-message-sessions add-rule remove-rule enumerate-rules",
 }
 ACTION_OF = {operation: action for action, operations in ACTIONS.items() for operation in operations.split()}
-OPERATIONS = re.findall(r'\{PREFIX "([\w-]+)"', (ROOT / "src/servicebus/management.c").read_text())
+OPERATIONS = re.findall(r'\{PREFIX "([\w-]+)"', (ROOT / "src/protocols/servicebus/management.c").read_text())
 
 
 @pytest.fixture(scope="module")

@@ -134,7 +134,7 @@ def prepare(server, admin, queue, members):
 
 
 def test_the_table_has_every_operation():
-    assert set(re.findall(r'\{\s*"(\w+)",', (ROOT / "src/sqs/operations.c").read_text())) == set(OPERATIONS)
+    assert set(re.findall(r'\{\s*"(\w+)",', (ROOT / "src/protocols/sqs/operations.c").read_text())) == set(OPERATIONS)
 
 
 @pytest.mark.parametrize("action", OPERATIONS)

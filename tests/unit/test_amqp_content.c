@@ -1,6 +1,6 @@
 /* Header frames of AMQP: reading a publisher's, the property list that is kept, writing a delivery's. */
-#include "amqp/content_write.h"
 #include "base/be.h"
+#include "protocols/amqp/content_write.h"
 #include "unit/check.h"
 
 static struct method_pool *pool;

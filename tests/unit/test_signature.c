@@ -2,8 +2,8 @@
 #include "check.h"
 
 #include "http/request.h"
+#include "protocols/sqs/signature.h"
 #include "signature_vectors.h"
-#include "sqs/signature.h"
 #include "wire/sqs/sign.h"
 
 #include "base/clock.h"

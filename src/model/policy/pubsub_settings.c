@@ -57,7 +57,7 @@ static const struct protocol_field subscription_fields[] = {
     {"max_backoff_ms", "max_backoff_ms", JSON_INTEGER, 0, PUBSUB_BACKOFF_MS_MAX, NULL},
     {"expiration_nanos", "expiration_nanos", JSON_INTEGER, 0, 999999999, NULL},
     {"default_attempts", "default_attempts", .kind = JSON_BOOL},
-    /* The secrets and headers of a former push endpoint, with its URL (pubsub/subscription_draft.c). */
+    /* The secrets and headers of a former push endpoint, with its URL (protocols/pubsub/subscription_draft.c). */
     {.stored_name = "push_credentials"},
     {"push_credentials_withheld", "push_credentials_withheld", .kind = JSON_BOOL},
     {.stored_name = "creator"}, /* the id of a token that may delete the subscription */

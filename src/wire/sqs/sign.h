@@ -1,4 +1,4 @@
-/* The secret half of a signature (sqs/signature.h): SHA-256 and HMAC, by OpenSSL. Any thread. */
+/* The secret half of a signature (protocols/sqs/signature.h): SHA-256 and HMAC, by OpenSSL. Any thread. */
 #pragma once
 
 #include "base/bytes.h"

@@ -1,0 +1,6 @@
+subdir('amqp')
+subdir('servicebus')
+subdir('sqs')
+subdir('grpc')
+subdir('pubsub')
+subdir('otlp')

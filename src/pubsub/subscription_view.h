@@ -1,7 +1,0 @@
-/* Describes a queue as a Pub/Sub subscription, from its effective policy and its binding. Loop thread. */
-#pragma once
-
-#include "pubsub/subscription.h"
-
-/* The result is in the call's memory. */
-Ps__Subscription *pubsub_subscription_describe(struct rpc *c, const struct pubsub_subscription *s);

@@ -1,8 +1,0 @@
-/* The Service Bus admin API: Atom over HTTP, on the port of Nixie's own API (docs/design/protocols.md#service-bus-admin).
- * Loop thread. */
-#pragma once
-
-#include "servicebus/state.h"
-
-/* Call once, before there are HTTP connections. */
-void sb_admin_register(struct servicebus *sb);
