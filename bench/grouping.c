@@ -1,7 +1,7 @@
 /* Groups the failures on standard input as a queue would, and prints the number, culprit and title of each one's
  * group. A failure is its error class, message and detail, each followed by a NUL. Standard error gets the mean
  * processor time for a failure whose group exists. Run it through grouping.py. */
-#include "model/fingerprint/cause.h"
+#include "diagnosis/fingerprint/cause.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,8 +4,8 @@
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/percent.h"
+#include "diagnosis/fingerprint/title.h"
 #include "engine/distinctions.h"
-#include "model/fingerprint/title.h"
 
 #include <sys/param.h>
 

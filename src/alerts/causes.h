@@ -2,8 +2,8 @@
 #pragma once
 
 #include "alerts/watch.h"
+#include "diagnosis/fingerprint/fingerprint.h"
 #include "engine/letters.h"
-#include "model/fingerprint/fingerprint.h"
 
 #define ALERT_TITLE_BYTES_MAX 256
 

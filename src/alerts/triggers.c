@@ -2,9 +2,9 @@
 
 #include "alerts/state.h"
 #include "base/json_member.h"
+#include "diagnosis/fingerprint/fingerprint.h"
 #include "engine/health.h"
 #include "engine/letters.h"
-#include "model/fingerprint/fingerprint.h"
 #include "service/diagnosis.h"
 #include "service/service.h"
 

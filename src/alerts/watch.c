@@ -4,11 +4,11 @@
 #include "alerts/source_alerts.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "diagnosis/fingerprint/fingerprint.h"
+#include "diagnosis/fingerprint/title.h"
 #include "engine/alert_state.h"
 #include "engine/health.h"
 #include "engine/letters.h"
-#include "model/fingerprint/fingerprint.h"
-#include "model/fingerprint/title.h"
 #include "model/policy/push_policy.h"
 
 #include <assert.h>

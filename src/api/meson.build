@@ -19,13 +19,6 @@ core_sources += files(
   'parameters.c',
   'problem.c',
   'reading.c',
-  'sources/action.c',
-  'sources/origin_json.c',
-  'sources/previews.c',
-  'sources/recall.c',
-  'sources/remap.c',
-  'sources/send_check.c',
-  'sources/sources.c',
   'sign_on.c',
   'work.c',
   'admin/attempt_findings.c',
@@ -36,8 +29,8 @@ core_sources += files(
   'admin/clock.c',
   'admin/cluster.c',
   'admin/cluster_findings.c',
-  'admin/compaction_findings.c',
   'admin/cluster_metrics.c',
+  'admin/compaction_findings.c',
   'admin/config.c',
   'admin/credential_report.c',
   'admin/doctor.c',
@@ -103,6 +96,13 @@ core_sources += files(
   'queues/ranking.c',
   'queues/seek.c',
   'queues/workers.c',
+  'sources/action.c',
+  'sources/origin_json.c',
+  'sources/previews.c',
+  'sources/recall.c',
+  'sources/remap.c',
+  'sources/send_check.c',
+  'sources/sources.c',
   'topology/definitions.c',
   'topology/definitions_export.c',
   'topology/definitions_import.c',
@@ -115,6 +115,9 @@ core_sources += files(
   'topology/vhosts.c',
   'topology/view_amqp.c',
 )
+
+# It decodes untrusted bytes, and cold files have no _FORTIFY_SOURCE.
+warm_sources += files('dead_letters/export_cursor.c')
 
 # Assembled by hand, so that a changed openapi.json is seen as a changed input.
 core_sources += custom_target('openapi',

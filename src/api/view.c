@@ -2,7 +2,7 @@
 
 #include "api/messages/bodies.h"
 #include "api/queues/queue_alerts.h"
-#include "model/fingerprint/title.h"
+#include "diagnosis/fingerprint/title.h"
 #include "service/receipt.h"
 
 #include "api/messages/metadata_json.h"
@@ -10,9 +10,9 @@
 #include "api/queues/queue_document.h"
 #include "api/sources/origin_json.h"
 #include "base/clock.h"
+#include "diagnosis/fingerprint/fingerprint.h"
 #include "engine/health.h"
 #include "model/content/content.h"
-#include "model/fingerprint/fingerprint.h"
 #include "model/metadata/trace.h"
 #include "model/schema/payload.h"
 

@@ -1,9 +1,9 @@
 #include "cli/titles.h"
 
+#include "base/ascii.h"
 #include "base/mem.h"
 #include "cli/text.h"
-#include "model/ascii.h"
-#include "model/fingerprint/title.h"
+#include "diagnosis/fingerprint/title.h"
 
 #include <stdlib.h>
 #include <string.h>

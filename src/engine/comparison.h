@@ -1,4 +1,4 @@
-/* Samples the dead letters and retrying messages of a cause, and the messages to compare them with, for model/differences/differences.h.
+/* Samples the dead letters and retrying messages of a cause, and the messages to compare them with, for diagnosis/differences/differences.h.
  * The event loop only works on what is in memory. Call these in order:
  *
  *   comparison_new      loop        chooses the messages
@@ -8,7 +8,7 @@
  *   comparison_parse    any thread  adds them to the differences */
 #pragma once
 
-#include "model/differences/differences.h"
+#include "diagnosis/differences/differences.h"
 
 struct comparison;
 struct comparison_basis;

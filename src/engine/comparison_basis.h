@@ -1,7 +1,7 @@
 /* Tells when a comparison (comparison.h) is worth making, and for how long its result may be shown. Loop thread. */
 #pragma once
 
-#include "model/differences/differences.h"
+#include "diagnosis/differences/differences.h"
 
 struct engine;
 

@@ -399,7 +399,7 @@ struct record_group {
     struct span title, error_class, owner, note;
     /* Name of the queue where its letters failed, if that is not `queue`. Format 3. */
     struct span source;
-    /* From GROUP_SIGNATURE_FORMAT; see model/fingerprint/cause.h. `site` is 0 without a signature. */
+    /* From GROUP_SIGNATURE_FORMAT; see diagnosis/fingerprint/cause.h. `site` is 0 without a signature. */
     uint64_t site;
     uint32_t lines;
     struct span pattern, culprit;

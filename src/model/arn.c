@@ -1,8 +1,8 @@
 #include "model/arn.h"
 
+#include "base/ascii.h"
 #include "base/limits.h"
 #include "base/number.h"
-#include "model/ascii.h"
 
 #include <string.h>
 #include <strings.h>

@@ -10,8 +10,8 @@
  *   'a', and expressions come from outside. */
 #include "model/expression.h"
 
+#include "base/ascii.h"
 #include "base/mem.h"
-#include "model/ascii.h"
 
 #include <stdio.h>
 #include <stdlib.h>

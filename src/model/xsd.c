@@ -1,7 +1,7 @@
 #include "model/xsd.h"
 
+#include "base/ascii.h"
 #include "base/clock.h"
-#include "model/ascii.h"
 
 #include <errno.h>
 #include <math.h>

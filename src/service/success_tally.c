@@ -1,7 +1,7 @@
 #include "service/success_tally.h"
 
 #include "base/mem.h"
-#include "model/differences/differences.h"
+#include "diagnosis/differences/differences.h"
 #include "service/workers.h"
 
 #include <stdlib.h>

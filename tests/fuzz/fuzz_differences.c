@@ -1,5 +1,5 @@
 /* The input is three lines: an error, the letters' payload and the successes' payload. Every result must be fit for a JSON reply. */
-#include "model/differences/differences.h"
+#include "diagnosis/differences/differences.h"
 
 #include <assert.h>
 

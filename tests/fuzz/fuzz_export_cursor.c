@@ -1,6 +1,6 @@
 /* An accepted export cursor encodes to the same bytes and yields a manifest that is valid JSON. */
+#include "api/dead_letters/export_cursor.h"
 #include "base/json.h"
-#include "model/export_cursor.h"
 
 #include <assert.h>
 

@@ -1,7 +1,7 @@
 /* Fingerprints of any bytes: after a byte for the reason, queue NUL own fingerprint NUL class NUL
  * message NUL detail. What is made of them is bounded, one line, UTF-8 if they are, and the same
  * again. */
-#include "model/fingerprint/cause.h"
+#include "diagnosis/fingerprint/cause.h"
 
 #include <assert.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
-#include "model/fingerprint/cause.h"
+#include "diagnosis/fingerprint/cause.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
-#include "model/fingerprint/fingerprint.h"
+#include "diagnosis/fingerprint/fingerprint.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -2,7 +2,7 @@
 #include "sim/model_int.h"
 
 #include "base/limits.h"
-#include "model/fingerprint/cause.h"
+#include "diagnosis/fingerprint/cause.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,8 +1,8 @@
-/* The statistics of model/differences/, and the tally of workers. tests/api/test_differences.py covers the findings. */
+/* The statistics of diagnosis/differences/, and the tally of workers. tests/api/test_differences.py covers the findings. */
 #include "check.h"
 
 #include "base/hash.h"
-#include "model/differences/differences.h"
+#include "diagnosis/differences/differences.h"
 #include "service/workers.h"
 
 static uint64_t draws;

@@ -1,5 +1,5 @@
 #include "check.h"
-#include "model/fingerprint/fingerprint.h"
+#include "diagnosis/fingerprint/fingerprint.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* Keys and titles of version 3. tests/api/test_causes.py covers learning. */
 #include "check.h"
-#include "model/fingerprint/cause.h"
+#include "diagnosis/fingerprint/cause.h"
 
 #define LENGTH(array) (sizeof(array) / sizeof *(array))
 #define FACTS(...) (&(struct failure_facts){.reason = REASON_MAX_RETRIES, __VA_ARGS__})

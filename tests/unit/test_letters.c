@@ -2,8 +2,8 @@
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/rng.h"
+#include "diagnosis/fingerprint/fingerprint.h"
 #include "engine_rig.h"
-#include "model/fingerprint/fingerprint.h"
 
 static struct rig rig;
 static struct rng rng;

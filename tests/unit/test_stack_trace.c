@@ -1,7 +1,7 @@
 /* Stack traces as they come from the runtimes: what is taken from them, and what a new build or
  * another machine does not change. */
 #include "check.h"
-#include "model/fingerprint/fingerprint.h"
+#include "diagnosis/fingerprint/fingerprint.h"
 
 #include <stdlib.h>
 

@@ -1,10 +1,10 @@
 #include "api/admin/attempt_findings.h"
 
 #include "api/view.h"
+#include "diagnosis/fingerprint/fingerprint.h"
+#include "diagnosis/fingerprint/title.h"
 #include "engine/letters.h"
 #include "engine/messages.h"
-#include "model/fingerprint/fingerprint.h"
-#include "model/fingerprint/title.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -4,8 +4,8 @@
 #include "api/parameters.h"
 #include "api/view.h"
 
+#include "diagnosis/fingerprint/fingerprint.h"
 #include "engine/prefetch.h"
-#include "model/fingerprint/fingerprint.h"
 
 #include <inttypes.h>
 

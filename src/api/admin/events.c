@@ -7,12 +7,12 @@
 #include "api/view.h"
 
 #include "alerts/alerts.h"
-#include "api/kept.h"
+#include "base/kept.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "diagnosis/fingerprint/title.h"
 #include "engine/prefetch.h"
 #include "http/stream.h"
-#include "model/fingerprint/title.h"
 #include "net/loop.h"
 
 #include <inttypes.h>

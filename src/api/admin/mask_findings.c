@@ -4,7 +4,7 @@
 #include "engine/messages.h"
 #include "engine/prefetch.h"
 #include "engine/queues.h"
-#include "model/mask.h"
+#include "model/content/mask.h"
 
 enum {
     QUEUE_BYTES_MAX = 1024 * 1024,

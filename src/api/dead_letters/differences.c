@@ -1,12 +1,12 @@
 /* GET /groups/{key}/differences (docs/guides/causes.md#finding-the-trigger). */
 #include "api/access.h"
-#include "api/kept.h"
 #include "api/sources/sources.h"
 #include "api/view.h"
 #include "api/work.h"
+#include "base/kept.h"
 #include "base/mem.h"
+#include "diagnosis/fingerprint/fingerprint.h"
 #include "engine/comparison.h"
-#include "model/fingerprint/fingerprint.h"
 #include "service/diagnosis.h"
 #include "sources/request.h"
 

@@ -6,10 +6,10 @@
 #include "api/view.h"
 #include "api/work.h"
 
+#include "api/dead_letters/export_cursor.h"
 #include "base/mem.h"
 #include "engine/kept_copies.h"
 #include "engine/prefetch.h"
-#include "model/export_cursor.h"
 
 #include <stdlib.h>
 #include <string.h>

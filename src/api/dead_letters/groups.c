@@ -5,11 +5,11 @@
 #include "api/parameters.h"
 #include "api/view.h"
 
+#include "diagnosis/fingerprint/fingerprint.h"
+#include "diagnosis/fingerprint/title.h"
 #include "engine/group_list.h"
 #include "model/content/path.h"
-#include "model/fingerprint/fingerprint.h"
-#include "model/fingerprint/group_by.h"
-#include "model/fingerprint/title.h"
+#include "model/policy/group_by.h"
 
 /* -- as shown -------------------------------------------------------------------------------- */
 

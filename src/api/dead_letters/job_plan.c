@@ -1,11 +1,11 @@
 #include "api/dead_letters/job_plan.h"
 
 #include "api/dead_letters/job_view.h"
-#include "api/kept.h"
 #include "api/parts.h"
 #include "api/sources/send_check.h"
 #include "api/view.h"
 #include "api/work.h"
+#include "base/kept.h"
 
 #include "base/mem.h"
 #include "engine/masking.h"

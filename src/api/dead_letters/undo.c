@@ -1,8 +1,8 @@
 /* POST /discards/{id}/undo and POST /queues/{queue}/undiscard restore many letters, some in each turn. */
 #include "api/access.h"
-#include "api/kept.h"
 #include "api/view.h"
 #include "api/work.h"
+#include "base/kept.h"
 
 #include "base/mem.h"
 

@@ -1,8 +1,8 @@
 #include "api/messages/story.h"
 
-#include "api/kept.h"
 #include "api/messages/trace_view.h"
 #include "api/view.h"
+#include "base/kept.h"
 #include "engine/application_frames.h"
 #include "engine/messages.h"
 

@@ -1,8 +1,8 @@
 #include "api/queues/dry_run.h"
 
-#include "api/kept.h"
 #include "api/view.h"
 #include "api/work.h"
+#include "base/kept.h"
 #include "base/mem.h"
 #include "engine/retention.h"
 

@@ -1,7 +1,7 @@
 #include "api/queues/ranking.h"
-#include "api/kept.h"
 #include "api/view.h"
 #include "api/work.h"
+#include "base/kept.h"
 
 #include "api/queues/attention.h"
 #include "base/mem.h"

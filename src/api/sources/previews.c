@@ -1,7 +1,7 @@
 #include "api/sources/previews.h"
 
 #include "engine/masking.h"
-#include "model/mask.h"
+#include "model/content/mask.h"
 
 #include <assert.h>
 

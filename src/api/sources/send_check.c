@@ -1,10 +1,10 @@
 #include "api/sources/send_check.h"
 
 #include "api/dead_letters/job_view.h"
-#include "api/kept.h"
 #include "api/sources/sources.h"
 #include "api/view.h"
 #include "api/work.h"
+#include "base/kept.h"
 #include "base/mem.h"
 #include "base/number.h"
 #include "engine/send_targets.h"

@@ -6,8 +6,8 @@
 #include "cli/remote.h"
 #include "cli/text.h"
 #include "cli/when.h"
-#include "model/fingerprint/cause.h"
-#include "model/fingerprint/group_by.h"
+#include "diagnosis/fingerprint/cause.h"
+#include "model/policy/group_by.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 #include "cli/settings.h"
 #include "cli/text.h"
 #include "cli/try/try.h"
-#include "model/differences/mentions.h"
+#include "diagnosis/differences/mentions.h"
 #include "model/scope.h"
 
 #include <stdio.h>

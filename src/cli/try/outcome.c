@@ -3,9 +3,9 @@
 #include "cli/shared/search.h"
 #include "cli/text.h"
 #include "cli/try/try.h"
+#include "model/content/mask.h"
 #include "model/dialect/text.h"
 #include "model/dialect/workflow.h"
-#include "model/mask.h"
 
 #include <inttypes.h>
 

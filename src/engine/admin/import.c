@@ -1,5 +1,6 @@
 /* Imports exported messages, all of a batch or none: dead letters with their attempt history, and others as pending. */
 #include "base/le.h"
+#include "diagnosis/fingerprint/fingerprint.h"
 #include "engine/delivery/arrival.h"
 #include "engine/delivery/length.h"
 #include "engine/inspect/causes/group_by.h"
@@ -19,7 +20,6 @@
 #include "engine/store/story.h"
 #include "engine/store/transition.h"
 #include "log/log_prefetch.h"
-#include "model/fingerprint/fingerprint.h"
 #include "model/metadata/metadata.h"
 #include "model/scope.h"
 

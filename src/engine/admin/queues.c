@@ -19,7 +19,7 @@
 #include "engine/store/queue_records.h"
 #include "engine/store/transition.h"
 #include "engine/topology.h"
-#include "model/mask.h"
+#include "model/content/mask.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/policy_report.h"

@@ -7,9 +7,9 @@
 #include "engine/delivery/suspension.h"
 #include "engine/inspect/causes/failing.h"
 #include "engine/store/read.h"
+#include "model/content/mask.h"
 #include "model/content/quotes.h"
 #include "model/dialect/attempt.h"
-#include "model/mask.h"
 #include "model/policy/policy_extensions.h"
 
 #include <sys/param.h>

@@ -1,5 +1,6 @@
 #include "engine/delivery/failure.h"
 
+#include "diagnosis/stacktrace/trace.h"
 #include "engine/delivery/circuit.h"
 #include "engine/delivery/claim.h"
 #include "engine/delivery/controller.h"
@@ -16,9 +17,8 @@
 #include "engine/store/envelopes.h"
 #include "engine/store/read.h"
 #include "engine/store/transition.h"
+#include "model/content/placeholder.h"
 #include "model/dialect/workflow.h"
-#include "model/fingerprint/placeholder.h"
-#include "model/stacktrace/trace.h"
 
 #include <string.h>
 #include <sys/param.h>

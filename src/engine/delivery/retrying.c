@@ -1,5 +1,6 @@
 #include "engine/delivery/retrying.h"
 
+#include "diagnosis/differences/differences.h"
 #include "engine/delivery/controller.h"
 #include "engine/delivery/health_notes.h"
 #include "engine/delivery/outcome.h"
@@ -14,7 +15,6 @@
 #include "engine/store/prefetch.h"
 #include "engine/store/read.h"
 #include "engine/upkeep.h"
-#include "model/differences/differences.h"
 
 #include <string.h>
 #include <sys/param.h>

@@ -3,7 +3,7 @@
 
 #include "engine/store/context.h"
 #include "log/record_fields.h"
-#include "model/fingerprint/group_by.h"
+#include "model/policy/group_by.h"
 #include "model/protection/excuse.h"
 
 /* What a state record takes at most, without its texts. */

@@ -1,12 +1,12 @@
 /* The definition of struct engine, which all layers above state/ share. */
 #pragma once
 
+#include "diagnosis/fingerprint/cause.h"
 #include "engine/checkpoint.h"
 #include "engine/state/state.h"
 #include "engine/store/report_index.h"
 #include "engine/upkeep.h"
 #include "model/content/reader.h"
-#include "model/fingerprint/cause.h"
 
 #define BREAKERS_TURNED 64 /* kept for engine_breakers_turned */
 

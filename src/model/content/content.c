@@ -1,10 +1,10 @@
 #include "model/content/content.h"
 
+#include "base/ascii.h"
 #include "base/encoding.h"
 #include "base/gzip.h"
 #include "base/json_member.h"
 #include "base/text_search.h"
-#include "model/ascii.h"
 
 enum { BASE64_SAMPLE_BYTES = 16, ENCODED_BYTES_MIN = 40 };
 

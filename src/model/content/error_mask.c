@@ -1,11 +1,11 @@
 #include "model/content/error_mask.h"
 
+#include "base/ascii.h"
 #include "base/glob.h"
-#include "model/ascii.h"
+#include "diagnosis/stacktrace/trace.h"
 #include "model/content/path.h"
 #include "model/content/quotes.h"
 #include "model/dialect/dialect.h"
-#include "model/stacktrace/trace.h"
 
 #include <inttypes.h>
 

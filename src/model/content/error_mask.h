@@ -1,7 +1,7 @@
 /* The mask entry `error` (docs/operations/masking.md#error-texts). Pure functions; any thread. */
 #pragma once
 
-#include "model/mask.h"
+#include "model/content/mask.h"
 #include "model/message.h"
 
 /* Appends a new trace with only the classes and innermost frames of `trace`. Returns false if the text is no trace. */

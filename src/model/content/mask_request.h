@@ -2,7 +2,7 @@
  * apply a path to, so a value is hidden if its path has a name with which an entry of the mask ends. Pure functions; any thread. */
 #pragma once
 
-#include "model/mask.h"
+#include "model/content/mask.h"
 
 /* Both append the masked text and return true. If they return false, nothing needs hiding and `out` is to be ignored. */
 bool mask_filter(const struct mask *m, struct span filter, struct buf *out);

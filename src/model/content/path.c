@@ -1,9 +1,9 @@
 #include "model/content/path.h"
 
+#include "base/ascii.h"
 #include "base/glob.h"
 #include "base/mem.h"
 #include "base/number.h"
-#include "model/ascii.h"
 
 #include <stdlib.h>
 

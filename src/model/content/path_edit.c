@@ -1,8 +1,8 @@
 #include "model/content/path_edit.h"
 
+#include "base/ascii.h"
 #include "base/json_edit.h"
 #include "base/mem.h"
-#include "model/ascii.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
 #include "base/glob.h"
 #include "base/limits.h"
 #include "model/content/error_mask.h"
-#include "model/fingerprint/placeholder.h"
+#include "model/content/placeholder.h"
 #include "model/metadata/envelope.h"
 #include "model/metadata/properties.h"
 #include "model/metadata/value.h"

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/redact.h"
-#include "model/mask.h"
+#include "model/content/mask.h"
 #include "model/message.h"
 
 /* Starts as zeros. */

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "model/content/content.h"
+#include "model/content/mask.h"
 #include "model/content/quotes.h"
-#include "model/mask.h"
 #include "model/message.h"
 #include "model/schema/payload.h"
 

@@ -2,7 +2,7 @@
 
 #include "base/json_edit.h"
 #include "base/limits.h"
-#include "model/mask.h"
+#include "model/content/mask.h"
 
 #include <stdlib.h>
 

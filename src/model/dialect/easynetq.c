@@ -4,11 +4,11 @@
  *   {"$type": "System.Byte[], ...", "$value": }  Json.NET, for a value that JSON has no type for
  *   "north", 2, true                             any other serializer; before version 8, bytes are decoded as UTF-8 first
  */
+#include "base/ascii.h"
 #include "base/be.h"
 #include "base/json_member.h"
 #include "base/limits.h"
 #include "base/number.h"
-#include "model/ascii.h"
 #include "model/dialect/frameworks.h"
 #include "model/dialect/text.h"
 #include "model/metadata/header_table.h"

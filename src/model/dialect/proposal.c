@@ -1,7 +1,7 @@
 #include "model/dialect/proposal.h"
 
+#include "base/ascii.h"
 #include "base/glob.h"
-#include "model/ascii.h"
 #include "model/dialect/table.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Reads a failure: first the dialect's, then the user's mapping, then x-error. */
-#include "model/ascii.h"
+#include "base/ascii.h"
 #include "model/dialect/exception.h"
 #include "model/dialect/table.h"
 

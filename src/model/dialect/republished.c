@@ -3,13 +3,13 @@
 #include "base/json_edit.h"
 #include "base/json_member.h"
 #include "base/limits.h"
+#include "diagnosis/stacktrace/trace.h"
 #include "model/dialect/frameworks.h"
 #include "model/dialect/table.h"
 #include "model/dialect/text.h"
 #include "model/metadata/header_table.h"
 #include "model/metadata/metadata.h"
 #include "model/rabbitmq/exchange.h"
-#include "model/stacktrace/trace.h"
 
 #include <string.h>
 

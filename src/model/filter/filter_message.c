@@ -1,10 +1,11 @@
 #include "model/filter/filter_message.h"
 
+#include "base/ascii.h"
 #include "base/limits.h"
 #include "base/number.h"
 #include "base/text_search.h"
+#include "diagnosis/stacktrace/trace.h"
 #include "model/arn.h"
-#include "model/ascii.h"
 #include "model/content/path.h"
 #include "model/filter/class_name.h"
 #include "model/filter/prefilter.h"
@@ -12,7 +13,6 @@
 #include "model/metadata/metadata.h"
 #include "model/metadata/trace.h"
 #include "model/source_record.h"
-#include "model/stacktrace/trace.h"
 
 #include <assert.h>
 #include <sys/param.h>

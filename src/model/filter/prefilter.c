@@ -1,9 +1,9 @@
 #include "model/filter/prefilter.h"
 
+#include "base/ascii.h"
 #include "base/encoding.h"
 #include "base/number.h"
 #include "base/text_search.h"
-#include "model/ascii.h"
 #include "model/content/path.h"
 
 /* Each document within a string, and each envelope, adds a level of escapes. */

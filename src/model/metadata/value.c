@@ -1,8 +1,8 @@
 #include "model/metadata/value.h"
 
+#include "base/ascii.h"
 #include "base/be.h"
 #include "base/mem.h"
-#include "model/ascii.h"
 #include "model/metadata/header_table.h"
 #include "model/metadata/properties.h"
 

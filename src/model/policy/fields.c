@@ -1,16 +1,16 @@
 #include "model/policy/fields.h"
 
-#include "model/fingerprint/group_by.h"
-#include "model/mask.h"
+#include "diagnosis/stacktrace/frame_rules.h"
+#include "model/content/mask.h"
 #include "model/message.h"
 #include "model/objectives.h"
 #include "model/policy/alert.h"
 #include "model/policy/archive_policy.h"
 #include "model/policy/effective_policy.h"
+#include "model/policy/group_by.h"
 #include "model/policy/push_policy.h"
 #include "model/policy/queue_role.h"
 #include "model/policy/rules.h"
-#include "model/stacktrace/frame_rules.h"
 
 #include <assert.h>
 #include <stddef.h>

@@ -1,7 +1,7 @@
 #include "model/predicate/message_fields.h"
 
+#include "base/ascii.h"
 #include "base/glob.h"
-#include "model/ascii.h"
 
 #include <stdlib.h>
 

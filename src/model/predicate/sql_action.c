@@ -1,7 +1,7 @@
 #include "model/predicate/sql.h"
 
+#include "base/ascii.h"
 #include "base/limits.h"
-#include "model/ascii.h"
 #include "model/metadata/header_table.h"
 #include "model/predicate/operators.h"
 

@@ -1,8 +1,8 @@
 /* A recursive-descent parser. After an error every function returns quickly, and its result is meaningless. */
 #include "model/predicate/sql.h"
 
+#include "base/ascii.h"
 #include "base/mem.h"
-#include "model/ascii.h"
 #include "model/predicate/operators.h"
 
 #include <errno.h>

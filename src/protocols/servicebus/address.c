@@ -1,9 +1,9 @@
 #include "protocols/servicebus/address.h"
 
+#include "base/ascii.h"
 #include "engine/lookup.h"
 #include "engine/topics.h"
 #include "http/query.h"
-#include "model/ascii.h"
 #include "model/predicate/message_fields.h"
 
 #define SUBSCRIPTIONS "/Subscriptions/"

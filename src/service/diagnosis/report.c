@@ -2,9 +2,9 @@
 #include "service/diagnosis/cache.h"
 
 #include "base/json_member.h"
+#include "diagnosis/fingerprint/cause.h"
 #include "engine/comparison.h"
 #include "engine/letters.h"
-#include "model/fingerprint/cause.h"
 #include "service/service.h"
 
 #include <ctype.h>

@@ -2,7 +2,7 @@
  * follows them, and the coefficient has the implicit prefix 100. The exponents 110... and 111... then mean infinity and NaN. */
 #include "wire/amqp1/decimal.h"
 
-#include "model/ascii.h"
+#include "base/ascii.h"
 
 #include <stdio.h>
 

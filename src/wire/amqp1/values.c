@@ -1,7 +1,7 @@
 #include "wire/amqp1/values.h"
 
+#include "base/ascii.h"
 #include "base/be.h"
-#include "model/ascii.h"
 #include "wire/amqp1/convert.h"
 #include "wire/amqp1/writer.h"
 

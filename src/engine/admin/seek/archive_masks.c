@@ -4,7 +4,7 @@
 #include "engine/admin/queues.h"
 #include "engine/admin/seek/archive.h"
 #include "engine/store/context.h"
-#include "model/mask.h"
+#include "model/content/mask.h"
 #include "model/policy/policy_extensions.h"
 
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 #include "engine/delivery/dead_letters/death.h"
 
+#include "diagnosis/fingerprint/fingerprint.h"
 #include "engine/delivery/dead_letters/policy_discard.h"
 #include "engine/delivery/dead_letters/target.h"
 #include "engine/delivery/dead_letters/unrouted.h"
@@ -15,7 +16,6 @@
 #include "engine/store/letter_source.h"
 #include "engine/store/read.h"
 #include "engine/store/transition.h"
-#include "model/fingerprint/fingerprint.h"
 
 #include <assert.h>
 

@@ -5,7 +5,7 @@
 #include "engine/store/read.h"
 #include "engine/store/report_index.h"
 #include "engine/store/story.h"
-#include "model/fingerprint/placeholder.h"
+#include "model/content/placeholder.h"
 #include "model/predicate/message_fields.h"
 #include "model/source_record.h"
 

@@ -4,7 +4,7 @@
 #include "engine/inspect/causes/steady_deaths.h"
 #include "engine/inspect/objective_facts.h"
 #include "engine/letters.h"
-#include "model/fingerprint/placeholder.h"
+#include "model/content/placeholder.h"
 #include "model/protection/breaker.h"
 
 #include <sys/param.h>

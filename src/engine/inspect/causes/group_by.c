@@ -5,7 +5,7 @@
 #include "engine/schemas.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/read.h"
-#include "model/fingerprint/group_by.h"
+#include "model/policy/group_by.h"
 #include "model/policy/policy_extensions.h"
 
 /* Returns the owner's `group_by` field, or an empty span if none applies to this failure. */

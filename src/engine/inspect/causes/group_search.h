@@ -1,8 +1,8 @@
 /* Finds the key of the cause group that a failure joins. Loop thread. */
 #pragma once
 
+#include "diagnosis/fingerprint/cause.h"
 #include "engine/store/context.h"
-#include "model/fingerprint/cause.h"
 
 /* cause_read with the settings of the queue that owns the letter. */
 void group_read_cause(const struct engine *e, struct failure_facts facts,

@@ -1,6 +1,7 @@
 /* Shows and lists causes, with their dead letters and their retrying messages. */
 #include "base/clock.h"
 #include "base/mem.h"
+#include "diagnosis/fingerprint/title.h"
 #include "engine/group_list.h"
 #include "engine/inspect/causes/failing.h"
 #include "engine/inspect/causes/groups.h"
@@ -8,7 +9,6 @@
 #include "engine/letters.h"
 #include "engine/store/context.h"
 #include "model/filter/class_name.h"
-#include "model/fingerprint/title.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -9,7 +9,7 @@
 #include "engine/store/damage.h"
 #include "engine/store/record_types.h"
 #include "engine/store/space.h"
-#include "model/fingerprint/placeholder.h"
+#include "model/content/placeholder.h"
 
 #include <sys/param.h>
 

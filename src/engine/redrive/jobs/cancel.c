@@ -1,5 +1,6 @@
 #include "engine/redrive/jobs/cancel.h"
 
+#include "diagnosis/fingerprint/fingerprint.h"
 #include "engine/delivery/reports/error_report.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/masking.h"
@@ -16,7 +17,6 @@
 #include "engine/store/read.h"
 #include "engine/store/space.h"
 #include "engine/store/transition.h"
-#include "model/fingerprint/fingerprint.h"
 
 #include <assert.h>
 

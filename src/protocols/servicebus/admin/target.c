@@ -1,8 +1,8 @@
 #include "protocols/servicebus/admin/target.h"
 
+#include "base/ascii.h"
 #include "base/number.h"
 #include "http/query.h"
-#include "model/ascii.h"
 #include "model/predicate/message_fields.h"
 
 struct span admin_api_version(struct span query) {

@@ -1,0 +1,209 @@
+/* A title begins as the first letter's message, and loses each value that a later letter does not share. */
+#include "diagnosis/fingerprint/title.h"
+
+#include "diagnosis/fingerprint/cause.h"
+#include "diagnosis/fingerprint/lexer.h"
+#include "model/content/quotes.h"
+
+enum {
+    VALUE_BYTES_MAX = 64, /* a longer value would crowd out the message */
+    LINE_BYTES_MAX = FINGERPRINT_MESSAGE_MAX,
+};
+
+#define STACK_BUF(name, size)                                                                      \
+    uint8_t name##_bytes[size];                                                                    \
+    struct buf name = {.p = name##_bytes, .cap = (size), .max = (size)}
+
+/* Appends the text as one line, with one space for each run of white space and control characters. */
+static void add_line(struct span s, size_t bytes_max, struct buf *out) {
+    s = span_cut_utf8(s, bytes_max);
+    for (size_t i = 0; i < s.n; i++) {
+        const uint8_t c = s.p[i];
+        const bool is_c1 = c == 0xc2 && i + 1 < s.n && s.p[i + 1] >= 0x80 && s.p[i + 1] <= 0xa0;
+        i += is_c1;
+        if (c > ' ' && c != 0x7f && !is_c1)
+            buf_add_byte(out, c);
+        else if (out->n > 0 && out->p[out->n - 1] != ' ')
+            buf_add_byte(out, ' ');
+    }
+    out->n -= out->n > 0 && out->p[out->n - 1] == ' ';
+}
+
+/* Returns false once the title is full. A value is never cut. */
+static bool add_lexeme(const struct lexeme *x, bool hides_value, struct buf *out) {
+    const size_t room = FINGERPRINT_TITLE_MAX - out->n;
+    const bool is_value = x->kind == LEXEME_VALUE;
+    const struct span text =
+        is_value && (hides_value || x->text.n > room) ? span_str(x->placeholder) : x->text;
+    if (!is_value || text.n <= room)
+        buf_add_span(out, span_cut_utf8(text, room));
+    return text.n <= room;
+}
+
+/* Go's packages errors, fmt and pkg/errors give all errors the same few types. */
+static bool is_anonymous_type(struct span type) {
+    return span_starts_with(type, "*errors.errorString") ||
+           span_starts_with(type, "*errors.joinError") ||
+           span_starts_with(type, "*errors.fundamental") ||
+           span_starts_with(type, "*errors.with") || span_starts_with(type, "*fmt.wrapError");
+}
+
+struct span title_without_anonymous_type(struct span title) {
+    const uint8_t *colon = is_anonymous_type(title) ? memmem(title.p, title.n, ": ", 2) : NULL;
+    return colon != NULL ? span_of(colon + 2, title.n - (size_t)(colon + 2 - title.p)) : title;
+}
+
+/* Writes the type, unless the message begins with it or the type says nothing. */
+static void begin_title(const struct failure_cause *c, struct span message, struct buf *out) {
+    buf_clear(out);
+    add_line(c->type, FINGERPRINT_TITLE_MAX, out);
+    if ((message.n >= out->n && span_equal(span_of(message.p, out->n), buf_span(out))) ||
+        (message.n > 0 && is_anonymous_type(c->type)))
+        buf_clear(out);
+    if (out->n > 0 && message.n > 0 && out->n + 2 <= FINGERPRINT_TITLE_MAX)
+        buf_add_str(out, ": ");
+}
+
+static void end_title(struct buf *out) {
+    out->n -= out->n > 0 && out->p[out->n - 1] == ' ';
+}
+
+static bool is_always_hidden(const struct lexeme *x) {
+    return x->is_sensitive || x->text.n > VALUE_BYTES_MAX;
+}
+
+void cause_title(const struct failure_cause *c, bool hides_values, struct buf *out) {
+    STACK_BUF(message, LINE_BYTES_MAX);
+    add_line(c->message, LINE_BYTES_MAX, &message);
+    begin_title(c, buf_span(&message), out);
+    struct lexer l = lexer_begin(buf_span(&message), cause_quotes_names(c));
+    for (struct lexeme x; lexer_next(&l, &x);)
+        if (!add_lexeme(&x, hides_values || is_always_hidden(&x), out))
+            break;
+    if (out->n == 0)
+        add_line(c->fallback_title, FINGERPRINT_TITLE_MAX, out);
+    if (out->n == 0)
+        buf_add_str(out, "unknown error");
+    end_title(out);
+}
+
+/* The length of the "payload.PATH=" or "header.NAME=" with which the text begins, or 0. */
+static size_t label_bytes(struct span text) {
+    const bool is_label = span_starts_with(text, "payload.") || span_starts_with(text, "header.");
+    const uint8_t *equals = is_label ? memchr(text.p, '=', text.n) : NULL;
+    return equals != NULL ? (size_t)(equals - text.p) + 1 : 0;
+}
+
+static void add_label_value(struct span value, struct buf *out) {
+    struct lexer l = lexer_begin(value, false);
+    for (struct lexeme x; lexer_next(&l, &x);)
+        buf_add_span(out, x.kind == LEXEME_VALUE && is_always_hidden(&x) ? span_str(x.placeholder)
+                                                                         : x.text);
+}
+
+/* Appends the labels of splits and of `group_by`, and returns the rest of the title. */
+static struct span add_labels(struct span title, bool shows_values, struct buf *out) {
+    while (title.n > 0) {
+        const size_t bracket = title.p[0] == '[';
+        const size_t n = label_bytes(span_of(title.p + bracket, title.n - bracket));
+        if (n == 0)
+            break;
+        buf_add(out, title.p, bracket + n);
+        const uint8_t *end = bracket ? memmem(title.p, title.n, "] ", 2) : NULL;
+        const size_t used = end != NULL ? (size_t)(end - title.p) + 2 : title.n;
+        const size_t start = bracket + n, stop = end != NULL ? used - 2 : used;
+        if (shows_values && start <= stop)
+            add_label_value(span_of(title.p + start, stop - start), out);
+        else
+            buf_add_str(out, "<s>");
+        buf_add_str(out, bracket ? "] " : "");
+        title = span_of(title.p + used, title.n - used);
+    }
+    return title;
+}
+
+void title_for_alert(struct span title, bool shows_values, struct buf *out) {
+    buf_clear(out);
+    const struct span rest = add_labels(title, shows_values, out);
+    buf_add_span(out, rest);
+}
+
+void title_hide_values(struct span title, struct buf *out) {
+    buf_clear(out);
+    title = add_labels(title, false, out);
+    struct failure_cause c = {0};
+    const uint8_t *colon = title.n > 0 ? memmem(title.p, title.n, ": ", 2) : NULL;
+    if (colon != NULL && memchr(title.p, ' ', (size_t)(colon - title.p)) == NULL)
+        c.type = span_of(title.p, (size_t)(colon - title.p));
+    const size_t start = quotes_is_class_name(c.type) && c.type.n > 0 ? c.type.n + 2 : 0;
+    buf_add(out, title.p, start);
+    struct lexer l = lexer_begin(span_of(title.p + start, title.n - start), cause_quotes_names(&c));
+    for (struct lexeme x; lexer_next(&l, &x);)
+        buf_add_span(out, x.kind == LEXEME_VALUE ? span_str(x.placeholder) : x.text);
+    end_title(out);
+}
+
+/* -- merging ----------------------------------------------------------------------------------- */
+
+/* Enough for every title. A longer message is aligned from its start only. */
+struct lexemes {
+    struct lexeme items[FINGERPRINT_TITLE_MAX];
+    size_t count;
+};
+
+static void read_lexemes(const struct failure_cause *c, struct span text, struct lexemes *ret) {
+    struct lexer l = lexer_begin(text, cause_quotes_names(c));
+    ret->count = 0;
+    while (ret->count < FINGERPRINT_TITLE_MAX && lexer_next(&l, &ret->items[ret->count]))
+        ret->count++;
+}
+
+static bool corresponds(const struct lexeme *a, const struct lexeme *b) {
+    if (span_equal_str(a->text, "<*>"))
+        return false;
+    return span_equal(a->text, b->text) || (a->kind == LEXEME_VALUE && b->kind == LEXEME_VALUE);
+}
+
+void cause_title_merge(const struct failure_cause *c, struct span title, bool is_variable,
+                       struct buf *out) {
+    STACK_BUF(message, LINE_BYTES_MAX);
+    title = span_cut_utf8(title, FINGERPRINT_TITLE_MAX);
+    add_line(c->message, LINE_BYTES_MAX, &message);
+    begin_title(c, buf_span(&message), out);
+    if (title.n < out->n || is_anonymous_type(title) || /* as release 0.5 wrote it */
+        !span_equal(span_of(title.p, out->n), buf_span(out)) || message.n == 0) {
+        /* Letters with one fingerprint can have different types, or no message. */
+        const uint8_t *colon =
+            title.n > 0 && message.n > 0 ? memmem(title.p, title.n, ": ", 2) : NULL;
+        buf_clear(out);
+        buf_add(out, title.p, colon != NULL ? (size_t)(colon - title.p) + 2 : title.n);
+    }
+    struct lexemes old, new;
+    read_lexemes(c, span_of(title.p + out->n, title.n - out->n), &old);
+    read_lexemes(c, buf_span(&message), &new);
+    const size_t shorter = old.count < new.count ? old.count : new.count;
+    size_t head = 0, tail = 0;
+    while (head < shorter && corresponds(&old.items[head], &new.items[head]))
+        head++;
+    while (head + tail < shorter &&
+           corresponds(&old.items[old.count - 1 - tail], &new.items[new.count - 1 - tail]))
+        tail++;
+    const struct lexeme variable = {.kind = LEXEME_VALUE, .placeholder = "<*>"};
+    /* Variables of one word each leave the text between them aligned. */
+    const bool is_aligned = is_variable && old.count == new.count;
+    bool has_room = true;
+    for (size_t i = 0; i < old.count && has_room; i++) {
+        const struct lexeme *x = &old.items[i];
+        if (i < head || i >= old.count - tail) {
+            const struct lexeme *other = &new.items[i < head ? i : new.count - (old.count - i)];
+            has_room = add_lexeme(x, !span_equal(x->text, other->text), out);
+        } else if (is_aligned) {
+            const bool is_shared = span_equal(x->text, new.items[i].text);
+            has_room = add_lexeme(is_shared || corresponds(x, &new.items[i]) ? x : &variable,
+                                  !is_shared, out);
+        } else if (!is_variable || i == head) {
+            has_room = add_lexeme(is_variable ? &variable : x, true, out);
+        }
+    }
+    end_title(out);
+}
