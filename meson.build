@@ -94,7 +94,7 @@ cold_folders = get_option('hot_lto') ? ['credentials', 'backup', 'outbound', 'so
 hot_sources = []
 warm_sources = []
 cold_sources = []
-foreach folder : ['base', 'model', 'diagnosis', 'wire', 'log', 'engine', 'net', 'service', 'credentials', 'replica', 'backup', 'outbound', 'sources', 'alerts', 'push', 'history', 'http', 'api', 'amqp1', 'protocols', 'desk', 'app', 'cli']
+foreach folder : ['base', 'model', 'diagnosis', 'protection', 'health', 'doctor', 'wire', 'log', 'engine', 'net', 'service', 'credentials', 'replica', 'backup', 'outbound', 'sources', 'alerts', 'push', 'history', 'http', 'api', 'amqp1', 'protocols', 'desk', 'app', 'cli']
   core_sources = []
   subdir('src' / folder)
   if folder in cold_folders

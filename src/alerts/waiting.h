@@ -2,7 +2,7 @@
 #pragma once
 
 #include "engine/queues.h"
-#include "model/backlog_trend.h"
+#include "health/backlog_trend.h"
 #include "model/policy/alert.h"
 
 /* True if a message has been ready for that long in a queue that should be delivering. `q` is no brief view. */

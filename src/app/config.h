@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "base/logging.h"
 #include "engine/reports.h"
-#include "model/objectives.h"
+#include "model/policy/objectives.h"
 #include "service/identity.h"
 #include "service/service.h"
 #include "service/settings.h"

@@ -2,8 +2,8 @@
 
 #include "base/limits.h"
 #include "base/logging.h"
+#include "doctor/resources.h"
 #include "engine/memory.h"
-#include "model/doctor/doctor_resources.h"
 #include "net/conn.h"
 
 #include <sys/param.h>

@@ -1,7 +1,7 @@
-/* A queue's health (model/health.h). Derived from the state and from recent outcomes. Loop thread. */
+/* A queue's health (health/health.h). Derived from the state and from recent outcomes. Loop thread. */
 #pragma once
 
-#include "model/health.h"
+#include "health/health.h"
 
 struct engine;
 

@@ -1,7 +1,7 @@
 /* The consumer that has a message, as a number that the caller of engine_claim chooses. Not durable: after a restart, no holder is known. */
 #pragma once
 
-#include "model/health_evidence.h"
+#include "health/evidence.h"
 #include "model/message.h"
 
 /* What happened to a message that `holder` had, or has: EVENT_CLAIMED, EVENT_NONE (its lease was extended), else

@@ -196,7 +196,7 @@ uint64_t engine_fence(const struct engine *e);
 struct retry_view {
     uint64_t count;
     bool has_failures; /* that were retried */
-    /* It has a significant part in its queue's verdict (model/health.h); and has had it for HEALTH_HOLD_MS. */
+    /* It has a significant part in its queue's verdict (health/health.h); and has had it for HEALTH_HOLD_MS. */
     bool is_involved, is_failing;
     bool is_steady; /* it keeps using up attempts, at half the rate that also sets `is_failing` */
     int64_t failing_since, first_failed_at, last_failed_at;

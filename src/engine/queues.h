@@ -6,8 +6,8 @@
 #include "model/policy/effective_policy.h"
 #include "model/policy/policy.h"
 #include "model/policy/policy_removal.h"
-#include "model/protection/slowdown.h"
 #include "model/triage.h"
+#include "protection/slowdown.h"
 
 #include <stdbool.h>
 

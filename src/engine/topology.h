@@ -10,8 +10,8 @@
 #pragma once
 
 #include "engine/publish.h"
-#include "model/doctor/doctor.h"
 #include "model/metadata/envelope.h"
+#include "model/policy/policy_report.h"
 #include "model/policy/queue_role.h"
 #include "model/rabbitmq/exchange.h"
 #include "model/topic.h"

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/bytes.h"
-#include "model/protection/excuse.h"
+#include "model/excuse.h"
 
 #include <stdbool.h>
 #include <stdint.h>

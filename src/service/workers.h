@@ -10,7 +10,7 @@
 #include "base/bytes.h"
 #include "base/hash_table.h"
 #include "base/limits.h"
-#include "model/health_evidence.h"
+#include "health/evidence.h"
 #include "model/message.h"
 #include "service/success_tally.h"
 

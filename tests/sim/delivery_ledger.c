@@ -1,7 +1,7 @@
 /* Checks the promises of delivery_world.h, through the engine's public interface. */
 #include "sim/delivery_world.h"
 
-#include "model/protection/probe_schedule.h"
+#include "model/policy/probe_schedule.h"
 
 #include <inttypes.h>
 #include <string.h>

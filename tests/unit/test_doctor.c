@@ -1,7 +1,7 @@
 /* The doctor: each check just before and just after it speaks. */
 #include "check.h"
 
-#include "model/doctor/doctor.h"
+#include "doctor/doctor.h"
 
 #define MINUTE INT64_C(60000)
 #define HOUR (60 * MINUTE)

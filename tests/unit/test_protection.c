@@ -1,7 +1,7 @@
 /* The limits of the protection's state, its gate and its schedule. tests/api/protect has its rules. */
 #include "check.h"
-#include "model/protection/probe_schedule.h"
-#include "model/protection/protection.h"
+#include "model/policy/probe_schedule.h"
+#include "protection/protection.h"
 
 #include <malloc.h>
 

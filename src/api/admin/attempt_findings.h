@@ -1,7 +1,7 @@
 /* The doctor's findings about an attempt that runs far longer than usual, and about failing causes. Loop thread. */
 #pragma once
 
-#include "model/doctor/doctor.h"
+#include "doctor/doctor.h"
 
 struct engine;
 

@@ -1,7 +1,7 @@
 /* The metrics and doctor findings of backups. Loop thread. */
 #pragma once
 
-#include "model/doctor/doctor.h"
+#include "doctor/doctor.h"
 
 struct api;
 struct follower_entry;

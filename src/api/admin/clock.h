@@ -1,7 +1,7 @@
 /* The state of the server's clock, for the metrics and the doctor. Loop thread. */
 #pragma once
 
-#include "model/doctor/doctor.h"
+#include "doctor/doctor.h"
 #include "service/service.h"
 
 struct queue_view;

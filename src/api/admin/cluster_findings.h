@@ -2,8 +2,8 @@
 #pragma once
 
 #include "base/json.h"
+#include "doctor/doctor.h"
 #include "http/response.h"
-#include "model/doctor/doctor.h"
 #include "service/cluster.h"
 
 void cluster_findings(const struct cluster_view *v, doctor_found *found, void *ctx);

@@ -1,7 +1,7 @@
 /* The doctor's proposal of a compaction-ratio. Loop thread. */
 #pragma once
 
-#include "model/doctor/doctor.h"
+#include "doctor/doctor.h"
 
 struct engine;
 

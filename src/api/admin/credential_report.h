@@ -1,7 +1,7 @@
 /* The state of credential providers in /metrics and the doctor (docs/sources/credentials.md#state). Loop thread. */
 #pragma once
 
-#include "model/doctor/doctor.h"
+#include "doctor/doctor.h"
 #include "sources/sources.h"
 
 /* `permitted` holds a token's queue patterns. If there are none, the cluster's connection is included. */

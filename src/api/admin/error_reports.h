@@ -1,7 +1,7 @@
 /* The metrics and the doctor's findings about errors that workers report by id. Loop thread. */
 #pragma once
 
-#include "model/doctor/doctor.h"
+#include "doctor/doctor.h"
 
 struct engine;
 

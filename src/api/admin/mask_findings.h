@@ -1,7 +1,7 @@
 /* The doctor's finding about entries of a mask that match nothing. Loop thread. */
 #pragma once
 
-#include "model/doctor/doctor.h"
+#include "doctor/doctor.h"
 
 struct engine;
 

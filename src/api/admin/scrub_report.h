@@ -1,7 +1,7 @@
 /* The metrics and doctor findings of the background scrub. Loop thread. */
 #pragma once
 
-#include "model/doctor/doctor.h"
+#include "doctor/doctor.h"
 #include "model/scrub_status.h"
 
 struct cluster_view;

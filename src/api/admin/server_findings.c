@@ -3,13 +3,13 @@
 #include "api/admin/backup_status.h"
 #include "api/admin/cluster_findings.h"
 #include "api/front.h"
+#include "doctor/damage.h"
+#include "doctor/resources.h"
 #include "engine/damage.h"
 #include "engine/memory.h"
 #include "engine/queues.h"
 #include "engine/upkeep.h"
 #include "log/log_damage.h"
-#include "model/doctor/doctor_damage.h"
-#include "model/doctor/doctor_resources.h"
 #include "service/cluster.h"
 
 void server_findings(const struct service *s, int64_t now, doctor_found *found, void *ctx) {

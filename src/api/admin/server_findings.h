@@ -1,7 +1,7 @@
 /* The doctor's checks of the server that its alerts share. Loop thread. */
 #pragma once
 
-#include "model/doctor/doctor.h"
+#include "doctor/doctor.h"
 
 struct service;
 

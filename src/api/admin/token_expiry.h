@@ -1,7 +1,7 @@
 /* The metric and the doctor finding for named tokens that will expire. `now` is the time by which tokens are checked. Loop thread. */
 #pragma once
 
-#include "model/doctor/doctor.h"
+#include "doctor/doctor.h"
 
 struct engine;
 

@@ -1,5 +1,5 @@
 /* nixie doctor: what is likely to hurt, of a running server or of policies in a file. */
-#include "model/doctor/doctor.h"
+#include "doctor/doctor.h"
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/mem.h"

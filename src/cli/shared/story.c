@@ -3,7 +3,7 @@
 #include "cli/input.h"
 #include "cli/shared/find_message.h"
 #include "cli/text.h"
-#include "model/protection/excuse.h"
+#include "model/excuse.h"
 #include "model/webhook_id.h"
 
 #include <stdio.h>

@@ -1,8 +1,8 @@
-/* Records the changes of a queue's circuit breaker, whose rules are in model/protection/breaker.h. Internal to src/engine/. */
+/* Records the changes of a queue's circuit breaker, whose rules are in protection/breaker.h. Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"
-#include "model/protection/breaker.h"
+#include "protection/breaker.h"
 
 /* Creates it if the queue has none. */
 struct breaker *breaker_of(struct queue *q);

@@ -1,10 +1,10 @@
 /* The delivery controller. It hears of each delivery and of its end, and tells the circuit breaker (circuit.h), the throttle
- * (pushback.h) and the protection (suspension.h). Their rules are in model/protection/. Only queues with `protect`, a circuit breaker
+ * (pushback.h) and the protection (suspension.h). Their rules are in protection/. Only queues with `protect`, a circuit breaker
  * or a webhook are tracked. Not durable. Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"
-#include "model/protection/protection.h"
+#include "protection/protection.h"
 
 static inline bool queue_is_tracked(const struct queue *q) {
     return q->effective.protects || q->effective.base.breaker.is_on || q->effective.is_push ||

@@ -1,4 +1,4 @@
-/* Tells a queue's health (model/health_evidence.h) of its deliveries and their outcomes. Resent letters are left out, because their job
+/* Tells a queue's health (health/evidence.h) of its deliveries and their outcomes. Resent letters are left out, because their job
  * judges them. Internal to src/engine/. */
 #pragma once
 

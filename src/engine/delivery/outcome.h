@@ -3,7 +3,7 @@
 
 #include "model/policy/effective_policy.h"
 #include "model/policy/rules.h"
-#include "model/protection/protection.h"
+#include "protection/protection.h"
 
 enum outcome {
     OUTCOME_FAILED,

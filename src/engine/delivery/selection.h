@@ -4,7 +4,7 @@
 
 #include "engine/messages.h"
 #include "engine/store/context.h"
-#include "model/protection/protection.h"
+#include "protection/protection.h"
 
 struct search {
     struct engine_state *st;

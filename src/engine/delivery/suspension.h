@@ -1,9 +1,9 @@
-/* Suspends and resumes retries, as the queue's protection decides (model/protection/protection.h). A suspended message stays in
+/* Suspends and resumes retries, as the queue's protection decides (protection/protection.h). A suspended message stays in
  * SET_WAITING, and nothing is written for it. Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"
-#include "model/protection/protection.h"
+#include "protection/protection.h"
 
 static inline bool queue_may_protect(const struct queue *q) {
     const struct effective_policy *p = &q->effective;

@@ -1,4 +1,4 @@
-/* Compares a queue with its objectives (model/objectives.h). Internal to src/engine/. */
+/* Compares a queue with its objectives (health/objectives.h). Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"

@@ -1,7 +1,7 @@
 #include "engine/waiting.h"
 
 #include "engine/store/context.h"
-#include "model/protection/protection.h"
+#include "protection/protection.h"
 
 static struct message_wait queue_wait(const struct queue *q, int64_t now) {
     const struct guard *g = q->guard;

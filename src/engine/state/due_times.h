@@ -8,8 +8,8 @@
  *    due message is counted in its queue's tree for its stage, which has one node for each second. */
 #pragma once
 
+#include "health/objectives.h"
 #include "log/record.h"
-#include "model/objectives.h"
 
 struct engine_state;
 struct queue;

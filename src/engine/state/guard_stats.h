@@ -1,9 +1,9 @@
 /* The recent observations behind a queue's delivery controller, retry budget, rate limit, health and doctor. Not durable. Loop thread. */
 #pragma once
 
-#include "model/health.h"
-#include "model/protection/throttle.h"
-#include "model/protection/window.h"
+#include "health/health.h"
+#include "protection/throttle.h"
+#include "protection/window.h"
 
 #define REVIEW_AT_ONCE 1 /* a time in the past */
 

@@ -2,8 +2,8 @@
  * (queue_json.h). Part of state.h. */
 #pragma once
 
+#include "health/objectives.h"
 #include "log/record.h"
-#include "model/objectives.h"
 
 struct engine_state;
 struct queue;

@@ -6,7 +6,7 @@
 #include "engine/state/retention_start.h"
 #include "engine/state/state.h"
 #include "model/policy/policy_extensions.h"
-#include "model/protection/protection.h"
+#include "protection/protection.h"
 
 #include <assert.h>
 #include <stdlib.h>

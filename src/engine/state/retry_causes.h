@@ -7,7 +7,7 @@
 
 #include "base/hash_table.h"
 #include "log/record.h"
-#include "model/protection/window.h"
+#include "protection/window.h"
 
 struct engine_state;
 struct queue;

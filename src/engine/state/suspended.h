@@ -2,7 +2,7 @@
  * is due again, and delivery/suspension.h decides anew. Part of state.h. */
 #pragma once
 
-#include "model/protection/delivery_end.h"
+#include "protection/delivery_end.h"
 
 struct engine_state;
 struct queue;

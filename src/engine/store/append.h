@@ -3,8 +3,8 @@
 
 #include "engine/store/context.h"
 #include "log/record_fields.h"
+#include "model/excuse.h"
 #include "model/policy/group_by.h"
-#include "model/protection/excuse.h"
 
 /* What a state record takes at most, without its texts. */
 #define STATE_RECORD_BYTES 256

@@ -1,4 +1,4 @@
-/* Counts outcomes and resolved letters for the objective `dead_share` (model/objectives.h). engine_review_health stores the result.
+/* Counts outcomes and resolved letters for the objective `dead_share` (health/objectives.h). engine_review_health stores the result.
  * Internal to src/engine/. */
 #pragma once
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "engine/store/context.h"
-#include "model/protection/excuse.h"
+#include "model/excuse.h"
 
 /* The message was handed out again: its story may have become long. */
 void story_note(struct engine *e, const struct slot *s);

@@ -5,8 +5,8 @@
 
 #include "base/limits.h"
 #include "model/message.h"
-#include "model/objectives.h"
 #include "model/policy/archive_policy.h"
+#include "model/policy/objectives.h"
 #include "model/policy/policy.h"
 #include "model/policy/queue_role.h"
 #include "model/policy/requeue_delay.h"
@@ -106,7 +106,7 @@ struct effective_policy {
         is_cloud_queue; /* it has SQS or Pub/Sub settings, where the highest max_retries stands for no limit */
     int64_t outage_ms;          /* how long a message's retries may be suspended */
     uint32_t outage_share_ppm;  /* of the new messages, from which their failures are an outage */
-    bool protects;              /* model/protection/protection.h */
+    bool protects;              /* protection/protection.h */
     bool has_webhook_breaker;   /* it pushes, and its breaker has the default settings */
     bool has_webhook_backoff;   /* the same for its backoff */
     bool retries_rejected;      /* a rejection, requeue or republished retry is a failure */

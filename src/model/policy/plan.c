@@ -1,7 +1,7 @@
 #include "model/policy/plan.h"
 
 #include "model/policy/effective_policy.h"
-#include "model/protection/probe_schedule.h"
+#include "model/policy/probe_schedule.h"
 
 #include <math.h>
 

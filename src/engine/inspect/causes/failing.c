@@ -5,7 +5,7 @@
 #include "engine/inspect/objective_facts.h"
 #include "engine/letters.h"
 #include "model/content/placeholder.h"
-#include "model/protection/breaker.h"
+#include "protection/breaker.h"
 
 #include <sys/param.h>
 

@@ -1,6 +1,6 @@
 #include "engine/inspect/causes/steady_deaths.h"
 
-#include "model/health_evidence.h"
+#include "health/evidence.h"
 
 #include <sys/param.h>
 

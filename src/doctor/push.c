@@ -1,0 +1,72 @@
+#include "doctor/push.h"
+
+#include "base/mem.h"
+#include "model/policy/alert.h"
+#include "model/policy/push_policy.h"
+
+#include <stdlib.h>
+
+#define HORIZON_MS_MIN (60 * 60 * 1000)
+#define STALL_MS (10 * 60 * 1000)
+
+/* `unhealthy` covers the other kinds. */
+static bool has_alert(const struct doctor_queue *q, enum alert_kind kind) {
+    struct alert *alerts = mem_alloc(ALERTS_MAX * sizeof *alerts);
+    size_t count = alerts_read(q->texts->alerts, alerts, ALERTS_MAX);
+    bool is_found = false;
+    for (size_t i = 0; i < count; i++)
+        is_found |= alerts[i].kind == kind || alerts[i].kind == ALERT_UNHEALTHY;
+    free(alerts);
+    return is_found;
+}
+
+void doctor_check_push(const struct doctor_queue *q, doctor_found *found, void *ctx) {
+    struct json *extensions = push_policy_parse(q->texts->extensions);
+    if (extensions == NULL)
+        return;
+    /* A Pub/Sub push subscription has its own retry policy, and by default no circuit breaker. */
+    bool is_webhook =
+        push_policy_read(json_get(extensions, "push"), &(struct field_errors){0}).format ==
+        PUSH_RAW;
+    json_free(extensions);
+    const struct doctor_state *s = q->state;
+    bool is_waiting = s != NULL && s->throttled_until != 0;
+    bool is_throttled = is_waiting && !s->is_throttled_by_proxy;
+    bool is_stalled = is_throttled && s->throttled_since != 0 &&
+                      s->throttled_until - s->throttled_since >= STALL_MS;
+    const struct {
+        bool applies;
+        const char *code;
+        enum severity severity;
+        const char *fact, *fix;
+    } checks[] = {
+        {is_webhook && doctor_horizon_ms(q->policy) < HORIZON_MS_MIN, "D70", SEVERITY_WARN,
+         "webhooks are retried for less than an hour, which an outage of the endpoint can exceed",
+         "remove max_retries and backoff from the policy to use the push defaults"},
+        {(is_webhook || q->policy->breaker.is_on) && !has_alert(q, ALERT_BREAKER_OPENED), "D71",
+         SEVERITY_INFO,
+         "if the push endpoint disappears, delivery can stop without a dead letter or an alert",
+         "add an alert of kind unhealthy"},
+        {q->state != NULL && q->state->is_endpoint_gone, "D72", SEVERITY_CRITICAL,
+         "the queue is paused because " PUSH_GONE_REASON,
+         "set a new URL with nixie push, then run nixie resume"},
+        {is_throttled && !is_stalled, "D99", SEVERITY_INFO,
+         "the queue is throttled by its endpoint's responses",
+         "if it persists, set max_rate to what the endpoint accepts"},
+        {is_stalled, "D99", SEVERITY_WARN,
+         "the endpoint's responses throttle the queue for at least 10 minutes without a success",
+         "check the endpoint with nixie push --test; nixie resume ends the wait"},
+        {is_waiting && s->is_throttled_by_proxy, "D99", SEVERITY_WARN,
+         "the queue is throttled because its calls fail at the HTTP proxy",
+         "nixie push --test shows the error; check the proxy, and the server settings proxy and "
+         "no-proxy"},
+    };
+    for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
+        if (checks[i].applies)
+            found(ctx, &(struct finding){.code = checks[i].code,
+                                         .severity = checks[i].severity,
+                                         .queue = q->name,
+                                         .fact = span_str(checks[i].fact),
+                                         .fix = span_str(checks[i].fix)});
+    }
+}

@@ -1,0 +1,19 @@
+/* The doctor's checks of memory and the TLS certificate. Pure; any thread. */
+#pragma once
+
+#include "doctor/doctor.h"
+
+struct doctor_memory {
+    uint64_t used_bytes, capacity_bytes; /* capacity 0: no limit */
+    uint64_t key_bytes;                  /* the part of used_bytes that idempotency keys hold */
+    unsigned uploads_waiting;
+};
+/* True if doctor_check_memory warns, and so needs `key_bytes`. */
+bool doctor_memory_is_short(const struct doctor_memory *m);
+void doctor_check_memory(const struct doctor_memory *m, doctor_found *found, void *ctx);
+
+/* expires_at is 0 without TLS. */
+void doctor_check_certificate(int64_t expires_at, int64_t now, doctor_found *found, void *ctx);
+/* For a disk that is not full yet. A capacity of 0 is unknown. */
+void doctor_check_disk(uint64_t retained_bytes, uint64_t capacity_bytes, doctor_found *found,
+                       void *ctx);

@@ -1,0 +1,10 @@
+hot_sources += files(
+  'evidence.c',
+  'objectives.c',
+)
+
+core_sources += files(
+  'backlog_trend.c',
+  'health.c',
+  'text.c',
+)

@@ -1,0 +1,132 @@
+#include "health/objectives.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+enum { MINUTE_MS = 60 * 1000, EXCESS_FAILING_LETTERS = 10, EXCESS_LETTERS_MAX = 20 };
+
+uint64_t beyond_dead_share(const struct objectives *o, uint64_t failing, uint64_t succeeded) {
+    const uint64_t allowed = (uint64_t)(o->dead_share * (double)(failing + succeeded));
+    return failing - MIN(failing, allowed);
+}
+
+/* -- the time to finish ------------------------------------------------------------------------ */
+
+static int64_t age_in(const struct oldest_due *d, enum due_stage stage, int64_t now) {
+    return d->at[stage] != 0 ? MAX(now - d->at[stage], 0) : 0;
+}
+
+static enum due_stage oldest_stage(const struct oldest_due *d, int64_t now) {
+    enum due_stage oldest = DUE_READY;
+    for (enum due_stage stage = DUE_READY; stage <= DUE_RETRYING; stage++)
+        if (age_in(d, stage, now) >= age_in(d, oldest, now))
+            oldest = stage;
+    return oldest;
+}
+
+int64_t oldest_due_age_ms(const struct oldest_due *d, int64_t now) {
+    return age_in(d, oldest_stage(d, now), now);
+}
+
+/* In a backlog, the oldest messages are running, but have spent most of their time ready. */
+enum due_stage oldest_due_stage(const struct oldest_due *d, int64_t now) {
+    const enum due_stage oldest = oldest_stage(d, now);
+    return 2 * age_in(d, DUE_READY, now) > age_in(d, oldest, now) ? DUE_READY : oldest;
+}
+
+int64_t finish_late_since(int64_t finish_ms, int64_t age_ms, int64_t late_since, int64_t now) {
+    if (finish_ms == 0 || age_ms <= finish_ms / 2)
+        return 0;
+    if (late_since != 0)
+        return MIN(late_since, now);
+    return age_ms >= finish_ms ? now - (age_ms - finish_ms) : 0;
+}
+
+/* -- the excess of deaths ---------------------------------------------------------------------- */
+
+int64_t excess_projected(const struct death_excess *x, double share) {
+    const int64_t amount = x->amount + (int64_t)x->minute.died * EXCESS_PER_LETTER;
+    if (share == 0)
+        return amount;
+    const int64_t allowed = (int64_t)(share * (double)x->minute.finished * EXCESS_PER_LETTER + 0.5);
+    return MIN(MAX(amount - allowed, 0), EXCESS_LETTERS_MAX * EXCESS_PER_LETTER);
+}
+
+static void set_amount(struct death_excess *x, int64_t amount) {
+    x->amount = amount;
+    if (amount > 0)
+        return;
+    x->failing_since = x->began_at = 0;
+    x->total = (struct finish_counts){0};
+}
+
+static void complete_minute(struct death_excess *x, double share, int64_t now) {
+    if (x->amount == 0)
+        x->began_at = x->minute_end - MINUTE_MS;
+    x->total.finished += x->minute.finished;
+    x->total.died += x->minute.died;
+    set_amount(x, excess_projected(x, share));
+    const int64_t tolerated = share == 0 ? 0 : EXCESS_FAILING_LETTERS * EXCESS_PER_LETTER;
+    if (x->failing_since == 0 && x->amount > tolerated)
+        x->failing_since = x->minute_end;
+    x->minute = (struct finish_counts){0};
+    x->minute_end = now - now % MINUTE_MS + MINUTE_MS;
+    /* The clock may have been set back. */
+    x->failing_since = MIN(x->failing_since, now);
+    x->died_at = MIN(x->died_at, now);
+}
+
+void excess_advance(struct death_excess *x, double share, int64_t now) {
+    if (now >= x->minute_end || now < x->minute_end - MINUTE_MS)
+        complete_minute(x, share, now);
+}
+
+void excess_note_finish(struct death_excess *x, double share, int64_t now, bool is_death) {
+    excess_advance(x, share, now);
+    x->minute.finished++;
+    if (is_death) {
+        x->minute.died++;
+        x->died_at = now;
+    }
+}
+
+/* The current minute comes first: its deaths are not capped yet, and would otherwise reopen a verdict that has just ended. */
+void excess_note_resolved(struct death_excess *x) {
+    if (x->minute.died > 0)
+        x->minute.died--;
+    else
+        set_amount(x, MAX(x->amount - EXCESS_PER_LETTER, 0));
+}
+
+/* -- the share of the last hour ---------------------------------------------------------------- */
+
+/* The number of buckets that have left the window. */
+static size_t expired_buckets(const struct finish_window *w, int64_t now) {
+    if (now < w->newest_at)
+        return FINISH_BUCKETS;
+    return (size_t)MIN((now - w->newest_at) / FINISH_BUCKET_MS, FINISH_BUCKETS);
+}
+
+static void advance_window(struct finish_window *w, int64_t now) {
+    const size_t expired = expired_buckets(w, now);
+    memmove(w->buckets + expired, w->buckets, (FINISH_BUCKETS - expired) * sizeof *w->buckets);
+    memset(w->buckets, 0, expired * sizeof *w->buckets);
+    w->newest_at = now - now % FINISH_BUCKET_MS;
+}
+
+void finish_window_add(struct finish_window *w, int64_t now, bool is_death) {
+    if ((uint64_t)(now - w->newest_at) >= FINISH_BUCKET_MS)
+        advance_window(w, now);
+    w->buckets[0].finished++;
+    w->buckets[0].died += is_death;
+}
+
+struct finish_counts finish_window_sum(const struct finish_window *w, int64_t now) {
+    struct finish_counts sum = {0};
+    const size_t count = FINISH_BUCKETS - expired_buckets(w, now);
+    for (size_t i = 0; i < count; i++) {
+        sum.finished += w->buckets[i].finished;
+        sum.died += w->buckets[i].died;
+    }
+    return sum;
+}

@@ -1,0 +1,140 @@
+/* The names and reasons of verdicts (health.h). */
+#include "health/health.h"
+
+#include "base/duration.h"
+
+#include <inttypes.h>
+
+const char *health_state_name(enum health_state state) {
+    static const char *const names[HEALTH_STATE_COUNT] = {[HEALTH_HEALTHY] = "healthy",
+                                                          [HEALTH_PAUSED] = "paused",
+                                                          [HEALTH_DEGRADED] = "degraded",
+                                                          [HEALTH_STALLED] = "stalled",
+                                                          [HEALTH_FAILING] = "failing"};
+    return names[state];
+}
+
+static void add_suspect(const struct health *h, struct buf *out) {
+    static const char *const nouns[] = {[SUSPECT_HOST] = "host",
+                                        [SUSPECT_WORKER] = "worker",
+                                        [SUSPECT_VERSION] = "version",
+                                        [SUSPECT_KEY] = "key"};
+    if (h->suspect.bytes > 0)
+        buf_printf(out, "%s \"%.*s\"", nouns[h->suspect_kind], h->suspect.bytes, h->suspect.chars);
+    else
+        buf_printf(out, "one %s", nouns[h->suspect_kind]);
+    buf_add_str(out, " fails far more often than the others");
+}
+
+static void add_waiting(uint64_t messages, const char *why, struct buf *out) {
+    buf_printf(out, "%" PRIu64 " %s, and %s", messages,
+               messages == 1 ? "message waits" : "messages wait", why);
+}
+
+static void add_lateness(const struct health *h, struct buf *out) {
+    static const char *const reasons[] = {
+        [LATE_PAUSED] = "the queue is paused",
+        [LATE_NO_WORKER] = "no worker asks for work",
+        [LATE_LIMITED] = "max_rate or max_processing holds messages back",
+        [LATE_BACKLOG] = "the workers have not caught up with the backlog",
+        [LATE_BLOCKED] = "its key is parked or blocked by an earlier message",
+        [LATE_RUNNING] = "its worker has not finished it",
+        [LATE_RETRYING] = "it is still being retried"};
+    const struct objective_facts *o = &h->objectives;
+    buf_add_str(out, "a message has been due for ");
+    text_add_duration(o->age_ms / 1000 * 1000, out);
+    buf_add_str(out, " (objective: ");
+    text_add_duration(o->declared.finish_ms, out);
+    if (o->age_ms < o->declared.finish_ms)
+        buf_add_str(out, "; the stall ends at half of that");
+    buf_printf(out, "), and %s", reasons[h->late_reason]);
+}
+
+static void add_dead_share(const struct objective_facts *o, struct buf *out) {
+    const struct finish_counts total = o->excess.total;
+    if (o->declared.dead_share == 0) {
+        const int64_t letters = (o->excess.amount + EXCESS_PER_LETTER - 1) / EXCESS_PER_LETTER;
+        buf_printf(out, "%" PRId64 " %s died (objective: 0%%)", letters,
+                   letters == 1 ? "message has" : "messages have");
+        return;
+    }
+    buf_printf(out, "%" PRIu64 " of %" PRIu64 " messages have died (%.3g%%; objective: %g%%)",
+               total.died, total.finished, 100 * (double)total.died / (double)total.finished,
+               100 * o->declared.dead_share);
+}
+
+static void add_rule(const struct health *h, enum health_rule rule, struct buf *out) {
+    switch (rule) {
+    case HEALTH_RULE_NONE:
+        buf_add_str(out, "no failures or delays need attention");
+        return;
+    case HEALTH_RULE_PAUSE:
+        buf_add_str(out, "an operator has paused the queue");
+        return;
+    case HEALTH_RULE_GONE:
+        buf_add_str(out, "the webhook has answered 410 Gone, which pauses the queue");
+        return;
+    case HEALTH_RULE_BREAKER:
+        add_waiting(h->messages, "the circuit breaker has not closed", out);
+        return;
+    case HEALTH_RULE_NO_SUCCESS:
+        buf_printf(out, "%" PRIu64 " messages have failed in a row", h->messages);
+        break;
+    case HEALTH_RULE_HARM:
+        buf_add_str(out, "many messages have died or failed repeatedly");
+        break;
+    case HEALTH_RULE_SURGE:
+        buf_printf(out, "%" PRIu64 " messages have failed and await a retry", h->messages);
+        break;
+    case HEALTH_RULE_DEAD_SHARE:
+        add_dead_share(&h->objectives, out);
+        break;
+    case HEALTH_RULE_REFUSED:
+        buf_printf(out, "the server refuses new messages, because %s",
+                   h->lacks_memory ? "memory-max is reached" : "its disk is full");
+        return;
+    case HEALTH_RULE_LATE:
+        add_lateness(h, out);
+        return;
+    case HEALTH_RULE_ABSENT:
+        add_waiting(h->waiting, "no worker asks for work", out);
+        return;
+    case HEALTH_RULE_HUNG:
+        add_waiting(h->waiting,
+                    "the workers finish nothing: they hang, or their jobs take that long", out);
+        return;
+    case HEALTH_RULE_SLOW:
+        add_waiting(h->waiting, "the workers are too slow to catch up", out);
+        return;
+    case HEALTH_RULE_SUSPECT:
+        add_suspect(h, out);
+        return;
+    case HEALTH_RULE_LOOP:
+        buf_printf(out, "message %" PRIu64 " keeps %s", h->message_id,
+                   h->is_crash ? "crashing its worker" : "failing");
+        if (h->state == HEALTH_FAILING)
+            buf_add_str(out, ", and blocks the queue");
+        return;
+    }
+    if (h->died > 0)
+        buf_printf(out, " (%" PRIu64 " dead in the last three minutes)", h->died);
+    if (h->has_suspect) {
+        buf_add_str(out, ", and ");
+        add_suspect(h, out);
+    }
+}
+
+/* A missed objective is always quoted. The main rule comes last, because its error may follow. */
+void health_describe(const struct health *h, struct buf *out) {
+    const bool has_excess = h->objectives.excess.failing_since != 0;
+    const bool has_other_stall = h->stall_rule != HEALTH_RULE_NONE && h->stall_rule != h->rule;
+    if (has_other_stall && (has_excess || h->stall_rule == HEALTH_RULE_LATE)) {
+        add_rule(h, h->stall_rule, out);
+        buf_add_str(out, "; ");
+    }
+    if (has_excess && h->rule != HEALTH_RULE_DEAD_SHARE) {
+        add_dead_share(&h->objectives, out);
+        buf_add_str(out, "; ");
+    }
+    add_rule(h, h->rule, out);
+}

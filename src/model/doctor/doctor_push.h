@@ -1,6 +1,0 @@
-/* The doctor's checks for queues that push to a webhook. Any thread. */
-#pragma once
-
-#include "model/doctor/doctor.h"
-
-void doctor_check_push(const struct doctor_queue *q, doctor_found *found, void *ctx);
