@@ -1,5 +1,5 @@
 /* A file is refused with a message, or all its entities are valid and can be found. */
-#include "cli/shared/servicebus_config.h"
+#include "cli/transfer/servicebus_config.h"
 
 #include <assert.h>
 

@@ -1,5 +1,5 @@
 /* Whatever a file holds, each queue found in it has a name; and a text in UTF-16 becomes UTF-8. */
-#include "cli/shared/sqs_export.h"
+#include "cli/transfer/sqs_export.h"
 
 #include "base/encoding.h"
 

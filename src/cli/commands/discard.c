@@ -1,8 +1,8 @@
 /* nixie discard, cancel and undiscard: by ids, by a filter, by the job that took them. */
 #include "base/number.h"
 #include "cli/commands/commands.h"
+#include "cli/jobs/bulk.h"
 #include "cli/options.h"
-#include "cli/shared/bulk.h"
 #include "cli/shared/verb.h"
 #include "model/message.h"
 

@@ -7,8 +7,8 @@
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
+#include "cli/policy/policy_file.h"
 #include "cli/remote.h"
-#include "cli/shared/policy_file.h"
 #include "cli/text.h"
 
 #include <stdio.h>

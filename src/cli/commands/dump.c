@@ -4,10 +4,10 @@
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
+#include "cli/policy/topology.h"
 #include "cli/remote.h"
 #include "cli/shared/queue_walk.h"
 #include "cli/shared/sources.h"
-#include "cli/shared/topology.h"
 #include "cli/shared/yaml.h"
 #include "cli/text.h"
 

@@ -6,10 +6,10 @@
 #include "cli/options.h"
 #include "cli/out.h"
 #include "cli/remote.h"
-#include "cli/shared/letters_file.h"
 #include "cli/shared/spool.h"
 #include "cli/shared/ticker.h"
 #include "cli/text.h"
+#include "cli/transfer/letters_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

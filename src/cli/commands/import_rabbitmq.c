@@ -3,9 +3,9 @@
 #include "cli/commands/commands.h"
 #include "cli/input.h"
 #include "cli/options.h"
+#include "cli/policy/removals.h"
 #include "cli/remote.h"
-#include "cli/shared/carried.h"
-#include "cli/shared/removals.h"
+#include "cli/transfer/carried.h"
 #include "model/rabbitmq/definitions.h"
 
 enum { FILE_BYTES_MAX = LIMIT_BODY_MOST };

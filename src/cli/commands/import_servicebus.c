@@ -1,10 +1,10 @@
 /* nixie import-servicebus: creates the entities of the emulator's Config.json through the admin API, as an SDK would. */
 #include "cli/commands/commands.h"
 #include "cli/input.h"
-#include "cli/shared/carried.h"
-#include "cli/shared/servicebus_admin.h"
-#include "cli/shared/servicebus_config.h"
 #include "cli/text.h"
+#include "cli/transfer/carried.h"
+#include "cli/transfer/servicebus_admin.h"
+#include "cli/transfer/servicebus_config.h"
 
 #include "base/mem.h"
 #include "model/rabbitmq/exchange.h"

@@ -4,9 +4,9 @@
 #include "cli/input.h"
 #include "cli/options.h"
 #include "cli/remote.h"
-#include "cli/shared/carried.h"
-#include "cli/shared/sqs_export.h"
 #include "cli/text.h"
+#include "cli/transfer/carried.h"
+#include "cli/transfer/sqs_export.h"
 
 #include "base/mem.h"
 

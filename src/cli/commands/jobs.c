@@ -1,10 +1,10 @@
 /* nixie jobs: the list, one job, its changes, watching it. */
 #include "cli/commands/commands.h"
+#include "cli/jobs/job.h"
+#include "cli/jobs/progress.h"
 #include "cli/options.h"
 #include "cli/out.h"
 #include "cli/remote.h"
-#include "cli/shared/job.h"
-#include "cli/shared/progress.h"
 #include "cli/text.h"
 #include "cli/when.h"
 

@@ -4,8 +4,8 @@
 #include "cli/input.h"
 #include "cli/options.h"
 #include "cli/out.h"
+#include "cli/policy/removals.h"
 #include "cli/remote.h"
-#include "cli/shared/removals.h"
 #include "cli/text.h"
 
 #include "base/json.h"

@@ -1,10 +1,10 @@
 /* nixie purge: all dead letters of a queue, for good. */
 #include "cli/ask.h"
 #include "cli/commands/commands.h"
+#include "cli/jobs/bulk.h"
+#include "cli/jobs/job.h"
+#include "cli/jobs/progress.h"
 #include "cli/remote.h"
-#include "cli/shared/bulk.h"
-#include "cli/shared/job.h"
-#include "cli/shared/progress.h"
 #include "cli/text.h"
 
 #include <stdio.h>

@@ -5,12 +5,12 @@
 #include "cli/input.h"
 #include "cli/options.h"
 #include "cli/out.h"
+#include "cli/policy/removals.h"
+#include "cli/policy/setting_names.h"
+#include "cli/policy/settings_patch.h"
 #include "cli/remote.h"
 #include "cli/shared/queue_state.h"
 #include "cli/shared/queue_walk.h"
-#include "cli/shared/removals.h"
-#include "cli/shared/setting_names.h"
-#include "cli/shared/settings_patch.h"
 #include "cli/text.h"
 
 #include <stdio.h>

@@ -1,13 +1,13 @@
 /* nixie redrive. */
 #include "cli/commands/commands.h"
 #include "cli/commands/replay.h"
+#include "cli/edit/patch_args.h"
 #include "cli/input.h"
+#include "cli/jobs/bulk.h"
+#include "cli/jobs/bulk_queues.h"
+#include "cli/jobs/job.h"
+#include "cli/jobs/send_check.h"
 #include "cli/remote.h"
-#include "cli/shared/bulk.h"
-#include "cli/shared/bulk_queues.h"
-#include "cli/shared/job.h"
-#include "cli/shared/patch_args.h"
-#include "cli/shared/send_check.h"
 #include "cli/text.h"
 
 #include <string.h>

@@ -4,9 +4,9 @@
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "cli/commands/commands.h"
+#include "cli/jobs/job.h"
+#include "cli/jobs/send_check.h"
 #include "cli/options.h"
-#include "cli/shared/job.h"
-#include "cli/shared/send_check.h"
 #include "cli/shared/verb.h"
 
 #include <string.h>

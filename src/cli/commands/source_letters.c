@@ -1,8 +1,8 @@
 #include "cli/commands/source_letters.h"
 
+#include "cli/jobs/bulk.h"
+#include "cli/jobs/job.h"
 #include "cli/out.h"
-#include "cli/shared/bulk.h"
-#include "cli/shared/job.h"
 #include "cli/shared/sources.h"
 #include "cli/shared/story.h"
 

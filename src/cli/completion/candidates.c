@@ -2,10 +2,10 @@
 
 #include "cli/commands/commands.h"
 #include "cli/options.h"
+#include "cli/policy/setting_names.h"
 #include "cli/remote.h"
 #include "cli/settings.h"
 #include "cli/shared/queue_walk.h"
-#include "cli/shared/setting_names.h"
 #include "cli/text.h"
 #include "model/filter/filter.h"
 #include "model/triage.h"

@@ -1,4 +1,4 @@
-#include "cli/shared/letters_file.h"
+#include "cli/transfer/letters_file.h"
 
 #include "base/clock.h"
 #include "base/encoding.h"

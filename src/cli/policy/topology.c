@@ -1,8 +1,8 @@
-#include "cli/shared/topology.h"
+#include "cli/policy/topology.h"
 
 #include "base/glob.h"
 #include "base/mem.h"
-#include "cli/shared/removals.h"
+#include "cli/policy/removals.h"
 #include "cli/text.h"
 #include "model/scope.h"
 

@@ -1,4 +1,4 @@
-#include "cli/shared/sqs_export.h"
+#include "cli/transfer/sqs_export.h"
 
 #include "base/encoding.h"
 #include "base/json_member.h"

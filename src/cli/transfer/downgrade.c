@@ -1,5 +1,5 @@
 /* The lists and limits are those of the releases, so they stay correct when this program's grow. */
-#include "cli/shared/downgrade.h"
+#include "cli/transfer/downgrade.h"
 
 #include "base/json_member.h"
 #include "model/metadata/envelope.h"

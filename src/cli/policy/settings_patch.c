@@ -1,9 +1,9 @@
-#include "cli/shared/settings_patch.h"
+#include "cli/policy/settings_patch.h"
 
 #include "base/json_merge.h"
 #include "cli/input.h"
+#include "cli/policy/policy_file.h"
 #include "cli/shared/assignment.h"
-#include "cli/shared/policy_file.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "cli/shared/editor.h"
+#include "cli/edit/editor.h"
 
 #include "cli/input.h"
 #include "cli/text.h"

@@ -1,4 +1,4 @@
-#include "cli/shared/servicebus_admin.h"
+#include "cli/transfer/servicebus_admin.h"
 
 #include "base/clock.h"
 #include "base/encoding.h"

@@ -1,10 +1,10 @@
-#include "cli/shared/bulk_queues.h"
+#include "cli/jobs/bulk_queues.h"
 
 #include "base/mem.h"
 #include "base/number.h"
 #include "cli/ask.h"
+#include "cli/jobs/job.h"
 #include "cli/out.h"
-#include "cli/shared/job.h"
 #include "cli/text.h"
 #include "model/filter/filter_queue.h"
 

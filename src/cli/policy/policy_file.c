@@ -1,10 +1,10 @@
-#include "cli/shared/policy_file.h"
+#include "cli/policy/policy_file.h"
 
 #include "base/glob.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "cli/input.h"
-#include "cli/shared/topology.h"
+#include "cli/policy/topology.h"
 #include "cli/text.h"
 #include "model/policy/protocol_settings.h"
 #include "model/rabbitmq/rabbitmq_policy.h"

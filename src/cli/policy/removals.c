@@ -1,4 +1,4 @@
-#include "cli/shared/removals.h"
+#include "cli/policy/removals.h"
 
 #include "base/json_member.h"
 #include "base/number.h"

@@ -1,4 +1,4 @@
-#include "cli/shared/job.h"
+#include "cli/jobs/job.h"
 
 #include "base/json_member.h"
 #include "cli/out.h"

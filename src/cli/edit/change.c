@@ -1,4 +1,4 @@
-#include "cli/shared/change.h"
+#include "cli/edit/change.h"
 
 #include "base/json.h"
 #include "cli/shared/line_diff.h"

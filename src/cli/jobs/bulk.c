@@ -1,13 +1,13 @@
-#include "cli/shared/bulk.h"
+#include "cli/jobs/bulk.h"
 
 #include "base/json_member.h"
 #include "base/number.h"
 #include "cli/ask.h"
+#include "cli/edit/change.h"
+#include "cli/jobs/job.h"
+#include "cli/jobs/progress.h"
+#include "cli/jobs/send_check.h"
 #include "cli/out.h"
-#include "cli/shared/change.h"
-#include "cli/shared/job.h"
-#include "cli/shared/progress.h"
-#include "cli/shared/send_check.h"
 #include "cli/shared/ticker.h"
 #include "cli/text.h"
 

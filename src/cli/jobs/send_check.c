@@ -1,7 +1,7 @@
-#include "cli/shared/send_check.h"
+#include "cli/jobs/send_check.h"
 
-#include "cli/shared/job.h"
-#include "cli/shared/progress.h"
+#include "cli/jobs/job.h"
+#include "cli/jobs/progress.h"
 #include "cli/text.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "cli/shared/servicebus_config.h"
+#include "cli/transfer/servicebus_config.h"
 
 #include "base/encoding.h"
 #include "wire/atom/rule.h"

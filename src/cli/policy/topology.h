@@ -3,8 +3,8 @@
  * A function that returns int gives -1, or the exit code after an error message. */
 #pragma once
 
+#include "cli/policy/policy_file.h"
 #include "cli/remote.h"
-#include "cli/shared/policy_file.h"
 
 /* True for the declaration of a non-durable, exclusive or auto-delete queue; false for NULL. A policy file cannot express
  * these, so a copy would be permanent. */

@@ -1,4 +1,4 @@
-#include "cli/shared/carried.h"
+#include "cli/transfer/carried.h"
 
 #include "base/json_member.h"
 #include "cli/out.h"

@@ -1,4 +1,4 @@
-#include "cli/shared/setting_names.h"
+#include "cli/policy/setting_names.h"
 
 #include "cli/guess.h"
 #include "model/policy/fields.h"

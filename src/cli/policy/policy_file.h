@@ -33,7 +33,7 @@ struct policy_file {
     struct policy_entry *entries; /* in the order of the file */
     size_t count;
     const struct json *sources;  /* an object of definitions, which the server validates; or NULL */
-    const struct json *topology; /* cli/shared/topology.h; or NULL */
+    const struct json *topology; /* cli/policy/topology.h; or NULL */
 };
 
 /* Reads a file ("-": standard input) and checks all of it. -1, or the exit code and each mistake

@@ -1,7 +1,7 @@
-#include "cli/shared/progress.h"
+#include "cli/jobs/progress.h"
 
 #include "base/clock.h"
-#include "cli/shared/job.h"
+#include "cli/jobs/job.h"
 #include "cli/text.h"
 
 #include <assert.h>

@@ -1,4 +1,4 @@
-#include "cli/shared/patch_args.h"
+#include "cli/edit/patch_args.h"
 
 #include "base/json.h"
 #include "base/limits.h"

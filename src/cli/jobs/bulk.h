@@ -2,8 +2,8 @@
  * asked whether to go on, the job is made, and followed. One thread. */
 #pragma once
 
+#include "cli/jobs/progress.h"
 #include "cli/options.h"
-#include "cli/shared/progress.h"
 #include "cli/shared/subject.h"
 
 struct bulk {

@@ -2,7 +2,7 @@
  * One thread. */
 #pragma once
 
-#include "cli/shared/bulk.h"
+#include "cli/jobs/bulk.h"
 
 /* Like bulk_run, for every queue that has matching dead letters. Ignores b->subject.queue. */
 int bulk_queues_run(const struct bulk *b, struct cli *cli);
