@@ -48,7 +48,7 @@ MAY_INCLUDE = {
     "backup": {"base", "model", "log", "engine/damage.h", "engine/lineage.h", "engine/upkeep.h", "api/view.h",
                "api/messages/story.h", "engine/decode.h"} | VERBS,
     "outbound": {"base", "net/loop.h", "wire/atom/xml.h"},
-    "alerts": {"health", "doctor", "diagnosis", "sources/sources.h", "base", "model", "net", "outbound", "service/cluster.h", "service/diagnosis.h", "service/dispatcher.h",
+    "alerts": {"health", "doctor", "diagnosis", "sources/runner/sources.h", "base", "model", "net", "outbound", "service/cluster.h", "service/diagnosis.h", "service/dispatcher.h",
                "service/service.h"} | VERBS,
     "sources": PROTOCOL | {"diagnosis", "amqp1", "credentials", "outbound/answer.h", "outbound/proxy.h",
                            "service/dispatcher.h", "wire"},
@@ -75,6 +75,9 @@ MAY_INCLUDE = {
     "cli/backup": {"base", "model", "backup", "cli", "log/format.h"},
 }
 
+# These folders build on the rest of their parent folder, which may not include them.
+ABOVE_THEIR_PARENT = ("sources/runner/",)
+
 # The folders of src/engine/, lowest first. Each uses only itself, lower ones, and the types of the headers in the engine's root.
 ENGINE_LAYERS = ["state", "store", "inspect", "delivery", "publish", "redrive", "admin"]
 
@@ -94,7 +97,7 @@ FOREIGN = {
     "curl/": ("sources/", "cli/", "outbound/", "credentials/http.c"),
     "curses.h": "cli/commands/top.c",
     **dict.fromkeys(("lz4.h", "snappy-c.h", "zstd.h"), "sources/pulsar/entry.c"),
-    "malloc.h": ("sources/budget.c",),
+    "malloc.h": ("sources/runner/budget.c",),
     "zlib.h": ("base/gzip.c", "sources/pulsar/entry.c"),
     "expat.h": "wire/atom/xml.c",
     "nghttp2/": "protocols/grpc/",
@@ -164,6 +167,8 @@ def includes_follow_the_layers():
             if kind == '"':
                 allowed = MAY_INCLUDE.get(folder, set()) | {folder}
                 is_allowed = any(header == a or header.startswith(a + "/") for a in allowed)
+                is_allowed &= not any(header.startswith(upper) and upper.startswith(folder + "/") and not path.startswith(upper)
+                                      for upper in ABOVE_THEIR_PARENT)
                 sources = header.replace(".pb-c.h", ".proto"), header + ".in"
                 if not (is_allowed and any((ROOT / "src" / source).is_file() for source in sources)):
                     yield f"{name}:{number}: src/{folder}/ may not include \"{header}\""

@@ -12,7 +12,7 @@
 #include "engine/sources.h"
 #include "outbound/url.h"
 #include "service/service.h"
-#include "sources/sources.h"
+#include "sources/runner/sources.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/logging.h"
-#include "sources/sources.h"
+#include "sources/runner/sources.h"
 
 #include <inttypes.h>
 #include <sys/param.h>

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "alerts/watch.h"
-#include "sources/sources.h"
+#include "sources/runner/sources.h"
 
 /* Whether the alert is due. Call it at every check, because it tracks how long the condition has lasted.
  * `s` is NULL if the queue has no source. */

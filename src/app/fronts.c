@@ -16,7 +16,7 @@
 #include "protocols/servicebus/servicebus.h"
 #include "protocols/sqs/sqs.h"
 #include "push/push.h"
-#include "sources/sources.h"
+#include "sources/runner/sources.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -37,7 +37,7 @@
 #include "service/diagnosis.h"
 #include "service/dispatcher.h"
 #include "service/failures.h"
-#include "sources/budget.h"
+#include "sources/runner/budget.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-/* The distinct destinations of letters that are sent to a broker, for the check before a send (sources/request.h). */
+/* The distinct destinations of letters that are sent to a broker, for the check before a send (sources/runner/request.h). */
 #pragma once
 
 #include "base/hash_table.h"

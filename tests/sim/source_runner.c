@@ -371,7 +371,7 @@ static void end_round(struct world *w, struct sender *sender) {
     }
 }
 
-/* As in src/sources/sources.c, a source that is added again gets a runner only when the old one has ended its rounds. */
+/* As in src/sources/runner/sources.c, a source that is added again gets a runner only when the old one has ended its rounds. */
 static void finish_closing(struct world *w) {
     struct source_world *s = w->sources;
     for (const struct sender *sender = s->senders; sender < s->senders + SENDERS; sender++)

@@ -4,7 +4,7 @@
 #define RIG_CHECKPOINTS 20
 #include "source_rig.h"
 
-#include "sources/batch.h"
+#include "sources/runner/batch.h"
 
 #define NAME span_str("shop")
 enum { OBSERVE_MS = 1000, BACKOFF_MS = 10000 };

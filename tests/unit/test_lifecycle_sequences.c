@@ -10,7 +10,7 @@
 #include "engine/store/context.h"
 #include "engine/store/transition.h"
 #include "source_rig.h"
-#include "sources/batch.h"
+#include "sources/runner/batch.h"
 #include "topology_rig.h"
 
 #include <signal.h>

@@ -1,5 +1,5 @@
 /* What a published message must not be taken for: the retry of a message in flight, or the work of a parking lot. */
-#include "sources/batch.h"
+#include "sources/runner/batch.h"
 #include "topology_rig.h"
 
 static const struct act act = {.actor = {(const uint8_t *)"ann", 3}};

@@ -8,7 +8,7 @@
 
 #include "engine/letter_leases.h"
 #include "engine/store/context.h"
-#include "sources/batch.h"
+#include "sources/runner/batch.h"
 
 enum { SEEDS = 6, STEPS = 200, CLASSES = 4, COUNTRIES = 3, QUEUES = 3, NOT_MERGED = -1 };
 

@@ -7,7 +7,7 @@
 #include "engine/seek.h"
 #include "engine/topology.h"
 #include "model/metadata/value.h"
-#include "sources/batch.h"
+#include "sources/runner/batch.h"
 
 #define NAME span_str("orders")
 enum { OBSERVE_MS = 1000, PAYLOAD_MAX = 100000 };

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "doctor/doctor.h"
-#include "sources/sources.h"
+#include "sources/runner/sources.h"
 
 /* `permitted` holds a token's queue patterns. If there are none, the cluster's connection is included. */
 void credential_metrics_put(const struct sources *all, struct span permitted, struct buf *out);

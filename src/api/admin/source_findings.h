@@ -2,7 +2,7 @@
 #pragma once
 
 #include "doctor/doctor.h"
-#include "sources/sources.h"
+#include "sources/runner/sources.h"
 
 void source_findings(const struct source_status *s, doctor_found *found, void *ctx);
 /* Reports a source that is full while most of its queue's unfinished messages are parked. */

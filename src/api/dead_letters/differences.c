@@ -8,7 +8,7 @@
 #include "diagnosis/fingerprint/fingerprint.h"
 #include "engine/comparison.h"
 #include "service/diagnosis.h"
-#include "sources/request.h"
+#include "sources/runner/request.h"
 
 #include <stdlib.h>
 

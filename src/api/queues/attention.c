@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "service/service.h"
-#include "sources/sources.h"
+#include "sources/runner/sources.h"
 
 bool queue_source_needs_attention(const struct service *s, struct span queue) {
     struct source_status source;

@@ -1,5 +1,5 @@
 /* POST /sources/{queue}/remap: applies the source's current mapping to its stored letters. */
-#include "sources/remap.h"
+#include "sources/runner/remap.h"
 
 #include "api/sources/action.h"
 #include "api/sources/sources.h"

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "api/front.h"
-#include "sources/request.h"
+#include "sources/runner/request.h"
 
 /* Zeroed if no letter goes to a broker. */
 struct send_check {

@@ -11,10 +11,10 @@
 #include "engine/sources.h"
 #include "sources/auth.h"
 #include "sources/dialects.h"
-#include "sources/request.h"
-#include "sources/session.h"
+#include "sources/runner/request.h"
+#include "sources/runner/session.h"
+#include "sources/runner/sources.h"
 #include "sources/skip_request.h"
-#include "sources/sources.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,13 +6,13 @@
  * R2 A connection begins with an empty ring and from durable positions. The broker repeats the batches that
  *    the previous one did not store.
  * R3 A paused or full source stays connected, because some brokers count a reconnection as a failed delivery. */
-#include "sources/runner.h"
+#include "sources/runner/runner.h"
 
 #include "base/mem.h"
 #include "engine/cohorts.h"
 #include "engine/memory.h"
 #include "net/loop.h"
-#include "sources/batch.h"
+#include "sources/runner/batch.h"
 
 #include <stdlib.h>
 #include <sys/param.h>

@@ -1,5 +1,5 @@
 /* The buffers move while they grow, so a span has only its length until the batch is sealed. */
-#include "sources/batch.h"
+#include "sources/runner/batch.h"
 
 #include "base/limits.h"
 #include "diagnosis/stacktrace/trace.h"

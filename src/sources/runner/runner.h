@@ -1,8 +1,8 @@
-/* The parts of a running source: its reader, sender, watcher and schema fetcher. Internal to src/sources/. Loop thread. */
+/* The parts of a running source: its reader, sender, watcher and schema fetcher. Internal to this folder. Loop thread. */
 #pragma once
 
-#include "sources/session.h"
-#include "sources/sources.h"
+#include "sources/runner/session.h"
+#include "sources/runner/sources.h"
 
 struct schema_fetcher;
 struct source_observer;

@@ -1,5 +1,5 @@
 /* Sends the rounds of a source's lanes (engine/lanes.h), several at a time, each on its own thread and handle. */
-#include "sources/runner.h"
+#include "sources/runner/runner.h"
 
 #include "base/mem.h"
 #include "engine/lanes.h"

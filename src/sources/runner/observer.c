@@ -1,5 +1,5 @@
 /* Reads the broker for the cohorts of a source's jobs (engine/cohorts.h). The cohorts take turns on one thread. */
-#include "sources/runner.h"
+#include "sources/runner/runner.h"
 
 #include "base/mem.h"
 #include "engine/cohorts.h"

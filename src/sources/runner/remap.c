@@ -1,8 +1,8 @@
-#include "sources/remap.h"
+#include "sources/runner/remap.h"
 
-#include "sources/batch.h"
 #include "sources/definition.h"
 #include "sources/dialects.h"
+#include "sources/runner/batch.h"
 #include "sources/stored_record.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* Fetches the schemas that the engine lists as missing, one at a time. Collecting never waits for it. */
-#include "sources/runner.h"
+#include "sources/runner/runner.h"
 
 #include "base/logging.h"
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-#include "sources/budget.h"
+#include "sources/runner/budget.h"
 
 #include "base/system_memory.h"
 

@@ -1,13 +1,13 @@
-#include "sources/request.h"
+#include "sources/runner/request.h"
 
 #include "base/mem.h"
 #include "model/record_address.h"
 #include "net/loop.h"
-#include "sources/batch.h"
-#include "sources/session.h"
-#include "sources/setup.h"
+#include "sources/runner/batch.h"
+#include "sources/runner/session.h"
+#include "sources/runner/setup.h"
+#include "sources/runner/sources.h"
 #include "sources/skip_request.h"
-#include "sources/sources.h"
 
 #include <stdarg.h>
 #include <stdio.h>

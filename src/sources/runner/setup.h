@@ -2,8 +2,8 @@
 #pragma once
 
 #include "model/dialect/proposal.h"
-#include "sources/batch.h"
 #include "sources/definition.h"
+#include "sources/runner/batch.h"
 
 /* On the loop: examines the letters that the source's queue already has, as far as they are cached. False without any. */
 bool setup_read_stored(struct dialect_proposal *p, struct engine *e,

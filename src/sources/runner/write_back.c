@@ -1,5 +1,5 @@
 /* Writes the dead letters of live topics to `dlt`, one batch at a time, behind a durable cursor. */
-#include "sources/runner.h"
+#include "sources/runner/runner.h"
 
 #include "base/logging.h"
 #include "base/mem.h"

@@ -1,5 +1,5 @@
 /* Polls the connector for stalled consumer groups. */
-#include "sources/runner.h"
+#include "sources/runner/runner.h"
 
 #include "base/mem.h"
 #include "net/loop.h"

@@ -1,4 +1,4 @@
-#include "sources/session.h"
+#include "sources/runner/session.h"
 
 #include "base/logging.h"
 #include "engine/sources.h"

@@ -1,4 +1,4 @@
-#include "sources/setup.h"
+#include "sources/runner/setup.h"
 
 #include "base/clock.h"
 #include "engine/letters.h"

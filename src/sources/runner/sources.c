@@ -1,7 +1,7 @@
 /* Keeps one runner for each stored source. A runner whose definition has changed closes first, and its successor
  * starts only then, so that two never read the same source. The loop does not wait for a thread until shutdown.
  * A source that the budget does not admit takes no turns, and so starts no thread, until it fits. */
-#include "sources/runner.h"
+#include "sources/runner/runner.h"
 
 #include "base/logging.h"
 #include "base/mem.h"
@@ -11,8 +11,8 @@
 #include "net/loop.h"
 #include "service/front.h"
 #include "sources/auth.h"
-#include "sources/budget.h"
-#include "sources/request.h"
+#include "sources/runner/budget.h"
+#include "sources/runner/request.h"
 
 #include <stdlib.h>
 
