@@ -1,0 +1,27 @@
+/* The doctor's checks of a queue's owner and alerts. */
+#include "doctor/check.h"
+
+void doctor_check_care(struct check *c) {
+    if (c->q->texts->owner.n > 0)
+        return;
+    if (c->q->texts->alerts.n == 0) {
+        buf_add_str(&c->fact, "the queue has no alert and no owner");
+        buf_add_str(&c->fix, "set owner: NAME and alerts: [{kind: unhealthy, url: ...}]");
+        tell(c, "D11", SEVERITY_INFO);
+    } else {
+        buf_add_str(&c->fact, "the queue has alerts but no owner");
+        buf_add_str(&c->fix, "set owner: NAME");
+        tell(c, "D21", SEVERITY_INFO);
+    }
+}
+
+void doctor_check_sharer(struct check *c) {
+    if (c->q->sharer.n == 0)
+        return;
+    put_text(&c->fact, "its dead letters and those of ", c->q->sharer, ", owned by ");
+    buf_add_span(&c->fact, c->q->sharer_owner);
+    put_text(&c->fact, ", all go to ", c->q->texts->target, "; it is owned by ");
+    buf_add_span(&c->fact, c->q->texts->owner);
+    buf_add_str(&c->fix, "use a separate dead_target for each owner");
+    tell(c, "D22", SEVERITY_WARN);
+}
