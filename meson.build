@@ -83,7 +83,7 @@ endif
 # -- the program ------------------------------------------------------------------------------------------
 
 # With hot_lto, these folders are not optimized, except for their hot_sources. They mostly wait for a user, the network or other folders.
-cold_folders = get_option('hot_lto') ? ['credentials', 'backup', 'outbound', 'sources', 'alerts', 'api', 'app', 'cli'] : []
+cold_folders = get_option('hot_lto') ? ['credentials', 'backup', 'outbound', 'sources', 'alerts', 'doctor/live', 'api', 'app', 'cli'] : []
 
 # Each folder's meson.build adds its files, one a line in alphabetical order:
 #     core_sources += files(
@@ -94,7 +94,10 @@ cold_folders = get_option('hot_lto') ? ['credentials', 'backup', 'outbound', 'so
 hot_sources = []
 warm_sources = []
 cold_sources = []
-foreach folder : ['base', 'model', 'diagnosis', 'protection', 'health', 'doctor', 'wire', 'log', 'engine', 'net', 'service', 'credentials', 'replica', 'backup', 'outbound', 'sources', 'alerts', 'push', 'history', 'http', 'api', 'amqp1', 'protocols', 'desk', 'app', 'cli']
+folders = ['base', 'model', 'diagnosis', 'protection', 'health', 'doctor', 'wire', 'log', 'engine', 'net', 'service', 'credentials',
+  'replica', 'backup', 'outbound', 'sources', 'alerts', 'push', 'history', 'doctor/live', 'http', 'api', 'amqp1', 'protocols',
+  'desk', 'app', 'cli']
+foreach folder : folders
   core_sources = []
   subdir('src' / folder)
   if folder in cold_folders

@@ -54,6 +54,9 @@ MAY_INCLUDE = {
                            "service/dispatcher.h", "wire"},
     "push": PROTOCOL | {"engine/lineage.h", "log/log_part.h", "outbound", "service/dispatcher.h", "wire/pubsub"},
     "history": {"base", "model", "net", "service/service.h"} | VERBS,
+    "doctor/live": VERBS | {"base", "model", "diagnosis", "doctor", "alerts/alerts.h", "credentials/cluster.h", "engine/damage.h",
+                            "engine/upkeep.h", "log/log_damage.h", "net/forwarded.h", "service/cluster.h", "service/identity.h",
+                            "service/service.h", "sources/runner/sources.h"},
     "app": VERBS | LOG_MANAGEMENT | {
             "base", "model", "doctor", "log", "net", "service", "replica", "alerts", "history", "http", "api", "desk", "cli",
             "backup", "outbound/proxy.h", "push", "sources",
@@ -76,7 +79,7 @@ MAY_INCLUDE = {
 }
 
 # These folders build on the rest of their parent folder, which may not include them.
-ABOVE_THEIR_PARENT = ("sources/runner/",)
+ABOVE_THEIR_PARENT = ("doctor/live/", "sources/runner/")
 
 # The folders of src/engine/, lowest first. Each uses only itself, lower ones, and the types of the headers in the engine's root.
 ENGINE_LAYERS = ["state", "store", "inspect", "delivery", "publish", "redrive", "admin"]

@@ -3,10 +3,11 @@
 
 #include "alerts/alerts.h"
 #include "api/admin/backup_pins.h"
+#include "api/admin/backup_status.h"
 #include "api/admin/events.h"
-#include "api/admin/server_findings.h"
 #include "api/parts.h"
 #include "api/work.h"
+#include "doctor/live/server.h"
 
 #include "base/mem.h"
 #include "service/sso.h"
@@ -44,6 +45,13 @@ static struct http_limits limits_of(struct service *s) {
                                 .idle_timeout_ms = s->limits.idle_timeout_ms};
 }
 
+static void run_server_checks(void *ctx, unsigned margin_percent, doctor_found *found,
+                              void *found_ctx) {
+    struct api *api = ctx;
+    const struct log_identity identity = backup_current_followers(api, service_now(api->service));
+    server_alert_findings(api->service, &identity, margin_percent, found, found_ctx);
+}
+
 struct api *api_new(struct service *s) {
     struct api *api = mem_alloc(sizeof *api);
     const struct http_limits limits = limits_of(s);
@@ -56,7 +64,7 @@ struct api *api_new(struct service *s) {
     buf_init(&api->name, LIMIT_HEAD);
     buf_init(&api->key, LIMIT_HEAD);
     buf_init(&api->policy, SIZE_MAX);
-    alerts_set_server_checks(s->alerts, (struct server_checks){server_alert_findings, api});
+    alerts_set_server_checks(s->alerts, (struct server_checks){run_server_checks, api});
     api->events = events_new(api);
     api->backup_pins = backup_pins_new(s);
     enqueue_body_init(&api->enqueue, s->limits.body_bytes_max);

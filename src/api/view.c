@@ -2,7 +2,6 @@
 
 #include "api/messages/bodies.h"
 #include "api/queues/queue_alerts.h"
-#include "diagnosis/fingerprint/title.h"
 #include "service/receipt.h"
 
 #include "api/messages/metadata_json.h"
@@ -459,20 +458,9 @@ static void put_conservation(struct json_writer *w, const struct queue_view *q) 
     json_end(w, '}');
 }
 
-void view_health_reason(const struct health *h, struct span error, struct buf *out) {
-    health_describe(h, out);
-    if (error.n == 0)
-        return;
-    struct buf title = {.max = SIZE_MAX};
-    title_hide_values(error, &title);
-    buf_add_str(out, ": ");
-    buf_add_span(out, buf_span(&title));
-    buf_release(&title);
-}
-
 static void put_health(struct json_writer *w, const struct health *h, struct span error) {
     struct buf reason = {.max = SIZE_MAX};
-    view_health_reason(h, error, &reason);
+    health_describe_with_error(h, error, &reason);
     json_name(w, "health");
     json_begin(w, '{');
     view_str(w, "state", health_state_name(h->state));

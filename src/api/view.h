@@ -25,9 +25,6 @@ void view_message(const struct message_view *m, unsigned flags, int64_t now, str
 void view_message_members(const struct message_view *m, unsigned flags, int64_t now,
                           struct json_writer *w);
 
-/* Appends the reason, and the error without its values. */
-void view_health_reason(const struct health *h, struct span error, struct buf *out);
-
 /* What is told of a queue beside its view. */
 struct queue_more {
     const struct health *health;             /* may be NULL */

@@ -128,6 +128,8 @@ bool health_falls_behind(const struct health_facts *f);
 const char *health_state_name(enum health_state state);
 /* Appends one sentence in lower case, without a final period. It quotes nothing from messages. */
 void health_describe(const struct health *h, struct buf *out);
+/* Appends the reason, and the error without its values. */
+void health_describe_with_error(const struct health *h, struct span error, struct buf *out);
 
 static inline bool health_is_bad(const struct health *h) {
     return h->state >= HEALTH_DEGRADED;

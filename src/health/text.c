@@ -2,6 +2,7 @@
 #include "health/health.h"
 
 #include "base/duration.h"
+#include "diagnosis/fingerprint/title.h"
 
 #include <inttypes.h>
 
@@ -137,4 +138,15 @@ void health_describe(const struct health *h, struct buf *out) {
         buf_add_str(out, "; ");
     }
     add_rule(h, h->rule, out);
+}
+
+void health_describe_with_error(const struct health *h, struct span error, struct buf *out) {
+    health_describe(h, out);
+    if (error.n == 0)
+        return;
+    struct buf title = {.max = SIZE_MAX};
+    title_hide_values(error, &title);
+    buf_add_str(out, ": ");
+    buf_add_span(out, buf_span(&title));
+    buf_release(&title);
 }

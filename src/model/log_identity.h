@@ -25,6 +25,10 @@ struct follower_entry {
     uint64_t folder_id; /* identifies it under another host name; 0 = unknown */
 };
 
+static inline int64_t follower_lag_ms(const struct follower_entry *f, int64_t now) {
+    return now > f->at ? now - f->at : 1;
+}
+
 /* See engine/clock_guard.h. In each member, 0 = none. */
 struct clock_state {
     int64_t seen_at;     /* server time when this state was last stored */

@@ -30,7 +30,7 @@ def copy(tmp_path_factory):
     ("src/api/openapi.json", "Renew the lease", "Prolong the lease", "messages.md is stale"),
     ("src/api/openapi.json", '"operationId": "hurry"', '"operationId": "rush"', "LAYOUT in scripts/reference: rush"),
     ("src/api/admin/metrics_server.c", "Bytes written.", "Bytes stored.", "metrics.md is stale"),
-    ("src/api/admin/mask_findings.c", '"D30"', '"D999"', "differ in D30, D999"),
+    ("src/doctor/live/masks.c", '"D30"', '"D999"', "differ in D30, D999"),
 ])
 def test_a_changed_source_fails_the_check(copy, source, old, new, complaint):
     (copy / source).write_text((ROOT / source).read_text().replace(old, new))

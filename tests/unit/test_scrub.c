@@ -1,7 +1,7 @@
 /* The scrub finds all damage, and a repair restores exactly the original bytes, or writes nothing. */
 #include "log_rig.h"
 
-#include "api/admin/scrub_report.h"
+#include "doctor/live/scrub.h"
 #include "log/format.h"
 #include "log/log_repair.h"
 #include "log/record.h"

@@ -1,6 +1,6 @@
 #include "alerts/source_alerts.h"
-#include "api/admin/source_findings.h"
 #include "check.h"
+#include "doctor/live/sources.h"
 
 static struct source_status healthy(void) {
     return (struct source_status){.name = "orders",

@@ -5,14 +5,9 @@
 #include "api/view.h"
 #include "base/hash.h"
 #include "engine/lineage.h"
-#include "engine/queues.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
 #include <sys/param.h>
-
-#define LAGGING_MS INT64_C(60000) /* as in dist/alerts.yml */
 
 static uint64_t hash_of(const struct follower_entry *f) {
     return hash64(span_str(f->name), 0);
@@ -38,8 +33,7 @@ void backup_note_progress(struct api *api, int64_t now, const struct follower_en
         *slot = (struct follower_progress){hash_of(report), MIN(MAX(slot->at, report->at), now)};
 }
 
-/* The stored followers with their latest reports. After a restart or a failover, the audited times stand in. */
-static struct log_identity current_followers(const struct api *api, int64_t now) {
+struct log_identity backup_current_followers(const struct api *api, int64_t now) {
     struct log_identity identity = engine_identity(api->service->engine);
     for (size_t i = 0; i < identity.follower_count; i++) {
         struct follower_entry *f = &identity.followers[i];
@@ -51,12 +45,8 @@ static struct log_identity current_followers(const struct api *api, int64_t now)
     return identity;
 }
 
-static int64_t lag_ms_of(const struct follower_entry *f, int64_t now) {
-    return MAX(now - f->at, 1);
-}
-
 void backup_followers_put(const struct api *api, int64_t now, struct json_writer *w) {
-    const struct log_identity identity = current_followers(api, now);
+    const struct log_identity identity = backup_current_followers(api, now);
     json_name(w, "followers");
     json_begin(w, '[');
     for (size_t i = 0; i < identity.follower_count; i++) {
@@ -65,7 +55,7 @@ void backup_followers_put(const struct api *api, int64_t now, struct json_writer
         view_str(w, "name", f->name);
         if (f->has_backup)
             view_time_as(w, "last_success_at", f->at, VIEW_EXACT);
-        view_number(w, "lag_seconds", (uint64_t)lag_ms_of(f, now) / 1000);
+        view_number(w, "lag_seconds", (uint64_t)follower_lag_ms(f, now) / 1000);
         json_end(w, '}');
     }
     json_end(w, ']');
@@ -73,7 +63,7 @@ void backup_followers_put(const struct api *api, int64_t now, struct json_writer
 
 /* Returns the largest lag; 0 without a follower. */
 static int64_t put_follower_metrics(const struct api *api, int64_t now, struct buf *out) {
-    const struct log_identity identity = current_followers(api, now);
+    const struct log_identity identity = backup_current_followers(api, now);
     int64_t lag_ms = 0;
     if (identity.follower_count > 0)
         put_head(out, "nixie_backup_follower_timestamp_seconds", "gauge",
@@ -83,7 +73,7 @@ static int64_t put_follower_metrics(const struct api *api, int64_t now, struct b
         buf_add_str(out, "nixie_backup_follower_timestamp_seconds{follower=\"");
         add_escaped(out, span_str(f->name));
         buf_printf(out, "\"} %" PRId64 "\n", f->has_backup ? f->at / 1000 : 0);
-        lag_ms = MAX(lag_ms, lag_ms_of(f, now));
+        lag_ms = MAX(lag_ms, follower_lag_ms(f, now));
     }
     return lag_ms;
 }
@@ -102,36 +92,4 @@ void backup_metrics_put(struct api *api, int64_t now, struct buf *out) {
     buf_add_str(out, "nixie_backup_lag_seconds ");
     add_seconds(out, (uint64_t)lag_ms * 1000);
     buf_add_byte(out, '\n');
-}
-
-void backup_findings(struct api *api, int64_t now, doctor_found *found, void *ctx) {
-    const struct service *s = api->service;
-    const struct log_identity identity = current_followers(api, now);
-    char fact[FOLLOWER_NAME_MAX + 128];
-    struct finding f = {.is_advisory = true};
-    for (size_t i = 0; i < identity.follower_count; i++) {
-        const struct follower_entry *follower = &identity.followers[i];
-        if (lag_ms_of(follower, now) <= LAGGING_MS)
-            continue;
-        snprintf(fact, sizeof fact, "the following backup %s is %" PRId64 " seconds behind, and %s",
-                 follower->name, lag_ms_of(follower, now) / 1000,
-                 follower->has_backup ? "lacks all later writes" : "has no verified copy");
-        f.code = "D151";
-        f.subject = span_str(follower->name);
-        f.severity = SEVERITY_WARN;
-        f.fact = span_str(fact);
-        f.fix = span_str(
-            "check that nixie backup --follow is running, and read its log; if it was removed on purpose, run nixie backup --retire NAME");
-        found(ctx, &f);
-    }
-    /* The data of a server with a test clock is disposable. */
-    if (identity.backup_at == 0 && engine_stats(s->engine).messages > 0 && !s->test_clock) {
-        f.code = "D150";
-        f.subject = (struct span){0};
-        f.severity = SEVERITY_INFO;
-        f.fact = span_str("the server stores messages, and has never had a backup");
-        f.fix = span_str(
-            "run nixie backup DIR --follow on another machine; see docs/operations/backup.md");
-        found(ctx, &f);
-    }
 }

@@ -1,10 +1,10 @@
-/* The metrics and doctor findings of backups. Loop thread. */
+/* The progress and the metrics of backups. Loop thread. */
 #pragma once
 
-#include "doctor/doctor.h"
+#include "base/bytes.h"
+#include "model/log_identity.h"
 
 struct api;
-struct follower_entry;
 struct json_writer;
 
 /* Remembers the time in the report of a listed follower. */
@@ -12,4 +12,5 @@ void backup_note_progress(struct api *api, int64_t now, const struct follower_en
 /* Writes the member `followers`. */
 void backup_followers_put(const struct api *api, int64_t now, struct json_writer *w);
 void backup_metrics_put(struct api *api, int64_t now, struct buf *out);
-void backup_findings(struct api *api, int64_t now, doctor_found *found, void *ctx);
+/* The stored followers with their latest reports. After a restart or a failover, the audited times stand in. */
+struct log_identity backup_current_followers(const struct api *api, int64_t now);

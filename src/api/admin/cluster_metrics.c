@@ -1,6 +1,6 @@
 #include "api/admin/cluster_metrics.h"
 
-#include "api/admin/scrub_report.h"
+#include "api/admin/scrub_metrics.h"
 
 #include <inttypes.h>
 

@@ -4,7 +4,7 @@
 #include "api/admin/metrics.h"
 
 #include "api/access.h"
-#include "api/admin/credential_report.h"
+#include "api/admin/credential_metrics.h"
 #include "api/admin/objective_metrics.h"
 #include "api/admin/source_metrics.h"
 #include "api/front.h"

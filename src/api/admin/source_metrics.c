@@ -1,6 +1,6 @@
 #include "api/admin/source_metrics.h"
 
-#include "api/admin/credential_report.h"
+#include "api/admin/credential_metrics.h"
 #include "api/admin/metrics.h"
 #include "base/json.h"
 #include "model/access.h"

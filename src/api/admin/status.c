@@ -1,10 +1,10 @@
 #include "api/admin/status.h"
 
 #include "api/access.h"
-#include "api/admin/cluster_findings.h"
 #include "api/admin/cluster_metrics.h"
-#include "api/admin/credential_report.h"
+#include "api/admin/credential_metrics.h"
 #include "api/admin/view_cluster.h"
+#include "api/admin/view_findings.h"
 #include "api/front.h"
 #include "api/view.h"
 #include "base/mem.h"

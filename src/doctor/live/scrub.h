@@ -1,4 +1,4 @@
-/* The metrics and doctor findings of the background scrub. Loop thread. */
+/* The doctor's findings about the background scrub. Loop thread. */
 #pragma once
 
 #include "doctor/doctor.h"
@@ -6,10 +6,8 @@
 
 struct cluster_view;
 
-void scrub_metrics_put(const struct scrub_status *s, struct buf *out);
 void scrub_findings(const struct scrub_status *s, doctor_found *found, void *ctx);
 
 /* For a node's status port, which is the only place where a standby reports. */
-void scrub_metrics_put_node(const struct cluster_view *v, struct buf *out);
 void scrub_findings_of_node(const struct cluster_view *v, doctor_found *found, void *ctx);
 void node_damage_finding(const char *node, bool is_advisory, doctor_found *found, void *ctx);

@@ -1,12 +1,9 @@
-/* The state of credential providers in /metrics and the doctor (docs/sources/credentials.md#state). Loop thread. */
+/* The state of credential providers in /metrics (docs/sources/credentials.md#state). Loop thread. */
 #pragma once
 
-#include "doctor/doctor.h"
 #include "sources/runner/sources.h"
 
 /* `permitted` holds a token's queue patterns. If there are none, the cluster's connection is included. */
 void credential_metrics_put(const struct sources *all, struct span permitted, struct buf *out);
 /* Only the cluster's connection, for a node that cannot report its sources. */
 void cluster_credential_metrics_put(struct buf *out);
-void source_credential_findings(const struct source_status *s, doctor_found *found, void *ctx);
-void cluster_credential_finding(doctor_found *found, void *ctx);

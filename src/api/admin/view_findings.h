@@ -1,4 +1,4 @@
-/* The doctor's findings about a cluster, as one node sees it. Loop thread. */
+/* The doctor's findings as JSON. Loop thread. */
 #pragma once
 
 #include "base/json.h"
@@ -6,8 +6,7 @@
 #include "http/response.h"
 #include "service/cluster.h"
 
-void cluster_findings(const struct cluster_view *v, doctor_found *found, void *ctx);
-/* A complete reply to GET /doctor with these findings only. */
+/* A complete reply to GET /doctor with only the findings about the cluster. */
 void cluster_findings_reply(const struct cluster_view *v, struct reply *reply);
 /* The same for any server whose disk is hung. */
 void hung_disk_reply(struct reply *reply);

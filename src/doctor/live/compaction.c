@@ -1,4 +1,4 @@
-#include "api/admin/compaction_findings.h"
+#include "doctor/live/compaction.h"
 
 #include "engine/queues.h"
 #include "engine/upkeep.h"

@@ -1,4 +1,4 @@
-#include "api/admin/credential_report.h"
+#include "api/admin/credential_metrics.h"
 
 #include "api/admin/metrics.h"
 #include "base/clock.h"
@@ -6,9 +6,6 @@
 #include "model/access.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-
-/* -- metrics --------------------------------------------------------------------------------- */
 
 enum { FAILING, EXPIRY, RENEWALS, FAILURES, SERIES_COUNT };
 
@@ -74,42 +71,4 @@ void credential_metrics_put(const struct sources *all, struct span permitted, st
 
 void cluster_credential_metrics_put(struct buf *out) {
     credential_metrics_put(NULL, span_of(NULL, 0), out);
-}
-
-/* -- the doctor ------------------------------------------------------------------------------ */
-
-static void report(const char *code, const char *queue, const char *owner,
-                   const struct credential_state *s, doctor_found *found, void *ctx) {
-    if (s->failing_since == 0)
-        return;
-    char fact[2 * CREDENTIAL_ERROR_MAX], expiry[TIME_TEXT_SIZE];
-    time_format(s->expires_at, expiry);
-    if (s->is_valid)
-        snprintf(fact, sizeof fact,
-                 "the %s credentials of %s expire at %s UTC and cannot be renewed: %s", s->method,
-                 owner, expiry, s->error);
-    else
-        snprintf(fact, sizeof fact, "%s has no valid %s credentials: %s", owner, s->method,
-                 s->error);
-    const char *fix =
-        "check the identity provider, the role and the server's environment; Nixie keeps retrying";
-    found(ctx, &(struct finding){.code = code,
-                                 .severity = s->is_valid ? SEVERITY_WARN : SEVERITY_CRITICAL,
-                                 .queue = span_str(queue),
-                                 .fact = span_str(fact),
-                                 .fix = span_str(fix)});
-}
-
-void source_credential_findings(const struct source_status *s, doctor_found *found, void *ctx) {
-    struct credential_state state;
-    if (state_of(s->credentials, &state))
-        report("D119", s->name, "the source", &state, found, ctx);
-    if (state_of(s->registry_credentials, &state))
-        report("D119", s->name, "the source's registry client", &state, found, ctx);
-}
-
-void cluster_credential_finding(doctor_found *found, void *ctx) {
-    struct credential_state state;
-    if (cluster_credentials_state(&state))
-        report("D120", NULL, "this node's Kafka connection", &state, found, ctx);
 }

@@ -1,8 +1,6 @@
-#include "api/admin/cluster_findings.h"
+#include "doctor/live/cluster.h"
 
-#include "api/admin/credential_report.h"
-#include "api/admin/scrub_report.h"
-#include "api/view.h"
+#include "doctor/live/scrub.h"
 #include "net/forwarded.h"
 
 #include <inttypes.h>
@@ -137,59 +135,7 @@ void cluster_findings(const struct cluster_view *v, doctor_found *found, void *c
     }
 }
 
-/* -- as JSON --------------------------------------------------------------------------------- */
-
-void view_finding(struct json_writer *w, const struct finding *f) {
-    json_begin(w, '{');
-    view_str(w, "code", f->code);
-    view_str(w, "severity", severity_name(f->severity));
-    view_text_or_null(w, "queue", f->queue);
-    view_text(w, "fact", f->fact);
-    view_text(w, "fix", f->fix);
-    if (f->is_advisory)
-        view_flag(w, "advisory", true);
-    json_end(w, '}');
-}
-
-struct findings {
-    struct json_writer w;
-    uint64_t count;
-};
-
-static void put_finding(void *ctx, const struct finding *f) {
-    struct findings *all = ctx;
-    view_finding(&all->w, f);
-    all->count++;
-}
-
-static void findings_begin(struct findings *all, struct reply *reply) {
-    all->count = 0;
-    json_writer_init(&all->w, reply->body);
-    json_begin(&all->w, '{');
-    json_name(&all->w, "findings");
-    json_begin(&all->w, '[');
-}
-
-static void findings_end(struct findings *all) {
-    json_end(&all->w, ']');
-    view_number(&all->w, "count", all->count);
-    view_text_or_null(&all->w, "next", span_of(NULL, 0));
-    json_end(&all->w, '}');
-}
-
-void cluster_findings_reply(const struct cluster_view *v, struct reply *reply) {
-    struct findings all;
-    findings_begin(&all, reply);
-    cluster_findings(v, put_finding, &all);
-    cluster_credential_finding(put_finding, &all);
-    scrub_findings_of_node(v, put_finding, &all);
-    findings_end(&all);
-}
-
-void hung_disk_reply(struct reply *reply) {
-    struct findings all;
-    findings_begin(&all, reply);
-    add(&(struct sink){put_finding, &all}, "D116", SEVERITY_CRITICAL, HUNG_DISK_FIX,
+void hung_disk_finding(doctor_found *found, void *ctx) {
+    add(&(struct sink){found, ctx}, "D116", SEVERITY_CRITICAL, HUNG_DISK_FIX,
         "the disk is hung: nothing is acknowledged, and queues were not examined");
-    findings_end(&all);
 }

@@ -1,10 +1,11 @@
-#include "api/admin/attempt_findings.h"
+#include "doctor/live/attempts.h"
 
-#include "api/view.h"
 #include "diagnosis/fingerprint/fingerprint.h"
 #include "diagnosis/fingerprint/title.h"
+#include "engine/health.h"
 #include "engine/letters.h"
 #include "engine/messages.h"
+#include "engine/queues.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -92,7 +93,7 @@ static void find_bad_health(struct engine *e, int64_t now, struct span queue, do
     const char *fix = health_fix(&h);
     struct buf fact = {.max = SIZE_MAX};
     buf_printf(&fact, "%s for %" PRId64 " s: ", health_state_name(h.state), (now - h.since) / 1000);
-    view_health_reason(&h, engine_health_error(e, &h), &fact);
+    health_describe_with_error(&h, engine_health_error(e, &h), &fact);
     found(ctx, &(struct finding){.code = "D132",
                                  .severity = SEVERITY_WARN,
                                  .is_advisory = true,

@@ -1,4 +1,4 @@
-#include "api/admin/mask_findings.h"
+#include "doctor/live/masks.h"
 
 #include "engine/masking.h"
 #include "engine/messages.h"

@@ -1,7 +1,7 @@
-#include "api/admin/source_findings.h"
+#include "doctor/live/sources.h"
 
-#include "api/admin/credential_report.h"
 #include "base/number.h"
+#include "doctor/live/credentials.h"
 #include "model/policy/alert.h"
 
 #include <inttypes.h>

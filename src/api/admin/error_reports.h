@@ -1,9 +1,0 @@
-/* The metrics and the doctor's findings about errors that workers report by id. Loop thread. */
-#pragma once
-
-#include "doctor/doctor.h"
-
-struct engine;
-
-void error_reports_put_metrics(const struct engine *e, struct buf *out);
-void error_reports_findings(const struct engine *e, int64_t now, doctor_found *found, void *ctx);

@@ -1,0 +1,40 @@
+#include "doctor/live/backup.h"
+
+#include "engine/queues.h"
+#include "service/service.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define LAGGING_MS INT64_C(60000) /* as in dist/alerts.yml */
+
+void backup_findings(const struct service *s, const struct log_identity *identity, int64_t now,
+                     doctor_found *found, void *ctx) {
+    char fact[FOLLOWER_NAME_MAX + 128];
+    struct finding f = {.is_advisory = true};
+    for (size_t i = 0; i < identity->follower_count; i++) {
+        const struct follower_entry *follower = &identity->followers[i];
+        if (follower_lag_ms(follower, now) <= LAGGING_MS)
+            continue;
+        snprintf(fact, sizeof fact, "the following backup %s is %" PRId64 " seconds behind, and %s",
+                 follower->name, follower_lag_ms(follower, now) / 1000,
+                 follower->has_backup ? "lacks all later writes" : "has no verified copy");
+        f.code = "D151";
+        f.subject = span_str(follower->name);
+        f.severity = SEVERITY_WARN;
+        f.fact = span_str(fact);
+        f.fix = span_str(
+            "check that nixie backup --follow is running, and read its log; if it was removed on purpose, run nixie backup --retire NAME");
+        found(ctx, &f);
+    }
+    /* The data of a server with a test clock is disposable. */
+    if (identity->backup_at == 0 && engine_stats(s->engine).messages > 0 && !s->test_clock) {
+        f.code = "D150";
+        f.subject = (struct span){0};
+        f.severity = SEVERITY_INFO;
+        f.fact = span_str("the server stores messages, and has never had a backup");
+        f.fix = span_str(
+            "run nixie backup DIR --follow on another machine; see docs/operations/backup.md");
+        found(ctx, &f);
+    }
+}

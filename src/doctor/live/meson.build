@@ -1,0 +1,18 @@
+core_sources += files(
+  'attempts.c',
+  'backup.c',
+  'clock.c',
+  'cluster.c',
+  'compaction.c',
+  'credentials.c',
+  'error_reports.c',
+  'masks.c',
+  'queue.c',
+  'round.c',
+  'samples.c',
+  'scrub.c',
+  'server.c',
+  'settings.c',
+  'sources.c',
+  'tokens.c',
+)

@@ -1,0 +1,113 @@
+#include "doctor/live/server.h"
+
+#include "base/clock.h"
+#include "doctor/damage.h"
+#include "doctor/live/backup.h"
+#include "doctor/live/clock.h"
+#include "doctor/live/cluster.h"
+#include "doctor/live/compaction.h"
+#include "doctor/live/credentials.h"
+#include "doctor/live/error_reports.h"
+#include "doctor/live/scrub.h"
+#include "doctor/live/tokens.h"
+#include "doctor/no_effect.h"
+#include "doctor/resources.h"
+#include "engine/damage.h"
+#include "engine/memory.h"
+#include "engine/queues.h"
+#include "engine/topology.h"
+#include "engine/upkeep.h"
+#include "log/log_damage.h"
+#include "service/cluster.h"
+#include "service/identity.h"
+#include "service/service.h"
+
+static void server_findings(const struct service *s, int64_t now, doctor_found *found, void *ctx) {
+    const struct doctor_server facts = {
+        .is_disk_full = !service_has_room(s),
+        .is_open_to_all = s->is_open,
+        .clock_behind_ms = s->test_clock ? 0 : now - clock_now_ms(),
+        .audit_entries = engine_stats(s->engine).audit_entries,
+    };
+    doctor_check_server(&facts, found, ctx);
+}
+
+static uint64_t less_margin(uint64_t bytes, unsigned percent) {
+    return bytes - bytes / 100 * percent;
+}
+
+static void resource_findings(const struct service *s, unsigned margin_percent, doctor_found *found,
+                              void *ctx) {
+    if (service_has_room(s))
+        doctor_check_disk(engine_retained_bytes(s->engine),
+                          less_margin(service_disk(s).capacity_bytes, margin_percent), found, ctx);
+    const struct engine_memory m = engine_memory(s->engine);
+    struct doctor_memory memory = {.used_bytes = m.used_bytes,
+                                   .capacity_bytes = less_margin(m.capacity_bytes, margin_percent),
+                                   .uploads_waiting = s->bodies.waiting};
+    if (doctor_memory_is_short(&memory)) /* counting the keys visits every queue */
+        memory.key_bytes = engine_memory_key_bytes(s->engine);
+    doctor_check_memory(&memory, found, ctx);
+    doctor_check_damage(engine_damaged_count(s->engine), s->log ? log_damage_count(s->log) : 0,
+                        found, ctx);
+}
+
+static bool add_topic(void *ctx, const struct exchange_view *x) {
+    doctor_add_topic(ctx, x->arguments);
+    return true;
+}
+
+static void check_guest(const struct service *s, doctor_found *found, void *ctx) {
+    bool has_amqp = false;
+    for (const struct service_listener *l = s->listeners; l < s->listeners + SERVICE_LISTENERS; l++)
+        has_amqp |= l->port != 0 && span_starts_with(span_str(l->protocol), "amqp");
+    if (!has_amqp || s->identities->token == NULL || !identity_admits_guest(s->identities))
+        return;
+    const struct finding f = {
+        .code = "D31",
+        .severity = SEVERITY_INFO,
+        .is_advisory = true,
+        .fact = span_str("the server has a token, but AMQP admits guest from loopback, and so from "
+                         "any proxy or sidecar on this machine"),
+        .fix = span_str("nixie serve --trust-loopback off, or --amqp-user USER:PASSWORD")};
+    found(ctx, &f);
+}
+
+static void check_cluster(const struct service *s, doctor_found *found, void *ctx) {
+    struct cluster_view view;
+    s->cluster->look(s, &view);
+    cluster_findings(&view, found, ctx);
+    cluster_credential_finding(found, ctx);
+}
+
+void server_all_findings(struct service *s, const struct log_identity *identity, int64_t now,
+                         doctor_found *found, void *ctx) {
+    server_findings(s, now, found, ctx);
+    check_guest(s, found, ctx);
+    clock_findings(s, found, ctx);
+    resource_findings(s, 0, found, ctx);
+    scrub_findings(&s->scrub, found, ctx);
+    compaction_findings(s->engine, found, ctx);
+    backup_findings(s, identity, now, found, ctx);
+    error_reports_findings(s->engine, s->now, found, ctx);
+    doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), found, ctx);
+    token_expiry_findings(s->engine, service_system_time(s), found, ctx);
+    struct doctor_topics topics = {0};
+    engine_exchanges(s->engine, add_topic, &topics);
+    doctor_check_topics(&topics, found, ctx);
+    if (s->cluster != NULL)
+        check_cluster(s, found, ctx);
+}
+
+void server_alert_findings(struct service *s, const struct log_identity *identity,
+                           unsigned margin_percent, doctor_found *found, void *ctx) {
+    server_findings(s, service_now(s), found, ctx);
+    resource_findings(s, margin_percent, found, ctx);
+    backup_findings(s, identity, service_now(s), found, ctx);
+    doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), found, ctx);
+    if (s->cluster != NULL) {
+        struct cluster_view view;
+        s->cluster->look(s, &view);
+        cluster_findings(&view, found, ctx);
+    }
+}
