@@ -27,3 +27,22 @@ def test_the_verdict_survives_a_failover(new_cluster):
         assert client.queue("orders").info()["health"] == before
         assert b'nixie_queue_failing_causes{queue="orders"} 1' in client.raw("GET", "/metrics").body
         assert [json.loads(request.body)["event_action"] for request in endpoint.received] == ["trigger"]
+
+
+def test_the_excess_and_the_due_time_survive_a_failover(new_cluster):
+    cluster = new_cluster()
+    cluster.init()
+    cluster.start()
+    first = cluster.leader()
+    queue = Client(first, timeout=90).queue("payments")
+    wait_for(lambda: queue.client.put("/queues/payments", {"objectives": {"finish_seconds": 2, "dead_share": 0}}).status == 201)
+    for _ in range(3):
+        queue.dead()
+    queue.enqueue()
+    wait_for(lambda: "finish_seconds" in queue.info()["objectives"]["missed"])
+    queue.claim()
+
+    first.kill()
+    queue = Client(cluster.wait_for_leader(other_than=first), timeout=90).queue("payments")
+    assert "finish_seconds" in queue.info()["objectives"]["missed"]
+    wait_for(lambda: queue.info()["objectives"]["excess"] == 3)
