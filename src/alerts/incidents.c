@@ -217,7 +217,7 @@ void incidents_open_failing(struct watch *w, size_t i, struct incident_context a
 /* -- an unhealthy queue ---------------------------------------------------------------------- */
 
 /* In place of the key and the error of a cause. */
-enum { PART_STALL = 1, PART_UNEXPLAINED, PART_REFUSAL };
+enum { PART_STALL = 1, PART_UNEXPLAINED, PART_REFUSAL, PART_EXCESS, PART_OUTAGE };
 
 struct news_search {
     struct failing_search search;
@@ -250,28 +250,49 @@ static void add_if_involved(void *ctx, const struct group_view *g) {
         add_if_new(ctx, g->key, error_hash(g->title), g->retrying.is_failing);
 }
 
-/* Failures that have paged also make messages late. That joins their incident without a trigger. */
-static void join_lateness(struct watch *w, size_t i, const struct health *health) {
+static bool has_excess(const struct health *h) {
+    return h->objectives.excess.failing_since != 0;
+}
+
+/* True if a rule about failures applies that is no objective. */
+static bool has_outage(const struct health *h) {
+    return h->has_suspect ||
+           (h->failure_rule != HEALTH_RULE_NONE && h->failure_rule != HEALTH_RULE_DEAD_SHARE &&
+            h->failure_rule != HEALTH_RULE_LATE);
+}
+
+/* Adds a part to the newest incident, if there is one, without a trigger. */
+static void join_newest(struct watch *w, size_t i, uint64_t cause) {
     const struct parts parts = parts_of(w, i);
-    const bool is_explained =
-        health->late_reason == LATE_RETRYING || (health->failure_rule != HEALTH_RULE_NONE &&
-                                                 health->failure_rule != HEALTH_RULE_DEAD_SHARE);
-    if (health->stall_rule != HEALTH_RULE_LATE || !is_explained || parts.count == 0)
+    if (parts.count == 0)
         return;
     for (size_t k = 0; k < w->state.count; k++)
-        if (belongs_to(&w->state.incidents[k], w, i) && w->state.incidents[k].cause == PART_STALL)
+        if (belongs_to(&w->state.incidents[k], w, i) && w->state.incidents[k].cause == cause)
             return;
     struct incident part = *parts.newest;
-    part.cause = PART_STALL;
-    part.errors = (struct error_set){.hashes = {PART_STALL}};
+    part.cause = cause;
+    part.errors = (struct error_set){.hashes = {cause}};
     (void)alert_state_add(&w->state, part);
+}
+
+/* Failures that have paged also make messages late or dead, which is no news. An excess can stay for days, though, so a later outage
+ * or stall is. */
+static void join_consequences(struct watch *w, size_t i, const struct health *h, int64_t now) {
+    const bool has_old_excess =
+        has_excess(h) && now - h->objectives.excess.failing_since >= HEALTH_SILENCE_MS;
+    if (h->stall_rule == HEALTH_RULE_LATE && (h->late_reason == LATE_RETRYING || has_outage(h)))
+        join_newest(w, i, PART_STALL);
+    if (has_excess(h))
+        join_newest(w, i, PART_EXCESS);
+    if (has_excess(h) && !has_old_excess && has_outage(h))
+        join_newest(w, i, PART_OUTAGE);
 }
 
 /* One trigger covers all errors that have appeared by then, because an outage often has several. */
 void incidents_open_unhealthy(struct watch *w, size_t i, const struct health *health,
                               struct incident_context all, int64_t now) {
     struct news_search s = {.search = {.watch = w, .alert = i}};
-    join_lateness(w, i, health);
+    join_consequences(w, i, health, now);
     const size_t known = parts_of(w, i).count;
     const struct group_query query = {.queue = watch_name(w),
                                       .order = GROUPS_BY_FAILING,
@@ -281,12 +302,13 @@ void incidents_open_unhealthy(struct watch *w, size_t i, const struct health *he
     uint64_t ignored;
     if (health->rule == HEALTH_RULE_REFUSED)
         add_if_new(&s, PART_REFUSAL, PART_REFUSAL, true);
-    /* An excess of deaths can last for days, and must not hide a stall. */
     if (health->state == HEALTH_STALLED ||
         (health->rule == HEALTH_RULE_DEAD_SHARE && health->stall_rule != HEALTH_RULE_NONE))
         add_if_new(&s, PART_STALL, PART_STALL, true);
     if (health->failure_rule != HEALTH_RULE_NONE)
         engine_groups(all.engine, now, &query, add_if_involved, &s, &ignored);
+    if (has_excess(health) && has_outage(health))
+        add_if_new(&s, PART_OUTAGE, PART_OUTAGE, true);
     if (known + s.count == 0)
         add_if_new(&s, PART_UNEXPLAINED, 0, true);
     if (s.count == 0 || known >= PARTS_PER_ALERT_MAX || (known > 0 && !s.has_failing))
@@ -387,10 +409,19 @@ static bool keeps_failing(const struct watch *w, const struct incident *part, st
     return group_is_involved(&g) || h.succeeded_at < MAX(g.last_seen, g.retrying.last_failed_at);
 }
 
-/* A pause repairs nothing. */
-static bool stays_unhealthy(const struct watch *w, struct engine *e, int64_t now) {
+/* A pause repairs nothing. Beside an excess, the other conditions end by themselves, so that they can page again. */
+static bool stays_unhealthy(const struct watch *w, const struct incident *part, struct engine *e,
+                            int64_t now) {
     const struct health h = engine_health(e, now, watch_name(w));
-    return h.state != HEALTH_HEALTHY || h.awaits_success || h.is_catching_up;
+    if (has_excess(&h) && part->cause == PART_STALL)
+        return h.stall_rule != HEALTH_RULE_NONE;
+    if (has_excess(&h) && part->cause == PART_REFUSAL)
+        return h.rule == HEALTH_RULE_REFUSED;
+    /* Harm that goes on may be an outage only now and then. */
+    if (has_excess(&h) && part->cause == PART_OUTAGE)
+        return has_outage(&h) || h.awaits_success ||
+               now - h.objectives.excess.died_at < HEALTH_SILENCE_MS;
+    return h.state != HEALTH_HEALTHY || h.awaits_success;
 }
 
 /* The protection stores no evidence, nor does release 0.7 or a server with a full disk.
@@ -411,7 +442,7 @@ static bool awaits_evidence(const struct incident *part, struct engine *e,
 
 static bool persists(struct watch *w, size_t i, const struct queue_view *q, struct incident *part,
                      struct engine *e, struct stopped_jobs *stopped, int64_t now) {
-    const bool holds = part->kind == ALERT_UNHEALTHY ? stays_unhealthy(w, e, now)
+    const bool holds = part->kind == ALERT_UNHEALTHY ? stays_unhealthy(w, part, e, now)
                        : part->kind == ALERT_FAILING
                            ? keeps_failing(w, part, e, now)
                            : watch_persists(w, e, i, q, part, stopped, now);

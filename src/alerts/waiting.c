@@ -11,7 +11,7 @@ bool waiting_exceeds(const struct engine *e, const struct queue_view *q, int64_t
 bool waiting_is_due(struct backlog_trend *trend, const struct engine *e, const struct alert *a,
                     const struct queue_view *q, int64_t now) {
     const struct backlog_sample current = {now, q->paused_at == 0 ? q->ready : 0, q->deliveries};
-    trend_add(trend, current, a->after_ms);
+    trend_add(trend, current, a->after_ms / 4);
     if (!waiting_exceeds(e, q, a->after_ms, now))
         return false;
     if (!trend_is_known(trend))

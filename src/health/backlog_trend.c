@@ -2,16 +2,16 @@
 
 #include <sys/param.h>
 
-enum { CATCH_UP_FACTOR = 10, SAMPLES_PER_WAIT = 4 };
+enum { CATCH_UP_FACTOR = 10 };
 
-void trend_add(struct backlog_trend *trend, struct backlog_sample current, int64_t wait_ms) {
+void trend_add(struct backlog_trend *trend, struct backlog_sample current, int64_t step_ms) {
     /* The last two: the clock was set back, or this is a new queue of the same name. */
     if (current.ready == 0 || current.at < trend->newer.at ||
         current.deliveries < trend->newer.deliveries)
         *trend = (struct backlog_trend){0};
     if (current.ready == 0)
         return;
-    if (trend->newer.at == 0 || current.at - trend->newer.at >= wait_ms / SAMPLES_PER_WAIT) {
+    if (trend->newer.at == 0 || current.at - trend->newer.at >= step_ms) {
         trend->older = trend->newer;
         trend->newer = current;
     }

@@ -10,13 +10,13 @@ struct backlog_sample {
     uint64_t ready, deliveries;
 };
 
-/* Samples of one uninterrupted backlog, at least a quarter of `wait_ms` apart. Starts as zeros. */
+/* Samples of one uninterrupted backlog, at least `step_ms` apart. Starts as zeros. */
 struct backlog_trend {
     struct backlog_sample older, newer;
 };
 
 /* A sample without ready messages ends the backlog. */
-void trend_add(struct backlog_trend *trend, struct backlog_sample current, int64_t wait_ms);
+void trend_add(struct backlog_trend *trend, struct backlog_sample current, int64_t step_ms);
 
 static inline bool trend_is_known(const struct backlog_trend *trend) {
     return trend->older.at != 0;

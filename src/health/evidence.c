@@ -15,6 +15,7 @@ enum {
     FEW_DEATHS_SUCCESSES_MAX = 100,
     LOOP_FAILURES = 11,
     SUSPECT_FAILURES = 8,
+    TOTAL_FAILURES_MAX = 128,
     SUSPECT_FACTOR = 5,          /* times the others' share of failures */
     DELIVERIES_PER_FAILURE = 20, /* a suspect with more is none */
     HALF_LIFE_MS = 60 * 1000,
@@ -259,13 +260,16 @@ void evidence_note_deliveries(struct health_evidence *ev, int64_t now, uint32_t 
         return;
     const uint32_t ids[] = {[SUSPECT_HOST] = host, [SUSPECT_VERSION] = version_id(version)};
     for (struct health_suspect *s = ev->suspects; s < ev->suspects + HEALTH_SUSPECTS; s++) {
-        s->all_deliveries += count;
-        s->deliveries += s->id == ids[s->kind] ? count : 0;
+        const uint32_t own = s->id == ids[s->kind] ? count : 0;
+        s->recent.all_deliveries += count;
+        s->recent.deliveries += own;
+        s->total.all_deliveries += count;
+        s->total.deliveries += own;
     }
 }
 
 static uint32_t recent_failures(const struct health_suspect *s, int64_t now) {
-    return now - s->failed_at < HEALTH_LINGER_MS ? s->failures : 0;
+    return now - s->failed_at < HEALTH_LINGER_MS ? s->recent.failures : 0;
 }
 
 /* Its entry, or else the one with the fewest failures. */
@@ -281,13 +285,20 @@ static struct health_suspect *find_suspect(struct health_evidence *ev, enum susp
     return least;
 }
 
+/* True if its share of failures is above `factor` times that of the others, who count as having at least `failures_min`. */
+static bool fails_more_often(const struct suspect_counts *c, uint64_t factor,
+                             uint64_t failures_min) {
+    const uint64_t other_failures = MAX(c->all_failures - c->failures, failures_min);
+    const uint64_t other_deliveries = c->all_deliveries - c->deliveries;
+    return c->failures * other_deliveries >
+           factor * other_failures * MAX(c->deliveries, c->failures);
+}
+
 static bool stands_out(const struct health_suspect *s, int64_t now) {
-    const uint64_t other_failures = s->all_failures - s->failures;
-    const uint64_t other_deliveries = s->all_deliveries - s->deliveries;
-    return s->failures >= (signal_is_on(&s->signal, now) ? HEALTH_SEVERAL : SUSPECT_FAILURES) &&
-           other_deliveries >= HEALTH_MANY &&
-           s->failures * other_deliveries >
-               SUSPECT_FACTOR * MAX(other_failures, 1) * MAX(s->deliveries, s->failures);
+    const struct suspect_counts *c = &s->recent;
+    return c->failures >= (signal_is_on(&s->signal, now) ? HEALTH_SEVERAL : SUSPECT_FAILURES) &&
+           c->all_deliveries - c->deliveries >= HEALTH_MANY &&
+           fails_more_often(c, SUSPECT_FACTOR, 1);
 }
 
 static double x_log_x(double x) {
@@ -300,7 +311,7 @@ static double log_likelihood(double failures, double deliveries) {
 }
 
 /* The likelihood-ratio test for two binomial shares. */
-static bool is_beyond_chance(const struct health_suspect *s) {
+static bool is_beyond_chance(const struct suspect_counts *s) {
     const double failures = s->failures, deliveries = MAX(s->deliveries, s->failures);
     const double other_failures = s->all_failures - s->failures;
     const double other_deliveries = MAX(s->all_deliveries - s->deliveries, other_failures);
@@ -311,42 +322,59 @@ static bool is_beyond_chance(const struct health_suspect *s) {
     return if_different - if_equal >= log(BLAME_ODDS);
 }
 
+static void halve(struct suspect_counts *c) {
+    c->failures /= 2;
+    c->deliveries /= 2;
+    c->all_failures /= 2;
+    c->all_deliveries /= 2;
+}
+
+/* The recent counts of a small queue are too few to rule out chance. */
+static void add_total_failure(struct health_suspect *s, int64_t now) {
+    struct suspect_counts *c = &s->total;
+    c->failures++;
+    const bool is_ordinary = c->all_failures > c->failures && !fails_more_often(c, 2, 0);
+    if (is_ordinary || now - s->failed_at > TRAIL_MS)
+        *c = (struct suspect_counts){.failures = 1, .all_failures = 1};
+    if (c->failures >= TOTAL_FAILURES_MAX)
+        halve(c);
+}
+
 static void blame(struct health_evidence *ev, enum suspect_kind kind, uint32_t id, struct span name,
                   int64_t now) {
     if (id == 0)
         return;
     struct health_suspect *s = find_suspect(ev, kind, id, now);
-    if (recent_failures(s, now) == 0 || s->deliveries / DELIVERIES_PER_FAILURE > s->failures + 1) {
+    add_total_failure(s, now);
+    if (recent_failures(s, now) == 0 ||
+        s->recent.deliveries / DELIVERIES_PER_FAILURE > s->recent.failures + 1) {
         *s = (struct health_suspect){.kind = kind,
                                      .id = id,
                                      .signal = s->signal,
                                      .since = now,
                                      .halved_at = now,
-                                     .all_failures = 1};
+                                     .recent.all_failures = 1,
+                                     .total = s->total};
         scope_text_set(&s->name, name);
     }
-    s->failures++;
+    s->recent.failures++;
     s->failed_at = now;
-    if (stands_out(s, now)) {
-        /* Without the halving, the evidence grows until it decides. */
-        if (!signal_is_on(&s->signal, now) && !is_beyond_chance(s))
-            return;
+    if (stands_out(s, now) && (signal_is_on(&s->signal, now) || is_beyond_chance(&s->recent) ||
+                               is_beyond_chance(&s->total)))
         confirm(&s->signal, false, MAX(s->since, now - HEALTH_WINDOW_MS), now);
-    }
     if (now - s->halved_at < HALF_LIFE_MS ||
-        (s->failures < SUSPECT_FAILURES && now - s->halved_at < HEALTH_WINDOW_MS))
+        (s->recent.failures < SUSPECT_FAILURES && now - s->halved_at < HEALTH_WINDOW_MS))
         return;
     s->halved_at = now;
-    s->failures /= 2;
-    s->deliveries /= 2;
-    s->all_failures /= 2;
-    s->all_deliveries /= 2;
+    halve(&s->recent);
 }
 
 /* Only first failures count, because the retries of a bad message say nothing about its workers. */
 static void note_worker(struct health_evidence *ev, int64_t now, const struct worker_identity *w) {
-    for (struct health_suspect *s = ev->suspects; s < ev->suspects + HEALTH_SUSPECTS; s++)
-        s->all_failures++;
+    for (struct health_suspect *s = ev->suspects; s < ev->suspects + HEALTH_SUSPECTS; s++) {
+        s->recent.all_failures++;
+        s->total.all_failures++;
+    }
     blame(ev, SUSPECT_HOST, w->host, w->host_name, now);
     blame(ev, SUSPECT_VERSION, version_id(w->version), w->version, now);
 }

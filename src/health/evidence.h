@@ -70,13 +70,18 @@ struct failure_surge {
 
 enum suspect_kind { SUSPECT_HOST, SUSPECT_WORKER, SUSPECT_VERSION, SUSPECT_KEY };
 
-/* A host or version with a recent failure, or the worker or key that the protection slows. The counts are halved every minute. */
+struct suspect_counts {
+    uint32_t failures, deliveries, all_failures, all_deliveries;
+};
+
+/* A host or version with a recent failure, or the worker or key that the protection slows. */
 struct health_suspect {
     enum suspect_kind kind;
     uint32_t id;
     struct health_signal signal;
     int64_t since, failed_at, halved_at;
-    uint32_t failures, deliveries, all_failures, all_deliveries;
+    struct suspect_counts recent; /* halved every minute */
+    struct suspect_counts total;  /* since it last failed about as often as the others */
     struct scope_text name;
 };
 

@@ -31,8 +31,11 @@ static bool has_streak(const struct health_facts *f) {
 
 static bool streak_has_lasted(const struct health_facts *f) {
     const struct failure_streak *s = &f->evidence->streak;
-    return has_streak(f) && s->has_harm && !s->is_interrupted &&
-           f->now - s->since >= HEALTH_HOLD_MS;
+    /* With a `dead_share`, deaths make a streak harmful only if the excess cannot report them, because it was open before. */
+    const int64_t excess_since = f->objectives.excess.failing_since;
+    const bool follows_excess = excess_since != 0 && s->since >= excess_since;
+    const bool is_harmful = s->has_harm || (follows_excess && f->evidence->died_at >= s->since);
+    return has_streak(f) && is_harmful && !s->is_interrupted && f->now - s->since >= HEALTH_HOLD_MS;
 }
 
 /* A few bad messages at the end of a large batch are followed by no success either. */
@@ -170,15 +173,16 @@ bool health_may_fail(const struct health_facts *f) {
 
 /* -- stalls ------------------------------------------------------------------------------------ */
 
-/* A batch of long jobs finishes too few of them to show a rate, so it counts only if it grows. */
+/* Long jobs finish too rarely to show a rate within minutes. Their backlog counts once it has grown over a longer time. */
 bool health_falls_behind(const struct health_facts *f) {
     const struct backlog_sample current = {f->now, f->ready, f->deliveries};
-    if (f->waiting_since == 0 || f->is_limited || !trend_is_known(&f->trend))
+    const bool has_long_jobs = evidence_counts(f->evidence, f->now).succeeded < HEALTH_MANY;
+    const struct backlog_trend *trend = has_long_jobs ? &f->long_trend : &f->trend;
+    if (f->waiting_since == 0 || f->is_limited || !trend_is_known(trend))
         return false;
-    if (trend_catches_up(&f->trend, current, HEALTH_STALL_MS))
+    if (trend_catches_up(trend, current, HEALTH_STALL_MS))
         return false;
-    return f->has_fallen_behind || f->ready > f->trend.older.ready ||
-           evidence_counts(f->evidence, f->now).succeeded >= HEALTH_MANY;
+    return !has_long_jobs || f->has_fallen_behind || f->ready > trend->older.ready;
 }
 
 static enum late_reason late_reason_of(const struct health_facts *f) {
@@ -255,7 +259,6 @@ struct health health_judge(const struct health_facts *f) {
                   (has_streak(f) && f->evidence->streak.messages >= HEALTH_SEVERAL));
     h.awaits_success = has_ended_in_death(f) ||
                        (is_silent(f, HEALTH_SILENCE_MS) && (has_no_success(f) || has_harm(f)));
-    h.is_catching_up = f->has_fallen_behind && f->waiting_since != 0 && !f->is_limited;
     h.is_muted = f->is_muted;
     h.succeeded_at = f->evidence->succeeded_at;
     h.failure_rule = failures.rule;

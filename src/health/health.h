@@ -88,9 +88,10 @@ struct health_facts {
     int64_t started_at;   /* of the server */
     int64_t attempt_ms;   /* the longest that is usual or declared */
     bool is_limited;      /* max_rate or max_processing holds ready messages back */
-    struct backlog_trend trend;
+    struct backlog_trend trend,
+        long_trend;         /* with samples a quarter of HEALTH_STALL_MS apart, and all of it */
     uint64_t deliveries;    /* the queue's total, for the trend */
-    bool has_fallen_behind; /* HEALTH_RULE_SLOW has applied to this backlog */
+    bool has_fallen_behind; /* HEALTH_RULE_SLOW applied at the last review */
 };
 
 struct health {
@@ -102,7 +103,6 @@ struct health {
     int64_t failing_since;
     enum health_rule stall_rule; /* the same for stalls, even if failures take precedence */
     uint64_t waiting;            /* ready messages */
-    bool is_catching_up;         /* after a stall, but messages still wait as long */
     struct objective_facts objectives;
     enum late_reason late_reason; /* of HEALTH_RULE_LATE */
     bool lacks_memory;            /* of HEALTH_RULE_REFUSED */

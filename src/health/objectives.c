@@ -61,8 +61,6 @@ static void set_amount(struct death_excess *x, int64_t amount) {
 }
 
 static void complete_minute(struct death_excess *x, double share, int64_t now) {
-    if (x->amount == 0)
-        x->began_at = x->minute_end - MINUTE_MS;
     x->total.finished += x->minute.finished;
     x->total.died += x->minute.died;
     set_amount(x, excess_projected(x, share));
@@ -74,6 +72,7 @@ static void complete_minute(struct death_excess *x, double share, int64_t now) {
     /* The clock may have been set back. */
     x->failing_since = MIN(x->failing_since, now);
     x->died_at = MIN(x->died_at, now);
+    x->began_at = MIN(x->began_at, now);
 }
 
 void excess_advance(struct death_excess *x, double share, int64_t now) {
@@ -87,6 +86,8 @@ void excess_note_finish(struct death_excess *x, double share, int64_t now, bool 
     if (is_death) {
         x->minute.died++;
         x->died_at = now;
+        if (x->began_at == 0)
+            x->began_at = now;
     }
 }
 

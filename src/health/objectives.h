@@ -38,7 +38,7 @@ struct finish_counts {
 struct death_excess {
     int64_t amount;             /* of the completed minutes, in units of EXCESS_PER_LETTER */
     int64_t failing_since;      /* 0 while the objective holds */
-    int64_t began_at;           /* the start of the minute in which `amount` left 0 */
+    int64_t began_at;           /* the first death that it includes, or 0 */
     struct finish_counts total; /* of the completed minutes since then */
     int64_t minute_end;
     struct finish_counts minute;

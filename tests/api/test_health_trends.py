@@ -26,6 +26,31 @@ def test_a_growing_backlog_of_long_jobs_pages_unless_a_limit_holds_it_back(start
     assert site.pages() == pages and state == ("stalled" if pages else "healthy")
 
 
+def test_one_more_job_does_not_make_a_batch_grow(start):
+    site = OnCall(start)
+    site.send(16)
+    for turn in range(8):
+        running = site.claim(2)
+        for minute in range(10):
+            site.wait(MINUTE)
+            if (turn, minute) == (2, 8):
+                site.send()
+        site.settle(running, [SUCCEED] * 2)
+    assert site.pages() == []
+
+
+def test_each_absence_of_the_workers_pages_while_a_backlog_drains(start):
+    site = OnCall(start)
+    site.send(500)
+    for _ in range(2):
+        for _ in range(30):
+            site.wait(MINUTE)
+        for _ in range(3):
+            site.settle(site.claim(20), [SUCCEED] * 20)
+            site.wait(MINUTE)
+    assert site.pages() == ["trigger", "resolve"] * 2
+
+
 def test_the_death_of_a_lone_message_is_no_recovery(start):
     site = OnCall(start, max_retries=5, backoff={"kind": "fixed", "base_seconds": MINUTE, "jitter": "none"})
     site.send()

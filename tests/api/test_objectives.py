@@ -183,7 +183,7 @@ def test_the_excess_follows_the_deaths_each_minute(start):
         if excess == 10.5:
             assert site.reason() == "21 of 105 messages have died (20%; objective: 10%): KeyError: rate"
             assert site.wait(2 * DAY) == site.restart() == "failing" and site.figures()["excess"] == excess
-    assert site.pages().count("trigger") == 1
+            assert site.pages() == ["trigger"]
 
 
 @pytest.mark.parametrize("protect", [False, True])
@@ -291,3 +291,32 @@ def test_a_removal_clears_the_excess(start, remove):
     remove(site.queue)
     site.queue.put(objectives=NO_DEATHS)
     assert site.wait(MINUTE) == site.restart() == "healthy"
+
+
+def test_each_stall_and_outage_beside_an_open_excess_pages(start):
+    site = OnCall(start, objectives={**TEN_MINUTES, **NO_DEATHS})
+    site.process([DIE])
+    site.wait(HOUR)
+    for _ in range(2):
+        site.send()
+        site.wait(HOUR)
+        site.settle(site.claim(), [SUCCEED])
+        site.wait(HOUR)
+        site.process([DIE] * 50)
+        site.wait(MINUTE)
+        site.process([SUCCEED] * 50)
+        site.wait(HOUR)
+        site.wait(HOUR)
+    assert site.pages() == ["trigger"] + ["trigger", "resolve"] * 4
+
+
+def test_a_letter_from_before_the_objective_stands_in_for_no_new_one(start):
+    site = OnCall(start)
+    [old] = site.process([DIE])
+    site.wait(1)
+    site.queue.put(objectives=NO_DEATHS)
+    [new] = site.process([DIE])
+    site.queue.discard(old)
+    assert site.wait(MINUTE) == "failing"
+    site.queue.discard(new)
+    assert site.wait(0) == "healthy"

@@ -2,6 +2,7 @@
 import pika
 import pytest
 
+from lib.client import at
 from lib.full_disk import Backlog
 from lib.observe import eventually
 from matrix.adapters import Amqp, Http, PubSub, ServiceBus, Sqs
@@ -51,3 +52,21 @@ def test_a_blocked_amqp_connection_is_a_refused_producer(start):
     backlog.fill(200, 100)
     eventually(lambda: backlog.fill(200, 1) >= 0 and health(node, "orders")["state"] == "failing", 20)
     assert node.call("GET", "/queues/orders")["counts"]["pending"] == 1
+
+
+def test_a_celery_task_is_due_at_its_eta_even_after_a_restart(start):
+    import celery  # the quick suite collects this file without it
+
+    node = Node(start(amqp="127.0.0.1:0"))
+    node.call("PUT", "/queues/tasks", {"objectives": {"finish_seconds": 60}})
+    task = celery.Celery().amqp.as_task_v2("1", "remind", eta=at(600).replace(" ", "T") + "+00:00")
+    node.adapter(Amqp).send("tasks", "[]", headers=task.headers)
+    assert node.adapter(Amqp).receive("tasks")
+    node.advance(300)
+    assert health(node, "tasks")["state"] == "healthy"
+    node.adapters.clear()  # the kill ends the connection
+    node.restart()
+    assert health(node, "tasks")["state"] == "healthy"
+    assert node.adapter(Amqp).receive("tasks")
+    node.advance(360)
+    assert health(node, "tasks")["reason"].startswith("a message has been due for 1m00s")

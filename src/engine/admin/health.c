@@ -38,6 +38,7 @@ void health_add_backlog(const struct engine *e, const struct queue *q, struct he
                         q->guard != NULL ? 2 * q->guard->usual_attempt_ms : 0);
     f->is_limited = limits_hold_back(q, f->now);
     f->trend = q->trend;
+    f->long_trend = q->long_trend;
     f->deliveries = q->deliveries;
     f->has_fallen_behind = q->has_fallen_behind;
 }

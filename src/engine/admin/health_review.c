@@ -7,6 +7,8 @@
 #include "engine/prefetch.h"
 #include "engine/store/append.h"
 
+#include <sys/param.h>
+
 enum { REVIEW_INTERVAL_MS = 2000 };
 
 /* Counts that leave no excess are not worth a record. */
@@ -51,8 +53,15 @@ static void review_objectives(struct engine *e, struct queue *q, int64_t now,
 }
 
 static void review_backlog(struct engine *e, struct queue *q, int64_t now) {
-    const uint64_t ready = q->paused_at == 0 ? q->ready : 0;
-    trend_add(&q->trend, (struct backlog_sample){now, ready, q->deliveries}, HEALTH_STALL_MS);
+    /* A time without workers says nothing about their rate. */
+    const bool has_workers = q->watchers > 0 || q->count[STATE_PROCESSING] > 0 ||
+                             now - MAX(q->claimed_at, e->first_tick_at) < HEALTH_STALL_MS;
+    struct backlog_sample sample = {now, q->paused_at == 0 && has_workers ? q->ready : 0,
+                                    q->deliveries};
+    trend_add(&q->trend, sample, HEALTH_STALL_MS / 4);
+    if (!trend_is_known(&q->trend)) /* a batch may still be arriving */
+        sample.ready = 0;
+    trend_add(&q->long_trend, sample, HEALTH_STALL_MS);
     limits_note_holding(q, now, q->watchers > 0);
     if (!trend_is_known(&q->trend) || q->guard == NULL) {
         q->has_fallen_behind = false;
@@ -60,7 +69,7 @@ static void review_backlog(struct engine *e, struct queue *q, int64_t now) {
     }
     struct health_facts f = {.now = now, .evidence = &q->guard->health, .ready = q->ready};
     health_add_backlog(e, q, &f);
-    q->has_fallen_behind = f.waiting_since != 0 && (f.has_fallen_behind || health_falls_behind(&f));
+    q->has_fallen_behind = health_falls_behind(&f);
 }
 
 static bool is_reviewed(const struct queue *q) {

@@ -96,10 +96,10 @@ static const struct field SUSPECT_FIELDS[] = {
     FIELD(health_suspect, since),
     FIELD(health_suspect, failed_at),
     FIELD(health_suspect, halved_at),
-    FIELD(health_suspect, failures),
-    FIELD(health_suspect, deliveries),
-    FIELD(health_suspect, all_failures),
-    FIELD(health_suspect, all_deliveries),
+    FIELD(health_suspect, recent.failures),
+    FIELD(health_suspect, recent.deliveries),
+    FIELD(health_suspect, recent.all_failures),
+    FIELD(health_suspect, recent.all_deliveries),
     {0},
 };
 
@@ -111,10 +111,20 @@ static const struct field GUARD_FIELDS[] = {
 };
 
 static const struct field BACKLOG_FIELDS[] = {
-    FIELD(queue, trend.older.at),         FIELD(queue, trend.older.ready),
-    FIELD(queue, trend.older.deliveries), FIELD(queue, trend.newer.at),
-    FIELD(queue, trend.newer.ready),      FIELD(queue, trend.newer.deliveries),
-    FIELD(queue, has_fallen_behind),      {0},
+    FIELD(queue, trend.older.at),
+    FIELD(queue, trend.older.ready),
+    FIELD(queue, trend.older.deliveries),
+    FIELD(queue, trend.newer.at),
+    FIELD(queue, trend.newer.ready),
+    FIELD(queue, trend.newer.deliveries),
+    FIELD(queue, long_trend.older.at),
+    FIELD(queue, long_trend.older.ready),
+    FIELD(queue, long_trend.older.deliveries),
+    FIELD(queue, long_trend.newer.at),
+    FIELD(queue, long_trend.newer.ready),
+    FIELD(queue, long_trend.newer.deliveries),
+    FIELD(queue, has_fallen_behind),
+    {0},
 };
 
 static const struct field REFUSAL_FIELDS[] = {

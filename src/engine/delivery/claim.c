@@ -340,6 +340,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
         bytes += s->payload_bytes;
         record_bytes += slot_content_bytes(s);
         deliver(e, s, now, claim, &cursor, in_company);
+        health_note_delivery(e, s);
         ret_ids[n++] = s->id;
         cursor.last = claim->is_one_per_key || rewind_ends_batch(e, i) ? 0 : i;
         if (is_alone)

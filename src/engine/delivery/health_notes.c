@@ -26,6 +26,18 @@ void health_note_claim(struct queue *q, int64_t now, const struct claim *claim, 
                                  (uint32_t)count);
 }
 
+void health_note_delivery(struct engine *e, const struct slot *s) {
+    enum { CELERY_HEAD_BYTES_MIN = 384 }; /* a smaller record is not read */
+    if (queue_at(&e->st, s->queue)->effective.objectives.finish_ms == 0 ||
+        slot_content_bytes(s) < (size_t)s->payload_bytes + CELERY_HEAD_BYTES_MIN)
+        return;
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    const int64_t eta = celery_eta(message_headers(e, &m));
+    if (eta > 0)
+        slot_postpone_due_at(&e->st, s, eta);
+}
+
 /* For a queue that does not match retries with their originals (inspect/republish.h): a Celery task that arrives as a retry is a
  * failure, and the next acknowledgement is no success. */
 static void note_celery_retry(struct queue *q, int64_t now, const struct record_message *m) {

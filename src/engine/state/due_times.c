@@ -57,7 +57,8 @@ void slot_set_due_at(struct engine_state *st, struct slot *s, int64_t kept_at) {
         return;
     /* The new time is the earlier one if a delay was cut short, or the clock was set back. */
     const int64_t new_at = new_due_at(s, x);
-    const int64_t due_at = kept_at != 0 ? MIN(kept_at, new_at) : new_at;
+    const bool keeps = kept_at != 0 && (kept_at < new_at || s->state == STATE_PROCESSING);
+    const int64_t due_at = keeps ? kept_at : new_at;
     if (s->extra || s->deliveries > 0 || due_at != new_at) /* D2, D3 */
         slot_need_extra(st, s)->due_second = due_second_of(due_at);
 }
@@ -167,6 +168,15 @@ void due_times_remove(struct engine_state *st, struct queue *q, const struct slo
     assert(i != 0);
     if (--st->due_seconds.nodes[i].messages == 0)
         remove_node(st, root, i);
+}
+
+void slot_postpone_due_at(struct engine_state *st, const struct slot *s, int64_t at) {
+    assert(s->state == STATE_PROCESSING);
+    struct queue *q = queue_at(st, s->queue);
+    struct extra *x = extra_at(st, s->extra);
+    due_times_remove(st, q, s);
+    x->due_second = MAX(x->due_second, due_second_of(at));
+    due_times_add(st, q, s);
 }
 
 struct oldest_due queue_oldest_due(const struct engine_state *st, const struct queue *q) {

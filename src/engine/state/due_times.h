@@ -42,5 +42,8 @@ void slot_set_due_at(struct engine_state *st, struct slot *s, int64_t kept_at);
 void due_times_add(struct engine_state *st, struct queue *q, const struct slot *s);
 void due_times_remove(struct engine_state *st, struct queue *q, const struct slot *s);
 
+/* For a delivered message that its worker holds until `at`. No record stores that, so each delivery sets it again. */
+void slot_postpone_due_at(struct engine_state *st, const struct slot *s, int64_t at);
+
 /* The times may be up to a second too late. */
 struct oldest_due queue_oldest_due(const struct engine_state *st, const struct queue *q);

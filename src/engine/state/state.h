@@ -438,8 +438,8 @@ struct queue {
     struct producer_refusal refusal;
 
     /* admin/health_review.c */
-    struct backlog_trend trend;
-    bool has_fallen_behind; /* since a message was last ready for less than HEALTH_STALL_MS */
+    struct backlog_trend trend, long_trend; /* as in struct health_facts */
+    bool has_fallen_behind;
     /* admin/backlog.c */
     struct backlog_update backlog_update; /* of backlog_resume */
     int64_t backlog_resume_at;

@@ -3,6 +3,8 @@
 #include "engine/store/read.h"
 #include "model/policy/policy_removal.h"
 
+#include <sys/param.h>
+
 void excess_count_finish(struct engine *e, struct queue *q, int64_t now, bool is_death) {
     const struct objectives *o = &q->effective.objectives;
     finish_window_add(&q->guard->finishes, now, is_death);
@@ -45,9 +47,19 @@ static struct queue *counting_queue(struct engine *e, const struct slot *s) {
     return q != NULL && q->effective.objectives.has_dead_share ? q : NULL;
 }
 
+/* With a share of 0, a letter from before the excess must not stand in for one that is still dead. A collected letter can be older than
+ * its count, so any letter counts once there are no more of them than the excess. */
+static bool predates_excess(const struct engine *e, const struct queue *q, const struct letter *l) {
+    const struct death_excess *x = &q->objective_state.excess;
+    if (q->effective.objectives.dead_share != 0 || l->died_at == 0 || l->died_at >= x->began_at)
+        return false;
+    const int64_t letters = (int64_t)(queue_letter_count(&e->st, q) + q->resent);
+    return letters * EXCESS_PER_LETTER > excess_projected(x, 0);
+}
+
 static void count_resolved(struct engine *e, const struct slot *s) {
     struct queue *q = counting_queue(e, s);
-    if (q == NULL)
+    if (q == NULL || predates_excess(e, q, slot_letter(&e->st, s)))
         return;
     excess_note_resolved(&q->objective_state.excess);
     queue_note_health(&e->st, q);
@@ -58,7 +70,9 @@ static void count_undone_discard(struct engine *e, const struct slot *s, int64_t
     struct queue *q = counting_queue(e, s);
     if (q == NULL || q->effective.objectives.dead_share != 0)
         return;
-    excess_note_finish(&q->objective_state.excess, 0, now, true);
+    struct death_excess *x = &q->objective_state.excess;
+    excess_note_finish(x, 0, now, true);
+    x->began_at = MIN(x->began_at, MAX(slot_letter(&e->st, s)->died_at, 1));
     queue_note_health(&e->st, q);
 }
 

@@ -52,6 +52,9 @@ uint32_t celery_retries(struct span headers) {
 }
 
 int64_t celery_eta(struct span headers) {
+    static const char name[] = "\"eta\"";
+    if (headers.n == 0 || memmem(headers.p, headers.n, name, sizeof name - 1) == NULL)
+        return 0;
     struct json *parsed = json_parse_container(headers);
     int64_t at;
     const bool has_eta = xsd_time_parse(member_text(parsed, "eta"), &at);

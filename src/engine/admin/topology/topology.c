@@ -5,6 +5,7 @@
 #include "engine/admin/queues.h"
 #include "engine/admin/seek/archive_masks.h"
 #include "engine/delivery/failure.h"
+#include "engine/delivery/health_notes.h"
 #include "engine/delivery/length.h"
 #include "engine/delivery/settle.h"
 #include "engine/inspect/mask_scope.h"
@@ -553,7 +554,8 @@ static bool give_back(struct engine *e, struct queue *q, int64_t now, uint32_t *
         }
         if (*budget == 0 || !has_room(e, LOG_DEATH_ROOM))
             return false;
-        if (q->effective.is_push) /* its call may have arrived */
+        health_note_delivery(e, s); /* the restart has lost that note */
+        if (q->effective.is_push)   /* its call may have arrived */
             release_message(e, s, now, 0, false);
         else
             return_message(e, s, now, &nothing);

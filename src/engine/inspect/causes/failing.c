@@ -43,10 +43,12 @@ static uint64_t deaths_since(const struct record_group *r, int64_t since) {
     return sum;
 }
 
-static uint64_t deaths_in_excess(const struct queue *q, const struct record_group *r, int64_t now) {
+/* An acknowledged failure becomes a death some time after its cause has counted it: `earlier_ms`. */
+static uint64_t deaths_in_excess(const struct queue *q, const struct record_group *r,
+                                 int64_t earlier_ms, int64_t now) {
     struct death_excess excess = q->objective_state.excess;
     excess_advance(&excess, q->effective.objectives.dead_share, now);
-    return excess.failing_since != 0 ? deaths_since(r, excess.began_at) : 0;
+    return excess.failing_since != 0 ? deaths_since(r, MAX(excess.began_at - earlier_ms, 0)) : 0;
 }
 
 /* The window of the causes ends with the queue's last failure or successful retry, because a verdict can outlast that. */
@@ -67,14 +69,14 @@ static struct cause cause_of(const struct engine *e, const struct queue *q, uint
         span_equal(group_owner(&e->st, c.group), span_of(q->name, q->name_bytes))) {
         c.owns_letters = true;
         c.counts.died = group_count_in_window(&c.group->image, end);
-        c.counts.died_in_excess = deaths_in_excess(q, &c.group->image, now);
+        c.counts.died_in_excess = deaths_in_excess(q, &c.group->image, 0, now);
         c.counts.allows_no_deaths = q->effective.objectives.dead_share == 0;
         c.is_muted = c.group->image.rules.is_muted;
     }
     if (c.retries != NULL && c.retries->queue == q->place) {
         if (c.retries->has_acked_failures && q->guard != NULL &&
-            q->guard->lost_at > q->objective_state.excess.began_at)
-            c.counts.died_in_excess += deaths_in_excess(q, &c.retries->image, now);
+            q->guard->lost_at >= q->objective_state.excess.began_at)
+            c.counts.died_in_excess += deaths_in_excess(q, &c.retries->image, MINUTE_MS, now);
         c.counts.retrying = c.retries->count;
         c.counts.failures = group_count_in_window(&c.retries->image, end);
         c.counts.recoveries = window_sum(&c.retries->recoveries, end, HEALTH_WINDOW_MS).events;
