@@ -1,29 +1,20 @@
 """Messages that a framework publishes to an error queue become dead letters of their origin (docs/guides/error-queues.md)."""
+# ruff: noqa: F811
 import json
 
 import pika
 import pytest
 
 from lib import runbook, servicebus, sqs
-from lib.access import SERVER_TOKEN, grant
+from lib.access import grant
 from lib.client import Client
+from lib.error_queues import shop, spring  # noqa: F401
 from lib.jobs import Jobs, counts
 from lib.observe import eventually, metric
 from lib.server import Server, run
-from lib.storage import SMALL, compact_past, fill, server_env
+from lib.storage import SMALL, compact_past, fill
 
-JAVA = """org.springframework.amqp.rabbit.support.ListenerExecutionFailedException: Listener method 'handle' threw exception
-\tat org.springframework.amqp.rabbit.listener.adapter.InvocableHandler.invoke(InvocableHandler.java:200)
-Caused by: java.lang.IllegalStateException: %s
-\tat com.acme.Orders.charge(Orders.java:41)
-\t... 12 more
-"""
 NET = "   at Acme.Orders.Charge(Order order) in /src/Orders.cs:line 41"
-
-
-def spring(exchange, key, error="no stock"):
-    return {"x-exception-message": error, "x-exception-stacktrace": JAVA % error, "x-original-exchange": exchange,
-            "x-original-routingKey": key}
 
 
 def nservicebus(origin):
@@ -34,53 +25,6 @@ def nservicebus(origin):
 
 MASSTRANSIT = {"MT-Reason": "fault", "MT-Fault-ExceptionType": "System.TimeoutException", "MT-Fault-Message": "no answer",
                "MT-Fault-StackTrace": NET, "MT-Fault-RetryCount": 3}
-
-
-class Shop:
-    """The queues orders and audit, both bound to the fan-out exchange events, and the error queue errors."""
-
-    def __init__(self, server):
-        self.server, self.api = server, Client(server, token=SERVER_TOKEN)
-        self.env, self.connections = {**server_env(server), "NIXIE_TOKEN": SERVER_TOKEN}, []
-        self.channel = self.connect("guest", "guest")
-        self.channel.exchange_declare("events", "fanout", durable=True)
-        for name in "orders", "audit":
-            self.channel.queue_declare(name, durable=True)
-            self.channel.queue_bind(name, "events")
-        self.orders, self.audit, self.errors = map(self.api.queue, ("orders", "audit", "errors"))
-        self.errors.put(error_queue=True)
-
-    def connect(self, user, password, vhost="/"):
-        self.connections.append(pika.BlockingConnection(pika.ConnectionParameters(
-            self.server.host, self.server.amqp_port, vhost, pika.PlainCredentials(user, password), heartbeat=0)))
-        channel = self.connections[-1].channel()
-        channel.confirm_delivery()
-        return channel
-
-    def publish(self, headers, queue="errors", body=b"order", exchange=""):
-        self.channel.basic_publish(exchange, queue, body, pika.BasicProperties(headers=headers))
-
-    def redrive(self, queue="orders", **fields):
-        jobs = Jobs(self.api)
-        job = jobs.read_sent(jobs.redrive(queue=queue, **fields))
-        return lambda: jobs.read(job)
-
-    def receive(self, queue="orders"):
-        method, properties, body = self.channel.basic_get(queue)
-        return method, properties.headers, body
-
-
-@pytest.fixture
-def shop(tmp_path):
-    flags = "--token", SERVER_TOKEN, "--segment-bytes", "2M", "--payload-max", "900K"
-    with Server(tmp_path / "data", *flags, test_clock=False, amqp="127.0.0.1:0") as server:
-        shop = Shop(server)
-        yield shop
-        shop.api.check_conservation()
-        for connection in shop.connections:
-            connection.close()
-        verified = run("backup", tmp_path / "backup", env=shop.env)  # replays the log, and checks the invariants of the state
-        assert verified.returncode == 0, verified
 
 
 def test_the_setting_is_off_by_default_and_covers_messages_without_a_framework(shop):

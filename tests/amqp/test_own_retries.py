@@ -4,9 +4,8 @@ import time
 
 import pika
 import pytest
-from test_error_queues import shop, spring  # noqa: F401
-from test_parking_lots import Lot, leads_to
 
+from lib.error_queues import Lot, leads_to, shop, spring  # noqa: F401
 from lib.jobs import counts
 from lib.observe import eventually
 

@@ -3,62 +3,10 @@ import json
 
 import pika
 import pytest
-from test_error_queues import shop  # noqa: F401
 
+from lib.error_queues import Lot, leads_to, shop  # noqa: F401
 from lib.jobs import counts
 from lib.observe import eventually
-from lib.server import run
-
-
-def leads_to(queue, **arguments):
-    return {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue, **arguments}
-
-
-class Lot:
-    """The queue `work`, whose rejected messages return by way of `wait`, and a parking lot `lot` that is not declared."""
-
-    def __init__(self, shop):  # noqa: F811
-        self.shop, self.channel = shop, shop.channel
-        self.channel.queue_declare("work", durable=True, arguments=leads_to("wait"))
-        self.channel.queue_declare("wait", durable=True, arguments=leads_to("work", **{"x-message-ttl": 1}))
-        self.channel.queue_declare("lot", durable=True)
-        self.work, self.lot = shop.api.queue("work"), shop.api.queue("lot")
-
-    def get(self, queue, auto_ack=False):
-        received = []
-        eventually(lambda: received.append(self.channel.basic_get(queue, auto_ack)) or received[-1][0])
-        return received[-1]
-
-    def move(self, source, to, headers=None, acks_first=False):
-        """Returns the message as it was delivered."""
-        method, properties, body = self.get(source, acks_first)
-        self.shop.publish({**(properties.headers or {}), **(headers or {})}, to, body)
-        if not acks_first:
-            self.channel.basic_ack(method.delivery_tag)
-        self.channel.queue_declare(to, passive=True)  # the acknowledgement has arrived
-        return method, properties, body
-
-    def reject(self, queue):
-        self.channel.basic_reject(self.get(queue)[0].delivery_tag, requeue=False)
-
-    def restart_server(self):
-        shop = self.shop  # noqa: F811
-        while shop.connections:
-            shop.connections.pop().close()
-        shop.api.close()
-        shop.server.restart()
-        shop.env["NIXIE_SERVER"] = f"127.0.0.1:{shop.server.port}"
-        self.channel = shop.channel = shop.connect("guest", "guest")
-
-    def cli(self, *arguments):
-        return run(*arguments, env=self.shop.env)
-
-    def plan(self, queue, *options):
-        plan = json.loads(self.cli("redrive", queue, "--all", "--dry-run", *options).stdout)
-        return {warning["code"]: warning["message"] for warning in plan["warnings"]}
-
-    def findings(self):
-        return {(f["code"], f["queue"]): f["fix"] for f in self.shop.api.get("/doctor").json["findings"] if f["code"] in ("D170", "D171")}
 
 
 @pytest.fixture

@@ -1,9 +1,8 @@
 """An application retries through a delay queue that ends in a relay (docs/design/redrive.md#relays)."""
 import pika
 import pytest
-from test_error_queues import shop  # noqa: F401
-from test_parking_lots import Lot, leads_to
 
+from lib.error_queues import Lot, leads_to, shop  # noqa: F401
 from lib.jobs import counts
 from lib.observe import eventually
 

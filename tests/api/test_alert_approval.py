@@ -3,7 +3,9 @@ import json
 import re
 
 import pytest
-from test_alert_formats import advance, alert, delivered, endpoint, fail, raised, restart, serve, take  # noqa: F401
+
+from lib.alert_delivery import advance, alert, delivered, endpoint, fail, raised, restart, serve, take  # noqa: F401
+
 
 # ruff: noqa: F811
 

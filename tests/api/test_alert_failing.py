@@ -4,11 +4,11 @@ import http.client
 import json
 
 import pytest
-from test_alert_formats import DESK, MARKUP, actions, advance, alert, delivered, endpoint, fail, raise_document, raised, restart, serve, take, texts  # noqa: F401
-from test_announcements import default
-from test_restricted_views import read_events
 
 from lib.access import grant
+from lib.alert_delivery import (DESK, MARKUP, actions, advance, alert, default, delivered, endpoint, fail, raise_document, raised, restart,  # noqa: F401
+                                serve, take, texts)  # noqa: F401
+from lib.events import read_events
 
 # ruff: noqa: F811
 

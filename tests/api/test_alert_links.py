@@ -1,6 +1,6 @@
 """An alert about one cause links to that cause."""
+from lib.alert_receiver import alert, kill, receiver, told  # noqa: F401
 from lib.client import T0, Client, at
-from test_alerts import alert, kill, receiver, told  # noqa: F401
 
 
 def test_a_new_cause_is_linked(start, receiver):  # noqa: F811

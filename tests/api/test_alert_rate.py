@@ -1,6 +1,6 @@
 """The rate alert counts dead letters from the moment it is configured. The test clock would hide a gap before the first check."""
+from lib.alert_receiver import alert, kill, receiver, told  # noqa: F401
 from lib.client import Client
-from test_alerts import alert, kill, receiver, told  # noqa: F401 (a fixture)
 
 
 def test_a_burst_before_the_first_check_is_counted(start, receiver):  # noqa: F811

@@ -3,12 +3,12 @@ import json
 import random
 
 import pytest
-from test_alert_formats import advance, alert, endpoint, serve, take, texts  # noqa: F401
-from test_announcements import default
-from test_triggers import SHAPES, bug, word, work
 
+from lib.alert_delivery import advance, alert, default, endpoint, serve, take, texts  # noqa: F401
 from lib.crew import Crew
 from lib.guards import World
+from lib.triggers import SHAPES, bug, word, work
+
 
 # ruff: noqa: F811
 

@@ -1,9 +1,9 @@
 """The alert `waiting`: absent and slow workers, and the backlogs that are no fault."""
 import pytest
-from test_alert_formats import actions, advance, alert, delivered, endpoint, fail, raised, restart, serve, take  # noqa: F401
-from test_announcements import default
 
+from lib.alert_delivery import actions, advance, alert, default, delivered, endpoint, fail, raised, restart, serve, take  # noqa: F401
 from lib.client import at
+
 
 # ruff: noqa: F811
 

@@ -3,22 +3,19 @@ import json
 import time
 
 import pytest
-from test_alert_formats import actions, advance, alert, delivered, endpoint, fail, raised, restart, serve, take, texts  # noqa: F401
 
+from lib.alert_delivery import actions, advance, alert, default, delivered, endpoint, fail, raised, restart, serve, take, texts  # noqa: F401
 from lib.client import Client, at
 from lib.hung_disk import HungDisk
 from lib.observe import eventually
 from lib.raw import Raw, request
+
 
 # ruff: noqa: F811
 
 
 def announced(client):
     return [[cause["error_class"] for cause in json.loads(m["payload"])["causes"]] for m in raised(client)]
-
-
-def default(*alerts):
-    return "--alerts-default", json.dumps(alerts)
 
 
 @pytest.mark.parametrize("is_default", [False, True])

@@ -1,21 +1,14 @@
 """Version 3 of the grouping: real crashes, learned variables, titles and culprits."""
 import collections
 import json
-import pathlib
 
 import pytest
 
 from lib.client import Client
+from lib.crashes import CRASHES, die
 from lib.server import Server
 
-CRASHES = [json.loads(line) for line in (pathlib.Path(__file__).parent / "bugs/errors.jsonl").read_text().splitlines()]
 USERS = ["alice", "bob", "carol", "dmitri", "eve", "fatima"]
-
-
-def die(queue, error, **fields):
-    """Returns the key of the cause."""
-    queue.enqueue("x")
-    return queue.fail(queue.claim(), permanent=True, error=error, **fields)["death"]["group"]
 
 
 def raise_at(queue, line, message):

@@ -7,8 +7,8 @@ import pytest
 
 from lib.alert_rules import NAMES, RULES, firing
 from lib.client import Client, at
+from lib.metrics import metrics
 from lib.server import ROOT
-from test_metrics import metrics
 
 DASHBOARD = (ROOT / "dist" / "grafana.json").read_text()
 FOR = {name: int(n or 0) * {"m": 1, "h": 60}[unit or "m"]

@@ -2,9 +2,8 @@
 import json
 
 import pytest
-from test_alert_formats import advance, alert, delivered, endpoint, raised, restart, serve, take  # noqa: F401
-from test_announcements import default
 
+from lib.alert_delivery import advance, alert, default, delivered, endpoint, raised, restart, serve, take  # noqa: F401
 from lib.client import at
 from lib.server import run
 

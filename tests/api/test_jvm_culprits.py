@@ -1,7 +1,7 @@
 """The locations that Logback and Log4j append to frames correct the culprit, and leave the key alone."""
 import pytest
 
-from api.test_causes import die
+from lib.crashes import die
 
 JAR, CLASSES = "pagekit-2.4.1.jar:2.4.1", "classes/:na"
 

@@ -7,10 +7,9 @@ import pytest
 
 from lib.access import grant
 from lib.client import Client
+from lib.routes import READS
 from lib.server import run
 from lib.sqs import Failure, Raw
-
-from .test_roles import READS
 
 SECRET, HIDDEN = "4111-secret", "[masked]"
 MASK = ["payload.card", "header.auth*"]

@@ -2,8 +2,8 @@
 import contextlib
 
 import pytest
-from test_alerts import Receiver, alert, connect, kill, told
 
+from lib.alert_receiver import Receiver, alert, connect, kill, told
 from lib.client import at
 
 

@@ -6,9 +6,8 @@ import socket
 import pytest
 
 from lib.client import at
+from lib.routes import operations, resolve
 from lib.server import ROOT
-
-METHODS = ("get", "put", "post", "delete", "patch", "head", "options")
 
 
 @pytest.fixture
@@ -29,13 +28,6 @@ def documented():
     return {(m, plain(p)) for m, p in found}
 
 
-def operations(api):
-    for path, item in api["paths"].items():
-        for method in METHODS:
-            if method in item:
-                yield method, path, item[method]
-
-
 def test_its_own_form(api):
     assert re.fullmatch(r"3\.0\.\d+", api["openapi"])
     assert api["info"]["title"] and api["info"]["version"]
@@ -50,19 +42,6 @@ def test_its_own_form(api):
         for status, response in op["responses"].items():
             assert re.fullmatch(r"[1-5]\d\d|[1-5]XX|default", status), (method, path, status)
             assert resolve(api, response)["description"], (method, path, status)
-
-
-def resolve(api, thing):
-    seen = set()
-    while "$ref" in thing:
-        ref = thing["$ref"]
-        assert ref not in seen and ref.startswith("#/"), ref
-        seen.add(ref)
-        target = api
-        for part in ref[2:].split("/"):
-            target = target[part.replace("~1", "/").replace("~0", "~")]
-        thing = target
-    return thing
 
 
 def test_every_reference_leads_somewhere(api):

@@ -3,7 +3,7 @@ import re
 
 import pytest
 
-from test_openapi import operations, resolve
+from lib.routes import operations, resolve
 
 NOBODY = "no_such_member"
 # These bodies come from elsewhere, and are asked of in their own tests: RabbitMQ's definitions, exported letters.

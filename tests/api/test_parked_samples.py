@@ -1,7 +1,7 @@
 """With `order: park`, a redrive does not wait for letters that are parked behind its own."""
 import pytest
 
-from api.test_redrive_pacing import Scene
+from lib.redrive_scene import Scene
 
 
 @pytest.fixture

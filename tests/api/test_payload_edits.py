@@ -5,7 +5,8 @@ import json
 import zlib
 
 import pytest
-from test_payload_reader import HIDDEN, OPTIONS, ORDER, SECRET, WRAPPED, celery, celery_on_sqs, die, dumps, sns
+
+from lib.wrapped_payloads import HIDDEN, OPTIONS, ORDER, SECRET, WRAPPED, celery, celery_on_sqs, die, dumps, sns
 
 UNWRAP = {"gzip": gzip.decompress, "zlib": zlib.decompress, "base64": base64.b64decode,
           "sns": lambda data: json.loads(data)["Message"].encode(), "celery": lambda data: json.loads(data)["body"].encode()}

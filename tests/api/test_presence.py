@@ -6,11 +6,12 @@ import socket
 import threading
 
 import pytest
-from test_alert_formats import alert, endpoint, serve, take  # noqa: F401
 
 from lib.access import SERVER_TOKEN, grant
+from lib.alert_delivery import alert, endpoint, serve, take  # noqa: F401
 from lib.client import T0, Client, at
 from lib.observe import eventually, metric
+
 
 # ruff: noqa: F811
 

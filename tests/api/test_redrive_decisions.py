@@ -3,7 +3,7 @@ import random
 
 import pytest
 
-from api.test_redrive_pacing import Scene
+from lib.redrive_scene import Scene
 
 FAILURE = {"action": "fail", "permanent": True, "error": "x"}
 KINDS = [{}, {"adaptive": True}, {"sample": 0, "rate": 100}]

@@ -1,7 +1,7 @@
 """A redrive without `adaptive`, as scripts written for release 0.4 expect it."""
 import pytest
 
-from api.test_redrive_pacing import Scene
+from lib.redrive_scene import Scene
 
 
 @pytest.fixture

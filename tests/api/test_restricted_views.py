@@ -7,6 +7,7 @@ import pytest
 
 from lib.access import grant
 from lib.client import Client
+from lib.events import read_events
 from lib.observe import eventually
 
 NAME, HIDDEN = "Wilhelmina", "[masked]"
@@ -78,20 +79,6 @@ def test_a_monitor_sees_titles_without_values(start):
     admin.queue("by-name").put(group_by="payload.name")
     die(admin.queue("by-name"), "Ann Lee")
     assert {"payload.name=<s>", "[payload.name=<s>] Invalid: card <n> of <s> was declined"} <= set(titles(monitor))
-
-
-def read_events(stream, kinds):
-    """The data of the first event of each kind."""
-    found, kind = {}, None
-    while set(found) != kinds:
-        line = stream.readline().decode()
-        assert line
-        name, _, value = line.strip().partition(": ")
-        if name == "event":
-            kind = value
-        elif name == "data" and kind in kinds:
-            found.setdefault(kind, json.loads(value))
-    return found
 
 
 def test_the_events_of_a_monitor_have_titles_without_values(start):

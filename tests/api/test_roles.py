@@ -6,9 +6,8 @@ import pytest
 
 from lib.access import ALLOWED, ROLES, SERVER_TOKEN, grant
 from lib.client import Client
-from lib.server import ROOT, Server
-
-ROUTES = re.findall(r'\{METHOD_(\w+),\s+"([^"]+)",\s+handle_(\w+)', (ROOT / "src/api/route.c").read_text())
+from lib.routes import READS, ROUTES
+from lib.server import Server
 
 # Handlers by the access that they require. A new route fails until it is listed here.
 HANDLERS = {
@@ -32,7 +31,6 @@ HANDLERS = {
                 source_withdraw source_remap repair repair_list""",
 }
 REQUIRED = {handler: access for access, handlers in HANDLERS.items() for handler in handlers.split()}
-READS = [path for method, path, handler in ROUTES if method == "GET" and handler != "openapi"]
 
 
 @pytest.fixture(scope="module")

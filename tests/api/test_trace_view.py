@@ -3,13 +3,7 @@ import json
 
 import pytest
 
-from api.test_causes import die
-
-NODE = "TypeError: bad\n    at get (/app/node_modules/got/index.js:1:1)\n    at retry (/app/retry.js:3:1)\n    at pay (/app/a.js:7:9)\n"
-
-
-def python(exception):
-    return f'Traceback (most recent call last):\n  File "/app/a.py", line 3, in run\n    parse(order)\n{exception}\n'
+from lib.crashes import NODE, die, python
 
 
 def test_an_attempt_has_its_parsed_trace_on_request(client, queue):

@@ -5,9 +5,9 @@ import subprocess
 import pytest
 from clitools import wait_until
 from deadtools import Mortuary
-from test_output import EVIL, controls, on_terminal
 
 from lib.server import NIXIE, environment, run
+from lib.terminal import EVIL, controls, on_terminal
 
 
 @pytest.fixture

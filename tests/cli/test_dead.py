@@ -3,9 +3,9 @@ import json
 
 import pytest
 from deadtools import Mortuary
-from test_output import EVIL, controls, on_terminal
 
 from lib.server import run
+from lib.terminal import EVIL, controls, on_terminal
 
 
 @pytest.fixture

@@ -11,9 +11,9 @@ import subprocess
 import pytest
 from clitools import Cli, wait_until
 from deadtools import Mortuary
-from test_output import controls, on_terminal
 
 from lib.server import NIXIE, environment, run
+from lib.terminal import controls, on_terminal
 
 BINARY = "AAECA/8A/w=="
 

@@ -6,9 +6,9 @@ import signal
 import pytest
 from clitools import wait_until
 from deadtools import Running, Terminal, Worker, bury, counts, get, jobs
-from test_output import EVIL, controls, on_terminal
 
 from lib.server import run
+from lib.terminal import EVIL, controls, on_terminal
 
 
 def redrive(cli, *args):

@@ -1,25 +1,11 @@
 """Tables for people: they fit, names of queues are cut last, times say their zone, and colours are rare."""
 import re
-import unicodedata
 
 import pytest
 from deadtools import bury
-from test_output import on_terminal
 
 from lib.server import run
-
-
-def width(line):
-    """Columns of a terminal."""
-    line = re.sub("\x1b\\[[0-9;]*m", "", line)
-    return sum(0 if unicodedata.combining(c) else 2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in line)
-
-
-def shown(cli, *args, columns=80, **env):
-    cli.env.update({"TERM": "xterm", **env})
-    code, text = on_terminal(cli, *args, columns=columns)
-    assert code in (0, 10, 11), text
-    return text.splitlines()
+from lib.terminal import shown, width
 
 
 @pytest.fixture

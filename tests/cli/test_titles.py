@@ -1,7 +1,7 @@
 """In a narrow terminal, errors and the titles of causes keep the words that tell them apart."""
 import pytest
 from deadtools import bury
-from test_tables import shown, width
+from lib.terminal import shown, width
 
 JACKSON = "com.fasterxml.jackson.databind.exc."
 PREFIX = "could not process the order because the request to the payment gateway of the tenant"

@@ -5,8 +5,8 @@ import socket
 
 import pytest
 
-from cluster.test_standbys import certificate, join, request, status  # noqa: F401
 from lib.cluster import wait_until
+from lib.standbys import certificate, join, request, status  # noqa: F401
 
 
 @pytest.mark.parametrize("limit", ["connections", "descriptors"])

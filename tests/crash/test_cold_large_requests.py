@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from crash.test_cold_reads import COUNT, ColdServer, restart_cold
+from lib.cold import COUNT, ColdServer, restart_cold
 from lib.server import run
 from lib.storage import backup, server_env
 

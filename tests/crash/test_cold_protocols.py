@@ -11,8 +11,8 @@ import pika
 import pytest
 from proton import Delivery, int32, symbol, timestamp, uint
 
-from crash.test_cold_reads import ColdServer
 from lib import pubsub, servicebus, sqs
+from lib.cold import ColdServer
 from lib.observe import eventually
 from lib.server import Server
 from lib.servicebus_operations import SESSION_FILTER, Coordinator, Management, longs, sequence, uuids

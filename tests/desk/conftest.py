@@ -3,6 +3,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import subprocess
 
 import pytest
@@ -68,3 +69,8 @@ def serve(tmp_path):
             return Client(stack.enter_context(server), token=token)
 
         yield start
+
+
+def scenarios(*files):
+    return [f"{file}.{name}" for file in files
+            for name in re.findall(r"^export async function (\w+)", (HERE / f"scenarios/{file}.mjs").read_text(), re.MULTILINE)]

@@ -1,7 +1,7 @@
 """The page of a cause in Chromium."""
 import pytest
 
-from desk.test_console import scenarios
+from desk.conftest import scenarios
 
 
 @pytest.mark.parametrize("scenario", scenarios("cause_page"))

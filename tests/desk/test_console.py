@@ -1,9 +1,7 @@
 """The web console in Chromium. tests/api/test_desk.py covers what needs no browser."""
-import re
-
 import pytest
 
-from desk.conftest import HERE
+from desk.conftest import scenarios
 from desk.nginx import Nginx
 from lib import servicebus, sqs
 from lib.access import SERVER_TOKEN
@@ -12,11 +10,6 @@ from lib.client import Client
 from lib.kafka_client import unique
 from lib.server import Server, run
 from lib.sqs_source import SqsSource
-
-
-def scenarios(*files):
-    return [f"{file}.{name}" for file in files
-            for name in re.findall(r"^export async function (\w+)", (HERE / f"scenarios/{file}.mjs").read_text(), re.MULTILINE)]
 
 
 @pytest.mark.parametrize("scenario", scenarios("dead_letters", "messages", "queues", "screens"))

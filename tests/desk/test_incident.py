@@ -6,9 +6,9 @@ import time
 import pika
 import pytest
 
-from api.test_alerts import Receiver
 from desk.nginx import Nginx
 from lib import sqs
+from lib.alert_receiver import Receiver
 from lib.client import at
 
 TOTAL = 25

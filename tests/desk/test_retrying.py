@@ -1,7 +1,7 @@
 """Retrying messages and the order by harm in Chromium."""
 import pytest
 
-from desk.test_console import scenarios
+from desk.conftest import scenarios
 
 
 @pytest.mark.parametrize("scenario", scenarios("retrying"))

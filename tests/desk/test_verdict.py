@@ -1,7 +1,7 @@
 """The verdict on a queue's health in Chromium."""
 import pytest
 
-from desk.test_console import scenarios
+from desk.conftest import scenarios
 
 
 @pytest.mark.parametrize("scenario", scenarios("health", "objectives"))

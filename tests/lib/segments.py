@@ -64,3 +64,7 @@ def with_records(segment, change):
 def with_version(segment, version):
     header = segment[:8] + struct.pack("<I", version) + segment[12:56]
     return header + struct.pack("<Q", checksum(header)) + segment[SEGMENT_HEADER:]
+
+
+def segments(data):
+    return {f.name: f.read_bytes() for f in data.iterdir() if f.name.startswith("segment")}

@@ -7,7 +7,7 @@ import pytest
 from lib.observe import eventually
 from lib.pubsub_broker import PubSubBroker
 from lib.servicebus import Connection, create_queue, message
-from matrix import test_markers
+from matrix import marker_search
 from matrix.markers import Scenario
 
 
@@ -81,15 +81,15 @@ class ErrorScenario(Scenario):
 
 @pytest.fixture(autouse=True)
 def error_scenario(monkeypatch):
-    monkeypatch.setattr(test_markers, "Scenario", ErrorScenario)
+    monkeypatch.setattr(marker_search, "Scenario", ErrorScenario)
 
 
 def test_no_restricted_role_sees_an_error_text(tmp_path):
-    scenario, visitors = test_markers.visit(tmp_path, ["error"], test_markers.ROLES)
+    scenario, visitors = marker_search.visit(tmp_path, ["error"], marker_search.ROLES)
     for role, visitor in visitors.items():
-        assert test_markers.leaks(scenario.markers, visitor) == {}, role
+        assert marker_search.leaks(scenario.markers, visitor) == {}, role
 
 
 def test_without_the_entry_every_text_is_found(tmp_path):
-    scenario, visitors = test_markers.visit(tmp_path, None, ["read"])
-    assert set().union(*test_markers.leaks(scenario.markers, visitors["read"]).values()) == set(scenario.markers.forms)
+    scenario, visitors = marker_search.visit(tmp_path, None, ["read"])
+    assert set().union(*marker_search.leaks(scenario.markers, visitors["read"]).values()) == set(scenario.markers.forms)

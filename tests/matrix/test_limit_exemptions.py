@@ -9,7 +9,7 @@ from lib.server import Server, run
 from lib.webhooks import Endpoint, eventually
 from matrix import adapters, workers
 from matrix.cell import Node
-from matrix.test_delivery_limits import max_deliveries, max_delivery_attempts, max_receive_count, x_delivery_limit
+from matrix.delivery_limits import max_deliveries, max_delivery_attempts, max_receive_count, x_delivery_limit
 
 NO_BACKOFF = {"kind": "fixed", "base_seconds": 0}
 numbers = itertools.count(1)

@@ -3,14 +3,14 @@ import contextlib
 
 import pytest
 
-from matrix import adapters, test_delivery_limits, workers
+from matrix import adapters, delivery_limits, workers
 from matrix.cell import numbers
-from matrix.test_delivery_limits import PROTOCOLS
+from matrix.delivery_limits import PROTOCOLS
 from matrix.workers import SLOTS
 
 LIMIT = 3
 TICK_SECONDS = 5
-node = test_delivery_limits.node
+node = delivery_limits.node
 
 
 class Traffic:

@@ -128,3 +128,17 @@ def ack_ids(received):
 
 def texts(received):
     return [r["message"]["data"].decode() for r in received]
+
+
+def drain(subscription):
+    received = []
+    while batch := subscription.pull():
+        subscription.ack(*batch)
+        received += batch
+    return received
+
+
+def snapshot_of(subscription, **fields):
+    name = f"projects/{subscription.topic.project}/snapshots/snapshot-{next(numbers)}"
+    subscription.bench.rpc.call("CreateSnapshot", name=name, subscription=subscription.name, **fields)
+    return name

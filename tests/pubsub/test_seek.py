@@ -9,7 +9,7 @@ from lib.client import Client as ApiClient
 from lib.client import at
 from lib.pubsub import Client
 from lib.server import run
-from pubsub.data_plane import Bench, ack_ids, numbers, texts
+from pubsub.data_plane import Bench, ack_ids, drain, numbers, snapshot_of, texts
 
 DAY = 86400
 
@@ -24,22 +24,8 @@ def mark(bench):
     return clock(bench)
 
 
-def drain(subscription):
-    received = []
-    while batch := subscription.pull():
-        subscription.ack(*batch)
-        received += batch
-    return received
-
-
 def identities(received):
     return [(r["message"]["message_id"], r["message"]["publish_time"], r["message"]["attributes"]) for r in received]
-
-
-def snapshot_of(subscription, **fields):
-    name = f"projects/{subscription.topic.project}/snapshots/snapshot-{next(numbers)}"
-    subscription.bench.rpc.call("CreateSnapshot", name=name, subscription=subscription.name, **fields)
-    return name
 
 
 def retain(topic, seconds):

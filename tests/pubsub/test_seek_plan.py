@@ -2,8 +2,7 @@
 import json
 
 from lib.server import run
-from pubsub.data_plane import texts
-from pubsub.test_seek import drain, snapshot_of
+from pubsub.data_plane import drain, snapshot_of, texts
 
 
 def test_the_plan_of_a_seek_to_a_snapshot(bench):

@@ -15,10 +15,10 @@ from lib.client import at
 from lib.observe import eventually
 from lib.sqs import Raw
 
+from .aborted_move import ARCHIVE, PAYLOADS
 from .checkpoints import SMALL_SEGMENTS, write_checkpoint
 from .conftest import Released
-from .test_aborted_move import ARCHIVE, PAYLOADS
-from .test_storage import Plain
+from .storage import Plain
 
 ARN = "arn:aws:sqs:us-east-1:000000000000:"
 

@@ -20,14 +20,14 @@ from lib.server import environment
 from lib.source_client import SourceClient
 from lib.sqs import Raw
 
-from . import test_source_data
+from . import source_data
 from .checkpoints import SMALL_SEGMENTS, write_checkpoint
 from .conftest import Released, build
+from .protocol_data import fill_over_pubsub, fill_over_servicebus, fill_tokens
+from .sqs_data import SOURCES, fill_over_sqs
+from .storage import ERROR, Plain, fill_over_amqp, fill_over_http
 from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6, SINCE_0_7, archive, history_answers,
                           queue_answers, source_answers)
-from .test_protocol_data import fill_over_pubsub, fill_over_servicebus, fill_tokens
-from .test_sqs_data import SOURCES, fill_over_sqs
-from .test_storage import ERROR, Plain, fill_over_amqp, fill_over_http
 
 
 def fan_out(client, topic, window_seconds):
@@ -291,7 +291,7 @@ def write_source(program, folder):
     with shared_broker() as kafka, Released(program, folder / "source", *SMALL_SEGMENTS, test_clock=False) as server:
         topic, dlt = kafka.create_topic(), kafka.create_topic()
         source = SourceClient(server, url=kafka.url, dead=[dlt], allow=[topic], options={"refresh-ms": "500"})
-        ids, _ = test_source_data.fill(source, kafka, topic, dlt)
+        ids, _ = source_data.fill(source, kafka, topic, dlt)
         write_checkpoint(server, Client(server))
         server.kill()
     # A source needs the real clock. The answers come from a copy under the test clock, so that they can be repeated on any date.

@@ -10,10 +10,10 @@ from lib.server import ROOT
 from lib.source_client import SourceClient
 from lib.sqs import Raw
 
-from . import test_protocol_data, test_source_data, test_sqs_data
+from . import protocol_data, source_data, sqs_data
 from .checkpoints import SMALL_SEGMENTS
 from .conftest import releases_since
-from .test_storage import Plain, picture
+from .storage import Plain, picture
 
 SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6 = map(releases_since, ["5a42c74", "d9e4408e", "22a81d51", "2b1f3a20", "21e1b961"])
 SINCE_0_7 = releases_since("0160b8b8")
@@ -31,10 +31,10 @@ def queue_answers(commit, server, project):
     client = Plain(server, now=NOW)
     answers = picture(client)
     if commit in SINCE_0_3:
-        answers |= test_protocol_data.snapshot(server, project, NOW) | {"/topics": client.ask("GET", "/topics")}
+        answers |= protocol_data.snapshot(server, project, NOW) | {"/topics": client.ask("GET", "/topics")}
     if commit in SINCE_0_2:
         del answers["/audit?limit=1000"]  # the next snapshot has these entries by number
-        answers |= test_sqs_data.snapshot(client, Raw(server, "json"))
+        answers |= sqs_data.snapshot(client, Raw(server, "json"))
         answers["audit"] = {str(number): entry for number, entry in answers["audit"].items()}
         in_use = [name for name, queue in answers["queues"].items() if not queue.get("deleted_at")]
         answers["parked"] = {queue: client.ask("GET", f"/queues/{encode(queue)}/parked") for queue in in_use}
@@ -43,9 +43,9 @@ def queue_answers(commit, server, project):
 
 def history_answers(server):
     client = Plain(server, now=NOW)
-    return [client.ask("GET", path) for path in test_sqs_data.STATISTICS]
+    return [client.ask("GET", path) for path in sqs_data.STATISTICS]
 
 
 def source_answers(server, now, ids):
     groups = Plain(server, now=now).ask("GET", "/groups?all=yes")  # also sets the clock
-    return test_source_data.snapshot(SourceClient(server), ids) | {"groups": groups}
+    return source_data.snapshot(SourceClient(server), ids) | {"groups": groups}

@@ -7,13 +7,11 @@ import pytest
 
 from lib.client import at
 from lib.observe import eventually
-from lib.server import ROOT, run
+from lib.server import run
 
+from .aborted_move import ARCHIVE, PAYLOADS
 from .checkpoints import SMALL_SEGMENTS, checked_server
-from .test_storage import Plain
-
-ARCHIVE = ROOT / "tests/release/stored/aborted-move-task.tar.xz"
-PAYLOADS = [f"order {n}" for n in range(5)]
+from .storage import Plain
 
 
 @pytest.mark.parametrize("start_from", ["log", "checkpoint", "salvage"])

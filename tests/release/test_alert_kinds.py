@@ -4,11 +4,11 @@ import json
 import pytest
 
 from lib.client import Client, at
+from lib.segments import segments
 from lib.server import Server, StartFailed
 
 from .checkpoints import SMALL_SEGMENTS, write_checkpoint
 from .conftest import Released
-from .test_way_back import segments
 
 pytestmark = pytest.mark.parametrize("release", ["2b1f3a20"], indirect=True)
 FLAGS = (*SMALL_SEGMENTS, "--outbound", "off")

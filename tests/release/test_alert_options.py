@@ -2,11 +2,11 @@
 import pytest
 
 from lib.client import Client
+from lib.segments import segments
 from lib.server import Server, StartFailed
 
 from .checkpoints import SMALL_SEGMENTS, write_checkpoint
 from .conftest import Released
-from .test_way_back import segments
 
 pytestmark = pytest.mark.parametrize("release", ["21e1b961"], indirect=True)
 FLAGS = (*SMALL_SEGMENTS, "--outbound", "off")

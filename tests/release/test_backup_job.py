@@ -14,13 +14,13 @@ from lib.server import NIXIE, Server, environment
 from lib.source_client import SourceClient, wait_for
 from lib.storage import SMALL, compact_past
 
-from . import test_source_data
+from . import source_data
 from .checkpoints import SMALL_SEGMENTS
+from .cluster_data import flags, program, snapshot, topic, wait_until_leading  # noqa: F401
 from .conftest import Released, releases_since
 from .generate_stored_data import fill, fill_with_outcomes, fill_with_retention, fill_with_temporary_queues
+from .storage import Plain, differences, fill_over_amqp, fill_over_http
 from .stored_data import NOW, OFFLINE, queue_answers
-from .test_cluster_data import flags, program, snapshot, topic, wait_until_leading  # noqa: F401
-from .test_storage import Plain, differences, fill_over_amqp, fill_over_http
 
 pytestmark = pytest.mark.parametrize("release", releases_since("22a81d51"), indirect=True)
 
@@ -72,17 +72,17 @@ def test_a_source(release, back_up, tmp_path):
     with shared_broker() as kafka, Server(tmp_path / "data", *SMALL_SEGMENTS, test_clock=False) as server:
         work, dlt = kafka.create_topic(), kafka.create_topic()
         source = SourceClient(server, url=kafka.url, dead=[dlt], allow=[work], options={"refresh-ms": "500"})
-        kafka.produce(dlt, [test_source_data.failed(work, number) for number in range(len(test_source_data.STATUSES))])
+        kafka.produce(dlt, [source_data.failed(work, number) for number in range(len(source_data.STATUSES))])
         source.add(observe_seconds=3600)  # without a consumer, the end of the observation would need format 5
-        ids = [letter["id"] for letter in source.letters(len(test_source_data.STATUSES))]
+        ids = [letter["id"] for letter in source.letters(len(source_data.STATUSES))]
         source.redrive(all=False, filter="key:sent")
         wait_for(lambda: source.call("GET", f"/queues/orders/messages/{ids[2]}")["status"] == "sent" and source.status()["unsent"] == 0)
         source.call("POST", "/sources/orders/pause")
         source.redrive(all=False, filter="key:sending")
         wait_for(lambda: source.status()["unsent"] == 2)
-        expected = test_source_data.snapshot(source, ids)
+        expected = source_data.snapshot(source, ids)
         with Server(back_up(server), *SMALL_SEGMENTS, test_clock=False) as copy:
-            assert list(differences(expected, test_source_data.snapshot(SourceClient(copy), ids))) == []
+            assert list(differences(expected, source_data.snapshot(SourceClient(copy), ids))) == []
 
 
 def test_a_cluster(release, topic, back_up, tmp_path):  # noqa: F811

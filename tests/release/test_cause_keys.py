@@ -4,14 +4,13 @@ import json
 
 import pytest
 
-from api.test_causes import CRASHES
-from api.test_trace_view import NODE, python
 from lib.client import T0
+from lib.crashes import CRASHES, NODE, python
 from lib.observe import eventually
 from lib.server import Server
 
 from .conftest import Released
-from .test_storage import Plain
+from .storage import Plain
 
 pytestmark = pytest.mark.parametrize("release", ["22a81d51"], indirect=True)
 

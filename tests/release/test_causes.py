@@ -2,7 +2,7 @@
 import pytest
 
 from .conftest import Released
-from .test_storage import Plain
+from .storage import Plain
 
 from lib.client import T0
 from lib.server import Server

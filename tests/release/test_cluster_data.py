@@ -1,47 +1,16 @@
 """A cluster's topic and node directory, written by a release, open whole with the current program."""
-import subprocess
-import uuid
-
+# ruff: noqa: F811
 import pytest
 from cluster.conftest import broker, kafka_cache  # noqa: F401
 
 from lib.client import Client, at
 from lib.cluster import wait_until
 from lib.failover import check_failover
-from lib.kafka_admin import Topic
 from lib.server import Server, run
 
+from .cluster_data import flags, program, snapshot, topic, wait_until_leading  # noqa: F401
 from .conftest import RELEASES, Released, releases_since
-from .test_storage import Plain, differences, fill_over_amqp, fill_over_http, picture
-
-
-@pytest.fixture
-def program(release):
-    return release / "build/nixie"
-
-
-@pytest.fixture
-def topic(program, broker):  # noqa: F811
-    topic = Topic(broker, uuid.uuid4().hex)
-    topic.url = f"kafka://{broker.bootstrap}/{topic.name}"
-    subprocess.run([program, "cluster", "init", topic.url, "--segment-bytes", "4M"], check=True)
-    return topic
-
-
-def flags(topic, name):
-    return "--cluster", topic.url, "--node", name
-
-
-def wait_until_leading(server):
-    wait_until(lambda: "leads, epoch" in server.stderr(), "the node leads")
-
-
-def snapshot(server):
-    result = picture(Plain(server, now=at(120)))
-    for queue in result["queues"].values():
-        queue.pop("no_worker_since", None)  # measured from the start of the server
-        queue.pop("health", None)  # its evidence is not stored
-    return result
+from .storage import Plain, differences, fill_over_amqp, fill_over_http
 
 
 @pytest.mark.parametrize("release", releases_since("5a42c74"), indirect=True)

@@ -6,8 +6,7 @@ from lib.guards import ids
 from lib.server import Server
 
 from .conftest import Released
-from .test_letter_sources import kill
-from .test_storage import Plain
+from .storage import Plain, kill
 
 pytestmark = pytest.mark.parametrize("release", ["22a81d51"], indirect=True)
 RETENTION = {"retention": {"dead_seconds": 100}}

@@ -7,14 +7,7 @@ from lib.client import Client, at
 from lib.server import Server, run
 
 from .conftest import Released
-from .test_storage import Plain
-
-
-def kill(client, queue, error):
-    client.ask("POST", f"/queues/{queue}/messages", {"payload": "x"})
-    number = client.ask("POST", f"/queues/{queue}/claim", {})["message"]["id"]
-    client.ask("POST", f"/queues/{queue}/messages/{number}/fail", {"error": error, "permanent": True})
-    return number
+from .storage import Plain, kill
 
 
 @pytest.mark.parametrize("release", ["5a42c74"], indirect=True)  # earlier releases moved plain messages

@@ -1,5 +1,4 @@
 """SQS queues, backups and the statistics history of a release open whole with the current program."""
-import json
 import subprocess
 import types
 
@@ -10,14 +9,8 @@ from lib.server import Server, environment, run
 from lib.sqs import Raw
 
 from .conftest import Released, releases_since
-from .test_storage import Plain, differences, fill_over_amqp, fill_over_http, picture
-
-ARN = "arn:aws:sqs:us-east-1:000000000000:"
-FIFO = {"FifoQueue": "true", "ContentBasedDeduplication": "true", "DeduplicationScope": "messageGroup"}
-ATTRIBUTES = {"text": {"DataType": "String", "StringValue": "é"}, "bytes": {"DataType": "Binary", "BinaryValue": "AP8="},
-              "price": {"DataType": "Number.eur", "StringValue": "1.50"}}
-SOURCES = {"orders": {}, "orders.fifo": FIFO}
-STATISTICS = ["/stats?from=10m", "/stats?from=10m&queue=orders", "/stats?from=10m&queue=jobs"]
+from .sqs_data import ARN, ATTRIBUTES, SOURCES, STATISTICS, fill_over_sqs, receive, send, snapshot
+from .storage import Plain, differences, fill_over_amqp, fill_over_http
 
 pytestmark = pytest.mark.parametrize("release", releases_since("5a42c74"), indirect=True)
 
@@ -25,38 +18,6 @@ pytestmark = pytest.mark.parametrize("release", releases_since("5a42c74"), indir
 @pytest.fixture
 def program(release):
     return release / "build/nixie"
-
-
-def send(sqs, queue, body, **members):
-    return sqs("SendMessage", QueueUrl=queue, MessageBody=body, MessageGroupId="g", MessageAttributes=ATTRIBUTES, **members)["MessageId"]
-
-
-def receive(sqs, queue, **members):
-    return sqs("ReceiveMessage", QueueUrl=queue, AttributeNames=["All"], MessageAttributeNames=["All"], **members).get("Messages", [])
-
-
-def fill_over_sqs(sqs, queue, kind):
-    """Leaves two dead letters, one message in flight and two waiting. Returns the receipts and the ids by body."""
-    sqs("CreateQueue", QueueName=f"dead-{queue}", Attributes={
-        **kind, "RedriveAllowPolicy": json.dumps({"redrivePermission": "byQueue", "sourceQueueArns": [ARN + queue]})})
-    sqs("CreateQueue", QueueName=queue, tags={"team": "shop", "empty": ""}, Attributes={
-        **kind, "VisibilityTimeout": "3600", "MaximumMessageSize": "2048", "MessageRetentionPeriod": "7200",
-        "ReceiveMessageWaitTimeSeconds": "1", "SqsManagedSseEnabled": "true", "Policy": '{"Version": "2012-10-17"}',
-        "RedrivePolicy": json.dumps({"deadLetterTargetArn": f"{ARN}dead-{queue}", "maxReceiveCount": 1})})
-    ids = {body: send(sqs, queue, body) for body in ("failed", "slow", "in flight", "first", "second")}
-    messages = receive(sqs, queue, MaxNumberOfMessages=2, VisibilityTimeout=0) + receive(sqs, queue)
-    return {m["Body"]: m["ReceiptHandle"] for m in messages}, ids
-
-
-def snapshot(client, sqs):
-    queues = [url.rpartition("/")[2] for url in sqs("ListQueues")["QueueUrls"]]
-    result = picture(client)
-    result["audit"] = {entry["number"]: entry for entry in result.pop("/audit?limit=1000")["entries"]}  # a restore adds an entry
-    for queue in result["queues"].values():
-        queue.pop("no_worker_since", None)  # measured from the start of the server
-    for queue in queues:
-        result[queue] = sqs("GetQueueAttributes", QueueUrl=queue, AttributeNames=["All"]) | sqs("ListQueueTags", QueueUrl=queue)
-    return result
 
 
 @pytest.fixture

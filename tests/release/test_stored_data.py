@@ -12,12 +12,12 @@ from lib.segments import records_of
 from lib.server import Server
 from lib.storage import SMALL, compact_past, restore
 
-from . import test_protocol_data, test_source_data
+from . import protocol_data, source_data
 from .checkpoints import checked_server
 from .conftest import RELEASES
 from .generate_stored_data import fill
+from .storage import ERROR, Plain, differences
 from .stored_data import NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, archive, history_answers, queue_answers, source_answers
-from .test_storage import ERROR, Plain, differences
 
 
 @pytest.fixture
@@ -38,7 +38,7 @@ def opened(data, start_from="log"):
 
 
 def assert_same_queues(commit, server, answers):
-    expected = test_protocol_data.expected_today(commit, answers["queues"])
+    expected = protocol_data.expected_today(commit, answers["queues"])
     assert list(differences(expected, queue_answers(commit, server, answers["project"]))) == []
 
 
@@ -106,7 +106,7 @@ def test_tokens(answers, tmp_path):
 
 @starts(SINCE_0_3)
 def test_source(commit, start_from, answers, tmp_path):
-    expected = test_source_data.expected_today(commit, answers["source"])
-    assert [message["status"] for message in expected["messages"]] == test_source_data.STATUSES
+    expected = source_data.expected_today(commit, answers["source"])
+    assert [message["status"] for message in expected["messages"]] == source_data.STATUSES
     with opened(tmp_path / "source", start_from) as server:
         assert list(differences(expected, source_answers(server, **answers["source arguments"]))) == []

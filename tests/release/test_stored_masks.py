@@ -1,8 +1,8 @@
 """Messages that a release stored keep their masks when they move."""
 import pytest
 
-from api.test_mask_copies import check_that_a_fan_out_keeps_the_mask, redrive_out_of_a_masked_queue
 from lib.client import Client
+from lib.masked_copies import check_that_a_fan_out_keeps_the_mask, redrive_out_of_a_masked_queue
 from lib.server import Server
 
 from .conftest import Released

@@ -5,13 +5,10 @@ import shutil
 import pytest
 
 from lib.client import Client
+from lib.segments import segments
 from lib.server import Server, StartFailed
 
 from .conftest import Released
-
-
-def segments(data):
-    return {f.name: f.read_bytes() for f in data.iterdir() if f.name.startswith("segment")}
 
 
 @pytest.mark.parametrize("release", ["0d395d0"], indirect=True)  # it predates record types that are written today

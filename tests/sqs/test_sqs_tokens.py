@@ -10,8 +10,7 @@ from lib.client import Client
 from lib.full_disk import eventually
 from lib.server import Server
 from lib.sqs import Failure, Raw
-
-from .test_authorization import OPERATIONS, assert_denied, prepare
+from lib.sqs_operations import OPERATIONS, assert_denied, prepare
 
 REQUIRED = {
     "inspect": "Get.*|ListQueues|ListQueueTags|ListDeadLetterSourceQueues",

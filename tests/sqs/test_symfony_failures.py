@@ -7,8 +7,7 @@ import pytest
 from lib.client import Client
 from lib.observe import eventually
 from lib.server import has_amqp
-
-from .test_move_tasks import Shop
+from lib.sqs_move_tasks import Shop
 
 STAMP = "Symfony\\Component\\Messenger\\Stamp\\"
 

@@ -5,12 +5,12 @@ import types
 
 from incidents.attached.source import SourceAdapter
 from lib import libraries, sdk
+from lib.elasticmq import elasticmq_jars
 from lib.kafka import JAVA, free_ports
 from lib.node import modules
 from lib.python_library import AWS
 from lib.server import ROOT
 from lib.sqs_broker import SqsBroker, credentials
-from sources.sqs.test_servers import elasticmq_jars
 
 PROGRAM = pathlib.Path(__file__).resolve().with_name("sqs_worker.mjs")
 

@@ -1,8 +1,8 @@
 """No task holds up a Celery worker forever, however it fails."""
 import pytest
 
+from lib import celery_workers as fixtures
 from lib.observe import eventually
-from libraries.python import test_hook_side_effects as fixtures
 
 broker, celery_packages, celery_worker, tasks = fixtures.broker, fixtures.celery_packages, fixtures.celery_worker, fixtures.tasks
 

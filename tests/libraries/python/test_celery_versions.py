@@ -5,9 +5,9 @@ import uuid
 import pika
 import pytest
 
+from lib import celery_workers as fixtures
+from lib import python_hooks as hooks
 from lib.python_library import AWS, SHOP_CAUSE, causes
-from libraries.python import test_hook_side_effects as fixtures
-from libraries.python import test_python_hooks as hooks
 
 broker, tasks = fixtures.broker, fixtures.tasks
 

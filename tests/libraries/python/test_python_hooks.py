@@ -1,5 +1,5 @@
 """Real workers, made from the code of the guides, give their dead letters the exception and its culprit."""
-import contextlib
+# ruff: noqa: F811
 import json
 import socket
 import threading
@@ -8,45 +8,10 @@ import types
 import pika
 import pytest
 
-from lib import sdk, sqs
-from lib.client import Client, encode
+from lib.client import encode
 from lib.observe import eventually
+from lib.python_hooks import PATIENT, broker, celery_packages, end_visibility, expect, packages, sqs_queue  # noqa: F401
 from lib.python_library import AWS, SHOP_CAUSE, causes, samples
-from lib.server import ROOT
-
-# For a report that must precede a rejection or the end of its process, however busy the machine is.
-PATIENT = "import nixie\nnixie.hooks._shared = nixie.Reporter(timeout=120)\n"
-
-
-@pytest.fixture
-def broker(start):
-    server = start("--servicebus-key", "Root:secret", amqp="127.0.0.1:0", test_clock=False)
-    server.url, server.amqp_url = f"http://127.0.0.1:{server.port}", f"amqp://guest:guest@127.0.0.1:{server.amqp_port}/"
-    with contextlib.closing(Client(server, timeout=120)) as server.client:
-        yield server
-
-
-def packages(folder, variant=""):
-    return sdk.python(ROOT / "tests" / folder, variant=variant)[1].removeprefix("PYTHONPATH=")
-
-
-def expect(worker, queue, *expected, succeeded=1):
-    worker.until(lambda: causes(queue) == sorted(expected) and queue.counts()["succeeded"] == succeeded,
-                 lambda: f"{causes(queue)} {queue.counts()}")
-
-
-def sqs_queue(broker, name):
-    """A queue that dead-letters a message after one receive."""
-    client = sqs.connect(broker)
-    client.create_queue(QueueName="dlq")
-    policy = {"deadLetterTargetArn": "arn:aws:sqs:us-east-1:000000000000:dlq", "maxReceiveCount": 1}
-    return client, client.create_queue(QueueName=name, Attributes={"RedrivePolicy": json.dumps(policy), "VisibilityTimeout": "600"})["QueueUrl"]
-
-
-def end_visibility(worker, queue, is_ready):
-    """Stands in for the visibility timeout of the one failed message."""
-    worker.until(lambda: is_ready() and queue.counts()["processing"] == 1, queue.counts)
-    queue.extend(queue.list(status="processing")[0]["id"], lease_seconds=1)
 
 
 def test_boto3(program, broker):
@@ -151,11 +116,6 @@ bill.delay("bad")
 bill.delay("good")
 """
 CELERY_MAIN = 'app.worker_main(["worker", "--pool=prefork", "--concurrency=1", "--without-mingle", "--without-gossip"])\n'
-
-
-@pytest.fixture(params=["system", "pinned"])
-def celery_packages(request):
-    return [packages("libraries/python/celery")] if request.param == "pinned" else []
 
 
 def test_celery_over_amqp(program, broker, celery_packages):

@@ -8,7 +8,7 @@ import pika.frame
 import pika.spec
 import pytest
 
-from libraries.python import test_python_hooks as hooks
+from lib import python_hooks as hooks
 
 PRELUDE = """
 import ctypes, os, random, threading, nixie

@@ -5,7 +5,7 @@ import json
 import pytest
 from confluent_kafka import Producer
 
-from api.test_alerts import Receiver
+from lib.alert_receiver import Receiver
 from lib.client import Client
 from lib.kafka_client import TIMEOUT, unique
 from lib.kafka_source import KafkaSource, spring

@@ -1,9 +1,7 @@
 """The SQS connector against Nixie with signatures, and against ElasticMQ."""
 import contextlib
-import pathlib
 import re
 import subprocess
-import tempfile
 import types
 
 import pytest
@@ -11,9 +9,9 @@ import pytest
 from lib import python_library
 from lib.client import Client
 from lib.collector import QueueBrokerTests, numbered
+from lib.elasticmq import elasticmq_jars
 from lib.observe import eventually
-from lib.rabbitmq import CACHE
-from lib.server import ROOT, Server
+from lib.server import Server
 from lib.sqs_broker import KEY, SECRET, SqsBroker, credentials
 
 TRACE = "Root=1-5f84c7a0-0123456789abcdef01234567"
@@ -85,17 +83,6 @@ class TestNixie(SqsTests):
         assert SECRET not in str(nixie.call("GET", "/sources/orders")) + nixie.server.stderr()
         nixie.server.stop()
         assert not any(SECRET.encode() in path.read_bytes() for path in nixie.server.data.rglob("*") if path.is_file())
-
-
-def elasticmq_jars():
-    pom = ROOT / "bench/elasticmq.xml"
-    jars = CACHE / ("nixie/elasticmq-" + re.search(r"elasticmq-server.*?<version>(.*?)<", pom.read_text(), re.S)[1])
-    if not jars.exists():
-        jars.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=jars.parent) as part:
-            subprocess.run(["mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies", f"-DoutputDirectory={part}/jars"], check=True)
-            pathlib.Path(part, "jars").rename(jars)
-    return jars
 
 
 class TestElasticMq(SqsTests):
