@@ -119,7 +119,7 @@ REQUESTS = [
     (202, "POST /queues/shared/errors", {"message_id": "#$dead", "error": "late"}),  # indexes the messages of all queues
 ]
 # These need a setup of their own.
-OTHER_TESTS = {"PUT /presence": "api/test_presence.py", "DELETE /queues/{queue}/polls": "api/test_presence.py",
+OTHER_TESTS = {"PUT /presence": "api/messages/test_presence.py", "DELETE /queues/{queue}/polls": "api/messages/test_presence.py",
                "GET /scans/{id}": "crash/test_cold_routes.py", "GET /cluster": "cluster/test_cold_cluster.py",
                "POST /cluster/lead": "cluster/test_cold_cluster.py", "POST /sources/{queue}/skip": "sources/kafka/test_cold_kafka.py"}
 

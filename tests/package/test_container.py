@@ -37,5 +37,5 @@ def test_protocols_work_with_the_libraries_of_debian_13(buildah, tmp_path):
     program = tmp_path / "nixie"
     program.write_text(f'#!/bin/sh\nexec {libraries}/ld-linux*.so.? --library-path {libraries} {root}/usr/bin/nixie "$@"\n')
     program.chmod(0o755)
-    files = ["api/test_raw.py", "api/test_tls.py", "amqp/test_both_ways.py", "sqs/test_boto3.py"]
+    files = ["api/test_raw.py", "api/app/test_tls.py", "amqp/test_both_ways.py", "sqs/test_boto3.py"]
     output(sys.executable, "-m", "pytest", "-q", *files, cwd=ROOT / "tests", env={**os.environ, "NIXIE": str(program)})

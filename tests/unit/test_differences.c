@@ -1,4 +1,4 @@
-/* The statistics of diagnosis/differences/, and the tally of workers. tests/api/test_differences.py covers the findings. */
+/* The statistics of diagnosis/differences/, and the tally of workers. tests/api/dead_letters/causes/test_differences.py covers the findings. */
 #include "check.h"
 
 #include "base/hash.h"

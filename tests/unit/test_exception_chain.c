@@ -1,4 +1,4 @@
-/* Reading and shortening stack traces. tests/api/test_causes.py has recorded ones. */
+/* Reading and shortening stack traces. tests/api/dead_letters/causes/test_causes.py has recorded ones. */
 #include "trace_check.h"
 
 #define TRACEBACK "Traceback (most recent call last):\n"

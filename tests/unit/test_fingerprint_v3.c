@@ -1,4 +1,4 @@
-/* Keys and titles of version 3. tests/api/test_causes.py covers learning. */
+/* Keys and titles of version 3. tests/api/dead_letters/causes/test_causes.py covers learning. */
 #include "check.h"
 #include "diagnosis/fingerprint/cause.h"
 
