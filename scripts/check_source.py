@@ -234,6 +234,17 @@ def includes_stay_in_the_tree_or_its_folder():
                 yield f"{name}:{number}: there is no \"{m.group(1)}\""
 
 
+def no_test_is_imported() -> Iterator[str]:
+    statement = re.compile(r"^[ \t]*(?:from [\w.]+ )?import (?:\([^)]*\)|(?:\\\n|[^#\n])*)", re.M)
+    tests = {pathlib.PurePath(name).stem for name in tree("tests/*/test_*.py")}
+    for name in tree("*.py"):
+        text = text_of(name)
+        for m in statement.finditer(text):
+            for module in sorted(tests.intersection(re.findall(r"\w+", m.group()))):
+                number = text.count("\n", 0, m.start()) + 1
+                yield f"{name}:{number}: {module} is a test; move the shared code to tests/lib/"
+
+
 def every_source_is_built():
     listed = {str(pathlib.PurePath(build).parent / name)
               for build in tree("src/*/meson.build") for name in re.findall(r"'([^']+\.c)'", text_of(build))}
@@ -346,6 +357,7 @@ RULES = [
     engine_uses_only_lower_layers,
     engine_modules_have_their_own_headers,
     includes_stay_in_the_tree_or_its_folder,
+    no_test_is_imported,
     every_source_is_built,
     files_and_functions_are_short,
     no_banned_function,

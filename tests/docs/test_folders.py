@@ -1,4 +1,4 @@
-"""ARCHITECTURE.md shows every folder of src/, and scripts/check_source.py keeps them apart."""
+"""ARCHITECTURE.md shows every folder of src/, and scripts/check_source.py finds forbidden includes and imports."""
 import itertools
 import re
 import runpy
@@ -47,3 +47,15 @@ def test_a_planted_include_is_found(findings, folder, header):
     assert (ROOT / "src" / folder).is_dir() and (ROOT / "src" / header).is_file()
     [finding] = findings("includes_follow_the_layers", f"src/{folder}/planted.c", f'#include "base/bytes.h"\n#include "{header}"\n')
     assert finding.endswith(f'may not include "{header}"')
+
+
+@pytest.mark.parametrize(("text", "count"), [
+    ("from test_a import b", 1),
+    ("from .test_a import b", 1),
+    ("from api.queues.test_a import b", 1),
+    ("from api import (b,\n                 test_a as c)", 1),
+    ("def f():\n    import api.test_a", 1),
+    ("from lib.a import test_files  # as in test_a", 0),
+])
+def test_an_import_of_a_test_is_found(findings, text, count):
+    assert len(findings("no_test_is_imported", "tests/api/test_a.py", text)) == count
