@@ -14,6 +14,10 @@ def is_docstring(node: ast.stmt) -> bool:
     return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant) and isinstance(node.value.value, str)
 
 
+def assigns_literal(node: ast.stmt) -> bool:
+    return isinstance(node, ast.Assign) and not any(isinstance(part, ast.Name) for part in ast.walk(node.value))
+
+
 def bound_name(alias: ast.alias) -> str:
     return alias.asname or alias.name.partition(".")[0]
 
@@ -71,7 +75,7 @@ def analyze(*statements: ast.stmt) -> Code:
                 {node.attr for node in nodes if isinstance(node, ast.Attribute)},
                 {node.value for node in nodes if isinstance(node, ast.Constant) and str(node.value).isidentifier()},
                 {argument.arg for node in injected for argument in node.args.args + node.args.kwonlyargs},
-                any(getattr(statement, "decorator_list", True) for statement in statements))
+                any(getattr(statement, "decorator_list", True) and not assigns_literal(statement) for statement in statements))
 
 
 @dataclasses.dataclass(eq=False)

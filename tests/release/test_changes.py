@@ -85,3 +85,8 @@ def test_a_move_to_other_fixtures_is_a_change(changed):
 def test_a_move_changes_a_test_that_reads_its_own_path(changed):
     source = OLD.replace("assert 1", "assert __file__")
     assert changed({MOVED: source}, {FILE: source}) == ["test_alone"]
+
+
+def test_a_string_that_names_a_moved_constant_requests_no_fixture(changed):
+    test = "def test_it(): assert helper() != 'LIMIT'"
+    assert changed({FILE: "from lib.c import helper\n" + test, "lib/c.py": HELPER}, {FILE: HELPER + test}) == []
