@@ -48,6 +48,8 @@ enum err engine_source_withdraw(struct engine *e, int64_t now, struct span name,
 
 /* -- storing (intake.c) ------------------------------------------------------------------------ */
 
+#define OPERATOR_SKIP_CLASS "Skipped" /* the error class of a skip that names none */
+
 struct source_item {
     struct span key, payload, envelope, provenance;      /* the headers are in the envelope */
     struct span error_class, error, detail, fingerprint; /* UTF-8, within their limits */

@@ -1,5 +1,7 @@
 #include "sources/skip_request.h"
 
+#include "engine/sources.h"
+
 #define NAME_BYTES_MAX 255
 
 static void require(const struct fields *f, const char *field) {
@@ -44,7 +46,7 @@ struct skip_request skip_request_read(const struct json *body, struct field_erro
     r.partition = field_int(&f, "partition", 0, INT32_MAX, 0);
     r.count = field_int(&f, "count", 1, SKIP_RECORDS_MAX, 1);
     r.is_dry_run = field_bool(&f, "dry_run", false);
-    r.error_class = read_text(&f, "error_class", "Skipped");
+    r.error_class = read_text(&f, "error_class", OPERATOR_SKIP_CLASS);
     r.error = read_text(&f, "error", "skipped by an operator");
     r.detail = read_text(&f, "detail", "");
     r.offsets = field_get(&f, "offsets");

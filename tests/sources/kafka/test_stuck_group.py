@@ -239,3 +239,11 @@ def test_record_is_stored_again_if_its_earlier_letter_was_discarded(stuck):
     stuck.commit(2)
     assert stuck.skip("--yes").returncode == 0
     assert stuck.state() == (3, [2])
+
+
+@pytest.mark.parametrize("failure, share", [({}, None), ({"error_class": "SIGSEGV"}, 1)], ids=["operator", "guard"])
+def test_only_a_skip_with_an_error_class_counts_for_the_health(stuck, failure, share):
+    client = stuck.queue.client
+    request = {"group": stuck.group, "topic": stuck.topic, "partition": 1, "offsets": [2], **failure}
+    assert client.post("/sources/orders/skip", request).status == 200
+    assert client.get("/queues/orders?objectives=true").json["objectives"]["dead_share_last_hour"] == share

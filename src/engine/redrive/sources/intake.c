@@ -230,8 +230,10 @@ static int64_t time_of_death(const struct frame *f, const struct source_item *it
 /* False for the old letters with which a source begins, and for those that an operator has resent or skipped. */
 static bool is_new_failure(const struct frame *f, const struct source_item *item,
                            const struct plan *p) {
-    if (p->lineage.redrive_count > 0 || f->intake->skipped_by != NULL)
+    if (p->lineage.redrive_count > 0)
         return false;
+    if (f->intake->skipped_by != NULL) /* `nixie guard` skips unattended, and names the crash */
+        return !span_equal_str(item->error_class, OPERATOR_SKIP_CLASS);
     return item->died_at > 0 ? f->now - item->died_at < HEALTH_STALL_MS
                              : source_definition(f->engine, f->name)->has_caught_up;
 }
