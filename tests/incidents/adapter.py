@@ -17,7 +17,9 @@ class Adapter(abc.ABC):
     dead_letter_queue = None  # the Nixie queue to which they move, if any
     own_retry_options = ()  # of a redrive: only the sample waits for a retry that the letters do not record
     is_attached = False  # another broker delivers the messages, and Nixie collects the dead letters
+    reports_errors = True  # otherwise all its failures have one cause
     can_report_late = False  # the consumer uses NIXIE_SERVER only to report errors by message id
+    allows_false_clock = True
     server_flags = ()
     requirements, variant = None, ""  # the folder in tests/ whose requirements{variant}.txt pins the consumer's Python packages
     retry_seconds = 2  # from a message's first failure to its last

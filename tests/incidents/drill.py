@@ -15,14 +15,17 @@ from lib.false_clock import FalseClock
 POLL_SECONDS = 0.2
 MAX_WAIT_SECONDS = 900
 SET_UP_PATIENCE_SECONDS = 120
+VERDICT_SECONDS = 60  # by then, failures have lasted long enough to page, and `dead_share` has counted a death
+CLOCK_STEP_SECONDS = 15  # too short to skip a verdict
+ALERT_CHECK_SECONDS = 3  # the server checks every two seconds
+PAGE_PATIENCE_SECONDS = 120
 
 
 class Drill:
     size = 1  # workers
     lease_seconds = 5  # also the time limit; it outlasts the slow orders of the crash incident
-    pages_allowed = (0, 1)  # a drill may be over before its queue has failed for long enough
 
-    def __init__(self, adapter_class, folder, stack, has_false_clock):
+    def __init__(self, adapter_class, folder, stack):
         self.folder, self.stack = folder, stack
         self.worker, self.starts = None, 0
         self.orders = set()  # the incident's orders, without the background traffic
@@ -34,7 +37,7 @@ class Drill:
         self.page_alert = {"kind": "unhealthy", "url": self.pager.url}
         self.adapter = adapter_class(self)
         self.skipped_seconds = 0
-        self.clock = FalseClock(folder / "clock") if has_false_clock else None
+        self.clock = FalseClock(folder / "clock") if self.adapter.allows_false_clock else None
         env = {**self.clock.env, "NIXIE_CLOCK_GRACE": "0"} if self.clock else {}
         self.server = stack.enter_context(server.Server(folder / "data", "--alerts-private", *self.adapter.server_flags,
                                                         "--alerts-default", json.dumps([self.page_alert]),
@@ -164,6 +167,13 @@ class Drill:
     def dead_count(self):
         return self.status()["dead_letters"]
 
+    def has_sent_alerts(self):
+        """True if no alert waits for its delivery."""
+        if self.client.raw("GET", "/queues/nixie.alerts").status == 404:  # the first alert creates it
+            return True
+        counts = self.get("/queues/nixie.alerts")["counts"]
+        return counts["pending"] + counts["processing"] == 0
+
     def slowdown(self):
         return self.status().get("slowdown")
 
@@ -199,11 +209,15 @@ class Drill:
         assert self.wait(condition, SET_UP_PATIENCE_SECONDS), f"timed out: {step}\n{self.status()}\n{self._output()}"
 
     def advance(self, seconds):
-        if self.clock:
-            self.skipped_seconds += seconds
+        """Lets this much of the server's time pass. The server checks its alerts after every step."""
+        if not self.clock:
+            time.sleep(seconds + ALERT_CHECK_SECONDS)
+            return
+        for skipped in range(0, seconds, CLOCK_STEP_SECONDS):
+            self.skipped_seconds += min(CLOCK_STEP_SECONDS, seconds - skipped)
             self.clock.shift(f"+{self.skipped_seconds}")
-        else:
-            time.sleep(seconds)
+            for _ in range(2):  # the first request may arrive in a turn that began before the shift
+                self.status()
 
     def expect(self, expectation, is_met, detail):
         self._check_harness()
@@ -217,7 +231,18 @@ class Drill:
     def expect_no_pause(self):
         """A fleet has kept processing orders since the ledger's last switch. A single worker may pause, if only to restart."""
 
-    def audit(self, dead, expired=frozenset(), patience=None):
+    def expect_page(self, number):
+        """Lets the current problem last until it has paged. That page must have this number."""
+        if self.clock and len(self.pages()) < number:
+            self.advance(VERDICT_SECONDS)
+        self.wait(lambda: len(self.pages()) >= number, PAGE_PATIENCE_SECONDS, is_renewed=False)
+        self._expect_page_count(number)
+
+    def _expect_page_count(self, count):
+        pages = self.pages()
+        self.expect("true-pages", len(pages) == count, f"expected {count}, and got {pages}; {self.status()['health']}")
+
+    def audit(self, dead, expired=frozenset(), patience=None, *, pages):
         """Ends every drill: exactly these orders are dead, all others were processed, and Nixie's counts and pages agree."""
         self._stop_traffic()
         self.expect_processed("nothing-lost", self.ledger.orders.keys() - dead - expired, patience)
@@ -229,4 +254,6 @@ class Drill:
         self.expect("true-counts", set(counts.values()) == {len(dead)}, f"{counts}, and the ledger has {len(dead)}")
         balance = self.cli("balance", check=False)
         self.expect("true-counts", balance.returncode == 0, balance.stdout + balance.stderr)
-        self.expect("true-pages", len(self.pages()) in self.pages_allowed, self.pages())
+        self.advance(VERDICT_SECONDS)
+        self.require("the alerts are delivered", self.has_sent_alerts)
+        self._expect_page_count(pages)

@@ -39,7 +39,7 @@ class FleetDrill(Drill):
     def __init__(self, adapter_class, folder, stack):
         self.containers = {}  # the workers by the prefix of their process ids in the ledger
         self.deployed_at = None
-        super().__init__(adapter_class, folder, stack, has_false_clock=False)
+        super().__init__(adapter_class, folder, stack)
 
     def _start_container(self, version):
         self.starts += 1

@@ -23,14 +23,16 @@ TITLES = {
 
 # The settings that scenarios.py applies for every consumer.
 PROTECT = "[`protect`](../guides/protect.md)"
+NO_DEAD_LETTERS = "the objective `dead_share: 0`"
 INCIDENT_SETUP = {
-    1: "A supervisor that restarts the worker",
+    1: f"A supervisor that restarts the worker; for the page, {NO_DEAD_LETTERS}",
     2: "A time limit; see [below](#setup-by-consumer)",
     3: f"{PROTECT}, as `nixie doctor` advises",
     4: "The [alert](../guides/alerts.md) `new_group`",
+    6: f"For the second page, {NO_DEAD_LETTERS}",
     8: "[`--when-deployed`](../guides/redrive.md#redrive-when-the-fix-is-deployed), and `NIXIE_WORKER_VERSION` in the worker",
-    9: "[`order: park`](../guides/ordering.md), and a key on each event",
-    10: "The alert `soonest_expiry`; `expire_moved` if the queue's retention should apply in its DLQ",
+    9: f"[`order: park`](../guides/ordering.md), and a key on each event; for the page, {NO_DEAD_LETTERS}",
+    10: f"The alert `soonest_expiry`; `expire_moved` if the queue's retention should apply in its DLQ; for the page, {NO_DEAD_LETTERS}",
     11: PROTECT,
     12: f"{PROTECT}, and the alert `breaker_opened`",
     13: f"{PROTECT}, and the tenant as each message's key",
@@ -82,6 +84,8 @@ outside the server. They use shortened leases, backoffs and observation periods.
     make drills
 
 ## Incidents
+
+A *page* is a notification from the [alert](../guides/alerts.md) `unhealthy`, which every drill has.
 
 {incidents}
 

@@ -54,7 +54,7 @@ class Redrive:
         self.drill.wait(lambda: ids <= self.processed() or self.has_ended() and self.job()["remaining"] > 0)
         self.expect("unattended", ids <= self.processed())
 
-    def audit(self):
+    def audit(self, *, pages):
         """Compares the job's counts and the command's exit status with the ledger, and then audits the drill."""
         def agrees(job):
             return ((job["selected"], job["succeeded"] + job.get("not_returned", 0), job["died_again"], job["open"])
@@ -67,4 +67,4 @@ class Redrive:
         dead = self.letters - self.processed()
         self.drill.wait(lambda: self.exit_status() is not None)
         self.expect("exit-status", self.exit_status() == (PARTLY_DONE if dead else SUCCESS))
-        self.drill.audit(dead)
+        self.drill.audit(dead, pages=pages)

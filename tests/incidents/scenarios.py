@@ -3,6 +3,7 @@ import collections
 import re
 import time
 
+from incidents.drill import VERDICT_SECONDS
 from incidents.ledger import CRASH, CURRENCY, OK, SHIPPING, TIMEOUT, healthy
 from incidents.redrive import Redrive
 from lib.advice import alternatives
@@ -14,6 +15,7 @@ FREE_RETRY_PATIENCE_SECONDS = 150  # `protect` delays a free retry by up to two 
 ROUNDS, MAX_ROUNDS = 20, 90  # of a second or more each; `protect` reacts after 12 s of failures
 OUTAGE_ROUNDS = 45  # several times as long as any consumer's retries
 ROUND_SECONDS_MAX = 10  # too short for a round of healthy orders that are delivered as probes
+NO_DEAD_LETTERS = {"dead_share": 0}  # the objective of an owner who wants a page for a single letter
 
 
 def buggy(order, _version):
@@ -69,17 +71,21 @@ def stage_crash(drill):
 
 
 def crash(drill):
-    """One message kills a worker that runs eight at once. It alone is dead, and its cause says that the worker died."""
+    """One message kills a worker that runs eight at once. It alone is dead, its cause says that the worker died, and it pages once."""
+    drill.configure(objectives=NO_DEAD_LETTERS)
     drill.adapter.prepare_for_crashes()
     poison, discarded = stage_crash(drill), set()
     if drill.adapter.use_single_process():
+        drill.expect_page(1)
         drill.discard_all()
+        drill.advance(4 * VERDICT_SECONDS)  # a crash loop's verdict lasts for two minutes, and its alert for another
+        drill.expect("recovers", drill.wait(lambda: drill.pages(are_recoveries=True)), drill.status()["health"])
         poison, discarded = stage_crash(drill), {poison}
-    drill.audit({poison}, discarded)
+    drill.audit({poison}, discarded, pages=1 + len(discarded))
 
 
 def hang(drill):
-    """One message hangs its handler, and there is a time limit. It alone is dead, and the worker goes on."""
+    """One message hangs its handler, and there is a time limit. It alone is dead, the worker goes on, and there is no page."""
     ledger = drill.ledger
     hung, *_ = batch = drill.create(8)
 
@@ -97,7 +103,7 @@ def hang(drill):
     expect_only_dead(drill, hung)
     drill.expect_processed("worker-continues", drill.send(20))
     drill.expect_no_pause()
-    drill.audit({hung})
+    drill.audit({hung}, pages=0)
 
 
 def follow_outage_advice(drill):
@@ -125,17 +131,23 @@ def stage_outage(drill):
     drill.wait(lambda: time.monotonic() > end or drill.dead_count() > 30)
     expect_few_dead()
     drill.expect("slows-down", has_reacted, drill.status())
+    drill.expect_page(1)
     ledger.switch(healthy)
     orders |= ledger.attempted()
+    # The skipped minute has lengthened the wait for the next probe by a tenth of it, and also the delays of the free retries.
+    drill.advance(VERDICT_SECONDS // 10)
+    drill.wait(lambda: not drill.slowdown())
+    drill.advance(VERDICT_SECONDS)
     has_resumed = drill.wait(lambda: len(orders - ledger.applied()) <= drill.dead_count(), FREE_RETRY_PATIENCE_SECONDS)
     expect_few_dead()
     drill.expect("unattended", has_resumed, f"{len(orders - ledger.applied())} orders were not processed")
     drill.expect_no_pause()
-    drill.audit(orders - ledger.applied())
+    drill.audit(orders - ledger.applied(), pages=1)
 
 
 def outage(drill):
-    """A dependency is down for longer than the retries last. At most 30 of 1,000 messages die, and work resumes unattended."""
+    """A dependency is down for longer than the retries last. It pages once, at most 30 of 1,000 messages die, and work resumes
+    unattended."""
     drill.deploy("1")
     drill.catch_up()
     follow_outage_advice(drill)
@@ -143,7 +155,7 @@ def outage(drill):
 
 
 def two_bugs(drill):
-    """Two bugs appear a minute apart. There are two alerts and two causes, each with its exception, function and field."""
+    """Two bugs appear a minute apart. There are two alerts, two pages and two causes, each with its exception, function and field."""
     def trigger(**fields):
         ids = [order_id for _ in range(30) for order_id in drill.create(1, **fields) + drill.create(4)]
         expected = drill.dead_count() + 30
@@ -171,18 +183,20 @@ def two_bugs(drill):
     drill.deploy("1")
     letters = trigger(currency=BAD_CURRENCY)
     drill.expect("first-alert", drill.wait(lambda: is_announced("CurrencyError"), 70), summaries())
+    drill.expect_page(1)
     letters |= trigger(shipping=BAD_SHIPPING)
     drill.expect("two-causes", drill.wait(lambda: len(drill.causes()) == 2), [cause["title"] for cause in drill.causes()])
     expect_cause("CurrencyError", "convert", "currency")
     expect_cause("ShippingError", "ship", "shipping")
-    drill.advance(60)  # the alert is due within a minute, and the server checks every two seconds
+    drill.expect_page(2)
     drill.expect("second-alert", drill.wait(lambda: is_announced("ShippingError"), 10), summaries())
     drill.expect("two-alerts", len(drill.alerts()) == 2, summaries())
-    drill.audit(letters)
+    drill.audit(letters, pages=2)
 
 
 def redrive_with_late_errors(drill, count):
     """The errors of the first ten letters arrive between the plan and its confirmation, as they can under load."""
+    drill.configure(objectives={"dead_share": 0.01})  # or ten letters without an error would be a problem of their own after 45 s
     with Endpoint(200) as delayed:
         drill.adapter.variables["NIXIE_SERVER"] = f"http://127.0.0.1:{delayed.port}"
         letters = dead_letters(drill, 10)
@@ -196,18 +210,21 @@ def redrive_with_late_errors(drill, count):
 
 
 def early_redrive(drill):
-    """1,000 letters are redriven before the fix. The job stops with at most 100 sent, and reports no success."""
+    """1,000 letters are redriven before the fix. The job stops with at most 100 sent, and reports no success. Only the bug pages."""
     redrive = redrive_with_late_errors(drill, 1000) if drill.adapter.can_report_late else Redrive(drill, dead_letters(drill, 1000))
     drill.wait(lambda: redrive.is_settled() or redrive.job()["sent"] > 100)
     job = redrive.job()
     redrive.expect("at-most-100-sent", max(job["sent"], len(redrive.delivered())) <= 100)
     redrive.expect("job-stops", job["state"] == "stopped" and redrive.delivered())
-    redrive.audit()
+    redrive.audit(pages=1)
 
 
 def relapse(drill):
-    """The sample succeeds, and then the dependency fails. The job stops with at most 200 of 1,000 letters dead again."""
+    """The sample succeeds, and then the dependency fails. The job stops with at most 200 of 1,000 letters dead again. The bug and
+    the dependency each page once."""
+    drill.configure(objectives=NO_DEAD_LETTERS)
     ledger, letters, sample = drill.ledger, dead_letters(drill, 1000), set()
+    drill.expect_page(1)
     size = drill.cli("redrive", drill.adapter.redrive_queue(), "--all", "--dry-run").rows[0]["sample"]
 
     def failing(order, _version):
@@ -236,12 +253,12 @@ def relapse(drill):
     drill.wait(lambda: len(redrive.failed()) > 200 or redrive.is_settled() and len(redrive.delivered()) >= redrive.job()["sent"])
     redrive.expect("at-most-200-dead", len(redrive.failed()) <= 200)
     redrive.expect("job-stops", redrive.job()["state"] == "stopped")
-    redrive.audit()
+    redrive.audit(pages=2 if drill.adapter.reports_errors else 1)
 
 
 def partial_fix(drill):
     """After the fix, 2% of the letters and a run of 20 early ones are still bad, and the consumer restarts. The others are processed
-    unattended."""
+    unattended, and the bug pages once."""
     letters = dead_letters(drill, 1000)
     bad = set(sorted(letters)[25::50] + sorted(letters)[30:50])
     drill.stop_consumer()
@@ -250,11 +267,12 @@ def partial_fix(drill):
     drill.wait(redrive.has_ended, drill.adapter.restart_seconds)
     drill.deploy("2")
     redrive.expect_unattended(letters - bad)
-    redrive.audit()
+    redrive.audit(pages=1)
 
 
 def unrelated_release(drill):
-    """A redrive waits for the fix, and another release comes first. That one gets only samples, and the fixed one gets the rest."""
+    """A redrive waits for the fix, and another release comes first. That one gets only samples, and the fixed one gets the rest. The
+    bug pages once."""
     ledger, letters = drill.ledger, dead_letters(drill, 200)
 
     def sampled(*versions):
@@ -267,11 +285,11 @@ def unrelated_release(drill):
     drill.deploy("3")
     redrive.expect("only-samples", len(sampled("1", "2")) <= 40)
     redrive.expect_unattended(letters - sampled("1", "2"))
-    redrive.audit()
+    redrive.audit(pages=1)
 
 
 def ordering(drill):
-    """An event of an entity dies, and later ones follow. After the redrive, the entity's events were applied in order."""
+    """An event of an entity dies, and later ones follow. It pages once. After the redrive, the entity's events were applied in order."""
     ledger, events = drill.ledger, drill.create(6)
 
     def publishing(order, _version):
@@ -283,7 +301,7 @@ def ordering(drill):
         applied = list(dict.fromkeys(attempt.id for attempt in ledger.attempts if attempt.id in events and attempt.outcome == OK))
         drill.expect("in-order", applied == expected, f"the events were applied as {[events.index(event) + 1 for event in applied]}")
 
-    drill.configure(order="park")
+    drill.configure(order="park", objectives=NO_DEAD_LETTERS)
     ledger.switch(publishing)
     drill.deploy("1")
     drill.publish(events[:5], "customer-17")
@@ -291,6 +309,7 @@ def ordering(drill):
     drill.require("the second event is dead-lettered", drill.dead_count)
     drill.publish(events[5:], "customer-17")
     drill.expect_processed("worker-continues", drill.send(10))
+    drill.expect_page(1)
     expect_applied(events[:1])
     ledger.switch(healthy)
     if rejects_retried := drill.adapter.reject_retried():
@@ -303,7 +322,7 @@ def ordering(drill):
     if rejects_retried:
         expect_only_dead(drill, events[1])
         drill.discard_all()
-    redrive.audit()
+    redrive.audit(pages=1)
 
 
 def expect_expiry(drill, queue, target, total):
@@ -317,14 +336,16 @@ def expect_expiry(drill, queue, target, total):
 
 
 def silent_loss(drill):
-    """The retention of the queue ends, then that of its DLQ, and later the DLQ is missing. Nothing disappears unannounced."""
+    """The retention of the queue ends, then that of its DLQ, and later the DLQ is missing. Nothing disappears unannounced, and the bug
+    pages once."""
     target = drill.adapter.dead_letter_queue
     if not target:
         target = "orders.dead"
         drill.create_queue(target)
         drill.configure(dead_target={"queue": target})
-    drill.configure(alerts=[{"kind": "soonest_expiry", "url": drill.webhook.url}])
+    drill.configure(objectives=NO_DEAD_LETTERS, alerts=[{"kind": "soonest_expiry", "url": drill.webhook.url}])
     expiring = dead_letters(drill, 5)
+    drill.expect_page(1)
     drill.configure(expire_moved=True, **{"retention.dead_seconds": 3600})
     drill.expect("expiry-announced", drill.wait(drill.alerts), "no alert was sent")
     drill.expect("true-counts", drill.alerts()[0]["dead"] == 5 and drill.dead() == sorted(expiring), drill.alerts())
@@ -339,7 +360,7 @@ def silent_loss(drill):
     drill.cli("queues", target, "--delete", "--discard", "--yes")
     unroutable = drill.send(5, currency=BAD_CURRENCY)
     drill.expect("unroutable-kept", drill.wait(lambda: drill.dead_count() >= 5), f"{drill.dead_count()} of 5 letters are listed")
-    drill.audit(unroutable, expiring)
+    drill.audit(unroutable, expiring, pages=1)
 
 
 def rounds(drill, is_complete=lambda: True, count=ROUNDS):
@@ -367,12 +388,12 @@ def expect_prompt(drill, ids):
 def expect_all_survive(drill):
     drill.wait(lambda: drill.orders <= drill.ledger.applied() or drill.dead_count(), FREE_RETRY_PATIENCE_SECONDS)
     drill.expect("none-dead", drill.dead_count() == 0, f"{drill.dead_count()} healthy messages are dead")
-    drill.audit(set(), patience=FREE_RETRY_PATIENCE_SECONDS)  # the background traffic has free retries too
+    drill.audit(set(), patience=FREE_RETRY_PATIENCE_SECONDS, pages=1)  # the background traffic has free retries too
 
 
 def frequent_bug(drill):
-    """A bug fails a fifth of the messages, and each has ten attempts. The others keep their rate, and the bad ones end as dead
-    letters."""
+    """A bug fails a fifth of the messages, and each has ten attempts. The others keep their rate, the bad ones end as dead letters,
+    and it pages once."""
     bad = set()
     drill.adapter.allow_attempts(10)
     drill.configure(protect=True)
@@ -387,11 +408,11 @@ def frequent_bug(drill):
     drill.expect("bad-ones-dead", has_ended, f"{drill.dead_count()} of {len(bad)} bad orders are dead")
     attempts = collections.Counter(attempt.id for attempt in drill.ledger.attempts if attempt.id in bad)
     drill.expect("ten-attempts", min(attempts.values()) >= 10, attempts)
-    drill.audit(bad)
+    drill.audit(bad, pages=1)
 
 
 def bad_worker(drill):
-    """One of six workers fails everything. No message dies, the others keep working, and Nixie names that worker."""
+    """One of six workers fails everything. No message dies, the others keep working, and Nixie pages once and names that worker."""
     def expect_named(source, text):
         drill.expect("names-worker", drill.is_broken_worker_named(text), f"{source}: {text}")
 
@@ -403,6 +424,7 @@ def bad_worker(drill):
     slowdown, findings = drill.slowdown(), drill.cli("doctor", drill.adapter.queue, check=False).rows
     drill.expect("none-dead", drill.dead_count() == 0, f"{drill.dead_count()} healthy messages are dead")
     drill.expect("slows-worker", slowdown and slowdown["kind"] == "worker", slowdown)
+    drill.expect_page(1)
     drill.expect_no_pause()
     expect_all_survive(drill)
     expect_named("the queue", slowdown["summary"])
@@ -411,8 +433,8 @@ def bad_worker(drill):
 
 
 def bad_tenant(drill):
-    """All messages of one tenant's key fail for a while. The other tenants keep their rate, and that tenant's messages succeed
-    afterwards."""
+    """All messages of one tenant's key fail for a while. It pages once, the other tenants keep their rate, and that tenant's messages
+    succeed afterwards."""
     def send(tenant):
         ids = drill.create(3, tenant=tenant)
         drill.publish(ids, tenant)
@@ -426,14 +448,16 @@ def bad_tenant(drill):
         send("tenant-0")
         expect_prompt(drill, [order_id for number in (1, 2, 3) for order_id in send(f"tenant-{number}")])
     slowdown = drill.slowdown()
+    drill.expect_page(1)
     drill.ledger.switch(healthy)
     expect_all_survive(drill)
     drill.expect("names-key", slowdown and '"tenant-0"' in slowdown["summary"], slowdown)
 
 
 def end_outage(drill, affected):
-    """Restores the dependency, and returns the orders that have died: at most 1% of the affected ones."""
+    """Restores the dependency after its page, and returns the orders that have died: at most 1% of the affected ones."""
     ledger = drill.ledger
+    drill.expect_page(1)
     ledger.switch(healthy)
     drill.orders.update(list(ledger.orders))  # the background traffic has failed too
     has_resumed = drill.wait(lambda: len(drill.orders - ledger.applied()) <= drill.dead_count(), FREE_RETRY_PATIENCE_SECONDS)
@@ -445,7 +469,7 @@ def end_outage(drill, affected):
 
 def partial_outage(drill):
     """A dependency that four of five jobs need is down for longer than the retries last. At most 1% of them die, the other jobs keep
-    their rate, and the rest follows unattended."""
+    their rate, and the rest follows unattended. It pages once."""
     def needs_dependency(order_id):
         return int(order_id.removeprefix("order-")) % 5 != 0
 
@@ -457,7 +481,7 @@ def partial_outage(drill):
         ids = drill.send(10)
         affected.update(filter(needs_dependency, ids))
         expect_rate(drill, ids - affected)
-    drill.audit(end_outage(drill, affected))
+    drill.audit(end_outage(drill, affected), pages=1)
 
 
 def second_outage(drill):
@@ -476,7 +500,6 @@ def second_outage(drill):
         drill.require("the backlog is finished", lambda: len(affected - ledger.applied()) <= drill.dead_count())
         drill.advance(150)
         drill.expect("recovers", drill.wait(lambda: drill.status()["health"]["state"] == "healthy"), drill.status()["health"])
-        time.sleep(3)  # the server checks every two seconds, and then waits for a minute
         drill.advance(150)
         drill.expect("recovers", drill.wait(lambda: len(drill.pages(are_recoveries=True)) == number), drill.pages(are_recoveries=True))
 
@@ -485,12 +508,12 @@ def second_outage(drill):
         if number == 3:
             drill.configure(protect=True)
         stage(number)
-    drill.audit(set(drill.dead()))
+    drill.audit(set(drill.dead()), pages=4)
 
 
 def delivery_limit(drill):
     """An outage is followed by a bug, and the protocol's own limit allows three deliveries. No message runs more than three times, at
-    most 1% of the healthy ones die, and the bad ones end as dead letters."""
+    most 1% of the healthy ones die, and the bad ones end as dead letters. The outage and the bug each page once."""
     ledger, affected, bad = drill.ledger, set(), set()
     drill.adapter.allow_three_deliveries()
     drill.configure(protect=True)
@@ -507,7 +530,7 @@ def delivery_limit(drill):
     dead |= bad
     has_ended = drill.wait(lambda: drill.dead_count() >= len(dead), FREE_RETRY_PATIENCE_SECONDS)
     drill.expect("bad-ones-dead", has_ended, f"{len(bad.intersection(drill.dead()))} of {len(bad)} bad orders are dead")
-    drill.audit(dead)
+    drill.audit(dead, pages=2)
     runs = collections.Counter(attempt.id for attempt in ledger.attempts)
     drill.expect("three-runs", max(runs.values()) <= 3 + drill.adapter.republished_retries, runs.most_common(5))
     drill.expect("three-runs", {runs[order_id] for order_id in bad} == {3}, {order_id: runs[order_id] for order_id in bad})
@@ -520,5 +543,3 @@ def delivery_limit(drill):
 INCIDENTS = dict(enumerate([crash, hang, outage, two_bugs, early_redrive, relapse, partial_fix, unrelated_release, ordering,
                             silent_loss, frequent_bug, bad_worker, bad_tenant], start=1))
 INCIDENTS |= {15: partial_outage, 16: second_outage, 17: delivery_limit}
-# The numbers of pages that differ from Drill.pages_allowed. In 5, the first errors arrive late, as if they were a new cause.
-PAGES_ALLOWED = {2: (0,), 4: (0, 1, 2), 5: (0, 1, 2), 9: (0,), 16: (4,), 17: (0, 1, 2)}

@@ -8,7 +8,7 @@ from incidents.scenarios import stage_outage
 
 def test_outage(tmp_path):
     with contextlib.ExitStack() as stack:
-        drill = Drill(pika_delays.Consumer, tmp_path, stack, has_false_clock=False)
+        drill = Drill(pika_delays.Consumer, tmp_path, stack)
         drill.configure(retry_rejected=True, breaker={"open_seconds": 1})
         drill.deploy("1")
         stage_outage(drill)

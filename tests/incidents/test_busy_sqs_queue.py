@@ -15,7 +15,7 @@ class DefaultObservation(Consumer):
 def test_a_message_in_flight_does_not_stall_the_redrive(tmp_path):
     Consumer.install()
     with contextlib.ExitStack() as stack:
-        drill = Drill(DefaultObservation, tmp_path, stack, has_false_clock=False)
+        drill = Drill(DefaultObservation, tmp_path, stack)
         letters = dead_letters(drill, 200)
         drill.ledger.switch(healthy)
         broker, queue = drill.adapter.broker, drill.adapter.queue
@@ -29,4 +29,4 @@ def test_a_message_in_flight_does_not_stall_the_redrive(tmp_path):
         redrive = Redrive(drill, letters)
         redrive.expect_unattended(letters)
         broker.client.change_message_visibility(QueueUrl=url, ReceiptHandle=held["ReceiptHandle"], VisibilityTimeout=0)
-        redrive.audit()
+        redrive.audit(pages=1)

@@ -6,7 +6,7 @@ import pytest
 from incidents.cells import CELLS, FAILING, QUICK, adapter_class
 from incidents.drill import Drill
 from incidents.fleet import NamedFleetDrill
-from incidents.scenarios import INCIDENTS, PAGES_ALLOWED, bad_worker, second_outage, two_bugs
+from incidents.scenarios import INCIDENTS, bad_worker
 from incidents.verdict import judge
 
 
@@ -17,9 +17,5 @@ def test_drill(cell, tmp_path):
     adapter = adapter_class(consumer)
     adapter.install()
     with contextlib.ExitStack() as stack:
-        if INCIDENTS[row] is bad_worker:
-            drill = NamedFleetDrill(adapter, tmp_path, stack)
-        else:  # libfaketime would lengthen the timed waits of librdkafka, and with them the shutdown
-            drill = Drill(adapter, tmp_path, stack, has_false_clock=INCIDENTS[row] in (two_bugs, second_outage) and consumer != "kafka")
-        drill.pages_allowed = PAGES_ALLOWED.get(row, drill.pages_allowed)
+        drill = (NamedFleetDrill if INCIDENTS[row] is bad_worker else Drill)(adapter, tmp_path, stack)
         judge(lambda: INCIDENTS[row](drill), FAILING.get(cell))

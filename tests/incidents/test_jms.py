@@ -26,4 +26,4 @@ class Consumer(Adapter):
 
 def test_crash(tmp_path):
     with contextlib.ExitStack() as stack:
-        crash(Drill(Consumer, tmp_path, stack, has_false_clock=False))
+        crash(Drill(Consumer, tmp_path, stack))

@@ -9,6 +9,7 @@ from incidents.scenarios import INCIDENTS
 
 
 class Consumer(pika_delays.Consumer):
+    reports_errors = False
     retry_seconds = 45
     patience_seconds = 120
 
@@ -24,4 +25,4 @@ class Consumer(pika_delays.Consumer):
 @pytest.mark.parametrize("row", [5, 6, 7])
 def test_slow_retry(row, tmp_path):
     with contextlib.ExitStack() as stack:
-        INCIDENTS[row](Drill(Consumer, tmp_path, stack, has_false_clock=False))
+        INCIDENTS[row](Drill(Consumer, tmp_path, stack))

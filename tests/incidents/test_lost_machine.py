@@ -46,7 +46,7 @@ def lose_the_machine(drill, follower):
 @pytest.mark.quick
 def test_the_machine_is_lost(tmp_path):
     with contextlib.ExitStack() as stack:
-        drill = Drill(Application, tmp_path, stack, has_false_clock=False)
+        drill = Drill(Application, tmp_path, stack)
         ledger, accepted_at = drill.ledger, drill.adapter.accepted_at
         follower = stack.enter_context(Follower(drill.url, tmp_path / "backup"))
         drill.start_consumer("1")
@@ -78,5 +78,5 @@ def test_the_machine_is_lost(tmp_path):
         assert all(accepted_at[order] >= lost_at - LOSS_MAX_MS for order in missing)
         assert sum(attempt.id in finished for attempt in ledger.attempts) == len(finished), "finished orders do not run again"
         drill.publish(sorted(missing))  # as the page tells producers to
-        drill.audit(set())
+        drill.audit(set(), pages=0)
         assert drill.starts == 1

@@ -38,6 +38,8 @@ class OwnRetry(SourceAdapter):
 
 
 class OnKafka(OwnRetry):
+    allows_false_clock = False  # as in attached/spring_kafka.py
+
     def set_up(self):
         kafka = KafkaClient(self.drill.stack.enter_context(single_broker(self.drill.folder / "kafka")).bootstrap)
         for topic in "orders", "orders.retry", "orders.dead":
@@ -87,4 +89,4 @@ class OnPulsar(OwnRetry):
 @pytest.mark.parametrize("incident", [early_redrive, relapse, partial_fix])
 def test_own_retry(incident, adapter, tmp_path):
     with contextlib.ExitStack() as stack:
-        incident(Drill(adapter, tmp_path, stack, has_false_clock=False))
+        incident(Drill(adapter, tmp_path, stack))

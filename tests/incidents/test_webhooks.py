@@ -27,7 +27,7 @@ class Receiver(python_library.Consumer):
 @pytest.fixture
 def drill(tmp_path):
     with contextlib.ExitStack() as stack:
-        drill = Drill(Receiver, tmp_path, stack, has_false_clock=False)
+        drill = Drill(Receiver, tmp_path, stack)
         drill.deploy("1")
         drill.expect_processed("worker-starts", drill.send(100))
         yield drill
@@ -45,7 +45,7 @@ def test_one_order_in_five_fails(drill):
     drill.ledger.switch(buggy)
     bad = send_mixed(drill, 100, spacing=5)
     drill.wait(lambda: drill.dead_count() >= len(bad))
-    drill.audit(bad)
+    drill.audit(bad, pages=1)
 
 
 def test_some_orders_hang(drill):
@@ -67,8 +67,9 @@ def test_some_orders_hang(drill):
     drill.expect_processed("worker-continues", later)
     retries = hung_calls() - before
     drill.expect("later-orders-pass", retries <= 3 * CONCURRENCY, f"a healthy order waited for {retries} retries")
+    drill.expect_page(1)
     ledger.switch(healthy)
-    drill.audit(set())
+    drill.audit(set(), pages=1)
 
 
 def test_a_long_run_of_orders_fails(drill):
@@ -82,5 +83,6 @@ def test_a_long_run_of_orders_fails(drill):
     drill.wait(lambda: later <= ledger.applied() or tried() > 500)
     drill.expect("later-orders-pass", later <= ledger.applied() and tried() <= 500,
                  f"{len(later - ledger.applied())} healthy orders wait, and {tried()} bad ones were tried")
+    drill.expect_page(1)
     ledger.switch(healthy)
-    drill.audit(set())
+    drill.audit(set(), pages=1)

@@ -18,6 +18,7 @@ TOPIC, DEAD_LETTER_TOPIC, GROUP, PARTITIONS = "orders", "orders-dlt", "billing",
 
 
 class Consumer(SourceAdapter):
+    allows_false_clock = False  # libfaketime would lengthen the timed waits of librdkafka, and with them the shutdown
     is_guarded = False
 
     @classmethod
