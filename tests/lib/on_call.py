@@ -54,7 +54,7 @@ class OnCall:
         return self.queue.info()["health"]["reason"]
 
     def figures(self):
-        return self.client.get("/queues/jobs?objectives=true").json["objectives"]
+        return self.queue.info()["objectives"]
 
     def pages(self):
         reply = self.client.get("/queues/nixie.alerts/messages")

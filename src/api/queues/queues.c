@@ -7,10 +7,8 @@
 
 #include "alerts/alerts.h"
 #include "api/queues/attention.h"
-#include "base/setting.h"
 #include "engine/alert_state.h"
 #include "engine/topics.h"
-#include "http/query.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_report.h"
 #include "model/policy/pubsub_settings.h"
@@ -75,7 +73,7 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
     buf_release(&storage);
 }
 
-static void reply_queue_with(struct call *c, unsigned status, struct queue_options options) {
+void reply_queue(struct call *c, unsigned status) {
     struct queue_view q;
     enum err e = engine_queue(call_engine(c), c->queue, &q);
     if (e != OK) {
@@ -92,20 +90,12 @@ static void reply_queue_with(struct call *c, unsigned status, struct queue_optio
     c->reply.status = status;
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
-    view_whole_queue(c->service, &c->principal, c->now, &q, options, &w);
+    view_whole_queue(c->service, &c->principal, c->now, &q, (struct queue_options){0}, &w);
     buf_release(&storage);
 }
 
-void reply_queue(struct call *c, unsigned status) {
-    reply_queue_with(c, status, (struct queue_options){0});
-}
-
-/* This route has always ignored unknown parameters. */
 void handle_queue(struct call *c) {
-    struct queue_options options = {0};
-    for (struct span rest = c->request->query, name, value; query_next(&rest, &name, &value);)
-        options.with_objectives |= span_equal_str(name, "objectives") && setting_switch(value) == 1;
-    reply_queue_with(c, 200, options);
+    reply_queue(c, 200);
 }
 
 static void put_setting(void *ctx, const struct reported_setting *s) {

@@ -113,8 +113,6 @@ static int list(struct remote *r) {
 
 static int get(struct remote *r, const char *queue) {
     remote_begin_queue(r, queue);
-    if (r->cli->format == FORMAT_TABLE) /* a person may want the figures to choose objectives */
-        remote_query(r, "objectives", "true");
     return remote_call(r, "GET", queue);
 }
 

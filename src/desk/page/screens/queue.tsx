@@ -55,7 +55,7 @@ async function load({ id, query: { show = '', q, after, range } }: Route, task: 
   const tab = Object.hasOwn(TABS, show) ? show : 'ready';
   const params = { queue: id };
   const [queue, policy, page, history, parked, doctor, isCollecting] = await Promise.all([
-    get('/queues/{queue}', { ...params, objectives: true }),
+    get('/queues/{queue}', params),
     optional(loadPolicy(id)),
     optional(withFilterError(findMessages({ ...params, ...TABS[tab].params, q: toFilter(q, { isDead: false }), after }, PAGE, task))),
     loadHistory(id, range),
