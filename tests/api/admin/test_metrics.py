@@ -39,9 +39,12 @@ def check_histogram(name, samples):
 
 
 def test_names_with_odd_characters_are_escaped(client):
-    for name in ('quote"queue', "back\\slash", "new\nline", "ünï", 'a="b",c="d"'):
+    names = ('quote"queue', "back\\slash", "new\nline", "ünï", 'a="b",c="d"')
+    for name in names:
         client.queue(name).enqueue("x")
     metrics(client)
+    for name in names:  # other tests use these names on the same server
+        client.queue(name).delete(discard=True)
 
 
 def test_counters_count_and_never_go_down(client, queue):
