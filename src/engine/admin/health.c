@@ -51,7 +51,9 @@ struct producer_refusal health_refusal_of(const struct engine *e, const struct q
         return *r;
     const bool is_over =
         q->ledger.accepted != r->accepted || (uint64_t)(now - r->last_at) >= HEALTH_LINGER_MS;
-    return is_over ? (struct producer_refusal){0} : *r;
+    if (is_over)
+        return (struct producer_refusal){0};
+    return *r;
 }
 
 struct health engine_health(const struct engine *e, int64_t now, struct span queue) {
