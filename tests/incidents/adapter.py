@@ -19,6 +19,7 @@ class Adapter(abc.ABC):
     is_attached = False  # another broker delivers the messages, and Nixie collects the dead letters
     reports_errors = True  # otherwise all its failures have one cause
     can_report_late = False  # the consumer uses NIXIE_SERVER only to report errors by message id
+    has_three_deliveries = False  # as its delivery limit
     allows_false_clock = True
     server_flags = ()
     requirements, variant = None, ""  # the folder in tests/ whose requirements{variant}.txt pins the consumer's Python packages

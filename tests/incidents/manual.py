@@ -35,7 +35,7 @@ INCIDENT_SETUP = {
     10: f"The alert `soonest_expiry`; `expire_moved` if the queue's retention should apply in its DLQ; for the page, {NO_DEAD_LETTERS}",
     11: PROTECT,
     12: f"{PROTECT}, and the alert `breaker_opened`",
-    13: f"{PROTECT}, and the tenant as each message's key",
+    13: f"{PROTECT}, and the tenant as each message's key; over three deliveries if it fails for a minute or more",
     15: PROTECT,
     16: "The alert `unhealthy`",
     17: f"{PROTECT}, and a [delivery limit](../reference/delivery.md#attempt-limits)",

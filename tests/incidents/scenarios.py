@@ -385,9 +385,13 @@ def expect_prompt(drill, ids):
     drill.expect("keeps-rate", not slowdown or slowdown["kind"] == "key", slowdown)
 
 
-def expect_all_survive(drill):
+def expect_none_dead(drill):
     drill.wait(lambda: drill.orders <= drill.ledger.applied() or drill.dead_count(), FREE_RETRY_PATIENCE_SECONDS)
     drill.expect("none-dead", drill.dead_count() == 0, f"{drill.dead_count()} healthy messages are dead")
+
+
+def expect_all_survive(drill):
+    expect_none_dead(drill)
     drill.audit(set(), patience=FREE_RETRY_PATIENCE_SECONDS, pages=1)  # the background traffic has free retries too
 
 
@@ -440,13 +444,22 @@ def bad_tenant(drill):
         drill.publish(ids, tenant)
         return ids
 
+    def fail_tenant():
+        drill.ledger.switch(lambda order, _version: TIMEOUT if order.get("tenant") == "tenant-0" else OK)
+        for _ in rounds(drill, lambda: drill.slowdown() or drill.dead_count()):
+            send("tenant-0")
+            expect_prompt(drill, [order_id for number in (1, 2, 3) for order_id in send(f"tenant-{number}")])
+
     drill.configure(protect=True)
     drill.deploy("1")
     drill.expect_processed("worker-starts", set(send("tenant-0")))
-    drill.ledger.switch(lambda order, _version: TIMEOUT if order.get("tenant") == "tenant-0" else OK)
-    for _ in rounds(drill, lambda: drill.slowdown() or drill.dead_count()):
-        send("tenant-0")
-        expect_prompt(drill, [order_id for number in (1, 2, 3) for order_id in send(f"tenant-{number}")])
+    if drill.adapter.has_three_deliveries:
+        # They outlast a brief failure. After a minute, a probe risks a last delivery, so the failure that pages needs more.
+        fail_tenant()
+        drill.ledger.switch(healthy)
+        expect_none_dead(drill)
+        drill.adapter.allow_attempts(10)
+    fail_tenant()
     slowdown = drill.slowdown()
     drill.expect_page(1)
     drill.ledger.switch(healthy)

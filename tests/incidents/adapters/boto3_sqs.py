@@ -9,6 +9,7 @@ from lib.python_library import AWS
 class Consumer(Adapter):
     dead_letter_queue = "orders-dead"
     retry_seconds = 6
+    has_three_deliveries = True
 
     def set_up(self):
         self.client = sqs.connect(self.drill.server)
