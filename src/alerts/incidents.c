@@ -284,7 +284,7 @@ static void join_consequences(struct watch *w, size_t i, const struct health *h,
         join_newest(w, i, PART_STALL);
     if (has_excess(h))
         join_newest(w, i, PART_EXCESS);
-    if (has_excess(h) && !has_old_excess && has_outage(h))
+    if (has_excess(h) && !has_old_excess)
         join_newest(w, i, PART_OUTAGE);
 }
 

@@ -320,3 +320,11 @@ def test_a_letter_from_before_the_objective_stands_in_for_no_new_one(start):
     assert site.wait(MINUTE) == "failing"
     site.queue.discard(new)
     assert site.wait(0) == "healthy"
+
+
+def test_a_worse_minute_of_a_steady_bug_does_not_page_again(start):
+    site = OnCall(start, objectives={"dead_share": 0.02})
+    for outcomes in [[DIE, SUCCEED]] * 40 + [[DIE] * 12]:
+        site.process(outcomes)
+        site.wait(MINUTE)
+    assert "in a row" in site.reason() and site.pages() == ["trigger"]
