@@ -35,7 +35,7 @@ export async function harmComesFirst(ui, api, { setClock }) {
   await ui.open('');
   await ui.sees(/^3 items need attention NullPointerException.* 30 retrying messages in orders.* Failing unattended .* Stalled Timeout/);
   await ui.open('queues');
-  await ui.sees(/^orders Failing 0 0 7 0 30 0 unattended Stalled .* billing Healthy .* mails Healthy .* audit Healthy/, 'tbody');
+  await ui.sees(/^orders Failing 0 0 7 0 30 0 10 min 0% unattended Stalled .* billing Healthy .* mails Healthy .* audit Healthy/, 'tbody');
   await ui.open('causes');
   await ui.sees(/^NullPointerException.* Failing 30 0 .* New 0 200 .* Retrying 1 0 /, 'tbody');
   await ui.open('queue/orders?show=retry');
