@@ -162,10 +162,10 @@ build-tsan/build.ninja:
 
 # b_lundef: the sanitizer's symbols come with the program that clang links.
 build-fuzz/build.ninja:
-	@CC=clang $(MESON) setup $(FOR_TESTS) -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false build-fuzz
+	@CC=clang CXX=clang++ $(MESON) setup $(FOR_TESTS) -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false build-fuzz
 
 format: needs-lint
-	@git ls-files --cached --others --exclude-standard '*.[ch]' | xargs -r ls 2>/dev/null | xargs -r clang-format -i
+	@git ls-files --cached --others --exclude-standard '*.[ch]' '*.cc' | xargs -r ls 2>/dev/null | xargs -r clang-format -i
 
 deb: needs-deb
 	@scripts/deb

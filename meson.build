@@ -1,9 +1,10 @@
-project('nixie', 'c',
+project('nixie', 'c', 'cpp',
   version: '0.7.0',
   license: 'MIT',
   meson_version: '>=1.0',
   default_options: [
     'c_std=gnu17',
+    'cpp_std=c++17',            # only for base/time_zone.cc
     'buildtype=debugoptimized', # -O2 -g
     'warning_level=3',          # -Wall -Wextra -Wpedantic
     'b_ndebug=false',
@@ -27,7 +28,8 @@ add_project_arguments(
   '-Wvla', '-Wundef', '-Wformat=2', '-Wcast-qual', '-Wswitch-enum', '-Wimplicit-fallthrough',
   '-fstack-protector-strong',
   language: 'c')
-add_project_link_arguments('-Wl,-z,relro', '-Wl,-z,now', language: 'c')
+add_project_arguments('-Wshadow', '-Wconversion', '-fstack-protector-strong', language: 'cpp')
+add_project_link_arguments('-Wl,-z,relro', '-Wl,-z,now', language: ['c', 'cpp'])
 if sanitized
   add_project_arguments('-fno-sanitize-recover=all', '-fno-omit-frame-pointer', language: 'c')
 elif get_option('optimization') not in ['0', 'plain']
@@ -56,6 +58,7 @@ ncurses = dependency('ncursesw')
 rdkafka = dependency('rdkafka')
 nghttp2 = dependency('libnghttp2')
 expat = dependency('expat')
+cctz = meson.get_compiler('cpp').find_library('cctz')
 librabbitmq = get_option('amqp') ? dependency('librabbitmq') : []
 # base/hash.c inlines it. The library is linked only if it can select vector instructions at run time.
 xxhash = dependency('libxxhash')
@@ -113,7 +116,7 @@ warm_sources += vcs_tag(input: 'src/base/commit.c.in', output: 'commit.c', fallb
 
 src_include = include_directories('src')
 core_dependencies = [threads, libm, libuv, openssl, libcurl, pcre2, utf8proc, yaml, ncurses, librabbitmq, rdkafka, xxhash, llhttp, nghttp2,
-  expat, pubsub_wire_dep] + sources_deps
+  expat, cctz, pubsub_wire_dep] + sources_deps
 
 # Symbols are hidden, so that ours and a shared library's of the same name never meet.
 core_settings = {'include_directories': src_include, 'dependencies': core_dependencies, 'gnu_symbol_visibility': 'hidden'}

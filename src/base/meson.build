@@ -36,4 +36,5 @@ core_sources += files(
   'settings_file.c',
   'system_memory.c',
   'time_budget.c',
+  'time_zone.cc',
 )

@@ -1,0 +1,31 @@
+/* Time zones from the system's data, through cctz. An instant is in seconds since the epoch, and a local time is that plus the zone's
+ * offset. Any thread. */
+#pragma once
+
+#include <stdint.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Immutable, and valid until the process ends. */
+struct time_zone;
+
+/* Finds a zone by its name in the IANA database, in $TZDIR or /usr/share/zoneinfo; NULL if there is none. "UTC" needs no data. The first
+ * successful call for a name reads its file. */
+const struct time_zone *time_zone_load(const char *name);
+
+/* -- Pure functions: */
+
+struct zone_period {
+    int64_t offset;  /* seconds east of UTC */
+    int64_t ends_at; /* the instant of the next transition, or INT64_MAX */
+};
+struct zone_period time_zone_period(const struct time_zone *zone, int64_t instant);
+
+/* The first instant at which the zone's clocks show `local`; for a skipped time, the instant at which they pass it. */
+int64_t time_zone_first_instant(const struct time_zone *zone, int64_t local);
+
+#ifdef __cplusplus
+}
+#endif
