@@ -10,8 +10,8 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/pidfd.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -101,7 +101,7 @@ static int spawn(struct child *c, char **argv, char **env, int stderr_fd) {
     (void)!read(report[0], &error, sizeof error); /* end of file after a successful exec */
     close_fd(&report[0]);
     if (error == 0) {
-        c->pidfd = pidfd_open(pid, 0);
+        c->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
         error = c->pidfd < 0 ? errno : 0;
     }
     if (error == 0) {

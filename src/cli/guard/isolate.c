@@ -8,6 +8,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 enum { GROUP_RETRY_US = 500000, SKIP_WAIT_S = 60 };
@@ -234,7 +235,10 @@ static bool create_trial_topic(struct isolation *s) {
     struct guard *g = s->guard;
     if (!delete_trial_topic(g))
         return source_fail(&g->context, "the previous trial topic still exists");
-    g->journal.state.trial = (int64_t)arc4random() << 31 | arc4random() | 1;
+    uint64_t bits;
+    if (getrandom(&bits, sizeof bits, 0) != sizeof bits)
+        return source_fail(&g->context, "cannot get a random name for the trial topic");
+    g->journal.state.trial = (int64_t)(bits >> 1 | 1);
     g->journal.state.partition = s->at.partition;
     if (!save_journal(g) || !trial_topic_open(&s->topic, &g->context, g->journal.state.trial))
         return false;

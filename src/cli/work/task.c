@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/pidfd.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -233,7 +233,7 @@ static int start_child(const struct work *w, struct task *task, int64_t now_ms) 
     if (e != 0)
         task->pid = -1;
     if (e == 0) {
-        task->pidfd = pidfd_open(task->pid, 0);
+        task->pidfd = (int)syscall(SYS_pidfd_open, task->pid, 0);
         if (task->pidfd < 0) {
             e = errno;
             (void)kill(-task->pid, SIGKILL);
@@ -480,8 +480,7 @@ static void run_again(struct work *w, struct task *task, int64_t now_ms) {
  * have to wait for our reader, not for long. */
 static void notice_end(struct work *w, struct task *task, int64_t now_ms) {
     siginfo_t info = {.si_pid = 0};
-    if (waitid(P_PIDFD, (id_t)task->pidfd, &info, WEXITED | WNOHANG | WNOWAIT) != 0 ||
-        info.si_pid == 0)
+    if (waitid(P_PID, (id_t)task->pid, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0)
         return;
     if (task->drain_until_ms == TIME_NEVER) {
         task->drain_until_ms = now_ms + WORK_DRAIN_MS;
@@ -494,7 +493,7 @@ static void notice_end(struct work *w, struct task *task, int64_t now_ms) {
         return;
     if (task->kill_at_ms != TIME_NEVER)
         task_kill(task); /* it was to end: with all it started */
-    (void)waitid(P_PIDFD, (id_t)task->pidfd, &info, WEXITED | WNOHANG);
+    (void)waitid(P_PID, (id_t)task->pid, &info, WEXITED | WNOHANG);
     task->pid = -1;
     close_fd(&task->pidfd);
     close_fd(&task->stdin_fd);
