@@ -46,30 +46,85 @@ endif
 
 # -- dependencies, all from the distribution ----------------------------------------------------------
 
+# No lookup fails by itself, so that one message can name everything that is missing.
+missing = []
+# By their names for pkg-config, with the oldest version that has the functions that Nixie calls.
+minimum_versions = {
+  'expat': '',
+  'libcurl': '7.87',
+  'liblz4': '',
+  'libnghttp2': '',
+  'libpcre2-8': '10.34',
+  'libprotobuf-c': '',
+  'libutf8proc': '',
+  'libuv': '',
+  'libxxhash': '0.8',
+  'libzstd': '',
+  'ncursesw': '',
+  'openssl': '3.0',
+  'rdkafka': '2.0',
+  'yaml-0.1': '',
+  'zlib': '',
+} + (get_option('amqp') ? {'librabbitmq': ''} : {})
+libraries = []
+foreach name, minimum : minimum_versions
+  found = dependency(name, required: false, method: 'pkg-config')
+  if not found.found()
+    missing += minimum == '' ? name : f'@name@ @minimum@ or newer'
+  elif minimum != '' and found.version().version_compare('<' + minimum)
+    missing += '@0@ @1@ or newer (found @2@)'.format(name, minimum, found.version())
+  elif name == 'libxxhash'
+    xxhash = found
+  else
+    libraries += found
+  endif
+endforeach
+
+foreach name, header : {'cctz': 'cctz/time_zone.h', 'snappy': 'snappy-c.h'}
+  libraries += meson.get_compiler('cpp').find_library(name, has_headers: header, required: false)
+  missing += libraries[-1].found() ? [] : name
+endforeach
+
+# A library of its own on newer distributions; Debian 12 ships its C sources in node-llhttp.
+llhttp = dependency('libllhttp', required: false, method: 'pkg-config')
+if not llhttp.found() and not import('fs').exists(get_option('llhttp_src') / 'llhttp.c')
+  missing += 'libllhttp, or its sources in -Dllhttp_src'
+endif
+if not cc.has_header_symbol('spawn.h', 'posix_spawn_file_actions_addclosefrom_np', args: '-D_GNU_SOURCE')
+  missing += 'glibc 2.34 or newer'
+endif
+
+python = find_program('/usr/bin/python3', 'python3', required: false, version: '>=3.9')
+esbuild = find_program('esbuild', required: false)
+protoc = find_program('protoc-c', 'protoc', required: false)
+foreach name, tool : {
+  'pkg-config': find_program('pkg-config', 'pkgconf', required: false),
+  'python3 3.9 or newer': python,
+  'esbuild': esbuild,
+  'protoc': protoc,
+  'protoc-gen-c, of protobuf-c': find_program('protoc-c', 'protoc-gen-c', required: false),
+}
+  missing += tool.found() ? [] : name
+endforeach
+if python.found()
+  foreach line : run_command(python, files('src/desk/pack.py'), '--missing', check: true).stdout().split('\n')
+    missing += line == '' ? [] : line
+  endforeach
+endif
+
+if missing.length() > 0
+  error('\n  '.join(['missing or too old:'] + missing))
+endif
+
 threads = dependency('threads')
 libm = cc.find_library('m', required: false)
-libuv = dependency('libuv')
-openssl = dependency('openssl')
-libcurl = dependency('libcurl')
-pcre2 = dependency('libpcre2-8')
-utf8proc = dependency('libutf8proc')
-yaml = dependency('yaml-0.1')
-ncurses = dependency('ncursesw')
-rdkafka = dependency('rdkafka')
-nghttp2 = dependency('libnghttp2')
-expat = dependency('expat')
-cctz = meson.get_compiler('cpp').find_library('cctz')
-librabbitmq = get_option('amqp') ? dependency('librabbitmq') : []
-# base/hash.c inlines it. The library is linked only if it can select vector instructions at run time.
-xxhash = dependency('libxxhash')
+# base/hash.c inlines xxHash. The library is linked only if it can select vector instructions at run time.
 if cc.has_function('XXH3_64bits_withSeed_dispatch', dependencies: xxhash)
   xxhash = declare_dependency(dependencies: xxhash, compile_args: '-DHAVE_XXH3_DISPATCH')
 else
   xxhash = xxhash.partial_dependency(compile_args: true, includes: true)
 endif
 
-# llhttp: a library of its own on newer distributions; Debian 12 ships its C sources in node-llhttp.
-llhttp = dependency('libllhttp', required: false, method: 'pkg-config')
 if not llhttp.found()
   llhttp_src = get_option('llhttp_src')
   llhttp_include = include_directories(get_option('llhttp_include'), is_system: true)
@@ -115,8 +170,7 @@ warm_sources += vcs_tag(input: 'src/base/commit.c.in', output: 'commit.c', fallb
   command: ['git', '--git-dir=' + meson.project_source_root() / '.git', 'rev-parse', '--short', 'HEAD'])
 
 src_include = include_directories('src')
-core_dependencies = [threads, libm, libuv, openssl, libcurl, pcre2, utf8proc, yaml, ncurses, librabbitmq, rdkafka, xxhash, llhttp, nghttp2,
-  expat, cctz, pubsub_wire_dep] + sources_deps
+core_dependencies = [threads, libm, xxhash, llhttp, pubsub_wire_dep] + libraries + sources_deps
 
 # Symbols are hidden, so that ours and a shared library's of the same name never meet.
 core_settings = {'include_directories': src_include, 'dependencies': core_dependencies, 'gnu_symbol_visibility': 'hidden'}

@@ -23,6 +23,6 @@ endforeach
 man_pages = custom_target('man pages',
   depend_files: files('nixie.1', 'nixie-redrive.1', '../scripts/man'),
   output: pages,
-  command: [find_program('../scripts/man_pages'), program, '@OUTDIR@', commands],
+  command: [python, files('../scripts/man_pages'), program, '@OUTDIR@', commands],
   install: true,
   install_dir: get_option('mandir') / 'man1')

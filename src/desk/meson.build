@@ -4,4 +4,4 @@ core_sources += custom_target('desk',
   input: 'page/main.tsx',
   output: 'desk_files.c',
   depfile: 'desk_files.d',
-  command: [find_program('pack.py'), find_program('esbuild'), '@INPUT@', '@OUTPUT@', '@DEPFILE@'])
+  command: [python, files('pack.py'), esbuild, '@INPUT@', '@OUTPUT@', '@DEPFILE@'])

@@ -2,6 +2,7 @@
 """Bundles the web console with esbuild and writes its files as C arrays, plain and compressed (see files.h).
 
 usage: pack.py ESBUILD ENTRY OUTPUT.c DEPFILE
+       pack.py --missing     prints the packages that are missing or too old
 
 React comes from Debian's packages, or from NODE_PATH. The URLs below desk/ contain a hash of all files, so browsers can cache them forever.
 """
@@ -18,16 +19,27 @@ TYPES = {".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=u
 PAGE = "index.html"
 OPTIONS = ["--bundle", "--minify", "--target=es2022", "--external:*.svg", "--log-level=warning",
            "--jsx-factory=createElement", "--jsx-fragment=Fragment", '--define:process.env.NODE_ENV="production"']
+SEARCH_PATH = [*filter(None, ["/usr/share/nodejs", *os.environ.get("NODE_PATH", "").split(os.pathsep)])]
+REACT_VERSION_MIN = 18
+
+
+def print_missing() -> None:
+    for name in "react", "react-dom":
+        manifests = (pathlib.Path(folder, name, "package.json") for folder in SEARCH_PATH)
+        version = next((json.loads(path.read_bytes())["version"] for path in manifests if path.exists()), None)
+        if version is None:
+            print(f"{name} {REACT_VERSION_MIN} or newer, in NODE_PATH")
+        elif int(version.partition(".")[0]) < REACT_VERSION_MIN:
+            print(f"{name} {REACT_VERSION_MIN} or newer (found {version})")
 
 
 def bundle(esbuild: str, entry: pathlib.Path) -> tuple[dict[str, bytes], list[str]]:
     """Returns the files to serve, and the paths of their sources."""
     static = [entry.with_name(PAGE), entry.with_name("icon.svg")]
-    search_path = os.pathsep.join(filter(None, ["/usr/share/nodejs", os.environ.get("NODE_PATH")]))
     with tempfile.TemporaryDirectory() as folder:
         out, meta = pathlib.Path(folder, "out"), pathlib.Path(folder, "meta.json")
         subprocess.run([esbuild, entry, *OPTIONS, f"--inject:{entry.with_name('jsx.ts')}", f"--outdir={out}", f"--metafile={meta}"],
-                       check=True, env={**os.environ, "NODE_PATH": search_path})
+                       check=True, env={**os.environ, "NODE_PATH": os.pathsep.join(SEARCH_PATH)})
         files = {path.name: path.read_bytes() for path in [*static, *sorted(out.iterdir())]}
         return files, [*map(str, static), *json.loads(meta.read_bytes())["inputs"]]
 
@@ -60,4 +72,7 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    if sys.argv[1:] == ["--missing"]:
+        print_missing()
+    else:
+        main()

@@ -1,16 +1,11 @@
 pulsar_wire = custom_target('pulsar_wire',
   input: 'wire.proto',
   output: ['wire.pb-c.c', 'wire.pb-c.h'],
-  command: [find_program('protoc-c'), '--proto_path=@CURRENT_SOURCE_DIR@', '--c_out=@OUTDIR@', '@INPUT@'])
+  command: [protoc, '--proto_path=@CURRENT_SOURCE_DIR@', '--c_out=@OUTDIR@', '@INPUT@'])
 
 protobuf_c = dependency('libprotobuf-c')
 
 sources_deps += [
-  protobuf_c,
-  dependency('liblz4'),
-  dependency('libzstd'),
-  dependency('zlib'),
-  cc.find_library('snappy', has_headers: 'snappy-c.h'),
   # Generated code is exempt from the project's warnings.
   declare_dependency(
     sources: pulsar_wire[1],

@@ -1,7 +1,7 @@
 pubsub_wire = custom_target('pubsub_wire',
   input: 'pubsub.proto',
   output: ['pubsub.pb-c.c', 'pubsub.pb-c.h'],
-  command: [find_program('protoc-c'), '--proto_path=@CURRENT_SOURCE_DIR@', '--c_out=@OUTDIR@', '@INPUT@'])
+  command: [protoc, '--proto_path=@CURRENT_SOURCE_DIR@', '--c_out=@OUTDIR@', '@INPUT@'])
 
 # Generated code is exempt from the project's warnings.
 pubsub_wire_dep = declare_dependency(
