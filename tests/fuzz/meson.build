@@ -12,6 +12,7 @@ fuzz_targets = [
   'body',
   'checkpoint',
   'credentials',
+  'cron',
   'damaged_log',
   'diagnoses',
   'dialect',
