@@ -13,7 +13,7 @@ commands = [
   'discard', 'doctor', 'dump', 'edit', 'enqueue', 'export', 'extend', 'fail', 'find', 'group', 'groups', 'guard', 'help', 'hurry', 'import',
   'import-rabbitmq', 'import-servicebus', 'import-sqs', 'jobs', 'ls', 'park', 'pause', 'plan', 'policies', 'policy', 'purge',
   'push', 'queues', 'regroup', 'release', 'repair', 'replay', 'resume', 'seek',
-  'show', 'source', 'stats', 'succeed', 'token', 'top', 'try', 'undiscard', 'unpark', 'version', 'vhost', 'vhosts', 'workers',
+  'schedules', 'show', 'source', 'stats', 'succeed', 'token', 'top', 'try', 'undiscard', 'unpark', 'version', 'vhost', 'vhosts', 'workers',
   'publish', 'subscribe', 'topic', 'topics', 'unsubscribe',
 ]
 pages = []

@@ -6,6 +6,7 @@
 #include "base/percent.h"
 #include "diagnosis/fingerprint/title.h"
 #include "engine/distinctions.h"
+#include "engine/schedules.h"
 
 #include <sys/param.h>
 
@@ -90,6 +91,7 @@ struct selection {
     struct causes *causes;
     const struct watch *watch;
     struct engine *engine;
+    int64_t now;
     const struct causes
         *rivals; /* if set, it selects only causes without letters that outrank these */
     /* By descending rank, and otherwise in the engine's order. */
@@ -158,12 +160,28 @@ static uint64_t rank_of(const struct selection *s, const struct group_view *g) {
     return news + deaths + in_last_minutes(g->retrying.minutes) + g->retrying.is_failing;
 }
 
+struct cause_search {
+    uint64_t key;
+    bool is_found;
+};
+
+static void match_cause(void *ctx, const struct schedule_fault *fault) {
+    struct cause_search *search = ctx;
+    search->is_found |= fault->cause == search->key;
+}
+
+static bool breaks_schedule(const struct selection *s, const struct group_view *g) {
+    struct cause_search search = {.key = g->key};
+    engine_schedule_faults(s->engine, s->now, watch_name(s->watch), match_cause, &search);
+    return search.is_found;
+}
+
 static bool is_selected(const struct selection *s, const struct group_view *g) {
     const struct causes *c = s->causes;
     if (s->rivals != NULL)
         return !has_letters(g) && !g->rules->is_muted && rank_of(s, g) > s->rivals->top_rank;
     if (c->kind == ALERT_UNHEALTHY)
-        return group_is_involved(g);
+        return group_is_involved(g) || breaks_schedule(s, g);
     if (c->kind == ALERT_FAILING || c->kind == ALERT_WAITING)
         return group_is_failing(g) &&
                (c->incident == 0 || is_in_incident(&s->watch->state, c->incident, g));
@@ -284,12 +302,12 @@ void alert_causes_init(struct causes *c, enum alert_kind kind, int64_t since, in
 }
 
 void alert_causes_count(struct causes *c, const struct watch *w, struct engine *e, int64_t now) {
-    struct selection s = {.causes = c, .watch = w, .engine = e};
+    struct selection s = {.causes = c, .watch = w, .engine = e, .now = now};
     select_causes(&s, now);
 }
 
 void alert_causes_put(struct causes *c, const struct watch *w, struct engine *e, int64_t now) {
-    struct selection s = {.causes = c, .watch = w, .engine = e};
+    struct selection s = {.causes = c, .watch = w, .engine = e, .now = now};
     put_selection(&s, ALERT_CAUSES_SHOWN, now);
     c->top_title = c->n > 0 ? s.best[0].title : (struct span){0};
 }
@@ -300,7 +318,7 @@ void alert_causes_put_retrying(const struct causes *listed, const struct watch *
     struct causes c;
     alert_causes_init(&c, listed->kind, 0, now);
     c.quotes_values = listed->quotes_values;
-    struct selection s = {.causes = &c, .watch = w, .engine = e, .rivals = listed};
+    struct selection s = {.causes = &c, .watch = w, .engine = e, .now = now, .rivals = listed};
     put_selection(&s, SHOWN, now);
     json_end(&c.w, ']');
     if (c.n > 0) {

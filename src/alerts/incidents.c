@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/logging.h"
+#include "engine/schedules.h"
 #include "sources/runner/sources.h"
 
 #include <inttypes.h>
@@ -217,7 +218,7 @@ void incidents_open_failing(struct watch *w, size_t i, struct incident_context a
 /* -- an unhealthy queue ---------------------------------------------------------------------- */
 
 /* In place of the key and the error of a cause. */
-enum { PART_STALL = 1, PART_UNEXPLAINED, PART_REFUSAL, PART_EXCESS, PART_OUTAGE };
+enum { PART_STALL = 1, PART_UNEXPLAINED, PART_REFUSAL, PART_EXCESS, PART_OUTAGE, PART_SCHEDULE };
 
 struct news_search {
     struct failing_search search;
@@ -227,16 +228,23 @@ struct news_search {
 };
 
 static bool is_same_error(const struct incident *a, const struct incident *b) {
-    return a->cause == b->cause || a->errors.hashes[0] == b->errors.hashes[0];
+    return (a->cause == b->cause && a->cause != PART_SCHEDULE) ||
+           a->errors.hashes[0] == b->errors.hashes[0];
+}
+
+static bool has_part(const struct watch *w, size_t i, uint64_t cause, uint64_t error) {
+    const struct incident part = {.cause = cause, .errors.hashes = {error}};
+    for (size_t k = 0; k < w->state.count; k++)
+        if (belongs_to(&w->state.incidents[k], w, i) &&
+            is_same_error(&w->state.incidents[k], &part))
+            return true;
+    return false;
 }
 
 static void add_if_new(struct news_search *s, uint64_t cause, uint64_t error, bool has_lasted) {
-    const struct watch *w = s->search.watch;
+    if (has_part(s->search.watch, s->search.alert, cause, error))
+        return;
     const struct incident part = {.cause = cause, .errors.hashes = {error}};
-    for (size_t k = 0; k < w->state.count; k++)
-        if (belongs_to(&w->state.incidents[k], w, s->search.alert) &&
-            is_same_error(&w->state.incidents[k], &part))
-            return;
     s->has_failing |= has_lasted;
     for (size_t k = 0; k < s->count; k++)
         if (is_same_error(&s->parts[k], &part))
@@ -262,16 +270,13 @@ static bool has_outage(const struct health *h) {
 }
 
 /* Adds a part to the newest incident, if there is one, without a trigger. */
-static void join_newest(struct watch *w, size_t i, uint64_t cause) {
+static void join_newest(struct watch *w, size_t i, uint64_t cause, uint64_t error) {
     const struct parts parts = parts_of(w, i);
-    if (parts.count == 0)
+    if (parts.count == 0 || has_part(w, i, cause, error))
         return;
-    for (size_t k = 0; k < w->state.count; k++)
-        if (belongs_to(&w->state.incidents[k], w, i) && w->state.incidents[k].cause == cause)
-            return;
     struct incident part = *parts.newest;
     part.cause = cause;
-    part.errors = (struct error_set){.hashes = {cause}};
+    part.errors = (struct error_set){.hashes = {error}};
     (void)alert_state_add(&w->state, part);
 }
 
@@ -281,17 +286,39 @@ static void join_consequences(struct watch *w, size_t i, const struct health *h,
     const bool has_old_excess =
         has_excess(h) && now - h->objectives.excess.failing_since >= HEALTH_SILENCE_MS;
     if (h->stall_rule == HEALTH_RULE_LATE && (h->late_reason == LATE_RETRYING || has_outage(h)))
-        join_newest(w, i, PART_STALL);
+        join_newest(w, i, PART_STALL, PART_STALL);
     if (has_excess(h))
-        join_newest(w, i, PART_EXCESS);
+        join_newest(w, i, PART_EXCESS, PART_EXCESS);
     if (has_excess(h) && !has_old_excess)
-        join_newest(w, i, PART_OUTAGE);
+        join_newest(w, i, PART_OUTAGE, PART_OUTAGE);
+}
+
+/* In place of the error of its part. */
+static uint64_t schedule_hash(const struct watch *w, const struct schedule_fault *fault) {
+    return hash64(fault->name, hash64(watch_name(w), 0)) | 1;
+}
+
+/* Each broken schedule is news, unless its run is one of the failures that have paged. */
+static void add_schedule(void *ctx, const struct schedule_fault *fault) {
+    struct news_search *s = ctx;
+    struct watch *w = s->search.watch;
+    const size_t i = s->search.alert;
+    if (parts_of(w, i).count + s->count >= PARTS_PER_ALERT_MAX - INCIDENTS_PER_ALERT_MAX)
+        return; /* leaves room for other errors */
+    struct group_view g;
+    if (fault->cause != 0 &&
+        engine_group(s->search.all.engine, s->search.now, fault->cause, &g) == OK) {
+        if (group_is_involved(&g) && has_part(w, i, g.key, error_hash(g.title)))
+            join_newest(w, i, PART_SCHEDULE, schedule_hash(w, fault));
+        add_if_new(s, g.key, error_hash(g.title), false);
+    }
+    add_if_new(s, PART_SCHEDULE, schedule_hash(w, fault), true);
 }
 
 /* One trigger covers all errors that have appeared by then, because an outage often has several. */
 void incidents_open_unhealthy(struct watch *w, size_t i, const struct health *health,
                               struct incident_context all, int64_t now) {
-    struct news_search s = {.search = {.watch = w, .alert = i}};
+    struct news_search s = {.search = {.watch = w, .alert = i, .all = all, .now = now}};
     join_consequences(w, i, health, now);
     const size_t known = parts_of(w, i).count;
     const struct group_query query = {.queue = watch_name(w),
@@ -309,6 +336,7 @@ void incidents_open_unhealthy(struct watch *w, size_t i, const struct health *he
         engine_groups(all.engine, now, &query, add_if_involved, &s, &ignored);
     if (has_excess(health) && has_outage(health))
         add_if_new(&s, PART_OUTAGE, PART_OUTAGE, true);
+    engine_schedule_faults(all.engine, now, watch_name(w), add_schedule, &s);
     if (known + s.count == 0)
         add_if_new(&s, PART_UNEXPLAINED, 0, true);
     if (s.count == 0 || known >= PARTS_PER_ALERT_MAX || (known > 0 && !s.has_failing))
@@ -409,10 +437,32 @@ static bool keeps_failing(const struct watch *w, const struct incident *part, st
     return group_is_involved(&g) || h.succeeded_at < MAX(g.last_seen, g.retrying.last_failed_at);
 }
 
-/* A pause repairs nothing. Beside an excess, the other conditions end by themselves, so that they can page again. */
+struct schedule_search {
+    const struct watch *watch;
+    const struct incident *part;
+    bool is_found;
+};
+
+static void match_schedule(void *ctx, const struct schedule_fault *fault) {
+    struct schedule_search *s = ctx;
+    s->is_found |= s->part->cause == fault->cause ||
+                   s->part->errors.hashes[0] == schedule_hash(s->watch, fault);
+}
+
+static bool is_about_broken_schedule(const struct watch *w, const struct incident *part,
+                                     const struct engine *e, int64_t now) {
+    struct schedule_search search = {.watch = w, .part = part};
+    engine_schedule_faults(e, now, watch_name(w), match_schedule, &search);
+    return search.is_found;
+}
+
+/* A pause repairs nothing. Beside an excess or a broken schedule, the other conditions end by themselves, so that they can page
+ * again. */
 static bool stays_unhealthy(const struct watch *w, const struct incident *part, struct engine *e,
                             int64_t now) {
     const struct health h = engine_health(e, now, watch_name(w));
+    if (h.rule == HEALTH_RULE_SCHEDULE && h.failure_rule == HEALTH_RULE_NONE)
+        return is_about_broken_schedule(w, part, e, now);
     if (has_excess(&h) && part->cause == PART_STALL)
         return h.stall_rule != HEALTH_RULE_NONE;
     if (has_excess(&h) && part->cause == PART_REFUSAL)

@@ -18,6 +18,7 @@ core_sources += files(
   'openapi.c',
   'parameters.c',
   'problem.c',
+  'queues/schedules.c',
   'reading.c',
   'sign_on.c',
   'work.c',

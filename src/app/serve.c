@@ -19,11 +19,13 @@
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/notify.h"
+#include "base/time_zone.h"
 #include "engine/health.h"
 #include "engine/leader_audit.h"
 #include "engine/lineage.h"
 #include "engine/memory.h"
 #include "engine/queues.h"
+#include "engine/schedules.h"
 #include "engine/topology.h"
 #include "engine/upkeep.h"
 #include "history/history.h"
@@ -396,6 +398,7 @@ static bool begin_serving(struct serve *v) {
     engine_set_compaction_ratio(v->service.engine, v->config->compaction_ratio);
     engine_protect_by_default(v->service.engine, v->config->protects);
     engine_set_default_objectives(v->service.engine, v->config->objectives);
+    engine_set_time_zones(v->service.engine, time_zone_load);
     engine_limit_reports(v->service.engine, v->config->reports);
     resources_limit_memory(&v->service, v->config->memory_bytes_max);
     begin_engine(v, service_now(&v->service));

@@ -2,6 +2,7 @@ core_sources += files(
   'ask.c',
   'cli.c',
   'colour.c',
+  'commands/schedules.c',
   'context.c',
   'error_output.c',
   'guess.c',

@@ -251,9 +251,19 @@ static struct health choose(const struct health_facts *f, const struct health *f
     return stall->state > failures->state ? *stall : *failures;
 }
 
+/* A schedule is declared, so no pause hides its fault, which also says more than the loop of its run. */
+static bool yields_to_schedule(const struct health *h, const struct schedule_fault *fault) {
+    const bool is_its_loop = h->rule == HEALTH_RULE_LOOP && h->message_id == fault->message_id;
+    return h->state < HEALTH_DEGRADED || (h->state == HEALTH_DEGRADED && is_its_loop);
+}
+
 struct health health_judge(const struct health_facts *f) {
     const struct health failures = judge_failures(f), stall = judge_stall(f);
     struct health h = choose(f, &failures, &stall);
+    if (f->schedules.count > 0 && yields_to_schedule(&h, &f->schedules.newest))
+        h = verdict(HEALTH_DEGRADED, HEALTH_RULE_SCHEDULE, f->schedules.newest.since,
+                    f->schedules.count);
+    h.schedules = f->schedules;
     h.all_fail = !failures.has_suspect &&
                  (failures.state == HEALTH_FAILING ||
                   (has_streak(f) && f->evidence->streak.messages >= HEALTH_SEVERAL));

@@ -3,6 +3,7 @@
 
 #include "health/backlog_trend.h"
 #include "health/evidence.h"
+#include "health/schedule_fault.h"
 
 /* From the best to the worst. The metric nixie_queue_health has these numbers. */
 enum health_state {
@@ -35,6 +36,7 @@ enum health_rule {
     /* Degraded: */
     HEALTH_RULE_SUSPECT,
     HEALTH_RULE_LOOP,
+    HEALTH_RULE_SCHEDULE,
 };
 
 /* The reasons for HEALTH_RULE_LATE. */
@@ -64,12 +66,18 @@ struct objective_facts {
     struct death_excess excess; /* advanced to the present */
 };
 
+struct broken_schedules {
+    uint64_t count;
+    struct schedule_fault newest;
+};
+
 /* A time is 0 if its condition does not apply. */
 struct health_facts {
     int64_t now;
     const struct health_evidence *evidence;
     struct objective_facts objectives;
     struct producer_refusal refusal;
+    struct broken_schedules schedules;
     int64_t paused_at;
     bool is_endpoint_gone; /* the server has paused it for that reason */
     int64_t breaker_since; /* it has not closed since */
@@ -104,6 +112,7 @@ struct health {
     enum health_rule stall_rule; /* the same for stalls, even if failures take precedence */
     uint64_t waiting;            /* ready messages */
     struct objective_facts objectives;
+    struct broken_schedules schedules;
     enum late_reason late_reason; /* of HEALTH_RULE_LATE */
     bool lacks_memory;            /* of HEALTH_RULE_REFUSED */
     bool is_muted;                /* its failures would be harmful */

@@ -6,5 +6,6 @@ hot_sources += files(
 core_sources += files(
   'backlog_trend.c',
   'health.c',
+  'schedule_fault.c',
   'text.c',
 )

@@ -64,6 +64,12 @@ static void add_dead_share(const struct objective_facts *o, struct buf *out) {
                100 * o->declared.dead_share);
 }
 
+static void add_schedules(const struct broken_schedules *broken, struct buf *out) {
+    if (broken->count > 1)
+        buf_printf(out, "%" PRIu64 " schedules are broken; most recently, ", broken->count);
+    schedule_fault_describe(&broken->newest, out);
+}
+
 static void add_rule(const struct health *h, enum health_rule rule, struct buf *out) {
     switch (rule) {
     case HEALTH_RULE_NONE:
@@ -110,6 +116,9 @@ static void add_rule(const struct health *h, enum health_rule rule, struct buf *
     case HEALTH_RULE_SUSPECT:
         add_suspect(h, out);
         return;
+    case HEALTH_RULE_SCHEDULE:
+        add_schedules(&h->schedules, out);
+        return;
     case HEALTH_RULE_LOOP:
         buf_printf(out, "message %" PRIu64 " keeps %s", h->message_id,
                    h->is_crash ? "crashing its worker" : "failing");
@@ -125,7 +134,7 @@ static void add_rule(const struct health *h, enum health_rule rule, struct buf *
     }
 }
 
-/* A missed objective is always quoted. The main rule comes last, because its error may follow. */
+/* A missed objective or a broken schedule is always quoted. The main rule comes last, because its error may follow. */
 void health_describe(const struct health *h, struct buf *out) {
     const bool has_excess = h->objectives.excess.failing_since != 0;
     const bool has_other_stall = h->stall_rule != HEALTH_RULE_NONE && h->stall_rule != h->rule;
@@ -135,6 +144,10 @@ void health_describe(const struct health *h, struct buf *out) {
     }
     if (has_excess && h->rule != HEALTH_RULE_DEAD_SHARE) {
         add_dead_share(&h->objectives, out);
+        buf_add_str(out, "; ");
+    }
+    if (h->schedules.count > 0 && h->rule != HEALTH_RULE_SCHEDULE) {
+        add_schedules(&h->schedules, out);
         buf_add_str(out, "; ");
     }
     add_rule(h, h->rule, out);

@@ -34,6 +34,7 @@ core_sources += files(
   'log_tail.c',
   'record_fields.c',
   'record_queue.c',
+  'record_schedule.c',
   'record_topology.c',
   'record_trail.c',
   'record_triage.c',

@@ -13,6 +13,8 @@
 #include "model/policy/backlog_change.h"
 #include "model/policy/policy.h"
 #include "model/rabbitmq/exchange.h"
+#include "model/schedule/cursor.h"
+#include "model/schedule/runs.h"
 #include "model/triage.h"
 
 /* Stored by number: append only. Each type has a row in engine/store/record_types.c. */
@@ -51,6 +53,7 @@ enum record_type {
     RECORD_KEY_STATE = 40,          /* format 3: the state of a key */
     RECORD_PAYLOAD = 44,            /* format 3: a payload that several messages share */
     RECORD_PAYLOAD_GONE = 45,       /* format 3: compaction found it without references */
+    RECORD_SCHEDULE = 46,           /* format 8: the progress of a schedule */
 };
 
 /* True if the record can be applied without its data, so that a scan may leave large data unread. */
@@ -330,6 +333,17 @@ struct record_parked_key {
     struct span key, by, reason;
 };
 #define PARKED_KEY_SPANS 3
+
+/* Its runs also change with each record of their messages. */
+struct record_schedule {
+    uint64_t queue;
+    struct span name;
+    bool is_removed;
+    uint64_t timing_hash; /* of the definition for which the cursor was started */
+    uint64_t skipped;
+    struct schedule_cursor cursor;
+    struct schedule_runs runs;
+};
 
 /* -- topology -------------------------------------------------------------------------------- */
 

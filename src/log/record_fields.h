@@ -34,6 +34,7 @@ struct any_record {
         struct record_source source;
         struct record_report report;
         struct record_key_state key_state;
+        struct record_schedule schedule;
         uint64_t number; /* all other types */
     };
 };
@@ -51,7 +52,7 @@ typedef void record_fields(struct codec *c, struct any_record *r);
 record_fields engine_fields, queue_fields, queue_gone_fields, group_fields, job_fields,
     job_skip_fields, audit_fields, exchange_fields, binding_fields, pattern_fields,
     parked_key_fields, token_fields, topic_key_fields, source_fields, key_state_fields,
-    payload_fields, report_fields;
+    payload_fields, report_fields, schedule_fields;
 /* `number`: any value, a positive one, and a positive one of 32 bits. */
 record_fields number_fields, id_fields, short_id_fields;
 

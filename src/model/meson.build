@@ -19,6 +19,8 @@ core_sources += files(
   'schedule/calendar.c',
   'schedule/cron.c',
   'schedule/cursor.c',
+  'schedule/definition.c',
+  'schedule/hiding.c',
   'schedule/runs.c',
   'source_record.c',
   'topic.c',

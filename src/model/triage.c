@@ -106,6 +106,7 @@ static const char *const audit_actions[AUDIT_ACTION_COUNT] = {
     [AUDIT_TOPIC_CHANGED] = "topic_changed",
     [AUDIT_CLOCK] = "clock",
     [AUDIT_REPAIR] = "repair",
+    [AUDIT_SCHEDULE_RUN] = "schedule_run",
 };
 
 const char *audit_action_name(enum audit_action a) {

@@ -135,10 +135,11 @@ enum audit_action {
     AUDIT_UNSUBSCRIBED = 31,
     AUDIT_SOURCE = 32, /* the result says what was done */
     AUDIT_TOPIC_CHANGED = 33,
-    AUDIT_CLOCK = 34,  /* the result says what was done */
-    AUDIT_REPAIR = 35, /* the target is the message, or the number of a shared payload */
+    AUDIT_CLOCK = 34,        /* the result says what was done */
+    AUDIT_REPAIR = 35,       /* the target is the message, or the number of a shared payload */
+    AUDIT_SCHEDULE_RUN = 36, /* the scope is the schedule, and the target its message */
 };
-#define AUDIT_ACTION_COUNT 36
+#define AUDIT_ACTION_COUNT 37
 const char *audit_action_name(enum audit_action a); /* "replay", "job_created" */
 int audit_action_parse(struct span name);           /* -1 when it is none */
 

@@ -7,6 +7,7 @@
 #include "base/percent.h"
 #include "log/log_part.h"
 #include "model/metadata/metadata.h"
+#include "model/schedule/definition.h"
 #include "model/webhook_id.h"
 #include "push/signature.h"
 #include "wire/pubsub/message.h"
@@ -217,6 +218,8 @@ void push_request_init(struct push_request *r, const struct push_template *t,
                      : metadata_unpack(m->envelope).properties[STANDARD_CONTENT_TYPE]);
     struct json *headers = json_parse_stored(m->headers);
     forward_header(r, headers, "traceparent");
+    forward_header(r, headers, SCHEDULE_HEADER);
+    forward_header(r, headers, SCHEDULE_DUE_HEADER);
     for (size_t i = 0; i < json_count(t->forward_headers); i++)
         forward_header(r, headers, (const char *)json_string(json_at(t->forward_headers, i)).p);
     if (t->format == PUSH_PUBSUB || t->format == PUSH_PUBSUB_UNWRAPPED)

@@ -199,6 +199,14 @@ def provoke_letters(client, queue):
     mid, key = d["id"], d["death"]["group"]
     yield one("get", "/messages/{id}", mid=mid)
     yield one("get", "/messages/{id}", mid=999999999)
+    scheduled = client.queue(queue.name + "-scheduled")
+    scheduled.put(max_messages=1, schedules=[{"name": name, "cron": "@yearly", "skip_if_unfinished": True} for name in "ab"])
+    for verb in ("pause", "resume", "run"):
+        for name, body in ("a", {}), ("a", {}), ("b", {}), ("c", {}), ("a", {"nope": 1}):
+            yield one("post", q + "/schedules/{key}/" + verb, body, queue_name=scheduled.name, key=name)
+    for name, query in (scheduled.name, ""), ("no-such-queue", "?nope=1"):
+        yield one("get", q + "/schedules", queue_name=name)
+        yield one("get", "/schedules", query=query)
     for verb in ("park", "unpark"):
         yield one("post", q + "/" + verb, {"key": "A"}, queue_name="no-such-queue")
         yield one("post", q + "/" + verb, {})

@@ -43,6 +43,8 @@ REQUESTS = [
     (200, "POST /queues/$queue/messages/$discarded/undiscard", {}),
     (200, "POST /queues/$queue/messages/$retried/hurry", {}),
     (200, "POST /queues/parked/adopt"),
+    *gets("/schedules /queues/scheduled/schedules"),
+    *((200, f"POST /queues/scheduled/schedules/yearly/{verb}") for verb in ("run", "pause", "resume")),
     (200, "POST /queues/$queue/hurry", {"filter": "error:*"}),
     (200, "DELETE /queues/$queue/messages/$retried"),
     *((200, f"POST /queues/$queue/{verb}", {}) for verb in ("regroup", "pause", "resume")),
@@ -162,6 +164,7 @@ def prepare(cold, broker, endpoint):
     client.queue("redrives").act(held, "fail", permanent=True)  # the job's view has to read it
     client.queue("parked").batch([{"payload": PAYLOAD}] * 3)
     client.queue("parked").put(error_queue=True, mask=["payload.secret"])
+    client.queue("scheduled").put(schedules=[{"name": "yearly", "cron": "@yearly"}])
     shared = fill(client, "shared")
     return {**shared, "group": shared["letters"][0]["death"]["group"], "discard": discard, "redrive": redrive, "record": EMPTY_RECORD,
             "source": source.definition, "token": "any", "log_id": client.get("/backup").json["log_id"]}

@@ -46,10 +46,11 @@ def test_outbox_sends_each_committed_message_once(env, monkeypatch):
     assert payloads(env, "ls", "orders") == ['{"order": 1}', '{"order": 2}']
 
 
-def test_periodic_job_is_enqueued_once_per_period(env):
-    for time, count in (("09:05", 1), ("09:06", 1), ("10:05", 2)):
-        runbook.run("Periodic jobs", env, page=PATTERNS, replace={"date -u": f"date -u -d '2026-06-01 {time}'"})
-        assert len(payloads(env, "ls", "reports")) == count
+def test_the_first_schedule_runs(env, tmp_path):
+    blocks = dict(code_blocks("docs/guides/schedules.md"))
+    (tmp_path / "queues.yaml").write_text(blocks["yaml"])
+    assert "Europe/Berlin" in runbook.run_commands(f"cd '{tmp_path}'\n{blocks['sh']}", env)
+    assert set(payloads(env, "ls", "reports")) == {'{"report": "sales"}'}
 
 
 def test_unique_job_is_stored_once(env):

@@ -112,6 +112,7 @@ static const struct any_record SAMPLES[] = {
     {RECORD_PAYLOAD, .data = TEXT("shared"), .number = 9},
     {RECORD_PAYLOAD_GONE, .number = 9},
     {RECORD_JOB, .job = {.job = 6, .kind = JOB_REDRIVE, .state = JOB_RUNNING, .observe_seconds = 360, .sends_once = true}},
+    {RECORD_SCHEDULE, .schedule = {1, TEXT("s"), false, 2, 3, {4, 5, 1, {{6, 7, 8}}}, {1, {{9, 10, 11, RUN_DEAD}}}}},
 };
 // clang-format on
 #define SAMPLE_COUNT (sizeof SAMPLES / sizeof *SAMPLES)

@@ -43,6 +43,7 @@ static bool is_type(unsigned number) {
     case RECORD_KEY_STATE:
     case RECORD_PAYLOAD:
     case RECORD_PAYLOAD_GONE:
+    case RECORD_SCHEDULE:
         return true;
     }
     return false;

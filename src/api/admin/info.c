@@ -22,6 +22,7 @@ void handle_root(struct call *c) {
     view_str(&w, "definitions", "/definitions");
     view_str(&w, "audit", "/audit");
     view_str(&w, "workers", "/workers");
+    view_str(&w, "schedules", "/schedules");
     view_str(&w, "stats", "/stats");
     view_str(&w, "events", "/events");
     view_str(&w, "doctor", "/doctor");

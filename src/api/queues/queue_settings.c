@@ -8,6 +8,7 @@
 
 #include "alerts/alerts.h"
 #include "api/queues/dry_run.h"
+#include "api/queues/schedules.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/protocol_settings.h"
@@ -15,6 +16,7 @@
 #include "model/policy/servicebus_settings.h"
 #include "model/policy/sqs_settings.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
+#include "model/schedule/hiding.h"
 #include "model/scope.h"
 #include "push/push.h"
 
@@ -30,7 +32,7 @@ struct current {
 struct update {
     struct policy policy;
     struct policy_texts texts;
-    struct buf alerts, extensions, protocols, arguments;
+    struct buf alerts, extensions, schedules, protocols, arguments;
     bool declares;
     struct queue_declare declaration;
     struct act act;
@@ -109,6 +111,7 @@ static bool read_update(struct call *c, const struct current *q, const struct js
     struct span extensions = q->exists ? q->view.texts->extensions : span_of(NULL, 0);
     u->texts.extensions =
         push_policy_unmask(u->texts.extensions, extensions, &u->extensions, errors);
+    u->texts.extensions = schedules_restore(u->texts.extensions, extensions, &u->schedules, errors);
     const struct json *protocols = json_get(document, "protocols");
     if (protocols != NULL)
         protocol_settings_import(protocols, q->view.protocols, &u->protocols, errors);
@@ -132,7 +135,8 @@ static bool read_update(struct call *c, const struct current *q, const struct js
     if (u->lists_removals && !u->is_dry_run)
         field_error_add(errors, "", "removals", "conflict", "requires dry_run");
     if (!call_actor(c, &u->act.actor) || !call_is_valid(c) ||
-        !queue_push_is_permitted(c, u->texts.extensions, extensions))
+        !queue_push_is_permitted(c, u->texts.extensions, extensions) ||
+        !queue_schedules_are_permitted(c, u->texts.extensions, extensions))
         return false;
     char argument[64];
     if (has_amqp && q->amqp.is_declared &&
@@ -228,12 +232,14 @@ static void put_document(struct call *c, const struct current *q, const struct j
                            json_get(json_get(patch, "retention"), "dead_seconds") != NULL};
     buf_init(&u.alerts, ALERTS_MAX * LIMIT_POLICY_TEXT);
     buf_init(&u.extensions, SIZE_MAX);
+    buf_init(&u.schedules, SIZE_MAX);
     buf_init(&u.protocols, SIZE_MAX);
     buf_init(&u.arguments, SIZE_MAX);
     if (precondition_holds(c, q) && read_update(c, q, document, &u) && is_permitted(c, q, &u))
         apply_update(c, &u);
     buf_release(&u.alerts);
     buf_release(&u.extensions);
+    buf_release(&u.schedules);
     buf_release(&u.protocols);
     buf_release(&u.arguments);
 }

@@ -15,6 +15,7 @@
 #include "model/policy/push_policy.h"
 #include "model/policy/servicebus_settings.h"
 #include "model/predicate/binding_filter.h"
+#include "model/schedule/hiding.h"
 #include "service/consumers/consumer.h"
 #include "wire/pubsub/resource.h"
 
@@ -25,14 +26,19 @@ static struct policy_texts visible_texts(const struct service *s, const struct p
                                          const struct queue_view *q, struct buf *ret_storage) {
     struct policy_texts texts = *q->texts;
     buf_init(ret_storage, SIZE_MAX);
-    if ((texts.alerts.n == 0 && !q->effective->is_push) ||
-        authorize(s, p, ACTION_CONFIGURE, q->name))
+    if (texts.alerts.n + texts.extensions.n == 0 || authorize(s, p, ACTION_CONFIGURE, q->name))
         return texts;
-    (void)push_policy_mask(texts.extensions, true, ret_storage);
+    struct buf push = {.max = SIZE_MAX}, schedules = {.max = SIZE_MAX};
+    if (q->effective->is_push)
+        texts.extensions = push_policy_mask(texts.extensions, true, &push);
+    if (!authorize(s, p, ACTION_READ, q->name))
+        texts.extensions = schedules_hide(texts.extensions, HIDE_ALL_CONTENT, &schedules);
+    buf_add_span(ret_storage, texts.extensions);
+    buf_release(&push);
+    buf_release(&schedules);
     size_t n = ret_storage->n;
     alerts_mask_urls(texts.alerts, ret_storage);
-    if (n > 0)
-        texts.extensions = span_of(ret_storage->p, n);
+    texts.extensions = span_of(ret_storage->p, n);
     texts.alerts = span_of(ret_storage->p + n, ret_storage->n - n);
     return texts;
 }

@@ -17,6 +17,8 @@
 #include "model/policy/fields.h"
 #include "model/policy/protocol_settings.h"
 #include "model/rabbitmq/exchange.h"
+#include "model/schedule/definition.h"
+#include "model/schedule/hiding.h"
 #include "model/source_record.h"
 
 #include <inttypes.h>
@@ -250,6 +252,14 @@ static bool has_push(const struct policy_entry *e) {
     return json_is(json_get(e->given, "push"), JSON_OBJECT);
 }
 
+static bool has_masked_schedules(const struct policy_entry *e) {
+    struct buf storage = {.max = SIZE_MAX};
+    const bool has = !span_equal(schedules_hide(e->texts.extensions, HIDE_MASKED_CONTENT, &storage),
+                                 e->texts.extensions);
+    buf_release(&storage);
+    return has;
+}
+
 static void put_secret_difference(struct comparison *c, const char *member) {
     json_begin(c->w, '{');
     json_name(c->w, "member");
@@ -290,7 +300,9 @@ static enum stand show(struct apply *a, const struct policy_entry *e, const stru
     if (e->protocols != NULL)
         compare_protocols(&c, e, json_get(present, "protocols"));
     if (other_secrets && c.differences == 0)
-        put_secret_difference(&c, has_push(e) ? "secrets" : "alerts.secret");
+        put_secret_difference(&c, has_masked_schedules(e) ? "masked values"
+                                  : has_push(e)           ? "secrets"
+                                                          : "alerts.secret");
     json_end(&w, ']');
     json_end(&w, '}');
     enum stand stand = present == NULL ? STAND_NEW : c.differences == 0 ? STAND_SAME : STAND_OTHER;
@@ -411,6 +423,24 @@ static bool report_mask(const struct apply *a, const struct policy_entry *e, con
     return true;
 }
 
+static size_t check_schedule_masks(const struct apply *a, const struct policy_entry *e,
+                                   const struct json *present) {
+    const struct json *list = json_get(e->given, "schedules");
+    size_t errors = 0;
+    for (size_t i = 0; i < json_count(list); i++) {
+        const struct json *entry = json_at(list, i);
+        const struct json *stored =
+            schedules_find(member_array(present, "schedules"), member_text(entry, "name"));
+        for (const char *const *member = SCHEDULE_CONTENT_MEMBERS; *member != NULL; member++) {
+            char field[64];
+            (void)snprintf(field, sizeof field, "schedules[%zu].%s", i, *member);
+            if (json_get(stored, *member) == NULL)
+                errors += report_mask(a, e, field, json_get(entry, *member));
+        }
+    }
+    return errors;
+}
+
 /* A mask keeps a stored secret, so it needs one. `present` is NULL for a new queue. Returns the number of
  * errors. */
 static size_t check_masks(const struct apply *a, const struct policy_entry *e,
@@ -450,15 +480,16 @@ static int compare_all(struct apply *a) {
         bool is_there = r->status != 404;
         a->file.entries[i].exists = is_there;
         const struct json *present = is_there ? json_get(r->reply, "policy") : NULL;
-        errors += check_masks(a, e, present);
+        errors += check_masks(a, e, present) + check_schedule_masks(a, e, present);
         if (a->keeps_omitted)
             errors += policy_file_keep_omitted(a->cli, &a->file, &a->file.entries[i], present);
         else if (json_get(present, "push") != NULL && json_get(e->given, "push") == NULL)
             cli_note(
                 a->cli,
                 "the file omits a queue's push endpoint, which removes it with its secrets; --keep-omitted keeps it");
-        bool other_secrets =
-            is_there && (has_secret(&e->texts) || has_push(e)) && would_change(a, e);
+        bool other_secrets = is_there &&
+                             (has_secret(&e->texts) || has_push(e) || has_masked_schedules(e)) &&
+                             would_change(a, e);
         a->stands[i] = show(a, e, is_there ? r->reply : NULL, other_secrets);
         struct span etag = reply_text(r->reply, "etag");
         if (etag.n > 0)

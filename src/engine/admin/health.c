@@ -8,6 +8,7 @@
 #include "engine/inspect/routing/role.h"
 #include "engine/memory.h"
 #include "engine/queues.h"
+#include "engine/schedules.h"
 #include "model/policy/push_policy.h"
 
 #include <sys/param.h>
@@ -56,6 +57,12 @@ struct producer_refusal health_refusal_of(const struct engine *e, const struct q
     return *r;
 }
 
+static void add_broken_schedule(void *ctx, const struct schedule_fault *fault) {
+    struct broken_schedules *broken = ctx;
+    if (broken->count++ == 0 || fault->since > broken->newest.since)
+        broken->newest = *fault;
+}
+
 struct health engine_health(const struct engine *e, int64_t now, struct span queue) {
     const struct queue *q = queue_by_name(&e->st, queue);
     if (q == NULL || q->deleted_at != 0)
@@ -69,8 +76,12 @@ struct health engine_health(const struct engine *e, int64_t now, struct span que
                        PUSH_GONE_REASON);
     f.refusal = health_refusal_of(e, q, now);
     health_add_backlog(e, q, &f);
+    if (q->schedules != NULL)
+        engine_schedule_faults(e, now, queue, add_broken_schedule, &f.schedules);
     struct health h = health_judge(&f);
     h.cause = h.rule != HEALTH_RULE_NONE && h.rule == h.failure_rule ? failures.top_cause : 0;
+    if (h.rule == HEALTH_RULE_SCHEDULE)
+        h.cause = h.schedules.newest.cause;
     return h;
 }
 

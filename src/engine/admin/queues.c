@@ -1,8 +1,10 @@
 #include "engine/admin/queues.h"
 
+#include "base/json_merge.h"
 #include "base/number.h"
 #include "engine/admin/backlog.h"
 #include "engine/admin/policy_removals.h"
+#include "engine/admin/schedules/scheduler.h"
 #include "engine/admin/seek/archive_masks.h"
 #include "engine/admin/topology/topology.h"
 #include "engine/delivery/dead_letters/deferred_moves.h"
@@ -283,6 +285,8 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
         err = u.queue && u.queue->deleted_at ? restore_and_write(e, now, queue, *config, &u, act)
                                              : write_update(e, now, &u, act);
     update_release(&u);
+    if (err == OK)
+        (void)schedules_follow_policy(e, queue_by_name(&e->st, queue), now);
     if (err == OK && config->moves_dead_letters)
         deferred_moves_add_all(e, queue_by_name(&e->st, queue));
     return err == OK && hides_more ? mask_stored_causes(e, queue_by_name(&e->st, queue)) : err;
@@ -327,8 +331,11 @@ static struct record_queue image_of_deleted(const struct engine *e, const struct
         return r;
     }
     r.deleted_at = now != 0 ? now : 1; /* a test clock starts at 0 */
-    if (q->effective.is_push)
-        r.texts.extensions = policy_extensions_without(q->extensions, "push", storage);
+    if (q->effective.is_push || queue_schedules(q) != NULL) {
+        (void)policy_extensions_without(q->extensions, "push", storage);
+        json_set_member(storage, "schedules", span_of(NULL, 0));
+        r.texts.extensions = span_of(storage->p, storage->n > strlen("{}") ? storage->n : 0);
+    }
     r.extras = (struct span){0};
     r.amqp = queue_undeclared(q, log_allows_format(e->log, LIFECYCLE_FORMAT));
     r.paused_at = 0;

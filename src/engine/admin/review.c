@@ -184,6 +184,19 @@ static bool review_topic_key(struct step *t, uint32_t index) {
 
 /* -- queues, causes and jobs ----------------------------------------------------------------- */
 
+/* The cursors follow the clock by themselves, at their next step. */
+static void correct_schedules(const struct step *t, struct queue *q) {
+    for (const struct schedule *s = q->schedules; s; s = s->next) {
+        struct any_record r = {RECORD_SCHEDULE, .schedule = s->image};
+        int64_t shift_ms = 0;
+        for (size_t i = 0; i < r.schedule.runs.count; i++)
+            shift_ms += correct(t, &r.schedule.runs.items[i].failed_at);
+        if (shift_ms)
+            rewrite(t, &r);
+        q->schedules_due_at = INT64_MIN;
+    }
+}
+
 static void correct_queue(const struct step *t, struct queue *q) {
     struct any_record r = {RECORD_QUEUE, .queue = queue_image(q)};
     const int64_t breaker_ms = correct(t, &r.queue.breaker_at);
@@ -198,6 +211,7 @@ static void correct_queue(const struct step *t, struct queue *q) {
     if (breaker_ms || other_ms || start_ms)
         rewrite(t, &r);
     buf_release(&storage);
+    correct_schedules(t, q);
 
     q->claimed_at = MIN(q->claimed_at, t->now);
     for (int i = 0; q->claimers && i < CLAIMERS; i++)

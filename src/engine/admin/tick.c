@@ -4,6 +4,7 @@
 #include "engine/admin/backlog.h"
 #include "engine/admin/clock_guard.h"
 #include "engine/admin/retention.h"
+#include "engine/admin/schedules/scheduler.h"
 #include "engine/admin/seek/archive.h"
 #include "engine/delivery/attempt_time.h"
 #include "engine/delivery/controller.h"
@@ -264,6 +265,8 @@ static bool queue_due(struct engine *e, struct queue *q, int64_t now, struct tim
     }
     if (queue_expires_at(&e->st, q) <= now)
         return archive_expire(e, q, now);
+    if (q->schedules_due_at <= now)
+        schedules_step(e, q, now, budget);
     if (q->backlog_change.is_pending && q->backlog_resume_at <= now) {
         (void)backlog_resume(e, q, now, budget);
         return true;

@@ -16,6 +16,7 @@
 #include "engine/store/append.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/read.h"
+#include "engine/store/schedule_records.h"
 #include "engine/store/transition.h"
 #include "model/content/placeholder.h"
 #include "model/dialect/workflow.h"
@@ -375,8 +376,10 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
     attempt.judgement = controller_judge(e, s, &end);
     const struct decision d = decide(e, s, attempt, &r);
     const bool has_crashed_again = is_repeated_crash(e, s, attempt);
-    if (attempt.outcome != OUTCOME_NEVER_ATTEMPTED)
+    if (attempt.outcome != OUTCOME_NEVER_ATTEMPTED) {
         health_note_failure(e, s, now, attempt.is_worker_lost ? FAILURE_CRASH : FAILURE_COUNTED);
+        schedule_note_failure(e, now, s->id, RUN_FAILING);
+    }
     bool is_fatal = d.is_fatal;
     if (is_failure)
         (void)use_specific_error(e, s, is_fatal, &r.event);

@@ -11,6 +11,7 @@
 #include "engine/store/envelopes.h"
 #include "engine/store/excess_notes.h"
 #include "engine/store/read.h"
+#include "engine/store/schedule_records.h"
 #include "model/dialect/attempt.h"
 #include "model/dialect/workflow.h"
 
@@ -108,6 +109,7 @@ void health_note_pushback(struct engine *e, const struct slot *s, int64_t now) {
     if (s->is_resent || slowdown.since == 0 || now - slowdown.since < HEALTH_LINGER_MS)
         return;
     health_note_failure(e, s, now, FAILURE_FREE);
+    schedule_note_failure(e, now, s->id, RUN_FAILING);
     evidence_note_slowdown(&g->health, now, &slowdown);
 }
 

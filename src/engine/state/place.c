@@ -489,6 +489,8 @@ void queue_plan_upkeep(struct engine_state *st, struct queue *q) {
         at = q->deferred_resume_at;
     if (q->effective.archive.expires_at && queue_expires_at(st, q) < at)
         at = queue_expires_at(st, q);
+    if (q->schedules_due_at < at)
+        at = q->schedules_due_at;
     if (queue_has_keys_to_follow(q))
         at = INT64_MIN;
     if (at != TIME_NEVER)

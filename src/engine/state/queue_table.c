@@ -85,7 +85,7 @@ struct queue *queue_new(struct engine_state *st, uint64_t number) {
     q->number = number;
     q->effective.base = policy_default();
     effective_policy_reset(&q->effective);
-    q->trim_at = q->trim_next_at = q->dead_trim_at = TIME_NEVER;
+    q->trim_at = q->trim_next_at = q->dead_trim_at = q->schedules_due_at = TIME_NEVER;
     hash_index_add(&st->queues_by_number, q->place);
     link_by_age(st, q);
     st->live_queues++;
@@ -135,6 +135,8 @@ void queue_take_texts(struct queue *q, const struct record_queue *r) {
         json_free(q->extensions);
         q->extensions = json_parse_stored(q->effective.texts.extensions);
         q->effective.is_push = json_get(q->extensions, "push") != NULL;
+        if (q->schedules != NULL || json_get(q->extensions, "schedules") != NULL)
+            q->schedules_due_at = INT64_MIN;
     }
     q->moved_trim_at =
         policy_expires_moved(q->extensions) && r->policy.keep_dead_ms ? INT64_MIN : 0;
@@ -172,6 +174,7 @@ static void queue_destroy(struct queue *q) {
 void queue_remove(struct engine_state *st, struct queue *q) {
     queue_unpark_all(st, q);
     key_table_clear(st, q);
+    queue_remove_schedules(st, q);
     queue_keep_unseen(st, q);
     queue_leave_order(st, q);
     keys_leave(st, q);

@@ -62,6 +62,8 @@ void apply_run(struct engine_state *st, const struct record_run *r, uint64_t pos
         q->deliveries += n;
     else if (r->event == EVENT_SUCCEEDED)
         q->ledger.succeeded += n;
+    if (r->event == EVENT_SUCCEEDED && st->scheduled_runs.count > 0)
+        schedules_follow_successes(st, r);
     for (size_t k = 0; k < n; k++) {
         uint32_t i = slot_find(st, run_id(r, k));
         if (!i) {

@@ -132,6 +132,7 @@ void state_release(struct engine_state *st) {
     delivery_records_release(&st->deliveries);
     payload_table_release(&st->payloads);
     topology_release(st);
+    schedules_release(st);
     queues_release(st);
     groups_release(st);
     retry_causes_release(st);
@@ -357,6 +358,7 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
         queue_lose_bindings(st, q);
         queue_unpark_all(st, q);
         key_table_clear(st, q);
+        queue_remove_schedules(st, q);
     }
     queue_take_settings(st, q);
     st->live_bytes += bytes - q->image_bytes;
@@ -508,6 +510,8 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
                    size_t bytes) {
     struct queue *q = queue_of_record(st, r->queue);
     count_message(st, q, r);
+    if (st->scheduled_runs.count > 0)
+        schedules_follow_message(st, r);
     archive_coverage_note(st, q, r);
     note_id(st, r->id);
     note_id(st, r->image.arrival);
@@ -599,6 +603,8 @@ void apply_state(struct engine_state *st, const struct record_state *r, uint64_t
     struct queue *q = queue_of_record(st, r->queue);
     count_event(st, q, r);
     job_count_event(st, r);
+    if (st->scheduled_runs.count > 0)
+        schedules_follow_state(st, r);
     note_dead_seq(st, &r->image.letter);
     if (is_death(r))
         group_count_death(&group_of_record(st, r->image.letter.group, q)->image,
@@ -664,6 +670,8 @@ void apply_history(struct engine_state *st, const struct record_history *r, uint
 void apply_gone(struct engine_state *st, const struct record_gone *r) {
     struct queue *q = queue_of_record(st, r->queue);
     job_count_gone(st, r);
+    if (st->scheduled_runs.count > 0)
+        schedules_follow_removal(st, r);
     if (r->cause != GONE_KEPT_LONG_ENOUGH && r->cause != GONE_DISCARDED)
         q->ledger.discarded += r->count;
     if (r->cause == GONE_RETENTION)

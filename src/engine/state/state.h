@@ -58,6 +58,7 @@
 #include "engine/state/retention_start.h"
 #include "engine/state/retry_causes.h"
 #include "engine/state/runs.h"
+#include "engine/state/schedule_table.h"
 #include "engine/state/seen.h"
 #include "engine/state/send_order.h"
 #include "engine/state/sets.h"
@@ -372,6 +373,10 @@ struct queue {
     /* objective_state.c; higher layers count in the first */
     struct objective_state objective_state, stored_objective_state;
 
+    /* schedule_table.c */
+    struct schedule *schedules;
+    int64_t schedules_due_at; /* their next step; not durable */
+
     /* suspended.c */
     uint32_t first_suspended[SUSPENDED_LISTS], suspended_in[SUSPENDED_LISTS];
 
@@ -474,6 +479,8 @@ struct engine_state {
     struct report_table reports;
     struct payload_table payloads;
     struct destination_cache destinations;
+    struct hash_table scheduled_runs; /* of struct run_link */
+    uint64_t schedule_count;
 
     struct slot **slot_pages;
     uint32_t slot_count, free_slot;

@@ -132,6 +132,8 @@ struct engine {
     struct letter_upgrade *upgrade;
     /* retention.c */
     bool has_retention_starts;
+    /* schedules/scheduler.c */
+    const struct time_zone *(*find_time_zone)(const char *name);
     /* storage/compaction.c */
     bool cleaning;
     unsigned compaction_ratio;

@@ -51,6 +51,7 @@ APPLY(binding_gone, r->number)
 APPLY(pattern, &r->pattern, r->position, r->bytes)
 APPLY(pattern_gone, (uint32_t)r->number)
 APPLY(run, &r->run, r->position)
+APPLY(schedule, &r->schedule, r->position, r->bytes)
 APPLY(parked_key, &r->parked_key, r->position, r->bytes)
 APPLY(token, &r->token, r->position, r->bytes)
 APPLY(token_gone, r->number)
@@ -122,6 +123,12 @@ static uint64_t parked_key_position(const struct engine_state *st, const struct 
     return x ? x->position : 0;
 }
 
+static uint64_t schedule_position(const struct engine_state *st, const struct any_record *r) {
+    const struct queue *q = queue_by_number(st, r->schedule.queue);
+    const struct schedule *x = q ? schedule_by_name(q, r->schedule.name) : NULL;
+    return x ? x->position : 0;
+}
+
 static uint64_t token_position(const struct engine_state *st, const struct any_record *r) {
     const struct stored_token *x =
         token_by_id(r->token.roles ? &st->tokens : &st->ended_sessions, r->token.id);
@@ -186,6 +193,13 @@ static void parked_key_images(const struct engine_state *st, uint64_t index,
         const struct parked_key *x = &q->hand->keys[i];
         VISIT(v, x->position, x->image_bytes, .parked_key = x->image);
     }
+}
+
+static void schedule_images(const struct engine_state *st, uint64_t index,
+                            const struct image_visitor *v) {
+    const struct queue *q = queue_at(st, (uint32_t)index);
+    for (const struct schedule *x = q ? q->schedules : NULL; x; x = x->next)
+        VISIT(v, x->position, x->image_bytes, .schedule = x->image);
 }
 
 static struct index_range group_range(const struct engine_state *st) {
@@ -377,6 +391,9 @@ static const struct record_kind KINDS[RECORD_TYPE_END] = {
         .live_position = payload_position, .relocate = relocate_payload, .is_repaired = true,
         .range = payload_range, .images = payload_images},
     [RECORD_PAYLOAD_GONE] = {RECORD_ROLE_CHANGE, 3, .fields = id_fields, .apply = on_payload_gone},
+    [RECORD_SCHEDULE] = {RECORD_ROLE_IMAGE, 8, .fields = schedule_fields, .apply = on_schedule,
+        .live_position = schedule_position, .relocate = relocate_schedule, .is_repaired = true,
+        .range = queue_range, .images = schedule_images},
 };
 // clang-format on
 

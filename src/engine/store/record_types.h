@@ -46,7 +46,7 @@ struct record_kind {
     void (*images)(const struct engine_state *st, uint64_t index, const struct image_visitor *v);
 };
 
-#define RECORD_TYPE_END 46 /* above all types; a row beyond it does not compile */
+#define RECORD_TYPE_END 47 /* above all types; a row beyond it does not compile */
 
 /* NULL for an unknown type. */
 const struct record_kind *record_kind(unsigned type);

@@ -104,6 +104,12 @@ enum err relocate_job(struct engine *e, struct any_record *r) {
     return copy(e, r);
 }
 
+enum err relocate_schedule(struct engine *e, struct any_record *r) {
+    r->schedule =
+        schedule_by_name(queue_by_number(&e->st, r->schedule.queue), r->schedule.name)->image;
+    return copy(e, r);
+}
+
 /* The positions of a removed source are deleted once its queue is gone. */
 enum err relocate_source(struct engine *e, struct any_record *r) {
     struct record_source *s = &r->source;

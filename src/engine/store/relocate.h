@@ -20,3 +20,4 @@ enum err relocate_source(struct engine *e, struct any_record *r);
 enum err relocate_payload(struct engine *e, struct any_record *r);
 enum err relocate_audit(struct engine *e, struct any_record *r);
 enum err relocate_key_state(struct engine *e, struct any_record *r);
+enum err relocate_schedule(struct engine *e, struct any_record *r);

@@ -11,6 +11,7 @@
 #include "model/policy/push_policy.h"
 #include "model/policy/queue_role.h"
 #include "model/policy/rules.h"
+#include "model/schedule/definition.h"
 
 #include <assert.h>
 #include <stddef.h>
@@ -143,6 +144,7 @@ const struct policy_field policy_fields[] = {
     {"outage_share", POLICY_SHARE, EXTENSION, 0.001, 1},
     {"outage_seconds", POLICY_INTEGER, EXTENSION, 1, OUTAGE_SECONDS_MAX},
     {"objectives", POLICY_OBJECT, EXTENSION, .check = objectives_check},
+    {"schedules", POLICY_ARRAY, EXTENSION, 0, SCHEDULES_MAX, .check = schedules_check, .expected = "an array of schedules"},
     {0},
 };
 // clang-format on

@@ -164,7 +164,8 @@ bool policy_extensions_need_format_7(struct span stored) {
 
 bool policy_extensions_need_format_8(struct span stored) {
     struct json *members = json_parse_stored(stored);
-    const bool has_objectives = json_get(members, "objectives") != NULL;
+    const bool does =
+        json_get(members, "objectives") != NULL || json_get(members, "schedules") != NULL;
     json_free(members);
-    return has_objectives;
+    return does;
 }

@@ -4,6 +4,7 @@
 #include "model/policy/fields.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/push_policy.h"
+#include "model/schedule/hiding.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -320,13 +321,15 @@ void policy_to_json(const struct policy *p, const struct policy_texts *t, struct
 void policy_to_masked_json(const struct policy *p, const struct policy_texts *t,
                            struct json_writer *w) {
     struct policy_texts masked = *t;
-    struct buf alerts, extensions;
+    struct buf alerts, extensions, schedules = {.max = SIZE_MAX};
     buf_init(&alerts, SIZE_MAX);
     buf_init(&extensions, SIZE_MAX);
     alerts_mask(t->alerts, &alerts);
     masked.alerts = buf_span(&alerts);
     masked.extensions = push_policy_mask(t->extensions, false, &extensions);
+    masked.extensions = schedules_hide(masked.extensions, HIDE_MASKED_CONTENT, &schedules);
     policy_to_json(p, &masked, w);
     buf_release(&alerts);
     buf_release(&extensions);
+    buf_release(&schedules);
 }

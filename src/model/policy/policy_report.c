@@ -262,6 +262,8 @@ static void describe_member(const char *name, const struct json *old, const stru
     if (old != NULL && new != NULL && argument_is_same(old, new))
         return;
     buf_printf(out, "%s%s", out->n > 0 ? ", " : "", name);
+    if (strcmp(name, "schedules") == 0) /* a later mask could not cover their payloads here */
+        return;
     size_t mark = out->n;
     add_value(": ", old, out);
     add_value(" -> ", new, out);

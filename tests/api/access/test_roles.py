@@ -12,7 +12,7 @@ from lib.server import Server
 # Handlers by the access that they require. A new route fails until it is listed here.
 HANDLERS = {
     "public": "session_begin session_end healthz readyz",
-    "inspect": "topics topic subscriptions queue queue_effective queues classify openapi root session",
+    "inspect": "topics topic subscriptions queue queue_effective queues classify openapi root session schedules queue_schedules",
     "monitor": """groups group redrives redrive_read discards discards_read workers doctor stats events metrics
                   vhosts vhost policies policy clock cluster server""",
     "read": "message any_message payload attempts list export parked dead group_differences scan audit",
@@ -22,7 +22,7 @@ HANDLERS = {
     "report": "error_report",
     "operate": """adopt replay cancel hurry hurry_many queue_pause queue_resume key_park key_unpark alerts_snooze purge cancels edit discard
                   undiscard dead_import group_change regroup redrive redrive_change discards_post discards_change discards_undo seek recall
-                  queue_undiscard""",
+                  queue_undiscard schedule_pause schedule_resume schedule_run""",
     "admin": """alerts_test push_test queue_put queue_patch queue_delete vhost_put vhost_delete policy_put policy_delete definitions definitions_post
                 cluster_lead config backup backup_segment backup_record backup_pin backup_unpin token_create tokens token_revoke topic_delete
                 backup_retire

@@ -48,6 +48,15 @@ static void copy_image(void *ctx, struct any_record *image) {
         copy_record(c->salvage, c->to, image->position);
 }
 
+/* Its stored record lacks the later outcomes of its runs. */
+static void write_schedule(void *ctx, struct any_record *image) {
+    const struct copy_context *c = ctx;
+    image->type = RECORD_SCHEDULE;
+    log_frame_begin(c->to->log, record_bytes(image));
+    append_record(c->to, image);
+    end_frame(c->salvage, c->to);
+}
+
 static void copy_unrepaired_types(struct salvage *v, struct engine *to) {
     struct copy_context context = {v, to};
     for (unsigned type = 0; type < RECORD_TYPE_END; type++)
@@ -381,6 +390,8 @@ bool salvage_write(struct salvage *v, struct engine *to, int64_t now) {
     for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
         write_queue(v, to, queue_at(st, i), now);
     copy_unrepaired_types(v, to);
+    record_visit_images(st, RECORD_SCHEDULE,
+                        &(struct image_visitor){write_schedule, &(struct copy_context){v, to}});
     report_missing(v, to);
     write_topology(v, to);
     repair_vhosts(to);

@@ -18,6 +18,8 @@ uint64_t topology_live_bytes(const struct engine *e) {
         const struct parked_keys *all = queue_at(&e->st, i)->hand;
         for (uint32_t k = 0; all && k < all->count; k++)
             bytes += all->keys[k].image_bytes;
+        for (const struct schedule *s = queue_at(&e->st, i)->schedules; s; s = s->next)
+            bytes += s->image_bytes;
     }
     return bytes;
 }
@@ -28,6 +30,13 @@ static uint64_t sum_parked_keys(const struct parked_keys *all) {
         if (all->keys[i].texts)
             sum += sum_record(parked_key_fields,
                               &(struct any_record){.parked_key = all->keys[i].image}, 5);
+    return sum;
+}
+
+static uint64_t sum_schedules(const struct queue *q) {
+    uint64_t sum = 0;
+    for (const struct schedule *s = q->schedules; s; s = s->next)
+        sum += sum_record(schedule_fields, &(struct any_record){.schedule = s->image}, 5);
     return sum;
 }
 
@@ -51,7 +60,7 @@ uint64_t sum_topology(const struct engine *e) {
         sum +=
             sum_record(pattern_fields, &(struct any_record){.pattern = t->patterns[i]->image}, 5);
     for (uint32_t i = e->st.oldest_queue; i; i = queue_at(&e->st, i)->newer)
-        sum += sum_parked_keys(queue_at(&e->st, i)->hand);
+        sum += sum_parked_keys(queue_at(&e->st, i)->hand) + sum_schedules(queue_at(&e->st, i));
     return sum;
 }
 

@@ -7,6 +7,7 @@
 #include "engine/delivery/reports/retry_copies.h"
 #include "engine/store/prefetch.h"
 #include "engine/store/read.h"
+#include "engine/store/schedule_records.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -80,8 +81,10 @@ static void decide_oldest(struct engine *e, int64_t now) {
     struct acked_failures *all = e->reports.acked;
     const struct open_failure *f = &all->failures[all->decided_count++ % FAILURES_MAX];
     struct queue *q = queue_by_number(&e->st, f->queue);
-    if (!retry_copies_take(e, &f->identity, f->id, f->failed_at) && q != NULL)
-        health_note_loss(e, q, now, f->failures);
+    if (retry_copies_take(e, &f->identity, f->id, f->failed_at) || q == NULL)
+        return;
+    health_note_loss(e, q, now, f->failures);
+    schedule_note_failure(e, now, f->id, RUN_DEAD);
 }
 
 static void await_retry(struct engine *e, const struct slot *s, int64_t now,

@@ -1,0 +1,171 @@
+/* The views of schedules, and the actions of operators. */
+#include "base/json_member.h"
+#include "base/json_merge.h"
+#include "engine/admin/schedules/scheduler.h"
+#include "engine/schedules.h"
+#include "engine/store/audit.h"
+#include "engine/store/queue_records.h"
+
+#include <stdio.h>
+
+/* -- views ------------------------------------------------------------------------------------- */
+
+static uint64_t cause_of_message(const struct engine_state *st, uint64_t id) {
+    const uint32_t slot = slot_find(st, id);
+    if (slot == 0)
+        return 0;
+    const struct letter *letter = slot_letter(st, slot_at(st, slot));
+    if (letter != NULL && letter->group != 0)
+        return group_at(st, letter->group)->image.key;
+    const struct retry_cause *cause = slot_retry_cause(st, slot_at(st, slot));
+    return cause != NULL ? cause->image.key : 0;
+}
+
+static struct schedule_fault fault_of(const struct engine *e, const struct queue *q,
+                                      const struct schedule *s, int64_t now) {
+    if (s->lacks_zone_since != 0)
+        return (struct schedule_fault){
+            .kind = SCHEDULE_LACKS_ZONE,
+            .name = s->image.name,
+            .zone = member_text(schedules_find(queue_schedules(q), s->image.name), "time_zone"),
+            .since = s->lacks_zone_since};
+    const struct schedule_run *run = runs_broken(&s->image.runs, now);
+    if (run == NULL)
+        return (struct schedule_fault){0};
+    return (struct schedule_fault){.kind = run->state == RUN_FAILING ? SCHEDULE_RUN_FAILS
+                                                                     : SCHEDULE_RUN_DIED,
+                                   .name = s->image.name,
+                                   .since = run->failed_at,
+                                   .message_id = run->id,
+                                   .cause = cause_of_message(&e->st, run->id)};
+}
+
+void engine_schedule_faults(const struct engine *e, int64_t now, struct span queue,
+                            void (*f)(void *ctx, const struct schedule_fault *fault), void *ctx) {
+    const struct queue *q = queue_in_use(&e->st, queue);
+    for (const struct schedule *s = q != NULL ? q->schedules : NULL; s != NULL; s = s->next) {
+        const struct schedule_fault fault = fault_of(e, q, s, now);
+        if (fault.kind != SCHEDULE_WORKS)
+            f(ctx, &fault);
+    }
+}
+
+static struct schedule_view view_of(const struct engine *e, const struct queue *q,
+                                    const struct json *entry, int64_t now) {
+    struct schedule_view v = {.queue = span_of(q->name, q->name_bytes),
+                              .definition = schedule_read(entry)};
+    const struct schedule *s = schedule_by_name(q, v.definition.name);
+    if (s == NULL) { /* its first record has not been written */
+        v.refusal = ERR_DISK_FULL;
+        return v;
+    }
+    const struct calendar calendar = schedule_calendar(e, &v.definition);
+    v.zone = calendar.zone;
+    for (int64_t at = now;
+         v.zone != NULL && !v.definition.is_paused && v.next_count < SCHEDULE_NEXT_TIMES;) {
+        at = cursor_next(&s->image.cursor, &calendar, at);
+        if (at == TIME_NEVER)
+            break;
+        v.next[v.next_count++] = at;
+    }
+    const struct schedule_runs *runs = &s->image.runs;
+    v.latest = runs->count > 0 ? &runs->items[runs->count - 1] : NULL;
+    v.last_finished = runs_last_finished(runs);
+    v.missed = s->image.cursor.missed;
+    v.skipped = s->image.skipped;
+    v.fault = fault_of(e, q, s, now);
+    v.refusal = s->refusal;
+    return v;
+}
+
+enum err engine_schedules(const struct engine *e, int64_t now, struct span queue,
+                          void (*f)(void *ctx, const struct schedule_view *v), void *ctx) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    if (q == NULL)
+        return ERR_NO_QUEUE;
+    const struct json *list = queue_schedules(q);
+    for (size_t i = 0; i < json_count(list); i++) {
+        const struct schedule_view v = view_of(e, q, json_at(list, i), now);
+        f(ctx, &v);
+    }
+    return OK;
+}
+
+static enum err find(const struct engine *e, struct span queue, struct span name,
+                     struct queue **ret_queue, const struct json **ret_entry) {
+    *ret_queue = queue_in_use(&e->st, queue);
+    if (*ret_queue == NULL)
+        return ERR_NO_QUEUE;
+    *ret_entry = schedules_find(queue_schedules(*ret_queue), name);
+    return *ret_entry != NULL ? OK : ERR_NO_POLICY;
+}
+
+enum err engine_schedule(const struct engine *e, int64_t now, struct span queue, struct span name,
+                         struct schedule_view *ret) {
+    struct queue *q;
+    const struct json *entry;
+    const enum err err = find(e, queue, name, &q, &entry);
+    if (err == OK)
+        *ret = view_of(e, q, entry, now);
+    return err;
+}
+
+/* -- actions ----------------------------------------------------------------------------------- */
+
+/* Keeps the order of the members, so that equal policies have equal texts. */
+static void write_extensions(const struct queue *q, struct span name, bool is_paused,
+                             struct buf *out) {
+    buf_add_byte(out, '{');
+    for (size_t i = 0; i < json_count(q->extensions); i++) {
+        const struct json *value = json_member_at(q->extensions, i);
+        json_add_name(json_name_at(q->extensions, i), out);
+        if (value == queue_schedules(q))
+            schedules_write_paused(value, name, is_paused, out);
+        else
+            json_dump(value, out);
+    }
+    buf_add_byte(out, '}');
+}
+
+enum err engine_schedule_pause(struct engine *e, int64_t now, struct span queue, struct span name,
+                               bool is_paused, const struct act *act) {
+    struct queue *q;
+    const struct json *entry;
+    enum err err = find(e, queue, name, &q, &entry);
+    if (err != OK || member_is_true(entry, "paused") == is_paused)
+        return err;
+    struct buf extensions = {.max = SIZE_MAX};
+    write_extensions(q, name, is_paused, &extensions);
+    struct record_queue r = queue_image(q);
+    r.texts.extensions = buf_span(&extensions);
+    char result[SCHEDULE_NAME_MAX + 32];
+    snprintf(result, sizeof result, "schedule %.*s %s", (int)name.n, (const char *)name.p,
+             is_paused ? "paused" : "resumed");
+    err = extensions.n > LIMIT_POLICY_TEXT
+              ? ERR_TOO_LARGE
+              : emit_queue_audited(e, &r, now, AUDIT_QUEUE_CHANGED, act, result);
+    if (err == OK)
+        (void)schedules_follow_policy(e, q, now);
+    buf_release(&extensions);
+    return err;
+}
+
+enum err engine_schedule_run(struct engine *e, int64_t now, struct span queue, struct span name,
+                             const struct act *act) {
+    struct queue *q;
+    const struct json *entry;
+    const enum err err = find(e, queue, name, &q, &entry);
+    if (err != OK)
+        return err;
+    if (!schedules_follow_policy(e, q, now))
+        return ERR_DISK_FULL;
+    const struct schedule_definition d = schedule_read(entry);
+    struct audit_entry audit = entry_about(q, now, AUDIT_SCHEDULE_RUN, e->st.next_id, act, "");
+    audit.scope = name;
+    struct run_request run = {.definition = &d,
+                              .due_at = now,
+                              .progress = schedule_by_name(q, name)->image,
+                              .audit = &audit};
+    return schedule_must_skip(e, &d, &run.progress.runs) ? ERR_WRONG_STATE
+                                                         : schedule_enqueue(e, q, now, &run);
+}
