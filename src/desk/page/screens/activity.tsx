@@ -20,6 +20,7 @@ const ACTIONS: Partial<Record<Schema['AuditAction'], [string, string?]>> = {
   undiscard: ['Discard undone'],
   cancel: ['Message cancelled', 'letter'],
   hurry: ['Message delivered early', 'letter'],
+  schedule_run: ['Schedule run by hand', 'letter'],
   import: ['Dead letters imported'],
   group: ['Cause updated', 'cause'],
   job_created: ['Job started', 'job'],

@@ -11,6 +11,7 @@ import { DeadLetterRoute, PolicyCard, loadPolicy } from '../components/policy';
 import { HEALTH_TONES, QueueBadge, causesHref, isBreakerOpen, isUnhealthy, slowdownSentence } from '../components/queues';
 import { NextAttempt } from '../components/message';
 import { ObjectivesCard } from '../components/objectives';
+import { SchedulesCard } from '../components/schedules';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager, Table, Tabs } from '../components/table';
 import { AlertsDialog } from '../dialogs/alerts';
@@ -26,6 +27,7 @@ import {
   SendDialog,
   UnparkDialog,
 } from '../dialogs/queue';
+import { PauseScheduleDialog, RunScheduleDialog } from '../dialogs/schedules';
 import { SettingsDialog } from '../dialogs/settings';
 import { toFilter } from '../lib/filter';
 import { bytes, count, number, sentence } from '../lib/format';
@@ -63,7 +65,8 @@ async function load({ id, query: { show = '', q, after, range } }: Route, task: 
     optional(get('/doctor', params)),
     onlyCollects(id),
   ]);
-  return { queue, policy, tab, page, history, isCollecting, parkedKeys: parked?.keys ?? [], findings: doctor?.findings ?? [] };
+  const schedules = queue.policy.schedules?.length ? (await get('/queues/{queue}/schedules', params)).schedules : [];
+  return { queue, policy, schedules, tab, page, history, isCollecting, parkedKeys: parked?.keys ?? [], findings: doctor?.findings ?? [] };
 }
 
 type Data = Loaded<typeof load>;
@@ -103,9 +106,10 @@ function Summary({ queue }: { queue: Queue }) {
   );
 }
 
-function actionsOf({ queue, parkedKeys, isCollecting }: Data, id?: string): (Action | false)[] {
+function actionsOf({ queue, parkedKeys, schedules, isCollecting }: Data, id?: string): (Action | false)[] {
   const name = queue.queue;
   const parked = parkedKeys.find(({ key }) => key === id);
+  const schedule = schedules.find((candidate) => candidate.name === id);
   return [
     isBreakerOpen(queue) &&
       !queue.paused && { name: 'close', label: 'Close the breaker', primary: true, dialog: <CloseBreakerDialog queue={name} /> },
@@ -132,6 +136,8 @@ function actionsOf({ queue, parkedKeys, isCollecting }: Data, id?: string): (Act
     { name: 'cancel', dialog: <CancelMessageDialog queue={name} id={id} /> },
     { name: 'hurry', dialog: <DeliverNowDialog queue={name} id={id} /> },
     { name: 'unpark', dialog: parked && <UnparkDialog queue={name} parked={parked} /> },
+    { name: 'run-schedule', dialog: schedule && <RunScheduleDialog {...schedule} /> },
+    { name: 'pause-schedule', dialog: schedule && <PauseScheduleDialog {...schedule} /> },
   ];
 }
 
@@ -221,7 +227,7 @@ const ParkedKeys = ({ keys }: Schema['ParkedKeys']) => (
 );
 
 function View(data: Data) {
-  const { queue, policy, history, parkedKeys, findings } = data;
+  const { queue, policy, history, parkedKeys, schedules, findings } = data;
   const { counts } = queue;
   return (
     <>
@@ -257,6 +263,7 @@ function View(data: Data) {
         </Stats>
       </Card>
       {queue.objectives && !queue.deleted_at && <ObjectivesCard {...queue.objectives} />}
+      {schedules.length > 0 && <SchedulesCard schedules={schedules} />}
       {parkedKeys.length > 0 && <ParkedKeys keys={parkedKeys} />}
       {history && <History {...history} />}
       <Messages {...data} />
