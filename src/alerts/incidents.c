@@ -321,6 +321,8 @@ void incidents_open_unhealthy(struct watch *w, size_t i, const struct health *he
     struct news_search s = {.search = {.watch = w, .alert = i, .all = all, .now = now}};
     join_consequences(w, i, health, now);
     const size_t known = parts_of(w, i).count;
+    if (known >= PARTS_PER_ALERT_MAX)
+        return;
     const struct group_query query = {.queue = watch_name(w),
                                       .order = GROUPS_BY_FAILING,
                                       .with_empty = true, /* a redrive may have taken its letters */
@@ -339,7 +341,7 @@ void incidents_open_unhealthy(struct watch *w, size_t i, const struct health *he
     engine_schedule_faults(all.engine, now, watch_name(w), add_schedule, &s);
     if (known + s.count == 0)
         add_if_new(&s, PART_UNEXPLAINED, 0, true);
-    if (s.count == 0 || known >= PARTS_PER_ALERT_MAX || (known > 0 && !s.has_failing))
+    if (s.count == 0 || (known > 0 && !s.has_failing))
         return;
     struct incident part = *add_part(w, i, s.parts[0], all, now);
     for (size_t k = 1; k < s.count && known + k < PARTS_PER_ALERT_MAX; k++) {
@@ -500,44 +502,56 @@ static bool persists(struct watch *w, size_t i, const struct queue_view *q, stru
     return holds || awaits_evidence(part, e, q, now);
 }
 
+/* The view of a queue visits all its causes, so the parts of its incidents share one until a part ends. */
+struct shared_view {
+    bool is_current;
+    struct queue_view queue;
+};
+
 /* Returns true if the incident has ended. */
 static bool review(struct watch *w, struct incident *incident, struct incident_context all,
-                   struct stopped_jobs *stopped, int64_t now) {
+                   struct stopped_jobs *stopped, struct shared_view *view, int64_t now) {
     const int i = alert_list_find(w->alerts, incident->kind, incident->receiver);
-    struct queue_view q;
-    if (i < 0 || engine_queue(all.engine, watch_name(w), &q) != OK) {
+    const struct queue_view *q = &view->queue;
+    if (!view->is_current)
+        view->is_current = engine_queue(all.engine, watch_name(w), &view->queue) == OK;
+    if (i < 0 || !view->is_current) {
         log_warn("the alert of the incident nixie-%016" PRIx64
                  " is gone: if it is open in PagerDuty, resolve it there",
                  incident->id);
         return true;
     }
-    if (persists(w, (size_t)i, &q, incident, all.engine, stopped, now))
+    if (persists(w, (size_t)i, q, incident, all.engine, stopped, now))
         incident->clear_since = 0;
     else if (incident->clear_since == 0)
         incident->clear_since = now;
-    if (incident->clear_since == 0 || now - incident->clear_since < CLEAR_MS ||
-        post_resolution(w, &w->alerts->items[i], incident, all, now) != OK ||
-        post_recovery(w, (size_t)i, &q, incident, all, now) != OK)
+    if (incident->clear_since == 0 || now - incident->clear_since < CLEAR_MS)
+        return false;
+    view->is_current = false;
+    if (post_resolution(w, &w->alerts->items[i], incident, all, now) != OK ||
+        post_recovery(w, (size_t)i, q, incident, all, now) != OK)
         return false;
     if (!alert_is_about_causes(incident->kind) && !incident->is_approval) {
         w->told[i].at = 0; /* a recurrence must not wait for the repeat interval */
-        w->told[i].opened = q.breaker_opened; /* failed probes belong to this incident */
+        w->told[i].opened = q->breaker_opened; /* failed probes belong to this incident */
     }
     return true;
 }
 
 void incidents_review(struct watch *w, struct incident_context all, struct stopped_jobs *stopped,
                       int64_t now) {
+    struct shared_view view = {0};
     for (size_t k = w->state.count; k-- > 0;) {
-        if (review(w, &w->state.incidents[k], all, stopped, now))
+        if (review(w, &w->state.incidents[k], all, stopped, &view, now))
             alert_state_remove(&w->state, k);
     }
 }
 
 void incidents_review_unhealthy(struct watch *w, struct incident_context all, int64_t now) {
+    struct shared_view view = {0};
     for (size_t k = w->state.count; k-- > 0;) {
         if (w->state.incidents[k].kind == ALERT_UNHEALTHY &&
-            review(w, &w->state.incidents[k], all, NULL, now))
+            review(w, &w->state.incidents[k], all, NULL, &view, now))
             alert_state_remove(&w->state, k);
     }
 }

@@ -201,6 +201,7 @@ core_sources += files(
   'state/destinations.c',
   'state/engine_record.c',
   'state/fan_outs.c',
+  'state/group_index.c',
   'state/group_letters.c',
   'state/group_table.c',
   'state/job_sending.c',

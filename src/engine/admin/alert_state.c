@@ -107,11 +107,10 @@ uint64_t engine_cause_event_count(const struct engine *e) {
 
 void engine_cause_events(const struct engine *e, int64_t since,
                          void (*f)(void *ctx, struct span queue, int64_t at), void *ctx) {
-    for (const struct group *g = NULL; (g = group_next_in(&e->st, NULL, g));) {
+    for (const struct group *g = NULL; (g = group_next_event(&e->st, since, g));) {
         const struct record_group *r = &g->image;
-        const int64_t seen_at = MAX(r->first_seen, r->regressed_at);
-        const int64_t at = r->announce_at == TIME_NEVER ? seen_at : MAX(seen_at, r->announce_at);
-        if (at < since)
+        const int64_t at = group_event_at(g);
+        if (!group_is_in(&e->st, g, NULL))
             continue;
         f(ctx, group_owner(&e->st, g), at);
         for (const struct group *part = NULL; (part = cause_next_in(&e->st, r->key, NULL, part));) {

@@ -6,19 +6,6 @@ static struct span name_of(const struct queue *q) {
     return span_of(q->name, q->name_bytes);
 }
 
-static uint64_t source_hash(void *ctx, uint32_t i) {
-    const struct engine_state *st = ctx;
-    return hash64(group_at(st, i)->image.source, st->hash_seed);
-}
-
-static uint32_t *source_link(void *ctx, uint32_t i) {
-    return &group_at(ctx, i)->next_by_source;
-}
-
-void causes_init(struct engine_state *st) {
-    hash_index_init(&st->groups_by_source, st, source_hash, source_link);
-}
-
 struct span group_owner(const struct engine_state *st, const struct group *g) {
     return g->image.source.n > 0 ? g->image.source : name_of(queue_at(st, g->queue));
 }
@@ -40,16 +27,16 @@ const struct group *group_next_in(const struct engine_state *st, const struct qu
                                   const struct group *previous) {
     if (!scope)
         return next_of_all(st, previous ? previous->place : 0);
-    uint32_t i;
-    if (previous && previous->queue != scope->place)
-        i = previous->next_by_source;
-    else if ((i = previous ? previous->next_of_queue : scope->first_group))
-        return group_at(st, i);
-    else
-        i = hash_index_first(&st->groups_by_source, hash64(name_of(scope), st->hash_seed));
-    for (; i; i = group_at(st, i)->next_by_source)
-        if (group_at(st, i)->queue != scope->place && group_is_in(st, group_at(st, i), scope))
+    const struct group *g = previous;
+    if (!previous || previous->queue == scope->place) {
+        const uint32_t i = previous ? previous->next_of_queue : scope->first_group;
+        if (i)
             return group_at(st, i);
+        g = NULL;
+    }
+    while ((g = group_next_of_source(st, name_of(scope), g)))
+        if (g->queue != scope->place && group_is_in(st, g, scope))
+            return g;
     return NULL;
 }
 
@@ -89,10 +76,8 @@ bool cause_is_empty(const struct engine_state *st, uint64_t key) {
 }
 
 uint64_t queue_letter_count(const struct engine_state *st, const struct queue *q) {
-    uint64_t count = 0;
-    for (const struct group *g = NULL; (g = group_next_in(st, q, g));)
-        count += queue_at(st, g->queue)->deleted_at ? g->dead.count : g->count;
-    return count;
+    return q->count[STATE_DEAD] + (q->deleted_at ? 0 : q->moved_letters) +
+           group_letters_of_source(st, name_of(q));
 }
 
 struct span slot_source(const struct engine_state *st, const struct slot *s) {

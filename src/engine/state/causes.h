@@ -12,8 +12,6 @@ struct group;
 struct queue;
 struct slot;
 
-void causes_init(struct engine_state *st);
-
 /* Name of the queue that owns the group's letters. That queue may no longer exist. */
 struct span group_owner(const struct engine_state *st, const struct group *g);
 /* True if `scope` owns or stores the group's letters, or is NULL. */

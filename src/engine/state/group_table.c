@@ -106,9 +106,6 @@ void group_keep_texts(struct record_group *r, char **memory) {
 void apply_group(struct engine_state *st, const struct record_group *r, uint64_t position,
                  size_t bytes) {
     struct group *g = group_of_record(st, r->group, queue_of_record(st, r->queue));
-    bool is_new_source = !span_equal(g->image.source, r->source);
-    if (is_new_source && g->image.source.n > 0)
-        hash_index_remove(&st->groups_by_source, g->place);
     if (r->moved_in_seq >= st->next_dead_seq)
         st->next_dead_seq = r->moved_in_seq + 1;
     st->cause_events += g->position == 0 || r->regressed_at != g->image.regressed_at ||
@@ -118,12 +115,11 @@ void apply_group(struct engine_state *st, const struct record_group *r, uint64_t
     group_keep_texts(&g->image, &g->texts);
     if (g->position == 0)
         hash_index_add(&st->groups_by_key, g->place);
-    if (is_new_source && r->source.n > 0)
-        hash_index_add(&st->groups_by_source, g->place);
     bool follows_its_letters = g->position == 0 && !group_is_empty(g); /* during recovery */
     st->live_bytes += bytes - g->image_bytes;
     g->position = position;
     g->image_bytes = bytes;
+    group_index_update(st, g);
     if (follows_its_letters && r->source.n == 0)
         key_holds_update(st);
 }
@@ -142,11 +138,10 @@ bool group_is_empty(const struct group *g) {
 }
 
 void group_remove(struct engine_state *st, struct group *g) {
+    group_index_remove(st, g);
     unlink_from_queue(st, g);
     if (g->position)
         hash_index_remove(&st->groups_by_key, g->place);
-    if (g->image.source.n > 0)
-        hash_index_remove(&st->groups_by_source, g->place);
     hash_index_remove(&st->groups_by_number, g->place);
     st->live_bytes -= g->image_bytes;
     st->live_groups--;
@@ -198,6 +193,12 @@ void group_count_death(struct record_group *r, int64_t at, uint8_t version) {
         r->minutes[minute % GROUP_MINUTES]++;
     if (ring_move(r->hours, GROUP_HOURS, &r->hour_at, hour))
         r->hours[hour % GROUP_HOURS]++;
+}
+
+void group_count_letter(struct engine_state *st, struct queue *q, const struct letter_image *m) {
+    struct group *g = group_of_record(st, m->group, q);
+    group_count_death(&g->image, m->died_at, m->version);
+    group_index_update_times(st, g);
 }
 
 void group_count_version(struct group *g, uint8_t id, bool is_letter, int delta) {
@@ -254,6 +255,7 @@ void group_window(const struct group *g, int64_t now, uint64_t *ret_hour, uint64
 }
 
 void groups_release(struct engine_state *st) {
+    group_index_release(st);
     for (uint32_t i = 1; i <= st->group_count; i++)
         if (st->groups[i]) {
             free(st->groups[i]->texts);
@@ -262,5 +264,4 @@ void groups_release(struct engine_state *st) {
         }
     free(st->groups);
     free(st->free_groups);
-    hash_index_release(&st->groups_by_source);
 }

@@ -5,6 +5,7 @@
 
 struct engine_state;
 struct group;
+struct letter_image;
 struct queue;
 struct record_group;
 
@@ -18,6 +19,8 @@ struct group *group_of_record(struct engine_state *st, uint32_t number, struct q
 void group_keep_texts(struct record_group *r, char **memory);
 /* One more death at that time, and one less. */
 void group_count_death(struct record_group *r, int64_t at, uint8_t version);
+/* Counts a message that has died, or has arrived as a letter, in its group. */
+void group_count_letter(struct engine_state *st, struct queue *q, const struct letter_image *m);
 /* Adds `delta` messages to the counts of a version id, which may be VERSION_NONE. */
 void group_count_version(struct group *g, uint8_t id, bool is_letter, int delta);
 struct version_use group_version_use(const struct group *g, uint8_t id);

@@ -143,6 +143,8 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
         g->open++;
         g->in_flight += s->state == STATE_PROCESSING && l->dead_seq;
     }
+    if (g)
+        group_index_update_counts(st, g);
 }
 
 static void leave_group(struct engine_state *st, struct queue *q, const struct slot *s) {
@@ -174,6 +176,8 @@ static void leave_group(struct engine_state *st, struct queue *q, const struct s
         g->open--;
         g->in_flight -= s->state == STATE_PROCESSING && l->dead_seq;
     }
+    if (g)
+        group_index_update_counts(st, g);
     if (g && group_is_empty(g)) {
         st->emptied_groups++;
         g->emptied_seq = st->next_dead_seq;

@@ -122,7 +122,6 @@ void state_init(struct engine_state *st, uint64_t seed) {
     renumbered_init(&st->renumbered, seed);
     payload_table_init(&st->payloads);
     report_table_init(&st->reports);
-    causes_init(st);
     fan_outs_init(st);
     topology_init(st);
 }
@@ -343,6 +342,8 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
         }
     }
     queue_index_copies(st, q, !r->deleted_at && !r->dropping);
+    const bool affects_groups =
+        !q->name || q->deleted_at != r->deleted_at || q->dropping != r->dropping;
     q->deleted_at = r->deleted_at;
     bool was_dropping = q->dropping;
     q->dropping = r->dropping;
@@ -350,6 +351,8 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
         queue_set_name(st, q, r->name);
     else if (r->dropping && !was_dropping)
         queue_lose_name(st, q);
+    if (affects_groups)
+        group_index_update_queue(st, q);
     if (orders_anew || (q->dropping && (q->first_group || queue_undead(q) > 0 ||
                                         q->effective.base.order == ORDER_PARK)))
         key_holds_update(st);
@@ -474,11 +477,6 @@ static void forget_story(struct engine_state *st, struct extra *x) {
     x->has_story = false;
 }
 
-/* It came as a letter, or died on its way in. */
-static void count_letter(struct engine_state *st, struct queue *q, const struct letter_image *m) {
-    group_count_death(&group_of_record(st, m->group, q)->image, m->died_at, m->version);
-}
-
 /* What a message's image counts in ledgers. */
 static void count_message(struct engine_state *st, struct queue *q,
                           const struct record_message *r) {
@@ -489,17 +487,17 @@ static void count_message(struct engine_state *st, struct queue *q,
         if (r->image.state == STATE_DEAD) /* there was no room for it in its queue */
             count_death(st, q, &r->image);
         if (r->image.letter.group)
-            count_letter(st, q, &r->image.letter);
+            group_count_letter(st, q, &r->image.letter);
         break;
     case MESSAGE_IMPORTED:
         q->ledger.moved_in++;
-        count_letter(st, q, &r->image.letter);
+        group_count_letter(st, q, &r->image.letter);
         break;
     case MESSAGE_MOVED:
         queue_of_record(st, r->moved_from)->ledger.moved_out++;
         q->ledger.moved_in++;
         if (r->image.letter.group)
-            count_letter(st, q, &r->image.letter);
+            group_count_letter(st, q, &r->image.letter);
         break;
     case MESSAGE_CARRIED:
         break;
@@ -607,8 +605,7 @@ void apply_state(struct engine_state *st, const struct record_state *r, uint64_t
         schedules_follow_state(st, r);
     note_dead_seq(st, &r->image.letter);
     if (is_death(r))
-        group_count_death(&group_of_record(st, r->image.letter.group, q)->image,
-                          r->image.letter.died_at, r->image.letter.version);
+        group_count_letter(st, q, &r->image.letter);
     uint32_t i = slot_find(st, r->id);
     if (!i) {
         st->orphans++;

@@ -33,6 +33,7 @@
 #include "engine/state/engine_record.h"
 #include "engine/state/fan_outs.h"
 #include "engine/state/footprint.h"
+#include "engine/state/group_index.h"
 #include "engine/state/group_letters.h"
 #include "engine/state/group_table.h"
 #include "engine/state/guard_stats.h"
@@ -250,8 +251,9 @@ struct group {
     struct letter_set dead, moved; /* together `count` */
     uint64_t position;
     size_t image_bytes;
-    uint32_t next_by_number, next_by_key, next_by_source;
+    uint32_t next_by_number, next_by_key;
     uint32_t next_of_queue, previous_of_queue; /* places */
+    struct group_links links;
 };
 
 /* engine/redrive/jobs/trial.h. Zeros are the initial state. */
@@ -505,7 +507,8 @@ struct engine_state {
     uint64_t cause_events;    /* see engine_cause_event_count */
     uint32_t *free_groups;
     uint32_t free_group_count, free_group_cap;
-    struct hash_index groups_by_number, groups_by_key, groups_by_source;
+    struct hash_index groups_by_number, groups_by_key;
+    struct group_index group_index;
     struct retry_causes retries;
 
     struct line_place **line_place_pages;

@@ -120,7 +120,7 @@ static bool verify_groups(const struct engine *e, const struct recount *r,
             !verify_expiry(&e->st, g, c))
             return false;
     }
-    return true;
+    return group_index_is_consistent(&e->st) || complain(c, "the index of groups is wrong");
 }
 
 /* Those of its groups are those of the queue. */

@@ -153,12 +153,9 @@ static size_t find_twins(const struct engine_state *st, const struct group_view 
     const bool is_empty = cause_is_empty(st, v->key);
     size_t n = 0;
     for (const struct group *g = NULL;
-         scope && n <= TWINS_MAX && (g = group_next_in(st, scope, g));) {
+         scope && n <= TWINS_MAX && (g = group_next_titled(st, scope, v->title, v->culprit, g));) {
         const struct record_group *r = &g->image;
-        if (r->key == v->key || !span_equal(r->title, v->title) ||
-            !span_equal(r->culprit, v->culprit))
-            continue;
-        if (g == cause_next_in(st, r->key, scope, NULL) &&
+        if (r->key != v->key && g == cause_next_in(st, r->key, scope, NULL) &&
             (is_empty || !cause_is_empty(st, r->key)))
             ret[n++] = cause_primary(st, r->key);
     }

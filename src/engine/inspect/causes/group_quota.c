@@ -15,18 +15,10 @@ static uint32_t share_of(const struct engine_state *st, const struct queue *stor
 static uint32_t find_evictable(struct engine *e, uint32_t share_min, uint64_t kept) {
     if (e->emptied_seen == e->st.emptied_groups && share_min >= e->emptied_seen_share)
         return 0;
-    const struct group *oldest = NULL;
-    for (uint32_t i = 1; i <= e->st.group_count; i++) {
-        const struct group *g = e->st.groups[i];
-        if (!g || !group_is_empty(g) || group_must_stay(&e->st, g) || g->image.key == kept ||
-            !cause_is_empty(&e->st, g->image.key))
-            continue;
-        if ((!oldest || g->image.last_seen < oldest->image.last_seen) &&
-            share_of(&e->st, queue_at(&e->st, g->queue), g->image.source) >= share_min)
-            oldest = g;
-    }
-    if (oldest)
-        return oldest->number;
+    for (const struct group *g = NULL; (g = group_next_empty(&e->st, g)) != NULL;)
+        if (share_of(&e->st, queue_at(&e->st, g->queue), g->image.source) >= share_min &&
+            g->image.key != kept && !group_must_stay(&e->st, g))
+            return g->number;
     e->emptied_seen = e->st.emptied_groups;
     e->emptied_seen_share = share_min;
     return 0;

@@ -413,6 +413,9 @@ static bool is_permitted(const struct listing *l, struct cause c, const struct g
 
 static void consider(struct listing *l, uint64_t key) {
     const struct group_query *query = l->query;
+    if (!query->with_empty && cause_is_empty(&l->engine->st, key) &&
+        retry_cause_by_key(&l->engine->st, key) == NULL)
+        return;
     struct cause c = find_cause(l->engine, key, l->now);
     /* A dead-letter queue does not show the failures of its sources. */
     if (!query->with_retrying || !is_active(c) ||
