@@ -194,6 +194,7 @@ core_sources += files(
   'redrive/unwrap.c',
   'state/archive_coverage.c',
   'state/audit_table.c',
+  'state/binding_index.c',
   'state/binding_order.c',
   'state/by_name.c',
   'state/causes.c',

@@ -280,7 +280,8 @@ static void unlink_from_source(struct engine_state *st, const struct binding *b)
     x->from--;
 }
 
-static void binding_destroy(struct binding *b) {
+static void binding_destroy(struct engine_state *st, struct binding *b) {
+    binding_index_remove(st, b);
     free(b->texts);
     json_free(b->wanted);
     predicate_free(b->filter);
@@ -305,7 +306,7 @@ static void binding_remove(struct engine_state *st, uint32_t place) {
     t->bindings[place] = NULL;
     t->free_bindings[t->free_binding_count++] = place;
     t->live_bindings--;
-    binding_destroy(b);
+    binding_destroy(st, b);
 }
 
 void apply_binding(struct engine_state *st, const struct record_binding *r, uint64_t position,
@@ -355,6 +356,7 @@ void apply_binding(struct engine_state *st, const struct record_binding *r, uint
     link_to_source(st, place);
     binding_order_add(st, place);
     index_by_key(st, place);
+    binding_index_add(st, b);
     if (b->to_exchange)
         exchange_at(st, b->to)->to++;
 }
@@ -565,8 +567,10 @@ void apply_exchange(struct engine_state *st, const struct record_exchange *r, ui
     x->idempotency_window_ms = topic_idempotency_window_ms(x->image.arguments);
     x->intake = topic_intake_of(x->image.arguments);
     exchange_take_settings(st, x);
-    for (uint32_t i = is_new ? x->first : 0; i; i = binding_at(st, i)->next)
+    for (uint32_t i = is_new ? x->first : 0; i; i = binding_at(st, i)->next) {
         index_by_key(st, i);
+        binding_index_add(st, binding_at(st, i));
+    }
 }
 
 static void exchange_destroy(struct exchange *x) {
@@ -599,7 +603,7 @@ void topology_release(struct engine_state *st) {
     topic_key_table_release(&t->keys);
     for (uint32_t i = 1; i <= t->binding_count; i++)
         if (t->bindings[i])
-            binding_destroy(t->bindings[i]);
+            binding_destroy(st, t->bindings[i]);
     for (uint32_t i = 1; i <= t->exchange_count; i++)
         if (t->exchanges[i])
             exchange_destroy(t->exchanges[i]);
@@ -611,6 +615,7 @@ void topology_release(struct engine_state *st) {
     hash_index_release(&t->bindings_by_key);
     hash_index_release(&t->bindings_by_identity);
     hash_index_release(&t->bindings_by_destination);
+    hash_table_release(&t->index.nodes);
     free(t->exchanges);
     free(t->free_exchanges);
     free(t->bindings);

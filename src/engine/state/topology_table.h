@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/hash_index.h"
+#include "engine/state/binding_index.h"
 #include "engine/state/topic_key_table.h"
 #include "log/record.h"
 #include "model/expression.h"
@@ -43,9 +44,10 @@ struct binding {
     uint32_t image_bytes;
     uint64_t position;
     char *texts;
-    struct json *wanted;         /* the arguments, parsed when first asked for */
-    struct predicate *filter;    /* compiled from the arguments, or NULL */
-    struct routing_rules *rules; /* the same */
+    struct json *wanted;           /* the arguments, parsed when first asked for */
+    struct predicate *filter;      /* compiled from the arguments, or NULL */
+    struct routing_rules *rules;   /* the same */
+    struct binding_entry *entries; /* in the index, or NULL */
     uint32_t next, previous;
     uint32_t left, right, next_to_archive; /* binding_order.h */
     uint32_t next_by_number, next_by_key, next_by_identity, next_by_destination;
@@ -92,6 +94,7 @@ struct topology {
     /* by key: of direct exchanges only */
     struct hash_index bindings_by_number, bindings_by_key, bindings_by_identity,
         bindings_by_destination;
+    struct binding_index index;
     struct expression_memory expression_memory;
     struct pattern **patterns;
     uint32_t pattern_count, pattern_cap;

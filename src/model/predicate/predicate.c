@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "model/metadata/envelope.h"
+#include "model/predicate/equalities.h"
 #include "model/predicate/operators.h"
 
 #include <assert.h>
@@ -134,19 +135,23 @@ static struct value new_id(struct evaluation *ev) {
     return value_string(evaluation_keep(ev, &text));
 }
 
-static struct value evaluate_leaf(const struct predicate *p, const struct node *n,
-                                  struct evaluation *ev) {
+static struct value literal_value(const struct predicate *p, const struct node *n) {
     if (n->op == PREDICATE_STRING)
         return value_string(text_of(p, n));
+    if (n->type == VALUE_DOUBLE)
+        return (struct value){.type = n->type, .real = n->real};
+    return (struct value){.type = n->type, .integer = n->integer, .bytes = text_of(p, n)};
+}
+
+static struct value evaluate_leaf(const struct predicate *p, const struct node *n,
+                                  struct evaluation *ev) {
     if (n->op == PREDICATE_HEADER_EXISTS)
         return value_boolean(header_text(ev, text_of(p, n), false).type != VALUE_NULL);
     if (n->op == PREDICATE_HEADER_TEXT)
         return header_text(ev, text_of(p, n), true);
     if (n->op == PREDICATE_NEW_ID)
         return new_id(ev);
-    if (n->type == VALUE_DOUBLE)
-        return (struct value){.type = n->type, .real = n->real};
-    return (struct value){.type = n->type, .integer = n->integer, .bytes = text_of(p, n)};
+    return literal_value(p, n);
 }
 
 static bool find_property(struct evaluation *ev, struct value name, struct value *ret) {
@@ -249,4 +254,87 @@ bool predicate_matches(const struct predicate *p, const struct predicate_input *
     const char *error;
     uint64_t steps = 0;
     return predicate_test(p, input, &steps, &error);
+}
+
+/* -- required equalities ----------------------------------------------------------------------- */
+
+/* Values that compare as equal have the same hash. */
+static uint64_t value_hash(struct value v, uint64_t seed) {
+    if (v.type == VALUE_STRING)
+        return hash64(v.bytes, seed);
+    const double number = value_is_number(v) ? value_real(v) + 0.0 : 0.0; /* -0 becomes 0 */
+    return hash64(span_of(&number, sizeof number), seed);
+}
+
+static bool is_literal(const struct node *n) {
+    return n->op == PREDICATE_STRING || n->op == PREDICATE_CONSTANT;
+}
+
+/* A run-time error sends a copy to the subscription, so such a predicate must always be evaluated. */
+static bool may_fail(const struct predicate *p) {
+    enum { NODES_MAX = 64, LOOKUPS_MAX = 6 }; /* too few to reach PREDICATE_STEPS_MAX */
+    unsigned lookups = 0;
+    for (const struct node *n = p->nodes; n < p->nodes + p->count; n++) {
+        if ((n->op >= PREDICATE_ADD && n->op <= PREDICATE_REMAINDER) || n->op == PREDICATE_LIKE)
+            return true;
+        if (n->op != PREDICATE_PROPERTY && n->op != PREDICATE_HAS_PROPERTY)
+            continue;
+        const struct node *name = &p->nodes[n->left];
+        if (!is_literal(name) || literal_value(p, name).type != VALUE_STRING)
+            return true;
+        lookups++;
+    }
+    return p->count > NODES_MAX || lookups > LOOKUPS_MAX;
+}
+
+static void add_equality(const struct predicate *p, const struct node *variable,
+                         const struct node *literal, uint64_t seed, struct equalities *all) {
+    struct predicate_operand operand = {.op = variable->op};
+    if (!is_literal(literal) || all->count == EQUALITIES_MAX)
+        return;
+    if (variable->op == PREDICATE_HEADER_TEXT)
+        operand.name = text_of(p, variable);
+    else if (variable->op == PREDICATE_PROPERTY)
+        operand.name = text_of(p, &p->nodes[variable->left]);
+    else if (variable->op == PREDICATE_FIELD)
+        operand.field = (enum message_field)p->nodes[variable->left].integer;
+    else
+        return;
+    all->items[all->count++] =
+        (struct equality){operand, value_hash(literal_value(p, literal), seed)};
+}
+
+static void find_equalities(const struct predicate *p, const struct node *n, uint64_t seed,
+                            struct equalities *all) {
+    const struct node *a = &p->nodes[n->left], *b = &p->nodes[n->right];
+    if (n->op == PREDICATE_AND || n->op == PREDICATE_IS_TRUE)
+        find_equalities(p, a, seed, all);
+    if (n->op == PREDICATE_AND)
+        find_equalities(p, b, seed, all);
+    if (n->op == PREDICATE_EQUAL) {
+        add_equality(p, a, b, seed, all);
+        add_equality(p, b, a, seed, all);
+    }
+}
+
+struct equalities predicate_equalities(const struct predicate *p, uint64_t seed) {
+    struct equalities all = {0};
+    if (!may_fail(p))
+        find_equalities(p, &p->nodes[p->count - 1], seed, &all);
+    return all;
+}
+
+uint64_t predicate_operand_hash(const struct predicate_operand *operand,
+                                const struct predicate_input *input, uint64_t seed) {
+    struct evaluation ev = {.input = input};
+    struct value v = value_unknown();
+    if (operand->op == PREDICATE_HEADER_TEXT)
+        v = header_text(&ev, operand->name, true);
+    else if (operand->op == PREDICATE_FIELD)
+        v = input->message->fields[operand->field];
+    else
+        (void)find_property(&ev, value_string(operand->name), &v);
+    const uint64_t hash = value_hash(v, seed);
+    evaluation_release(&ev);
+    return hash;
 }

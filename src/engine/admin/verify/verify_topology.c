@@ -106,6 +106,8 @@ bool verify_topology(const struct engine *e, const struct complaint *c) {
             return false;
         bindings += t->bindings[i] != NULL;
     }
+    if (!binding_index_is_consistent(&e->st))
+        return complain(c, "the index of bindings is wrong");
     return (exchanges == t->live_exchanges && bindings == t->live_bindings) ||
            complain(c, "exchanges or bindings are counted wrong");
 }

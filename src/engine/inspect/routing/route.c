@@ -6,6 +6,7 @@
 #include "engine/topology.h"
 #include "model/metadata/envelope.h"
 #include "model/predicate/binding_filter.h"
+#include "model/predicate/equalities.h"
 #include "model/rabbitmq/stream_probe.h"
 #include "model/scope.h"
 
@@ -16,6 +17,7 @@ void routes_release(struct routes *r) {
     free(r->queues);
     free(r->exchanges);
     free(r->rule_copies);
+    binding_candidates_release(&r->candidates);
     buf_release(&r->header_list);
     buf_release(&r->attributes);
     buf_release(&r->name);
@@ -23,21 +25,13 @@ void routes_release(struct routes *r) {
 
 /* -- topics: words between dots; * is one word, # any number of them --------------------------- */
 
-/* The word at `at` of s; *ret_next is where the next one begins, s.n + 1 behind the last. */
-static struct span word_at(struct span s, size_t at, size_t *ret_next) {
-    const uint8_t *dot = at < s.n ? memchr(s.p + at, '.', s.n - at) : NULL;
-    size_t end = dot ? (size_t)(dot - s.p) : s.n;
-    *ret_next = end + 1;
-    return span_of(s.p + at, end - at);
-}
-
 bool topic_matches(struct span pattern, struct span key) {
     /* An empty text has no words. */
     size_t p = pattern.n ? 0 : 1, k = key.n ? 0 : 1, p_next, k_next;
     size_t back_p = SIZE_MAX, back_k = 0; /* behind the last #, and what it has taken so far */
     while (k <= key.n) {
-        struct span word = word_at(key, k, &k_next);
-        struct span wanted = p <= pattern.n ? word_at(pattern, p, &p_next) : (struct span){0};
+        struct span word = topic_word_at(key, k, &k_next);
+        struct span wanted = p <= pattern.n ? topic_word_at(pattern, p, &p_next) : (struct span){0};
         if (p <= pattern.n && span_equal_str(wanted, "#")) {
             p = back_p = p_next;
             back_k = k;
@@ -45,14 +39,14 @@ bool topic_matches(struct span pattern, struct span key) {
             p = p_next;
             k = k_next;
         } else if (back_p != SIZE_MAX) {
-            (void)word_at(key, back_k, &k_next);
+            (void)topic_word_at(key, back_k, &k_next);
             p = back_p;
             k = back_k = k_next;
         } else {
             return false;
         }
     }
-    while (p <= pattern.n && span_equal_str(word_at(pattern, p, &p_next), "#"))
+    while (p <= pattern.n && span_equal_str(topic_word_at(pattern, p, &p_next), "#"))
         p = p_next;
     return p > pattern.n;
 }
@@ -152,16 +146,25 @@ static void add_rule_copy(struct routes *r, const struct rule_copy *c) {
     r->rule_copies[r->rule_copy_count++] = *c;
 }
 
-/* Returns whether the unchanged message passes. `q` gets the further copies; without it, actions and errors are ignored. */
-static bool apply_rules(struct routes *r, const struct routing_rules *rules, struct queue *q,
-                        const struct message_keys *m) {
+static struct predicate_input filter_input(struct routes *r, const struct message_keys *m) {
+    return (struct predicate_input){
+        .headers = headers_of(r, m), .deaths = m->deaths, .attributes = attributes_of(r, m)};
+}
+
+static struct predicate_input rule_input(struct routes *r, const struct message_keys *m) {
     if (!r->has_fields)
         rule_message_read(m->message, m->deaths, m->now, &r->header_list, &r->fields);
     r->has_fields = true;
     if (m->death)
         r->fields.fields[FIELD_DEAD_LETTER_SOURCE] =
             (struct value){.type = VALUE_STRING, .bytes = m->death->queue};
-    const struct predicate_input input = {.message = &r->fields, .attributes = attributes_of(r, m)};
+    return (struct predicate_input){.message = &r->fields, .attributes = attributes_of(r, m)};
+}
+
+/* Returns whether the unchanged message passes. `q` gets the further copies; without it, actions and errors are ignored. */
+static bool apply_rules(struct routes *r, const struct routing_rules *rules, struct queue *q,
+                        const struct message_keys *m) {
+    const struct predicate_input input = rule_input(r, m);
     bool passes = false, reports_error = q && !q->effective.ignores_rule_errors;
     for (size_t i = 0; i < rules->count && r->rule_steps <= m->rule_steps_end; i++) {
         const struct compiled_rule *rule = &rules->items[i];
@@ -179,11 +182,11 @@ static bool apply_rules(struct routes *r, const struct routing_rules *rules, str
 /* False if the binding's filter rejects the message. An archive does not count as a route either. */
 static bool follow(const struct engine_state *st, struct routes *r, const struct binding *b,
                    const struct message_keys *m) {
-    if (b->filter &&
-        !predicate_matches(b->filter, &(struct predicate_input){.headers = headers_of(r, m),
-                                                                .deaths = m->deaths,
-                                                                .attributes = attributes_of(r, m)}))
-        return false;
+    if (b->filter) {
+        const struct predicate_input input = filter_input(r, m);
+        if (!predicate_matches(b->filter, &input))
+            return false;
+    }
     struct queue *q = b->to_exchange ? NULL : queue_at(st, b->to);
     size_t copies = r->rule_copy_count;
     if (b->rules && q && (q->dropping || q->effective.refuses_sends))
@@ -225,11 +228,27 @@ static size_t follow_keys(const struct engine_state *st, struct routes *r, struc
     return found;
 }
 
-static size_t follow_all(const struct engine_state *st, struct routes *r, struct exchange *x,
+struct routed_message {
+    struct routes *routes;
+    const struct message_keys *keys;
+};
+
+static uint64_t hash_operand(void *ctx, const struct predicate_operand *operand, uint64_t seed) {
+    const struct routed_message *m = ctx;
+    const struct predicate_input input = operand->op == PREDICATE_HEADER_TEXT
+                                             ? filter_input(m->routes, m->keys)
+                                             : rule_input(m->routes, m->keys);
+    return predicate_operand_hash(operand, &input, seed);
+}
+
+static size_t follow_all(struct engine_state *st, struct routes *r, struct exchange *x,
                          const struct message_keys *m) {
+    struct routed_message message = {r, m};
+    const struct binding_query query = {m->keys, m->count, hash_operand, &message};
+    binding_index_search(st, x, &query, &r->candidates);
     size_t found = 0;
-    for (uint32_t i = x->first; i; i = binding_at(st, i)->next) {
-        struct binding *b = binding_at(st, i);
+    for (size_t i = 0; i < r->candidates.count; i++) {
+        struct binding *b = r->candidates.items[i];
         bool leads_on = x->image.type == EXCHANGE_FANOUT ||
                         (x->image.type == EXCHANGE_TOPIC && any_topic(m, binding_key(b))) ||
                         (x->image.type == EXCHANGE_HEADERS && matches_headers(b, r, m));
@@ -265,7 +284,7 @@ static size_t follow_default(const struct engine_state *st, struct routes *r, st
     return found;
 }
 
-static void visit(const struct engine_state *st, struct routes *r, struct exchange *x,
+static void visit(struct engine_state *st, struct routes *r, struct exchange *x,
                   const struct message_keys *m) {
     struct span vhost, name;
     scope_split(x->image.name, &vhost, &name);

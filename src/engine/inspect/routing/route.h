@@ -48,6 +48,7 @@ struct routes {
     struct buf header_list, attributes;
     struct exchange **exchanges;
     size_t exchange_count, exchange_cap;
+    struct binding_candidates candidates;
     uint32_t routing;
     struct json *headers;
     struct buf name;
