@@ -45,6 +45,8 @@ enum {
 
 struct expression {
     pcre2_code *code;
+    uint8_t prefix[32]; /* of every text that matches */
+    size_t prefix_bytes;
     size_t n;
     uint8_t text[]; /* what the meter reads */
 };
@@ -72,6 +74,26 @@ static pcre2_code *compile(struct span text, uint32_t options, int *ret_error, s
     return code;
 }
 
+static bool is_plain(uint8_t c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
+           c == '_' || c == ':' || c == '/';
+}
+
+/* Takes the literal characters after a leading ^, except the last, which a quantifier may follow. */
+static void find_prefix(struct expression *e) {
+    if (e->n == 0 || e->text[0] != '^' || memchr(e->text, '|', e->n) != NULL)
+        return;
+    size_t count = 0;
+    for (size_t i = 1; i < e->n && count < sizeof e->prefix; i++) {
+        if (e->text[i] == '\\' && i + 1 < e->n && e->text[i + 1] == '.')
+            i++;
+        else if (!is_plain(e->text[i]))
+            break;
+        e->prefix[count++] = e->text[i];
+    }
+    e->prefix_bytes = count > 0 ? count - 1 : 0;
+}
+
 static struct expression *new_with(struct span text, uint32_t options,
                                    struct expression_error *ret_error) {
     int error;
@@ -88,6 +110,7 @@ static struct expression *new_with(struct span text, uint32_t options,
     e->n = text.n;
     if (text.n > 0)
         memcpy(e->text, text.p, text.n);
+    find_prefix(e);
     return e;
 }
 
@@ -194,6 +217,9 @@ bool expression_search(const struct expression *e, struct span text, struct expr
 }
 
 bool expression_matches(const struct expression *e, struct span text, struct expression_memory *m) {
+    if (e->prefix_bytes > 0 &&
+        (text.n < e->prefix_bytes || memcmp(text.p, e->prefix, e->prefix_bytes) != 0))
+        return false;
     int64_t budget = BUDGET;
     return expression_search(e, text, m, &budget);
 }

@@ -169,6 +169,10 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
     queue_note_forwarding(st, q);
 }
 
+uint32_t queue_pattern_number(const struct queue *q) {
+    return q->amqp ? q->amqp->pattern : 0;
+}
+
 const struct pattern *queue_pattern(const struct engine_state *st, const struct queue *q) {
     return q->amqp && q->amqp->pattern ? pattern_by_number(st, q->amqp->pattern) : NULL;
 }

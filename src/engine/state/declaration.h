@@ -38,3 +38,5 @@ const struct pattern *queue_pattern(const struct engine_state *st, const struct 
 struct queue_settings queue_merged_settings(const struct queue *q);
 /* The part of queue_compile_policy that depends on the server's default for `protect`. */
 void queue_compile_protection(struct engine_state *st, struct queue *q);
+/* The number of its pattern policy, or 0. */
+uint32_t queue_pattern_number(const struct queue *q);

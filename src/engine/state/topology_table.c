@@ -383,11 +383,23 @@ void queue_lose_bindings(struct engine_state *st, const struct queue *q) {
 
 /* -- policies by pattern --------------------------------------------------------------------- */
 
+/* The index of the first policy with this number or a higher one. */
+static uint32_t pattern_place(const struct topology *t, uint32_t number) {
+    uint32_t low = 0, high = t->pattern_count;
+    while (low < high) {
+        const uint32_t middle = low + (high - low) / 2;
+        if (t->patterns[middle]->number < number)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 struct pattern *pattern_by_number(const struct engine_state *st, uint32_t number) {
-    for (uint32_t i = 0; i < st->topology.pattern_count; i++)
-        if (st->topology.patterns[i]->number == number)
-            return st->topology.patterns[i];
-    return NULL;
+    const struct topology *t = &st->topology;
+    const uint32_t i = pattern_place(t, number);
+    return i < t->pattern_count && t->patterns[i]->number == number ? t->patterns[i] : NULL;
 }
 
 struct pattern *pattern_by_name(const struct engine_state *st, struct span vhost,
@@ -406,6 +418,22 @@ static bool goes_before(const struct pattern *a, const struct pattern *b) {
                                       : span_compare(p->name, q->name) < 0;
 }
 
+static bool covers(struct engine_state *st, const struct pattern *p, struct span vhost,
+                   struct span name, bool is_queue, enum queue_type type) {
+    const enum policy_applies a = p->image.policy.applies;
+    if (is_queue ? !rabbitmq_policy_applies(a, type) : a != APPLIES_ALL && a != APPLIES_EXCHANGES)
+        return false;
+    return span_equal(p->image.policy.vhost, vhost) && p->expression &&
+           expression_matches(p->expression, name, &st->topology.expression_memory);
+}
+
+bool pattern_covers(struct engine_state *st, const struct pattern *p, struct span scoped,
+                    bool is_queue, enum queue_type type) {
+    struct span vhost, name;
+    scope_split(scoped, &vhost, &name);
+    return p != NULL && covers(st, p, vhost, name, is_queue, type);
+}
+
 const struct pattern *pattern_among(struct engine_state *st, struct pattern_list list,
                                     struct span scoped, bool is_queue, enum queue_type type) {
     const struct pattern *best = NULL;
@@ -413,13 +441,7 @@ const struct pattern *pattern_among(struct engine_state *st, struct pattern_list
     scope_split(scoped, &vhost, &name);
     for (uint32_t i = 0; i < list.count; i++) {
         const struct pattern *p = list.items[i];
-        enum policy_applies a = p->image.policy.applies;
-        if (is_queue ? !rabbitmq_policy_applies(a, type)
-                     : a != APPLIES_ALL && a != APPLIES_EXCHANGES)
-            continue;
-        if (span_equal(p->image.policy.vhost, vhost) && (!best || goes_before(p, best)) &&
-            p->expression &&
-            expression_matches(p->expression, name, &st->topology.expression_memory))
+        if ((!best || goes_before(p, best)) && covers(st, p, vhost, name, is_queue, type))
             best = p;
     }
     return best;
@@ -451,14 +473,32 @@ static void exchange_take_settings(struct engine_state *st, struct exchange *x) 
     x->alternate = is_policys ? p->settings.alternate : x->image.alternate;
 }
 
-static void take_all_settings(struct engine_state *st) {
+/* The other policies are consulted only if the queue may have lost its own. */
+static void queue_follow_change(struct engine_state *st, struct queue *q, const struct pattern *old,
+                                const struct pattern *p) {
+    const bool had_old = old != NULL && queue_pattern_number(q) == old->number;
+    const struct pattern *current = had_old ? old : queue_pattern(st, q);
+    if (p != NULL && (current == NULL || !goes_before(current, p)) &&
+        pattern_covers(st, p, span_of(q->name, q->name_bytes), true, queue_declaration(q).type))
+        queue_compile_policy(st, q, p);
+    else if (had_old)
+        queue_take_settings(st, q);
+}
+
+/* Call after `p` has replaced `old` in the table. Either may be NULL. */
+static void follow_change(struct engine_state *st, const struct pattern *old,
+                          const struct pattern *p) {
     st->topology.has_new_routes = true;
     for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
-        queue_take_settings(st, queue_at(st, i));
+        if (queue_at(st, i)->name && !queue_at(st, i)->dropping)
+            queue_follow_change(st, queue_at(st, i), old, p);
     jobs_wake_for_room(st, NULL);
-    for (uint32_t i = 1; i <= st->topology.exchange_count; i++)
-        if (exchange_at(st, i))
-            exchange_take_settings(st, exchange_at(st, i));
+    for (uint32_t i = 1; i <= st->topology.exchange_count; i++) {
+        struct exchange *x = exchange_at(st, i);
+        if (x && (pattern_covers(st, old, x->image.name, false, QUEUE_CLASSIC) ||
+                  pattern_covers(st, p, x->image.name, false, QUEUE_CLASSIC)))
+            exchange_take_settings(st, x);
+    }
 }
 
 void pattern_destroy(struct pattern *p) {
@@ -492,14 +532,6 @@ struct pattern *pattern_of(const struct record_pattern *r, uint64_t position, si
     return p;
 }
 
-/* Policies stand in order of creation. */
-static uint32_t pattern_place(const struct topology *t, uint32_t number) {
-    uint32_t i = t->pattern_count;
-    while (i > 0 && t->patterns[i - 1]->number >= number)
-        i--;
-    return i;
-}
-
 void apply_pattern(struct engine_state *st, const struct record_pattern *r, uint64_t position,
                    size_t bytes) {
     struct topology *t = &st->topology;
@@ -519,7 +551,7 @@ void apply_pattern(struct engine_state *st, const struct record_pattern *r, uint
     }
     t->patterns[i] = p;
     st->live_bytes += bytes - (old ? old->image_bytes : 0);
-    take_all_settings(st);
+    follow_change(st, old, p);
     if (old)
         pattern_destroy(old);
 }
@@ -535,7 +567,7 @@ void apply_pattern_gone(struct engine_state *st, uint32_t number) {
     t->pattern_count--;
     memmove(t->patterns + i, t->patterns + i + 1, (t->pattern_count - i) * sizeof(void *));
     st->live_bytes -= p->image_bytes;
-    take_all_settings(st);
+    follow_change(st, p, NULL);
     pattern_destroy(p);
 }
 

@@ -159,6 +159,9 @@ struct pattern_list {
 /* The policy that applies to the queue or exchange with that scoped name, or NULL. */
 const struct pattern *pattern_for(struct engine_state *st, struct span scoped, bool is_queue,
                                   enum queue_type type);
+/* Regardless of other policies. False if `p` is NULL. */
+bool pattern_covers(struct engine_state *st, const struct pattern *p, struct span scoped,
+                    bool is_queue, enum queue_type type);
 const struct pattern *pattern_among(struct engine_state *st, struct pattern_list list,
                                     struct span scoped, bool is_queue, enum queue_type type);
 struct pattern *pattern_by_number(const struct engine_state *st, uint32_t number);

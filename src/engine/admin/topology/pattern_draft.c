@@ -45,6 +45,17 @@ static struct pattern_list patterns_after(const struct topology *t, const struct
     return all;
 }
 
+static bool may_affect(struct engine_state *st, const struct pattern_draft *d,
+                       const struct queue *q) {
+    const struct record_queue image = queue_image(q);
+    const struct pattern *current = queue_pattern(st, q);
+    for (size_t i = 0; i < d->count; i++)
+        if ((current != NULL && has_same_name(current, d->changes[i])) ||
+            pattern_covers(st, d->changes[i], image.name, true, queue_image_type(&image)))
+            return true;
+    return false;
+}
+
 void engine_pattern_removals(struct engine *e, int64_t now, const struct pattern_draft *d,
                              removals_found *found, void *ctx) {
     if (d->count == 0)
@@ -53,7 +64,7 @@ void engine_pattern_removals(struct engine *e, int64_t now, const struct pattern
     const struct pattern_list all = patterns_after(&st->topology, d);
     for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer) {
         const struct queue *q = queue_at(st, i);
-        if (q->dropping || q->deleted_at || queue_undead(q) == 0)
+        if (q->dropping || q->deleted_at || queue_undead(q) == 0 || !may_affect(st, d, q))
             continue;
         const struct record_queue image = queue_image(q);
         const struct pattern *pattern =
