@@ -3,6 +3,7 @@ hot_sources += files(
   'base64.c',
   'bytes.c',
   'clock.c',
+  'deadlines.c',
   'hash.c',
   'hash_index.c',
   'hash_table.c',

@@ -1,6 +1,7 @@
 /* The state that the files of the consumer service share. Loop thread. */
 #pragma once
 
+#include "base/deadlines.h"
 #include "engine/queues.h"
 #include "service/consumers/isolation.h"
 #include "service/consumers/settler.h"
@@ -42,7 +43,8 @@ struct consumer_queue {
     /* Deletion (lifecycle.c). */
     struct consumer_group *owner;
     LIST_ENTRY(consumer_queue) in_owner;
-    bool is_orphan; /* its owner has ended */
+    bool is_orphan;         /* its owner has ended */
+    struct deadline expiry; /* its next check for idleness */
     int64_t used_at;
     uint64_t arrivals; /* of messages, at the last check for idleness */
     int64_t idle_ms;   /* -1 = it does not expire */
@@ -71,7 +73,8 @@ struct consumers {
     uint64_t groups_seen; /* numbers their processes */
 
     int64_t ack_timeout_ms; /* the default; 0 = none */
-    int64_t expiry_at;      /* no queue expires earlier */
+    struct deadlines expiries;
+    int64_t expiry_at; /* no queue expires earlier */
     unsigned orphan_count;
 };
 

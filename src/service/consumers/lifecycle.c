@@ -56,13 +56,18 @@ static struct consumer_queue *queue_ref(struct consumers *all, struct span name)
     return q;
 }
 
+static void queue_free(struct consumer_queue *q) {
+    deadlines_clear(&q->all->expiries, &q->expiry);
+    free(q);
+}
+
 void queue_unref(struct consumer_queue *q, unsigned count) {
     q->source.refs -= count;
     if (q->source.refs > 0 || (!q->is_deleted && (q->owner != NULL || q->idle_ms >= 0)))
         return;
     if (!q->is_deleted)
         hash_table_remove(&q->all->queues, &q->by_name);
-    free(q);
+    queue_free(q);
 }
 
 struct delivery_source *delivery_source_ref(struct consumers *all, struct span queue) {
@@ -159,11 +164,16 @@ static bool delete_unused(struct consumer_queue *q, const struct cause *cause) {
 
 /* -- idle expiry ------------------------------------------------------------------------------ */
 
+static void plan_expiry(struct consumer_queue *q) {
+    deadlines_set(&q->all->expiries, &q->expiry, q->used_at + q->idle_ms);
+    q->all->expiry_at = MIN(q->all->expiry_at, q->used_at + q->idle_ms);
+}
+
 static void touch(struct consumer_queue *q) {
     if (q->idle_ms < 0)
         return;
     q->used_at = service_now(q->all->service);
-    q->all->expiry_at = MIN(q->all->expiry_at, q->used_at + q->idle_ms);
+    plan_expiry(q);
 }
 
 void consumers_touch(struct consumers *all, struct span queue) {
@@ -202,9 +212,7 @@ static const struct cause *confirm_idle(struct consumer_queue *q, int64_t now) {
 
 /* Returns true if it deleted the queue. Otherwise plans the next check. */
 static bool expire_if_idle(struct consumer_queue *q, int64_t now) {
-    if (q->all->service->is_time_reset)
-        q->used_at = MIN(q->used_at, now);
-    if (q->idle_ms < 0 || (!TAILQ_EMPTY(&q->consumers) && !q->is_orphan))
+    if (q->is_deleted || q->idle_ms < 0 || (!TAILQ_EMPTY(&q->consumers) && !q->is_orphan))
         return false;
     q->source.refs++;
     const struct cause *cause =
@@ -213,22 +221,32 @@ static bool expire_if_idle(struct consumer_queue *q, int64_t now) {
     if (cause != NULL) /* if it stays, the disk is full, or it has a source or more letters */
         q->used_at = now + EXPIRY_RETRY_MS - q->idle_ms;
     if (!q->is_deleted && q->idle_ms >= 0)
-        q->all->expiry_at = MIN(q->all->expiry_at, q->used_at + q->idle_ms);
+        plan_expiry(q);
     queue_unref(q, 1);
     return is_deleted;
 }
 
-static void expire_queues(struct consumers *all, int64_t now) {
-    unsigned deleted = 0;
-    all->expiry_at = TIME_NEVER;
-    for (unsigned i = 0; i < all->queues.bucket_count && deleted < LIMIT_TICK_QUEUES; i++) {
-        for (struct hash_link *l = all->queues.buckets[i], *next; l != NULL; l = next) {
-            next = l->next;
-            deleted += expire_if_idle(queue_of_link(l), now);
+static void follow_time_reset(struct consumers *all, int64_t now) {
+    for (unsigned i = 0; i < all->queues.bucket_count; i++) {
+        for (struct hash_link *l = all->queues.buckets[i]; l != NULL; l = l->next) {
+            if (queue_of_link(l)->used_at > now)
+                touch(queue_of_link(l));
         }
     }
-    if (deleted > 0) /* there may be more, and the engine has messages to remove */
-        all->expiry_at = now;
+}
+
+static struct consumer_queue *queue_of_expiry(struct deadline *d) {
+    return (struct consumer_queue *)(void *)((char *)d - offsetof(struct consumer_queue, expiry));
+}
+
+/* A queue that has consumers leaves the heap, and returns when one of them detaches. */
+static void expire_queues(struct consumers *all, int64_t now) {
+    unsigned deleted = 0;
+    for (struct deadline *d;
+         deleted < LIMIT_TICK_QUEUES && (d = deadlines_take(&all->expiries, now)) != NULL;)
+        deleted += expire_if_idle(queue_of_expiry(d), now);
+    /* After a deletion, the engine has messages to remove. */
+    all->expiry_at = deleted > 0 ? now : deadlines_first_at(&all->expiries);
 }
 
 /* -- exclusive queues ------------------------------------------------------------------------- */
@@ -535,10 +553,11 @@ void consumers_free(struct consumers *all) {
     for (unsigned i = 0; i < all->queues.bucket_count; i++) {
         for (struct hash_link *l = all->queues.buckets[i], *next; l != NULL; l = next) {
             next = l->next;
-            free(queue_of_link(l));
+            queue_free(queue_of_link(l));
         }
     }
     hash_table_release(&all->queues);
+    deadlines_release(&all->expiries);
     free(all);
 }
 
@@ -549,6 +568,8 @@ void consumers_note_disconnect(struct consumers *all, const char *peer) {
 void consumers_work(struct consumers *all) {
     int64_t now = service_now(all->service);
     settler_return_abandoned(all->settler);
+    if (all->service->is_time_reset)
+        follow_time_reset(all, now);
     if (now >= all->expiry_at || all->service->is_time_reset)
         expire_queues(all, now);
 }
