@@ -107,6 +107,7 @@ core_sources += files(
   'delivery/outcome.c',
   'delivery/park.c',
   'delivery/pause.c',
+  'delivery/probe_wait.c',
   'delivery/pushback.c',
   'delivery/recovery.c',
   'delivery/rejection.c',

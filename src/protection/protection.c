@@ -43,8 +43,12 @@ void protection_free(struct protection *p) {
 }
 
 void protection_reset(struct protection *p, int64_t now) {
+    const uint64_t epoch = protection_epoch(p);
     release(p);
-    *p = (struct protection){.reset_at = now, .events = p->events, .failures = p->failures};
+    *p = (struct protection){.reset_at = now,
+                             .shortened_waits = epoch + 1,
+                             .events = p->events,
+                             .failures = p->failures};
     init(p);
 }
 
@@ -152,6 +156,20 @@ void protection_note_request(struct protection *p, struct work_request *r) {
     note_requester(&p->active_hosts, r->host, r->now);
 }
 
+int64_t protection_wait_until(struct protection *p, const struct work_request *r) {
+    const struct streak *s = &scope_of(p, r)->streak;
+    if (s->gate.state != GATE_PROBING || s->has_probed_retry)
+        return 0;
+    /* Once it is no longer failing, its requests count as those of an active worker. */
+    const int64_t until = MIN(gate_probe_at(&s->gate), s->last_at + STREAK_KEPT_MS);
+    return until > r->now ? until : 0;
+}
+
+/* A new scope may replace the one by which a worker waits. */
+uint64_t protection_epoch(const struct protection *p) {
+    return p->shortened_waits + p->workers.additions + p->hosts.additions;
+}
+
 bool protection_has_keys(const struct protection *p) {
     return p->keys.table.count > 0;
 }
@@ -181,6 +199,7 @@ void protection_note_delivery(struct protection *p, const struct work_request *r
     if (r->is_steady)
         return;
     struct failure_scope *s = scope_of(p, r);
+    p->shortened_waits += r->must_wait && !r->may_take_new;
     s->streak.deliveries += r->is_failing;
     s->streak.has_probed_retry = r->is_slowed && d->has_failed;
     if (is_slowed(s))
@@ -194,21 +213,24 @@ void protection_note_delivery(struct protection *p, const struct work_request *r
 /* -- outcomes --------------------------------------------------------------------------------- */
 
 /* A success that began before the failures, such as that of a long job, does not end them. */
-static void scope_note_success(struct failure_scope *s, const struct delivery_end *end) {
+static void scope_note_success(struct protection *p, struct failure_scope *s,
+                               const struct delivery_end *end) {
     s->outcome_at = end->now;
     s->proven_at = MAX(s->proven_at, end->delivery->claimed_at);
-    if (s->streak.failures > 0 && gate_is_current(&s->streak.gate, end->delivery->claimed_at))
+    if (s->streak.failures > 0 && gate_is_current(&s->streak.gate, end->delivery->claimed_at)) {
+        p->shortened_waits += is_slowed(s);
         s->streak = (struct streak){0};
+    }
 }
 
 static void note_success(struct protection *p, const struct delivery_end *end) {
     const struct tracked_delivery *d = end->delivery;
     if (d->worker != 0) {
-        scope_note_success(scope_use(&p->workers, d->worker, end->now), end);
-        scope_note_success(scope_use(&p->hosts, d->host, end->now), end);
+        scope_note_success(p, scope_use(&p->workers, d->worker, end->now), end);
+        scope_note_success(p, scope_use(&p->hosts, d->host, end->now), end);
     }
     if (d->key != 0 && scope_find(&p->keys, d->key) != NULL)
-        scope_note_success(scope_use(&p->keys, d->key, end->now), end);
+        scope_note_success(p, scope_use(&p->keys, d->key, end->now), end);
     if (d->was_suspended) {
         p->credit += 2;
         gate_change(&p->probes, GATE_FLOWING, end->now);
@@ -302,7 +324,7 @@ void protection_note_end(struct protection *p, const struct effective_policy *po
         d->is_known && !d->has_failed && end->repeated_since == 0 && !end->is_retry_copy;
     if (end->result == DELIVERY_SUCCEEDED) {
         p->succeeded_at = end->now;
-        scope_note_success(&p->queue, end);
+        scope_note_success(p, &p->queue, end);
         if (is_active)
             note_success(p, end);
         if (is_new)

@@ -53,6 +53,9 @@ struct work_request {
 
 /* Call it again after each delivery, unless the worker is steady. */
 void protection_note_request(struct protection *p, struct work_request *r);
+/* The worker `must_wait`, and may take no new message, until this time or until the epoch changes. 0 if it does not. */
+int64_t protection_wait_until(struct protection *p, const struct work_request *r);
+uint64_t protection_epoch(const struct protection *p);
 /* P5. `waited_ms` is the time since the retry became due. */
 bool protection_avoids(const struct protection *p, const struct work_request *r,
                        const struct tracked_delivery *d, int64_t waited_ms, bool is_last_delivery);

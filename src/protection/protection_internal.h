@@ -35,6 +35,7 @@ struct protection {
     int64_t succeeded_at, failed_at;
     int64_t outage_since; /* 0 = the failures are below the share */
     int64_t reset_at;
+    uint64_t shortened_waits; /* counts the events that may let a slowed worker go on sooner */
 
     struct gate probes; /* of the suspended messages */
     int64_t last_probe_at;

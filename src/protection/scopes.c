@@ -39,6 +39,7 @@ struct failure_scope *scope_use(struct scopes *all, uint32_t id, int64_t now) {
         make_room(all, now);
         s = mem_alloc(sizeof *s);
         s->outcome_at = now;
+        all->additions++;
         hash_table_add(&all->table, &s->link, id);
     }
     TAILQ_INSERT_TAIL(&all->in_order, s, in_order);

@@ -34,6 +34,7 @@ struct failure_scope {
 struct scopes {
     struct hash_table table;
     TAILQ_HEAD(scope_tailq, failure_scope) in_order; /* the least recently used first */
+    uint64_t additions;
 };
 
 void scopes_init(struct scopes *all);

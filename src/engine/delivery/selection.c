@@ -249,12 +249,16 @@ static uint32_t worker_probe(struct search *s, uint32_t head, uint32_t turn, boo
     return i && (!head || passes_retries || at(s, i)->priority >= at(s, head)->priority) ? i : head;
 }
 
+bool has_new_of_several_priorities(const struct search *s) {
+    return queue_has_new(s->q) &&
+           slot_line(at(s, last_of_line(s, LANE_LINES - 1))) != line_of_new(s);
+}
+
 /* No probe passes a new message of a higher priority, so in an outage those get their first attempt at full speed. */
 static bool may_take_new(const struct search *s) {
     if (!queue_has_new(s->q))
         return false;
-    const bool hides_others = slot_line(at(s, last_of_line(s, LANE_LINES - 1))) != line_of_new(s);
-    return s->request->may_take_new || (s->request->is_outage && hides_others);
+    return s->request->may_take_new || (s->request->is_outage && has_new_of_several_priorities(s));
 }
 
 static uint32_t failed_rounds(const struct gate *g) {

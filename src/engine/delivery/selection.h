@@ -19,6 +19,8 @@ struct search {
 
 /* Returns a slot, or 0. Until a delivery or an outcome, it selects the same message again. */
 uint32_t select_message(struct search *s);
+/* Reads only `st` and `q`. */
+bool has_new_of_several_priorities(const struct search *s);
 /* Call before the message is delivered. */
 void selection_note_turn(struct queue *q, const struct slot *s);
 

@@ -5,6 +5,7 @@
  * See docs/design/delivery.md#consumers. */
 #pragma once
 
+#include "base/deadlines.h"
 #include "engine/key_locks.h"
 #include "net/reply_budget.h"
 #include "service/consumers/credit.h"
@@ -91,6 +92,7 @@ struct consumer {
     struct consumers *all;
     struct consumer_list *list;
     TAILQ_ENTRY(consumer) in_list, in_queue, in_group;
+    struct deadline next_offer; /* while it is held back */
     struct consumer_group own_group;
     struct worker_origin origin;
     uint64_t browse_from;

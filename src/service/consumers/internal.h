@@ -32,7 +32,8 @@ struct consumer_queue {
     struct consumer_list streams, polls, key_waiters;
     TAILQ_ENTRY(consumer_queue) in_due;
     bool is_due, was_poll;
-    bool has_held_back; /* some of its consumers may be in `held_back` */
+    struct deadlines held_back; /* its CONSUME_READY consumers in that list, by their next offer */
+    uint64_t probe_epoch;       /* for which those times hold */
 
     /* Single active consumer. */
     struct consumer *active;

@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "engine/probe_wait.h"
 #include "net/loop.h"
 #include "service/consumers/processes.h"
 #include "service/service.h"
@@ -437,6 +438,12 @@ enum err isolation_claim(struct isolation *all, const struct claimant *claimant,
     else if (awaited != NULL) /* its suspect has gone, or is no longer next */
         wait_end(all, suspicion_use(all, queue_hash(queue), now));
     return OK;
+}
+
+int64_t isolation_wait_until(const struct isolation *all, const struct claimant *claimant,
+                             struct queue *q, const struct claim *claim) {
+    const struct claim own = identify(all, claimant, claim);
+    return engine_probe_wait_until(q, service_now(all->service), &own);
 }
 
 void isolation_note_consumer(struct isolation *all, struct worker_origin origin, uint32_t worker) {

@@ -24,6 +24,7 @@
 #pragma once
 
 #include "engine/messages.h"
+#include "engine/probe_wait.h"
 #include "service/workers.h"
 
 struct isolation;
@@ -43,6 +44,9 @@ struct claimant {
 enum err isolation_claim(struct isolation *all, const struct claimant *claimant, struct span queue,
                          const struct claim *claim, uint64_t *ret_ids, size_t *ret_n,
                          bool *ret_is_held_back) MUST_CHECK;
+/* engine_probe_wait_until for the same claim. */
+int64_t isolation_wait_until(const struct isolation *all, const struct claimant *claimant,
+                             struct queue *q, const struct claim *claim);
 
 /* Registers a consumer that may stay idle without a claim (I8). */
 void isolation_note_consumer(struct isolation *all, struct worker_origin origin, uint32_t worker);

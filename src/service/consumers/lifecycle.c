@@ -58,6 +58,7 @@ static struct consumer_queue *queue_ref(struct consumers *all, struct span name)
 
 static void queue_free(struct consumer_queue *q) {
     deadlines_clear(&q->all->expiries, &q->expiry);
+    deadlines_release(&q->held_back);
     free(q);
 }
 

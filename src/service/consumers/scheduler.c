@@ -6,13 +6,15 @@
  * S3 Streams take turns by priority. Polls and the dispatcher take turns in a second list, and the two lists alternate.
  * S4 In the other modes, each consumer sees different messages, so it is scheduled on its own.
  * S5 A consumer that gets nothing because of a suspect (isolation.h) or its queue's protection is `held_back` until the queue's
- *    next step, until the isolation changes, or for HELD_BACK_MS. */
+ *    next step, until the isolation changes, or for HELD_BACK_MS. A slowed worker skips the steps before its next probe, so
+ *    a step in an outage costs the same however many workers wait. */
 #include "service/consumers/auto_acks.h"
 #include "service/consumers/internal.h"
 
 #include "base/hash.h"
 #include "engine/letter_leases.h"
 #include "engine/lookup.h"
+#include "engine/probe_wait.h"
 #include "service/consumers/reply_limit.h"
 
 #include <stdlib.h>
@@ -28,6 +30,8 @@ void consumer_move(struct consumer *c, struct consumer_list *to) {
     if (c->list != NULL) {
         TAILQ_REMOVE(&c->list->items, c, in_list);
         c->list->count--;
+        if (c->list == &c->all->held_back)
+            deadlines_clear(&queue_of(c->source)->held_back, &c->next_offer);
     }
     c->list = to;
     if (to == NULL)
@@ -53,13 +57,15 @@ static struct consumer_list *turns_of(const struct consumer *c) {
 
 /* The queue may have a new message that is no suspect. */
 static void restore_held_back(struct consumer_queue *q) {
-    if (!q->has_held_back)
+    if (deadlines_count(&q->held_back) == 0)
         return;
-    q->has_held_back = false;
-    for (struct consumer *c = TAILQ_FIRST(&q->all->held_back.items), *next; c != NULL; c = next) {
-        next = TAILQ_NEXT(c, in_list);
-        if (queue_of(c->source) == q && c->mode == CONSUME_READY)
-            consumer_move(c, turns_of(c));
+    const int64_t now = service_now(q->all->service);
+    const uint64_t epoch = engine_probe_epoch(q->all->service->engine, q->handle, now);
+    const int64_t until = epoch != 0 && epoch == q->probe_epoch ? now : TIME_NEVER;
+    for (struct deadline *d; (d = deadlines_take(&q->held_back, until)) != NULL;) {
+        struct consumer *c =
+            (struct consumer *)(void *)((char *)d - offsetof(struct consumer, next_offer));
+        consumer_move(c, turns_of(c));
     }
 }
 
@@ -286,12 +292,19 @@ static enum offer offer_failed(struct consumer *c, enum err e) {
     return OFFER_REFUSED;
 }
 
-static enum offer hold_back(struct consumer *c) {
+static enum offer hold_back(struct consumer *c, const struct claimant *claimant) {
+    struct consumer_queue *q = queue_of(c->source);
     struct consumers *all = c->all;
     if (all->held_back.count == 0)
         all->held_back_at = service_now(all->service);
     consumer_move(c, &all->held_back);
-    queue_of(c->source)->has_held_back = true;
+    if (c->mode != CONSUME_READY)
+        return OFFER_HELD_BACK;
+    if (deadlines_count(&q->held_back) == 0)
+        q->probe_epoch =
+            engine_probe_epoch(all->service->engine, q->handle, service_now(all->service));
+    deadlines_set(&q->held_back, &c->next_offer,
+                  isolation_wait_until(all->isolation, claimant, q->handle, &c->claim));
     return OFFER_HELD_BACK;
 }
 
@@ -336,7 +349,7 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
     if (e == ERR_UNCACHED)
         return OFFER_RETRY;
     if (is_held_back)
-        return hold_back(c);
+        return hold_back(c, &claimant);
     if (e != OK || n == 0)
         return e != OK ? offer_failed(c, e) : OFFER_EMPTY;
 
@@ -467,10 +480,11 @@ static struct consumer *next_turn(struct consumer_queue *q, struct step *step,
 
 static void take_turns(struct consumer_queue *q, struct watch_view view) {
     struct step step = {.share = LIMIT_BATCH, .is_urgent = view.is_over};
+    const uint64_t sharing = q->streams.count + deadlines_count(&q->held_back);
     if (q->round_robin_count > 0)
         step.share = 1;
     else if (q->streams.count > 1 && view.backlog > 0)
-        step.share = (uint32_t)MIN((view.backlog - 1) / q->streams.count + 1, LIMIT_BATCH);
+        step.share = (uint32_t)MIN((view.backlog - 1) / sharing + 1, LIMIT_BATCH);
     int64_t budget = STEP_BUDGET;
     struct room room;
     for (struct consumer *c; (c = next_turn(q, &step, &room)) != NULL;) {
