@@ -9,6 +9,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "engine/alert_state.h"
+#include "engine/memory.h"
 #include "engine/sources.h"
 #include "outbound/url.h"
 #include "service/service.h"
@@ -33,8 +34,9 @@ struct alerts {
     struct watch **watches;
     struct hash_table by_name;
     size_t count, cap;
-    size_t next;     /* where the next look begins */
-    int64_t look_at; /* not before */
+    uint64_t charged_bytes; /* of all watches */
+    size_t next;            /* where the next look begins */
+    int64_t look_at;        /* not before */
     struct alert_list *defaults, *none;
     int64_t defaults_since; /* 0: no sweep has applied them yet */
     struct buf swept_to;    /* the name of a queue */
@@ -71,7 +73,20 @@ static struct watch *add(struct alerts *a, const struct queue_view *q) {
     return w;
 }
 
+static size_t watch_bytes(const struct watch *w) {
+    const struct alert_list *l = w->alerts;
+    const size_t list_bytes = sizeof *l + l->count * sizeof *l->items + l->text.n;
+    return sizeof *w + w->state.count * sizeof(struct incident) + (w->is_default ? 0 : list_bytes);
+}
+
+static void set_charge(struct alerts *a, struct watch *w, size_t bytes) {
+    a->charged_bytes = a->charged_bytes - w->charged_bytes + bytes;
+    w->charged_bytes = bytes;
+    engine_memory_set_alert_bytes(a->service->engine, a->charged_bytes);
+}
+
 static void drop(struct alerts *a, size_t i) {
+    set_charge(a, a->watches[i], 0);
     hash_table_remove(&a->by_name, &a->watches[i]->by_name);
     watch_free(a->watches[i]);
     a->watches[i] = a->watches[--a->count];
@@ -94,7 +109,8 @@ static void sample_deaths(const struct alerts *a, struct watch *w, const struct 
                                          engine_muted_deaths(e, q->name)});
 }
 
-static void save(const struct alerts *a, struct watch *w) {
+static void save(struct alerts *a, struct watch *w) {
+    set_charge(a, w, watch_bytes(w));
     alert_state_save(&w->state, a->service->engine, service_now(a->service), watch_name(w));
 }
 

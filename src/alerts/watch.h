@@ -61,6 +61,7 @@ struct watch {
     size_t sample_count, sample_next;
     struct deaths_sample latest;
     int64_t cause_event_at; /* the latest of engine_cause_events */
+    size_t charged_bytes;   /* against memory-max */
 };
 
 /* Redrives that stopped by themselves, found once a look when somebody asks. */

@@ -20,6 +20,8 @@ struct engine_memory engine_memory(const struct engine *e);
 uint64_t engine_memory_key_bytes(const struct engine *e);
 bool engine_memory_is_full(const struct engine *e);
 void engine_limit_memory(struct engine *e, uint64_t capacity_bytes);
+/* Sets the memory that the alerts of all queues take, which is part of used_bytes. */
+void engine_memory_set_alert_bytes(struct engine *e, uint64_t bytes);
 
 /* Near the limit, removes finished messages before their retention ends: succeeded ones, then discarded
  * ones, then kept copies. Does a bounded amount of work, and returns true when it should be called again at once. */

@@ -219,6 +219,7 @@ core_sources += files(
   'state/pause_bypass.c',
   'state/phase.c',
   'state/queue_json.c',
+  'state/queue_memory.c',
   'state/renumbered.c',
   'state/report_table.c',
   'state/retention_start.c',

@@ -42,6 +42,15 @@ void protection_free(struct protection *p) {
     free(p);
 }
 
+static size_t scopes_bytes(const struct scopes *all) {
+    return all->table.count * sizeof(struct failure_scope) +
+           all->table.bucket_count * sizeof(void *);
+}
+
+size_t protection_bytes(const struct protection *p) {
+    return sizeof *p + scopes_bytes(&p->workers) + scopes_bytes(&p->hosts) + scopes_bytes(&p->keys);
+}
+
 void protection_reset(struct protection *p, int64_t now) {
     const uint64_t epoch = protection_epoch(p);
     release(p);

@@ -30,7 +30,8 @@
 struct protection;
 
 struct protection *protection_new(void);
-void protection_free(struct protection *p); /* accepts NULL */
+void protection_free(struct protection *p);          /* accepts NULL */
+size_t protection_bytes(const struct protection *p); /* of its memory */
 
 /* -- claims ----------------------------------------------------------------------------------- */
 

@@ -11,8 +11,10 @@ enum { OPEN_MS_DEFAULT = 30000 }; /* for a `pause` rule */
 
 struct breaker *breaker_of(struct queue *q) {
     struct guard *g = guard_of(q);
-    if (g->breaker == NULL)
+    if (g->breaker == NULL) {
         g->breaker = mem_alloc(sizeof *g->breaker);
+        queue_memory_update(q);
+    }
     breaker_follow(g->breaker, q->breaker, q->breaker_at);
     return g->breaker;
 }

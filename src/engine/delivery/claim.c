@@ -108,8 +108,10 @@ static void note_claimer(struct queue *q, int64_t now, struct span version) {
     q->claimed_at = now;
     if (version.n == 0)
         return;
-    if (!q->claimers)
+    if (!q->claimers) {
         q->claimers = mem_alloc(CLAIMERS * sizeof *q->claimers);
+        queue_memory_update(q);
+    }
     struct claimer *oldest = &q->claimers[0];
     for (unsigned i = 0; i < CLAIMERS; i++) {
         struct claimer *c = &q->claimers[i];

@@ -56,6 +56,8 @@ void controller_note_delivery(struct engine *e, const struct slot *s,
     d->is_misplaced = false;
     if (r->is_protected)
         protection_note_delivery(protection_of(q), r, d);
+    if (!r->is_steady) /* the worker may be new */
+        queue_memory_update(q);
     d->is_known = true;
     d->claimed_at = r->now;
     d->worker = r->worker;

@@ -24,6 +24,7 @@ static struct guard_and_tally *both_of(struct queue *q) {
     if (!q->guard) {
         struct guard_and_tally *both = mem_alloc(sizeof *both);
         q->guard = &both->guard;
+        queue_memory_update(q);
     }
     return (struct guard_and_tally *)q->guard;
 }

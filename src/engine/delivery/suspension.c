@@ -16,8 +16,10 @@ enum {
 
 struct protection *protection_of(struct queue *q) {
     struct guard *g = guard_of(q);
-    if (g->protection == NULL)
+    if (g->protection == NULL) {
         g->protection = protection_new();
+        queue_memory_update(q);
+    }
     return g->protection;
 }
 
@@ -118,6 +120,7 @@ static int64_t review_list(struct engine *e, struct queue *q, enum suspended_lis
 void suspension_review(struct engine *e, struct queue *q, int64_t now) {
     if (q->guard->protection == NULL)
         return;
+    queue_memory_update(q); /* a review follows every failure */
     int64_t next_at = now + PROBE_INTERVAL_MAX_MS;
     for (enum suspended_list list = 0; list < SUSPENDED_LISTS; list++) {
         const int64_t at = review_list(e, q, list, now);
@@ -132,6 +135,7 @@ void suspension_reset(struct engine *e, struct queue *q, int64_t now) {
     if (q->guard->protection == NULL)
         return;
     protection_reset(q->guard->protection, now);
+    queue_memory_update(q);
     if (q->suspended > 0)
         guard_plan_review(e, q, now);
 }

@@ -167,6 +167,7 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
     if (drops_more(&limit, &q->effective.ready) && queue_undead(q) > 0)
         q->limit_cut_id = st->next_id;
     queue_note_forwarding(st, q);
+    queue_memory_update(q);
 }
 
 uint32_t queue_pattern_number(const struct queue *q) {

@@ -89,6 +89,7 @@ struct queue *queue_new(struct engine_state *st, uint64_t number) {
     hash_index_add(&st->queues_by_number, q->place);
     link_by_age(st, q);
     st->live_queues++;
+    q->memory_total = &st->queue_memory;
     return q;
 }
 
@@ -188,6 +189,7 @@ void queue_remove(struct engine_state *st, struct queue *q) {
         hash_index_remove(&st->queues_by_name, q->place);
     unlink_by_age(st, q);
     st->live_queues--;
+    queue_memory_remove(q);
     st->live_bytes -= q->image_bytes;
     st->queues[q->place] = NULL;
     if (st->free_place_count == st->free_place_cap) {

@@ -363,10 +363,10 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
         key_table_clear(st, q);
         queue_remove_schedules(st, q);
     }
-    queue_take_settings(st, q);
     st->live_bytes += bytes - q->image_bytes;
     q->position = position;
     q->image_bytes = bytes;
+    queue_take_settings(st, q);
     queue_plan_upkeep(st, q);
 }
 

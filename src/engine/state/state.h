@@ -53,6 +53,7 @@
 #include "engine/state/payload_table.h"
 #include "engine/state/phase.h"
 #include "engine/state/place.h"
+#include "engine/state/queue_memory.h"
 #include "engine/state/queue_table.h"
 #include "engine/state/renumbered.h"
 #include "engine/state/report_table.h"
@@ -413,6 +414,9 @@ struct queue {
     bool on_expires_list; /* its time to live without a use has changed */
     bool on_unrouted_list, on_forwarding_list, on_health_list;
 
+    /* queue_memory.c */
+    struct queue_memory memory, *memory_total; /* the total is NULL once the queue is removed */
+
     /* seen.c */
     struct queue_seen seen;
 
@@ -555,6 +559,7 @@ struct engine_state {
     struct due_seconds due_seconds;
     struct queue_numbers changed_health; /* see queue_note_health */
     struct footprint footprint;
+    struct queue_memory queue_memory;
     uint64_t live_bytes;
     uint64_t succeeded_bytes; /* of them: of succeeded messages and their stories */
     /* records of messages unknown since the last RECORD_CLEANED: must be 0 when the log was read */

@@ -38,7 +38,7 @@ struct engine {
     struct buf restored; /* changed headers or a changed payload */
     /* memory.c */
     struct memory_limit {
-        uint64_t capacity_bytes, evicted;
+        uint64_t capacity_bytes, evicted, alert_bytes;
         uint64_t sweep_position;          /* log_end when the current round of eviction began */
         uint32_t sweep_queue, sweep_left; /* the queue visited last; queues left in the round */
     } memory;

@@ -6,6 +6,7 @@
 #include "engine/store/transition.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 enum {
     /* A message is charged for all that it can grow to, so that failing the whole backlog cannot exceed
@@ -15,7 +16,8 @@ enum {
     TOPIC_KEY_BYTES = 96,
     SHARED_PAYLOAD_BYTES = 64,
     KEY_HOLD_BYTES = sizeof(struct key_hold) + sizeof(struct line_place),
-    QUEUE_BYTES = 2048,
+    CAUSE_BYTES = 1792, /* a group or a retry cause, with usual texts */
+    EVIDENCE_CAP_MIN = 512 * 1024,
     ROUTE_BYTES = 256, /* an exchange or a binding */
 
     /* Eviction thresholds. A discard can still be undone, and a kept copy may be the only one. */
@@ -29,18 +31,28 @@ static_assert(sizeof(struct slot) + sizeof(struct extra) + sizeof(struct letter)
                   MESSAGE_BYTES,
               "the charge covers a message in any state");
 
-static uint64_t used_bytes(const struct engine_state *st) {
+/* Evidence outlives the messages, so it must not be able to fill the memory of an empty server. */
+static uint64_t evidence_bytes(const struct engine *e) {
+    const uint64_t causes = (uint64_t)e->st.live_groups + e->st.retries.by_key.count;
+    const uint64_t bytes = causes * CAUSE_BYTES + e->st.queue_memory.evidence_bytes;
+    const uint64_t capacity = e->memory.capacity_bytes;
+    return capacity > 0 ? MIN(bytes, MAX(capacity / 4, EVIDENCE_CAP_MIN)) : bytes;
+}
+
+static uint64_t used_bytes(const struct engine *e) {
+    const struct engine_state *st = &e->st;
     uint64_t keys = (uint64_t)st->by_key.count + st->lines_by_key.count + st->crowds_by_key.count;
     uint64_t routes = (uint64_t)st->topology.live_exchanges + st->topology.live_bindings;
     return st->messages * MESSAGE_BYTES + (keys + st->key_states) * KEY_BYTES +
            (uint64_t)st->payloads.referenced * SHARED_PAYLOAD_BYTES +
            (uint64_t)st->key_holds.count * KEY_HOLD_BYTES +
-           (uint64_t)st->topology.keys.by_hash.count * TOPIC_KEY_BYTES +
-           (uint64_t)st->live_queues * QUEUE_BYTES + routes * ROUTE_BYTES;
+           (uint64_t)st->topology.keys.by_hash.count * TOPIC_KEY_BYTES + routes * ROUTE_BYTES +
+           st->topology.index.bytes + st->queue_memory.bytes + e->memory.alert_bytes +
+           evidence_bytes(e);
 }
 
 struct engine_memory engine_memory(const struct engine *e) {
-    return (struct engine_memory){.used_bytes = used_bytes(&e->st),
+    return (struct engine_memory){.used_bytes = used_bytes(e),
                                   .capacity_bytes = e->memory.capacity_bytes,
                                   .evicted = e->memory.evicted};
 }
@@ -55,7 +67,7 @@ uint64_t engine_memory_key_bytes(const struct engine *e) {
 }
 
 bool engine_memory_is_full(const struct engine *e) {
-    return e->memory.capacity_bytes > 0 && used_bytes(&e->st) >= e->memory.capacity_bytes;
+    return e->memory.capacity_bytes > 0 && used_bytes(e) >= e->memory.capacity_bytes;
 }
 
 void engine_limit_memory(struct engine *e, uint64_t capacity_bytes) {
@@ -63,9 +75,12 @@ void engine_limit_memory(struct engine *e, uint64_t capacity_bytes) {
     e->memory.sweep_position = 0;
 }
 
+void engine_memory_set_alert_bytes(struct engine *e, uint64_t bytes) {
+    e->memory.alert_bytes = bytes;
+}
+
 static bool is_above(const struct engine *e, unsigned percent) {
-    return e->memory.capacity_bytes > 0 &&
-           used_bytes(&e->st) > e->memory.capacity_bytes / 100 * percent;
+    return e->memory.capacity_bytes > 0 && used_bytes(e) > e->memory.capacity_bytes / 100 * percent;
 }
 
 /* Removes one batch of the set's oldest messages, and returns their number. */

@@ -114,8 +114,9 @@ def test_the_limit_does_not_split_a_transaction(server, client):
 
 def test_a_backlog_of_dead_letters_can_be_discarded(client):
     batches = fill(client)
+    settle_batch(client, "fail", permanent=True)  # adds the queue's statistics and the cause
     used = metric(client, "nixie_memory_used_bytes")
-    for _ in range(batches):
+    for _ in range(batches - 1):
         settle_batch(client, "fail", permanent=True)
     assert metric(client, "nixie_memory_used_bytes") == used and not accepts(client)
     Jobs(client).discard(queue="q", why="test")

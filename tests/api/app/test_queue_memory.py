@@ -1,0 +1,86 @@
+"""What `memory-max` charges for queues."""
+import pathlib
+import re
+
+import pytest
+
+from lib.client import Client
+
+QUEUES = 500
+ALERT = {"kind": "unhealthy", "url": "http://127.0.0.1:1/"}
+FLAGS = "--durability", "none", "--alerts-private", "--push-allow", "127.0.0.1"
+
+
+def unused(queue):
+    pass
+
+
+def success(queue):
+    queue.enqueue(idempotency_key="order-1")
+    queue.succeed(queue.claim(worker="web-1:1", worker_version="1.0"))
+
+
+def letter(queue, causes=1):
+    queue.batch([{"payload": "x", "key": f"customer-{i}"} for i in range(causes)])
+    queue.settle([{"id": m["id"], "action": "fail", "permanent": True, "fingerprint": f"cause-{m['id']}"}
+                  for m in queue.claim_many(causes, worker="web-1:1")])
+
+
+def charged(client):
+    return client.get("/server").json["memory_bytes"]
+
+
+def resident(server):
+    return 1024 * int(re.search(r"RssAnon:\s*(\d+)", pathlib.Path(f"/proc/{server.process.pid}/status").read_text())[1])
+
+
+def fill(client, numbers, policy, use):
+    for i in numbers:
+        queue = client.queue(f"tenant-{i}")
+        queue.put(**policy)
+        use(queue)
+
+
+@pytest.mark.parametrize(("policy", "use"), [
+    pytest.param({}, unused, id="plain"),
+    pytest.param({}, success, id="used"),
+    pytest.param({"push": {"url": "http://127.0.0.1:1/"}}, unused, id="webhook"),
+    pytest.param({"breaker": {}, "objectives": {"finish_seconds": 60}, "mask": ["payload.card"]}, success, id="breaker"),
+    pytest.param({"protect": True, "alerts": [ALERT]}, letter, id="alert"),
+    pytest.param({}, lambda queue: letter(queue, 10), id="causes"),
+])
+def test_the_charge_is_within_a_factor_of_two(start, policy, use):
+    server = start(*FLAGS, test_clock=False)
+    client = Client(server)
+    fill(client, range(QUEUES), policy, use)  # also fills the server's buffers
+    charged_before, resident_before = charged(client), resident(server)
+    fill(client, range(QUEUES, 2 * QUEUES), policy, use)
+    charge, taken = (charged(client) - charged_before) // QUEUES, (resident(server) - resident_before) // QUEUES
+    print(f"a queue is charged {charge} bytes, and takes {taken}")
+    assert charge < 2 * taken
+    # A sanitizer pads allocations, and keeps freed ones.
+    is_sanitized = re.search(rb"__[at]san_init", pathlib.Path(f"/proc/{server.process.pid}/exe").read_bytes())
+    assert taken < 2 * charge or is_sanitized
+
+
+def test_a_server_above_its_limit_starts_and_recovers(start):
+    server = start(*FLAGS, "--memory-max", "4M", test_clock=False)
+    client = Client(server)
+    client.queue("jobs").enqueue("stored")
+    fill(client, range(QUEUES), {"alerts": [ALERT]}, unused)
+    server.restart()
+    client = Client(server)
+    jobs = client.queue("jobs")
+    assert jobs.claim()["payload"] == "stored"
+    jobs.enqueue(expect=507)
+    for i in range(QUEUES):
+        client.queue(f"tenant-{i}").delete()
+    jobs.enqueue()
+
+
+def test_causes_alone_cannot_fill_the_memory(start):
+    queue = Client(start(*FLAGS, "--memory-max", "4M", test_clock=False)).queue("jobs")
+    for _ in range(3):
+        letter(queue, 1000)
+    assert queue.info()["groups"] == 3000
+    queue.enqueue()
