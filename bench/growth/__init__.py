@@ -1,0 +1,1 @@
+"""The rows of bench/check_growth, in a module for each subject."""
