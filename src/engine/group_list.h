@@ -8,6 +8,7 @@ struct group_visitor {
     /* If it returns true, the filter sees the result of title_hide_values. May be NULL. */
     bool (*hides_values)(void *ctx, const struct group_view *g);
     void *ctx;
+    bool is_brief; /* the views lack the counts by time, and the oldest and newest message */
 };
 
 /* As engine_groups. */

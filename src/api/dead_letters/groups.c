@@ -344,8 +344,10 @@ static void reply_groups(struct call *c, const struct group_query *query) {
     json_begin(w, '{');
     json_name(w, "groups");
     json_begin(w, '[');
-    engine_groups_visit(call_engine(c), c->now, query,
-                        (struct group_visitor){put_item, hides_title_values, &page}, &total);
+    engine_groups_visit(
+        call_engine(c), c->now, query,
+        (struct group_visitor){.visit = put_item, .hides_values = hides_title_values, .ctx = &page},
+        &total);
     distinctions_release(&page.distinctions);
     json_end(w, ']');
     view_number(w, "count", page.count);

@@ -8,6 +8,7 @@
 #include "doctor/live/samples.h"
 #include "doctor/live/settings.h"
 #include "doctor/live/sources.h"
+#include "engine/group_list.h"
 #include "engine/letters.h"
 #include "engine/queues.h"
 #include "engine/sources.h"
@@ -62,7 +63,8 @@ static void add_groups(struct doctor_round *d, struct span name, struct doctor_l
     struct group_walk walk = {.letters = letters, .now = d->now};
     const struct group_query query = {.queue = name, .order = GROUPS_BY_COUNT, .limit = SIZE_MAX};
     uint64_t total;
-    engine_groups(d->engine, d->now, &query, add_group, &walk, &total);
+    const struct group_visitor visitor = {.visit = add_group, .ctx = &walk, .is_brief = true};
+    engine_groups_visit(d->engine, d->now, &query, visitor, &total);
 }
 
 static enum doctor_target look_at_target(struct doctor_round *d, const struct patient *p) {

@@ -55,9 +55,12 @@ static bool represents_cause(const struct engine *e, const struct queue *q, cons
 static void view_groups(const struct engine *e, const struct queue *q, struct queue_view *v) {
     v->dead_letters = queue_letter_count(&e->st, q);
     for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));) {
+        if (g->count + g->in_flight == 0)
+            continue;
         v->groups += represents_cause(e, q, g);
         v->letters_in_flight += g->in_flight;
-        const struct queue *owner = queue_seen(e, group_owner(&e->st, g));
+        const bool may_be_foreign = g->queue == q->place && g->image.source.n > 0;
+        const struct queue *owner = may_be_foreign ? queue_seen(e, g->image.source) : q;
         if (!owner || owner == q)
             v->owned_letters += g->count + g->in_flight;
         for (int reason = 0; reason < REASON_COUNT; reason++)

@@ -46,7 +46,7 @@ void retention_view(const struct engine_state *st, const struct queue *q, const 
                                    next_pending(st, g, BEFORE_ALL),
                                    moved_letters_first_to_expire(st, g)};
     for (size_t i = 0; i < sizeof candidates / sizeof *candidates; i++) {
-        if (candidates[i] == 0)
+        if (candidates[i] == 0 || (i > 0 && candidates[i] == candidates[i - 1]))
             continue;
         const struct letter *l = letter_at(st, candidates[i]);
         v->soonest_expiry = earlier_deadline(v->soonest_expiry, letter_expiry(st, l));

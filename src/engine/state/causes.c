@@ -42,10 +42,9 @@ const struct group *group_next_in(const struct engine_state *st, const struct qu
 
 const struct group *cause_next_in(const struct engine_state *st, uint64_t key,
                                   const struct queue *scope, const struct group *previous) {
-    uint32_t i = previous ? previous->next_by_key : hash_index_first(&st->groups_by_key, key);
-    for (; i; i = group_at(st, i)->next_by_key)
-        if (group_at(st, i)->image.key == key && group_is_in(st, group_at(st, i), scope))
-            return group_at(st, i);
+    for (const struct group *g = previous; (g = group_next_with_key(st, key, g));)
+        if (group_is_in(st, g, scope))
+            return g;
     return NULL;
 }
 

@@ -197,19 +197,9 @@ const struct group *group_next_event(const struct engine_state *st, int64_t sinc
     return tree_next(st, GROUP_TREE_EVENTS, since, previous);
 }
 
-/* Unlike cause_next_in, it includes the groups of dropped queues. */
-static struct group *next_with_key(const struct engine_state *st, uint64_t key,
-                                   const struct group *previous) {
-    uint32_t i =
-        previous != NULL ? previous->next_by_key : hash_index_first(&st->groups_by_key, key);
-    while (i != 0 && group_at(st, i)->image.key != key)
-        i = group_at(st, i)->next_by_key;
-    return i != 0 ? group_at(st, i) : NULL;
-}
-
 static void update_empty_cause(struct engine_state *st, uint64_t key) {
     const bool is_empty = cause_is_empty(st, key);
-    for (struct group *g = NULL; (g = next_with_key(st, key, g)) != NULL;) {
+    for (struct group *g = NULL; (g = group_next_with_key(st, key, g)) != NULL;) {
         tree_set(st, g, GROUP_TREE_EMPTY, is_empty && group_is_empty(g), g->image.last_seen);
         list_leave(st, g, GROUP_LIST_CHANGED);
     }
@@ -253,9 +243,9 @@ void group_index_update_queue(struct engine_state *st, const struct queue *q) {
 }
 
 void group_index_remove(struct engine_state *st, struct group *g) {
-    struct group *other = next_with_key(st, g->image.key, NULL);
+    struct group *other = group_next_with_key(st, g->image.key, NULL);
     if (other == g)
-        other = next_with_key(st, g->image.key, g);
+        other = group_next_with_key(st, g->image.key, g);
     if (other != NULL) /* G4: `g` may be the cause's only changed group */
         list_move(st, other, GROUP_LIST_CHANGED, CHANGED_LIST);
     set_letters(g, 0);
@@ -283,7 +273,7 @@ static bool has_correct_total(const struct engine_state *st, struct span source)
 }
 
 static bool is_cause_changed(const struct engine_state *st, uint64_t key) {
-    for (const struct group *g = NULL; (g = next_with_key(st, key, g)) != NULL;)
+    for (const struct group *g = NULL; (g = group_next_with_key(st, key, g)) != NULL;)
         if (is_listed(g, GROUP_LIST_CHANGED, CHANGED_LIST))
             return true;
     return false;

@@ -23,13 +23,19 @@ struct group *group_by_number(const struct engine_state *st, uint32_t number) {
     return i ? group_at(st, i) : NULL;
 }
 
+struct group *group_next_with_key(const struct engine_state *st, uint64_t key,
+                                  const struct group *previous) {
+    uint32_t i =
+        previous ? st->group_keys[previous->place].next : hash_index_first(&st->groups_by_key, key);
+    while (i && st->group_keys[i].key != key)
+        i = st->group_keys[i].next;
+    return i ? group_at(st, i) : NULL;
+}
+
 struct group *group_by_key(const struct engine_state *st, uint64_t key, uint32_t queue) {
-    for (uint32_t i = hash_index_first(&st->groups_by_key, key); i;
-         i = group_at(st, i)->next_by_key) {
-        struct group *g = group_at(st, i);
-        if (g->image.key == key && (queue ? g->queue == queue : !queue_at(st, g->queue)->dropping))
+    for (struct group *g = NULL; (g = group_next_with_key(st, key, g));)
+        if (queue ? g->queue == queue : !queue_at(st, g->queue)->dropping)
             return g;
-    }
     return NULL;
 }
 
@@ -40,6 +46,7 @@ static uint32_t place_new(struct engine_state *st) {
     if (place >= st->group_cap) {
         st->group_cap = st->group_cap ? st->group_cap * 2 : 64;
         st->groups = mem_grow(st->groups, st->group_cap * sizeof(struct group *));
+        st->group_keys = mem_grow(st->group_keys, st->group_cap * sizeof *st->group_keys);
     }
     return place;
 }
@@ -112,6 +119,7 @@ void apply_group(struct engine_state *st, const struct record_group *r, uint64_t
                         r->announce_at != g->image.announce_at;
     st->may_regroup |= r->rules.task != REGROUP_NONE;
     g->image = *r;
+    st->group_keys[g->place].key = r->key;
     group_keep_texts(&g->image, &g->texts);
     if (g->position == 0)
         hash_index_add(&st->groups_by_key, g->place);
@@ -263,5 +271,6 @@ void groups_release(struct engine_state *st) {
             free(st->groups[i]);
         }
     free(st->groups);
+    free(st->group_keys);
     free(st->free_groups);
 }

@@ -13,6 +13,9 @@ struct group *group_at(const struct engine_state *st, uint32_t place);
 struct group *group_by_number(const struct engine_state *st, uint32_t number); /* or NULL */
 /* Of this queue (place), or of any that has a name when it is 0; NULL = none. */
 struct group *group_by_key(const struct engine_state *st, uint64_t key, uint32_t queue);
+/* Iterates over the groups with this key, also those of dropped queues. Pass NULL to get the first. */
+struct group *group_next_with_key(const struct engine_state *st, uint64_t key,
+                                  const struct group *previous);
 /* The group a record of that queue speaks of; made without an image when it is not there yet. */
 struct group *group_of_record(struct engine_state *st, uint32_t number, struct queue *q);
 /* Moves the texts of an image to one new allocation, which replaces `*memory`. They may point into the old one. */

@@ -80,7 +80,7 @@ static uint64_t group_key_hash(void *ctx, uint32_t i) {
 }
 
 static uint32_t *group_key_link(void *ctx, uint32_t i) {
-    return &group_at(ctx, i)->next_by_key;
+    return &((struct engine_state *)ctx)->group_keys[i].next;
 }
 
 static uint32_t *timer_place(void *ctx, uint32_t owner) {

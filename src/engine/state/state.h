@@ -239,9 +239,8 @@ struct version_use {
 /* A cause group. Without an image (while the log is read) its position is 0. */
 struct group {
     uint32_t place, number;
-    uint32_t queue;            /* place */
-    struct record_group image; /* its spans point into texts */
-    char *texts;               /* owner of all of them */
+    uint32_t queue;                            /* place */
+    uint32_t next_of_queue, previous_of_queue; /* places */
     /* letters now; with a worker, or sent again, and the outcome unknown; discarded, but not yet gone */
     uint64_t count, open, discarded, spares;
     uint64_t in_flight;   /* part of open: held by a consumer of the dead-letter queue */
@@ -252,8 +251,9 @@ struct group {
     struct letter_set dead, moved; /* together `count` */
     uint64_t position;
     size_t image_bytes;
-    uint32_t next_by_number, next_by_key;
-    uint32_t next_of_queue, previous_of_queue; /* places */
+    uint32_t next_by_number;
+    struct record_group image; /* its spans point into texts */
+    char *texts;               /* owner of all of them */
     struct group_links links;
 };
 
@@ -504,6 +504,11 @@ struct engine_state {
     struct hash_index fan_outs; /* of letters */
 
     struct group **groups; /* by place; 0 is unused */
+    /* By place. A lookup by key then reads no other group, each of which would be a cache miss. */
+    struct group_key {
+        uint64_t key;
+        uint32_t next;
+    } * group_keys;
     uint32_t group_count, group_cap, live_groups;
     uint64_t letter_arrivals; /* how often a letter entered SET_DEAD; not durable */
     uint64_t emptied_groups;  /* how often one became empty */

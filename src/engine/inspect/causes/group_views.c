@@ -310,7 +310,7 @@ static int order_down(int64_t a, int64_t b) {
 /* One that is listed; its value is what it is sorted by, unless that is the title. */
 struct listed {
     struct cause cause;
-    int64_t value;
+    int64_t value, serial;
 };
 
 static int64_t value_in(enum group_order order, struct cause c, const struct group_view *v,
@@ -346,7 +346,7 @@ static int compare(const void *pa, const void *pb, void *order) {
     int c = *(enum group_order *)order == GROUPS_BY_TITLE
                 ? span_compare(image_of(a->cause)->title, image_of(b->cause)->title)
                 : order_down(a->value, b->value);
-    return c ? c : order_down(serial_of(a->cause), serial_of(b->cause));
+    return c ? c : order_down(a->serial, b->serial);
 }
 
 static bool is_match(const struct engine *e, const struct filter *filter, struct group_view v,
@@ -416,7 +416,11 @@ static void consider(struct listing *l, uint64_t key) {
     if (!query->with_empty && cause_is_empty(&l->engine->st, key) &&
         retry_cause_by_key(&l->engine->st, key) == NULL)
         return;
-    struct cause c = find_cause(l->engine, key, l->now);
+    struct cause c = {0};
+    if (query->with_retrying)
+        c = find_cause(l->engine, key, l->now);
+    else
+        c.group = cause_primary(&l->engine->st, key);
     /* A dead-letter queue does not show the failures of its sources. */
     if (!query->with_retrying || !is_active(c) ||
         (l->only && owner_of(&l->engine->st, c) != l->only))
@@ -427,8 +431,9 @@ static void consider(struct listing *l, uint64_t key) {
     if (!is_permitted(l, c, &v) || (!query->with_empty && v.count + v.open == 0 && !c.retries) ||
         (query->filter && !is_match(l->engine, query->filter, v, NULL, l->visitor)))
         return;
-    count_matching_parts(l->engine, query->filter, l->only, l->visitor, &v);
-    l->found[l->count++] = (struct listed){c, value_in(query->order, c, &v, l->now)};
+    if (query->order == GROUPS_BY_COUNT || query->order == GROUPS_BY_FAILING)
+        count_matching_parts(l->engine, query->filter, l->only, l->visitor, &v);
+    l->found[l->count++] = (struct listed){c, value_in(query->order, c, &v, l->now), serial_of(c)};
 }
 
 void engine_groups_visit(struct engine *e, int64_t now, const struct group_query *query,
@@ -451,7 +456,8 @@ void engine_groups_visit(struct engine *e, int64_t now, const struct group_query
     enum group_order order = query->order;
     qsort_r(l.found, l.count, sizeof *l.found, compare, &order);
     for (size_t i = query->offset; i < l.count && i - query->offset < query->limit; i++) {
-        struct group_view v = view_of(e, l.found[i].cause, only, now);
+        struct group_view v = visitor.is_brief ? brief_of(e, l.found[i].cause, only)
+                                               : view_of(e, l.found[i].cause, only, now);
         count_matching_parts(e, query->filter, only, visitor, &v);
         visitor.visit(visitor.ctx, &v);
     }
