@@ -77,4 +77,5 @@ void send_round_release(struct send_round *round);
 
 /* The last error of a lane in which a letter waits for a retry, or NULL. Valid until the next engine call. */
 const char *engine_lanes_error(struct engine *e, struct span name);
+bool engine_lanes_have_letters(const struct engine *e, struct span name);
 void engine_lanes_forget(struct engine *e, struct span name);

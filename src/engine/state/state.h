@@ -448,6 +448,9 @@ struct queue {
     /* publish/publish.c: messages were refused for lack of disk space or memory */
     struct producer_refusal refusal;
 
+    /* redrive/sources/lanes.c */
+    struct source_lanes *lanes; /* owned by the engine; or NULL */
+
     /* admin/health_review.c */
     struct backlog_trend trend, long_trend; /* as in struct health_facts */
     bool has_fallen_behind;

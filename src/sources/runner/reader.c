@@ -120,6 +120,7 @@ static bool receive(struct source_reader *r, const struct control *control) {
         r->live_received += batch->live_count;
         r->dead_received += batch->intake.count - batch->live_count;
         advance(r, &r->activity.received);
+        atomic_store(&r->runner->has_batch, true);
         loop_wake(r->session.service->loop);
     }
     return true;
@@ -304,7 +305,10 @@ void source_reader_turn(struct source_reader *r) {
     const struct source_config *config = &runner->definition->config;
     bool has_ended = source_session_reap(s),
          is_needed = config->dead.count + config->live.count > 0;
+    atomic_store(&runner->has_batch, false);
     uint64_t received = read_activity(r);
+    if (s->is_busy && r->stored < received)
+        atomic_store(&runner->has_batch, true);
     if (has_ended && !s->is_ok)
         source_session_fail(s, s->context.error);
     bool has_room = service_has_room(service) && !engine_memory_is_full(service->engine);

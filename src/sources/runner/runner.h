@@ -29,6 +29,7 @@ struct runner {
     bool is_paused;
     bool is_closing;             /* nothing new begins, and the parts close their handles */
     atomic_bool is_memory_tight; /* the reader keeps small buffers; also read by its thread */
+    atomic_bool has_batch;       /* set by that thread; stays set until all batches are stored */
     struct source_reader *reader;
     struct source_sender *sender;
     struct source_write_back *write_back;

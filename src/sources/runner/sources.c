@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "credentials/ambient.h"
 #include "engine/lanes.h"
+#include "engine/memory.h"
 #include "engine/sources.h"
 #include "net/loop.h"
 #include "service/front.h"
@@ -23,6 +24,7 @@
 struct source {
     struct runner runner;
     struct source *next;
+    bool is_idle;          /* it takes a turn only at each tick, until it has work */
     int64_t interrupt_at;  /* closing */
     int64_t waiting_since; /* for room in the budget; 0: admitted */
     char shortage[SOURCE_TEXT_MAX];
@@ -36,6 +38,7 @@ struct sources {
     int64_t tick_at, admit_at;
     struct barrier_waiter commit;
     bool is_disabled;
+    bool had_room; /* on the disk and in memory, in the last iteration */
 };
 
 /* -- runners --------------------------------------------------------------------------------- */
@@ -138,6 +141,7 @@ void sources_refresh(struct sources *all) {
     all->is_disabled = service->is_outbound_off;
     struct source_view v;
     for (struct source *s = all->first; s != NULL; s = s->next) {
+        s->is_idle = false;
         if (closes_all || !engine_source(service->engine, s->runner.name, &v) ||
             !span_equal(v.text, buf_span(&s->runner.definition->text)))
             source_close(s);
@@ -151,17 +155,41 @@ void sources_refresh(struct sources *all) {
     loop_again(service->loop);
 }
 
+/* Live topics and write-backs follow each change of their queue, so such a source is never idle. */
+static bool may_idle(struct runner *r) {
+    const struct source_config *config = &r->definition->config;
+    if (r->is_closing || config->live.count > 0 || config->dlt != NULL)
+        return false;
+    for (size_t i = PART_READER + 1; i < PART_COUNT; i++)
+        if (r->sessions[i]->is_busy)
+            return false;
+    return !source_reader_is_settling(r->reader) && !source_sender_is_settling(r->sender) &&
+           service_is_committed(r->service, r->stored_end);
+}
+
+/* The short turn of an idle source. Returns false if it has work. */
+static bool stays_idle(struct runner *r) {
+    const struct source_session *reader = r->sessions[PART_READER];
+    schema_fetcher_turn(r->fetcher);
+    return !r->sessions[PART_FETCHER]->is_busy && !atomic_load(&r->has_batch) &&
+           !(reader->is_busy && atomic_load(&reader->has_returned)) &&
+           !engine_lanes_have_letters(r->service->engine, r->name);
+}
+
 /* Returns true once the source has closed. */
-static bool source_turn(struct sources *all, struct source *s) {
+static bool source_turn(struct sources *all, struct source *s, bool is_tick) {
     struct runner *r = &s->runner;
     if (s->waiting_since)
         return r->is_closing;
+    if (s->is_idle && !is_tick && stays_idle(r))
+        return false;
     source_sender_turn(r->sender);
     source_reader_turn(r->reader);
     source_watcher_turn(r->watcher);
     schema_fetcher_turn(r->fetcher);
     if (all->commit.link == NULL && !service_is_committed(r->service, r->stored_end))
         service_wait(r->service, &all->commit);
+    s->is_idle = is_tick && may_idle(r);
     if (!r->is_closing)
         return false;
     if (loop_now(r->service->loop) >= s->interrupt_at ||
@@ -308,9 +336,13 @@ static void *on_start(struct service *service, const void *settings) {
 static void on_work(void *self) {
     struct sources *all = self;
     source_requests_turn(&all->requests);
+    const bool has_room = all->first != NULL && service_has_room(all->service) &&
+                          !engine_memory_is_full(all->service->engine);
+    const bool is_tick = loop_now(all->service->loop) >= all->tick_at || has_room != all->had_room;
+    all->had_room = has_room;
     bool has_closed = false;
     for (struct source **link = &all->first, *s; (s = *link) != NULL;) {
-        if (source_turn(all, s)) {
+        if (source_turn(all, s, is_tick)) {
             *link = s->next;
             struct source_view successor;
             source_free(s, engine_source(all->service->engine, s->runner.name, &successor));
@@ -323,7 +355,7 @@ static void on_work(void *self) {
         sources_refresh(all);
     if (has_closed || loop_now(all->service->loop) >= all->admit_at)
         admit_waiting(all);
-    if (all->first != NULL && loop_now(all->service->loop) >= all->tick_at) {
+    if (all->first != NULL && is_tick) {
         all->tick_at = loop_now(all->service->loop) + TICK_MS;
         loop_timer_start(&all->tick, TICK_MS);
     }

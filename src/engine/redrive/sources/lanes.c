@@ -98,10 +98,10 @@ static struct source_lanes **link_of(struct engine *e, const struct queue *q) {
 }
 
 static struct source_lanes *lanes_need(struct engine *e, const struct queue *q) {
-    struct source_lanes **link = link_of(e, q);
-    if (*link != NULL)
-        return *link;
-    struct source_lanes *all = *link = mem_alloc(sizeof *all);
+    if (q->lanes != NULL)
+        return q->lanes;
+    struct source_lanes *all = *link_of(e, q) = mem_alloc(sizeof *all);
+    queue_at(&e->st, q->place)->lanes = all;
     all->queue = q->number;
     TAILQ_INIT(&all->lanes);
     return all;
@@ -261,9 +261,16 @@ static void forget(struct source_lanes **link) {
     free(all);
 }
 
+bool engine_lanes_have_letters(const struct engine *e, struct span name) {
+    const struct queue *q = queue_by_name(&e->st, name);
+    return q != NULL && q->unsent > 0;
+}
+
 void engine_lanes_forget(struct engine *e, struct span name) {
     const struct queue *q = queue_by_name(&e->st, name);
     struct source_lanes **link = q ? link_of(e, q) : NULL;
+    if (q)
+        queue_at(&e->st, q->place)->lanes = NULL;
     if (link && *link)
         forget(link);
 }
