@@ -1,6 +1,7 @@
 /* The workers, incidents and operator of delivery_world.h. A step is one incident, and usually the recovery from it. */
 #include "sim/delivery_world.h"
 
+#include "engine/probe_wait.h"
 #include "engine/topology.h"
 
 #include <inttypes.h>
@@ -138,7 +139,16 @@ static size_t claim(struct world *w, struct fleet_worker *worker, uint64_t *ret_
                             .is_one_per_key = true,
                             .is_held_back = &is_held_back};
     size_t n;
+    struct queue *q = w->watched;
+    const bool is_omitted = w->now < worker->probe_at && worker->probe_epoch != 0 &&
+                            worker->probe_epoch == engine_probe_epoch(w->engine, q, w->now);
     expect_ok(w, "claim", engine_claim(w->engine, w->now, DELIVERY_QUEUE, &c, ret_ids, &n));
+    if (is_omitted && n > 0)
+        world_fail(w, "%s got a message from a claim that the server would omit", worker->name);
+    if (!is_omitted) {
+        worker->probe_at = is_held_back ? engine_probe_wait_until(q, w->now, &c) : 0;
+        worker->probe_epoch = is_held_back ? engine_probe_epoch(w->engine, q, w->now) : 0;
+    }
     worker->waiting_until = n == 0 && !is_held_back ? w->now + POLL_MS : 0;
     return n;
 }
@@ -232,6 +242,8 @@ static void start(struct world *w, uint64_t end) {
     engine_came_back(w->engine, w->now, 0);
     engine_follow_claims(w->engine, (struct holders){.query = query_holder});
     expect_ok(w, "watch", engine_watch(w->engine, w->now, DELIVERY_QUEUE, &w->watched));
+    for (unsigned i = 0; i < fleet.size; i++)
+        fleet.workers[i].probe_at = 0;
     for (size_t i = 0; i < ledger.count; i++)
         ledger.jobs[i].free_failures = 0;
     for (unsigned i = 0; i < fleet.size; i++)

@@ -24,7 +24,9 @@ enum { FLEET_JOBS_MAX = 250, FLEET_MAX = 6, HOST_COUNT = 3, KEY_COUNT = 4 };
 struct fleet_worker {
     char name[32];
     unsigned host, version, capacity, busy;
-    uint32_t pid;          /* unique, and so also its worker_id */
+    uint32_t pid;     /* unique, and so also its worker_id */
+    int64_t probe_at; /* engine/probe_wait.h */
+    uint64_t probe_epoch;
     int64_t waiting_until; /* the end of its long poll */
     int64_t proven_at;     /* the start of its latest successful delivery */
     int64_t idle_since;    /* D8 */
