@@ -2,6 +2,8 @@
 #define RIG_CHECKPOINTS 1
 #include "topology_rig.h"
 
+#include "engine/admin/queue_views.h"
+
 static struct rig rig;
 static struct rng rng;
 static unsigned twins_seen, empty_seen, foreign_seen;
@@ -24,6 +26,9 @@ static void check_queue(const struct engine_state *st, const struct queue *q) {
         twins_seen += scanned > g->number;
     }
     CHECK_EQ(queue_letter_count(st, q), letters);
+    CHECK(queue_summary_is_consistent(rig.engine, q));
+    if (queue_is_seen(q)) /* caches a summary for the next step */
+        CHECK_EQ(view(&rig, q->name).dead_letters, letters);
 }
 
 static void check_trees(struct engine_state *st) {

@@ -52,8 +52,8 @@ static bool represents_cause(const struct engine *e, const struct queue *q, cons
     return first == g;
 }
 
-static void view_groups(const struct engine *e, const struct queue *q, struct queue_view *v) {
-    v->dead_letters = queue_letter_count(&e->st, q);
+static void summarize(const struct engine *e, const struct queue *q, struct letter_summary *v) {
+    *v = (struct letter_summary){.version = e->st.letters_version};
     for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));) {
         if (g->count + g->in_flight == 0)
             continue;
@@ -69,6 +69,34 @@ static void view_groups(const struct engine *e, const struct queue *q, struct qu
         take_older(&v->oldest_death_at, oldest_of(e, &g->moved));
         retention_view(&e->st, q, g, v);
     }
+}
+
+static void view_groups(const struct engine *e, const struct queue *q, struct queue_view *v) {
+    struct letter_summary *s = &queue_at(&e->st, q->place)->letter_summary;
+    if (s->version != e->st.letters_version)
+        summarize(e, q, s);
+    v->dead_letters = queue_letter_count(&e->st, q);
+    v->groups = s->groups;
+    v->letters_in_flight = s->letters_in_flight;
+    v->owned_letters = s->owned_letters;
+    v->oldest_death_at = s->oldest_death_at;
+    v->oldest_retained_at = s->oldest_retained_at;
+    v->soonest_expiry = s->soonest_expiry;
+    memcpy(v->letters_by, s->letters_by, sizeof v->letters_by);
+}
+
+bool queue_summary_is_consistent(const struct engine *e, const struct queue *q) {
+    const struct letter_summary *cached = &q->letter_summary;
+    if (cached->version != e->st.letters_version)
+        return true;
+    struct letter_summary s;
+    summarize(e, q, &s);
+    return s.groups == cached->groups && s.letters_in_flight == cached->letters_in_flight &&
+           s.owned_letters == cached->owned_letters &&
+           s.oldest_death_at == cached->oldest_death_at &&
+           s.oldest_retained_at == cached->oldest_retained_at &&
+           s.soonest_expiry == cached->soonest_expiry &&
+           memcmp(s.letters_by, cached->letters_by, sizeof s.letters_by) == 0;
 }
 
 /* Since when it could be claimed: a delay, or the wait before a retry, is over at next_at. */

@@ -12,3 +12,5 @@ bool queue_is_seen(const struct queue *q);
 const struct queue *queue_seen(const struct engine *e, struct span name); /* or NULL */
 /* What is on its way out is not told. */
 void view_deleted(const struct queue *q, struct queue_view *v);
+/* False if the queue would show an outdated summary of its letters. */
+bool queue_summary_is_consistent(const struct engine *e, const struct queue *q);

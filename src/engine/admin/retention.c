@@ -41,7 +41,7 @@ static uint32_t next_pending(const struct engine_state *st, const struct group *
 }
 
 void retention_view(const struct engine_state *st, const struct queue *q, const struct group *g,
-                    struct queue_view *v) {
+                    struct letter_summary *v) {
     const uint32_t candidates[] = {letters_first(st, &g->dead), letters_first(st, &g->moved),
                                    next_pending(st, g, BEFORE_ALL),
                                    moved_letters_first_to_expire(st, g)};

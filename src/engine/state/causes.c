@@ -35,7 +35,7 @@ const struct group *group_next_in(const struct engine_state *st, const struct qu
         g = NULL;
     }
     while ((g = group_next_of_source(st, name_of(scope), g)))
-        if (g->queue != scope->place && group_is_in(st, g, scope))
+        if (g->queue != scope->place && group_is_in(st, g, NULL))
             return g;
     return NULL;
 }

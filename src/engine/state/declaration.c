@@ -168,6 +168,7 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
         q->limit_cut_id = st->next_id;
     queue_note_forwarding(st, q);
     queue_memory_update(q);
+    st->letters_version++;
 }
 
 uint32_t queue_pattern_number(const struct queue *q) {

@@ -214,6 +214,7 @@ const struct group *group_next_empty(struct engine_state *st, const struct group
 /* -- changes. A group is indexed once it has an image. ----------------------------------------- */
 
 void group_index_update_counts(struct engine_state *st, struct group *g) {
+    st->letters_version++;
     if (g->position == 0)
         return;
     set_letters(g, letters_for_source(st, g));
@@ -243,6 +244,7 @@ void group_index_update_queue(struct engine_state *st, const struct queue *q) {
 }
 
 void group_index_remove(struct engine_state *st, struct group *g) {
+    st->letters_version++;
     struct group *other = group_next_with_key(st, g->image.key, NULL);
     if (other == g)
         other = group_next_with_key(st, g->image.key, g);

@@ -388,8 +388,10 @@ void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time) {
         pause_bypass_track(st, l->job, s->id);
     if (l && l->key_hold)
         key_hold_update(st, i);
-    if (q->deleted_at)
+    if (q->deleted_at) {
+        st->letters_version++;
         queue_plan_upkeep(st, q);
+    }
 }
 
 void slot_detach(struct engine_state *st, uint32_t i) {
@@ -416,8 +418,10 @@ void slot_detach(struct engine_state *st, uint32_t i) {
     if (s->state == STATE_PROCESSING && q->ready > 0 &&
         q->count[STATE_PROCESSING] + 1 == q->effective.base.processing_max)
         queue_wake(st, q);
-    if (q->deleted_at)
+    if (q->deleted_at) {
+        st->letters_version++;
         queue_plan_upkeep(st, q);
+    }
 }
 
 void slot_set_held(struct engine_state *st, uint32_t i, bool held) {

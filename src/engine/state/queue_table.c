@@ -189,6 +189,7 @@ void queue_remove(struct engine_state *st, struct queue *q) {
         hash_index_remove(&st->queues_by_name, q->place);
     unlink_by_age(st, q);
     st->live_queues--;
+    st->letters_version++;
     queue_memory_remove(q);
     st->live_bytes -= q->image_bytes;
     st->queues[q->place] = NULL;

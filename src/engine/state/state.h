@@ -301,6 +301,14 @@ struct claimer {
 };
 #define CLAIMERS 16
 
+/* The members of struct queue_view that are sums over the queue's groups. */
+struct letter_summary {
+    uint64_t version; /* the state's letters_version that it describes */
+    uint64_t groups, letters_in_flight, owned_letters;
+    uint32_t letters_by[REASON_COUNT];
+    int64_t oldest_death_at, oldest_retained_at, soonest_expiry;
+};
+
 /* The members are grouped by the module that owns them. Those of state/ come first. */
 struct queue {
     /* queue_table.c, by_name.c */
@@ -451,6 +459,8 @@ struct queue {
     /* redrive/sources/lanes.c */
     struct source_lanes *lanes; /* owned by the engine; or NULL */
 
+    /* admin/queue_views.c */
+    struct letter_summary letter_summary; /* a cache */
     /* admin/health_review.c */
     struct backlog_trend trend, long_trend; /* as in struct health_facts */
     bool has_fallen_behind;
@@ -517,6 +527,8 @@ struct engine_state {
     uint64_t emptied_groups;  /* how often one became empty */
     bool may_regroup;         /* false if no group has a regroup_task */
     uint64_t cause_events;    /* see engine_cause_event_count */
+    /* Counts the changes of groups, their letters, queues' settings and deleted queues' messages. */
+    uint64_t letters_version;
     uint32_t *free_groups;
     uint32_t free_group_count, free_group_cap;
     struct hash_index groups_by_number, groups_by_key;

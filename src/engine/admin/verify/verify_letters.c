@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "engine/admin/queue_views.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -130,6 +131,8 @@ static bool verify_moved(const struct engine *e, const struct complaint *c) {
         uint64_t n = 0;
         for (uint32_t g = q->first_group; g; g = group_at(&e->st, g)->next_of_queue)
             n += group_at(&e->st, g)->moved.count;
+        if (!queue_summary_is_consistent(e, q))
+            return complain(c, "queue %.*s has an outdated summary", (int)q->name_bytes, q->name);
         if (n != q->moved_letters)
             return complain(c, "queue %.*s counts %llu moved letters and has %llu",
                             (int)q->name_bytes, q->name, (unsigned long long)q->moved_letters,
