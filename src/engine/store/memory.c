@@ -47,8 +47,8 @@ static uint64_t used_bytes(const struct engine *e) {
            (uint64_t)st->payloads.referenced * SHARED_PAYLOAD_BYTES +
            (uint64_t)st->key_holds.count * KEY_HOLD_BYTES +
            (uint64_t)st->topology.keys.by_hash.count * TOPIC_KEY_BYTES + routes * ROUTE_BYTES +
-           st->topology.index.bytes + st->queue_memory.bytes + e->memory.alert_bytes +
-           evidence_bytes(e);
+           st->schedule_count * sizeof(struct schedule) + st->topology.index.bytes +
+           st->queue_memory.bytes + e->memory.alert_bytes + evidence_bytes(e);
 }
 
 struct engine_memory engine_memory(const struct engine *e) {

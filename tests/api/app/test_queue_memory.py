@@ -47,6 +47,7 @@ def fill(client, numbers, policy, use):
     pytest.param({"push": {"url": "http://127.0.0.1:1/"}}, unused, id="webhook"),
     pytest.param({"breaker": {}, "objectives": {"finish_seconds": 60}, "mask": ["payload.card"]}, success, id="breaker"),
     pytest.param({"protect": True, "alerts": [ALERT]}, letter, id="alert"),
+    pytest.param({"schedules": [{"name": f"report-{i}", "cron": "0 3 29 2 *", "payload": "x"} for i in range(20)]}, unused, id="schedules"),
     pytest.param({}, lambda queue: letter(queue, 10), id="causes"),
 ])
 def test_the_charge_is_within_a_factor_of_two(start, policy, use):
