@@ -41,6 +41,7 @@ static void remove_schedule(struct engine_state *st, struct queue *q, struct sch
     replace_runs(st, s, &(struct schedule_runs){0});
     st->live_bytes -= s->image_bytes;
     st->schedule_count--;
+    q->are_schedules_planned = false;
     free(s);
 }
 

@@ -20,6 +20,8 @@ struct schedule {
     } links[SCHEDULE_RUNS_MAX]; /* of image.runs */
 
     /* admin/schedules/scheduler.c; not durable */
+    int64_t step_at;          /* when it needs its next step */
+    size_t index;             /* in the policy's list */
     int64_t lacks_zone_since; /* 0 = its zone is known */
     enum err refusal;         /* why its due run is not enqueued, or OK */
 };

@@ -386,7 +386,8 @@ struct queue {
 
     /* schedule_table.c */
     struct schedule *schedules;
-    int64_t schedules_due_at; /* their next step; not durable */
+    int64_t schedules_due_at;   /* their next step, or INT64_MIN after a change; not durable */
+    bool are_schedules_planned; /* their `step_at` and `index` are set; the same */
 
     /* suspended.c */
     uint32_t first_suspended[SUSPENDED_LISTS], suspended_in[SUSPENDED_LISTS];

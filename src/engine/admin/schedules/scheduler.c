@@ -1,5 +1,6 @@
 #include "engine/admin/schedules/scheduler.h"
 
+#include "base/mem.h"
 #include "engine/delivery/arrival.h"
 #include "engine/delivery/length.h"
 #include "engine/memory.h"
@@ -10,6 +11,7 @@
 #include "engine/transaction.h"
 #include "model/policy/policy_extensions.h"
 
+#include <stdlib.h>
 #include <sys/param.h>
 
 enum { REFUSAL_RETRY_MS = 1000, ZONE_RETRY_MS = 10 * 1000 };
@@ -125,9 +127,9 @@ static enum err run_or_skip(struct engine *e, const struct queue *q, int64_t now
 }
 
 /* Returns when the schedule needs its next step. */
-static int64_t step_schedule(struct engine *e, const struct queue *q, int64_t now,
-                             const struct schedule_definition *d, struct time_budget *budget) {
-    struct schedule *s = schedule_by_name(q, d->name);
+static int64_t step_schedule(struct engine *e, const struct queue *q, struct schedule *s,
+                             int64_t now, const struct schedule_definition *d,
+                             struct time_budget *budget) {
     const struct calendar calendar = schedule_calendar(e, d);
     s->refusal = OK;
     if (calendar.zone == NULL && !d->is_paused) {
@@ -151,18 +153,40 @@ static int64_t step_schedule(struct engine *e, const struct queue *q, int64_t no
     return now;
 }
 
+/* Makes every schedule due for a step. False if the disk is full. */
+static bool plan_all(struct engine *e, struct queue *q, int64_t now) {
+    if (!schedules_follow_policy(e, q, now))
+        return false;
+    const struct json *list = queue_schedules(q);
+    for (size_t i = 0; i < json_count(list); i++) {
+        struct schedule *s = schedule_by_name(q, schedule_read(json_at(list, i)).name);
+        s->index = i;
+        s->step_at = INT64_MIN;
+    }
+    return true;
+}
+
 void schedules_step(struct engine *e, struct queue *q, int64_t now, struct time_budget *budget) {
-    if (!schedules_follow_policy(e, q, now)) {
+    if (q->schedules_due_at == INT64_MIN || !q->are_schedules_planned)
+        q->are_schedules_planned = plan_all(e, q, now);
+    if (!q->are_schedules_planned) {
         q->schedules_due_at = now + REFUSAL_RETRY_MS;
         return;
     }
     const struct json *list = queue_schedules(q);
+    struct schedule **in_order = mem_alloc(json_count(list) * sizeof(void *));
+    for (struct schedule *s = q->schedules; s != NULL; s = s->next)
+        in_order[s->index] = s;
     int64_t next = TIME_NEVER;
     for (size_t i = 0; i < json_count(list) && next > now; i++) {
-        const struct schedule_definition d = schedule_read(json_at(list, i));
-        const int64_t at = step_schedule(e, q, now, &d, budget);
-        next = MIN(next, at);
+        struct schedule *s = in_order[i];
+        if (s->step_at <= now || now < s->image.cursor.position || s->refusal != OK) {
+            const struct schedule_definition d = schedule_read(json_at(list, i));
+            s->step_at = step_schedule(e, q, s, now, &d, budget);
+            budget_charge(budget, COST_CHANGE);
+        }
+        next = MIN(next, s->step_at);
     }
-    budget_charge(budget, json_count(list) * COST_CHANGE);
+    free(in_order);
     q->schedules_due_at = next;
 }

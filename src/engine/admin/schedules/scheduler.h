@@ -10,8 +10,8 @@ const struct json *queue_schedules(const struct queue *q);
 /* Its zone is NULL if this server lacks it. */
 struct calendar schedule_calendar(const struct engine *e, const struct schedule_definition *d);
 
-/* Starts the cursors of new and changed schedules, and removes those that the policy no longer has. False if the disk is full. Every
- * step begins with it, so it also completes a change that a crash has interrupted. */
+/* Starts the cursors of new and changed schedules, and removes those that the policy no longer has. False if the disk is full. The
+ * first step after a change or a start begins with it, so it also completes a change that a crash has interrupted. */
 bool schedules_follow_policy(struct engine *e, struct queue *q, int64_t now);
 /* Handles the due times, and sets the queue's `schedules_due_at`. */
 void schedules_step(struct engine *e, struct queue *q, int64_t now, struct time_budget *budget);
