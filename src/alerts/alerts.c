@@ -440,11 +440,13 @@ static bool may_announce(const struct alerts *a, struct watch *w, size_t i, enum
            engine_failing_causes(a->service->engine, now, watch_name(w)) > 0;
 }
 
-/* One kind at a time, because only consecutive alerts form a digest. */
-static void announce(struct alerts *a, enum alert_kind kind, int64_t now) {
+/* One kind at a time, because only consecutive alerts form a digest. Returns the kinds that any queue has, as bits. */
+static uint64_t announce(struct alerts *a, enum alert_kind kind, int64_t now) {
+    uint64_t kinds = 0;
     for (size_t k = 0; k < a->count; k++) {
         struct watch *w = a->watches[k];
         for (size_t i = 0; i < w->alerts->count; i++) {
+            kinds |= UINT64_C(1) << w->alerts->items[i].kind;
             if (!may_announce(a, w, i, kind, now))
                 continue;
             if (kind == ALERT_FAILING)
@@ -454,8 +456,19 @@ static void announce(struct alerts *a, enum alert_kind kind, int64_t now) {
             else
                 check(a, w, i, NULL, now);
         }
-        save(a, w);
+        /* Saving also reviews the queue's health, for which the first pass is enough. */
+        if (kind == ALERT_UNHEALTHY || w->state.is_changed)
+            save(a, w);
     }
+    return kinds;
+}
+
+static void announce_all(struct alerts *a, int64_t now) {
+    static const enum alert_kind others[] = {ALERT_FAILING, ALERT_NEW_GROUP, ALERT_REGRESSED_GROUP};
+    const uint64_t kinds = announce(a, ALERT_UNHEALTHY, now);
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        if (kinds & UINT64_C(1) << others[i])
+            (void)announce(a, others[i], now);
 }
 
 void alerts_turn(struct alerts *a, int64_t now) {
@@ -471,10 +484,7 @@ void alerts_turn(struct alerts *a, int64_t now) {
     alerts_scan_causes(a);
     if (looks) {
         digest_schedule_advance(&a->digests, now);
-        announce(a, ALERT_UNHEALTHY, now);
-        announce(a, ALERT_FAILING, now);
-        announce(a, ALERT_NEW_GROUP, now);
-        announce(a, ALERT_REGRESSED_GROUP, now);
+        announce_all(a, now);
     }
     alerts_post_turn(a->post);
 }

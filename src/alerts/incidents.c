@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/logging.h"
+#include "engine/group_list.h"
 #include "engine/schedules.h"
 #include "sources/runner/sources.h"
 
@@ -254,7 +255,9 @@ static void add_if_new(struct news_search *s, uint64_t cause, uint64_t error, bo
 }
 
 static void add_if_involved(void *ctx, const struct group_view *g) {
-    if (group_is_involved(g))
+    const struct news_search *s = ctx;
+    /* The key alone finds a reported cause, without the cost of hashing its title. */
+    if (group_is_involved(g) && !has_part(s->search.watch, s->search.alert, g->key, g->key))
         add_if_new(ctx, g->key, error_hash(g->title), g->retrying.is_failing);
 }
 
@@ -335,7 +338,10 @@ void incidents_open_unhealthy(struct watch *w, size_t i, const struct health *he
         (health->rule == HEALTH_RULE_DEAD_SHARE && health->stall_rule != HEALTH_RULE_NONE))
         add_if_new(&s, PART_STALL, PART_STALL, true);
     if (health->failure_rule != HEALTH_RULE_NONE)
-        engine_groups(all.engine, now, &query, add_if_involved, &s, &ignored);
+        engine_groups_visit(
+            all.engine, now, &query,
+            (struct group_visitor){.visit = add_if_involved, .ctx = &s, .is_brief = true},
+            &ignored);
     if (has_excess(health) && has_outage(health))
         add_if_new(&s, PART_OUTAGE, PART_OUTAGE, true);
     engine_schedule_faults(all.engine, now, watch_name(w), add_schedule, &s);

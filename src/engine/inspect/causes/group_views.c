@@ -445,7 +445,8 @@ void engine_groups_visit(struct engine *e, int64_t now, const struct group_query
     if (query->queue.n && !only)
         return;
     struct listing l = {.engine = e, .now = now, .query = query, .only = only, .visitor = visitor};
-    l.found = mem_alloc((st->live_groups + st->retries.by_key.count + 1) * sizeof *l.found);
+    /* Not zeroed, because the list of one queue uses little of it. */
+    l.found = mem_grow(NULL, (st->live_groups + st->retries.by_key.count + 1) * sizeof *l.found);
     for (const struct group *part = NULL; (part = group_next_in(st, only, part));)
         if (part == cause_next_in(st, part->image.key, only, NULL)) /* each cause once */
             consider(&l, part->image.key);
