@@ -77,11 +77,13 @@ bool mask_queues_each(const struct engine *e, const struct message_view *m,
 static bool bound_queues_each(const struct engine *e, const struct exchange *x,
                               const struct dead_topic *topic,
                               bool (*f)(void *ctx, struct span queue), void *ctx) {
-    for (uint32_t at = x != NULL ? x->first : 0; at != 0; at = binding_at(&e->st, at)->next) {
+    if (x == NULL)
+        return true;
+    const bool is_keyed = topic->has_key && x->image.type == EXCHANGE_DIRECT;
+    for (uint32_t at = is_keyed ? binding_first_of_key(&e->st, x, topic->key) : x->first; at != 0;
+         at = is_keyed ? binding_next_of_key(&e->st, at) : binding_at(&e->st, at)->next) {
         const struct binding *b = binding_at(&e->st, at);
-        const bool is_for_other_key = topic->has_key && b->is_keyed &&
-                                      !span_equal(topic->key, span_of(b->texts, b->key_bytes));
-        const struct queue *q = b->to_exchange || is_for_other_key ? NULL : queue_at(&e->st, b->to);
+        const struct queue *q = b->to_exchange ? NULL : queue_at(&e->st, b->to);
         if (q != NULL && !f(ctx, span_of(q->name, q->name_bytes)))
             return false;
     }

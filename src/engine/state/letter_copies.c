@@ -89,11 +89,26 @@ bool queue_keeps_copies(const struct queue *q) {
     return !q->deleted_at && !q->dropping;
 }
 
+/* The first indexed copy of the same failure, or NULL. */
+static struct letter *first_copy(const struct engine_state *st, const struct letter *l) {
+    const struct copy_key start = {.dead_seq = l->dead_seq};
+    return if_same_failure(st, l, treap_behind(&copies, st, st->copies.root, &start));
+}
+
+bool copies_contain(const struct engine_state *st, const struct letter *l) {
+    return l->is_spare || first_copy(st, l) == l;
+}
+
 struct letter *copies_add(struct engine_state *st, struct letter *l) {
+    struct letter *first = first_copy(st, l);
+    if (first && queue_at(st, slot_at(st, first->slot)->queue)->has_stale_copies) {
+        first = copies_remove(st, first);
+        assert(first == NULL); /* C4 */
+    }
     const struct copy_key key = key_of(st, l->slot);
-    l->is_spare = if_same_failure(st, l, treap_before(&copies, st, st->copies.root, &key)) != NULL;
+    l->is_spare = first && precedes(key_of(st, first->slot), key);
     treap_add(&copies, st, &st->copies.root, node_new(&st->copies, l->slot), &key);
-    return l->is_spare ? NULL : successor(st, l);
+    return l->is_spare ? NULL : first;
 }
 
 struct letter *copies_remove(struct engine_state *st, struct letter *l) {

@@ -137,6 +137,7 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
         queue_plan_upkeep(st, q);
     } else if (g && l->is_spare) {
         g->spares++;
+        st->copies.spares++;
     } else if (g && s->state == STATE_DISCARDED) {
         g->discarded++;
     } else if (g) {
@@ -170,6 +171,7 @@ static void leave_group(struct engine_state *st, struct queue *q, const struct s
         q->moved_letters--;
     } else if (g && l->is_spare) {
         g->spares--;
+        st->copies.spares--;
     } else if (g && s->state == STATE_DISCARDED) {
         g->discarded--;
     } else if (g) {
@@ -213,6 +215,9 @@ void queue_index_copies(struct engine_state *st, struct queue *q, bool is_in_use
     static const enum set sets[] = {SET_READY, SET_WAITING, SET_HELD, SET_PROCESSING};
     if (is_in_use == queue_keeps_copies(q))
         return;
+    q->has_stale_copies = !is_in_use && st->copies.spares == 0;
+    if (q->has_stale_copies)
+        return;
     uint64_t count = 0;
     for (uint32_t g = q->first_group; g; g = group_at(st, g)->next_of_queue)
         count +=
@@ -221,11 +226,11 @@ void queue_index_copies(struct engine_state *st, struct queue *q, bool is_in_use
         for (uint32_t i = set_first(st, q, sets[k]); i && count > 0;) {
             const struct slot *s = slot_at(st, i);
             struct letter *l = slot_letter(st, s);
-            if (slot_is_letter_copy(s, l)) {
+            count -= slot_is_letter_copy(s, l);
+            if (slot_is_letter_copy(s, l) && !(is_in_use && copies_contain(st, l))) {
                 leave_group(st, q, s);
                 invert_spare(st, is_in_use ? copies_add(st, l) : copies_remove(st, l));
                 enter_group(st, q, s);
-                count--;
             }
             i = set_after(st, q, sets[k], slot_line(s), slot_arrival(st, s));
         }
@@ -398,7 +403,8 @@ void slot_detach(struct engine_state *st, uint32_t i) {
     struct slot *s = slot_at(st, i);
     struct queue *q = queue_at(st, s->queue);
     leave_group(st, q, s);
-    if (s->extra && slot_is_letter_copy(s, slot_letter(st, s)) && queue_keeps_copies(q))
+    if (s->extra && slot_is_letter_copy(s, slot_letter(st, s)) &&
+        (queue_keeps_copies(q) || copies_contain(st, slot_letter(st, s))))
         invert_spare(st, copies_remove(st, slot_letter(st, s)));
     leave_set(st, q, i);
     if (slot_extra(st, s)->retry_cause)

@@ -365,6 +365,7 @@ struct queue {
     uint64_t unrouted;              /* pending, and waiting for a route (unrouted.h) */
     uint64_t dead_by[REASON_COUNT]; /* now */
     uint64_t parking_lot;           /* its latest error queue, or 0; not durable */
+    bool has_stale_copies;          /* letter_copies.h, C4 */
     bool has_had_listener;          /* a consumer has parked one of its letters; not durable */
     bool has_resent_letters;        /* some of the following have left by a resend; not durable */
     uint64_t moved_letters;         /* pending: they died in another queue */
