@@ -83,6 +83,9 @@ static void compact(const struct engine *e, struct republish_index *x) {
 
 void republish_note_claim(struct engine *e, struct slot *s, const void *connection) {
     struct republish_index *x = e->republish;
+    struct queue *q = queue_at(&e->st, s->queue);
+    if (q->is_lot_until_claim)
+        q->has_resent_letters = q->is_lot_until_claim = false;
     if (!is_noted(e, s))
         return;
     s->has_successor = false;
