@@ -28,3 +28,8 @@ bool engine_mask_is_kept(const struct engine *e, struct span from, struct span t
  * when f does. */
 bool mask_queues_each(const struct engine *e, const struct message_view *m,
                       bool (*f)(void *ctx, struct span queue), void *ctx);
+/* Those whose masks it keeps when it leaves its queue. An error queue's `allow_from` counts only if the origin is unknown. */
+bool mask_kept_queues_each(const struct engine *e, const struct message_view *m,
+                           bool (*f)(void *ctx, struct span queue), void *ctx);
+/* True if any queue has a mask. It may visit all queues. */
+bool engine_has_masks(const struct engine *e);

@@ -9,7 +9,7 @@ bool trail_add(struct span trail, uint64_t queue, enum reason reason,
     if (trail.n >= TRAIL_MAX * TRAIL_ENTRY_BYTES)
         return false;
     if (trail.n)
-        memcpy(ret, trail.p, trail.n);
+        memmove(ret, trail.p, trail.n);
     le_put64(ret + trail.n, queue);
     ret[trail.n + 8] = (uint8_t)reason;
     *ret_bytes = trail.n + TRAIL_ENTRY_BYTES;

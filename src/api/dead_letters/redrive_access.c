@@ -39,8 +39,8 @@ static bool require_destination(struct call *c, struct span queue, uint64_t id, 
         to = engine_default_destination(call_engine(c), queue, id, home, name);
     const bool stays = m.origin.n == 0 && span_equal(to, m.queue); /* and keeps all its masks */
     return call_require(c, ACTION_ROUTE_TO, to) &&
-           (stays ||
-            mask_queues_each(call_engine(c), &m, require_mask_of, &(struct destination){c, to}));
+           (stays || mask_kept_queues_each(call_engine(c), &m, require_mask_of,
+                                           &(struct destination){c, to}));
 }
 
 bool call_require_resend(struct call *c) {

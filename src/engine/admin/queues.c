@@ -273,8 +273,9 @@ static enum err restore_and_write(struct engine *e, int64_t now, struct span nam
 enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue,
                                 const struct queue_config *config, const struct act *act,
                                 bool *ret_created) {
-    const bool hides_more =
-        config->policy && extends_mask(queue_by_name(&e->st, queue), config->texts->extensions);
+    const struct queue *former = queue_by_name(&e->st, queue);
+    const bool hides_more = config->policy && (extends_mask(former, config->texts->extensions) ||
+                                               mask_grows_by_allow_from(e, former, config->texts));
     struct update u;
     enum err err = plan_update(e, now, queue, config, &u);
     *ret_created = u.change == QUEUE_CREATED;

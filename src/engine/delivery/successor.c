@@ -181,8 +181,10 @@ void message_derive(struct engine *e, const struct predecessor *p, struct record
     derive_origin(e, p, m);
     if (row->masks == MASKS_ADDED) {
         const struct message_view original = mask_view_of(e, p->slot, p->record);
-        /* An edited copy has yet to enter its destination. */
-        m->trail = mask_carry(e, &original, p->kind == SUCCESSOR_EDIT ? NULL : to, m->trail);
+        struct message_view copy = {.trail = m->trail};
+        if (p->kind != SUCCESSOR_EDIT) /* an edited copy has yet to enter its destination */
+            copy.queue = name_of(to);
+        m->trail = mask_carry(e, &original, &copy, e->masked.trail);
     }
     if (to->effective.archive.is_set && p->kind != SUCCESSOR_EDIT) /* it has no consumers */
         return;

@@ -41,8 +41,9 @@ static bool was_forwarded(struct span trail) {
     return false;
 }
 
-bool mask_queues_each(const struct engine *e, const struct message_view *m,
-                      bool (*f)(void *ctx, struct span queue), void *ctx) {
+/* The queues that the message itself names. */
+static bool recorded_queues_each(const struct engine *e, const struct message_view *m,
+                                 bool (*f)(void *ctx, struct span queue), void *ctx) {
     if (!f(ctx, m->queue) || !f(ctx, m->origin) || !f(ctx, m->source))
         return false;
     /* A message that has returned to its first queue has no origin. Until a redrive, it keeps the mask of the queue where it failed. */
@@ -72,6 +73,29 @@ bool mask_queues_each(const struct engine *e, const struct message_view *m,
             is_complete = f(ctx, buf_span(&scoped));
     buf_release(&scoped);
     return is_complete;
+}
+
+static bool allowed_queues_each(const struct engine *e, struct span queue,
+                                bool (*f)(void *ctx, struct span queue), void *ctx) {
+    const struct queue *q =
+        e->st.topology.has_had_error_queues ? queue_by_name(&e->st, queue) : NULL;
+    if (q == NULL || !q->effective.is_error_queue)
+        return true;
+    for (size_t i = 0; i < json_count(q->allow_from); i++)
+        if (!f(ctx, json_string(json_at(q->allow_from, i))))
+            return false;
+    return true;
+}
+
+bool mask_queues_each(const struct engine *e, const struct message_view *m,
+                      bool (*f)(void *ctx, struct span queue), void *ctx) {
+    return recorded_queues_each(e, m, f, ctx) && allowed_queues_each(e, m->queue, f, ctx);
+}
+
+bool mask_kept_queues_each(const struct engine *e, const struct message_view *m,
+                           bool (*f)(void *ctx, struct span queue), void *ctx) {
+    const bool has_origin = m->source.n > 0 || m->origin.n > 0;
+    return has_origin ? recorded_queues_each(e, m, f, ctx) : mask_queues_each(e, m, f, ctx);
 }
 
 static bool bound_queues_each(const struct engine *e, const struct exchange *x,
@@ -122,60 +146,59 @@ struct message_view mask_view_of(const struct engine *e, const struct slot *s,
     return view;
 }
 
+struct message_view mask_view_of_record(const struct engine *e, const struct record_message *m) {
+    const struct queue *q = queue_or_heir(e, m->queue);
+    struct message_view view = {0};
+    if (q != NULL)
+        view.queue = span_of(q->name, q->name_bytes);
+    view_set_record(&view, m);
+    return view;
+}
+
 struct carrying {
     const struct engine *engine;
-    const struct queue *to;
+    struct message_view after; /* with the following trail */
     uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
-    size_t bytes;
 };
+
+static bool is_other_name(void *name, struct span queue) {
+    return !span_equal(*(const struct span *)name, queue);
+}
 
 /* False if the trail is full. */
 static bool carry_mask_of(void *ctx, struct span queue) {
     struct carrying *c = ctx;
-    if (queue_mask(c->engine, queue) == NULL)
+    if (queue_mask(c->engine, queue) == NULL ||
+        !recorded_queues_each(c->engine, &c->after, is_other_name, &queue))
         return true;
-    const struct queue *q = queue_by_name(&c->engine->st, queue);
-    uint8_t before[sizeof c->trail];
-    const struct span trail = span_of(memcpy(before, c->trail, c->bytes), c->bytes);
-    return q == c->to || trail_includes(trail, q->number | MASK_ONLY) ||
-           trail_add(trail, q->number | MASK_ONLY, REASON_MANUAL, c->trail, &c->bytes);
+    return trail_add(c->after.trail, queue_by_name(&c->engine->st, queue)->number | MASK_ONLY,
+                     REASON_MANUAL, c->trail, &c->after.trail.n);
 }
 
-struct span mask_carry(struct engine *e, const struct message_view *original,
-                       const struct queue *to, struct span trail) {
+struct span mask_carry(const struct engine *e, const struct message_view *before,
+                       const struct message_view *after,
+                       uint8_t buffer[static TRAIL_MAX * TRAIL_ENTRY_BYTES]) {
     if (!e->st.topology.has_had_masks)
-        return trail;
-    struct carrying c = {.engine = e, .to = to, .bytes = trail.n};
-    if (trail.n > 0)
-        memcpy(c.trail, trail.p, trail.n);
-    if (!mask_queues_each(e, original, carry_mask_of, &c)) {
-        c.bytes = 0; /* the masks matter more than the route */
-        (void)mask_queues_each(e, original, carry_mask_of, &c);
+        return after->trail;
+    struct carrying c = {.engine = e, .after = *after};
+    c.after.trail.p = c.trail;
+    if (after->trail.n > 0)
+        memcpy(c.trail, after->trail.p, after->trail.n);
+    if (!mask_kept_queues_each(e, before, carry_mask_of, &c)) {
+        c.after.trail.n = 0; /* the masks matter more than the route */
+        if (recorded_queues_each(e, after, carry_mask_of, &c))
+            (void)mask_kept_queues_each(e, before, carry_mask_of, &c);
     }
-    return span_of(memcpy(e->masked.trail, c.trail, c.bytes), c.bytes);
+    return span_of(memcpy(buffer, c.trail, c.after.trail.n), c.after.trail.n);
 }
 
-struct span mask_carry_from_stored(struct engine *e, const struct record_message *stored,
-                                   const struct queue *to) {
-    const struct queue *q = queue_or_heir(e, stored->queue);
-    struct message_view view = {0};
-    if (q != NULL)
-        view.queue = span_of(q->name, q->name_bytes);
-    view_set_record(&view, stored);
-    return mask_carry(e, &view, to, stored->trail);
-}
-
-struct span mask_carry_origin(struct engine *e, const struct slot *s,
-                              const struct record_message *stored,
-                              uint8_t buffer[static TRAIL_MAX * TRAIL_ENTRY_BYTES]) {
-    if (stored->first_origin.n == 0 || queue_mask(e, stored->origin) == NULL)
-        return stored->trail;
-    const uint64_t origin = queue_by_name(&e->st, stored->origin)->number;
-    if (trail_includes(stored->trail, origin) || trail_includes(stored->trail, origin | MASK_ONLY))
-        return stored->trail;
-    const struct message_view view = mask_view_of(e, s, stored);
-    const struct span trail = mask_carry(e, &view, queue_at(&e->st, s->queue), stored->trail);
-    return span_of(memcpy(buffer, trail.p, trail.n), trail.n);
+bool engine_has_masks(const struct engine *e) {
+    const struct engine_state *st = &e->st;
+    for (uint32_t i = st->topology.has_had_masks ? st->oldest_queue : 0; i != 0;
+         i = queue_at(st, i)->newer)
+        if (json_count(policy_extension(queue_at(st, i)->extensions, "mask")) > 0)
+            return true;
+    return false;
 }
 
 bool engine_mask_is_kept(const struct engine *e, struct span from, struct span to) {

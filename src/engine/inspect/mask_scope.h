@@ -20,18 +20,15 @@ bool mask_destinations_each(const struct engine *e, struct span queue,
 struct message_view mask_view_of(const struct engine *e, const struct slot *s,
                                  const struct record_message *stored);
 
-/* Returns the trail for a copy of `original` in the queue `to`: `trail`, and an entry for each other queue whose mask applies to the
- * original. Every operation that copies a message calls it. The result is valid until the next call. */
-struct span mask_carry(struct engine *e, const struct message_view *original,
-                       const struct queue *to, struct span trail);
-/* The same for an earlier record of a message that has since moved from the record's queue to `to`. */
-struct span mask_carry_from_stored(struct engine *e, const struct record_message *stored,
-                                   const struct queue *to);
-/* Returns the trail for a move of the message. A move may replace the origin, which then becomes the first origin. If there is one
- * already, the trail keeps the origin's mask, and the result is in `buffer`. */
-struct span mask_carry_origin(struct engine *e, const struct slot *s,
-                              const struct record_message *stored,
-                              uint8_t buffer[static TRAIL_MAX * TRAIL_ENTRY_BYTES]);
+/* The same for the queue that the record names. */
+struct message_view mask_view_of_record(const struct engine *e, const struct record_message *m);
+
+/* Every move and copy of a message calls this. Returns the trail of `after`, with an entry for each mask that the message has `before`
+ * and would otherwise lose. `after` needs only the members that are certain to remain. The result may be in `buffer`, as may the trails
+ * of the views. */
+struct span mask_carry(const struct engine *e, const struct message_view *before,
+                       const struct message_view *after,
+                       uint8_t buffer[static TRAIL_MAX * TRAIL_ENTRY_BYTES]);
 
 /* The image of an empty, deleted queue that keeps the name and mask of `q`. Its texts are appended to the
  * empty buffer `storage`. False if `q` has no mask. */

@@ -26,7 +26,7 @@
 static_assert(MASK_PAYLOAD_BYTES <= LIMIT_PAYLOAD_AT_ONCE, "an unread payload is never parsed");
 
 enum {
-    MASKS_MAX = 64,                       /* with more queues, everything is hidden */
+    MASKS_MAX = 64,                       /* with more different masks, everything is hidden */
     RETITLE_BYTES_MAX = 16 * 1024 * 1024, /* of letters read for one change of a mask */
 };
 
@@ -66,7 +66,7 @@ static bool collect(void *ctx, struct span queue) {
     if (entries == NULL || c->count == MASKS_MAX)
         return c->count < MASKS_MAX;
     for (size_t i = 0; i < c->count; i++)
-        if (c->added[i] == entries)
+        if (c->added[i] == entries || mask_includes(c->added[i], entries))
             return true;
     c->added[c->count++] = entries;
     mask_add(&c->mask, entries);
@@ -266,7 +266,7 @@ static void collect_letters(struct engine *e, struct collection *c, struct span 
         if (e->st.groups[i] && e->st.groups[i]->position && !collect_group(c, e->st.groups[i]))
             return;
     const struct queue *q = queue.n > 0 ? queue_by_name(&e->st, queue) : NULL;
-    if (q == NULL || !collect(c, queue))
+    if (q == NULL || !mask_queues_each(e, &(struct message_view){.queue = queue}, collect, c))
         return;
     for (uint32_t i = q->first_group; i != 0; i = group_at(&e->st, i)->next_of_queue)
         (void)collect_group(c, group_at(&e->st, i));
@@ -362,8 +362,11 @@ static const struct slot *any_letter(const struct engine_state *st, const struct
     return first != 0 ? slot_at(st, letter_at(st, first)->slot) : NULL;
 }
 
-static bool may_have_passed_on(const struct queue *q) {
-    return q->ledger.moved_out > 0 || q->effective.forward_to.n > 0;
+/* True if letters of the group may have been in `q`, or be copies of its messages. */
+static bool may_have_passed_on(const struct engine *e, const struct queue *q,
+                               const struct group *g) {
+    return q->ledger.moved_out > 0 || q->effective.forward_to.n > 0 ||
+           queue_at(&e->st, g->queue)->effective.is_error_queue;
 }
 
 /* True if the mask of `q` applies to the group, judged by one of its letters, which may be NULL. */
@@ -372,7 +375,15 @@ static bool is_group_under(struct engine *e, const struct group *g, const struct
     if (cause_next_in(&e->st, g->image.key, q, NULL) != NULL ||
         span_equal(g->image.source, span_of(q->name, q->name_bytes)))
         return true;
-    if (letter == NULL || !may_have_passed_on(q))
+    for (const struct group *part = NULL;
+         (part = cause_next_in(&e->st, g->image.key, NULL, part));) {
+        const struct queue *stored_in = queue_at(&e->st, part->queue);
+        const struct message_view any = {.queue = span_of(stored_in->name, stored_in->name_bytes)};
+        if (stored_in->allow_from &&
+            !mask_queues_each(e, &any, is_other_queue, (void *)(uintptr_t)q))
+            return true;
+    }
+    if (letter == NULL || !may_have_passed_on(e, q, g))
         return false;
     const struct message_view m = read_view(e, letter, 0, &e->message);
     return !mask_queues_each(e, &m, is_other_queue, (void *)(uintptr_t)q);
@@ -414,13 +425,32 @@ static bool has_fixed_title(const struct group *g) {
            span_equal_str(g->image.title, OTHER_CAUSES_TITLE);
 }
 
+bool mask_grows_by_allow_from(const struct engine *e, const struct queue *q,
+                              const struct policy_texts *texts) {
+    if (q == NULL || !has_masks(e) || texts->allow_from.n == 0)
+        return false;
+    struct json *extensions = json_parse_stored(texts->extensions);
+    struct json *names = json_parse_stored(texts->allow_from);
+    const bool is_error_queue =
+        q->effective.is_error_queue || member_is_true(extensions, "error_queue");
+    const bool had_masks = q->effective.is_error_queue && q->allow_from != NULL;
+    bool grows = false;
+    for (size_t i = 0; is_error_queue && !grows && i < json_count(names); i++) {
+        const struct span name = json_string(json_at(names, i));
+        grows = queue_mask(e, name) != NULL && !(had_masks && queue_admits(q, name));
+    }
+    json_free(names);
+    json_free(extensions);
+    return grows;
+}
+
 bool mask_prefetch_causes(struct engine *e, const struct queue *q) {
     bool is_cached = true;
     size_t bytes = 0;
     for (uint32_t i = 1; i <= e->st.group_count && bytes <= RETITLE_BYTES_MAX; i++) {
         const struct group *g = e->st.groups[i];
         const struct slot *letter = g && g->position ? any_letter(&e->st, g) : NULL;
-        if (letter && (may_have_passed_on(q) || is_group_under(e, g, NULL, q))) {
+        if (letter && (may_have_passed_on(e, q, g) || is_group_under(e, g, NULL, q))) {
             is_cached &= message_prefetch(e, letter, PREFETCH_ALL);
             bytes += letter->payload_bytes;
         }

@@ -35,3 +35,6 @@ enum err mask_stored_causes(struct engine *e, const struct queue *q) MUST_CHECK;
 
 /* True if the letters that mask_stored_causes reads are cached. */
 bool mask_prefetch_causes(struct engine *e, const struct queue *q);
+/* True if `q`, which may be NULL, would apply the mask of a further queue as an error queue with these texts. */
+bool mask_grows_by_allow_from(const struct engine *e, const struct queue *q,
+                              const struct policy_texts *texts);

@@ -133,8 +133,9 @@ static bool may_be_origin(const struct queue *q, const struct queue *origin) {
 
 /* The message gets the masks of each queue that it may have come from, even if none of them becomes its origin. */
 static void add_masks(struct arriving *a, const struct queue *from) {
-    a->record.trail = mask_carry(a->engine, &(struct message_view){.queue = name_of(from)},
-                                 a->queue, a->record.trail);
+    const struct message_view before = {.queue = name_of(from)};
+    const struct message_view after = {.queue = name_of(a->queue), .trail = a->record.trail};
+    a->record.trail = mask_carry(a->engine, &before, &after, a->engine->masked.trail);
 }
 
 static struct queue *queue_named(struct arriving *a, struct span own_name) {

@@ -47,7 +47,8 @@ static bool add_hop(struct engine *e, const struct slot *s, const struct message
                     size_t *ret_bytes) {
     /* A successor that only inherited the redrive has neither died nor a parent. */
     const bool is_redriven = s->is_resent && (slot_letter(&e->st, s)->died_at || v->parent_id);
-    const struct span carried = mask_carry(e, v, q, v->trail);
+    const struct message_view after = {.queue = v->queue, .trail = v->trail};
+    const struct span carried = mask_carry(e, v, &after, e->masked.trail);
     if (!trail_add(carried, q->number, REASON_NONE, trail, ret_bytes))
         return false;
     unsigned hops = 0;

@@ -407,18 +407,20 @@ static struct record_state build_change(struct engine *e, const struct resend_pl
     return r;
 }
 
-/* A letter keeps the mask of the queue where it died: as its origin, or else in its trail. It has no origin in its first queue. */
+/* A letter keeps the masks of its owner, unless it returns to its first queue. It has no origin there. */
 static void record_departure(struct engine *e, struct resend_plan *p, const struct queue *from) {
     struct record_message *m = &p->message;
-    const bool is_dead = p->slot->state == STATE_DEAD;
-    if (is_dead && m->origin.n == 0) {
-        m->origin = name_of(from);
-    } else if (span_equal(m->origin, name_of(p->to))) {
+    if (span_equal(m->origin, name_of(p->to))) {
         m->origin = (struct span){0};
-    } else if (is_dead && slot_source(&e->st, p->slot).n == 0 && queue_mask(e, name_of(from))) {
-        const struct message_view letter = mask_view_of(e, p->slot, m);
-        m->trail = mask_carry(e, &letter, p->to, m->trail);
+        return;
     }
+    struct message_view before = mask_view_of(e, p->slot, m);
+    if (before.source.n > 0)
+        before.queue = before.source;
+    if (p->slot->state == STATE_DEAD && m->origin.n == 0)
+        m->origin = name_of(from);
+    const struct message_view after = mask_view_of_record(e, m);
+    m->trail = mask_carry(e, &before, &after, e->masked.trail);
 }
 
 /* The next three complete p->message, and return the change of the letter. `text` stores the text of its event. */

@@ -116,6 +116,10 @@ void queue_take_texts(struct queue *q, const struct record_queue *r) {
         retention_start_set(&current, retention_start_get(r), &storage);
     record_queue_spans(&current, spans);
     bool has_new_rules = !span_equal(q->effective.texts.rules, r->texts.rules);
+    if (!span_equal(q->effective.texts.allow_from, r->texts.allow_from)) {
+        json_free(q->allow_from);
+        q->allow_from = json_parse_stored(r->texts.allow_from);
+    }
     bool has_new_extensions = !span_equal(q->effective.texts.extensions, r->texts.extensions);
     char *memory =
         spans_bytes(spans, QUEUE_SPANS) || q->texts_memory ? spans_keep(spans, QUEUE_SPANS) : NULL;
@@ -168,6 +172,7 @@ static void queue_destroy(struct queue *q) {
     }
     free(q->guard);
     json_free(q->extensions);
+    json_free(q->allow_from);
     queue_release_declaration(q);
     free(q);
 }
@@ -333,4 +338,11 @@ bool goes_with_queue(const struct queue *q, bool is_moved) {
 bool queue_has_worker(const struct queue *q, int64_t now) {
     const bool was_seen = q->claimed_at && now - q->claimed_at <= LIMIT_WORKER_SEEN_MS;
     return was_seen || q->watchers > 0 || q->count[STATE_PROCESSING] > 0;
+}
+
+bool queue_admits(const struct queue *q, struct span from) {
+    for (size_t i = 0; i < json_count(q->allow_from); i++)
+        if (span_equal(json_string(json_at(q->allow_from, i)), from))
+            return true;
+    return q->allow_from == NULL;
 }

@@ -42,3 +42,5 @@ void queue_unwatch(struct queue *q);
 bool goes_with_queue(const struct queue *q, bool is_moved);
 
 bool queue_has_worker(const struct queue *q, int64_t now);
+/* policy_admits, without parsing the list again. */
+bool queue_admits(const struct queue *q, struct span from);

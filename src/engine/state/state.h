@@ -323,6 +323,7 @@ struct queue {
     char *texts_memory;
     struct rules *rules;
     struct json *extensions; /* texts.extensions, parsed; or NULL */
+    struct json *allow_from; /* texts.allow_from, parsed; or NULL */
     unsigned watchers;
     bool on_woken_list;
     struct queue *next_woken;

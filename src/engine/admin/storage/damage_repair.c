@@ -41,8 +41,12 @@ static enum err restore_message(struct engine *e, int64_t now, struct record_mes
     const struct queue *q = queue_at(&e->st, s->queue);
     const struct audit_entry entry =
         entry_about(q, now, AUDIT_REPAIR, m->id, who, "content restored from a backup");
-    if (m->queue != q->number)
-        m->trail = mask_carry_from_stored(e, m, q);
+    if (m->queue != q->number) {
+        const struct message_view before = mask_view_of_record(e, m);
+        const struct message_view after = {.queue = span_of(q->name, q->name_bytes),
+                                           .trail = m->trail};
+        m->trail = mask_carry(e, &before, &after, e->masked.trail);
+    }
     m->how = MESSAGE_CARRIED;
     m->queue = q->number;
     m->image = slot_image(&e->st, s);

@@ -212,6 +212,16 @@ static void put_source_first(struct engine *e, const struct slot *s, struct targ
     }
 }
 
+/* The move records its queue and keeps x-death. It may replace the origin, which becomes the first origin unless there is one. */
+static void carry_masks(const struct engine *e, const struct slot *s, struct target *t) {
+    struct message_view before = mask_view_of(e, s, &t->message);
+    before.envelope = (struct span){0};
+    struct message_view after = before;
+    if (after.first_origin.n > 0)
+        after.origin = after.source = (struct span){0};
+    t->message.trail = mask_carry(e, &before, &after, t->masked_trail);
+}
+
 void target_find(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
                  const struct failure_facts *facts, struct target *t) {
     const enum reason reason = facts->reason;
@@ -226,8 +236,8 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
     t->priority = s ? (uint8_t)s->priority : m->image.priority;
     t->reason = reason;
     t->is_plain_move = s && is_plain_move(e, q, s, reason, m);
-    if (s)
-        m->trail = mask_carry_origin(e, s, m, t->masked_trail);
+    if (s && e->st.topology.has_had_masks)
+        carry_masks(e, s, t);
     if (!find_queues(e, q, s, now, facts, t))
         return;
     if (!leave_full_out(t, m->payload.n, has_exchange ? e->routed->queues : &t->one)) {

@@ -24,7 +24,7 @@ struct target {
     struct span worker_version; /* of the failure; set by the caller */
     struct record_message message;
     uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
-    uint8_t masked_trail[TRAIL_MAX * TRAIL_ENTRY_BYTES]; /* for mask_carry_origin */
+    uint8_t masked_trail[TRAIL_MAX * TRAIL_ENTRY_BYTES]; /* for mask_carry */
     struct carry carry;
     size_t bytes;
 };
