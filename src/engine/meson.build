@@ -23,6 +23,7 @@ hot_sources += files(
   'delivery/suspension.c',
   'inspect/message_views.c',
   'inspect/republish.c',
+  'inspect/republish_index.c',
   'inspect/routing/route.c',
   'publish/need_queue.c',
   'publish/publish.c',

@@ -28,6 +28,7 @@ core_sources += files(
   'webhook_id.c',
   'xsd.c',
   'dialect/attempt.c',
+  'dialect/copy_match.c',
   'dialect/deadline.c',
   'dialect/easynetq.c',
   'dialect/exception.c',

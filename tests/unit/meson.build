@@ -27,6 +27,7 @@ unit_tests = [
   'clock_guard',
   'commits',
   'comparison',
+  'copy_match',
   'credentials',
   'dialects',
   'differences',

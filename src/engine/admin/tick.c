@@ -23,6 +23,7 @@
 #include "engine/delivery/settle.h"
 #include "engine/delivery/suspension.h"
 #include "engine/delivery/ttl_hold.h"
+#include "engine/inspect/republish_index.h"
 #include "engine/prefetch.h"
 #include "engine/publish/forward.h"
 #include "engine/publish/topic_keys.h"
@@ -357,5 +358,6 @@ static int64_t run_timers(struct engine *e, int64_t now) {
 int64_t engine_tick(struct engine *e, int64_t now) {
     const int64_t guard_at = clock_guard_tick(e, now), timers_at = run_timers(e, now);
     const int64_t acked_at = acked_failures_step(e, now), reports_at = reports_step(e, now);
-    return MIN(MIN(guard_at, timers_at), MIN(acked_at, reports_at));
+    const int64_t index_at = republish_index_step(e, now);
+    return MIN(MIN(MIN(guard_at, timers_at), MIN(acked_at, reports_at)), index_at);
 }

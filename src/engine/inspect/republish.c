@@ -1,92 +1,23 @@
 #include "engine/inspect/republish.h"
 
-#include "base/mem.h"
 #include "engine/inspect/late_failure.h"
 #include "engine/inspect/routing/role.h"
+#include "engine/publish.h"
 #include "engine/store/context.h"
-#include "engine/store/prefetch.h"
 #include "engine/store/read.h"
 #include "model/metadata/told.h"
-#include "model/policy/policy_extensions.h"
 
-#include <stdlib.h>
-
-#define ENTRIES_MIN 256
-#define OWN_RETRY_FORMAT 7  /* older nodes do not expect a dead letter that is open in a job */
-#define CANDIDATES_MAX 1024 /* with equal content */
+#define OWN_RETRY_FORMAT 7 /* older nodes do not expect a dead letter that is open in a job */
 /* A periodic job repeats for ever, so a redrive waits only for a few repeats in a row, and not for slow ones. */
 #define REPEATS_MAX 5
 #define REPEAT_WAIT_MAX_MS (15 * 60 * 1000)
-
-struct in_flight {
-    uint64_t id; /* 0 once it was taken */
-    uint32_t delivery, next;
-    const void *connection; /* of its consumer, as in struct publisher */
-    struct attempt_marks marks;
-};
-
-static uint64_t hash_of(void *ctx, uint32_t i) {
-    return ((struct republish_index *)ctx)->entries[i].marks.content;
-}
-
-static uint32_t *link_of(void *ctx, uint32_t i) {
-    return &((struct republish_index *)ctx)->entries[i].next;
-}
-
-void republish_index_init(struct republish_index *x) {
-    *x = (struct republish_index){.message = {.max = SIZE_MAX}};
-    hash_index_init(&x->by_content, x, hash_of, link_of);
-}
-
-void republish_index_release(struct republish_index *x) {
-    hash_index_release(&x->by_content);
-    buf_release(&x->message);
-    free(x->entries);
-}
-
-static bool matters(const struct engine *e, const struct slot *s) {
-    const struct queue *q = queue_at(&e->st, s->queue);
-    return slot_is_followed(&e->st, s) || q->effective.retries_rejected ||
-           (q->effective.base.order == ORDER_PARK && slot_line_place(&e->st, s)) ||
-           (q->extensions && policy_extension(q->extensions, "mask"));
-}
-
-static bool is_noted(const struct engine *e, const struct slot *s) {
-    return e->st.topology.has_had_error_queues || matters(e, s);
-}
-
-/* NULL if the entry is stale. */
-static const struct slot *slot_of(const struct engine *e, const struct in_flight *entry) {
-    const uint32_t i = entry->id ? slot_find(&e->st, entry->id) : 0;
-    const struct slot *s = i ? slot_at(&e->st, i) : NULL;
-    /* A letter that goes to a broker is in processing too, with the count of its last delivery. */
-    const bool is_held = s && s->state == STATE_PROCESSING && !slot_extra(&e->st, s)->is_outbound;
-    return is_held && s->deliveries == entry->delivery && is_noted(e, s) ? s : NULL;
-}
-
-/* Removes stale entries, and leaves room for as many new ones as remain. */
-static void compact(const struct engine *e, struct republish_index *x) {
-    const uint32_t count = x->count, indexed = x->indexed;
-    hash_index_release(&x->by_content);
-    hash_index_init(&x->by_content, x, hash_of, link_of);
-    x->count = x->indexed = 0;
-    for (uint32_t i = 1; i <= count; i++) {
-        if (!slot_of(e, &x->entries[i]))
-            continue;
-        x->entries[++x->count] = x->entries[i];
-        if (i <= indexed)
-            hash_index_add(&x->by_content, ++x->indexed);
-    }
-    x->cap = 2 * x->count + ENTRIES_MIN;
-    x->entries = mem_grow(x->entries, (x->cap + (size_t)1) * sizeof *x->entries);
-}
 
 void republish_note_claim(struct engine *e, struct slot *s, const void *connection) {
     struct republish_index *x = e->republish;
     struct queue *q = queue_at(&e->st, s->queue);
     if (q->is_lot_until_claim)
         q->has_resent_letters = q->is_lot_until_claim = false;
-    if (!is_noted(e, s))
+    if (!republish_index_add(e, s, connection))
         return;
     s->has_successor = false;
     if (s->is_resent) {
@@ -97,11 +28,7 @@ void republish_note_claim(struct engine *e, struct slot *s, const void *connecti
             l->has_failed = false;
         }
     }
-    x->has_had_retry_rejected |= queue_at(&e->st, s->queue)->effective.retries_rejected;
-    if (x->count == x->cap)
-        compact(e, x);
-    x->entries[++x->count] = (struct in_flight){
-        .id = s->id, .delivery = (uint32_t)s->deliveries, .connection = connection};
+    x->has_had_retry_rejected |= q->effective.retries_rejected;
 }
 
 bool republish_is_possible(const struct engine *e, const struct queue *to,
@@ -115,52 +42,6 @@ bool republish_is_possible(const struct engine *e, const struct queue *to,
         return false;
     return to->effective.role == QUEUE_ROLE_DEAD_LETTERS || told_is_failure(m->headers) ||
            attempt_may_be_retry(m);
-}
-
-/* False if it stopped at an uncached message. */
-static bool read_noted(struct engine *e, struct republish_index *x, enum prefetch_parts parts) {
-    while (x->indexed < x->count) {
-        struct in_flight *entry = &x->entries[x->indexed + 1];
-        const struct slot *s = slot_of(e, entry);
-        if (s && !message_prefetch_in_order(e, s, parts))
-            return false;
-        x->indexed++;
-        if (!s) {
-            entry->id = 0;
-            continue;
-        }
-        struct record_message m;
-        read_message(e, s, &x->message, &m);
-        entry->marks = attempt_marks_read(&(struct message_new){
-            .payload = m.payload, .headers = m.headers, .key = m.key, .envelope = m.envelope});
-        entry->marks.is_in_error_queue = queue_is_declared_dlq(queue_at(&e->st, s->queue));
-        entry->marks.is_retry = s->is_resent && slot_letter(&e->st, s)->has_failed;
-        hash_index_add(&x->by_content, x->indexed);
-    }
-    return true;
-}
-
-bool republish_prefetch(struct engine *e, const struct message_new *m) {
-    struct republish_index *x = e->republish;
-    const uint64_t content = attempt_content(m);
-    bool is_cached = read_noted(e, x, PREFETCH_RECORD | PREFETCH_LARGE_PAYLOAD);
-    for (uint32_t i = hash_index_first(&x->by_content, content), n = 0;
-         i && is_cached && n < CANDIDATES_MAX; i = x->entries[i].next, n++) {
-        const struct slot *s = slot_of(e, &x->entries[i]);
-        if (s && x->entries[i].marks.content == content)
-            is_cached = message_prefetch_in_order(e, s, PREFETCH_VIEW);
-    }
-    return is_cached;
-}
-
-bool republish_has_content(struct engine *e, const struct message_new *m) {
-    struct republish_index *x = e->republish;
-    (void)read_noted(e, x, PREFETCH_NONE);
-    const uint64_t content = attempt_content(m);
-    uint32_t i = hash_index_first(&x->by_content, content);
-    while (i && x->entries[i].marks.content != content)
-        i = x->entries[i].next;
-    return i != 0;
 }
 
 static bool may_write(const struct engine *e, const struct publisher *publisher,
@@ -235,7 +116,7 @@ static bool is_from_producer(const struct copy_query *query, const struct in_fli
 /* Only a job is affected by a copy that shows no failure. It must neither open a breaker nor hold a key. */
 static enum copy_kind classify(struct engine *e, const struct copy_query *query,
                                const struct in_flight *entry, const struct slot *s) {
-    if (!matters(e, s))
+    if (!republish_matters(e, s))
         return COPY_UNRELATED;
     struct copy_route route = query->route(query->ctx, republish_home(e, s));
     route.enters_error_queue |= route.enters_redriven_queue && slot_is_followed(&e->st, s);
@@ -259,159 +140,139 @@ static enum copy_kind classify(struct engine *e, const struct copy_query *query,
     return ends_wait || j->sending.has_periodic_letters ? COPY_PASSED_ON : COPY_REPEAT;
 }
 
-struct candidates {
-    struct in_flight *entries[CANDIDATES_MAX];
-    size_t count;
-    const struct queue *consumed; /* by the publisher, unless it holds the candidates; or NULL */
-};
+/* -- the facts of a match ---------------------------------------------------------------------- */
 
-/* Removes each candidate that differs from the copy in a label that another one shares with it, unless none would remain. */
-static void narrow_by_labels(const struct attempt_marks *copy, struct candidates *all) {
-    unsigned shared = 0;
-    for (size_t i = 0; i < all->count; i++)
-        shared |= attempt_compare_labels(copy, &all->entries[i]->marks).equal;
-    size_t kept = 0;
-    for (size_t i = 0; i < all->count; i++)
-        if ((attempt_compare_labels(copy, &all->entries[i]->marks).different & shared) == 0)
-            all->entries[kept++] = all->entries[i];
-    if (kept > 0)
-        all->count = kept;
-}
-
-/* Removes the candidates whose queue uses another parking lot, unless none would remain. */
-static void narrow_by_parking_lot(const struct engine *e, const struct queue *lot,
-                                  struct candidates *all) {
-    size_t kept = 0;
-    for (size_t i = 0; i < all->count; i++) {
-        const struct queue *owner = republish_owner(e, slot_of(e, all->entries[i]));
-        if (!owner || owner->parking_lot == 0 || owner->parking_lot == lot->number)
-            all->entries[kept++] = all->entries[i];
-    }
-    if (kept > 0)
-        all->count = kept;
-}
-
-/* After a fan-out, several queues have the content in flight. If the publisher's own connection holds any, it has copied one of those. */
-static void find_candidates(struct engine *e, const struct copy_query *query,
-                            struct candidates *ret) {
-    const struct publisher *publisher = query->publisher;
-    const struct attempt_marks *copy = &query->marks;
+/* Leaves the plausible candidates in the index, and returns their number. */
+static size_t find_candidates(struct engine *e, const struct copy_query *query) {
     struct republish_index *x = e->republish;
-    (void)read_noted(e, x, PREFETCH_NONE);
-    ret->count = 0;
-    bool has_own = false;
-    for (uint32_t i = hash_index_first(&x->by_content, copy->content), next, n = 0;
-         i && n < CANDIDATES_MAX; i = next) {
-        struct in_flight *entry = &x->entries[i];
-        next = entry->next;
-        if (!slot_of(e, entry)) {
-            hash_index_remove(&x->by_content, i);
+    size_t count = 0;
+    for (size_t i = 0, found = republish_index_search(e, query->marks.content); i < found; i++) {
+        struct copy_candidate c = x->candidates[i];
+        const struct in_flight *entry = &x->entries[c.handle];
+        const struct queue *owner = republish_owner(e, republish_candidate(e, i));
+        if (!attempt_may_be_copy(&query->marks, &entry->marks))
             continue;
-        }
-        n++;
-        const bool is_own = entry->connection != NULL && entry->connection == publisher->connection;
-        if (!attempt_may_be_copy(copy, &entry->marks) || (has_own && !is_own))
+        if (query->is_declared && owner != query->named)
             continue;
-        if (is_own && !has_own)
-            ret->count = 0;
-        has_own = is_own;
-        ret->entries[ret->count++] = entry;
+        c.is_held_by_publisher =
+            entry->connection != NULL && entry->connection == query->publisher->connection;
+        c.labels = attempt_compare_labels(&query->marks, &entry->marks);
+        c.owner = owner ? owner->number : 0;
+        if (owner && query->error_queue)
+            c.uses_other_lot =
+                owner->parking_lot != 0 && owner->parking_lot != query->error_queue->number;
+        x->candidates[count++] = c;
     }
-    narrow_by_labels(copy, ret);
-    if (query->error_queue)
-        narrow_by_parking_lot(e, query->error_queue, ret);
-    const bool may_have_acked = !has_own && ret->count > 0 && publisher->consumed_queue.n > 0;
-    ret->consumed = may_have_acked ? queue_by_name(&e->st, publisher->consumed_queue) : NULL;
+    return copy_match_narrow(x->candidates, count);
 }
 
-/* True if the publisher subscribes to the same exchange through another queue, and so has probably copied an acknowledged message of
- * its own. */
-static bool is_with_other_subscriber(const struct engine *e, const struct candidates *all,
-                                     const struct slot *s) {
+static bool is_other_subscriber(const struct engine *e, const struct copy_query *query,
+                                const struct slot *s) {
+    if (query->is_declared || query->publisher->consumed_queue.n == 0)
+        return false;
+    const struct queue *consumed = queue_by_name(&e->st, query->publisher->consumed_queue);
     const struct queue *q = queue_at(&e->st, s->queue);
-    return all->consumed && all->consumed != q && queues_share_exchange(&e->st, all->consumed, q);
+    return consumed && consumed != q && queues_share_exchange(&e->st, consumed, q);
 }
 
-/* True if the copy takes a route that only a failure of `s` would take. */
-static bool is_routed_for(const struct engine *e, const struct copy_query *query,
-                          const struct slot *s) {
-    const struct copy_route route = query->route(query->ctx, republish_home(e, s));
-    return route.returns || route.enters_redriven_queue;
+bool republish_may_be_origin(const struct queue *error_queue, const struct queue *origin) {
+    if (origin == NULL || origin == error_queue || origin->deleted_at)
+        return false;
+    return queue_admits(error_queue, span_of(origin->name, origin->name_bytes));
 }
 
-/* The kind decides, then equal ids, then a letter with a listener, and then the lack of an earlier copy. */
-static unsigned rank_of(const struct engine *e, enum copy_kind kind, bool has_same_ids,
-                        const struct slot *s) {
+/* A listener on a dead-letter queue parks a letter on behalf of its owner. */
+static void add_origin_facts(struct engine *e, const struct copy_query *query, const struct slot *s,
+                             struct copy_candidate *c) {
+    const struct in_flight *entry = &e->republish->entries[c->handle];
+    const struct queue *owner = republish_owner(e, s);
+    c->is_forbidden =
+        !republish_may_be_origin(query->error_queue, owner) ||
+        !query->publisher->may_write(query->publisher, span_of(owner->name, owner->name_bytes));
+    c->is_routed_for = c->is_redriven && query->error_queue->has_resent_letters;
+    c->is_in_relay = !c->is_other_subscriber && entry->marks.died_in != query->marks.died_in &&
+                     is_in_relay(e, s);
+    c->is_in_x_death = owner == query->died_in;
+}
+
+static void add_predecessor_facts(struct engine *e, const struct copy_query *query,
+                                  const struct slot *s, struct copy_candidate *c) {
+    const struct in_flight *entry = &e->republish->entries[c->handle];
     const struct letter *l = slot_letter(&e->st, s);
-    return 8U * kind + 4U * has_same_ids + 2U * is_with_listener(e, s) +
-           !(l && l->has_doubtful_copy);
+    const struct copy_route route = query->route(query->ctx, republish_home(e, s));
+    c->is_forbidden = !may_write(e, query->publisher, s);
+    c->is_routed_for = route.returns || route.enters_redriven_queue;
+    c->kind = classify(e, query, entry, s);
+    c->job = l && l->job_part == JOB_PART_OPEN ? l->job : 0;
+    c->has_same_ids = entry->marks.ids == query->marks.ids;
+    c->is_with_listener = is_with_listener(e, s);
+    c->has_earlier_copy = entry->delivery.has_ambiguous_copy || (l && l->has_doubtful_copy);
+    c->is_named = query->named && query->named->number == c->owner;
+    c->is_returned_to = route.returns && !is_in_relay(e, s);
 }
 
-/* True if the copy is the retry of some candidate, which then leaves no doubt about the others. */
-static bool returns_to_any(struct engine *e, const struct copy_query *query,
-                           const struct candidates *all) {
-    for (size_t i = 0; i < all->count; i++) {
-        const struct slot *s = slot_of(e, all->entries[i]);
-        if (query->route(query->ctx, republish_home(e, s)).returns && !is_in_relay(e, s))
-            return true;
+static struct copy_match decide(struct engine *e, enum copy_question question,
+                                const struct copy_query *query) {
+    struct copy_match match = {.plausible_count = find_candidates(e, query)};
+    struct copy_candidate *candidates = e->republish->candidates;
+    for (size_t i = 0; i < match.plausible_count; i++) {
+        struct copy_candidate *c = &candidates[i];
+        const struct slot *s = republish_candidate(e, i);
+        c->is_redriven = slot_is_followed(&e->st, s);
+        c->is_other_subscriber = !c->is_held_by_publisher && is_other_subscriber(e, query, s);
+        if (question == COPY_FIND_ORIGIN)
+            add_origin_facts(e, query, s, c);
+        else
+            add_predecessor_facts(e, query, s, c);
     }
-    return false;
-}
-
-static bool is_doubtful(enum copy_kind kind) {
-    return kind == COPY_PASSED_ON || kind == COPY_SUSPECT;
-}
-
-struct copy_match republish_match(struct engine *e, const struct copy_query *query) {
-    struct candidates all;
-    find_candidates(e, query, &all);
-    struct copy_match match = {0};
-    struct in_flight *best = NULL;
-    unsigned best_rank = 0;
-    for (size_t i = 0; i < all.count; i++) {
-        struct in_flight *entry = all.entries[i];
-        const struct slot *s = slot_of(e, entry);
-        if (is_with_other_subscriber(e, &all, s) && !is_routed_for(e, query, s))
-            continue;
-        const enum copy_kind kind = classify(e, query, entry, s);
-        const unsigned rank = rank_of(e, kind, entry->marks.ids == query->marks.ids, s);
-        const bool is_better = !best || rank > best_rank || (rank == best_rank && entry < best);
-        if (kind != COPY_UNRELATED && is_better && may_write(e, query->publisher, s)) {
-            match = (struct copy_match){.original = s, .kind = kind};
-            best = entry;
-            best_rank = rank;
-        }
-    }
-    if (!best)
-        return match;
-    if (is_doubtful(match.kind) && !is_routed_for(e, query, match.original) &&
-        returns_to_any(e, query, &all))
-        return (struct copy_match){0};
-    if (!is_doubtful(match.kind))
-        best->id = 0;
-    if (match.original->is_resent && match.kind != COPY_FAILURE && match.kind != COPY_RETRY) {
-        struct letter *l = slot_letter(&e->st, match.original);
-        l->has_doubtful_copy = true;
-        l->has_suspect_copy |= match.kind == COPY_SUSPECT;
-    }
+    size_t count;
+    const enum copy_verdict verdict =
+        copy_match_decide(question, candidates, match.plausible_count, &count);
+    if (verdict != COPY_MATCH_NONE)
+        match.kind = candidates[0].kind;
+    if (verdict == COPY_MATCH_ONE)
+        match.original = republish_candidate(e, 0);
+    else
+        match.tied_count = count;
     return match;
 }
 
-void republish_each_in_flight(struct engine *e, const struct copy_query *query,
-                              void (*visit)(void *ctx, const struct slot *s,
-                                            enum copy_objection objection),
-                              void *ctx) {
-    struct candidates all;
-    find_candidates(e, query, &all);
-    for (size_t i = 0; i < all.count; i++) {
-        const struct slot *s = slot_of(e, all.entries[i]);
-        if (is_with_other_subscriber(e, &all, s))
-            visit(ctx, s, OBJECTION_OTHER_SUBSCRIBER);
-        else if (all.entries[i]->marks.died_in != query->marks.died_in && is_in_relay(e, s))
-            visit(ctx, s, OBJECTION_IN_RELAY);
-        else
-            visit(ctx, s, OBJECTION_NONE);
+/* -- the effects of a match -------------------------------------------------------------------- */
+
+struct copy_match republish_find_origin(struct engine *e, const struct copy_query *query) {
+    return decide(e, COPY_FIND_ORIGIN, query);
+}
+
+/* Its acknowledgement is then no success of its job. A suspect also counts for `stop_if`. */
+static void cast_doubt(struct engine *e, const struct slot *s, bool is_suspect) {
+    if (!s->is_resent)
+        return;
+    struct letter *l = slot_letter(&e->st, s);
+    l->has_doubtful_copy = true;
+    l->has_suspect_copy |= is_suspect;
+}
+
+struct copy_match republish_match(struct engine *e, const struct copy_query *query) {
+    const struct copy_match match = decide(e, COPY_FIND_PREDECESSOR, query);
+    struct republish_index *x = e->republish;
+    const bool shows_failure = match.kind == COPY_FAILURE || match.kind == COPY_RETRY;
+    for (size_t i = 0; i < match.tied_count; i++) {
+        x->entries[x->candidates[i].handle].delivery.has_ambiguous_copy = true;
+        cast_doubt(e, republish_candidate(e, i), shows_failure || match.kind == COPY_SUSPECT);
     }
+    if (!match.original)
+        return match;
+    if (!copy_kind_is_doubtful(match.kind))
+        x->entries[x->candidates[0].handle].delivery.id = 0;
+    if (!shows_failure)
+        cast_doubt(e, match.original, match.kind == COPY_SUSPECT);
+    return match;
+}
+
+static void note_lost_copy(struct engine *e, const struct slot *s, enum copy_kind kind) {
+    cast_doubt(e, s, kind != COPY_PASSED_ON);
+    if (s->is_resent && kind != COPY_PASSED_ON)
+        slot_letter(&e->st, s)->has_lost_copy = true;
 }
 
 static struct copy_route no_route(void *ctx, const struct queue *home) {
@@ -429,12 +290,10 @@ void republish_note_unrouted(struct engine *e, const struct publisher *publisher
     const struct copy_query query = {
         .publisher = &any, .marks = attempt_marks_read(m), .route = no_route};
     const struct copy_match match = republish_match(e, &query);
-    if (!match.original || !match.original->is_resent)
-        return;
-    struct letter *l = slot_letter(&e->st, match.original);
-    l->has_doubtful_copy = true;
-    l->has_suspect_copy |= match.kind != COPY_PASSED_ON;
-    l->has_lost_copy |= match.kind != COPY_PASSED_ON;
+    if (match.original)
+        note_lost_copy(e, match.original, match.kind);
+    for (size_t i = 0; i < match.tied_count; i++)
+        note_lost_copy(e, republish_candidate(e, i), match.kind);
 }
 
 bool republish_has_lost_retry(const struct engine *e, const struct slot *s) {

@@ -116,19 +116,17 @@ struct arriving {
     const struct publisher *publisher;
     struct attempt_marks marks;
     struct queue *died_in; /* according to x-death, or NULL */
-    /* The owner of the message in flight that it copies; NULL without one, or if several have an equal rank. */
+    /* The owner of the message in flight that it copies; NULL without one, or if the match is ambiguous. */
     struct queue *copied_from;
     const struct slot *copied;
-    unsigned copied_rank;
     const struct slot *redriven; /* or NULL */
     struct queue *redriven_to;   /* its home */
     uint16_t redrive_count;
     struct record_message record;
 };
 
-static bool may_be_origin(const struct queue *q, const struct queue *origin) {
-    return origin != NULL && origin != q && !origin->deleted_at &&
-           policy_admits(&q->effective.texts, name_of(origin));
+static bool may_write(const struct arriving *a, const struct queue *q) {
+    return q != NULL && a->publisher->may_write(a->publisher, name_of(q));
 }
 
 /* The message gets the masks of each queue that it may have come from, even if none of them becomes its origin. */
@@ -174,27 +172,11 @@ static struct queue *find_death_queue(struct arriving *a) {
     return queue_after_delay(a, q, &v.deaths[0], &v);
 }
 
-/* A listener on a dead-letter queue parks a letter on behalf of its owner. */
-static void consider_in_flight(void *ctx, const struct slot *s, enum copy_objection objection) {
-    struct arriving *a = ctx;
-    struct engine *e = a->engine;
-    struct queue *stored_in = queue_at(&e->st, s->queue), *owner = republish_owner(e, s);
-    add_masks(a, stored_in);
-    if (owner != NULL && owner != stored_in)
+static void add_masks_of(struct arriving *a, const struct slot *s) {
+    const struct queue *owner = republish_owner(a->engine, s);
+    add_masks(a, queue_at(&a->engine->st, s->queue));
+    if (owner != NULL)
         add_masks(a, owner);
-    if (objection == OBJECTION_OTHER_SUBSCRIBER &&
-        !(slot_is_followed(&e->st, s) && a->queue->has_resent_letters))
-        return;
-    const unsigned rank = objection == OBJECTION_IN_RELAY ? 1
-                          : slot_is_followed(&e->st, s)   ? 4
-                          : owner == a->died_in           ? 3
-                                                          : 2;
-    if (!may_be_origin(a->queue, owner) || !a->publisher->may_write(a->publisher, name_of(owner)) ||
-        rank < a->copied_rank)
-        return;
-    a->copied_from = rank > a->copied_rank || a->copied_from == owner ? owner : NULL;
-    a->copied_rank = rank;
-    a->copied = s;
 }
 
 /* Of the queues to which a framework's exchange and routing key lead. NULL if that is ambiguous. */
@@ -205,7 +187,7 @@ static struct queue *find_routed_origin(struct arriving *a, struct queue *named)
     for (size_t i = 0; i < routes->n; i++) {
         struct queue *q = routes->queues[i];
         add_masks(a, q);
-        if (!may_be_origin(a->queue, q))
+        if (!republish_may_be_origin(a->queue, q))
             continue;
         found = q;
         count++;
@@ -214,7 +196,7 @@ static struct queue *find_routed_origin(struct arriving *a, struct queue *named)
     }
     if (redriven_to != NULL)
         return redriven_to;
-    if (may_be_origin(a->queue, named) && is_routed_to(routes, named))
+    if (republish_may_be_origin(a->queue, named) && is_routed_to(routes, named))
         return named;
     return count == 1 ? found : NULL;
 }
@@ -229,7 +211,7 @@ static struct queue *find_origin(struct arriving *a) {
     if (is_certain || (named != NULL && named->deleted_at)) /* no route leads to a deleted queue */
         add_masks(a, named);
     if (is_certain)
-        return may_be_origin(a->queue, named) ? named : NULL;
+        return republish_may_be_origin(a->queue, named) ? named : NULL;
     struct queue *origin = r->is_failure ? find_routed_origin(a, named) : NULL;
     if (origin != NULL || a->copied_from != NULL)
         return origin != NULL ? origin : a->copied_from;
@@ -238,7 +220,7 @@ static struct queue *find_origin(struct arriving *a) {
         origin = late_failure_origin(e, a->now, a->marks.content);
     if (origin != NULL)
         add_masks(a, origin);
-    return may_be_origin(a->queue, origin) ? origin : NULL;
+    return republish_may_be_origin(a->queue, origin) ? origin : NULL;
 }
 
 /* -- arrival ----------------------------------------------------------------------------------- */
@@ -453,6 +435,8 @@ static struct copy_query query_of(struct arriving *a) {
     return (struct copy_query){.publisher = a->publisher,
                                .marks = a->marks,
                                .error_queue = a->queue,
+                               .died_in = a->died_in,
+                               .named = queue_named(a, a->failure.queue),
                                .route = route_to_error_queue,
                                .ctx = a};
 }
@@ -492,19 +476,27 @@ static void arriving_init(struct engine *e, int64_t now, const struct publisher 
     ret->died_in = find_death_queue(ret);
 }
 
-/* `original` is the resent message that it copies, if the caller has found that already. */
-static void match_in_flight(struct arriving *a, const struct slot *original) {
+/* NULL if there is none, or the match is ambiguous. */
+static const struct slot *find_copied(struct arriving *a) {
     const struct copy_query query = query_of(a);
-    if (original != NULL)
-        consider_in_flight(a, original, OBJECTION_NONE);
-    else
-        republish_each_in_flight(a->engine, &query, consider_in_flight, a);
-    a->redriven = original != NULL ? original : find_original(a);
-    a->redriven_to = a->redriven != NULL ? republish_home(a->engine, a->redriven) : NULL;
+    const struct copy_match match = republish_find_origin(a->engine, &query);
+    for (size_t i = 0; i < match.plausible_count; i++)
+        add_masks_of(a, republish_candidate(a->engine, i));
+    return match.original;
 }
 
-static bool may_write(const struct arriving *a, const struct queue *q) {
-    return q != NULL && a->publisher->may_write(a->publisher, name_of(q));
+/* `original` is the resent message that it copies, if the caller has found that already. */
+static void match_in_flight(struct arriving *a, const struct slot *original) {
+    if (original != NULL)
+        add_masks_of(a, original);
+    const struct slot *copied = original != NULL ? original : find_copied(a);
+    struct queue *owner = copied != NULL ? republish_owner(a->engine, copied) : NULL;
+    if (republish_may_be_origin(a->queue, owner) && may_write(a, owner)) {
+        a->copied = copied;
+        a->copied_from = owner;
+    }
+    a->redriven = original != NULL ? original : find_original(a);
+    a->redriven_to = a->redriven != NULL ? republish_home(a->engine, a->redriven) : NULL;
 }
 
 void error_queue_append(struct engine *e, int64_t now, const struct publisher *publisher,

@@ -6,6 +6,7 @@
 #include "engine/delivery/health_notes.h"
 #include "engine/delivery/successor.h"
 #include "engine/inspect/late_failure.h"
+#include "engine/inspect/mask_scope.h"
 #include "engine/inspect/republish.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/publish/error_queue.h"
@@ -110,6 +111,10 @@ struct succession {
     /* Valid for an original in `home`, as is the copies' `returns`. */
     struct copy_route route;
     const struct queue *home;
+    /* After an ambiguous match: the masks of all candidates, and one that may have failed again, or NULL. */
+    struct span trail;
+    uint8_t trail_bytes[TRAIL_MAX * TRAIL_ENTRY_BYTES];
+    const struct slot *suspect;
 };
 
 static bool is_declared_letter(const struct copy *c) {
@@ -207,6 +212,19 @@ static void hand_over(struct succession *n, enum successor_kind kind, const stru
         predecessor_hand_over(e, &n->predecessor, has_failed || heirs == 0);
 }
 
+static void note_ambiguous(struct succession *n, const struct copy_match *match) {
+    struct engine *e = n->batch->engine;
+    for (size_t i = 0; i < match->tied_count; i++) {
+        const struct slot *s = republish_candidate(e, i);
+        if (match->kind == COPY_FAILURE && slot_is_followed(&e->st, s))
+            n->suspect = s;
+        read_message_head(e, s, &n->storage, &n->record);
+        const struct message_view before = mask_view_of(e, s, &n->record);
+        n->trail =
+            mask_carry(e, &before, &(struct message_view){.trail = n->trail}, n->trail_bytes);
+    }
+}
+
 /* Finds the predecessor of the message of `first`, the first of its copies to be written, and hands over. */
 static struct succession *succession_new(const struct batch *b, const struct copy *first) {
     static const enum successor_kind kinds[] = {[COPY_PASSED_ON] = SUCCESSOR_PASSED_ON,
@@ -228,6 +246,8 @@ static struct succession *succession_new(const struct batch *b, const struct cop
     const struct copy_match match = find_original(n);
     if (match.original)
         hand_over(n, kinds[match.kind], match.original);
+    else
+        note_ambiguous(n, &match);
     return n;
 }
 
@@ -266,6 +286,8 @@ static bool is_letter(const struct batch *b, const struct copy *c, const struct 
         return p->kind == SUCCESSOR_FAILURE_COPY && is_letter_of(b->engine, c, p->slot);
     if (is_declared_letter(c))
         return true;
+    if (b->succession && b->succession->suspect)
+        return is_letter_of(b->engine, c, b->succession->suspect);
     const struct queue *origin =
         late_failure_origin(b->engine, b->now, attempt_content(message_of(b, c)));
     return origin && (c->queue != origin || c->queue->has_resent_letters) &&
@@ -299,6 +321,8 @@ static void write_copy(struct batch *b, const struct copy *c) {
     count_copy(b, c, r.id);
     b->shared_payload = r.shared_payload;
     struct predecessor *predecessor = predecessor_for(b, c);
+    if (c->may_be_successor && b->succession->trail.n > 0)
+        r.trail = b->succession->trail;
     if (is_taken(b, c) && is_letter(b, c, predecessor, &r)) {
         append_letter(b, c, predecessor, &r);
         return;
