@@ -73,6 +73,14 @@ void view_text_or_null(struct json_writer *w, const char *name, struct span text
         json_put_null(w);
 }
 
+void view_texts(struct json_writer *w, const char *name, const struct span *texts, size_t count) {
+    json_name(w, name);
+    json_begin(w, '[');
+    for (size_t i = 0; i < count; i++)
+        json_put_string(w, texts[i]);
+    json_end(w, ']');
+}
+
 void view_text_if_any(struct json_writer *w, const char *name, struct span text) {
     if (text.n > 0)
         view_text(w, name, text);
@@ -314,6 +322,8 @@ static void put_rare(struct json_writer *w, const struct message_view *m, unsign
         put_holder(w, m);
     put_error(w, m, flags);
     put_lineage(w, m);
+    if (m->candidate_count > 0 && (flags & VIEW_EXACT) == 0)
+        view_texts(w, "candidate_queues", m->candidates, m->candidate_count);
     if (m->is_letter || m->state == STATE_DISCARDED)
         put_dead(w, m, flags);
 }
@@ -505,12 +515,26 @@ static void put_objectives(struct json_writer *w, const struct objective_view *v
     json_end(w, '}');
 }
 
+static void put_ambiguous(const struct ambiguous_letters *all, struct json_writer *w) {
+    json_name(w, "ambiguous_letters");
+    json_begin(w, '[');
+    for (size_t i = 0; i < all->count; i++) {
+        json_begin(w, '{');
+        view_text(w, "queue", all->items[i].queue);
+        view_number(w, "count", all->items[i].count);
+        json_end(w, '}');
+    }
+    json_end(w, ']');
+}
+
 void view_queue(const struct queue_view *q, const struct queue_more *more, struct json_writer *w) {
     json_begin(w, '{');
     view_text(w, "queue", q->name);
     view_time(w, "created_at", q->created_at);
     if (q->deleted_at != 0)
         view_time(w, "deleted_at", q->deleted_at);
+    if (more->ambiguous != NULL)
+        put_ambiguous(more->ambiguous, w);
     if (more->has_no_policy) {
         char etag[ETAG_BYTES];
         queue_etag(q, more->amqp, etag);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "engine/ambiguous.h"
 #include "engine/health.h"
 #include "engine/queues.h"
 #include "engine/topology.h"
@@ -31,18 +32,20 @@ struct queue_more {
     struct span health_error;                /* engine_health_error */
     const struct objective_view *objectives; /* may be NULL */
     uint64_t failing_causes;
-    struct span default_alerts;         /* JSON; empty unless the server's default applies */
-    int64_t snoozed_until;              /* its alerts; 0 = they are not */
-    int64_t unattended_since;           /* engine_queue_unattended */
-    struct role_verdict role;           /* omitted without a reason */
-    unsigned attention;                 /* api/queues/attention.h */
-    const struct queue_amqp_view *amqp; /* NULL: AMQP has nothing to say of it */
-    bool has_no_policy;                 /* it is left out */
-    uint64_t deaths[HISTORY_HOURS];     /* by hour, the newest last */
+    const struct ambiguous_letters *ambiguous; /* may be NULL */
+    struct span default_alerts;                /* JSON; empty unless the server's default applies */
+    int64_t snoozed_until;                     /* its alerts; 0 = they are not */
+    int64_t unattended_since;                  /* engine_queue_unattended */
+    struct role_verdict role;                  /* omitted without a reason */
+    unsigned attention;                        /* api/queues/attention.h */
+    const struct queue_amqp_view *amqp;        /* NULL: AMQP has nothing to say of it */
+    bool has_no_policy;                        /* it is left out */
+    uint64_t deaths[HISTORY_HOURS];            /* by hour, the newest last */
 };
 /* The secrets of its alerts are masked. */
 void view_queue(const struct queue_view *q, const struct queue_more *more, struct json_writer *w);
 struct queue_options {
+    const struct ambiguous_letters *ambiguous; /* may be NULL */
     bool has_no_policy;
     bool with_failing;    /* which a restart may change, unlike the rest */
     bool with_objectives; /* even if it declares none; its figures change with time */
@@ -78,6 +81,7 @@ void view_time_as(struct json_writer *w, const char *name, int64_t ms, unsigned 
 void view_text(struct json_writer *w, const char *name, struct span text);
 void view_text_or_null(struct json_writer *w, const char *name,
                        struct span text); /* empty is null */
+void view_texts(struct json_writer *w, const char *name, const struct span *texts, size_t count);
 void view_text_if_any(struct json_writer *w, const char *name, struct span text);
 void view_number(struct json_writer *w, const char *name, uint64_t value);
 void view_number_or_null(struct json_writer *w, const char *name, uint64_t value); /* 0 is null */

@@ -350,6 +350,14 @@ struct job_new {
     enum discard_reason why; /* discard */
 };
 
+/* Of a plan with `to`. */
+struct job_ambiguity {
+    uint64_t letters;          /* whose candidates include another queue */
+    uint64_t sent_twice;       /* letters that repeat the message of another subscriber's letter */
+    const struct span *others; /* the other candidates and origins */
+    size_t other_count;
+};
+
 /* What a redrive is warned of. */
 struct job_warnings {
     bool is_source_paused, is_source_full; /* of an outbound job */
@@ -374,6 +382,7 @@ struct job_warnings {
     bool keeps_deaths;           /* a plan: a consumer may count the letters' x-death */
     uint64_t duplicates;         /* a plan: engine/redrive/jobs/duplicates.h */
     uint64_t equal_contents;     /* as in struct job_sending */
+    struct job_ambiguity ambiguity;
 };
 
 struct job_version {

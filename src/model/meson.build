@@ -33,6 +33,7 @@ core_sources += files(
   'dialect/easynetq.c',
   'dialect/exception.c',
   'dialect/frameworks.c',
+  'dialect/mapping.c',
   'dialect/php.c',
   'dialect/prepare.c',
   'dialect/proposal.c',

@@ -230,6 +230,9 @@ struct message_view {
     bool is_unroutable;
     bool is_letter;     /* dead, or moved to another queue since, and pending there */
     struct span source; /* the queue where it failed, if another queue stores it */
+    /* The queues where it may have failed, if that is ambiguous. */
+    const struct span *candidates;
+    size_t candidate_count;
     /* Like `reason` and `died_at`, but also set while a consumer of the dead-letter queue holds the letter. */
     struct {
         enum reason reason;

@@ -51,11 +51,11 @@ static struct source_names read_names(const struct fields *f, const char *field)
 enum option_kind { OPTION_UNKNOWN, OPTION_PLAIN, OPTION_SECRET };
 
 static enum option_kind option_kind(const struct connector *connector, struct span name) {
-    const struct source_option *const tables[] = {connector->options, source_dialect_options};
-    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++)
-        for (const struct source_option *o = tables[i]; o && o->name; o++)
-            if (glob_match(span_str(o->name), name))
-                return o->is_secret ? OPTION_SECRET : OPTION_PLAIN;
+    for (const struct source_option *o = connector->options; o && o->name; o++)
+        if (glob_match(span_str(o->name), name))
+            return o->is_secret ? OPTION_SECRET : OPTION_PLAIN;
+    if (source_dialect_has_option(name))
+        return OPTION_PLAIN;
     const struct credential_option *o = source_auth_option(connector, name);
     return o == NULL ? OPTION_UNKNOWN : o->is_secret ? OPTION_SECRET : OPTION_PLAIN;
 }

@@ -1,57 +1,25 @@
 #include "sources/dialects.h"
 
 #include "base/encoding.h"
-#include "base/json_edit.h"
 #include "model/dialect/attempt.h"
 #include "model/dialect/dialect.h"
+#include "model/dialect/mapping.h"
 #include "model/dialect/text.h"
 
 #define DEFAULT_TOPIC_NOTE "The topic comes from the source's option default-topic."
 
 /* -- options --------------------------------------------------------------------------------- */
 
-#define FIELD_OPTIONS(field, name, text)                                                           \
-    [field] = {"header-" name, "header with " text, false},                                        \
-    [DIALECT_MAPPED_COUNT + (field)] = {"body-" name, "JSON path of " text, false}
-
-const struct source_option source_dialect_options[] = {
-    FIELD_OPTIONS(DIALECT_TOPIC, "topic", "the source topic or queue"),
-    FIELD_OPTIONS(DIALECT_PARTITION, "partition", "the source partition"),
-    FIELD_OPTIONS(DIALECT_OFFSET, "offset", "the source offset"),
-    FIELD_OPTIONS(DIALECT_TIMESTAMP, "timestamp", "the original timestamp"),
-    FIELD_OPTIONS(DIALECT_CONSUMER, "consumer", "the consumer group or subscription"),
-    FIELD_OPTIONS(DIALECT_ATTEMPTS, "attempts", "the number of attempts"),
-    FIELD_OPTIONS(DIALECT_ERROR_CLASS, "error-class", "the error class"),
-    FIELD_OPTIONS(DIALECT_ERROR, "error", "the error message"),
-    FIELD_OPTIONS(DIALECT_TRACE, "stack-trace", "the stack trace"),
-    {"unwrap", "JSON path of the original message, which a redrive sends", false},
-    {"unwrap-encoding", "encoding of the original message: text or base64", false},
-    {"reset-headers", "headers that a redrive removes, separated by commas", false},
-    {"default-topic", "destination of letters that name none: TOPIC or PATTERN=TOPIC,...", false},
-    {NULL, NULL, false},
-};
+bool source_dialect_has_option(struct span name) {
+    return dialect_mapping_has_option(name) || span_equal_str(name, "default-topic");
+}
 
 static struct span option(const struct source_config *config, const char *name) {
     return span_str(source_option(config, name));
 }
 
 struct dialect_mapping source_dialect_mapping(const struct source_config *config) {
-    struct dialect_mapping mapping = {
-        .unwrap = option(config, "unwrap"),
-        .is_base64 = span_equal_str(option(config, "unwrap-encoding"), "base64"),
-        .reset = option(config, "reset-headers")};
-    for (size_t i = 0; config->options != NULL && i < DIALECT_MAPPED_COUNT; i++) {
-        mapping.headers[i] = option(config, source_dialect_options[i].name);
-        mapping.paths[i] = option(config, source_dialect_options[DIALECT_MAPPED_COUNT + i].name);
-    }
-    return mapping;
-}
-
-static bool check_path(struct source_context *context, const char *name) {
-    const struct span path = option(context->config, name);
-    if (path.p == NULL || (json_path_is_valid(path) && !text_starts_with(path, span_str("$."))))
-        return true;
-    return source_fail(context, "the option %s must be a JSON path such as error.message", name);
+    return dialect_mapping_read(config->options);
 }
 
 /* An item of default-topic. Without a pattern, it matches every letter. */
@@ -62,13 +30,10 @@ static struct span default_topic_item(struct span item, struct span *ret_pattern
 }
 
 bool source_dialect_check(struct source_context *context) {
-    for (size_t i = 0; i < DIALECT_MAPPED_COUNT; i++)
-        if (!check_path(context, source_dialect_options[DIALECT_MAPPED_COUNT + i].name))
-            return false;
-    const struct span encoding = option(context->config, "unwrap-encoding");
-    if (encoding.p != NULL && !span_equal_str(encoding, "text") &&
-        !span_equal_str(encoding, "base64"))
-        return source_fail(context, "the option unwrap-encoding must be one of: text, base64");
+    const char *rule = NULL;
+    const char *invalid = dialect_mapping_find_invalid(context->config->options, &rule);
+    if (invalid != NULL)
+        return source_fail(context, "the option %s %s", invalid, rule);
     for (struct span list = option(context->config, "default-topic"), item, pattern;
          dialect_list_next(&list, ',', &item);) {
         const struct span topic = default_topic_item(item, &pattern);
@@ -76,7 +41,7 @@ bool source_dialect_check(struct source_context *context) {
             return source_fail(context, "the option default-topic must be TOPIC or "
                                         "PATTERN=TOPIC,..., without a * in TOPIC");
     }
-    return check_path(context, "unwrap");
+    return true;
 }
 
 /* The patterns match the dead-letter topic or the consumer. */

@@ -6,8 +6,8 @@
 
 #define SOURCE_BINDING_NOTE "The queue was inferred from the bindings of the original exchange."
 
-/* The options of the mapping, which every kind of source accepts. A NULL name ends the table. */
-extern const struct source_option source_dialect_options[];
+/* True for the options of the mapping, which every kind of source accepts. */
+bool source_dialect_has_option(struct span name);
 /* Validates them. False after source_fail(). */
 bool source_dialect_check(struct source_context *context);
 /* The spans point into the configuration. */

@@ -38,7 +38,7 @@ static void try_letter(const struct dialect_letter *letter) {
 
 static void try_republished(struct span headers, struct span payload) {
     struct republished r;
-    republished_init(&r, span_str("orders_error"),
+    republished_init(&r, span_str("orders_error"), NULL,
                      &(struct message_new){.headers = headers, .payload = payload});
     if (r.is_failure) {
         republished_fit_error(&r, 300);

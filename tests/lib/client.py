@@ -49,7 +49,8 @@ SOMETIMES = {"waiting", "kept_until", "refusal", "deferred", "servicebus", "pubs
              "unroutable", "masked", "payload_base64", "payload_gone", "damaged", "headers", "key", "priority", "available_at", "expires_at", "deliveries", "lease",
              "lease_expires_at", "attempt", "max_attempt_seconds",
              "worker", "worker_version", "error_class", "detail", "reason", "died_at", "redrive_count", "generation",
-             "parent_id", "edited_to", "origin_id", "publish_id", "origin_queue", "source_queue", "job", "death", "discarded"}
+             "parent_id", "edited_to", "origin_id", "publish_id", "origin_queue", "source_queue", "job", "death", "discarded",
+             "candidate_queues"}
 STORY = {"attempts", "attempts_total", "attempts_omitted"}  # of letters, when they are asked for
 DEATH = {"dead_seq", "by", "died_at", "first_failed_at", "last_failed_at", "first_enqueued_at", "expires_at", "origin",
          "redrive_count"}
@@ -180,7 +181,8 @@ def check_queue(q):
     assert {"queue", "created_at", "policy", "counts", "dead_by_reason", "moved_letters", "groups", "oldest_death", "soonest_expiry",
             "expired_total", "deaths_total", "deaths_by_hour", "consumers", "breaker", "parked_keys", "alone_claims", "paused", "alerts_snoozed_until", "bytes",
             "dead_letters", "amqp", "conservation", "fence"} == set(q) - {"deleted_at", "no_worker_since", "keys_parked_by_hand", "etag", "protocols",
-            "attention", "dead_letters_by_reason", "dead_letters_in_flight", "throttled", "default_alerts", "protected", "slowdown",
+            "attention", "dead_letters_by_reason", "dead_letters_in_flight", "ambiguous_letters",
+            "throttled", "default_alerts", "protected", "slowdown",
             "role", "role_reason", "retrying", "scheduled", "suspended", "failing_causes", "health", "objectives"} | {"policy"}, q
     check_amqp(q["amqp"])
     c, n = q["conservation"], q["counts"]

@@ -161,6 +161,30 @@ static void put_content_warnings(const struct job_view *j, struct json_writer *w
                     warnings->keeps_deaths ? " --clear-deaths" : "");
 }
 
+static void put_ambiguity(const struct job_ambiguity *a, struct json_writer *w) {
+    if (a->letters + a->sent_twice == 0)
+        return;
+    struct buf text = {.max = SIZE_MAX};
+    if (a->sent_twice > 0)
+        buf_printf(&text,
+                   "%s message%s would be sent twice, because several subscribers parked a copy; ",
+                   number_grouped(a->sent_twice).text, a->sent_twice == 1 ? "" : "s");
+    buf_add_str(&text, "these letters may have failed in ");
+    for (size_t i = 0; i < a->other_count; i++) {
+        buf_add_str(&text, i > 0 ? " or " : "");
+        buf_add_span(&text, a->others[i]);
+    }
+    buf_add_str(&text, a->other_count > 0 ? "" : "another queue");
+    buf_add_str(&text, " instead: select those of one subscriber, or declare error_mapping");
+    json_begin(w, '{');
+    view_str(w, "code", "ambiguous_origin");
+    view_text(w, "message", buf_span(&text));
+    view_texts(w, "candidate_queues", a->others, a->other_count);
+    view_number(w, "sent_twice", a->sent_twice);
+    json_end(w, '}');
+    buf_release(&text);
+}
+
 void view_warnings(const struct job_view *j, struct json_writer *w) {
     const struct job_warnings *warnings = &j->warnings;
     const char *some = j->is_selecting ? "at least " : "";
@@ -179,6 +203,7 @@ void view_warnings(const struct job_view *j, struct json_writer *w) {
                 "workers of version %.*s, which failed %s%s of these letters, still claim from %.*s",
                 (int)v->name.n, (const char *)v->name.p, some, number_grouped(v->count).text, n, p);
     }
+    put_ambiguity(&warnings->ambiguity, w);
     put_broker_warnings(j, w);
     put_content_warnings(j, w);
     if (warnings->is_paused)

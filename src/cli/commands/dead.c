@@ -90,7 +90,7 @@ static int list_pages(struct remote *r, struct listing *l, struct out *o) {
 static int explain_nothing(struct remote *r, const struct listing *l) {
     const char *queue = l->subject.queue;
     int code = queue != NULL ? letters_check_queue(r, queue) : -1;
-    if (code < 0)
+    if (code < 0 && !subject_note_ambiguous(&l->subject, r, false))
         cli_note(r->cli, "%s%sno dead letters%s", queue != NULL ? queue : "",
                  queue != NULL ? ": " : "",
                  subject_has_filter(&l->subject) ? " that match the filter" : "");
@@ -113,8 +113,11 @@ static int list(struct remote *r, struct listing *l) {
     if (code < 0 && o.items == 0 && l->letters.is_last)
         code = explain_nothing(r, l);
     bool has_more = code < 0 && !l->letters.is_last && r->cli->format == FORMAT_TABLE;
+    const bool has_letters = o.items > 0;
     code = out_finish_list(&o, code);
     subject_note_unjudged(r->cli, l->letters.unjudged);
+    if (code == CLI_DONE && has_letters)
+        (void)subject_note_ambiguous(&l->subject, r, false);
     if (has_more)
         cli_note(r->cli, "there may be more: --cursor %s, or --all", l->letters.cursor);
     return code;

@@ -193,7 +193,8 @@ static int list(struct remote *r, struct listing *l) {
     }
     if (code < 0 && o.items == 0)
         code = remote_check_queue(r, l->subject.queue);
-    if (code < 0 && o.items == 0) {
+    const bool has_ambiguous = code < 0 && subject_note_ambiguous(&l->subject, r, false);
+    if (code < 0 && o.items == 0 && !has_ambiguous) {
         cli_note(r->cli, "no causes%s",
                  subject_has_filter(&l->subject) ? " that match the filter" : "");
         subject_suggest_class(&l->subject, r);

@@ -352,8 +352,12 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
     int code = subject_check(&b->subject, r, b->subject.queue);
     if (code >= 0)
         return code;
+    const bool is_empty = job_number(r->reply, "selected") == 0 && !is_incomplete(r->reply);
+    const bool has_ambiguous = !b->is_waiting && subject_note_ambiguous(&b->subject, r, is_empty);
     if (b->is_dry_run)
         return print_plan(cli, r->reply);
+    if (has_ambiguous && is_empty)
+        return CLI_NOT_FOUND;
     b->planned = job_number(r->reply, "selected");
     b->fence = reply_number(r->reply, "fence", OPTION_NOT_GIVEN);
     b->ages_from_ms = reply_number(r->reply, "ages_from_ms", OPTION_NOT_GIVEN);

@@ -55,7 +55,8 @@ static bool is_plan_only(const struct json *warning) {
     return span_equal_str(code, "broker") || span_equal_str(code, "broker_note") ||
            span_equal_str(code, "unsendable") || span_equal_str(code, "possible_duplicate") ||
            span_equal_str(code, "temporary_queue") || span_equal_str(code, "chord") ||
-           span_equal_str(code, "retry_counter") || span_equal_str(code, "same_failure");
+           span_equal_str(code, "retry_counter") || span_equal_str(code, "same_failure") ||
+           span_equal_str(code, "ambiguous_origin");
 }
 
 static void copy_escaped(struct span raw, char ret[static WARNING_SIZE]) {

@@ -28,7 +28,8 @@ static enum yaml_type type_by_name(struct span name) {
 }
 
 enum yaml_type policy_value_type(const struct span *path, size_t count) {
-    static const char *const text_maps[] = {"headers", "labels", "push_attributes", "tags", NULL};
+    static const char *const text_maps[] = {
+        "headers", "labels", "push_attributes", "tags", "error_mapping", "queues", NULL};
     if (count == 0 || (count > 2 && span_equal_str(path[2], "arguments")))
         return YAML_ANY;
     if (count > 1 && span_is_one_of(path[count - 2], text_maps))

@@ -4,6 +4,7 @@
 #include "base/json_member.h"
 #include "cli/input.h"
 #include "cli/text.h"
+#include "doctor/doctor.h"
 #include "model/filter/filter.h"
 
 #include <stdio.h>
@@ -207,4 +208,35 @@ int subject_check(const struct subject *s, const struct remote *r, const char *w
     buf_release(&text);
     print_marked(filter, character_start(filter, (size_t)at), (size_t)n);
     return CLI_USAGE;
+}
+
+bool subject_note_ambiguous(const struct subject *s, struct remote *r, bool is_error) {
+    if (s->queue == NULL)
+        return false;
+    struct json *former = r->reply;
+    r->reply = NULL;
+    remote_begin_queue(r, s->queue);
+    remote_query(r, "ambiguous", "yes");
+    remote_run(r, "GET", 0);
+    const struct json *all = remote_is_success(r) ? json_get(r->reply, "ambiguous_letters") : NULL;
+    const size_t count = json_is(all, JSON_ARRAY) ? json_count(all) : 0;
+    for (size_t i = 0; i < count; i++) {
+        const int64_t letters = reply_number(json_at(all, i), "count", 0);
+        struct buf name = {.max = SIZE_MAX}, text = {.max = SIZE_MAX};
+        text_escape(reply_text(json_at(all, i), "queue"), TEXT_ONE_LINE, &name);
+        buf_printf(
+            &text,
+            "%s: %lld dead letter%s of ambiguous origin may have failed here; see nixie groups ",
+            s->queue, (long long)letters, letters == 1 ? "" : "s");
+        doctor_put_argument(&text, buf_span(&name));
+        if (is_error)
+            cli_error(r->cli, "%.*s", (int)text.n, (const char *)text.p);
+        else
+            cli_note(r->cli, "%.*s", (int)text.n, (const char *)text.p);
+        buf_release(&name);
+        buf_release(&text);
+    }
+    json_free(r->reply);
+    r->reply = former;
+    return count > 0;
 }

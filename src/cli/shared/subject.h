@@ -36,6 +36,9 @@ void subject_note_unjudged(const struct cli *cli, uint64_t count);
 /* After a search without a match: if the filter names only the end of an error class, suggests the whole class. Replaces r->reply. */
 void subject_suggest_class(const struct subject *s, struct remote *r);
 
+/* Reports the letters of error queues that may have failed in the queue. False if there are none. It keeps r->reply. */
+bool subject_note_ambiguous(const struct subject *s, struct remote *r, bool is_error);
+
 /* As remote_check; when the filter is what was wrong, it is shown with marks under the place, and
  * that is CLI_USAGE. */
 int subject_check(const struct subject *s, const struct remote *r, const char *what);

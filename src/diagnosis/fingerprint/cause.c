@@ -204,6 +204,8 @@ static void read_cause(const struct failure_facts *f, bool is_legacy, struct fai
     uint64_t site = pattern_write(message, cause_quotes_names(c), &pattern);
     site += is_legacy ? 0 : validation_hash_field(message);
     site = hash_number(frames, hash_number(f->reason, site));
+    site += f->candidates + (f->handler.n > 0 ? hash64(f->handler, 0) : 0);
+    c->handler = keep_text(f->handler, c->handler_bytes, sizeof c->handler_bytes);
     site = hash64(f->queue, hash64(f->error_class, hash64(c->type, site))) & ~CAUSE_SITE_LEGACY;
     c->signature.site = is_legacy || site == 0 ? site | CAUSE_SITE_LEGACY : site;
     c->signature.pattern = buf_span(&pattern);

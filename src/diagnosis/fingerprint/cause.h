@@ -32,6 +32,8 @@ struct failure_cause {
     struct span culprit;       /* "function (file)" of the innermost application frame, or empty */
     uint32_t culprit_line;     /* 0 if unknown */
     struct span fallback_title;
+    struct span handler; /* as in the facts */
+    uint8_t handler_bytes[FINGERPRINT_TITLE_MAX / 2];
     uint8_t pattern_bytes[PATTERN_BYTES_MAX], culprit_bytes[CAUSE_CULPRIT_MAX];
     uint8_t type_bytes[FINGERPRINT_TITLE_MAX], message_bytes[FINGERPRINT_MESSAGE_MAX];
 };

@@ -35,6 +35,8 @@ struct failure_facts {
     struct span error_class, error, detail;
     struct span masked_detail;      /* set if a mask hides part of the detail */
     const struct json *frame_rules; /* the queue's `application_frames`, or NULL */
+    struct span handler;            /* of a parked letter, as "header.NAME=VALUE"; or empty */
+    uint64_t candidates;            /* of an ambiguous letter, as a hash; or 0 */
     bool is_counted;                /* by an earlier release, in a group of its version */
 };
 

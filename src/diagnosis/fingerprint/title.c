@@ -53,14 +53,21 @@ struct span title_without_anonymous_type(struct span title) {
     return colon != NULL ? span_of(colon + 2, title.n - (size_t)(colon + 2 - title.p)) : title;
 }
 
-/* Writes the type, unless the message begins with it or the type says nothing. */
+/* Writes the handler, and then the type, unless the message begins with it or the type says nothing. */
 static void begin_title(const struct failure_cause *c, struct span message, struct buf *out) {
     buf_clear(out);
-    add_line(c->type, FINGERPRINT_TITLE_MAX, out);
-    if ((message.n >= out->n && span_equal(span_of(message.p, out->n), buf_span(out))) ||
+    if (c->handler.n > 0) {
+        buf_add_byte(out, '[');
+        add_line(c->handler, c->handler.n, out);
+        buf_add_str(out, "] ");
+    }
+    STACK_BUF(type, FINGERPRINT_TITLE_MAX);
+    add_line(c->type, FINGERPRINT_TITLE_MAX - out->n, &type);
+    if ((message.n >= type.n && span_equal(span_of(message.p, type.n), buf_span(&type))) ||
         (message.n > 0 && is_anonymous_type(c->type)))
-        buf_clear(out);
-    if (out->n > 0 && message.n > 0 && out->n + 2 <= FINGERPRINT_TITLE_MAX)
+        return;
+    buf_add_span(out, buf_span(&type));
+    if (message.n > 0 && out->n + 2 <= FINGERPRINT_TITLE_MAX)
         buf_add_str(out, ": ");
 }
 

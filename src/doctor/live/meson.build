@@ -5,6 +5,7 @@ core_sources += files(
   'cluster.c',
   'compaction.c',
   'credentials.c',
+  'error_queues.c',
   'error_reports.c',
   'masks.c',
   'queue.c',

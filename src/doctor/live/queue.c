@@ -4,6 +4,7 @@
 #include "diagnosis/differences/differences.h"
 #include "doctor/live/attempts.h"
 #include "doctor/live/clock.h"
+#include "doctor/live/error_queues.h"
 #include "doctor/live/masks.h"
 #include "doctor/live/samples.h"
 #include "doctor/live/settings.h"
@@ -225,6 +226,7 @@ void round_check_patient(struct doctor_round *d, const struct patient *p) {
     if (s.use == USE_WORK && q.protocols.n == 0) /* other protocols have their own setting */
         round_check_unordered_keys(d, name);
     round_check_parked_messages(d, name, role);
+    round_check_error_queue(d, name);
     attempt_findings(d->engine, s.now, name, d->found, d->ctx);
     mask_findings(d->engine, name, &d->mask_bytes, d->found, d->ctx);
     check_source(d, name, &q);

@@ -31,14 +31,15 @@ struct doctor_round {
     doctor_found *found;
     void *ctx;
 
-    size_t n, checked;       /* of the patients */
-    bool is_last;            /* no queue comes after these */
-    bool seeks_sharers;      /* some of them have a target and an owner */
-    struct kept sharer_seen; /* how far that has come; empty: it begins */
-    size_t sharer_looks;     /* left in this step */
-    size_t key_bytes;        /* read for keys */
-    size_t sample_bytes;     /* read by round_check_unordered_keys */
-    size_t mask_bytes;       /* examined for masks */
+    size_t n, checked;                /* of the patients */
+    bool is_last;                     /* no queue comes after these */
+    bool seeks_sharers;               /* some of them have a target and an owner */
+    struct kept sharer_seen;          /* how far that has come; empty: it begins */
+    size_t sharer_looks;              /* left in this step */
+    size_t key_bytes;                 /* read for keys */
+    size_t sample_bytes;              /* read by round_check_unordered_keys */
+    size_t mask_bytes;                /* examined for masks */
+    bool has_sought_masks, has_masks; /* in any queue */
     struct doctor_keys keys;
     size_t redrive_count;
     struct redrive redrives[LIMIT_JOBS_ACTIVE];

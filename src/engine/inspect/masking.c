@@ -17,6 +17,7 @@
 #include "engine/store/read.h"
 #include "model/content/mask_request.h"
 #include "model/content/path.h"
+#include "model/dialect/mapping.h"
 #include "model/metadata/envelope.h"
 #include "wire/amqp1/native.h"
 
@@ -39,23 +40,23 @@ struct collection {
     size_t count;
 };
 
+static void hide_mapped_errors(struct mask *mask, const struct json *options) {
+    const struct dialect_mapping mapping = dialect_mapping_read(options);
+    for (size_t field = DIALECT_ERROR_CLASS; field <= DIALECT_TRACE; field++) {
+        if (mapping.headers[field].n > 0)
+            mask_add_error_header(mask, mapping.headers[field]);
+        mask->has_errors_in_payload |= mapping.paths[field].n > 0;
+    }
+}
+
 static bool add_mapped_errors(void *ctx, struct span queue) {
     struct collection *c = ctx;
-    static const struct {
-        const char *header, *body;
-    } fields[] = {{"header-error-class", "body-error-class"},
-                  {"header-error", "body-error"},
-                  {"header-stack-trace", "body-stack-trace"}};
-    struct source_view source;
-    if (queue.n == 0 || !engine_source(c->engine, queue, &source))
+    if (queue.n == 0)
         return true;
-    const struct json *options = json_get(source.definition, "options");
-    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
-        const struct span header = member_text(options, fields[i].header);
-        if (header.n > 0)
-            mask_add_error_header(&c->mask, header);
-        c->mask.has_errors_in_payload |= member_text(options, fields[i].body).n > 0;
-    }
+    struct source_view source;
+    if (engine_source(c->engine, queue, &source))
+        hide_mapped_errors(&c->mask, json_get(source.definition, "options"));
+    hide_mapped_errors(&c->mask, queue_error_mapping(queue_by_name(&c->engine->st, queue)));
     return true;
 }
 
@@ -82,10 +83,15 @@ static bool has_masks(const struct engine *e) {
     return e->st.topology.has_had_masks;
 }
 
-/* A source's mapping matters whichever of the message's queues has the entry `error`. */
+/* A mapping matters whichever of the message's queues has the entry `error`. */
 static struct mask finish_mask(struct collection *c, const struct message_view *m) {
     if (c->mask.hides_errors)
         (void)mask_queues_each(c->engine, m, add_mapped_errors, c);
+    /* The paths of the origin's mask do not lead into an application's own wrapper. */
+    const struct queue *q =
+        c->mask.payload.count > 0 ? queue_by_name(&c->engine->st, m->queue) : NULL;
+    if (json_get(queue_error_mapping(q), "unwrap") != NULL)
+        mask_add_entry(&c->mask, span_str("payload"));
     return c->mask;
 }
 

@@ -1,6 +1,7 @@
 #include "engine/inspect/message_views.h"
 
 #include "base/mem.h"
+#include "engine/inspect/candidates.h"
 #include "engine/inspect/letter_expiry.h"
 #include "engine/inspect/masking.h"
 #include "engine/letters.h"
@@ -194,6 +195,7 @@ void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
     const struct letter *l = slot_letter(&e->st, s);
     if (l) {
         view_letter(e, s, l, ret);
+        candidates_view(e, ret);
         view_death(e, &m, ret);
         ret->death.own_attempts = own_attempts(e, ret);
     }

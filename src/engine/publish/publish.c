@@ -110,9 +110,11 @@ static void add_copy(struct batch *b, const struct copy *c) {
     if (b->request->death)
         added->bytes += COPY_ROOM;
     if (b->request->publisher.may_write && !added->error) {
-        size_t room = error_queue_room(e, b->now, c->queue, message_of(b, c), added->bytes);
-        added->may_be_letter = room > 0;
-        added->bytes += room;
+        const struct letter_room room = error_queue_room(e, b->now, c->queue, message_of(b, c),
+                                                         added->bytes, b->request->count);
+        added->may_be_letter = room.bytes > 0;
+        added->error_bytes = room.error_bytes;
+        added->bytes += room.bytes;
     }
     added->may_be_successor =
         b->request->forwarded_id ||

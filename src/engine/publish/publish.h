@@ -15,6 +15,7 @@ struct copy {
     bool returns;                       /* to the queue of its original */
     bool reaches_worker;                /* at once, or after a delay */
     size_t bytes;                       /* upper bound of its record */
+    size_t error_bytes;                 /* with `may_be_letter`: as in struct letter_room */
     size_t move_bytes;                  /* reserved for moving it to a dead-letter queue */
     size_t envelope_at, envelope_bytes; /* in e->envelope; 0 bytes: the message's own */
     int64_t topic_delay_ms;             /* imposed by a delayed exchange */

@@ -302,7 +302,7 @@ static void append_letter(struct batch *b, const struct copy *c, const struct pr
         return;
     }
     error_queue_append(b->engine, b->now, &b->request->publisher, message_of(b, c), r,
-                       p ? p->slot : NULL);
+                       p ? p->slot : NULL, c->error_bytes);
     b->letter_id = r->id;
     write_payload(b, c); /* a further copy reads the letter */
 }

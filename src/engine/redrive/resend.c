@@ -4,6 +4,7 @@
 #include "engine/delivery/arrival.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/successor.h"
+#include "engine/inspect/candidates.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/message_views.h"
 #include "engine/inspect/routing/role.h"
@@ -410,6 +411,7 @@ static struct record_state build_change(struct engine *e, const struct resend_pl
 /* A letter keeps the masks of its owner, unless it returns to its first queue. It has no origin there. */
 static void record_departure(struct engine *e, struct resend_plan *p, const struct queue *from) {
     struct record_message *m = &p->message;
+    m->trail = candidates_write(e, &(struct candidates){0}, m->trail, e->masked.trail);
     if (span_equal(m->origin, name_of(p->to))) {
         m->origin = (struct span){0};
         return;

@@ -1,10 +1,11 @@
 #include "engine/redrive/unwrap.h"
 
-#include "engine/publish/error_queue.h"
+#include "engine/publish/parked_origin.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/read.h"
 #include "engine/store/shared_payloads.h"
+#include "model/dialect/mapping.h"
 #include "model/scope.h"
 
 #include <assert.h>
@@ -113,8 +114,12 @@ bool error_queue_restore(struct engine *e, const struct slot *s, const struct qu
     const struct queue *from = queue_at(&e->st, s->queue);
     struct republished r;
     error_queue_read(from, m, &r);
+    const bool has_failure_state = r.is_failure || (r.has_mapping && letter_was_parked(e, s));
     const bool is_failure =
-        r.is_failure && (leaves_error_queue(e, s, to) || (r.is_symfony && r.queue.n > 0));
+        has_failure_state && (leaves_error_queue(e, s, to) || (r.is_symfony && r.queue.n > 0));
+    const bool has_framework = is_failure && republished_has_framework(&r);
+    if (!has_framework && to != NULL && letter_was_parked(e, s))
+        restore_parked_address(e, to, &r, m);
     if (is_failure) {
         const struct redrive_mark mark = {m->id, redrive_count, m->created_at};
         const struct dialect_message original = republished_restore(&r, mark);
@@ -123,13 +128,12 @@ bool error_queue_restore(struct engine *e, const struct slot *s, const struct qu
         buf_add_span(&e->restored, original.headers);
         if (has_new_payload)
             buf_add_span(&e->restored, original.value);
-        restore_envelope(e, from, to != NULL ? to : from, &r, original.properties, m);
+        if (has_framework)
+            restore_envelope(e, from, to != NULL ? to : from, &r, original.properties, m);
         change_headers(e, m, span_of(e->restored.p, original.headers.n));
         if (has_new_payload)
             change_payload(e, m, span_of(e->restored.p + original.headers.n, original.value.n));
     }
-    if (!is_failure && to != NULL && letter_was_parked(e, s))
-        restore_parked_address(e, to, &r, m);
     republished_release(&r);
     return is_failure;
 }
@@ -140,14 +144,16 @@ const char *letter_unwrap_refusal(struct engine *e, const struct slot *s, const 
         to = queue_by_name(&e->st, slot_source(&e->st, s));
     if (!error_queue_may_restore(e, s, to))
         return NULL;
+    const struct dialect_mapping mapping =
+        dialect_mapping_read(queue_error_mapping(queue_at(&e->st, s->queue)));
     if (new_payload != NULL)
-        return dialect_unwrap_refusal(*new_payload);
+        return dialect_unwrap_refusal(&mapping, *new_payload);
     struct buf memory = {.max = SIZE_MAX};
     struct record_message m = {0};
-    if (s->payload_bytes <= DIALECT_PREFIX_BYTES ||
+    if (mapping.is_base64 || s->payload_bytes <= DIALECT_PREFIX_BYTES ||
         dialect_may_wrap(read_payload_prefix(e, s, DIALECT_PREFIX_BYTES, &memory)))
         read_message(e, s, &memory, &m);
-    const char *refusal = dialect_unwrap_refusal(m.payload);
+    const char *refusal = dialect_unwrap_refusal(&mapping, m.payload);
     buf_release(&memory);
     return refusal;
 }

@@ -346,3 +346,8 @@ bool queue_admits(const struct queue *q, struct span from) {
             return true;
     return q->allow_from == NULL;
 }
+
+const struct json *queue_error_mapping(const struct queue *q) {
+    return q && q->effective.is_error_queue ? policy_extension(q->extensions, "error_mapping")
+                                            : NULL;
+}

@@ -44,3 +44,5 @@ bool goes_with_queue(const struct queue *q, bool is_moved);
 bool queue_has_worker(const struct queue *q, int64_t now);
 /* policy_admits, without parsing the list again. */
 bool queue_admits(const struct queue *q, struct span from);
+/* NULL unless `q` is an error queue with that policy member. Accepts NULL. */
+const struct json *queue_error_mapping(const struct queue *q);

@@ -72,6 +72,8 @@ struct engine {
         uint64_t key; /* of the cause in progress, or 0 */
         struct letter_place after;
     } regroup;
+    /* candidates.c */
+    struct span candidate_names[TRAIL_MAX];
     /* late_failure.c */
     struct acked_letters *acked_letters;
     /* masking.c, mask_scope.c */

@@ -139,7 +139,7 @@ struct label_match attempt_compare_labels(const struct attempt_marks *copy,
 
 struct attempt_marks attempt_marks_read(const struct message_new *m) {
     struct republished r;
-    republished_init(&r, (struct span){0}, m);
+    republished_init(&r, (struct span){0}, NULL, m);
     const struct span dramatiq = dramatiq_id(&r.view);
     /* A Celery task may retry with other arguments, and Taskiq counts its retries in the payload too. */
     const struct span task_id = dialect_text(&r.view, "task").n > 0 ? dialect_text(&r.view, "id")

@@ -29,6 +29,7 @@ enum dialect_field {
     DIALECT_TASK, /* stands in for the error class if there is no error */
     DIALECT_EXCHANGE,
     DIALECT_ROUTING_KEY,
+    DIALECT_HANDLER, /* the application's name for a consumer, which the broker does not know */
     DIALECT_FIELD_COUNT,
 };
 #define DIALECT_MAPPED_COUNT DIALECT_CAUSE_CLASS
@@ -105,10 +106,10 @@ struct dialect_message {
 
 struct dialect_message dialect_prepare(struct dialect_view *view);
 
-/* The refusal for a body in a local error queue, which has no mapping. */
-const char *dialect_unwrap_refusal(struct span body);
+/* The refusal for a body in a local error queue. */
+const char *dialect_unwrap_refusal(const struct dialect_mapping *mapping, struct span body);
 #define DIALECT_PREFIX_BYTES 1024
-/* False if a body that begins with these bytes has no such refusal. */
+/* False if a body that begins with these bytes has no such refusal without a mapping. */
 bool dialect_may_wrap(struct span prefix);
 
 /* A hash of the application's message, without envelopes and retry state. */

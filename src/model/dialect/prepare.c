@@ -232,14 +232,13 @@ bool dialect_may_wrap(struct span prefix) {
     return text_contains(prefix, "\"Exception\"");
 }
 
-const char *dialect_unwrap_refusal(struct span body) {
-    if (!dialect_may_wrap(body))
+const char *dialect_unwrap_refusal(const struct dialect_mapping *mapping, struct span body) {
+    if (!mapping->is_base64 && !dialect_may_wrap(body))
         return NULL;
     const struct source_origin origin = SOURCE_ORIGIN_UNKNOWN;
-    const struct dialect_mapping mapping = {0};
     struct dialect_view view;
     dialect_view_init(&view, &(struct dialect_letter){.broker = DIALECT_RABBITMQ,
-                                                      .mapping = &mapping,
+                                                      .mapping = mapping,
                                                       .value = body,
                                                       .origin = &origin});
     const char *refusal = dialect_prepare(&view).refusal;

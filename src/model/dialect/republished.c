@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "diagnosis/stacktrace/trace.h"
 #include "model/dialect/frameworks.h"
+#include "model/dialect/mapping.h"
 #include "model/dialect/table.h"
 #include "model/dialect/text.h"
 #include "model/metadata/header_table.h"
@@ -17,7 +18,31 @@
 static const struct dialect_mapping mapping = {
     .reset = {.p = (const uint8_t *)REDRIVE_MARK_HEADER, .n = sizeof REDRIVE_MARK_HEADER - 1}};
 
-void republished_init(struct republished *r, struct span error_queue, const struct message_new *m) {
+static const struct dialect_mapping *read_mapping(struct republished *r,
+                                                  const struct json *error_mapping) {
+    if (error_mapping == NULL)
+        return &mapping;
+    r->mapping = dialect_mapping_read(error_mapping);
+    buf_init(&r->reset, SIZE_MAX);
+    buf_add_str(&r->reset, REDRIVE_MARK_HEADER ",");
+    buf_add_span(&r->reset, r->mapping.reset);
+    r->mapping.reset = buf_span(&r->reset);
+    return &r->mapping;
+}
+
+static void read_declared_queue(struct republished *r, const struct json *error_mapping,
+                                const struct dialect_failure *f) {
+    r->is_queue_mapped = dialect_mapped_value(&r->view, DIALECT_TOPIC).type != VALUE_NULL;
+    const struct span listed = error_mapping_queue(error_mapping, f);
+    if (listed.n == 0)
+        return;
+    r->queue = listed;
+    r->is_queue_listed = true;
+    r->is_queue_inferred = false;
+}
+
+void republished_init(struct republished *r, struct span error_queue,
+                      const struct json *error_mapping, const struct message_new *m) {
     *r = (struct republished){
         .message = *m, .origin = SOURCE_ORIGIN_UNKNOWN, .header_list = {.max = SIZE_MAX}};
     r->origin.read_from = error_queue;
@@ -25,7 +50,7 @@ void republished_init(struct republished *r, struct span error_queue, const stru
     if (headers.p == NULL && m->headers.n > 0)
         headers = header_list_from_json(m->headers, &r->header_list);
     const struct dialect_letter letter = {.broker = DIALECT_RABBITMQ,
-                                          .mapping = &mapping,
+                                          .mapping = read_mapping(r, error_mapping),
                                           .headers = headers,
                                           .key = m->key,
                                           .value = m->payload,
@@ -33,15 +58,19 @@ void republished_init(struct republished *r, struct span error_queue, const stru
     dialect_view_init(&r->view, &letter);
     const struct dialect_failure f = dialect_read(&r->view);
     r->is_failure = f.is_republished || !f.is_error_weak;
+    r->has_mapping = json_count(error_mapping) > 0;
     r->is_symfony = r->view.dialect != NULL && r->view.dialect->read == symfony_read;
     r->error_class = f.texts[DIALECT_ERROR_CLASS];
     r->error = f.texts[DIALECT_ERROR];
     r->detail = f.texts[DIALECT_TRACE];
-    if (!r->is_failure)
+    if (!r->is_failure && !r->has_mapping)
         return;
     r->names_origin = f.is_republished;
     r->queue = f.texts[DIALECT_TOPIC];
     r->is_queue_inferred = f.is_topic_inferred;
+    r->handler = f.texts[f.texts[DIALECT_CONSUMER].n > 0 ? DIALECT_CONSUMER : DIALECT_HANDLER];
+    if (error_mapping != NULL)
+        read_declared_queue(r, error_mapping, &f);
     if (f.texts[DIALECT_ROUTING_KEY].n <= ENVELOPE_TEXT) {
         r->exchange = f.texts[DIALECT_EXCHANGE];
         r->routing_key = f.texts[DIALECT_ROUTING_KEY];
@@ -62,6 +91,7 @@ uint64_t republished_digest(const struct message_new *m) {
 void republished_release(struct republished *r) {
     dialect_view_release(&r->view);
     buf_release(&r->header_list);
+    buf_release(&r->reset);
     json_free(r->parsed_headers);
 }
 
@@ -122,7 +152,7 @@ static bool is_changed(const struct republished *r, struct span name, const stru
         return true;
     if (json_is(stored, JSON_OBJECT))
         return !argument_is_same(stored, prepared);
-    return dialect_names_match(r->view.dialect->counter, name);
+    return r->view.dialect != NULL && dialect_names_match(r->view.dialect->counter, name);
 }
 
 /* Appends each member with a comma. The prepared headers have the order of the stored ones. */

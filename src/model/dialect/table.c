@@ -215,7 +215,9 @@ const struct dialect dialects[] = {
         .name = "watermill",
         .brokers = ALL_BROKERS,
         .marks = "topic_poisoned|reason_poisoned",
-        .fields = {[DIALECT_TOPIC] = "topic_poisoned", [DIALECT_ERROR] = "reason_poisoned"},
+        .fields = {[DIALECT_TOPIC] = "topic_poisoned",
+                   [DIALECT_ERROR] = "reason_poisoned",
+                   [DIALECT_HANDLER] = "handler_poisoned"},
         .reset = "topic_poisoned|reason_poisoned|handler_poisoned|subscriber_poisoned|"
                  "_watermill_requeuer_retries|_watermill_delayed_*",
     },

@@ -2,6 +2,7 @@
 
 #include "diagnosis/stacktrace/frame_rules.h"
 #include "model/content/mask.h"
+#include "model/dialect/mapping.h"
 #include "model/message.h"
 #include "model/policy/alert.h"
 #include "model/policy/archive_policy.h"
@@ -131,6 +132,7 @@ const struct policy_field policy_fields[] = {
     {"application_frames", POLICY_ARRAY, EXTENSION, 0, FRAME_RULES_MAX, .check = frame_rules_check, .expected = "an array of texts"},
     {"expire_moved", POLICY_BOOL, EXTENSION},
     {"error_queue", POLICY_BOOL, EXTENSION},
+    {"error_mapping", POLICY_OBJECT, EXTENSION, .check = error_mapping_check},
     {"role", POLICY_CHOICE, EXTENSION, .choices = QUEUE_ROLE_NAMES + QUEUE_ROLE_WORK},
     {"retry_rejected", POLICY_BOOL, EXTENSION},
     {"push", POLICY_OBJECT, EXTENSION, .check = push_policy_check, .expected = "an object with `url`"},

@@ -164,8 +164,9 @@ bool policy_extensions_need_format_7(struct span stored) {
 
 bool policy_extensions_need_format_8(struct span stored) {
     struct json *members = json_parse_stored(stored);
-    const bool does =
-        json_get(members, "objectives") != NULL || json_get(members, "schedules") != NULL;
+    const bool does = json_get(members, "objectives") != NULL ||
+                      json_get(members, "schedules") != NULL ||
+                      json_get(members, "error_mapping") != NULL;
     json_free(members);
     return does;
 }

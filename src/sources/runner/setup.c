@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "engine/letters.h"
 #include "engine/prefetch.h"
+#include "model/dialect/mapping.h"
 #include "sources/dialects.h"
 #include "sources/stored_record.h"
 
@@ -72,9 +73,9 @@ void setup_report(const struct dialect_proposal *p, struct source_report *report
     struct buf options = {.max = SIZE_MAX};
     for (size_t i = 0; i < DIALECT_MAPPED_COUNT; i++) {
         const struct proposed_field *f = &p->fields[i];
-        const size_t option = f->is_in_body ? DIALECT_MAPPED_COUNT + i : i;
         if (f->name[0] != '\0')
-            buf_printf(&options, " --option %s=%s", source_dialect_options[option].name, f->name);
+            buf_printf(&options, " --option %s=%s",
+                       dialect_mapping_option((enum dialect_field)i, f->is_in_body), f->name);
     }
     if (p->unwrap[0] != '\0')
         buf_printf(&options, " --option unwrap=%s", p->unwrap);

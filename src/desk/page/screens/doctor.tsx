@@ -107,6 +107,8 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D160: ['Work is held back'],
   D170: ['Undeclared parking lot'],
   D171: ['Messages to adopt'],
+  D172: ['Error queue needs a mapping'],
+  D173: ['Unmasked error queue'],
   D180: ['Compaction copies often'],
 };
 

@@ -231,6 +231,9 @@ function PayloadCard({ message, queue, payload, tree }: Data) {
         </>
       }
     >
+      {message.candidate_queues && (
+        <Notice tone="warn">The origin is ambiguous. This message may have failed in {message.candidate_queues.join(' or ')}.</Notice>
+      )}
       {message.masked && <Notice>Some values are hidden by the queue's mask.</Notice>}
       {decoded?.error && <Notice tone="warn">The payload could not be decoded: {decoded.error}.</Notice>}
       <Code text={value ?? payload.text} />

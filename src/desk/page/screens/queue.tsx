@@ -57,7 +57,7 @@ async function load({ id, query: { show = '', q, after, range } }: Route, task: 
   const tab = Object.hasOwn(TABS, show) ? show : 'ready';
   const params = { queue: id };
   const [queue, policy, page, history, parked, doctor, isCollecting] = await Promise.all([
-    get('/queues/{queue}', params),
+    get('/queues/{queue}', { ...params, ambiguous: true }),
     optional(loadPolicy(id)),
     optional(withFilterError(findMessages({ ...params, ...TABS[tab].params, q: toFilter(q, { isDead: false }), after }, PAGE, task))),
     loadHistory(id, range),
@@ -102,6 +102,15 @@ function Summary({ queue }: { queue: Queue }) {
           <a href={causesHref(queue.queue)}>View the causes of {failed.join(' and ')}</a>.
         </>
       )}
+      {queue.ambiguous_letters?.map((lot) => (
+        <span key={lot.queue}>
+          {' '}
+          <a href={causesHref(lot.queue)}>
+            {count(lot.count, 'dead letter')} in {lot.queue}
+          </a>{' '}
+          may have failed here.
+        </span>
+      ))}
     </>
   );
 }

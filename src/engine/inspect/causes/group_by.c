@@ -1,10 +1,12 @@
 #include "engine/inspect/causes/group_by.h"
 
+#include "engine/inspect/candidates.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/masking.h"
 #include "engine/schemas.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/read.h"
+#include "model/dialect/mapping.h"
 #include "model/policy/group_by.h"
 #include "model/policy/policy_extensions.h"
 
@@ -18,17 +20,43 @@ static struct span grouping_field(const struct engine *e, const struct failure_f
     return json_string(setting);
 }
 
-struct failure_facts error_group_by_content(struct engine *e, struct message_view *m,
-                                            struct failure_facts facts) {
-    struct span field = grouping_field(e, &facts);
-    if (field.n == 0)
-        return facts;
+/* Writes "FIELD=VALUE" to e->grouping. False if the message lacks the field. */
+static bool read_field(struct engine *e, struct span field, struct message_view *m) {
     if (!group_by_needs_payload(field) || m->payload.n > LIMIT_PAYLOAD_AT_ONCE)
         m->payload = span_str("{}");
     else
         engine_decode(e, m);
     mask_for_cause(e, m); /* the value appears in the cause's title */
-    if (!group_by_fingerprint(field, &e->reader, &e->grouping))
+    return group_by_fingerprint(field, &e->reader, &e->grouping);
+}
+
+static bool may_be_parked(const struct queue *stored_in, const struct failure_facts *facts) {
+    return stored_in && stored_in->effective.is_error_queue && facts->reason == REASON_REJECTED;
+}
+
+/* Parked letters that may need different destinations get different causes. */
+static struct failure_facts separate_parked(struct engine *e, struct message_view *m,
+                                            struct failure_facts facts) {
+    const struct queue *stored_in = queue_by_name(&e->st, m->queue);
+    if (!may_be_parked(stored_in, &facts))
+        return facts;
+    const struct candidates all = candidates_read(m->trail);
+    for (size_t i = 0; i < all.count; i++)
+        facts.candidates += hash64(facts.queue, all.queues[i]);
+    struct buf field = {.max = SIZE_MAX};
+    error_mapping_add_handler_path(queue_error_mapping(stored_in), m->headers, &field);
+    if (field.n > 0 && read_field(e, buf_span(&field), m))
+        facts.handler = buf_span(&e->grouping);
+    buf_release(&field);
+    return facts;
+}
+
+struct failure_facts error_group_by_content(struct engine *e, struct message_view *m,
+                                            struct failure_facts facts) {
+    struct span field = grouping_field(e, &facts);
+    if (field.n == 0)
+        return separate_parked(e, m, facts);
+    if (!read_field(e, field, m))
         return facts;
     return (struct failure_facts){
         .queue = facts.queue, .reason = facts.reason, .fingerprint = buf_span(&e->grouping)};
@@ -37,11 +65,11 @@ struct failure_facts error_group_by_content(struct engine *e, struct message_vie
 struct failure_facts error_group_by(struct engine *e, const struct slot *s,
                                     struct failure_facts facts) {
     struct span field = grouping_field(e, &facts);
-    if (field.n == 0)
+    if (field.n == 0 && !may_be_parked(queue_at(&e->st, s->queue), &facts))
         return facts;
+    const bool needs_payload = field.n == 0 || group_by_needs_payload(field);
     struct record_message stored;
-    read_message_but(e, s, group_by_needs_payload(field) ? LIMIT_PAYLOAD_AT_ONCE : 0, &e->message,
-                     &stored);
+    read_message_but(e, s, needs_payload ? LIMIT_PAYLOAD_AT_ONCE : 0, &e->message, &stored);
     struct message_view m = mask_view_of(e, s, &stored);
     m.headers = message_headers(e, &stored);
     return error_group_by_content(e, &m, facts);

@@ -3,7 +3,8 @@
 
 #include "engine/store/context.h"
 
-/* Applies the owner's `group_by`. Overwrites e->message; the result points into e->grouping. */
+/* Applies the owner's `group_by`, or else adds a parked letter's handler and candidates.
+ * Overwrites e->message; the result points into e->grouping. */
 struct failure_facts error_group_by(struct engine *e, const struct slot *s,
                                     struct failure_facts facts);
 /* The same for a message that is not stored yet. Overwrites the payload and headers of `m`. */

@@ -37,7 +37,7 @@ static bool read_cause_facts(struct engine *e, const struct slot *s, const struc
     if (letter_is_collected(e, s))
         grouped.fingerprint.n = 0; /* as at collection, the queue's group_by takes precedence */
     grouped = error_group_by(e, s, grouped);
-    if (grouped.fingerprint.n > 0)
+    if (grouped.fingerprint.n > 0 || facts.fingerprint.n == 0)
         facts = grouped;
     const bool is_empty =
         facts.fingerprint.n + facts.error_class.n + facts.error.n + facts.detail.n == 0;

@@ -1,5 +1,6 @@
 #include "engine/redrive/jobs/duplicates.h"
 
+#include "engine/inspect/candidates.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/read.h"
@@ -18,6 +19,8 @@ bool failure_key_read(struct engine *e, const struct slot *s, struct failure_key
         return false;
     struct record_message m;
     read_message(e, s, &e->message, &m);
+    if (candidates_read(m.trail).count > 0) /* an equal letter may be another subscriber's */
+        return false;
     const struct queue *stored_in = queue_at(&e->st, s->queue);
     struct source_origin origin = {.topic = letter_owner(e, s),
                                    .read_from = span_of(stored_in->name, stored_in->name_bytes)};

@@ -103,6 +103,8 @@ static void plan_resend(struct job_plan *p, const struct slot *s, const struct l
     if (!p->selection.route.is_outbound) {
         add_destination(p, p->resend.to->number);
         check_cause(p, s, l);
+        if (request.to)
+            ambiguity_add(e, &p->ambiguity, s, request.to);
     }
     check_for_duplicate(p, s);
     check_for_chord(p, s, l);
@@ -253,6 +255,7 @@ bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
     ret->job.warnings.counter_options = buf_span(&p->counter_options);
     ret->job.warnings.keeps_deaths = p->found.job.warnings.keeps_deaths;
     ret->job.warnings.duplicates = p->found.job.warnings.duplicates;
+    ret->job.warnings.ambiguity = ambiguity_view(e, &p->ambiguity);
     ret->job.warnings.refusal = p->refusal;
     ret->targets = p->targets.first ? &p->targets : NULL;
     return true;
@@ -264,6 +267,7 @@ void engine_job_plan_end(struct job_plan *p) {
     send_targets_release(&p->targets);
     resend_plan_release(&p->resend);
     duplicates_release(&p->duplicates);
+    duplicates_release(&p->ambiguity.seen);
     buf_release(&p->counter_options);
     filter_free(p->filter);
     free(p);

@@ -3,6 +3,7 @@
 
 #include "engine/inspect/search/letter_search.h"
 #include "engine/letters.h"
+#include "engine/redrive/jobs/ambiguity.h"
 #include "engine/redrive/jobs/selection.h"
 #include "engine/redrive/resend.h"
 #include "engine/send_targets.h"
@@ -22,6 +23,7 @@ struct job_plan {
     size_t destination_count;
     struct resend_plan resend;
     struct duplicates duplicates;
+    struct ambiguity ambiguity;
     struct buf counter_options;        /* for the warning */
     bool is_sampled[2 * LIMIT_GROUPS]; /* by group */
     bool lacks_celery[2 * LIMIT_GROUPS];

@@ -1,0 +1,301 @@
+#include "engine/publish/parked_origin.h"
+
+#include "engine/delivery/successor.h"
+#include "engine/inspect/late_failure.h"
+#include "engine/inspect/mask_scope.h"
+#include "engine/inspect/republish.h"
+#include "engine/inspect/routing/dead_letter_route.h"
+#include "engine/inspect/routing/role.h"
+#include "engine/inspect/routing/route.h"
+#include "engine/store/read.h"
+#include "model/scope.h"
+
+#include <assert.h>
+#include <sys/param.h>
+
+static struct span name_of(const struct queue *q) {
+    return span_of(q->name, q->name_bytes);
+}
+
+void error_queue_read(const struct queue *q, const struct record_message *m,
+                      struct republished *ret) {
+    struct span vhost, name;
+    scope_split(name_of(q), &vhost, &name);
+    const struct message_new content = {
+        .payload = m->payload, .headers = m->headers, .key = m->key, .envelope = m->envelope};
+    republished_init(ret, name, queue_error_mapping(q), &content);
+}
+
+/* -- the origin -------------------------------------------------------------------------------- */
+
+/* Names in headers belong to the error queue's vhost. The result is valid until the next call. */
+static struct span scoped_like(struct engine *e, const struct queue *q, struct span name) {
+    struct span vhost, own;
+    scope_split(name_of(q), &vhost, &own);
+    return name.n > 0 && scope_name(vhost, name, &e->scoped) ? buf_span(&e->scoped)
+                                                             : (struct span){0};
+}
+
+/* The queues that the message's routing key leads to now from this exchange. None if the exchange picks one at random. */
+static const struct routes *route_original(struct engine *e, int64_t now, const struct queue *q,
+                                           const struct republished *r, struct span exchange) {
+    struct routes *routes = e->routed;
+    routes->n = 0;
+    const struct span name = scoped_like(e, q, exchange);
+    struct exchange *x = name.n > 0 ? exchange_by_name(&e->st, name) : NULL;
+    if (x == NULL)
+        return routes;
+    struct envelope v;
+    enum err err = envelope_unpack(r->message.envelope, &v);
+    assert(err == OK);
+    const struct message_keys keys = {.keys = &r->routing_key,
+                                      .count = 1,
+                                      .headers = r->message.headers,
+                                      .deaths = &v,
+                                      .is_dead_letter = true,
+                                      .message = &r->message,
+                                      .now = now,
+                                      .skips_actions = true,
+                                      .rule_steps_end = routes->rule_steps + RULE_STEPS_MAX};
+    route(&e->st, x, &keys, routes);
+    bool is_certain = routes->rule_steps <= keys.rule_steps_end;
+    for (size_t i = 0; i < routes->exchange_count; i++)
+        is_certain &= routes->exchanges[i]->image.type != EXCHANGE_LOCAL_RANDOM;
+    routes->n = is_certain ? routes->n : 0;
+    return routes;
+}
+
+static bool is_routed_to(const struct routes *routes, const struct queue *q) {
+    for (size_t i = 0; i < routes->n; i++)
+        if (routes->queues[i] == q)
+            return true;
+    return false;
+}
+
+bool error_queue_routes_to(struct engine *e, const struct queue *q, const struct republished *r,
+                           const struct queue *to) {
+    return is_routed_to(route_original(e, 0, q, r, r->exchange), to);
+}
+
+/* The message that a redrive sent with this mark, if a consumer has received it. */
+static const struct slot *find_redriven(struct engine *e, struct redrive_mark mark) {
+    uint32_t i = mark.id != 0 ? slot_find(&e->st, mark.id) : 0;
+    const struct slot *s = i != 0 ? slot_at(&e->st, i) : NULL;
+    const struct letter *l = s != NULL ? slot_letter(&e->st, s) : NULL;
+    if (l == NULL || l->dead_seq != 0 || slot_extra(&e->st, s)->is_outbound ||
+        (s->state != STATE_PROCESSING && s->state != STATE_SUCCEEDED))
+        return NULL;
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    return m.created_at == mark.created_at ? s : NULL;
+}
+
+bool arriving_may_write(const struct arriving *a, const struct queue *q) {
+    return q != NULL && a->publisher->may_write(a->publisher, name_of(q));
+}
+
+/* The message gets the masks of each queue that it may have come from, even if none of them becomes its origin. */
+static void add_masks(struct arriving *a, const struct queue *from) {
+    const struct message_view before = {.queue = name_of(from)};
+    const struct message_view after = {.queue = name_of(a->queue), .trail = a->record.trail};
+    a->record.trail = mask_carry(a->engine, &before, &after, a->engine->masked.trail);
+}
+
+static struct queue *queue_named(struct arriving *a, struct span own_name) {
+    const struct span name = scoped_like(a->engine, a->queue, own_name);
+    return name.n > 0 ? queue_by_name(&a->engine->st, name) : NULL;
+}
+
+/* The only queue to which `delay` has passed the message on, or NULL. */
+static struct queue *queue_after_delay(struct arriving *a, const struct queue *delay,
+                                       const struct death *expiry, struct envelope *v) {
+    if (!dead_topic_takes(&delay->effective, REASON_EXPIRED))
+        return NULL;
+    memcpy(v->keys, expiry->keys, sizeof v->keys);
+    v->key_count = expiry->key_count;
+    v->bcc_count = v->death_count = 0;
+    const struct death_info death = {.queue = name_of(delay), .reason = REASON_EXPIRED};
+    struct record_message m = a->record;
+    m.trail = (struct span){0};
+    struct routes routes = {0};
+    dead_letter_route(a->engine, delay, a->now, &death, &m, v, &routes);
+    struct queue *next = routes.n == 1 ? routes.queues[0] : NULL;
+    routes_release(&routes);
+    return next;
+}
+
+/* An expiry beside another death took place in a delay queue. */
+static struct queue *find_death_queue(struct arriving *a) {
+    struct envelope v;
+    republished_read_deaths(&a->failure, &v);
+    for (const struct death *d = v.deaths; d < v.deaths + v.death_count; d++)
+        if (d->reason != REASON_EXPIRED)
+            return queue_named(a, d->queue);
+    struct queue *q = v.death_count > 0 ? queue_named(a, v.deaths[0].queue) : NULL;
+    if (q == NULL || queue_role_of(&a->engine->st, q).has_workers)
+        return q;
+    return queue_after_delay(a, q, &v.deaths[0], &v);
+}
+
+static void add_masks_of(struct arriving *a, const struct slot *s) {
+    const struct queue *owner = republish_owner(a->engine, s);
+    add_masks(a, queue_at(&a->engine->st, s->queue));
+    if (owner != NULL)
+        add_masks(a, owner);
+}
+
+/* Of the queues to which a framework's exchange and routing key lead. NULL if that is ambiguous. */
+static struct queue *find_routed_origin(struct arriving *a, struct queue *named) {
+    const struct routes *routes =
+        route_original(a->engine, a->now, a->queue, &a->failure, a->failure.exchange);
+    struct queue *found = NULL, *redriven_to = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < routes->n; i++) {
+        struct queue *q = routes->queues[i];
+        add_masks(a, q);
+        if (!republish_may_be_origin(a->queue, q))
+            continue;
+        found = q;
+        count++;
+        if (a->redriven_to == q)
+            redriven_to = q;
+    }
+    if (redriven_to != NULL)
+        return redriven_to;
+    if (republish_may_be_origin(a->queue, named) && is_routed_to(routes, named))
+        return named;
+    return count == 1 ? found : NULL;
+}
+
+static struct queue *find_origin(struct arriving *a) {
+    struct engine *e = a->engine;
+    const struct republished *r = &a->failure;
+    const bool lacks_origin = a->redriven != NULL && r->is_symfony && !a->is_declared;
+    struct queue *named = lacks_origin ? a->redriven_to : a->named;
+    const bool is_certain = named != NULL && (lacks_origin || !r->is_queue_inferred);
+    if (is_certain || (named != NULL && named->deleted_at)) /* no route leads to a deleted queue */
+        add_masks(a, named);
+    if (is_certain || a->is_declared)
+        return republish_may_be_origin(a->queue, named) ? named : NULL;
+    struct queue *origin = r->is_failure ? find_routed_origin(a, named) : NULL;
+    if (origin != NULL || a->copied_from != NULL)
+        return origin != NULL ? origin : a->copied_from;
+    origin = a->died_in;
+    if (origin == NULL && a->queue->has_resent_letters) /* its consumer acknowledges first */
+        origin = late_failure_origin(e, a->now, a->marks.content);
+    if (origin != NULL)
+        add_masks(a, origin);
+    return republish_may_be_origin(a->queue, origin) ? origin : NULL;
+}
+
+/* The topic that a framework names is an exchange if it has several subscribers. */
+static void add_routed_candidates(struct arriving *a) {
+    const struct republished *r = &a->failure;
+    const struct routes *routes =
+        route_original(a->engine, a->now, a->queue, r, r->exchange.n > 0 ? r->exchange : r->queue);
+    for (size_t i = 0; i < routes->n; i++) {
+        const struct queue *q = routes->queues[i];
+        add_masks(a, q);
+        if (!q->effective.archive.is_set && republish_may_be_origin(a->queue, q) &&
+            arriving_may_write(a, q))
+            candidates_add(&a->candidates, q->number);
+    }
+}
+
+struct queue *arriving_find_origin(struct arriving *a) {
+    struct engine *e = a->engine;
+    struct queue *origin = find_origin(a);
+    if (origin != NULL) {
+        a->candidates.count = 0;
+    } else {
+        if (a->copied_from != NULL)
+            candidates_add(&a->candidates, a->copied_from->number);
+        add_routed_candidates(a);
+    }
+    a->record.trail = candidates_write(e, &a->candidates, a->record.trail, e->masked.trail);
+    return origin;
+}
+
+/* -- the original ------------------------------------------------------------------------------ */
+
+static struct copy_route route_to_error_queue(void *ctx, const struct queue *home) {
+    const struct arriving *a = ctx;
+    (void)home;
+    return (struct copy_route){.enters_error_queue = true,
+                               .enters_redriven_queue = a->queue->has_resent_letters};
+}
+
+static struct copy_query query_of(struct arriving *a) {
+    return (struct copy_query){.publisher = a->publisher,
+                               .marks = a->marks,
+                               .error_queue = a->queue,
+                               .died_in = a->died_in,
+                               .named = a->named,
+                               .is_declared = a->is_declared && a->named != NULL,
+                               .route = route_to_error_queue,
+                               .ctx = a};
+}
+
+/* The mark names the message that was redriven. After a retry, or without a mark, the content identifies the one in flight. */
+static const struct slot *find_original(struct arriving *a) {
+    struct engine *e = a->engine;
+    const struct slot *marked = find_redriven(e, a->failure.mark);
+    if ((marked != NULL && marked->is_resent && !marked->has_successor) ||
+        (e->st.resent_in_flight == 0 && !e->republish->has_had_retry_rejected))
+        return marked;
+    const struct copy_query query = query_of(a);
+    const struct slot *s = republish_match(e, &query).original;
+    if (s != NULL && slot_is_followed(&e->st, s))
+        return s;
+    if (s != NULL) {
+        struct predecessor p = predecessor_of(e, SUCCESSOR_FAILURE_COPY, s, NULL, 0);
+        predecessor_hand_over(e, &p, true);
+    }
+    return marked;
+}
+
+void arriving_init(struct engine *e, int64_t now, const struct publisher *publisher,
+                   const struct record_message *record, struct arriving *ret) {
+    *ret = (struct arriving){.engine = e,
+                             .now = now,
+                             .queue = queue_by_number(&e->st, record->queue),
+                             .publisher = publisher,
+                             .record = *record};
+    error_queue_read(ret->queue, record, &ret->failure);
+    struct republished *r = &ret->failure;
+    struct message_new content = r->message;
+    if (r->mapping.unwrap.n > 0)
+        content.payload = dialect_prepare(&r->view).value;
+    ret->marks = attempt_marks_read(&content);
+    ret->named = queue_named(ret, r->queue);
+    ret->is_declared = r->is_queue_listed || (r->is_queue_mapped && ret->named != NULL);
+    ret->died_in = find_death_queue(ret);
+}
+
+/* NULL if there is none, or the match is ambiguous. */
+static const struct slot *find_copied(struct arriving *a) {
+    const struct copy_query query = query_of(a);
+    const struct copy_match match = republish_find_origin(a->engine, &query);
+    for (size_t i = 0; i < match.plausible_count; i++)
+        add_masks_of(a, republish_candidate(a->engine, i));
+    for (size_t i = 0; i < match.tied_count; i++) {
+        const struct slot *s = republish_candidate(a->engine, i);
+        candidates_add(&a->candidates, republish_owner(a->engine, s)->number);
+        if (s->is_resent) /* so that `redrive_limit` holds */
+            a->redrive_count = MAX(a->redrive_count, slot_letter(&a->engine->st, s)->redrive_count);
+    }
+    return match.original;
+}
+
+void arriving_match_in_flight(struct arriving *a, const struct slot *original) {
+    if (original != NULL)
+        add_masks_of(a, original);
+    const struct slot *copied = original != NULL ? original : find_copied(a);
+    struct queue *owner = copied != NULL ? republish_owner(a->engine, copied) : NULL;
+    if (republish_may_be_origin(a->queue, owner) && arriving_may_write(a, owner)) {
+        a->copied = copied;
+        a->copied_from = owner;
+    }
+    a->redriven = original != NULL ? original : find_original(a);
+    a->redriven_to = a->redriven != NULL ? republish_home(a->engine, a->redriven) : NULL;
+}

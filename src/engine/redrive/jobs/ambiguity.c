@@ -1,0 +1,62 @@
+#include "engine/redrive/jobs/ambiguity.h"
+
+#include "engine/publish/parked_origin.h"
+#include "engine/redrive/jobs/duplicates.h"
+#include "engine/redrive/unwrap.h"
+#include "engine/store/read.h"
+
+#define KEYS_MAX 300000 /* a letter takes up to two */
+
+/* Equal letters of one subscriber are different messages. Its handler identifies it, or else the letter's origin. */
+static struct failure_key read_key(const struct engine *e, const struct slot *s,
+                                   const struct record_message *m, bool is_ambiguous) {
+    struct republished r;
+    struct record_message readable = *m;
+    if (m->payload.p == NULL) /* a large payload is compared by its size */
+        readable.payload = span_of(&m->payload.n, sizeof m->payload.n);
+    error_queue_read(queue_at(&e->st, s->queue), &readable, &r);
+    struct message_new content = r.message;
+    if (r.mapping.unwrap.n > 0)
+        content.payload = dialect_prepare(&r.view).value;
+    const struct attempt_marks marks = attempt_marks_read(&content);
+    struct span subscriber = r.handler;
+    if (subscriber.n == 0)
+        subscriber = is_ambiguous ? span_of(&m->id, sizeof m->id) : slot_source(&e->st, s);
+    struct failure_key key = {.content = marks.content + marks.message_id};
+    key.variant = hash64(subscriber, key.content);
+    republished_release(&r);
+    return key;
+}
+
+void ambiguity_add(struct engine *e, struct ambiguity *a, const struct slot *s,
+                   const struct queue *to) {
+    if (!letter_was_parked(e, s))
+        return;
+    struct record_message m;
+    read_message_but(e, s, LIMIT_PAYLOAD_AT_ONCE, &e->message, &m);
+    struct candidates all = candidates_read(m.trail);
+    const bool is_ambiguous = all.count > 0;
+    a->letters += all.count > (candidates_contain(&all, to->number) ? 1U : 0U);
+    const struct span source = slot_source(&e->st, s);
+    const struct queue *owner = source.n > 0 ? queue_by_name(&e->st, source) : NULL;
+    if (owner != NULL)
+        candidates_add(&all, owner->number);
+    for (size_t i = 0; i < all.count; i++)
+        if (all.queues[i] != to->number)
+            candidates_add(&a->others, all.queues[i]);
+    const struct failure_key key = read_key(e, s, &m, is_ambiguous);
+    a->sent_twice += duplicates_contain(&a->seen, key);
+    if (a->seen.by_hash.count < KEYS_MAX)
+        duplicates_add(&a->seen, key);
+}
+
+struct job_ambiguity ambiguity_view(const struct engine *e, struct ambiguity *a) {
+    struct job_ambiguity view = {
+        .letters = a->letters, .sent_twice = a->sent_twice, .others = a->names};
+    for (size_t i = 0; i < a->others.count; i++) {
+        const struct queue *q = queue_by_number(&e->st, a->others.queues[i]);
+        if (q != NULL && !q->dropping)
+            a->names[view.other_count++] = span_of(q->name, q->name_bytes);
+    }
+    return view;
+}
