@@ -408,6 +408,15 @@ static struct record_state build_change(struct engine *e, const struct resend_pl
     return r;
 }
 
+/* The mask of a queue that only stored the letter stays there. The stored x-death counts, because the plan may have cleared it. */
+static void carry_masks(struct engine *e, struct resend_plan *p) {
+    struct message_view before = mask_view_of(e, p->slot, &p->stored);
+    if (before.source.n > 0)
+        before.queue = before.source;
+    const struct message_view after = mask_view_of_record(e, &p->message);
+    p->message.trail = mask_carry(e, &before, &after, e->masked.trail);
+}
+
 /* A letter keeps the masks of its owner, unless it returns to its first queue. It has no origin there. */
 static void record_departure(struct engine *e, struct resend_plan *p, const struct queue *from) {
     struct record_message *m = &p->message;
@@ -416,13 +425,9 @@ static void record_departure(struct engine *e, struct resend_plan *p, const stru
         m->origin = (struct span){0};
         return;
     }
-    struct message_view before = mask_view_of(e, p->slot, m);
-    if (before.source.n > 0)
-        before.queue = before.source;
     if (p->slot->state == STATE_DEAD && m->origin.n == 0)
         m->origin = name_of(from);
-    const struct message_view after = mask_view_of_record(e, m);
-    m->trail = mask_carry(e, &before, &after, e->masked.trail);
+    carry_masks(e, p);
 }
 
 /* The next three complete p->message, and return the change of the letter. `text` stores the text of its event. */
@@ -433,6 +438,8 @@ static struct record_state build_in_place(struct engine *e, struct resend_plan *
     m->queue = p->to->number;
     m->image = slot_image(&e->st, p->slot);
     m->idempotency_until = idempotency_until(slot_extra(&e->st, p->slot));
+    if (p->is_rewritten)
+        carry_masks(e, p);
     return build_change(e, p);
 }
 
