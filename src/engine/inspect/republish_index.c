@@ -12,7 +12,7 @@
 
 enum {
     ENTRIES_MIN = 256,
-    UNREAD_MAX = 1024, /* small messages that a publish reads without yielding */
+    UNREAD_MAX = 256, /* small messages that a publish reads without yielding */
     LONG_DELIVERY_MS = 1000,
 };
 

@@ -1,6 +1,7 @@
 // A parked letter that may have failed in either of two queues.
 
-export async function aCandidateLinksToItsLetters(ui, api) {
+export async function aCandidateLinksToItsLetters(ui, api, { setClock }) {
+  await setClock('2026-06-01 10:00:00');
   await api.put('/queues/poison', { error_queue: true });
   for (const queue of ['billing', 'mail']) {
     await api.post(`/queues/${queue}/messages`, { payload: 'order' });
