@@ -8,6 +8,7 @@
 #include "base/kept.h"
 
 #include "base/mem.h"
+#include "engine/ambiguous.h"
 #include "engine/masking.h"
 #include "engine/schemas.h"
 #include "model/content/edit.h"
@@ -30,6 +31,8 @@ struct planning {
     struct send_check check;
     struct job_plan *duplicates; /* while they are being counted */
     struct buf duplicates_filter;
+    bool has_sought_ambiguous;
+    uint64_t ambiguous_count;
 };
 
 static void put_side(struct engine *e, const char *name, struct message_view m,
@@ -149,9 +152,24 @@ static uint64_t count_after_selection(const struct job_counts *c) {
            c->skipped[SKIP_TOO_LARGE] + c->skipped[SKIP_UNPATCHABLE];
 }
 
+/* False while a letter is being prefetched. */
+static bool count_ambiguous(struct planning *p, struct engine *e) {
+    if (p->has_sought_ambiguous || p->body.job.kind == JOB_CANCEL || p->body.job.queue.n == 0)
+        return true;
+    struct ambiguous_letters all;
+    if (!engine_ambiguous_letters(e, p->body.job.queue, &all))
+        return false;
+    for (size_t i = 0; i < all.count; i++)
+        p->ambiguous_count += all.items[i].count;
+    p->has_sought_ambiguous = true;
+    return true;
+}
+
 static bool go_on(struct work *work) {
     struct planning *p = (struct planning *)work;
     struct service *s = work->api->service;
+    if (!count_ambiguous(p, s->engine))
+        return false;
     if (!p->is_counted) {
         p->is_counted = engine_job_plan_step(s->engine, work->now, p->plan, &p->outlook);
         work->looked_at = p->outlook.looked_at;
@@ -177,6 +195,8 @@ static bool go_on(struct work *work) {
     view_number(&w, "max_count", count_after_selection(&outlook.job.counts));
     view_job(&outlook.job, SHOWN_PLAN, &w);
     put_related(&outlook, &w);
+    if (p->ambiguous_count > 0)
+        view_number(&w, "ambiguous_count", p->ambiguous_count);
     if (outlook.targets)
         send_check_write(&p->check, &w);
     const struct return_time observed = p->check.reply.return_time;

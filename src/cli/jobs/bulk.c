@@ -353,7 +353,8 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
     if (code >= 0)
         return code;
     const bool is_empty = job_number(r->reply, "selected") == 0 && !is_incomplete(r->reply);
-    const bool has_ambiguous = !b->is_waiting && subject_note_ambiguous(&b->subject, r, is_empty);
+    const bool has_ambiguous = job_number(r->reply, "ambiguous_count") > 0 &&
+                               subject_note_ambiguous(&b->subject, r, is_empty);
     if (b->is_dry_run)
         return print_plan(cli, r->reply);
     if (has_ambiguous && is_empty)

@@ -125,7 +125,7 @@ bool engine_ambiguous_letters(struct engine *e, struct span candidate,
     const struct engine_state *st = &e->st;
     const struct queue *named = queue_by_name(st, candidate);
     ret->count = 0;
-    if (named == NULL)
+    if (named == NULL || !st->topology.has_had_error_queues)
         return true;
     struct search search = {.engine = e, .candidate = named->number};
     for (uint32_t i = st->oldest_queue; i != 0 && ret->count < AMBIGUOUS_QUEUES_MAX;
