@@ -42,18 +42,63 @@
     TASK("Stop and restart deliveries")                                                            \
     X(pause)                                                                                       \
     X(resume)                                                                                      \
-    X(seek) X(park) X(unpark) TASK("Investigate dead letters") X(groups) X(group) X(regroup)       \
-        X(dead) X(attempts) X(diff) TASK("Resolve dead letters") X(try) X(replay) X(redrive)       \
-            X(jobs) X(edit) X(discard) X(undiscard) X(purge) TASK("Copy dead letters") X(export)   \
-                X(import) TASK("Monitor") X(top) X(stats) X(workers) X(doctor) X(balance) X(audit) \
-                    TASK("Connect other brokers") X(source) X(guard) TASK("Control access")        \
-                        X(token) TASK("Manage AMQP topology") X(import_rabbitmq) X(vhosts)         \
-                            X(vhost) X(policies) X(policy) TASK("Import Service Bus entities")     \
-                                X(import_servicebus) TASK("Import SQS queues") X(import_sqs)       \
-                                    TASK("Protect data") X(backup) X(repair) X(restore) X(log)     \
-                                        X(clock) TASK("Manage a cluster") X(cluster)               \
-                                            TASK("Generate load") X(bench) TASK("Get help")        \
-                                                X(help) X(completion)
+    X(seek)                                                                                        \
+    X(park)                                                                                        \
+    X(unpark)                                                                                      \
+    TASK("Investigate dead letters")                                                               \
+    X(groups)                                                                                      \
+    X(group)                                                                                       \
+    X(regroup)                                                                                     \
+    X(dead)                                                                                        \
+    X(attempts)                                                                                    \
+    X(diff)                                                                                        \
+    TASK("Resolve dead letters")                                                                   \
+    X(try)                                                                                         \
+    X(replay)                                                                                      \
+    X(redrive)                                                                                     \
+    X(jobs)                                                                                        \
+    X(edit)                                                                                        \
+    X(discard)                                                                                     \
+    X(undiscard)                                                                                   \
+    X(purge)                                                                                       \
+    TASK("Copy dead letters")                                                                      \
+    X(export)                                                                                      \
+    X(import)                                                                                      \
+    TASK("Monitor")                                                                                \
+    X(top)                                                                                         \
+    X(stats)                                                                                       \
+    X(workers)                                                                                     \
+    X(doctor)                                                                                      \
+    X(balance)                                                                                     \
+    X(audit)                                                                                       \
+    TASK("Connect other brokers")                                                                  \
+    X(source)                                                                                      \
+    X(guard)                                                                                       \
+    TASK("Control access")                                                                         \
+    X(token)                                                                                       \
+    TASK("Manage AMQP topology")                                                                   \
+    X(import_rabbitmq)                                                                             \
+    X(vhosts)                                                                                      \
+    X(vhost)                                                                                       \
+    X(policies)                                                                                    \
+    X(policy)                                                                                      \
+    TASK("Import Service Bus entities")                                                            \
+    X(import_servicebus)                                                                           \
+    TASK("Import SQS queues")                                                                      \
+    X(import_sqs)                                                                                  \
+    TASK("Protect data")                                                                           \
+    X(backup)                                                                                      \
+    X(repair)                                                                                      \
+    X(restore)                                                                                     \
+    X(log)                                                                                         \
+    X(clock)                                                                                       \
+    TASK("Manage a cluster")                                                                       \
+    X(cluster)                                                                                     \
+    TASK("Generate load")                                                                          \
+    X(bench)                                                                                       \
+    TASK("Get help")                                                                               \
+    X(help)                                                                                        \
+    X(completion)
 
 #define COMMAND_SKIP_TASK(title)
 #define COMMANDS(X) COMMANDS_BY_TASK(COMMAND_SKIP_TASK, X)
