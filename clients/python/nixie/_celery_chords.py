@@ -36,7 +36,7 @@ def withdraw_failure(backend: Any, callback: Any, group_id: str, task_id: str, r
 
 
 def withdraw_from_django(group_id: str) -> None:
-    from django.db.models import F  # type: ignore[import]
+    from django.db.models import F
     from django_celery_results.models import ChordCounter  # type: ignore[import]
 
     ChordCounter.objects.filter(group_id=group_id).update(count=F("count") + 1)

@@ -100,6 +100,11 @@ class Client:
         is_in_dead_letter_queue = "death" in found and found["status"] in ("pending", "processing")
         return MessageState(found["queue"], "dead" if is_in_dead_letter_queue else found["status"], found["retry_count"], found["last_error"])
 
+    def _enqueue_until(self, deadline: float, queue: str, payload: Payload, fields: dict[str, Any]) -> int:
+        """The deadline is on the monotonic clock, and at most `retry_seconds` away."""
+        body = encode(self._with_retry_key(message_fields(payload, fields)))
+        return int(self._transport.post_until(deadline, queue_path(queue, "messages"), body, expect="id")["id"])
+
     def _with_retry_key(self, item: dict[str, Any]) -> dict[str, Any]:
         """A retry after a lost reply must not enqueue a second message."""
         return item | {"idempotency_key": self._transport.retry_key()} if item.get("idempotency_key") is None else item

@@ -50,6 +50,8 @@ class Message:
     `max_retries` is its limit of attempts, and `retry_count` the number that it has used before this one.
     """
 
+    _task_name: str | None = None  # set by the handler of a task framework
+
     def __init__(self, raw: dict[str, Any]) -> None:
         self.raw = raw
         self.id: int = raw["id"]

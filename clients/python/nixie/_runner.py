@@ -49,6 +49,13 @@ def outcome_of(task: asyncio.Task[Outcome]) -> Outcome:
     return RELEASE if task.cancelled() or task.exception() else task.result()
 
 
+def with_task_name(message: Message, fields: dict[str, str]) -> dict[str, str]:
+    """The server takes this first line of a trace into the cause's title."""
+    if message._task_name is None:
+        return fields
+    return fields | {"detail": f"nixie-task: {message._task_name}\n{fields['detail']}"}
+
+
 class Runner:
     def __init__(self, session: Session, handler: Callable[[Message], Any], concurrency: int,
                  permanent: tuple[type[BaseException], ...]) -> None:
@@ -91,7 +98,8 @@ class Runner:
             error.__traceback__ = error.__traceback__.tb_next  # the trace starts in the handler
         with contextlib.suppress(BaseException):  # an exception that cannot be printed must not cost the slot
             log.warning("%r failed", message, exc_info=error)
-        return {"action": "fail", "permanent": isinstance(error, (PermanentError, self._permanent)), "exception": error, **describe(error)}
+        fields = with_task_name(message, describe(error))
+        return {"action": "fail", "permanent": isinstance(error, (PermanentError, self._permanent)), "exception": error, **fields}
 
     # The time limit
 
@@ -126,7 +134,7 @@ class Runner:
         task.get_loop().call_soon_threadsafe(cancel, task)
 
     def _report_hang(self, message: Message, stack: _stacks.Stack) -> None:
-        fields = _stacks.describe_timeout(message._lease.limit_seconds, stack)
+        fields = with_task_name(message, _stacks.describe_timeout(message._lease.limit_seconds, stack))
         log.warning("%r timed out\n%s", message, fields["detail"])
         self._session.abandon(message, {"action": "fail", "exception": TimeoutError(fields["detail"]), **fields})
 

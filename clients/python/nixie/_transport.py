@@ -11,7 +11,7 @@ import time
 import uuid
 import weakref
 from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 from urllib.parse import quote, urlsplit
 
 from ._errors import ApiError, NixieError, UnavailableError
@@ -19,6 +19,7 @@ from ._identity import process_id
 
 DEFAULT_SERVER = "http://127.0.0.1:8072"
 CONNECT_SECONDS_MAX = 5.0
+ATTEMPT_SECONDS_MIN = 0.1
 BACKOFF_SECONDS_MIN = 0.1
 BACKOFF_SECONDS_MAX = 2.0
 KEY_MARGIN_SECONDS = 10
@@ -36,9 +37,10 @@ def queue_path(queue: str, action: str) -> str:
         raise ValueError("the queue name is empty")
     if not isinstance(queue, str):
         raise TypeError(f"the queue name must be a string, not {type(queue).__name__}")
+    suffix = f"/{action}" if action else ""
     if "/" in queue or queue in (".", "..", "-"):  # proxies rewrite such paths
-        return f"/queues/-/{action}?path_name={quote(queue, safe='')}"
-    return f"/queues/{quote(queue, safe='')}/{action}"
+        return f"/queues/-{suffix}?path_name={quote(queue, safe='')}"
+    return f"/queues/{quote(queue, safe='')}{suffix}"
 
 
 class Request(NamedTuple):
@@ -115,6 +117,8 @@ class Transport:
     Until Nixie has answered, a reply from another server or an untrusted certificate is a configuration error. Afterwards it is an outage.
     """
 
+    replacement: ClassVar["Transport | None"] = None  # of a test's temporary server, which gets the requests of all others
+
     def __init__(self, server: str | Sequence[str] | None, token: str | None, cacert: str | None, timeout: float, retry_seconds: float) -> None:
         if trial := os.environ.get("NIXIE_TRY_SERVER"):  # set by `nixie try`, whose server has no token
             server, token = trial, ""
@@ -163,12 +167,25 @@ class Transport:
                     raise
             time.sleep(delay)
 
+    def post_until(self, deadline: float, path: str, body: bytes, expect: str) -> Any:
+        """Like `post`, but gives up by the deadline. Connecting, sending and receiving can each take an attempt's timeout."""
+        backoff, error = Backoff(self), UnavailableError("the deadline passed before the request was sent")
+        while (remaining := deadline - time.monotonic()) > ATTEMPT_SECONDS_MIN:
+            try:
+                return self.attempt("POST", path, body, min(self.timeout, remaining / 3), expect).json
+            except UnavailableError as failure:
+                error = failure
+            time.sleep(max(0, min(backoff.next_delay(error), (deadline - time.monotonic()) / 2)))
+        raise error
+
     def attempt(self, method: str, path: str, body: bytes, timeout: float, expect: str | None = None,
                 headers: dict[str, str] | None = None) -> Reply:
         """Sends one request to the current node. If that node is unavailable, the next becomes current.
 
         `expect` names a member by which a successful reply is recognized as Nixie's.
         """
+        if (replacement := Transport.replacement) is not None and replacement is not self:
+            return replacement.attempt(method, path, body, timeout, expect, headers)
         index, token = self._current, self._token
         node = self.nodes[index]
         try:
@@ -240,6 +257,8 @@ class Transport:
 
     def open_presence(self) -> socket.socket:
         """Returns the socket of a presence connection to the current node, after the head of its reply."""
+        if (replacement := Transport.replacement) is not None and replacement is not self:
+            return replacement.open_presence()
         node, token = self.nodes[self._current], self._token
         with contextlib.closing(self._new_connection(node, self.timeout)) as connection:
             connection.connect()
