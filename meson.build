@@ -254,6 +254,7 @@ sim_sources = files(
   'tests/sim/model_tick.c',
   'tests/sim/model_turns.c',
   'tests/sim/ratio.c',
+  'tests/sim/schedule_ledger.c',
   'tests/sim/steps.c',
   'tests/sim/steps_disk.c',
   'tests/sim/steps_hang.c',

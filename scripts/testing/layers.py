@@ -11,7 +11,7 @@ from .steps import ROOT, Command, Step, build_command, pytest, single, totals
 Steps = Iterable[Step]
 Layer = Callable[[], Steps]
 
-SIM_WORLDS = ["queues", "brokers", "subscriptions", "sources", "lifecycle", "clock", "delivery"]
+SIM_WORLDS = ["queues", "brokers", "subscriptions", "sources", "lifecycle", "clock", "delivery", "schedules"]
 SLOW_SIM_WORLDS = ["queues", "brokers"]
 FIRST_SEED = 1000
 SIM_SEEDS = 15  # of 20000 steps, in each world
@@ -93,7 +93,8 @@ def slow_unit() -> Steps:
 def simulators(folder: str, first: int, count: int, cluster_count: int, *options: object) -> dict[str, Command]:
     sim = f"{folder}/tests/sim/sim"
     worlds = {world: totals(sim, "--world", world, "--seed", first, "--seeds", count, *options) for world in SIM_WORLDS}
-    return worlds | {"cluster": totals(f"{sim}-cluster", "--seed", first, "--seeds", cluster_count, *options)}
+    cluster = (f"{sim}-cluster", "--seed", first, *options, "--seeds")
+    return worlds | {"cluster": totals(*cluster, cluster_count), "cluster schedule": totals(*cluster, cluster_count // 10 + 1, "--schedule")}
 
 
 def recorded_seeds(worlds: Iterable[str]) -> dict[str, Command]:

@@ -119,7 +119,7 @@ static void read_clock(struct world *w) {
               engine_clock_read(w->engine, &machine.steady, system_ms(), machine.true_ms * 1000));
 }
 
-static void run_timers(struct world *w) {
+void clock_world_run_timers(struct world *w) {
     if (w->control == CONTROL_REVIEW_SKIPPED)
         w->engine->clock->review.phase = 0;
     for (int ticks = 0; engine_tick(w->engine, w->now) <= w->now; ticks++) {
@@ -134,7 +134,7 @@ static void run_timers(struct world *w) {
 static void pass_time(struct world *w, int64_t ms) {
     machine.true_ms += ms;
     read_clock(w);
-    run_timers(w);
+    clock_world_run_timers(w);
 }
 
 static void start(struct world *w, uint64_t end) {
@@ -292,7 +292,7 @@ static void heal(struct world *w) {
         note_time(w, engine_clock_reset(w->engine, &machine.steady, &OPERATOR));
     if (engine_clock_status(w->engine).is_restored)
         release(w);
-    run_timers(w);
+    clock_world_run_timers(w);
     if (engine_clock_status(w->engine).grace_since != 0)
         pass_time(w, GRACE_MS);
     check_corrected(w);

@@ -215,6 +215,9 @@ uint64_t control_durable(const struct member *m);
 /* -- clients (cluster_load.c) -------------------------------------------------------------------- */
 
 void load_send(struct member *m);
+extern bool load_has_schedule; /* the option --schedule */
+/* After a leader's tick. */
+void load_check_schedule(struct member *m, int64_t now);
 void load_serve(struct member *m);  /* runs what has arrived */
 void load_answer(struct member *m); /* what may be answered */
 

@@ -5,6 +5,7 @@
 #include "engine/messages.h"
 #include "engine/queues.h"
 #include "engine/topology.h"
+#include "sim/schedule_ledger.h"
 
 #include <stdio.h>
 
@@ -124,6 +125,17 @@ static void run_one(struct member *m) {
 }
 
 /* -- at the node ------------------------------------------------------------------------------------ */
+
+bool load_has_schedule;
+
+void load_check_schedule(struct member *m, int64_t now) {
+    if (!load_has_schedule || !cluster_chance(m->c, 20))
+        return;
+    const char *broken = schedule_ledger_check(m->engine, now, 1);
+    if (broken != NULL)
+        cluster_fail(m->c, "%s", broken);
+    (void)!schedule_ledger_declare(m->engine, now, 1);
+}
 
 void load_serve(struct member *m) {
     for (size_t i = 0; i < m->request_count; i++) {

@@ -1,7 +1,9 @@
 /* One node as its owner runs it: the part that the server has in src/app/. */
 #include "sim/cluster.h"
 
+#include "base/time_zone.h"
 #include "engine/clock_guard.h"
+#include "engine/schedules.h"
 #include "engine/topology.h"
 #include "engine/upkeep.h"
 #include "log/log_health.h"
@@ -118,6 +120,7 @@ static bool try_open(struct member *m, struct log_trouble *trouble) {
     snprintf(n->report.version, sizeof n->report.version, "1");
     m->engine = engine_new(rng_u64(&c->rng));
     engine_set_compaction_ratio(m->engine, sim_compaction_ratio);
+    engine_set_time_zones(m->engine, time_zone_load);
     m->is_up = true;
     bool ok = replica_open(&m->replica, &config, m->engine, rng_u64(&c->rng), trouble);
     m->replica.copier.piece = send_in_parts;
@@ -226,6 +229,7 @@ static void lead(struct member *m) {
         m->has_begun = !engine_begin(m->engine, now);
     load_serve(m);
     (void)engine_tick(m->engine, now);
+    load_check_schedule(m, now);
     if (!m->c->pauses_compaction)
         (void)engine_clean(m->engine);
     if (cluster_chance(m->c, 30))

@@ -2,7 +2,7 @@
  * work. cluster_checks.c has what must hold.
  *
  * usage: sim-cluster [--seed N] [--seeds COUNT] [--steps N] [--trace] [--control NAME] [--fixed] [--fresh-seconds S]
- *                    [--compaction-ratio N]
+ *                    [--compaction-ratio N] [--schedule]
  *
  * Each seed runs in a process of its own. A failure prints how to run it again; put its seed into cluster_seeds.txt, whose seeds --fixed
  * runs for ever, and then the controls: rules broken on purpose, each of which must be found out. --fresh-seconds are seconds of processor
@@ -114,8 +114,9 @@ static void one_seed(const struct options *o, uint64_t seed) {
     uint64_t n = report->ring_count;
     for (uint64_t i = n < CLUSTER_RING ? 0 : n - CLUSTER_RING; i < n && !o->trace; i++)
         printf("  %s\n", report->ring[i % CLUSTER_RING]);
-    printf("again: sim-cluster --seed %llu --steps %llu --compaction-ratio %u --trace\n",
-           (unsigned long long)seed, (unsigned long long)o->steps, sim_compaction_ratio);
+    printf("again: sim-cluster --seed %llu --steps %llu --compaction-ratio %u%s --trace\n",
+           (unsigned long long)seed, (unsigned long long)o->steps, sim_compaction_ratio,
+           load_has_schedule ? " --schedule" : "");
 }
 
 /* -- many ------------------------------------------------------------------------------------------- */
@@ -161,9 +162,11 @@ static void controls(const struct options *o) {
 /* -- options ---------------------------------------------------------------------------------------- */
 
 static int usage(void) {
-    fprintf(stderr, "usage: sim-cluster [--seed N] [--seeds COUNT] [--steps N] [--trace] "
-                    "[--control NAME]\n"
-                    "                   [--fixed] [--fresh-seconds S] [--compaction-ratio N]\n");
+    fprintf(
+        stderr,
+        "usage: sim-cluster [--seed N] [--seeds COUNT] [--steps N] [--trace] "
+        "[--control NAME]\n"
+        "                   [--fixed] [--fresh-seconds S] [--compaction-ratio N] [--schedule]\n");
     return 64;
 }
 
@@ -184,6 +187,7 @@ static bool options_parse(int argc, char **argv, struct options *o) {
                                           {"control", required_argument, NULL, 'b'},
                                           {"fixed", no_argument, NULL, 'f'},
                                           {"fresh-seconds", required_argument, NULL, 'r'},
+                                          {"schedule", no_argument, NULL, 'S'},
                                           {"compaction-ratio", required_argument, NULL, 'C'},
                                           {0}};
     for (int k; (k = getopt_long(argc, argv, "", known, NULL)) != -1;) {
@@ -202,6 +206,8 @@ static bool options_parse(int argc, char **argv, struct options *o) {
             o->steps = n;
         else if (k == 'r')
             o->fresh_ms = (int64_t)n * 1000;
+        else if (k == 'S')
+            load_has_schedule = true;
         else if ((k == 'b' && !control_parse(optarg, &o->control)) ||
                  (k == 'C' && !sim_compaction_ratio_parse(optarg)))
             return false;

@@ -3,10 +3,10 @@
  * usage: sim [--world NAME] [--seed N] [--seeds COUNT] [--steps N] [--trace] [--reduce] [--control NAME]
  *            [--fixed] [--fresh-seconds S] [--until-failure] [--compaction-ratio N]
  *
- * There are seven worlds: `queues` (what HTTP does: retries, letters, groups, removals, guards), `brokers` (what AMQP adds:
+ * There are eight worlds: `queues` (what HTTP does: retries, letters, groups, removals, guards), `brokers` (what AMQP adds:
  * exchanges, bindings, policies by pattern, lengths, dead-lettering through exchanges), `subscriptions` (filters, seeks, snapshots, push),
  * `sources` (collecting from another broker, and redriving there), `lifecycle` (resends in random topologies), `clock` (a system clock that
- * jumps) and `delivery` (workers, incidents, `protect` and the circuit breaker).
+ * jumps), `schedules` (the same, with a schedule) and `delivery` (workers, incidents, `protect` and the circuit breaker).
  * Without --world each seed is run in all of them, and fresh ones in one after the other.
  *
  * Each seed runs in a process of its own, so that a failed assert is one seed's failure. A failure prints the seed, the step and the last
@@ -21,6 +21,7 @@
 #include "sim/lifecycle_world.h"
 #include "sim/liveness.h"
 #include "sim/ratio.h"
+#include "sim/schedule_world.h"
 #include "sim/seeds.h"
 #include "sim/source_world.h"
 #include "sim/subscription_world.h"
@@ -137,6 +138,9 @@ static const char *const control_names[CONTROL_COUNT] = {
     [CONTROL_EXPIRED_DELIVERED] = "expired-delivered",
     [CONTROL_CORRECTION_IGNORED] = "correction-ignored",
     [CONTROL_REVIEW_SKIPPED] = "review-skipped",
+    [CONTROL_POSITION_LOST] = "position-lost",
+    [CONTROL_POSITION_AHEAD] = "position-ahead",
+    [CONTROL_MISSED_UNCOUNTED] = "missed-uncounted",
     [CONTROL_DELIVERY_ADDED] = "delivery-added",
     [CONTROL_ATTEMPT_ADDED] = "attempt-added",
     [CONTROL_OUTAGE_PROLONGED] = "outage-prolonged",
@@ -163,7 +167,7 @@ struct options {
 
 static const struct world_kind *const worlds[] = {
     &world_of_queues,    &world_of_brokers, &world_of_subscriptions, &world_of_sources,
-    &world_of_lifecycle, &world_of_clock,   &world_of_delivery};
+    &world_of_lifecycle, &world_of_clock,   &world_of_delivery,      &world_of_schedules};
 #define WORLDS (sizeof worlds / sizeof worlds[0])
 
 static struct report *report; /* shared with the process of a seed */
@@ -351,6 +355,7 @@ static bool control_applies(int control, const struct world_kind *kind) {
     if (control >= CONTROL_LIVENESS)
         return has_liveness_check(kind);
     return kind == (control >= CONTROL_DELIVERY        ? &world_of_delivery
+                    : control >= CONTROL_SCHEDULES     ? &world_of_schedules
                     : control >= CONTROL_CLOCK         ? &world_of_clock
                     : control >= CONTROL_LIFECYCLE     ? &world_of_lifecycle
                     : control >= CONTROL_SOURCES       ? &world_of_sources

@@ -122,6 +122,11 @@ enum control {
     CONTROL_EXPIRED_DELIVERED,             /* claims ignore the jump */
     CONTROL_CORRECTION_IGNORED,            /* server time never moves back by itself */
     CONTROL_REVIEW_SKIPPED,                /* timers and timestamps stay as they are */
+    /* schedule_world.c, for R1 to R3: */
+    CONTROL_SCHEDULES,
+    CONTROL_POSITION_LOST = CONTROL_SCHEDULES,
+    CONTROL_POSITION_AHEAD,
+    CONTROL_MISSED_UNCOUNTED,
     /* delivery_world.c, for D1 to D10: */
     CONTROL_DELIVERY,
     CONTROL_DELIVERY_ADDED = CONTROL_DELIVERY, /* max_deliveries is one higher */
