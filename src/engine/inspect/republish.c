@@ -38,7 +38,8 @@ bool republish_is_possible(const struct engine *e, const struct queue *to,
         return false;
     if (e->st.resent_in_flight > 0)
         return true;
-    if (!x->has_had_retry_rejected && m->key.n == 0 && !e->st.topology.has_had_masks)
+    if (!x->has_had_retry_rejected && m->key.n == 0 && !e->st.topology.has_had_masks &&
+        e->st.schedule_count == 0)
         return false;
     return to->effective.role == QUEUE_ROLE_DEAD_LETTERS || told_is_failure(m->headers) ||
            attempt_may_be_retry(m);

@@ -18,6 +18,7 @@
 #include "engine/store/envelopes.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/read.h"
+#include "engine/store/schedule_records.h"
 #include "engine/store/story.h"
 #include "engine/store/transition.h"
 #include "model/dialect/republished.h"
@@ -295,6 +296,15 @@ static void complete_error(struct republished *r, size_t bytes_max) {
     republished_fit_error(r, bytes_max);
 }
 
+/* A run's headers identify it even among equal messages, or after its acknowledgement. */
+static void follow_scheduled_run(const struct arriving *a, const struct queue *origin,
+                                 const struct message_new *m) {
+    uint64_t run = origin->schedules != NULL ? scheduled_run_named_by(origin, m->headers) : 0;
+    if (run == 0 && origin == a->copied_from)
+        run = a->copied->id;
+    schedule_append_successor(a->engine, a->now, run, a->record.id, RUN_DEAD);
+}
+
 void error_queue_append(struct engine *e, int64_t now, const struct publisher *publisher,
                         const struct message_new *m, const struct record_message *record,
                         const struct slot *original, size_t error_bytes) {
@@ -312,10 +322,12 @@ void error_queue_append(struct engine *e, int64_t now, const struct publisher *p
     const bool is_certain_copy = original != NULL || origin == NULL;
     if (is_certain_copy && origin != a.redriven_to && arriving_may_write(&a, a.redriven_to))
         replace_redriven(&a, NULL);
-    if (arriving_may_write(&a, origin))
+    if (arriving_may_write(&a, origin)) {
         append_moved_letter(&a, origin, m);
-    else
+        follow_scheduled_run(&a, origin, m);
+    } else {
         append_own_letter(&a);
+    }
     free(inherited);
     republished_release(&a.failure);
 }

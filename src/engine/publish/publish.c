@@ -23,6 +23,7 @@
 #include "engine/store/copies.h"
 #include "engine/store/key_hashes.h"
 #include "engine/store/lineage.h"
+#include "engine/store/schedule_records.h"
 #include "engine/store/shared_payloads.h"
 #include "model/metadata/metadata.h"
 #include "model/scope.h"
@@ -122,6 +123,8 @@ static void add_copy(struct batch *b, const struct copy *c) {
          republish_is_possible(e, c->queue, message_of(b, c)));
     if (added->may_be_successor)
         added->bytes += SUCCESSOR_ROOM + log_record_bytes(STATE_RECORD_BYTES, 0);
+    if (e->st.schedule_count > 0 && (added->may_be_successor || added->may_be_letter))
+        added->bytes += 2 * SCHEDULE_ROOM; /* for a run's failure, and for its successor */
     b->bytes += added->bytes;
 }
 

@@ -15,6 +15,7 @@
 #include "engine/store/append.h"
 #include "engine/store/key_hashes.h"
 #include "engine/store/read.h"
+#include "engine/store/schedule_records.h"
 #include "engine/store/shared_payloads.h"
 #include "model/retry_key.h"
 
@@ -210,6 +211,8 @@ static void hand_over(struct succession *n, enum successor_kind kind, const stru
     n->predecessor = predecessor_of(e, kind, s, &n->record, heirs);
     if (kind != SUCCESSOR_PASSED_ON && !is_left_to_letter)
         predecessor_hand_over(e, &n->predecessor, has_failed || heirs == 0);
+    if (kind != SUCCESSOR_PASSED_ON && has_failed)
+        schedule_append_successor(e, n->batch->now, s->id, s->id, RUN_DEAD);
 }
 
 static void note_ambiguous(struct succession *n, const struct copy_match *match) {
@@ -314,6 +317,18 @@ static const struct slot *prepare_overflow(const struct batch *b, const struct c
                : NULL;
 }
 
+/* A schedule follows the first copy that takes the place of its run. */
+static void follow_scheduled_run(const struct batch *b, const struct copy *c,
+                                 const struct predecessor *p, uint64_t id) {
+    if (p == NULL || p->kind == SUCCESSOR_PASSED_ON || p->kind == SUCCESSOR_REPEAT ||
+        !is_heir(b->succession, c))
+        return;
+    const enum run_state state = p->kind == SUCCESSOR_FAILURE_COPY ? RUN_DEAD
+                                 : p->kind == SUCCESSOR_RETRY      ? RUN_FAILING
+                                                                   : RUN_PENDING;
+    schedule_append_successor(b->engine, b->now, p->slot->id, id, state);
+}
+
 /* Appends to the open frame. Of a batch that overflows a queue, only the excess dies. */
 static void write_copy(struct batch *b, const struct copy *c) {
     struct record_message r;
@@ -344,6 +359,7 @@ static void write_copy(struct batch *b, const struct copy *c) {
             write_payload(b, c); /* grouping the failure may read it */
             write_error(b, c, r.id);
         }
+        follow_scheduled_run(b, c, predecessor, r.id);
         return;
     }
     error_queue_fail_original(b->engine, prepare_overflow(b, c, &r));

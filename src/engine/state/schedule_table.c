@@ -113,6 +113,14 @@ static void follow(struct engine_state *st, uint64_t id, uint64_t next_id, enum 
     replace_runs(st, s, &runs);
 }
 
+/* A consumer can give a run up and still acknowledge its message. Only a redrive or a move revives such a run. */
+static bool stays_dead(const struct engine_state *st, uint64_t id, enum run_state next) {
+    size_t index;
+    const struct schedule *s = schedule_of_message(st, id, &index);
+    return s != NULL && s->image.runs.items[index].state == RUN_DEAD && next != RUN_REDRIVEN &&
+           next != RUN_DISCARDED;
+}
+
 void schedules_follow_message(struct engine_state *st, const struct record_message *r) {
     if (r->how == MESSAGE_MOVED || r->how == MESSAGE_COPIED)
         follow(st, r->how == MESSAGE_COPIED ? r->parent_id : r->id, r->id, run_state_of(&r->image),
@@ -128,13 +136,14 @@ void schedules_follow_state(struct engine_state *st, const struct record_state *
         event == EVENT_DISCARDED && span_equal_str(r->event.worker, POLICY_DISCARD_ACTOR);
     if (is_policy_discard || r->job_outcome == JOB_OUTCOME_UNVERIFIED)
         state = RUN_DEAD;
-    if (event != EVENT_NONE || state == RUN_DEAD)
+    if ((event != EVENT_NONE || state == RUN_DEAD) && !stays_dead(st, r->id, state))
         follow(st, r->id, r->id, state, r->image.updated_at);
 }
 
 void schedules_follow_successes(struct engine_state *st, const struct record_run *r) {
     for (size_t i = 0; i < r->ids.n / RUN_ID_BYTES; i++)
-        follow(st, run_id(r, i), run_id(r, i), RUN_SUCCEEDED, r->at);
+        if (!stays_dead(st, run_id(r, i), RUN_SUCCEEDED))
+            follow(st, run_id(r, i), run_id(r, i), RUN_SUCCEEDED, r->at);
 }
 
 void schedules_follow_removal(struct engine_state *st, const struct record_gone *r) {

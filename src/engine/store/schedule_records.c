@@ -1,6 +1,9 @@
 #include "engine/store/schedule_records.h"
 
+#include "base/json_member.h"
 #include "engine/store/append.h"
+#include "model/schedule/definition.h"
+#include "model/xsd.h"
 
 enum err emit_schedule(struct engine *e, const struct record_schedule *r) {
     if (!log_has_room(e->log, LOG_USE_OPTIONAL, SCHEDULE_ROOM))
@@ -14,8 +17,23 @@ bool message_is_scheduled_run(const struct engine *e, uint64_t id) {
     return schedule_of_message(&e->st, id, &index) != NULL;
 }
 
+uint64_t scheduled_run_named_by(const struct queue *q, struct span headers) {
+    struct json *root = json_parse_stored(headers);
+    const struct schedule *s = schedule_by_name(q, member_text(root, SCHEDULE_HEADER));
+    const struct span due = member_text(root, SCHEDULE_DUE_HEADER);
+    int64_t due_at;
+    uint64_t id = 0;
+    if (s != NULL && due.n > 0 && xsd_time_parse(due, &due_at)) {
+        for (size_t i = 0; i < s->image.runs.count; i++)
+            if (s->image.runs.items[i].due_at / 1000 == due_at / 1000)
+                id = s->image.runs.items[i].id;
+    }
+    json_free(root);
+    return id;
+}
+
 void schedule_append_successor(struct engine *e, int64_t now, uint64_t id, uint64_t successor,
-                               bool is_retry) {
+                               enum run_state state) {
     size_t index;
     const struct schedule *s = schedule_of_message(&e->st, id, &index);
     if (s == NULL)
@@ -23,10 +41,10 @@ void schedule_append_successor(struct engine *e, int64_t now, uint64_t id, uint6
     struct any_record r = {RECORD_SCHEDULE, .schedule = s->image};
     const struct message_image image =
         slot_image(&e->st, slot_at(&e->st, slot_find(&e->st, successor)));
-    const enum run_state state = run_state_of(&image);
+    if (state != RUN_DEAD && run_state_of(&image) != RUN_PENDING)
+        state = run_state_of(&image);
     r.schedule.runs.items[index].id = successor;
-    runs_set_state(&r.schedule.runs, index, is_retry && state == RUN_PENDING ? RUN_FAILING : state,
-                   now);
+    runs_set_state(&r.schedule.runs, index, state, now);
     append_record(e, &r);
 }
 

@@ -9,11 +9,14 @@
 enum err emit_schedule(struct engine *e, const struct record_schedule *r) MUST_CHECK;
 
 bool message_is_scheduled_run(const struct engine *e, uint64_t id);
+/* The message of the run in `q` that the headers of a copy name, or 0. */
+uint64_t scheduled_run_named_by(const struct queue *q, struct span headers);
 
 /* These do nothing unless `id` is the message of a run. */
 
-/* The run continues as a copy that was just appended. `is_retry`: its consumer has failed it. Needs SCHEDULE_ROOM in the open frame. */
+/* The run continues as a copy that was just appended, or as `id` itself. That message's own death or redrive overrules an
+ * unfinished `state`. Needs SCHEDULE_ROOM in the open frame. */
 void schedule_append_successor(struct engine *e, int64_t now, uint64_t id, uint64_t successor,
-                               bool is_retry);
+                               enum run_state state);
 /* Its consumer has failed it in a way that the message does not record. */
 void schedule_note_failure(struct engine *e, int64_t now, uint64_t id, enum run_state state);
