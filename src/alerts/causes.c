@@ -45,7 +45,7 @@ uint64_t error_hash(struct span title) {
     if (title.n == 0)
         return 0;
     struct buf pattern = {.max = SIZE_MAX};
-    title_hide_values(title, &pattern);
+    title_hide_values(title_without_task(title), &pattern); /* an outage fails many tasks */
     const uint64_t hash = hash64(buf_span(&pattern), 0);
     buf_release(&pattern);
     return hash;

@@ -53,7 +53,7 @@ def with_task_name(message: Message, fields: dict[str, str]) -> dict[str, str]:
     """The server takes this first line of a trace into the cause's title."""
     if message._task_name is None:
         return fields
-    return fields | {"detail": f"nixie-task: {message._task_name}\n{fields['detail']}"}
+    return fields | {"detail": f"nixie-task {message._task_name}\n{fields['detail']}"}
 
 
 class Runner:

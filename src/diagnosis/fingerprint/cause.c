@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/le.h"
 #include "diagnosis/fingerprint/bundle.h"
+#include "diagnosis/fingerprint/title.h"
 #include "diagnosis/fingerprint/validation.h"
 #include "diagnosis/stacktrace/trace.h"
 
@@ -172,6 +173,17 @@ static struct span keep_text(struct span text, uint8_t *bytes, size_t bytes_max)
     return text.n > 0 ? span_of(memcpy(bytes, text.p, text.n), text.n) : (struct span){0};
 }
 
+/* "task NAME" if the trace begins with the line "nixie-task NAME", or else empty. Like a frame, the name is code and needs no mask. */
+static struct span task_label(struct span detail) {
+    if (!span_starts_with(detail, "nixie-" TASK_LABEL))
+        return (struct span){0};
+    const size_t start = strlen("nixie-");
+    size_t end = start + strlen(TASK_LABEL);
+    while (end < detail.n && detail.p[end] > ' ' && detail.p[end] != ']')
+        end++;
+    return span_of(detail.p + start, end < detail.n && detail.p[end] == '\n' ? end - start : 0);
+}
+
 static void read_cause(const struct failure_facts *f, bool is_legacy, struct failure_cause *c) {
     bool (*const parse)(struct span, const struct json *, struct trace *) =
         is_legacy ? trace_parse_legacy : trace_parse_with;
@@ -204,8 +216,9 @@ static void read_cause(const struct failure_facts *f, bool is_legacy, struct fai
     uint64_t site = pattern_write(message, cause_quotes_names(c), &pattern);
     site += is_legacy ? 0 : validation_hash_field(message);
     site = hash_number(frames, hash_number(f->reason, site));
-    site += f->candidates + (f->handler.n > 0 ? hash64(f->handler, 0) : 0);
-    c->handler = keep_text(f->handler, c->handler_bytes, sizeof c->handler_bytes);
+    const struct span handler = f->handler.n > 0 ? f->handler : task_label(f->detail);
+    site += f->candidates + (handler.n > 0 ? hash64(handler, 0) : 0);
+    c->handler = keep_text(handler, c->handler_bytes, sizeof c->handler_bytes);
     site = hash64(f->queue, hash64(f->error_class, hash64(c->type, site))) & ~CAUSE_SITE_LEGACY;
     c->signature.site = is_legacy || site == 0 ? site | CAUSE_SITE_LEGACY : site;
     c->signature.pattern = buf_span(&pattern);
@@ -261,6 +274,7 @@ uint64_t failure_shape_hash(const struct failure_facts *f) {
                         names_key_error(f->error_class) || names_key_error(f->error) ||
                             names_key_error(detail),
                         hash);
+    hash = hash64(task_label(f->detail), hash);
     size_t hashed = 0;
     for (size_t at = 0, end, headings = 0; at < detail.n && headings < HEADINGS_MAX; at = end + 1) {
         const uint8_t *newline = memchr(detail.p + at, '\n', detail.n - at);

@@ -129,6 +129,12 @@ static struct span add_labels(struct span title, bool shows_values, struct buf *
     return title;
 }
 
+struct span title_without_task(struct span title) {
+    const uint8_t *end =
+        span_starts_with(title, "[" TASK_LABEL) ? memmem(title.p, title.n, "] ", 2) : NULL;
+    return end != NULL ? span_of(end + 2, title.n - (size_t)(end + 2 - title.p)) : title;
+}
+
 void title_for_alert(struct span title, bool shows_values, struct buf *out) {
     buf_clear(out);
     const struct span rest = add_labels(title, shows_values, out);
@@ -138,6 +144,8 @@ void title_for_alert(struct span title, bool shows_values, struct buf *out) {
 void title_hide_values(struct span title, struct buf *out) {
     buf_clear(out);
     title = add_labels(title, false, out);
+    buf_add(out, title.p, title.n - title_without_task(title).n);
+    title = title_without_task(title);
     struct failure_cause c = {0};
     const uint8_t *colon = title.n > 0 ? memmem(title.p, title.n, ": ", 2) : NULL;
     if (colon != NULL && memchr(title.p, ' ', (size_t)(colon - title.p)) == NULL)

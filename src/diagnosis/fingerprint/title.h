@@ -10,3 +10,7 @@ void title_hide_values(struct span title, struct buf *out);
 void title_for_alert(struct span title, bool shows_values, struct buf *out);
 /* Skips a type such as Go's "*errors.errorString: ", with which errors and the titles of release 0.5 begin. */
 struct span title_without_anonymous_type(struct span title);
+
+/* The title of a task's failure begins with "[task NAME] ". */
+#define TASK_LABEL "task "
+struct span title_without_task(struct span title);

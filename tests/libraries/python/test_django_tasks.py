@@ -111,7 +111,7 @@ def test_from_a_bug_to_the_redrive(project):
     with project.worker(work) as worker:
         project.run(enqueue)
         project.wait(worker, succeeded=1, dead=1)
-    assert "[store.tasks.charge] KeyError: 'CHF'" in project.run(groups)
+    assert "[task store.tasks.charge] KeyError: 'CHF'" in project.run(groups)
     assert project.queue.letters()[0]["key"] == "store.tasks.charge"
     project.append("store/tasks.py", 'RATES["CHF"] = 1.1\n')
     project.append("queues.yaml", *guides.samples("django.md", "yaml"))
