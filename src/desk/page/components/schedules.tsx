@@ -38,7 +38,7 @@ function ScheduleItem({ schedule }: { schedule: Schedule }) {
         </span>
       </header>
       <Facts>
-        <Fact label="Problem">{problem && <span className="bad">{sentence(problem)}</span>}</Fact>
+        <Fact label="Problem">{problem && sentence(problem)}</Fact>
         <Fact label="Next times">
           {next.length > 0
             ? next.map(({ at, local }) => (
