@@ -262,6 +262,15 @@ def test_the_mask_of_a_candidate_follows_a_redrive(app):
     assert not app.shows_card("work")
 
 
+def test_a_copy_that_its_acknowledgement_overtakes_keeps_its_mask(app):
+    app.set("orders", mask=["payload.card"])
+    app.shop.publish(None, "", ORDER, exchange="events")
+    app.get("audit")
+    app.get("orders", auto_ack=True)
+    app.park(watermill("bill"))
+    assert not app.shows_card()
+
+
 def test_the_entry_error_hides_a_mapped_header(app):
     app.set("errors", mask=["error"], error_mapping={"header-error": "why"})
     app.park({"why": CARD}, b"{}")
@@ -279,6 +288,14 @@ def test_a_letter_that_returns_to_an_undeclared_lot_has_died_again(app, acks_fir
     job = app.shop.redrive("lot", to="orders")
     app.move("orders", "lot", acks_first=acks_first)
     assert outcome(job) == (0, 1, 0) and len(app.shop.orders.letters()) == 1
+
+
+def test_a_changed_copy_after_the_acknowledgement_has_died_again(app):
+    app.park(spring("", "orders"))
+    job = app.shop.redrive("orders")
+    _, properties, _ = app.get("orders", auto_ack=True)
+    app.park(properties.headers | spring("", "orders"), b'{"changed": true}')
+    assert outcome(job) == (0, 1, 0)
 
 
 def test_equal_deliveries_do_not_hide_another_candidate(app):

@@ -149,7 +149,7 @@ struct queue *late_failure_origin(const struct engine *e, int64_t now, uint64_t 
 }
 
 struct late_failure late_failure_attribute(struct engine *e, const struct slot *s,
-                                           struct record_state *death) {
+                                           const struct slot *marked, struct record_state *death) {
     struct acked_letters *x = e->acked_letters;
     const int64_t now = death->image.updated_at;
     forget_if_idle(x, now);
@@ -160,6 +160,9 @@ struct late_failure late_failure_attribute(struct engine *e, const struct slot *
     const uint64_t content = read_content(e, s, &created_at);
     struct acked_letter *latest =
         find_latest(e, content, created_at, now, queue_at(&e->st, s->queue));
+    if (!latest && marked && marked->state == STATE_SUCCEEDED && is_readable(marked))
+        latest = find_latest(e, read_content(e, marked, &created_at), now, now,
+                             queue_at(&e->st, s->queue));
     if (!latest)
         return (struct late_failure){0};
     latest->can_fail = false;

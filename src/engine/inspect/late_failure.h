@@ -36,9 +36,10 @@ struct late_failure {
 
 /* Both take the change of `s` after its transition, and may read the message's record. */
 void late_failure_note_ack(struct engine *e, const struct slot *s, const struct record_state *ack);
-/* Makes `death` count against a job that has had an acknowledgement for this content. Each acknowledgement is revoked at most once. */
+/* Makes `death` count against a job that has had an acknowledgement for this content. Each acknowledgement is revoked at most once.
+ * `marked` is the redriven message that a header of `s` names, or NULL; it identifies a copy whose content was changed. */
 struct late_failure late_failure_attribute(struct engine *e, const struct slot *s,
-                                           struct record_state *death);
+                                           const struct slot *marked, struct record_state *death);
 /* In the frame of that death, and before its record. */
 void late_failure_append(struct engine *e, const struct late_failure *late);
 /* A quick check without false negatives. */

@@ -246,7 +246,8 @@ static void append_moved_letter(struct arriving *a, const struct queue *origin,
     struct record_state death = change_of(e, slot_at(&e->st, slot), a->now, EVENT_FAILED);
     set_error(a, &death.event);
     message_transition(e, &death, target_failure_trigger(e, slot_at(&e->st, slot), a->now, &t));
-    const struct late_failure late = late_failure_attribute(e, slot_at(&e->st, slot), &death);
+    const struct late_failure late = late_failure_attribute(
+        e, slot_at(&e->st, slot), a->redriven_to == origin ? a->redriven : NULL, &death);
     late_failure_append(e, &late);
     a->redrive_count = MAX(a->redrive_count, late.redrive_count);
     const struct failure_facts facts =

@@ -206,6 +206,9 @@ struct queue *arriving_find_origin(struct arriving *a) {
     struct engine *e = a->engine;
     struct queue *origin = find_origin(a);
     if (origin != NULL) {
+        /* The subscriber that failed may have acknowledged first, so an origin that was only matched takes no mask away. */
+        if (origin == a->copied_from && origin != a->named && e->st.topology.has_had_masks)
+            add_routed_candidates(a);
         a->candidates.count = 0;
     } else {
         if (a->copied_from != NULL)

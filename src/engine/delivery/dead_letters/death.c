@@ -78,7 +78,7 @@ static void emit_letter(struct engine *e, struct record_state *r, uint32_t slot,
                      t->worker_version, is_final, &choice);
     r->image.letter.group = choice.group;
     r->image.letter.version = choice.version;
-    const struct late_failure late = late_failure_attribute(e, s, r);
+    const struct late_failure late = late_failure_attribute(e, s, NULL, r);
     const size_t bytes = choice.bytes + state_bytes(r) + t->bytes;
     const bool corrects_job =
         late.job && log_has_room(e->log, LOG_USE_OPTIONAL, bytes + late.bytes);
