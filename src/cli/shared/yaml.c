@@ -171,6 +171,10 @@ static bool fail_to_parse(struct reader *r, size_t line, const char *problem) {
         return fail_at(r, line, "indented by a tab: YAML requires spaces");
     if (glob_match(span_str("```*"), line_at(r->text, line)))
         return fail_at(r, line, "a Markdown code fence (```) is not YAML: remove the line");
+    if (glob_match(span_str("*cron: *"), line_at(r->text, line)) &&
+        !glob_match(span_str("*cron: \"*"), line_at(r->text, line)) &&
+        !glob_match(span_str("*cron: '*"), line_at(r->text, line)))
+        return fail_at(r, line, "is not valid YAML: put the cron expression in quotes");
     for (size_t before = 0; before <= 1 && before <= line; before++) {
         if (has_no_break_space(line_at(r->text, line - before)))
             return fail_at(

@@ -50,6 +50,12 @@ def test_spellings_have_the_same_times(queue, plain, other):
     queue.delete(discard=True)
 
 
+@pytest.mark.parametrize("cron", ["*/5 * * * *", "@daily"])
+def test_an_unquoted_expression_is_named(server, tmp_path, cron):
+    (tmp_path / "queues.yaml").write_text(f"queues:\n  jobs:\n    schedules:\n      - name: a\n        cron: {cron}\n")
+    assert "cron expression in quotes" in run("apply", tmp_path / "queues.yaml", env=server_env(server)).stderr
+
+
 def test_a_missing_zone_is_reported_and_never_replaced(start, tmp_path):
     site = Scheduled(start, schedules=[{**HOURLY, "time_zone": "Asia/Kolkata"}])
     site.client.close()
