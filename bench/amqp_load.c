@@ -6,8 +6,13 @@
  *   amqp_load PORT fill QUEUE N SIZE            confirmed publishes to a durable classic queue
  *   amqp_load PORT stall QUEUE PREFETCH         consumes and never reads, until standard input ends
  */
+#if __has_include(<rabbitmq-c/amqp.h>) /* since version 0.12 */
+#include <rabbitmq-c/amqp.h>
+#include <rabbitmq-c/tcp_socket.h>
+#else
 #include <amqp.h>
 #include <amqp_tcp_socket.h>
+#endif
 
 #include <pthread.h>
 #include <stdint.h>

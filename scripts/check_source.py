@@ -109,6 +109,7 @@ FOREIGN = {
     "yaml.h": "cli/shared/yaml.c",
     "amqp.h": ("protocols/amqp/", "wire/amqp/"),
     "amqp_framing.h": ("protocols/amqp/", "wire/amqp/"),
+    "rabbitmq-c/": "wire/amqp/",
     "librdkafka/": ("replica/kafka", "credentials/kafka", "sources/kafka/"),
 }
 STANDARD = set("""

@@ -5,8 +5,11 @@
 #include "wire/amqp/frame.h"
 #include "wire/amqp/table.h"
 
-#include <amqp.h>
+#if __has_include(<rabbitmq-c/amqp.h>) /* since version 0.12 */
+#include <rabbitmq-c/framing.h>
+#else
 #include <amqp_framing.h>
+#endif
 
 /* RabbitMQ's, which librabbitmq does not have: `decoded` is NULL for both. */
 #define METHOD_UPDATE_SECRET ((10U << 16) | 70U)

@@ -7,7 +7,11 @@
 
 #include "model/metadata/header_table.h"
 
+#if __has_include(<rabbitmq-c/amqp.h>) /* since version 0.12 */
+#include <rabbitmq-c/amqp.h>
+#else
 #include <amqp.h>
+#endif
 
 #define TABLE_DEPTH_MAX 32 /* tables and arrays within one another; deeper is a syntax error */
 

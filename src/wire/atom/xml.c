@@ -4,8 +4,14 @@
 
 #include <assert.h>
 #include <expat.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+
+#if XML_MAJOR_VERSION == 2 && XML_MINOR_VERSION < 9
+#define XML_GetCurrentLineNumber64(parser) ((uint64_t)XML_GetCurrentLineNumber(parser))
+#define XML_GetCurrentColumnNumber64(parser) ((uint64_t)XML_GetCurrentColumnNumber(parser))
+#endif
 
 #define REPLACEMENT "\xEF\xBF\xBD"
 
@@ -119,8 +125,8 @@ const struct xml *xml_parse(struct span text, struct arena *arena, struct xml_er
     bool is_good =
         XML_Parse(r.parser, (const char *)text.p, (int)text.n, XML_TRUE) == XML_STATUS_OK;
     if (!is_good && !r.has_failed)
-        xml_fail(error, "The XML is invalid at line %lu, column %lu: %s.",
-                 XML_GetCurrentLineNumber(r.parser), XML_GetCurrentColumnNumber(r.parser) + 1,
+        xml_fail(error, "The XML is invalid at line %" PRIu64 ", column %" PRIu64 ": %s.",
+                 XML_GetCurrentLineNumber64(r.parser), XML_GetCurrentColumnNumber64(r.parser) + 1,
                  XML_ErrorString(XML_GetErrorCode(r.parser)));
     XML_ParserFree(r.parser);
     buf_release(&r.text);
