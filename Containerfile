@@ -12,9 +12,11 @@ RUN make deb
 FROM debian:13-slim
 COPY --from=build /nixie/build-deb/nixie.deb /tmp/
 # The package closes /etc/nixie to other users, but a container may run under any user id, with its secrets mounted there.
+# Such a user is in group 0, which may therefore write to a new volume.
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends curl systemd-standalone-sysusers /tmp/nixie.deb \
     && chmod 0755 /etc/nixie \
+    && install -d -o nixie -g 0 -m 0770 /var/lib/nixie \
     && rm -rf /tmp/nixie.deb /var/lib/apt/lists/*
 USER nixie
 VOLUME /var/lib/nixie
