@@ -23,11 +23,13 @@
 #   make asan      build-asan/nixie with AddressSanitizer and UBSan; make tsan: build-tsan/nixie with ThreadSanitizer
 #   make format    clang-format over the tree
 #   make deb       Debian's package of it: build-deb/nixie.deb
-#   make install   the same files by hand, below PREFIX (/usr/local); DESTDIR goes before it
+#   make dist      all files of a release, in build-dist/
+#   make install   the package's files by hand, below PREFIX (/usr/local); DESTDIR goes before it
 #   make uninstall takes them away again
 
-# Debian's, whatever else is on the PATH.
-MESON = /usr/bin/meson
+# The system's tools if it has them, and otherwise those on the PATH.
+MESON = $(shell command -v /usr/bin/meson || echo meson)
+PYTHON = $(shell command -v /usr/bin/python3 || echo python3)
 NINJA = ninja $(NINJA_FLAGS)
 # Stack traces have functions and line numbers, but no variables. The package has full debug information.
 LINE_TABLES = -Ddebug=false -Dc_args=-g1
@@ -41,7 +43,7 @@ ADDRESS ?= 127.0.0.1:8072
 DATA ?= data
 
 .PHONY: all program test-programs optimized run test test-all drills conformance test-clients test-cluster demo demo-outage bench lint sim fuzz asan \
-	tsan without-amqp fuzz-build asan-quick demo-kafka docs format deb install uninstall clean release-check release-status explore
+	tsan without-amqp fuzz-build asan-quick demo-kafka docs format deb dist install uninstall clean release-check release-status explore
 # One verb after the other: what builds has all cores.
 .NOTPARALLEL:
 
@@ -130,7 +132,7 @@ without-amqp: build-without-amqp/build.ninja
 fuzz-build: build-fuzz/build.ninja
 	@$(NINJA) -C build-fuzz
 
-NEEDS = $(addprefix needs-,build asan deb docs lint fuzz demo demo-kafka quick test conformance)
+NEEDS = $(addprefix needs-,build asan deb dist docs lint fuzz demo demo-kafka quick test conformance release)
 .PHONY: $(NEEDS)
 $(NEEDS): needs-%:
 	@scripts/setup $*
@@ -170,11 +172,14 @@ format: needs-lint
 deb: needs-deb
 	@scripts/deb
 
+dist: needs-dist
+	@scripts/dist
+
 install: build-optimized/build.ninja
-	@scripts/install "$(PREFIX)" "$(DESTDIR)"
+	@$(PYTHON) scripts/install "$(PREFIX)" "$(DESTDIR)"
 
 uninstall: build-optimized/build.ninja
-	@scripts/install --remove "$(PREFIX)" "$(DESTDIR)"
+	@$(PYTHON) scripts/install --remove "$(PREFIX)" "$(DESTDIR)"
 
 clean:
-	rm -rf build build-optimized build-asan build-asan-quick build-tsan build-without-amqp build-fuzz build-lint build-deb build-docs
+	rm -rf build build-optimized build-asan build-asan-quick build-tsan build-without-amqp build-fuzz build-lint build-deb build-dist build-docs

@@ -129,6 +129,10 @@ rd_kafka_t *kafka_client_new(const struct kafka_place *place, enum kafka_role ro
                        provider, NULL, error);
     if (client == NULL && provider != NULL)
         cluster_credentials_leave();
+    if (client == NULL && strstr(error, "No provider for SASL mechanism GSSAPI") != NULL)
+        snprintf(error, KAFKA_TROUBLE,
+                 "this build of nixie has no Kerberos (GSSAPI), which is the default of "
+                 "sasl.mechanisms. Set another mechanism, or use the Debian package");
     return client;
 }
 
