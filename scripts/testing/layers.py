@@ -34,6 +34,7 @@ QUICK_TESTS = {
 LIGHT_SOURCE_TESTS = ["-n", "3", "--dist", "loadfile", "-k", "not Elastic and not TestEmulator",
                       *(f"tests/sources/{name}" for name in ("sqs", "pubsub", "servicebus"))]
 SOURCE_PARTS = {"kafka": 3, "pulsar": 2, "rabbitmq": 2}
+OTHER_SYSTEMS = "tests/dist/test_other_systems.py"
 
 # These limit the server's peak memory, which AddressSanitizer multiplies.
 WITHOUT_MEMORY_PEAKS = ["-k", "not test_many_queues_get_one and not test_128_MiB_by_one_setting"]
@@ -291,6 +292,15 @@ def package() -> Steps:
     return pytest("tests/package", parts=2)
 
 
+def dist() -> Steps:
+    """The files of `make dist`."""
+    return pytest(f"--ignore={OTHER_SYSTEMS}", "tests/dist", parts=2)
+
+
+def other_systems() -> Steps:
+    return pytest(OTHER_SYSTEMS)
+
+
 def release() -> Steps:
     """The data that the last two releases stored, and the programs written for them."""
     return pytest(*FILES_APART, "--split-files", "-m", "not old_release", "tests/release", parts=7)
@@ -364,6 +374,8 @@ def builds_of(layer: Layer) -> list[Command]:
         asan: [make("asan")],
         tsan: [make("tsan")],
         without_amqp: [make("without-amqp")],
+        dist: [make("needs-release"), make("dist")],
+        other_systems: [make("needs-release")],
         fuzz: [make("fuzz-build")],
         release: releases[-2:],
         old_releases: releases,
@@ -380,7 +392,7 @@ def steps_of(layer: Layer) -> list[Step]:
 # The layers of `make test-all` and of the release check. The cheap ones, and those that most often require a change, come first.
 ALL: list[Layer] = [build, unit, contract, docs, site, lint, slow_unit, seeds, api, cli, crash, amqp, sqs, pubsub, servicebus, matrix,
                     corpora, asan, tsan, simulation, release, old_releases, drills, fleet, sources, cluster, libraries, clients,
-                    conformance, desk, demo, package, without_amqp, tooling]
+                    conformance, desk, demo, package, dist, other_systems, without_amqp, tooling]
 GATE: list[Layer] = [quick_lint, quick_api, quick_cli, quick_crash, quick_protocols, matrix, quick_seeds, corpora, slow_unit, stored_data,
                      quick_drills, quick_fleet]
 BY_NAME: dict[str, Layer] = {layer.__name__: layer for layer in [*ALL, *GATE, quick_build, quick, new_seeds, fuzz]}

@@ -16,7 +16,7 @@ from . import layers
 from .runner import Runner
 from .steps import Result
 
-COMPILING = "lint fuzz conformance libraries clients demo package".split()
+COMPILING = "lint fuzz conformance libraries clients demo package dist other_systems".split()
 BROKERS = "cluster drills sources new_seeds".split()  # these start several brokers each, so they share one slot
 LINTERS = ["quick_lint"]  # they install packages under a lock that tests also need, so they must not starve
 COMPUTING = "seeds quick_seeds simulation slow_unit corpora".split()
