@@ -96,7 +96,8 @@ endif
 
 python = find_program('/usr/bin/python3', 'python3', required: false, version: '>=3.9')
 esbuild = find_program('esbuild', required: false)
-protoc = find_program('protoc-c', 'protoc', required: false)
+# protoc-c needs no protoc, but is deprecated since protobuf-c 1.5.
+protoc = find_program('/usr/bin/protoc', 'protoc-c', 'protoc', required: false)
 foreach name, tool : {
   'pkg-config': find_program('pkg-config', 'pkgconf', required: false),
   'python3 3.9 or newer': python,
