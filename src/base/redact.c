@@ -62,7 +62,7 @@ static uint32_t *bucket_of(const struct redactor *r, const uint8_t *prefix, size
     return &r->buckets[((key * UINT64_C(0x9e3779b97f4a7c15)) >> 32) & (r->bucket_count - 1)];
 }
 
-static unsigned beginning_of(const uint8_t *p) {
+static inline unsigned beginning_of(const uint8_t *p) {
     uint32_t bytes;
     static_assert(REDACT_BYTES_MIN == sizeof bytes, "every value has them");
     memcpy(&bytes, p, sizeof bytes);
@@ -154,12 +154,20 @@ static size_t quotation_bytes(struct search *s, const struct secret *secret, str
     return n >= REDACT_PREFIX_BYTES || is_word ? end - at : 0;
 }
 
+/* The first position from `at` on where a value may begin, or the length of the text. */
+static size_t find_beginning(const struct redactor *r, struct span text, size_t at) {
+    for (; at + REDACT_BYTES_MIN <= text.n; at++) {
+        const unsigned beginning = beginning_of(text.p + at);
+        if (r->beginnings[beginning / 64] >> beginning % 64 & 1)
+            return at;
+    }
+    return text.n;
+}
+
 static bool mark_literals(struct search *s, struct span text, uint8_t *marks) {
     bool is_found = false;
-    for (size_t at = 0; at + REDACT_BYTES_MIN <= text.n && s->steps_left > 0; at++) {
-        const unsigned beginning = beginning_of(text.p + at);
-        if ((s->set->beginnings[beginning / 64] >> beginning % 64 & 1) == 0)
-            continue;
+    for (size_t at = 0; s->steps_left > 0 && (at = find_beginning(s->set, text, at)) < text.n;
+         at++) {
         for (size_t n = REDACT_BYTES_MIN; n <= REDACT_PREFIX_BYTES && at + n <= text.n; n++) {
             for (uint32_t i = *bucket_of(s->set, text.p + at, n); i != 0;) {
                 const struct secret *secret = &secrets_of(s->set)[i - 1];
@@ -189,10 +197,17 @@ static size_t tail_bytes(struct search *s, const struct secret *secret, struct s
     return 0;
 }
 
-/* Libraries such as pydantic and SQLAlchemy shorten their input in the middle. */
-static bool mark_tails(struct search *s, struct span text, uint8_t *marks) {
+/* The first position of the byte from `at` on, or the length of the text. */
+static size_t find_byte(struct span text, size_t at, uint8_t byte) {
+    const uint8_t *found = memchr(text.p + at, byte, text.n - at);
+    return found != NULL ? (size_t)(found - text.p) : text.n;
+}
+
+/* Libraries such as pydantic and SQLAlchemy shorten their input in the middle. Handles the ellipses that begin with `first`. */
+static bool mark_tails(struct search *s, struct span text, uint8_t first, uint8_t *marks) {
     bool is_found = false;
-    for (size_t cut = 0; s->finds_cut_values && cut + 3 + REDACT_PREFIX_BYTES <= text.n; cut++) {
+    for (size_t cut = 0; (cut = find_byte(text, cut, first)) + 3 + REDACT_PREFIX_BYTES <= text.n;
+         cut++) {
         if (!is_ellipsis_at(text, cut) || memchr(".\n", text.p[cut + 3], 2) != NULL)
             continue;
         const size_t at = skip_padding(text, cut + 3);
@@ -265,9 +280,6 @@ static bool mark(struct search *s, struct span text, unsigned layer, uint8_t *ma
 
 static bool mark_escaped(struct search *s, struct span text, enum escaping how, unsigned layer,
                          uint8_t *marks) {
-    static const char *const signs[ESCAPING_COUNT] = {"\\", "\\x", "%", "+"};
-    if (memmem(text.p, text.n, signs[how], strlen(signs[how])) == NULL)
-        return false;
     struct buf decoded = {.max = SIZE_MAX};
     for (size_t at = 0; at < text.n;)
         at += decode_character(span_of(text.p + at, text.n - at), how, &decoded);
@@ -287,67 +299,117 @@ static bool mark_escaped(struct search *s, struct span text, enum escaping how, 
     return is_found;
 }
 
-/* -- base64 and hexadecimal digits ------------------------------------------------------------- */
-
-/* Accepts the standard and the URL-safe alphabet. */
-static int base64_digit(uint8_t c) {
-    if (is_alphanumeric(c))
-        return c <= '9' ? c - '0' + 52 : c <= 'Z' ? c - 'A' : c - 'a' + 26;
-    return c == '+' || c == '-' ? 62 : c == '/' || c == '_' ? 63 : -1;
+/* An escaped value has no line break, so only the lines with escapes are decoded. */
+static bool mark_escaped_lines(struct search *s, struct span text, enum escaping how,
+                               unsigned layer, uint8_t *marks) {
+    static const char *const signs[ESCAPING_COUNT] = {"\\", "\\x", "%", "+"};
+    const char *sign = signs[how];
+    bool is_found = false;
+    for (size_t at = 0; (at = find_byte(text, at, (uint8_t)sign[0])) < text.n;) {
+        const uint8_t *previous = memrchr(text.p, '\n', at);
+        const size_t start = previous != NULL ? (size_t)(previous - text.p) + 1 : 0;
+        const size_t end = find_byte(text, at, '\n');
+        at = MIN(end + 1, text.n);
+        const struct span line = span_of(text.p + start, at - start);
+        if (memmem(line.p, line.n, sign, strlen(sign)) != NULL)
+            is_found |= mark_escaped(s, line, how, layer, marks + start);
+    }
+    return is_found;
 }
 
+/* -- base64 and hexadecimal digits ------------------------------------------------------------- */
+
 struct radix {
-    int (*digit)(uint8_t c);
     unsigned bits, alignments;
+    uint8_t digits[256]; /* the value of a digit plus one, or 0 for other bytes */
 };
 
-static const struct radix radixes[] = {{base64_digit, 6, 4}, {number_hex_digit, 4, 2}};
+/* Consecutive digits, from the character `c` with the given value. */
+#define DIGITS_2(c, value) [c] = (value) + 1, [(c) + 1] = (value) + 2
+#define DIGITS_6(c, value)                                                                         \
+    DIGITS_2(c, value), DIGITS_2((c) + 2, (value) + 2), DIGITS_2((c) + 4, (value) + 4)
+#define DIGITS_10(c, value)                                                                        \
+    DIGITS_6(c, value), DIGITS_2((c) + 6, (value) + 6), DIGITS_2((c) + 8, (value) + 8)
+#define DIGITS_26(c, value)                                                                        \
+    DIGITS_10(c, value), DIGITS_10((c) + 10, (value) + 10), DIGITS_6((c) + 20, (value) + 20)
+
+/* Base64 has both the standard and the URL-safe alphabet. */
+static const struct radix radixes[] = {
+    {6,
+     4,
+     {DIGITS_26('A', 0), DIGITS_26('a', 26),
+      DIGITS_10('0', 52), ['+'] = 63, ['-'] = 63, ['/'] = 64, ['_'] = 64}},
+    {4, 2, {DIGITS_10('0', 0), DIGITS_6('A', 10), DIGITS_6('a', 10)}},
+};
 
 /* Most runs are ordinary words. They decode to noise, in which no further encoding needs to be tried. */
 static bool is_text(struct span bytes) {
     size_t printable = 0;
     for (size_t i = 0; i < bytes.n; i++)
-        printable += bytes.p[i] >= ' ' && bytes.p[i] < 0x7f;
+        printable += (uint8_t)(bytes.p[i] - ' ') < 0x7f - ' ';
     return 4 * printable >= 3 * bytes.n || span_is_utf8(bytes);
+}
+
+/* Decodes four digits at a time. `digits` is followed by three zeros, and `out` has three spare bytes. */
+static struct span decode_digits(struct span digits, unsigned bits, uint8_t *out) {
+    uint8_t *to = out;
+    for (size_t i = 0; i < digits.n; i += 4) {
+        const uint8_t *d = digits.p + i;
+        if (bits == 6) {
+            *to++ = (uint8_t)(d[0] << 2 | d[1] >> 4);
+            *to++ = (uint8_t)(d[1] << 4 | d[2] >> 2);
+            *to++ = (uint8_t)(d[2] << 6 | d[3]);
+        } else {
+            *to++ = (uint8_t)(d[0] << 4 | d[1]);
+            *to++ = (uint8_t)(d[2] << 4 | d[3]);
+        }
+    }
+    return span_of(out, digits.n * bits / 8);
 }
 
 /* The encoded data may begin at any digit of the run. */
 static bool run_has_quotation(struct search *s, struct span run, const struct radix *radix,
                               unsigned layer) {
-    uint8_t *digits = mem_grow(NULL, 3 * run.n), *decoded = digits + run.n;
-    uint8_t *unused_marks = decoded + run.n;
+    const size_t padded = run.n + 3;
+    uint8_t *digits = mem_grow(NULL, 3 * padded), *decoded = digits + padded;
+    uint8_t *unused_marks = decoded + padded;
     for (size_t i = 0; i < run.n; i++)
-        digits[i] = (uint8_t)radix->digit(run.p[i]);
+        digits[i] = (uint8_t)(radix->digits[run.p[i]] - 1);
+    memset(digits + run.n, 0, 3);
     bool is_found = false;
     for (size_t start = 0; start < radix->alignments && !is_found; start++) {
-        size_t n = 0;
-        uint32_t pending = 0, bits = 0;
-        for (size_t i = start; i < run.n; i++) {
-            pending = (pending & 0xff) << radix->bits | digits[i];
-            bits += radix->bits;
-            if (bits >= 8) {
-                bits -= 8;
-                decoded[n++] = (uint8_t)(pending >> bits);
-            }
-        }
-        const struct span data = span_of(decoded, n);
+        const struct span data =
+            decode_digits(span_of(digits + start, run.n - start), radix->bits, decoded);
         is_found = mark(s, data, is_text(data) ? layer + 1 : LAYERS_MAX, unused_marks);
     }
     free(digits);
     return is_found;
 }
 
+/* The start of the first run of `length` digits from `at` on, or the length of the text. Checking each candidate from its end
+ * skips most bytes. */
+static size_t find_run(struct span text, size_t at, const struct radix *radix, size_t length) {
+    for (size_t checked = at; at + length <= text.n;) {
+        size_t start = at + length;
+        while (start > checked && radix->digits[text.p[start - 1]] != 0)
+            start--;
+        if (start == checked)
+            return at;
+        checked = at + length;
+        at = start;
+    }
+    return text.n;
+}
+
 static bool mark_runs(struct search *s, struct span text, const struct radix *radix, unsigned layer,
                       uint8_t *marks) {
+    const size_t length = howmany(8 * MIN(s->set->shortest_bytes, RUN_BYTES_MIN), radix->bits);
     bool is_found = false;
-    for (size_t at = 0; at < text.n; at++) {
-        const size_t start = at;
-        while (at < text.n && radix->digit(text.p[at]) >= 0)
-            at++;
-        const struct span run = span_of(text.p + start, at - start);
-        if (run.n * radix->bits / 8 >= MIN(s->set->shortest_bytes, RUN_BYTES_MIN) &&
-            run_has_quotation(s, run, radix, layer)) {
-            memset(marks + start, 1, run.n);
+    for (size_t at = 0, end; (at = find_run(text, at, radix, length)) < text.n; at = end) {
+        for (end = at + length; end < text.n && radix->digits[text.p[end]] != 0;)
+            end++;
+        if (run_has_quotation(s, span_of(text.p + at, end - at), radix, layer)) {
+            memset(marks + at, 1, end - at);
             is_found = true;
         }
     }
@@ -362,20 +424,16 @@ static bool mark(struct search *s, struct span text, unsigned layer, uint8_t *ma
     if (text.n < REDACT_BYTES_MIN || s->steps_left <= 0)
         return false;
     bool is_found = mark_literals(s, text, marks);
-    is_found |= mark_tails(s, text, marks);
+    if (s->finds_cut_values && text.n >= 3 + REDACT_PREFIX_BYTES) {
+        is_found |= mark_tails(s, text, '.', marks);
+        is_found |= mark_tails(s, text, 0xe2, marks);
+    }
     if (layer == LAYERS_MAX)
         return is_found;
     for (size_t i = 0; i < sizeof radixes / sizeof radixes[0]; i++)
         is_found |= mark_runs(s, text, &radixes[i], layer, marks);
-    /* An escaped value has no line break, so only the lines with escapes are decoded. */
-    for (size_t at = 0; at < text.n;) {
-        const uint8_t *end = memchr(text.p + at, '\n', text.n - at);
-        const struct span line =
-            span_of(text.p + at, end ? (size_t)(end - text.p) + 1 - at : text.n - at);
-        for (enum escaping how = BACKSLASH_BYTES; how < ESCAPING_COUNT; how++)
-            is_found |= mark_escaped(s, line, how, layer, marks + at);
-        at += line.n;
-    }
+    for (enum escaping how = BACKSLASH_BYTES; how < ESCAPING_COUNT; how++)
+        is_found |= mark_escaped_lines(s, text, how, layer, marks);
     return is_found;
 }
 
@@ -404,21 +462,29 @@ bool redactor_finds(struct redactor *r, struct span text) {
     return is_found;
 }
 
+static bool is_continuation(uint8_t c) {
+    return (c & 0xc0) == 0x80;
+}
+
 bool redactor_replace(struct redactor *r, struct span text, const char *placeholder,
                       struct buf *out) {
     uint8_t *marks = find_marks(r, text, true);
     if (marks == NULL)
         return false;
-    for (size_t i = text.n - 1; i > 0; i--) /* never splits a UTF-8 character */
-        marks[i - 1] |= marks[i] && (text.p[i] & 0xc0) == 0x80;
-    for (size_t i = 0; i < text.n; i++) {
-        bool follows_mark = i > 0 && marks[i - 1];
-        marks[i] |= follows_mark && (text.p[i] & 0xc0) == 0x80;
-        if (!marks[i])
-            buf_add_byte(out, text.p[i]);
-        else if (!follows_mark)
+    size_t copied = 0;
+    for (size_t start; (start = find_byte(span_of(marks, text.n), copied, 1)) < text.n;) {
+        size_t end = start;
+        while (start > copied &&
+               is_continuation(text.p[start])) /* never splits a UTF-8 character */
+            start--;
+        while (end < text.n && (marks[end] || is_continuation(text.p[end])))
+            end++;
+        buf_add(out, text.p + copied, start - copied);
+        if (start > copied || copied == 0) /* adjacent quotations share a placeholder */
             buf_add_str(out, placeholder);
+        copied = end;
     }
+    buf_add(out, text.p + copied, text.n - copied);
     free(marks);
     return true;
 }

@@ -123,6 +123,7 @@ unit_tests = [
   'record_triage',
   'record_types',
   'redact',
+  'redact_random',
   'record_identity',
   'queue_record',
   'cohorts',
