@@ -132,15 +132,15 @@ class Nixie(Listening):
         build = getattr(self.settings, "server_build", self.settings.build)
         return [build / "nixie", "serve", "--http", "127.0.0.1:0", "--amqp", "off", "--data", self.dir]
 
-    def request(self, method, path, body=None, headers=None):
+    def connect(self) -> contextlib.closing[http.client.HTTPConnection]:
         host, _, port = self.address.rpartition(":")
-        connection = http.client.HTTPConnection(host, int(port), timeout=60)
-        try:
-            connection.request(method, path, body and json.dumps(body), {"Content-Type": "application/json", **(headers or {})})
-            reply = connection.getresponse()
+        return contextlib.closing(http.client.HTTPConnection(host, int(port), timeout=60))
+
+    def request(self, method, path, body=None, headers=None, connection=None):
+        with contextlib.nullcontext(connection) if connection else self.connect() as used:
+            used.request(method, path, body and json.dumps(body), {"Content-Type": "application/json", **(headers or {})})
+            reply = used.getresponse()
             text = reply.read().decode()
-        finally:
-            connection.close()
         if reply.status // 100 != 2:
             raise Trouble(f"{method} {path}: {reply.status} {text[:500]}")
         return text

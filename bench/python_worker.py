@@ -64,8 +64,13 @@ class Result(NamedTuple):
 
 
 def measure(settings: Any, source: str, packages: pathlib.Path, address: str, concurrency: int, jobs: int) -> Result:
-    command = [sys.executable, "-c", COMMON + source, address, str(concurrency), str(jobs)]
-    env = {"PATH": os.environ["PATH"], "PYTHONPATH": str(packages), "C_FORCE_ROOT": "1"}
+    variables = {"PYTHONPATH": str(packages), "C_FORCE_ROOT": "1"}
+    return measure_program(settings, [sys.executable, "-c", COMMON + source], variables, address, concurrency, jobs)
+
+
+def measure_program(settings: Any, program: list[Any], variables: dict[str, str], address: str, concurrency: int, jobs: int) -> Result:
+    command = [*program, address, str(concurrency), str(jobs)]
+    env = {"PATH": os.environ["PATH"], **variables}
     with tempfile.TemporaryFile("w+") as errors, subprocess.Popen(
             command, cwd=settings.dir, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors, text=True,
             start_new_session=True) as process:
