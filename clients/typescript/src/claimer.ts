@@ -70,7 +70,7 @@ export class Claimer {
       throw error;
     } finally {
       this.stopping.removeEventListener('abort', end);
-      poll.abort();
+      if (this.stopping.aborted) poll.abort(); // ends #endPoll
     }
   }
 

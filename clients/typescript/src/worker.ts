@@ -7,12 +7,14 @@ import { type Claimed, Claimer } from './claimer.js';
 import { Connection, type Limits, retry } from './connection.js';
 import { type ErrorClass, isPermanent, isPostpone, type NixieError } from './errors.js';
 import { describe } from './failure.js';
+import { Latch, pauseUntilAny } from './latch.js';
 import { type Message, messageOf } from './message.js';
 import type { ProcessOptions } from './options.js';
 import { Presence } from './presence.js';
 import { checkHandler, type ErrorLogger, errorLoggerOf, identityOf, loggerOf, milliseconds } from './process.js';
 import { sendOrShorten } from './refusals.js';
-import { errorOf, type Problem } from './response.js';
+import { errorOf } from './response.js';
+import { Settler } from './settler.js';
 import { listen } from './signals.js';
 
 const CLAIM_MAX = 1000;
@@ -44,14 +46,11 @@ export interface WorkerOptions extends ProcessOptions {
   signal?: AbortSignal | undefined;
 }
 
-interface Action {
-  action: 'succeed' | 'fail' | 'release' | 'extend';
-  [field: string]: unknown;
-}
-
-interface Outcome extends Action {
+interface Outcome {
+  action: 'succeed' | 'fail' | 'release';
   /** For the log; it is not sent. */
   thrown?: unknown;
+  [field: string]: unknown;
 }
 
 /** The queue's `max_attempt_seconds`, which can change while a handler runs. */
@@ -103,9 +102,10 @@ class Worker {
   readonly #concurrency: number;
   readonly #graceMs: number;
   readonly #claimer: Claimer;
+  readonly #settler: Settler;
   readonly #permanent: readonly ErrorClass[];
-  readonly #stopping = new AbortController();
-  readonly #graceEnded = new AbortController();
+  readonly #stopping = new Latch();
+  readonly #graceEnded = new Latch();
   readonly #running = new Set<Promise<void>>();
   #wake: (() => void) | undefined;
   #graceTimer: NodeJS.Timeout | undefined;
@@ -134,22 +134,23 @@ class Worker {
     this.#graceMs = milliseconds('graceSeconds', graceSeconds);
     const fields = { lease_seconds: leaseSeconds, worker: name, worker_version: version };
     this.#claimer = new Claimer(this.#connection, queue, fields, this.#stopping.signal, this.#warnOfRetry);
+    this.#settler = new Settler(this.#connection, queue);
     this.#permanent = permanent;
-    setMaxListeners(0, this.#stopping.signal, this.#graceEnded.signal);
+    setMaxListeners(0, this.#graceEnded.signal);
   }
 
   /** The first signal starts the shutdown, and a later one ends its grace period. */
   readonly onSignal = (): void => {
-    if (performance.now() - this.#stoppedAt > DUPLICATE_SIGNAL_MS) this.#graceEnded.abort();
+    if (performance.now() - this.#stoppedAt > DUPLICATE_SIGNAL_MS) this.#graceEnded.set();
     this.stop();
   };
 
   readonly stop = (): void => {
     this.#stoppedAt = Math.min(this.#stoppedAt, performance.now());
     this.#graceTimer ??= setTimeout(() => {
-      this.#graceEnded.abort();
+      this.#graceEnded.set();
     }, this.#graceMs);
-    this.#stopping.abort();
+    this.#stopping.set();
     this.#wake?.();
   };
 
@@ -158,7 +159,7 @@ class Worker {
     try {
       this.#connection.prefetchAddresses();
       await presence.start();
-      while (!this.#stopping.signal.aborted) {
+      while (!this.#stopping.isSet) {
         const free = this.#concurrency - this.#running.size;
         if (free <= 0) await new Promise<void>((resolve) => (this.#wake = resolve));
         else for (const claimed of await this.#claimer.claim(Math.min(free, CLAIM_MAX))) this.#start(claimed);
@@ -200,16 +201,16 @@ class Worker {
 
   async #process(claimed: Claimed): Promise<void> {
     const cancelled = new AbortController();
-    const settled = new AbortController();
+    const settled = new Latch();
     const timeLimit = new TimeLimit();
     let handled = false;
-    const extending = this.#keepLease(claimed, timeLimit, settled.signal, () => {
+    const extending = this.#keepLease(claimed, timeLimit, settled, () => {
       if (!handled) cancelled.abort(new Error('the lease was lost'));
     }).catch(this.#fail);
-    const outcome: Outcome = this.#stopping.signal.aborted ? { action: 'release' } : await this.#handle(claimed, timeLimit, cancelled);
+    const outcome: Outcome = this.#stopping.isSet ? { action: 'release' } : await this.#handle(claimed, timeLimit, cancelled);
     handled = true;
     await this.#sendOutcome(claimed, outcome);
-    settled.abort();
+    settled.set();
     await extending;
   }
 
@@ -217,8 +218,15 @@ class Worker {
     const subject = `message ${String(claimed.id)}`;
     try {
       const limits = this.#outcomeLimits(claimed);
-      const send = (): Promise<string | undefined> => this.#settle(claimed, action, limits);
-      const sendEmpty = (): Promise<unknown> => this.#connection.post(this.queue, 'settle', { items: [] }, limits, { expect: 'results' });
+      let attempts = 0;
+      const send = async (): Promise<string | undefined> => {
+        const item = { id: claimed.id, lease: claimed.lease, ...action };
+        const isBatched = action.action === 'succeed' && attempts++ === 0;
+        const result = await (isBatched ? this.#settler.sendInBatch(item, limits) : this.#settler.sendAlone(item, limits));
+        if (result?.error) throw errorOf(result.error);
+        return result?.status;
+      };
+      const sendEmpty = (): Promise<unknown> => this.#settler.send([], limits);
       const warn = (text: string): void => {
         this.#warn(`${subject}: ${text}`);
       };
@@ -236,7 +244,6 @@ class Worker {
 
   /** Runs the handler until it ends, or abandons it at the end of the time limit or the grace period. */
   async #handle(claimed: Claimed, timeLimit: TimeLimit, cancelled: AbortController): Promise<Outcome> {
-    const graceEnded = this.#graceEnded.signal;
     let abandon = (): void => undefined;
     try {
       return await new Promise<Outcome>((resolve, reject) => {
@@ -244,7 +251,7 @@ class Worker {
           cancelled.abort(new Error('the worker is shutting down'));
           resolve({ action: 'release' });
         };
-        graceEnded.addEventListener('abort', abandon);
+        this.#graceEnded.listeners.add(abandon);
         timeLimit.onExceeded = (seconds) => {
           const error = `the attempt exceeded the time limit of ${String(seconds)} s`;
           this.#warn(`message ${String(claimed.id)} failed: ${error}`);
@@ -266,7 +273,7 @@ class Worker {
       return { action: 'fail', ...failure, permanent: isPermanent(error, this.#permanent), thrown: error };
     } finally {
       timeLimit.end();
-      graceEnded.removeEventListener('abort', abandon);
+      this.#graceEnded.listeners.delete(abandon);
     }
   }
 
@@ -274,24 +281,27 @@ class Worker {
    * Extends the lease after each third of it, and at once when the shutdown begins, until `settled`. Calls `onLost` if the server
    * refuses, or has not confirmed an extension for the length of the lease.
    */
-  async #keepLease(claimed: Claimed, timeLimit: TimeLimit, settled: AbortSignal, onLost: () => void): Promise<void> {
+  async #keepLease(claimed: Claimed, timeLimit: TimeLimit, settled: Latch, onLost: () => void): Promise<void> {
     const seconds = leaseSecondsOf(claimed);
-    const limits = { timeoutMs: this.#timeoutMs(claimed), signal: settled };
-    const stopping = this.#stopping.signal;
+    const stopping = this.#stopping;
     let expiry = setTimeout(onLost, seconds * 1000);
-    let announced = stopping.aborted;
-    const extend = async (): Promise<void> => {
+    let announced = stopping.isSet;
+    const extend = async (limits: Limits): Promise<void> => {
       const sentAt = performance.now();
-      announced = stopping.aborted;
-      await this.#settle(claimed, { action: 'extend', lease_seconds: seconds, stopping: announced }, limits, timeLimit);
+      announced = stopping.isSet;
+      const item = { id: claimed.id, lease: claimed.lease, action: 'extend', lease_seconds: seconds, stopping: announced };
+      const result = await this.#settler.sendAlone(item, limits);
+      timeLimit.set(result?.max_attempt_seconds);
+      if (result?.error) throw errorOf(result.error);
       clearTimeout(expiry);
       expiry = setTimeout(onLost, Math.max(0, sentAt + seconds * 1000 - performance.now()));
     };
     try {
       for (;;) {
         await pauseUntilAny((seconds * 1000) / 3, announced ? [settled] : [settled, stopping]);
-        if (settled.aborted) return;
-        await retry(extend, limits, this.#warnOfRetry);
+        if (settled.isSet) return;
+        const limits = { timeoutMs: this.#timeoutMs(claimed), signal: settled.signal };
+        await retry(() => extend(limits), limits, this.#warnOfRetry);
       }
     } catch {
       onLost();
@@ -303,7 +313,7 @@ class Worker {
   /** An outcome is retried without a limit while the worker runs, for `retrySeconds` in a shutdown, and briefly after the grace period. */
   #outcomeLimits(claimed: Claimed): Limits {
     const now = performance.now();
-    if (this.#graceEnded.signal.aborted) return { timeoutMs: RELEASE_TIMEOUT_MS, deadline: now + RELEASE_TIMEOUT_MS };
+    if (this.#graceEnded.isSet) return { timeoutMs: RELEASE_TIMEOUT_MS, deadline: now + RELEASE_TIMEOUT_MS };
     const deadline = (): number => Math.max(now, this.#stoppedAt) + this.#connection.retryMs;
     return {
       timeoutMs: this.#timeoutMs(claimed),
@@ -318,31 +328,6 @@ class Worker {
   #timeoutMs(claimed: Claimed): number {
     return Math.min(this.#connection.timeoutMs, Math.max(1000, (leaseSecondsOf(claimed) * 1000) / 3));
   }
-
-  /** Resolves to the message's new status. */
-  async #settle({ id, lease }: Claimed, action: Action, limits: Limits, timeLimit?: TimeLimit): Promise<string | undefined> {
-    const response = await this.#connection.post(this.queue, 'settle', { items: [{ id, lease, ...action }] }, limits, {
-      expect: 'results',
-    });
-    const result = (response as { results: { status?: string; error?: Problem; max_attempt_seconds?: number }[] }).results[0];
-    timeLimit?.set(result?.max_attempt_seconds);
-    if (result?.error) throw errorOf(result.error);
-    return result?.status;
-  }
-}
-
-/** Waits for the time to pass, or until one of the signals is aborted. */
-function pauseUntilAny(ms: number, signals: AbortSignal[]): Promise<void> {
-  if (signals.some((signal) => signal.aborted)) return Promise.resolve();
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      for (const signal of signals) signal.removeEventListener('abort', end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    for (const signal of signals) signal.addEventListener('abort', end);
-  });
 }
 
 /**

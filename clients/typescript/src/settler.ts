@@ -1,0 +1,62 @@
+// A worker's settle requests. Successes from the same tick share one, so none waits for a timer, for I/O or for another request.
+import { type Connection, isTransient, type Limits } from './connection.js';
+import { isProxyRefusal, type Problem } from './response.js';
+
+const BATCH_MAX = 100;
+
+export interface Result {
+  status?: string;
+  error?: Problem;
+  max_attempt_seconds?: number;
+}
+
+interface Batch {
+  items: object[];
+  limits: Limits;
+  results: Promise<Result[]>;
+}
+
+export class Settler {
+  #open: Batch | undefined;
+
+  constructor(
+    private readonly connection: Connection,
+    private readonly queue: string,
+  ) {}
+
+  async send(items: object[], limits: Limits): Promise<Result[]> {
+    const response = await this.connection.post(this.queue, 'settle', { items }, limits, { expect: 'results' });
+    return (response as { results: Result[] }).results;
+  }
+
+  async sendAlone(item: object, limits: Limits): Promise<Result | undefined> {
+    return (await this.send([item], limits))[0];
+  }
+
+  /** If the batch is refused, for example for its size, the item is sent again alone. */
+  async sendInBatch(item: object, limits: Limits): Promise<Result | undefined> {
+    const { items, results } = this.#batchFor(limits);
+    const index = items.push(item) - 1;
+    try {
+      return (await results)[index];
+    } catch (error) {
+      if (items.length === 1 || limits.signal?.aborted || (isTransient(error) && !isProxyRefusal(error))) throw error;
+      return this.sendAlone(item, limits);
+    }
+  }
+
+  #batchFor(limits: Limits): Batch {
+    const open = this.#open;
+    if (open && open.items.length < BATCH_MAX && open.limits.timeoutMs === limits.timeoutMs && open.limits.signal === limits.signal) {
+      return open;
+    }
+    const items: object[] = [];
+    const results = new Promise<Result[]>((resolve) => {
+      process.nextTick(() => {
+        this.#open = undefined;
+        resolve(this.send(items, limits));
+      });
+    });
+    return (this.#open = { items, limits, results });
+  }
+}
