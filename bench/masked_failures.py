@@ -43,11 +43,11 @@ def measure(server: Nixie, batch: int, content: str, failures: int) -> float:
 
 
 def point_masks(settings: Any, table: Table) -> None:
-    with Nixie(settings) as masked, Nixie(settings) as plain:
-        masked.request("PUT", "/queues/orders", {"mask": MASK})
-        for server in masked, plain:
-            measure(server, 100, "a fixed text", 500)
-        for batch, content, failures in ROWS:
+    for batch, content, failures in ROWS:
+        with Nixie(settings) as masked, Nixie(settings) as plain:  # new ones, because the causes of other rows change the cost
+            masked.request("PUT", "/queues/orders", {"mask": MASK})
+            for server in masked, plain:
+                measure(server, 100, content, 500)
             ours, peers = pairs(settings, *(functools.partial(measure, server, batch, content, settings.scaled(failures))
                                             for server in (masked, plain)))
             ratios = [a / b for a, b in zip(ours, peers, strict=True)]
