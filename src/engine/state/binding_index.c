@@ -21,9 +21,9 @@ enum edge { EDGE_ROOT, EDGE_WORD, EDGE_ONE_WORD, EDGE_ANY_WORDS, EDGE_OPERAND, E
 struct binding_node {
     struct hash_link link; /* first */
     struct binding_node *parent;
-    TAILQ_HEAD(, binding_entry) entries;
-    LIST_HEAD(, operand_node) operands; /* among its children */
-    uint64_t step;                      /* the last one that reached it */
+    TAILQ_HEAD(entry_list, binding_entry) entries;
+    LIST_HEAD(operand_list, operand_node) operands; /* among its children */
+    uint64_t step;                                  /* the last one that reached it */
     uint32_t children;
     enum edge edge;
 };

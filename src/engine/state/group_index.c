@@ -13,7 +13,7 @@
 /* It exists while it has members. */
 struct group_list {
     struct hash_link link; /* first; the hash is its id */
-    LIST_HEAD(, group) members;
+    LIST_HEAD(member_list, group) members;
     uint64_t letters;
 };
 
