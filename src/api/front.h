@@ -245,6 +245,7 @@ void handle_queue_resume(struct call *c);
 void handle_parked(struct call *c);
 void handle_key_park(struct call *c);
 void handle_key_unpark(struct call *c);
+void handle_queue_ambiguous(struct call *c);
 void handle_schedules(struct call *c);
 void handle_queue_schedules(struct call *c);
 void handle_schedule_pause(struct call *c);

@@ -80,6 +80,7 @@ core_sources += files(
   'messages/story.c',
   'messages/trace_view.c',
   'messages/waiters.c',
+  'queues/ambiguous.c',
   'queues/attention.c',
   'queues/classify.c',
   'queues/dry_run.c',

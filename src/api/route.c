@@ -57,6 +57,8 @@ static const struct route routes[] = {
     {METHOD_POST, "/queues/{queue}/park", handle_key_park, ACCESS_WORK, ACTION_OPERATE, ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/unpark", handle_key_unpark, ACCESS_WORK, ACTION_OPERATE,
      ON_QUEUE},
+    {METHOD_GET, "/queues/{queue}/ambiguous", handle_queue_ambiguous, ACCESS_WORK, ACTION_INSPECT,
+     ON_QUEUE},
     {METHOD_GET, "/schedules", handle_schedules, ACCESS_WORK, ACTION_INSPECT, ON_RESOLVED},
     {METHOD_GET, "/queues/{queue}/schedules", handle_queue_schedules, ACCESS_WORK, ACTION_INSPECT,
      ON_QUEUE},

@@ -515,26 +515,12 @@ static void put_objectives(struct json_writer *w, const struct objective_view *v
     json_end(w, '}');
 }
 
-static void put_ambiguous(const struct ambiguous_letters *all, struct json_writer *w) {
-    json_name(w, "ambiguous_letters");
-    json_begin(w, '[');
-    for (size_t i = 0; i < all->count; i++) {
-        json_begin(w, '{');
-        view_text(w, "queue", all->items[i].queue);
-        view_number(w, "count", all->items[i].count);
-        json_end(w, '}');
-    }
-    json_end(w, ']');
-}
-
 void view_queue(const struct queue_view *q, const struct queue_more *more, struct json_writer *w) {
     json_begin(w, '{');
     view_text(w, "queue", q->name);
     view_time(w, "created_at", q->created_at);
     if (q->deleted_at != 0)
         view_time(w, "deleted_at", q->deleted_at);
-    if (more->ambiguous != NULL)
-        put_ambiguous(more->ambiguous, w);
     if (more->has_no_policy) {
         char etag[ETAG_BYTES];
         queue_etag(q, more->amqp, etag);

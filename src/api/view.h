@@ -2,7 +2,6 @@
 #pragma once
 
 #include "base/json.h"
-#include "engine/ambiguous.h"
 #include "engine/health.h"
 #include "engine/queues.h"
 #include "engine/topology.h"
@@ -32,20 +31,18 @@ struct queue_more {
     struct span health_error;                /* engine_health_error */
     const struct objective_view *objectives; /* may be NULL */
     uint64_t failing_causes;
-    const struct ambiguous_letters *ambiguous; /* may be NULL */
-    struct span default_alerts;                /* JSON; empty unless the server's default applies */
-    int64_t snoozed_until;                     /* its alerts; 0 = they are not */
-    int64_t unattended_since;                  /* engine_queue_unattended */
-    struct role_verdict role;                  /* omitted without a reason */
-    unsigned attention;                        /* api/queues/attention.h */
-    const struct queue_amqp_view *amqp;        /* NULL: AMQP has nothing to say of it */
-    bool has_no_policy;                        /* it is left out */
-    uint64_t deaths[HISTORY_HOURS];            /* by hour, the newest last */
+    struct span default_alerts;         /* JSON; empty unless the server's default applies */
+    int64_t snoozed_until;              /* its alerts; 0 = they are not */
+    int64_t unattended_since;           /* engine_queue_unattended */
+    struct role_verdict role;           /* omitted without a reason */
+    unsigned attention;                 /* api/queues/attention.h */
+    const struct queue_amqp_view *amqp; /* NULL: AMQP has nothing to say of it */
+    bool has_no_policy;                 /* it is left out */
+    uint64_t deaths[HISTORY_HOURS];     /* by hour, the newest last */
 };
 /* The secrets of its alerts are masked. */
 void view_queue(const struct queue_view *q, const struct queue_more *more, struct json_writer *w);
 struct queue_options {
-    const struct ambiguous_letters *ambiguous; /* may be NULL */
     bool has_no_policy;
     bool with_failing;    /* which a restart may change, unlike the rest */
     bool with_objectives; /* even if it declares none; its figures change with time */

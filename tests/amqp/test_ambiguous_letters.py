@@ -87,7 +87,7 @@ def test_a_letter_names_its_candidates_and_they_report_it(app, headers):
         assert "ambiguous" not in other.stderr and other.returncode == said.returncode
     assert app.ambiguity("--all", "--to", "orders") == [(["audit"], 1)]
     assert "1 message would be sent twice" in app.cli("redrive", "errors", "--all", "--to", "orders", "--yes", "--no-wait").stderr
-    eventually(lambda: app.api.get("/queues/audit?ambiguous=yes").json["ambiguous_letters"] == [])
+    eventually(lambda: app.api.get("/queues/audit/ambiguous").json["ambiguous_letters"] == [])
     assert "candidate_queues" not in app.must("ls", "orders")
 
 
@@ -112,7 +112,7 @@ def test_once_keeps_the_letters_of_both_subscribers(app):
 def test_adopted_letters_have_candidates_and_their_masks(app):
     app.both_fail(to="lot")
     app.must("queues", "lot", "--set", "error_queue=true", "--adopt")
-    assert app.api.get("/queues/orders?ambiguous=yes").json["ambiguous_letters"] == [{"queue": "lot", "count": 2}]
+    assert app.api.get("/queues/orders/ambiguous").json["ambiguous_letters"] == [{"queue": "lot", "count": 2}]
     assert app.shows_card("lot")
     app.set("audit", mask=["payload.card"])
     assert not app.shows_card("lot")

@@ -206,6 +206,7 @@ def provoke_letters(client, queue):
             yield one("post", q + "/schedules/{key}/" + verb, body, queue_name=scheduled.name, key=name)
     for name, query in (scheduled.name, ""), ("no-such-queue", "?nope=1"):
         yield one("get", q + "/schedules", queue_name=name)
+        yield one("get", q + "/ambiguous", queue_name=name)
         yield one("get", "/schedules", query=query)
     for verb in ("park", "unpark"):
         yield one("post", q + "/" + verb, {"key": "A"}, queue_name="no-such-queue")

@@ -29,7 +29,7 @@ def gets(text, prefix=""):
 # The other variables are the results of `prepare` and `fill`. A string "#$name" in a body stands for the variable's JSON value.
 REQUESTS = [
     *gets("""/messages?offset=1 /messages?q=payload.n:7 /messages?preview=10 /messages/$dead /messages/$dead/payload
-             /messages/$dead/attempts /export /effective /classify?class=E /parked ?""", "/queues/$queue"),
+             /messages/$dead/attempts /export /effective /classify?class=E /parked /ambiguous ?""", "/queues/$queue"),
     *gets("/dead?queue=$queue&attempts=yes /dead?queue=$queue&q=payload.n:7&total=yes /dead?queue=$queue&q=worker:none"),
     (201, "POST /queues/$queue/messages", {"payload": "new"}),
     (200, "POST /queues/$queue/messages", {"payload": "new", "idempotency_key": "6"}),

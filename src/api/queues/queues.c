@@ -60,7 +60,6 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
         .failing_causes = options.with_failing ? engine_failing_causes(s->engine, now, q->name) : 0,
         .amqp = has_amqp ? &amqp : NULL,
         .has_no_policy = options.has_no_policy,
-        .ambiguous = options.ambiguous,
     };
     struct objective_view objectives;
     if (options.with_objectives || objectives_are_set(&q->effective->objectives)) {
@@ -81,7 +80,7 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
     buf_release(&storage);
 }
 
-static void reply_queue_with(struct call *c, unsigned status, struct queue_options options) {
+void reply_queue(struct call *c, unsigned status) {
     struct queue_view q;
     enum err e = engine_queue(call_engine(c), c->queue, &q);
     if (e != OK) {
@@ -98,28 +97,12 @@ static void reply_queue_with(struct call *c, unsigned status, struct queue_optio
     c->reply.status = status;
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
-    view_whole_queue(c->service, &c->principal, c->now, &q, options, &w);
+    view_whole_queue(c->service, &c->principal, c->now, &q, (struct queue_options){0}, &w);
     buf_release(&storage);
 }
 
-void reply_queue(struct call *c, unsigned status) {
-    reply_queue_with(c, status, (struct queue_options){0});
-}
-
-/* This route ignores unknown parameters. */
 void handle_queue(struct call *c) {
-    bool with_ambiguous = false;
-    for (struct span query = c->request->query, name, value; query_next(&query, &name, &value);)
-        if (span_equal_str(name, "ambiguous"))
-            with_ambiguous = parameter_flag(value, "ambiguous", &c->api->errors);
-    if (!call_is_valid(c))
-        return;
-    struct ambiguous_letters ambiguous = {0};
-    c->comes_again =
-        with_ambiguous && !engine_ambiguous_letters(call_engine(c), c->queue, &ambiguous);
-    if (!c->comes_again)
-        reply_queue_with(c, 200,
-                         (struct queue_options){.ambiguous = with_ambiguous ? &ambiguous : NULL});
+    reply_queue(c, 200);
 }
 
 static void put_setting(void *ctx, const struct reported_setting *s) {

@@ -216,7 +216,7 @@ bool subject_note_ambiguous(const struct subject *s, struct remote *r, bool is_e
     struct json *former = r->reply;
     r->reply = NULL;
     remote_begin_queue(r, s->queue);
-    remote_query(r, "ambiguous", "yes");
+    buf_add_str(&r->path, "/ambiguous");
     remote_run(r, "GET", 0);
     const struct json *all = remote_is_success(r) ? json_get(r->reply, "ambiguous_letters") : NULL;
     const size_t count = json_is(all, JSON_ARRAY) ? json_count(all) : 0;

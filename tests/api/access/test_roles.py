@@ -12,7 +12,7 @@ from lib.server import Server
 # Handlers by the access that they require. A new route fails until it is listed here.
 HANDLERS = {
     "public": "session_begin session_end healthz readyz",
-    "inspect": "topics topic subscriptions queue queue_effective queues classify openapi root session schedules queue_schedules",
+    "inspect": "topics topic subscriptions queue queue_effective queues classify openapi root session schedules queue_schedules queue_ambiguous",
     "monitor": """groups group redrives redrive_read discards discards_read workers doctor stats events metrics
                   vhosts vhost policies policy clock cluster server""",
     "read": "message any_message payload attempts list export parked dead group_differences scan audit",

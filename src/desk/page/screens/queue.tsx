@@ -56,8 +56,9 @@ async function onlyCollects(queue: string) {
 async function load({ id, query: { show = '', q, after, range } }: Route, task: Task) {
   const tab = Object.hasOwn(TABS, show) ? show : 'ready';
   const params = { queue: id };
-  const [queue, policy, page, history, parked, doctor, isCollecting] = await Promise.all([
-    get('/queues/{queue}', { ...params, ambiguous: true }),
+  const [queue, { ambiguous_letters: ambiguous }, policy, page, history, parked, doctor, isCollecting] = await Promise.all([
+    get('/queues/{queue}', params),
+    get('/queues/{queue}/ambiguous', params),
     optional(loadPolicy(id)),
     optional(withFilterError(findMessages({ ...params, ...TABS[tab].params, q: toFilter(q, { isDead: false }), after }, PAGE, task))),
     loadHistory(id, range),
@@ -66,7 +67,18 @@ async function load({ id, query: { show = '', q, after, range } }: Route, task: 
     onlyCollects(id),
   ]);
   const schedules = queue.policy.schedules?.length ? (await get('/queues/{queue}/schedules', params)).schedules : [];
-  return { queue, policy, schedules, tab, page, history, isCollecting, parkedKeys: parked?.keys ?? [], findings: doctor?.findings ?? [] };
+  return {
+    queue,
+    ambiguous,
+    policy,
+    schedules,
+    tab,
+    page,
+    history,
+    isCollecting,
+    parkedKeys: parked?.keys ?? [],
+    findings: doctor?.findings ?? [],
+  };
 }
 
 type Data = Loaded<typeof load>;
@@ -77,7 +89,7 @@ const Verdict = ({ state, reason, since, cause }: Schema['Health']) => (
   </Notice>
 );
 
-function Summary({ queue }: { queue: Queue }) {
+function Summary({ queue, ambiguous }: Data) {
   const { paused, no_worker_since, dead_letters = 0, retrying = 0, suspended = 0 } = queue;
   const failed = [retrying > 0 && count(retrying, 'retrying message'), dead_letters > 0 && count(dead_letters, 'dead letter')].filter(
     Boolean,
@@ -102,7 +114,7 @@ function Summary({ queue }: { queue: Queue }) {
           <a href={causesHref(queue.queue)}>View the causes of {failed.join(' and ')}</a>.
         </>
       )}
-      {queue.ambiguous_letters?.map((lot) => (
+      {ambiguous.map((lot) => (
         <span key={lot.queue}>
           {' '}
           <a href={causesHref(lot.queue)}>
@@ -253,7 +265,7 @@ function View(data: Data) {
           </>
         }
       >
-        <Summary queue={queue} />
+        <Summary {...data} />
       </PageHeader>
       <Card>
         <Stats>
