@@ -316,14 +316,15 @@ void error_queue_append(struct engine *e, int64_t now, const struct publisher *p
     char *inherited = origin != NULL && origin == a.copied_from ? inherit_error(&a) : NULL;
     complete_error(&a.failure, error_bytes);
     a.redrive_count = count_redrives(&a, origin);
-    if (arriving_may_write(&a, origin) && a.queue->effective.is_error_queue)
+    const bool has_origin = origin != NULL && arriving_may_write(&a, origin);
+    if (has_origin && a.queue->effective.is_error_queue)
         origin->parking_lot = a.queue->number;
     if (origin != NULL && a.copied_from != NULL && a.copied->queue != origin->place)
         queue_at(&e->st, a.copied->queue)->has_had_listener = true;
     const bool is_certain_copy = original != NULL || origin == NULL;
     if (is_certain_copy && origin != a.redriven_to && arriving_may_write(&a, a.redriven_to))
         replace_redriven(&a, NULL);
-    if (arriving_may_write(&a, origin)) {
+    if (has_origin) {
         append_moved_letter(&a, origin, m);
         follow_scheduled_run(&a, origin, m);
     } else {

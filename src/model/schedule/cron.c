@@ -1,5 +1,6 @@
 #include "model/schedule/cron.h"
 
+#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/param.h>
@@ -132,6 +133,7 @@ static bool parse_item(enum cron_field field, char *text, uint64_t *values,
         last = first;
     if (field == CRON_WEEKDAY && first > 0 && last == 0)
         last = SECOND_SUNDAY;
+    assert(first >= 0 && step > 0);
     if (last < first)
         return refuse(error, "has the backward range %d-%d in its %s: write %d-%d,%d-%d", first,
                       last, f->noun, first, f->max, f->min, last);
