@@ -1,0 +1,187 @@
+"""Runs the worked examples of the pages about rules. Each test reads its figures from the page, or finds its results there."""
+import json
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+from itertools import pairwise
+
+import pytest
+
+from lib.client import Client
+from lib.error_queues import Lot, shop  # noqa: F401
+from lib.jobs import Jobs, bury, finish
+from lib.observe import eventually
+from lib.on_call import DIE, FAIL, MINUTE, SUCCEED, OnCall
+from lib.server import run
+from lib.storage import server_env
+from lib.worked_examples import Traffic, prose, table
+
+pytestmark = pytest.mark.heavy
+
+PROTECT, DELIVERY, ALERTS = "guides/protect.md", "reference/delivery.md", "guides/alerts.md"
+
+
+def setting(text):
+    name, value = text.split("=")
+    return {name: json.loads(value)}
+
+
+def ten_minute_outage(traffic, failing_kinds, has_keys=False):
+    """Sends one message a second, of which every fifth is a mail. Returns the number of dead letters."""
+    for second in range(13 * MINUTE):
+        kind = "other" if second % 5 else "mail"
+        traffic.send(payload=kind, **({"key": kind} if has_keys else {}))
+        traffic.step(failing_kinds if MINUTE <= second < 11 * MINUTE else ())
+    assert traffic.counts()["pending"] == 0
+    return traffic.counts()["dead"]
+
+
+@pytest.mark.parametrize(("policy", "dead", "failures"), table(PROTECT, "Policy"))
+def test_total_outage(start, policy, dead, failures):
+    traffic = Traffic(start, **setting(policy))
+    assert ten_minute_outage(traffic, ["mail", "other"]) == int(dead)
+    assert f"about {round(len(traffic.failed_at), -2)}" == failures
+
+
+@pytest.mark.parametrize(("keys", "share", "dead"), table(PROTECT, "Keys"))
+def test_outage_of_one_kind_of_job(start, keys, share, dead):
+    traffic = Traffic(start, protect=True, outage_share=float(share))
+    assert ten_minute_outage(traffic, ["mail"], has_keys=keys != "None") == int(dead)
+
+
+@pytest.mark.parametrize(("limit", "others", "runs", "seconds"), table(PROTECT, "Limit"))
+def test_runs_of_a_bad_message(start, limit, others, runs, seconds):
+    traffic = Traffic(start, protect=True, **setting(limit))
+    for second in range(MINUTE + int(seconds) + 1):
+        if second == MINUTE:
+            traffic.send(payload="bad")
+        if others != "None":
+            traffic.send()
+        traffic.step(["bad"])
+    assert (len(traffic.failed_at), traffic.failed_at[-1] - MINUTE, traffic.counts()["dead"]) == (int(runs), int(seconds), 1)
+
+
+def test_backoff(start):
+    traffic = Traffic(start, max_retries=10, backoff={"cap_seconds": 300})
+    traffic.send(payload="bad")
+    for _ in range(15 * MINUTE):
+        traffic.step(["bad"])
+    *waits, last = (str(later - earlier) for earlier, later in pairwise(traffic.failed_at))
+    assert traffic.counts()["dead"] == 1
+    assert f"{', '.join(waits)} and {last} seconds" in prose("guides/retries.md")
+    assert f"dead after {traffic.failed_at[-1]} seconds" in prose("guides/retries.md")
+
+
+@pytest.mark.parametrize(("ttl", "text"), [(600, "600 seconds left, suspension ends after {},"), (60, "with 60, after {}.")])
+def test_time_to_live_ends_a_suspension(start, ttl, text):
+    traffic = Traffic(start, protect=True, max_retries=1)
+    traffic.send(payload="bad", ttl_seconds=ttl)
+    for _ in range(ttl):
+        traffic.step(["bad"])
+    assert text.format(traffic.failed_at[-1]) in prose(DELIVERY)
+
+
+def test_only_the_poison_message_dies(start):
+    traffic, batches = Traffic(start, lease_seconds=30), []
+    traffic.send(payload="poison")
+    traffic.send(9)
+    for _ in range(5):
+        while messages := traffic.claim(10, worker="worker"):
+            batches.append(len(messages))
+            if any(message["payload"] == "poison" for message in messages):
+                break
+            traffic.settle(messages, [SUCCEED] * len(messages))
+        traffic.wait(30)
+        traffic.wait(10)
+    assert batches == [10, 10] + [1] * 10
+    assert [letter["payload"] for letter in traffic.queue.letters()] == ["poison"]
+    assert "one at a time, so nine succeed" in prose(DELIVERY)
+
+
+def test_time_to_finish(start):
+    queue = OnCall(start, objectives={"finish_seconds": 600})
+    queue.send()
+    queue.wait(4 * MINUTE)
+    queue.send()
+    assert [queue.wait(6 * MINUTE - 2), queue.wait(2)] == ["healthy", "stalled"]
+    for state in "stalled", "healthy":
+        queue.settle(queue.claim(), [SUCCEED])
+        assert queue.wait(2) == state
+    assert "from 12:00 and 12:04 stall the queue at 12:10" in prose(ALERTS)
+
+
+def test_share_of_dead_letters(start):
+    queue, pages = OnCall(start, objectives={"dead_share": 0.02}), []
+    for _, finished, died, _, excess, state in table(ALERTS, "Minute"):
+        queue.process([DIE] * int(died) + [SUCCEED] * (int(finished) - int(died)))
+        assert (queue.wait(MINUTE), queue.figures()["excess"]) == (state, int(excess))
+        pages.append(len(queue.pages()))
+    queue.wait(MINUTE)
+    pages.append(len(queue.pages()))
+    text = f"the alert after minute {pages.index(1) + 1}, and the recovery after minute {pages.index(2) + 1}"
+    assert text in prose("reference/alerts.md")
+
+
+@pytest.mark.parametrize("row", table("reference/redrive-jobs.md", "Succeeded"))
+def test_sample_of_a_redrive(start, row):
+    succeeded, died, unsettled = map(int, row[:3])
+    queue = OnCall(start)
+    letters, jobs = bury(queue.queue, 500), Jobs(queue.client)
+    job = jobs.redrive(queue="jobs")
+    eventually(lambda: jobs.read(job)["open"] == succeeded + died + unsettled)
+    sample = queue.claim(500)
+    assert [message["id"] for message in sample] == letters[:10]
+    queue.settle(sample[:succeeded + died], [SUCCEED] * succeeded + [FAIL] * died)
+    queue.wait(1)
+    eventually(lambda: jobs.read(job)["state"] == row[3])
+    if unsettled == 0:
+        eventually(lambda: jobs.read(job)["open"] == 100)
+        eventually(lambda: not finish(queue.queue) and jobs.is_done(job))
+        assert "{succeeded} succeeded and {died_again} died again".format(**jobs.read(job)) in prose("reference/redrive-jobs.md")
+
+
+def consume(lot, count, failures):
+    for _ in range(failures):
+        lot.move("orders", "errors")
+    for _ in range(count - failures):
+        lot.channel.basic_ack(lot.get("orders")[0].delivery_tag)
+
+
+def test_redrive_from_an_error_queue(shop):  # noqa: F811
+    lot = Lot(shop)
+    shop.orders.batch([{"payload": f"order {number}"} for number in range(100)])
+    consume(lot, 100, failures=5)
+    assert f"lists those {len(lot.cli('dead', 'orders').stdout.splitlines())} letters" in prose("guides/error-queues.md")
+    with ThreadPoolExecutor() as pool:
+        command = pool.submit(lot.cli, "redrive", "orders", "--all", "--yes")
+        consume(lot, 5, failures=1)
+    job, status = json.loads(command.result().stdout), command.result().returncode
+    assert f"{job['succeeded']} succeeded and {job['died_again']} died again, and exits with {status}" in prose("guides/error-queues.md")
+
+
+def test_redrive_waits_for_a_republished_retry(shop):  # noqa: F811
+    lot = Lot(shop)
+    shop.orders.dead("order", headers={"x-retries": 0})
+    job = shop.redrive()
+    lot.move("orders", "orders", {"x-retries": 1})
+    assert job()["open"] == 1
+    consume(lot, 1, failures=0)
+    eventually(lambda: job()["succeeded"] == 1)
+    assert "`x-retries` raised from 0 to 1" in prose(DELIVERY)
+
+
+def test_rollback_to_a_copy(start, tmp_path):
+    """tests/release/test_rollback.py runs the page's commands with the released programs."""
+    server = start(data=tmp_path / "current", test_clock=False)
+    Client(server).queue("welcome").batch([{"payload": "old"}] * 100)
+    server.stop()
+    shutil.copytree(tmp_path / "current", tmp_path / "before")
+    queue = Client(server.start()).queue("welcome")
+    finish(queue)
+    queue.batch([{"payload": "new"}] * 50)
+    finish(queue, "fail", 3, permanent=True)
+    run("export", "welcome", "--release", "0.7", "--to", tmp_path / "letters", env=server_env(server)).check_returncode()
+
+    restored = start(data=tmp_path / "before", test_clock=False)
+    run("import", tmp_path / "letters", "--yes", env=server_env(restored)).check_returncode()
+    text = "the {pending} are delivered again, and the 50 are gone, except for the {dead} letters"
+    assert text.format(**Client(restored).queue("welcome").counts()) in prose("operations/upgrading.md")
