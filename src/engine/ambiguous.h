@@ -13,9 +13,10 @@ struct ambiguous_letters {
         uint64_t count;
     } items[AMBIGUOUS_QUEUES_MAX];
     size_t count;
+    bool is_incomplete; /* the search has reached a limit, so there may be more letters */
 };
 
-/* Counts whole causes, by reading a bounded sample of each. False if a letter is uncached: call it again later. */
+/* Reads a bounded number of letters. False if a letter is uncached: call it again later. */
 bool engine_ambiguous_letters(struct engine *e, struct span candidate,
                               struct ambiguous_letters *ret);
 /* Writes the id of one letter of each cause that the queue stores, and returns their number. */

@@ -5,6 +5,7 @@ import shlex
 import pika
 import pytest
 
+from lib.access import grant
 from lib.error_queues import Lot, shop, spring  # noqa: F401
 from lib.observe import eventually
 
@@ -89,6 +90,23 @@ def test_a_letter_names_its_candidates_and_they_report_it(app, headers):
     assert "1 message would be sent twice" in app.cli("redrive", "errors", "--all", "--to", "orders", "--yes", "--no-wait").stderr
     eventually(lambda: app.api.get("/queues/audit/ambiguous").json["ambiguous_letters"] == [])
     assert "candidate_queues" not in app.must("ls", "orders")
+
+
+def test_a_cause_with_mixed_candidates_is_counted_by_letter(app):
+    app.set("errors", group_by="header.task")
+    app.park({"task": "sync"}, b"unrelated")
+    app.both_fail(lambda _: {"task": "sync"})
+    assert len(app.causes()) == 1
+    assert "audit: 2 dead letters" in app.cli("dead", "audit").stderr
+    for _ in range(25):
+        app.both_fail(lambda _: {"task": "sync"})
+    assert "audit: at least 49 dead letters" in app.cli("dead", "audit").stderr
+
+
+def test_a_token_learns_only_of_error_queues_that_it_may_see(app):
+    app.both_fail()
+    for queues, expected in (["audit"], []), (["audit", "errors"], [{"queue": "errors", "count": 2}]):
+        assert grant(app.api, "read", queues=queues).get("/queues/audit/ambiguous").json["ambiguous_letters"] == expected
 
 
 def test_each_handler_has_its_own_cause(app):

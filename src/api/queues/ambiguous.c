@@ -1,5 +1,6 @@
 /* GET /queues/{queue}/ambiguous: the error queues whose letters may have failed in this queue. */
 #include "engine/ambiguous.h"
+#include "api/access.h"
 #include "api/front.h"
 #include "api/view.h"
 
@@ -19,11 +20,14 @@ void handle_queue_ambiguous(struct call *c) {
     json_name(&w, "ambiguous_letters");
     json_begin(&w, '[');
     for (size_t i = 0; i < all.count; i++) {
+        if (!call_permits(c, ACTION_INSPECT, all.items[i].queue))
+            continue;
         json_begin(&w, '{');
         view_text(&w, "queue", all.items[i].queue);
         view_number(&w, "count", all.items[i].count);
         json_end(&w, '}');
     }
     json_end(&w, ']');
+    view_flag(&w, "complete", !all.is_incomplete);
     json_end(&w, '}');
 }

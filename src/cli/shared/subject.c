@@ -220,14 +220,16 @@ bool subject_note_ambiguous(const struct subject *s, struct remote *r, bool is_e
     remote_run(r, "GET", 0);
     const struct json *all = remote_is_success(r) ? json_get(r->reply, "ambiguous_letters") : NULL;
     const size_t count = json_is(all, JSON_ARRAY) ? json_count(all) : 0;
+    const struct json *complete = json_get(r->reply, "complete");
+    const char *bound = json_is(complete, JSON_BOOL) && !json_bool(complete) ? "at least " : "";
     for (size_t i = 0; i < count; i++) {
         const int64_t letters = reply_number(json_at(all, i), "count", 0);
         struct buf name = {.max = SIZE_MAX}, text = {.max = SIZE_MAX};
         text_escape(reply_text(json_at(all, i), "queue"), TEXT_ONE_LINE, &name);
         buf_printf(
             &text,
-            "%s: %lld dead letter%s of ambiguous origin may have failed here; see nixie groups ",
-            s->queue, (long long)letters, letters == 1 ? "" : "s");
+            "%s: %s%lld dead letter%s of ambiguous origin may have failed here; see nixie groups ",
+            s->queue, bound, (long long)letters, letters == 1 ? "" : "s");
         doctor_put_argument(&text, buf_span(&name));
         if (is_error)
             cli_error(r->cli, "%.*s", (int)text.n, (const char *)text.p);

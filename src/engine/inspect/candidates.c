@@ -66,15 +66,21 @@ struct span candidates_write(const struct engine *e, const struct candidates *c,
     return out;
 }
 
+size_t candidates_names(const struct engine *e, const struct candidates *c,
+                        struct span ret[static TRAIL_MAX]) {
+    size_t count = 0;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct queue *q = queue_by_number(&e->st, c->queues[i]);
+        if (q != NULL && !q->dropping)
+            ret[count++] = span_of(q->name, q->name_bytes);
+    }
+    return count;
+}
+
 void candidates_view(struct engine *e, struct message_view *v) {
     const struct candidates c = candidates_read(v->trail);
     v->candidates = e->candidate_names;
-    v->candidate_count = 0;
-    for (size_t i = 0; i < c.count; i++) {
-        const struct queue *q = queue_by_number(&e->st, c.queues[i]);
-        if (q != NULL && !q->dropping)
-            e->candidate_names[v->candidate_count++] = span_of(q->name, q->name_bytes);
-    }
+    v->candidate_count = candidates_names(e, &c, e->candidate_names);
 }
 
 /* -- by candidate ------------------------------------------------------------------------------ */
@@ -83,36 +89,49 @@ struct search {
     struct engine *engine;
     uint64_t candidate;
     size_t reads;
-    bool is_uncached;
+    bool is_uncached, is_incomplete;
 };
 
-/* The candidates are part of a cause's key, so one letter represents it. */
+static bool names_candidate(struct search *search, uint32_t letter) {
+    struct engine *e = search->engine;
+    search->reads++;
+    const struct slot *s = slot_at(&e->st, letter_at(&e->st, letter)->slot);
+    if (!message_prefetch(e, s, PREFETCH_RECORD)) {
+        search->is_uncached = true;
+        return false;
+    }
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    const struct candidates c = candidates_read(m.trail);
+    return candidates_contain(&c, search->candidate);
+}
+
 static uint64_t count_set(struct search *search, const struct group *g,
                           const struct letter_set *set) {
-    struct engine *e = search->engine;
-    size_t left = g->image.is_explicit ? MIXED_SAMPLE : 1;
-    for (uint32_t i = letters_first(&e->st, set); i != 0 && left > 0;
-         i = letters_successor(&e->st, set, i), left--) {
-        const struct slot *s = slot_at(&e->st, letter_at(&e->st, i)->slot);
-        search->reads++;
-        if (!message_prefetch(e, s, PREFETCH_RECORD)) {
-            search->is_uncached = true;
-            continue;
-        }
-        struct record_message m;
-        read_message_head(e, s, &e->message, &m);
-        const struct candidates c = candidates_read(m.trail);
-        if (candidates_contain(&c, search->candidate))
-            return set->count;
+    const struct engine_state *st = &search->engine->st;
+    uint32_t letter = letters_first(st, set);
+    if (letter == 0)
+        return 0;
+    /* The candidates are part of an ordinary cause's key, so one letter represents it. */
+    if (!g->image.is_explicit)
+        return names_candidate(search, letter) ? set->count : 0;
+    uint64_t count = 0;
+    for (size_t i = 0; letter != 0 && i < MIXED_SAMPLE; i++) {
+        count += names_candidate(search, letter);
+        letter = letters_successor(st, set, letter);
     }
-    return 0;
+    search->is_incomplete |= letter != 0;
+    return count;
 }
 
 static uint64_t count_queue(struct search *search, const struct queue *q) {
     const struct engine_state *st = &search->engine->st;
     uint64_t count = 0;
-    for (uint32_t i = q->first_group; i != 0 && search->reads < READS_MAX;
-         i = group_at(st, i)->next_of_queue) {
+    for (uint32_t i = q->first_group; i != 0; i = group_at(st, i)->next_of_queue) {
+        if (search->reads >= READS_MAX) {
+            search->is_incomplete = true;
+            break;
+        }
         const struct group *g = group_at(st, i);
         if (g->image.source.n == 0)
             count += count_set(search, g, &g->moved) + count_set(search, g, &g->dead);
@@ -124,20 +143,24 @@ bool engine_ambiguous_letters(struct engine *e, struct span candidate,
                               struct ambiguous_letters *ret) {
     const struct engine_state *st = &e->st;
     const struct queue *named = queue_by_name(st, candidate);
-    ret->count = 0;
+    *ret = (struct ambiguous_letters){0};
     if (named == NULL || !st->topology.has_had_error_queues)
         return true;
     struct search search = {.engine = e, .candidate = named->number};
-    for (uint32_t i = st->oldest_queue; i != 0 && ret->count < AMBIGUOUS_QUEUES_MAX;
-         i = queue_at(st, i)->newer) {
+    for (uint32_t i = st->oldest_queue; i != 0; i = queue_at(st, i)->newer) {
         const struct queue *q = queue_at(st, i);
-        const bool is_lot = q->effective.is_error_queue || q->has_resent_letters;
-        const uint64_t count = is_lot && !q->dropping ? count_queue(&search, q) : 0;
+        const bool takes_copies = q->effective.is_error_queue || q->has_resent_letters;
+        const uint64_t count = takes_copies && !q->dropping ? count_queue(&search, q) : 0;
         if (count == 0)
             continue;
+        if (ret->count == AMBIGUOUS_QUEUES_MAX) {
+            search.is_incomplete = true;
+            break;
+        }
         ret->items[ret->count].queue = span_of(q->name, q->name_bytes);
         ret->items[ret->count++].count = count;
     }
+    ret->is_incomplete = search.is_incomplete;
     return !search.is_uncached;
 }
 

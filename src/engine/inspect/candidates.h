@@ -18,5 +18,8 @@ struct candidates candidates_read(struct span trail);
 /* Returns `trail` with these candidates in place of its own, as far as they fit. It keeps all masks. The result is in `buffer`. */
 struct span candidates_write(const struct engine *e, const struct candidates *c, struct span trail,
                              uint8_t buffer[static TRAIL_MAX * TRAIL_ENTRY_BYTES]);
+/* Writes the names of the queues that still exist, and returns their number. */
+size_t candidates_names(const struct engine *e, const struct candidates *c,
+                        struct span ret[static TRAIL_MAX]);
 /* Sets the view's `candidates`, which are valid until the next call. */
 void candidates_view(struct engine *e, struct message_view *v);

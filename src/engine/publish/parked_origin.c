@@ -26,6 +26,13 @@ void error_queue_read(const struct queue *q, const struct record_message *m,
     republished_init(ret, name, queue_error_mapping(q), &content);
 }
 
+struct attempt_marks error_queue_marks(struct republished *r) {
+    struct message_new content = r->message;
+    if (r->mapping.unwrap.n > 0)
+        content.payload = dialect_prepare(&r->view).value;
+    return attempt_marks_read(&content);
+}
+
 /* -- the origin -------------------------------------------------------------------------------- */
 
 /* Names in headers belong to the error queue's vhost. The result is valid until the next call. */
@@ -266,10 +273,7 @@ void arriving_init(struct engine *e, int64_t now, const struct publisher *publis
                              .record = *record};
     error_queue_read(ret->queue, record, &ret->failure);
     struct republished *r = &ret->failure;
-    struct message_new content = r->message;
-    if (r->mapping.unwrap.n > 0)
-        content.payload = dialect_prepare(&r->view).value;
-    ret->marks = attempt_marks_read(&content);
+    ret->marks = error_queue_marks(r);
     ret->named = queue_named(ret, r->queue);
     ret->is_declared = r->is_queue_listed || (r->is_queue_mapped && ret->named != NULL);
     ret->died_in = find_death_queue(ret);

@@ -40,6 +40,8 @@ bool arriving_may_write(const struct arriving *a, const struct queue *q);
 /* Reads the failure that a framework wrote into a message of `q`. The caller releases it. */
 void error_queue_read(const struct queue *q, const struct record_message *m,
                       struct republished *ret);
+/* The marks of the message that failed, without the wrapper that the queue's mapping declares. */
+struct attempt_marks error_queue_marks(struct republished *r);
 
 /* True if the original exchange and routing key of such a message lead to `to` now. */
 bool error_queue_routes_to(struct engine *e, const struct queue *q, const struct republished *r,

@@ -56,7 +56,7 @@ async function onlyCollects(queue: string) {
 async function load({ id, query: { show = '', q, after, range } }: Route, task: Task) {
   const tab = Object.hasOwn(TABS, show) ? show : 'ready';
   const params = { queue: id };
-  const [queue, { ambiguous_letters: ambiguous }, policy, page, history, parked, doctor, isCollecting] = await Promise.all([
+  const [queue, ambiguous, policy, page, history, parked, doctor, isCollecting] = await Promise.all([
     get('/queues/{queue}', params),
     get('/queues/{queue}/ambiguous', params),
     optional(loadPolicy(id)),
@@ -114,11 +114,11 @@ function Summary({ queue, ambiguous }: Data) {
           <a href={causesHref(queue.queue)}>View the causes of {failed.join(' and ')}</a>.
         </>
       )}
-      {ambiguous.map((lot) => (
-        <span key={lot.queue}>
-          {' '}
-          <a href={causesHref(lot.queue)}>
-            {count(lot.count, 'dead letter')} in {lot.queue}
+      {ambiguous.ambiguous_letters.map((letters) => (
+        <span key={letters.queue}>
+          {ambiguous.complete ? ' ' : ' At least '}
+          <a href={causesHref(letters.queue)}>
+            {count(letters.count, 'dead letter')} in {letters.queue}
           </a>{' '}
           may have failed here.
         </span>

@@ -15,10 +15,7 @@ static struct failure_key read_key(const struct engine *e, const struct slot *s,
     if (m->payload.p == NULL) /* a large payload is compared by its size */
         readable.payload = span_of(&m->payload.n, sizeof m->payload.n);
     error_queue_read(queue_at(&e->st, s->queue), &readable, &r);
-    struct message_new content = r.message;
-    if (r.mapping.unwrap.n > 0)
-        content.payload = dialect_prepare(&r.view).value;
-    const struct attempt_marks marks = attempt_marks_read(&content);
+    const struct attempt_marks marks = error_queue_marks(&r);
     struct span subscriber = r.handler;
     if (subscriber.n == 0)
         subscriber = is_ambiguous ? span_of(&m->id, sizeof m->id) : slot_source(&e->st, s);
@@ -51,12 +48,8 @@ void ambiguity_add(struct engine *e, struct ambiguity *a, const struct slot *s,
 }
 
 struct job_ambiguity ambiguity_view(const struct engine *e, struct ambiguity *a) {
-    struct job_ambiguity view = {
-        .letters = a->letters, .sent_twice = a->sent_twice, .others = a->names};
-    for (size_t i = 0; i < a->others.count; i++) {
-        const struct queue *q = queue_by_number(&e->st, a->others.queues[i]);
-        if (q != NULL && !q->dropping)
-            a->names[view.other_count++] = span_of(q->name, q->name_bytes);
-    }
-    return view;
+    return (struct job_ambiguity){.letters = a->letters,
+                                  .sent_twice = a->sent_twice,
+                                  .others = a->names,
+                                  .other_count = candidates_names(e, &a->others, a->names)};
 }
