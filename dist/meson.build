@@ -38,6 +38,9 @@ install_data('nixie.sysusers', rename: 'nixie.conf', install_dir: prefix / 'lib/
 # Those of a person are kept: scripts/install removes them only while they are ours.
 meson.add_install_script('install-settings', meson.current_source_dir() / 'nixie.conf', settings)
 
+# Scripts run after all files are installed.
+meson.add_install_script(python, files('rewrite-links'), prefix / get_option('datadir') / 'doc/nixie')
+
 completion = '../src/cli/completion'
 install_data(completion / 'nixie.bash', rename: 'nixie', install_dir: get_option('datadir') / 'bash-completion/completions')
 install_data(completion / 'nixie.fish', install_dir: get_option('datadir') / 'fish/vendor_completions.d')
