@@ -1,4 +1,5 @@
 """Generates the manual's page of incidents from the drills. To update it, run `python3 -m incidents.manual` in tests/."""
+from incidents import stability
 from incidents.cells import BROKER_ROWS, CELLS, CONSUMERS, FAILING
 from incidents.scenarios import INCIDENTS
 from lib.markdown import table
@@ -40,6 +41,7 @@ INCIDENT_SETUP = {
     16: "The alert `unhealthy`",
     17: f"{PROTECT}, and a [delivery limit](../reference/delivery.md#attempt-limits)",
 }
+PROTECTED = [number for number, setup in INCIDENT_SETUP.items() if PROTECT in setup]
 
 # The settings of each adapter: for all incidents, and for single ones.
 TIME_LIMIT = "[`max_attempt_seconds`](../guides/retries.md#time-limit)"
@@ -138,3 +140,4 @@ def render(failing=FAILING):
 
 if __name__ == "__main__":
     PAGE.write_text(render())
+    stability.PAGE.write_text(stability.render(PROTECTED))

@@ -1,0 +1,69 @@
+"""Generates the column "Drills passed" of the manual's stability page. `python3 -m incidents.manual` writes it."""
+import itertools
+import re
+from collections.abc import Collection, Iterable
+
+from incidents.cells import CELLS, CONSUMERS, FAILING
+from lib.server import ROOT
+
+PAGE = ROOT / "docs/reference/stability.md"
+LIBRARIES = {"python": "Python", "typescript": "TypeScript", "go": "Go", "java": "Java"}
+
+# A part is named by its first link. These are the consumers that use it, with their names on the page.
+CONSUMERS_OF = {
+    "protocols/http-api.md": LIBRARIES,
+    "protocols/amqp.md": {"celery": "Celery", "pika": "pika"},
+    "protocols/sqs.md": {"boto3": "boto3"},
+    "protocols/pubsub.md": {"pubsub": "Google's Python SDK"},
+    "protocols/servicebus.md": {"servicebus": "Microsoft's Python SDK"},
+    "sources/kafka.md": {"kafka": "Spring Kafka"},
+    "sources/rabbitmq.md": {"rabbitmq": "Celery"},
+    "sources/amazon-sqs.md": {"elasticmq": "sqs-consumer"},
+    "sources/frameworks.md": {"kafka": "Spring Kafka", "rabbitmq": "Celery"},
+    "workers/python.md": {"python": "Python"},
+    "workers/typescript.md": {name: LIBRARIES[name] for name in ("typescript", "go", "java")},
+}
+
+# The drills outside the table of cells. They cannot be listed as failing, so they pass whenever the suite does.
+SEPARATE_DRILLS = {
+    "guides/webhooks.md": ("test_webhooks.py", "Its own, with a receiver that fails or hangs"),
+    "protocols/amqp1.md": ("test_jms.py", "1 with Qpid JMS"),
+    "sources/pulsar.md": ("test_own_retries_attached.py", "5 to 7"),
+    "guides/protect.md#circuit-breaker": ("test_breaker.py", "3"),
+    "operations/backup.md": ("test_lost_machine.py", "14, the loss of a machine"),
+}
+
+
+def ranges(numbers: Iterable[int]) -> str:
+    runs = ([str(number) for _, number in run] for _, run in itertools.groupby(enumerate(sorted(numbers)), lambda pair: pair[1] - pair[0]))
+    return ", ".join(f"{run[0]} to {run[-1]}" if len(run) > 2 else ", ".join(run) for run in runs) or "None"
+
+
+def by_consumer(names: dict[str, str], passed: set[tuple[str, int]]) -> str:
+    groups: dict[str, list[str]] = {}
+    for consumer, name in names.items():
+        groups.setdefault(ranges(number for other, number in passed if other == consumer), []).append(name)
+    return "; ".join(f"{drills} with {', '.join(group)}" for drills, group in groups.items())
+
+
+def by_incident(numbers: Iterable[int], passed: set[tuple[str, int]]) -> str:
+    """An incident counts if every consumer that runs it passes."""
+    return ranges(set(numbers) - {number for _, number in set(CELLS.values()) - passed})
+
+
+def render(protected: Iterable[int], failing: Collection[str] = FAILING) -> str:
+    """`protected` are the incidents that use `protect`."""
+    assert {consumer for names in CONSUMERS_OF.values() for consumer in names} == set(CONSUMERS)
+    passed = {pair for cell, pair in CELLS.items() if cell not in failing}
+    drills = {part: by_consumer(names, passed) for part, names in CONSUMERS_OF.items()}
+    drills["guides/protect.md"] = by_incident(protected, passed)
+    drills["guides/alerts.md"] = drills["operations/installation.md"] = by_incident((number for _, number in CELLS.values()), passed)
+    drills |= {part: text for part, (file, text) in SEPARATE_DRILLS.items() if (ROOT / "tests/incidents" / file).exists()}
+
+    def replace(row: re.Match[str]) -> str:
+        link = re.search(r"\]\(\.\./(.+?)\)", row[1])
+        return f"{row[1]} {drills.pop(link[1], 'None') if link else 'None'} "
+
+    page = re.sub(r"^(\|.*?\| (?:Stable|Experimental) \|)[^|]*", replace, PAGE.read_text(), flags=re.MULTILINE)
+    assert not drills, f"the page has no row for {list(drills)}"
+    return page
