@@ -26,9 +26,10 @@ type job struct {
 type shop struct{ client *nixie.Client }
 
 func (s shop) placeOrder(ctx context.Context, order job, id int64) error {
-	// With the key, a repeated attempt enqueues no second receipt.
+	// With the kind as the key, `protect` recognizes an outage of one kind of job.
+	// With the idempotency key, a repeated attempt enqueues no second receipt.
 	_, err := s.client.Enqueue(ctx, "shop", nixie.Job{
-		Payload: job{"receipt", order.Email}, Headers: traceHeaders(ctx), IdempotencyKey: fmt.Sprint("receipt-", id)})
+		Payload: job{"receipt", order.Email}, Key: "receipt", Headers: traceHeaders(ctx), IdempotencyKey: fmt.Sprint("receipt-", id)})
 	return err
 }
 

@@ -17,8 +17,10 @@ public record Shop(NixieClient client, Tracing tracing) {
     record ShopJob(String kind, String email) {}
 
     void placeOrder(ShopJob order, long id) {
-        // With the key, a repeated attempt enqueues no second receipt.
-        client.enqueue("shop", tracing.inject(Job.builder(new ShopJob("receipt", order.email()))).idempotencyKey("receipt-" + id).build());
+        // With the kind as the key, `protect` recognizes an outage of one kind of job.
+        // With the idempotency key, a repeated attempt enqueues no second receipt.
+        client.enqueue("shop", tracing.inject(Job.builder(new ShopJob("receipt", order.email())))
+                .key("receipt").idempotencyKey("receipt-" + id).build());
     }
 
     void sendReceipt(ShopJob receipt) {

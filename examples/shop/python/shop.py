@@ -11,8 +11,9 @@ client = nixie.Client()
 
 
 def place_order(job: dict[str, Any], message: nixie.Message) -> None:
-    # With the key, a repeated attempt enqueues no second receipt.
-    client.enqueue("shop", job | {"kind": "receipt"}, headers=trace_headers(), idempotency_key=f"receipt-{message.id}")
+    # With the kind as the key, `protect` recognizes an outage of one kind of job.
+    # With the idempotency key, a repeated attempt enqueues no second receipt.
+    client.enqueue("shop", job | {"kind": "receipt"}, key="receipt", headers=trace_headers(), idempotency_key=f"receipt-{message.id}")
 
 
 def send_receipt(job: dict[str, Any], _message: nixie.Message) -> None:

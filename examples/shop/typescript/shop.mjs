@@ -6,8 +6,10 @@ import { traced, traceHeaders } from './tracing.mjs';
 const client = new Client();
 
 async function placeOrder(job, message) {
-  // With the key, a repeated attempt enqueues no second receipt.
-  await client.enqueue('shop', { ...job, kind: 'receipt' }, { headers: traceHeaders(), idempotencyKey: `receipt-${message.id}` });
+  // With the kind as the key, `protect` recognizes an outage of one kind of job.
+  // With the idempotency key, a repeated attempt enqueues no second receipt.
+  await client.enqueue('shop', { ...job, kind: 'receipt' },
+    { key: 'receipt', headers: traceHeaders(), idempotencyKey: `receipt-${message.id}` });
 }
 
 function sendReceipt(job) {

@@ -56,6 +56,7 @@ def test_each_kind_of_job_runs_in_its_producers_trace(orders, tmp_path, build):
         failed = [queue.enqueue(json.dumps({"kind": kind})) for kind in ("receipt", "refund")]
         worker.until(lambda: queue.counts()["dead"] == 2, queue.counts)
     assert [queue.read(m)["reason"] for m in failed] == ["permanent", "max_retries"]
+    assert queue.all()[2]["key"] == "receipt"
     _, trace, span, _ = queue.all()[2]["headers"]["traceparent"].split("-")
     spans = worker.output.read_text()
     assert trace == TRACE and span != PARENT
