@@ -40,7 +40,9 @@ void doctor_check_groups(struct check *c, const struct doctor_state *s) {
         !doctor_is_servicebus(c->q)) {
         buf_printf(&c->fact, "%s of %s dead letters reported by workers have no error class",
                    number_grouped(l->unnamed).text, number_grouped(l->fallible).text);
-        buf_add_str(&c->fix, "include error_class when workers report a failure");
+        buf_add_str(&c->fix, "include error_class when workers report a failure over HTTP; "
+                             "AMQP, SQS and Pub/Sub cannot carry it, so add a hook to their "
+                             "consumers (docs/workers/hooks.md)");
         tell(c, "D16", SEVERITY_INFO);
     }
     if (l->letters >= LETTERS_LEAST_FOR_GROUPS && l->groups > l->letters / 3) {
