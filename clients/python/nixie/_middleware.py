@@ -1,6 +1,7 @@
 """Combines a worker's middleware and handler into one handler."""
+import functools
 import inspect
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 from ._message import Message
@@ -11,6 +12,14 @@ Middleware = Callable[[Message, Handler], object]
 
 def is_async(function: object) -> bool:
     return inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(type(function).__call__)
+
+
+async def complete(awaitable: Awaitable[Any]) -> Any:
+    """Also runs a coroutine that is returned without `await`. Its message would otherwise succeed without being processed."""
+    result = await awaitable
+    while inspect.iscoroutine(result) and inspect.getcoroutinestate(result) == inspect.CORO_CREATED:
+        result = await result
+    return result
 
 
 def combine(middleware: Middleware, handler: Handler) -> Handler:
@@ -27,8 +36,12 @@ def combine(middleware: Middleware, handler: Handler) -> Handler:
             raise TypeError("the handler returned a coroutine; with a middleware, define both with async def")
         return result
 
-    async def handle_async(message: Message) -> None:
-        await middleware(message, handler)  # type: ignore[misc]
+    @functools.wraps(handler)
+    async def await_handler(*args: Any, **kwargs: Any) -> Any:
+        return await complete(handler(*args, **kwargs))
+
+    async def handle_async(message: Message) -> Any:
+        return await middleware(message, await_handler)  # type: ignore[misc]
 
     if is_async(handler):
         return handle_async

@@ -19,7 +19,7 @@ from typing import Any
 from . import _django, _stacks
 from ._errors import NixieError, PermanentError, Postpone, describe
 from ._message import Message
-from ._middleware import is_async
+from ._middleware import complete, is_async
 from ._session import RELEASE, SUCCEED, Outcome, Session
 
 log = logging.getLogger("nixie")
@@ -208,7 +208,7 @@ class Runner:
         outcome = RELEASE
         try:
             await _django.before_coroutine(message)
-            await (self._handler(message) if awaitable is None else awaitable)
+            await complete(self._handler(message) if awaitable is None else awaitable)
             outcome = SUCCEED
         except BaseException as error:
             if not message._lease.has_ended:

@@ -10,13 +10,14 @@ import subprocess
 import sysconfig
 import tempfile
 import time
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 from unittest import mock
 
 from ._client import Client
 from ._errors import ApiError, NixieError, PermanentError, Postpone, describe
 from ._message import Message
+from ._middleware import complete
 from ._transport import Transport, encode, queue_path
 from ._worker import ExceptionTypes, check_handler
 
@@ -31,10 +32,6 @@ class Drained:
 
     succeeded: list[Message] = dataclasses.field(default_factory=list)
     dead: list[tuple[Message, Exception]] = dataclasses.field(default_factory=list)
-
-
-async def _wait_for(awaitable: Awaitable[object]) -> None:
-    await awaitable
 
 
 class Server:
@@ -89,7 +86,7 @@ class Server:
 
         try:
             if inspect.isawaitable(result := handler(message)):
-                asyncio.run(_wait_for(result))
+                asyncio.run(complete(result))
         except Postpone as postponement:
             settle("release", delay_seconds=postponement.delay_seconds)
         except Exception as error:
