@@ -219,7 +219,15 @@ void incidents_open_failing(struct watch *w, size_t i, struct incident_context a
 /* -- an unhealthy queue ---------------------------------------------------------------------- */
 
 /* In place of the key and the error of a cause. */
-enum { PART_STALL = 1, PART_UNEXPLAINED, PART_REFUSAL, PART_EXCESS, PART_OUTAGE, PART_SCHEDULE };
+enum {
+    PART_STALL = 1,
+    PART_UNEXPLAINED,
+    PART_REFUSAL,
+    PART_EXCESS,
+    PART_OUTAGE,
+    PART_SCHEDULE,
+    PART_LATENESS, /* a stall that follows from failures which have paged */
+};
 
 struct news_search {
     struct failing_search search;
@@ -289,11 +297,21 @@ static void join_consequences(struct watch *w, size_t i, const struct health *h,
     const bool has_old_excess =
         has_excess(h) && now - h->objectives.excess.failing_since >= HEALTH_SILENCE_MS;
     if (h->stall_rule == HEALTH_RULE_LATE && (h->late_reason == LATE_RETRYING || has_outage(h)))
-        join_newest(w, i, PART_STALL, PART_STALL);
+        join_newest(w, i, PART_LATENESS, PART_LATENESS);
     if (has_excess(h))
         join_newest(w, i, PART_EXCESS, PART_EXCESS);
     if (has_excess(h) && !has_old_excess)
         join_newest(w, i, PART_OUTAGE, PART_OUTAGE);
+}
+
+/* Absent workers need a person even if failures had made the messages late before. */
+static bool is_stall_news(const struct watch *w, size_t i, const struct health *h) {
+    if (h->is_unattended && (h->state == HEALTH_STALLED || has_excess(h)))
+        return true;
+    if (has_part(w, i, PART_LATENESS, PART_LATENESS))
+        return false;
+    return h->state == HEALTH_STALLED ||
+           (h->rule == HEALTH_RULE_DEAD_SHARE && h->stall_rule != HEALTH_RULE_NONE);
 }
 
 /* In place of the error of its part. */
@@ -334,8 +352,7 @@ void incidents_open_unhealthy(struct watch *w, size_t i, const struct health *he
     uint64_t ignored;
     if (health->rule == HEALTH_RULE_REFUSED)
         add_if_new(&s, PART_REFUSAL, PART_REFUSAL, true);
-    if (health->state == HEALTH_STALLED ||
-        (health->rule == HEALTH_RULE_DEAD_SHARE && health->stall_rule != HEALTH_RULE_NONE))
+    if (is_stall_news(w, i, health))
         add_if_new(&s, PART_STALL, PART_STALL, true);
     if (health->failure_rule != HEALTH_RULE_NONE)
         engine_groups_visit(
@@ -471,7 +488,7 @@ static bool stays_unhealthy(const struct watch *w, const struct incident *part, 
     const struct health h = engine_health(e, now, watch_name(w));
     if (h.rule == HEALTH_RULE_SCHEDULE && h.failure_rule == HEALTH_RULE_NONE)
         return is_about_broken_schedule(w, part, e, now);
-    if (has_excess(&h) && part->cause == PART_STALL)
+    if (has_excess(&h) && (part->cause == PART_STALL || part->cause == PART_LATENESS))
         return h.stall_rule != HEALTH_RULE_NONE;
     if (has_excess(&h) && part->cause == PART_REFUSAL)
         return h.rule == HEALTH_RULE_REFUSED;

@@ -234,6 +234,13 @@ static struct health judge_stall(const struct health_facts *f) {
     return stored;
 }
 
+/* True if the stalled queue's workers have been absent for so long that earlier failures no longer explain it. */
+static bool is_unattended(const struct health_facts *f, const struct health *stall) {
+    if (stall->rule == HEALTH_RULE_LATE)
+        return f->absent_since != 0 && f->now - f->absent_since >= HEALTH_STALL_MS;
+    return stall->rule == HEALTH_RULE_ABSENT;
+}
+
 /* The worst state wins. A pause, and then the absence of workers, hide the inferred rules, but no objective. */
 static struct health choose(const struct health_facts *f, const struct health *failures,
                             const struct health *stall) {
@@ -246,7 +253,7 @@ static struct health choose(const struct health_facts *f, const struct health *f
     if (f->paused_at != 0 && stall->rule != HEALTH_RULE_LATE)
         return verdict(HEALTH_PAUSED, HEALTH_RULE_PAUSE, f->paused_at, f->ready);
     /* Without workers, the failures are at least as old as the stall. */
-    if (f->paused_at != 0 || stall->rule == HEALTH_RULE_ABSENT)
+    if (f->paused_at != 0 || is_unattended(f, stall))
         return *stall;
     return stall->state > failures->state ? *stall : *failures;
 }
@@ -279,6 +286,7 @@ struct health health_judge(const struct health_facts *f) {
     }
     h.stall_rule =
         f->paused_at == 0 || stall.rule == HEALTH_RULE_LATE ? stall.rule : HEALTH_RULE_NONE;
+    h.is_unattended = h.stall_rule != HEALTH_RULE_NONE && is_unattended(f, &stall);
     h.waiting = f->ready;
     h.objectives = f->objectives;
     h.late_reason = late_reason_of(f);

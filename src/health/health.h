@@ -110,6 +110,7 @@ struct health {
     enum health_rule failure_rule;
     int64_t failing_since;
     enum health_rule stall_rule; /* the same for stalls, even if failures take precedence */
+    bool is_unattended;          /* it is stalled, and has had no worker for HEALTH_STALL_MS */
     uint64_t waiting;            /* ready messages */
     struct objective_facts objectives;
     struct broken_schedules schedules;

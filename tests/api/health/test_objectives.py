@@ -209,6 +209,22 @@ def test_an_outage_pages_before_any_death_and_its_lateness_does_not_page_again(s
     assert site.pages() == ["trigger"]
 
 
+@pytest.mark.parametrize("objectives, state", [({}, "stalled"), ({"finish_seconds": 120}, "stalled"), (NO_DEATHS, "failing"),
+                                               ({"finish_seconds": 120, **NO_DEATHS}, "failing")])
+def test_workers_that_stop_during_an_outage_page_once_more(start, objectives, state):
+    site = OnCall(start, objectives=objectives, max_retries=100, backoff=backoff(30), protect=True)
+    site.process([DIE])
+    for _ in range(6):
+        site.send(10)
+        messages = site.claim(100)
+        site.settle(messages, [FAIL] * len(messages))
+        site.wait(30)
+    site.send()
+    site.wait(10 * MINUTE)
+    assert site.pages() == ["trigger"]
+    assert site.wait(6 * MINUTE) == site.wait(10 * MINUTE) == state and site.pages().count("trigger") == 2
+
+
 def redrive(site, letter, outcome=SUCCEED):
     Jobs(site.client).redrive(queue="jobs", filter=f"id:{letter}")
     site.wait(1)
