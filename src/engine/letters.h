@@ -137,7 +137,8 @@ struct letter_query {
     struct span permitted;       /* queue patterns (model/access.h); empty = all */
     const struct filter *filter; /* of FILTER_LETTERS; NULL = all */
     struct span queue;           /* empty = of all queues */
-    bool oldest_first;           /* else newest death first */
+    uint64_t cause;    /* the only one that the filter can match, which saves a scan; or 0 */
+    bool oldest_first; /* else newest death first */
     bool has_after;
     struct letter_place after; /* only what comes after this place in that order */
     uint64_t fence;            /* only dead_seq up to it; 0 = all */

@@ -15,6 +15,7 @@ enum {
     INTERVAL_MAX_MS = 600000, /* between two diagnoses of a cause; it doubles from LOOK_MS */
     PAUSE_FACTOR = 20,        /* times the duration of a diagnosis, before the next one */
     PAUSE_MAX_MS = 10000,
+    DUE_MAX = LOOK_MS / PAUSE_FACTOR, /* the diagnoses that fit between two scans of the causes */
     SAVE_BYTES_PER_MS = 100,
 };
 
@@ -36,7 +37,11 @@ struct diagnoses {
     struct loop_timer timer;
     bool is_stopped;
 
-    struct candidate *running, *chosen; /* or NULL */
+    struct candidate *due[DUE_MAX]; /* by `due_at`, as of the last scan */
+    size_t due_count, next_due;
+    int64_t scanned_at;
+
+    struct candidate *running; /* or NULL */
     struct diagnosis diagnosis;
     struct loop_aside step;
     int64_t began_at;
@@ -124,16 +129,30 @@ static bool has_grown(const struct candidate *c, const struct comparable_cause *
            has_doubled(c->last.successes, now->successes, DIFFERENCES_SUCCESSES_MAX);
 }
 
+static bool is_due(const struct diagnoses *d, const struct candidate *c,
+                   const struct comparable_cause *now) {
+    const bool has_changed = now->arrivals != c->last.arrivals ||
+                             (!c->has_all_successes && now->successes != c->last.successes);
+    return has_grown(c, now) || (has_changed && c->due_at <= loop_now(d->service->loop));
+}
+
+static void add_due(struct diagnoses *d, struct candidate *c) {
+    if (d->due_count < DUE_MAX)
+        d->due_count++;
+    else if (c->due_at >= d->due[DUE_MAX - 1]->due_at)
+        return;
+    size_t i = d->due_count - 1;
+    for (; i > 0 && c->due_at < d->due[i - 1]->due_at; i--)
+        d->due[i] = d->due[i - 1];
+    d->due[i] = c;
+}
+
 static void consider(void *ctx, const struct comparable_cause *now) {
     struct diagnoses *d = ctx;
     struct candidate *c = need_candidate(d, now->key);
     c->is_present = true;
-    const bool has_changed = now->arrivals != c->last.arrivals ||
-                             (!c->has_all_successes && now->successes != c->last.successes);
-    const bool is_due =
-        has_grown(c, now) || (has_changed && c->due_at <= loop_now(d->service->loop));
-    if (is_due && (d->chosen == NULL || c->due_at < d->chosen->due_at))
-        d->chosen = c;
+    if (is_due(d, c, now))
+        add_due(d, c);
 }
 
 static void forget_absent(struct diagnoses *d) {
@@ -146,6 +165,24 @@ static void forget_absent(struct diagnoses *d) {
             hash_table_remove(&d->by_key, &c->by_key);
             free(c);
         }
+    }
+}
+
+/* One scan of all causes serves many diagnoses. */
+static void begin_next(struct diagnoses *d) {
+    struct service *s = d->service;
+    if (d->next_due == d->due_count || loop_now(s->loop) - d->scanned_at >= LOOK_MS) {
+        d->due_count = d->next_due = 0;
+        d->scanned_at = loop_now(s->loop);
+        engine_comparable_causes(s->engine, service_now(s), consider, d);
+        forget_absent(d);
+    }
+    while (d->running == NULL && d->next_due < d->due_count) {
+        struct candidate *c = d->due[d->next_due++];
+        struct comparable_cause now;
+        if (engine_comparable_cause(s->engine, service_now(s), c->last.key, &now) &&
+            is_due(d, c, &now))
+            begin(d, c);
     }
 }
 
@@ -173,11 +210,7 @@ static void on_timer(struct loop_timer *t) {
         d->is_saving = true;
         loop_aside(s->loop, &d->save);
     }
-    d->chosen = NULL;
-    engine_comparable_causes(s->engine, service_now(s), consider, d);
-    forget_absent(d);
-    if (d->chosen != NULL)
-        begin(d, d->chosen);
+    begin_next(d);
 }
 
 /* -- the interface ----------------------------------------------------------------------------- */

@@ -118,6 +118,7 @@ static size_t find_letters(struct engine *e, int64_t now, uint64_t cause, bool i
     struct filter *filter =
         filter_parse(span_str(text + !is_negated), FILTER_LETTERS, now, &(struct filter_error){0});
     query.filter = filter;
+    query.cause = is_negated ? 0 : cause;
     struct letter_page page;
     engine_letters(e, now, &query, ret_ids, &page);
     filter_free(filter);

@@ -144,11 +144,18 @@ static bool add_named(struct engine *e, const struct walk *w, struct letter_plac
     return n != FILTER_ANY_IDS;
 }
 
+static const struct group *next_group(const struct engine_state *st, const struct walk *w,
+                                      const struct group *previous) {
+    if (w->query.cause != 0)
+        return cause_next_in(st, w->query.cause, w->only, previous);
+    return group_next_in(st, w->only, previous);
+}
+
 static size_t begin_walk(struct engine *e, const struct walk *w, struct letter_place start) {
     const struct engine_state *st = &e->st;
     buf_clear(&e->heads);
     if (!add_named(e, w, start)) {
-        for (const struct group *g = NULL; (g = group_next_in(st, w->only, g));)
+        for (const struct group *g = NULL; (g = next_group(st, w, g));)
             if (g->count && (!w->is_stored_only || queue_at(st, g->queue) == w->only))
                 add_head(e, w, g, start);
     }
