@@ -8,9 +8,17 @@ from growth.row import Round, Row, names, receiver_url
 from growth.server import Server
 from growth.workload import DAY, serial
 
+EVICTING_BYTES = 18 << 20  # 75% of the capacity of a memory-max of 32M
+
 
 def queues(s: Server) -> None:
     s.amqp.send(*map(declare, names(s)), *map(publish, names(s)))
+
+
+def scarce_memory(s: Server) -> None:
+    queues(s)
+    while s.ask("GET", "/server")["memory_bytes"] < EVICTING_BYTES:
+        s.enqueue(1000, "backlog")
 
 
 def expiring_queues(s: Server) -> Round:
@@ -67,6 +75,7 @@ def tokens(s: Server) -> None:
 
 ROWS = {
     "queues": Row(1000, "queues with a message each", queues),
+    "scarce-memory": Row(400, "queues while succeeded messages are evicted", scarce_memory, ("--memory-max", "32M")),
     "expiring-queues": Row(1000, "queues with x-expires", expiring_queues),
     "exclusive-queues": Row(200, "exclusive queues and consumers of one channel", exclusive_queues),
     "webhooks": Row(200, "queues with a webhook", webhooks),

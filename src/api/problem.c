@@ -79,7 +79,7 @@ static struct problem describe(enum err e) {
     case ERR_DISK_FULL:
         return no_room("disk full", "there is not enough disk space; nothing has changed");
     case ERR_MEMORY_FULL:
-        return no_room("memory full", "memory-max is reached; retry when the backlog is smaller");
+        return no_room("memory full", "memory-max is reached; retry later, and see nixie doctor");
     case ERR_OLD_NODE:
         return problem(409, "upgrade incomplete", err_text(e));
     case OK:

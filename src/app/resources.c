@@ -65,7 +65,7 @@ static void watch_memory(struct resource_watch *w, const struct engine *e) {
     if (!w->is_memory_full && engine_memory_is_full(e)) {
         w->is_memory_full = true;
         log_warn(
-            "memory-max is reached: new messages are refused until consumers reduce the backlog");
+            "memory-max is reached: new messages are refused until usage falls; see nixie doctor");
     } else if (w->is_memory_full && has_recovered) {
         w->is_memory_full = false;
         log_info("memory use is below memory-max again: new messages are accepted");

@@ -41,6 +41,8 @@ static const char *memory_fix(const struct doctor_memory *m) {
     if (m->key_bytes > m->used_bytes / 2)
         return "idempotency keys hold most of it until their window ends: raise memory-max and "
                "reload, or wait; a shorter window applies to new keys only";
+    if (m->overhead_bytes > m->used_bytes / 2)
+        return "queues, bindings and causes hold most of it, also when they are empty: raise memory-max and reload, or delete unused queues";
     return "consume or purge the backlog, or raise memory-max and reload";
 }
 

@@ -6,6 +6,7 @@
 struct doctor_memory {
     uint64_t used_bytes, capacity_bytes; /* capacity 0: no limit */
     uint64_t key_bytes;                  /* the part of used_bytes that idempotency keys hold */
+    uint64_t overhead_bytes;             /* the part that queues, bindings and causes hold */
     unsigned uploads_waiting;
 };
 /* True if doctor_check_memory warns, and so needs `key_bytes`. */

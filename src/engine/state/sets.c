@@ -81,7 +81,10 @@ void set_add(struct engine_state *st, struct queue *q, enum set set, uint32_t i)
     const struct set_key k = {set, key(st, slot_at(st, i), set)};
     if (set == SET_READY && k.key <= q->isolated_until[lane_of_key(k.key)])
         q->isolated_until[lane_of_key(k.key)] = k.key - 1;
+    const bool was_empty = q->sets[set] == 0;
     treap_add_near_end(&slots, st, &q->sets[set], &q->last[set], i, &k);
+    if (was_empty)
+        evictable_update(st, q, set);
 }
 
 void set_remove(struct engine_state *st, struct queue *q, enum set set, uint32_t i) {
@@ -91,6 +94,8 @@ void set_remove(struct engine_state *st, struct queue *q, enum set set, uint32_t
     }
     if (q->last[set] == i)
         q->last[set] = 0;
+    if (q->sets[set] == 0)
+        evictable_update(st, q, set);
 }
 
 uint32_t set_first(const struct engine_state *st, const struct queue *q, enum set set) {

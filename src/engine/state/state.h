@@ -31,6 +31,7 @@
 #include "engine/state/destinations.h"
 #include "engine/state/due_times.h"
 #include "engine/state/engine_record.h"
+#include "engine/state/evictable.h"
 #include "engine/state/fan_outs.h"
 #include "engine/state/footprint.h"
 #include "engine/state/group_index.h"
@@ -379,6 +380,7 @@ struct queue {
 
     /* sets.c */
     uint32_t sets[SET_COUNT];
+    struct evictable_links evictable[EVICTABLE_KINDS];
     uint32_t last[SET_COUNT];            /* of each set, 0 = not known */
     uint64_t isolated_until[LANE_COUNT]; /* see lane_first_not_isolated; not durable */
 
@@ -585,6 +587,7 @@ struct engine_state {
     struct queue_numbers changed_health; /* see queue_note_health */
     struct footprint footprint;
     struct queue_memory queue_memory;
+    uint32_t next_evictable[EVICTABLE_KINDS]; /* indexes of queues; 0 = none */
     uint64_t live_bytes;
     uint64_t succeeded_bytes; /* of them: of succeeded messages and their stories */
     /* records of messages unknown since the last RECORD_CLEANED: must be 0 when the log was read */

@@ -39,8 +39,6 @@ struct engine {
     /* memory.c */
     struct memory_limit {
         uint64_t capacity_bytes, evicted, alert_bytes;
-        uint64_t sweep_position;          /* log_end when the current round of eviction began */
-        uint32_t sweep_queue, sweep_left; /* the queue visited last; queues left in the round */
     } memory;
     /* relocate.c */
     uint64_t cleaned_bytes;

@@ -39,20 +39,26 @@ static uint64_t evidence_bytes(const struct engine *e) {
     return capacity > 0 ? MIN(bytes, MAX(capacity / 4, EVIDENCE_CAP_MIN)) : bytes;
 }
 
+static uint64_t overhead_bytes(const struct engine *e) {
+    const struct engine_state *st = &e->st;
+    const uint64_t routes = (uint64_t)st->topology.live_exchanges + st->topology.live_bindings;
+    return routes * ROUTE_BYTES + st->schedule_count * sizeof(struct schedule) +
+           st->topology.index.bytes + st->queue_memory.bytes + e->memory.alert_bytes +
+           evidence_bytes(e);
+}
+
 static uint64_t used_bytes(const struct engine *e) {
     const struct engine_state *st = &e->st;
     uint64_t keys = (uint64_t)st->by_key.count + st->lines_by_key.count + st->crowds_by_key.count;
-    uint64_t routes = (uint64_t)st->topology.live_exchanges + st->topology.live_bindings;
     return st->messages * MESSAGE_BYTES + (keys + st->key_states) * KEY_BYTES +
            (uint64_t)st->payloads.referenced * SHARED_PAYLOAD_BYTES +
            (uint64_t)st->key_holds.count * KEY_HOLD_BYTES +
-           (uint64_t)st->topology.keys.by_hash.count * TOPIC_KEY_BYTES + routes * ROUTE_BYTES +
-           st->schedule_count * sizeof(struct schedule) + st->topology.index.bytes +
-           st->queue_memory.bytes + e->memory.alert_bytes + evidence_bytes(e);
+           (uint64_t)st->topology.keys.by_hash.count * TOPIC_KEY_BYTES + overhead_bytes(e);
 }
 
 struct engine_memory engine_memory(const struct engine *e) {
     return (struct engine_memory){.used_bytes = used_bytes(e),
+                                  .overhead_bytes = overhead_bytes(e),
                                   .capacity_bytes = e->memory.capacity_bytes,
                                   .evicted = e->memory.evicted};
 }
@@ -72,7 +78,6 @@ bool engine_memory_is_full(const struct engine *e) {
 
 void engine_limit_memory(struct engine *e, uint64_t capacity_bytes) {
     e->memory.capacity_bytes = capacity_bytes;
-    e->memory.sweep_position = 0;
 }
 
 void engine_memory_set_alert_bytes(struct engine *e, uint64_t bytes) {
@@ -98,38 +103,35 @@ static uint32_t evict_batch(struct engine *e, const struct queue *q, enum set se
     return n;
 }
 
-static uint32_t evict_from(struct engine *e, const struct queue *q) {
-    uint32_t n = evict_batch(e, q, SET_SUCCEEDED);
-    if (n == 0 && is_above(e, DISCARDED_PERCENT))
-        n = evict_batch(e, q, SET_DISCARDED);
-    if (n == 0 && is_above(e, KEPT_COPY_PERCENT)) {
-        n = evict_batch(e, q, SET_SENT);
-        e->space_losses.kept_copies_evicted += n;
+/* Removes one batch of the first kind that is due, from the next queue in turn. Returns the number of messages. */
+static uint32_t evict_next(struct engine *e) {
+    static const unsigned percents[EVICTABLE_KINDS] = {SUCCEEDED_PERCENT, DISCARDED_PERCENT,
+                                                       KEPT_COPY_PERCENT};
+    for (enum evictable kind = 0; kind < EVICTABLE_KINDS && is_above(e, percents[kind]); kind++) {
+        const struct queue *q = evictable_next(&e->st, kind);
+        if (q == NULL)
+            continue;
+        const uint32_t count = evict_batch(e, q, evictable_set(kind));
+        if (kind == EVICTABLE_KEPT_COPY)
+            e->space_losses.kept_copies_evicted += count;
+        return count;
     }
-    return n;
+    return 0;
 }
 
-/* Visits the queues in turn, and rests after a whole round during which the log has not changed. */
 bool engine_evict(struct engine *e) {
-    struct memory_limit *m = &e->memory;
     if (!is_above(e, SUCCEEDED_PERCENT))
         return false;
     struct time_budget budget = engine_budget(e);
     budget.guaranteed = 4 * COST_STEP; /* to keep up with the consumers */
     while (budget_take(&budget, COST_CHANGE)) {
-        if (!is_above(e, SUCCEEDED_PERCENT))
-            return false;
-        if (m->sweep_position != log_end(e->log)) {
-            m->sweep_position = log_end(e->log);
-            m->sweep_left = e->st.queue_count;
-        }
-        if (m->sweep_left == 0 || is_disk_behind(e) ||
+        if (is_disk_behind(e) ||
             !log_has_room(e->log, LOG_USE_SETTLE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
             return false;
-        m->sweep_left--;
-        m->sweep_queue = m->sweep_queue % e->st.queue_count + 1;
-        const struct queue *q = queue_at(&e->st, m->sweep_queue);
-        budget_charge(&budget, q != NULL ? evict_from(e, q) * COST_CHANGE : 0);
+        const uint32_t count = evict_next(e);
+        if (count == 0)
+            return false;
+        budget_charge(&budget, count * COST_CHANGE);
     }
     return true;
 }

@@ -5,6 +5,7 @@ import re
 import pytest
 
 from lib.client import Client
+from lib.observe import eventually
 
 QUEUES = 500
 ALERT = {"kind": "unhealthy", "url": "http://127.0.0.1:1/"}
@@ -74,6 +75,8 @@ def test_a_server_above_its_limit_starts_and_recovers(start):
     jobs = client.queue("jobs")
     assert jobs.claim()["payload"] == "stored"
     jobs.enqueue(expect=507)
+    [advice] = [finding["fix"] for finding in client.get("/doctor").json["findings"] if finding["code"] == "D40"]
+    assert "delete unused queues" in advice and "backlog" not in advice
     for i in range(QUEUES):
         client.queue(f"tenant-{i}").delete()
     jobs.enqueue()
@@ -85,3 +88,21 @@ def test_causes_alone_cannot_fill_the_memory(start):
         letter(queue, 1000)
     assert queue.info()["groups"] == 3000
     queue.enqueue()
+
+
+def test_eviction_takes_the_successes_of_all_queues_before_any_discard(start):
+    server = start(*FLAGS, test_clock=False)
+    client = Client(server)
+    undoable = client.queue("undoable")
+    letter(undoable)
+    [dead] = undoable.letters()
+    undoable.discard(dead["id"])
+    for i in range(14):
+        queue = client.queue(f"tenant-{i}")
+        queue.batch([{"payload": "x"}] * 1000)
+        queue.settle([{"id": m["id"], "action": "succeed"} for m in queue.claim_many(1000)])
+    client.queue("tenant-3").delete()
+    server.flags += ["--memory-max", "4M"]
+    client = Client(server.restart())
+    eventually(lambda: charged(client) <= 0.7 * (3 << 20))
+    client.queue("undoable").undiscard(dead["id"])
