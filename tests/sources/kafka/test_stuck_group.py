@@ -246,4 +246,5 @@ def test_only_a_skip_with_an_error_class_counts_for_the_health(stuck, failure, s
     client = stuck.queue.client
     request = {"group": stuck.group, "topic": stuck.topic, "partition": 1, "offsets": [2], **failure}
     assert client.post("/sources/orders/skip", request).status == 200
-    assert client.get("/queues/orders?objectives=true").json["objectives"]["dead_share_last_hour"] == share
+    [orders] = [queue for queue in client.get("/queues?objectives=true").json["queues"] if queue["queue"] == "orders"]
+    assert orders["objectives"]["dead_share_last_hour"] == share
