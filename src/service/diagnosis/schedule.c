@@ -15,7 +15,8 @@ enum {
     INTERVAL_MAX_MS = 600000, /* between two diagnoses of a cause; it doubles from LOOK_MS */
     PAUSE_FACTOR = 20,        /* times the duration of a diagnosis, before the next one */
     PAUSE_MAX_MS = 10000,
-    DUE_MAX = LOOK_MS / PAUSE_FACTOR, /* the diagnoses that fit between two scans of the causes */
+    SCANNED_PER_MS = 2, /* causes, on average; it bounds the cost of the scans */
+    DUE_MAX = 256,      /* diagnoses between two scans */
     SAVE_BYTES_PER_MS = 100,
 };
 
@@ -168,10 +169,17 @@ static void forget_absent(struct diagnoses *d) {
     }
 }
 
+static bool is_scan_due(const struct diagnoses *d) {
+    const int64_t age_ms = loop_now(d->service->loop) - d->scanned_at;
+    if (age_ms < (int64_t)d->by_key.count / SCANNED_PER_MS)
+        return false;
+    return d->next_due == d->due_count || age_ms >= LOOK_MS;
+}
+
 /* One scan of all causes serves many diagnoses. */
 static void begin_next(struct diagnoses *d) {
     struct service *s = d->service;
-    if (d->next_due == d->due_count || loop_now(s->loop) - d->scanned_at >= LOOK_MS) {
+    if (is_scan_due(d)) {
         d->due_count = d->next_due = 0;
         d->scanned_at = loop_now(s->loop);
         engine_comparable_causes(s->engine, service_now(s), consider, d);
