@@ -1,5 +1,4 @@
 """Combines a worker's middleware and handler into one handler."""
-import functools
 import inspect
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -36,12 +35,8 @@ def combine(middleware: Middleware, handler: Handler) -> Handler:
             raise TypeError("the handler returned a coroutine; with a middleware, define both with async def")
         return result
 
-    @functools.wraps(handler)
-    async def await_handler(*args: Any, **kwargs: Any) -> Any:
-        return await complete(handler(*args, **kwargs))
-
     async def handle_async(message: Message) -> Any:
-        return await middleware(message, await_handler)  # type: ignore[misc]
+        return await middleware(message, handler)  # type: ignore[misc]
 
     if is_async(handler):
         return handle_async

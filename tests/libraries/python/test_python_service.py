@@ -54,17 +54,29 @@ async def middleware_without_await(message, handler):
     return handler(message)
 
 
-async def middleware_without_result(message, handler):
-    await handler(message)
+async def middleware_with_result(message, handler):
+    return await handler(message)
 
 
 @pytest.mark.parametrize("handler, middleware", [(dispatch_without_await, None), (fail_async, middleware_without_await),
-                                                 (dispatch_without_await, middleware_without_result)])
+                                                 (dispatch_without_await, middleware_with_result)])
 def test_a_coroutine_that_is_returned_without_await_decides_the_outcome(run, queue, handler, middleware):
     message = queue.enqueue(max_retries=1)
     run(handler, middleware=middleware)
     eventually(lambda: queue.read(message)["status"] in ("dead", "succeeded"))
     assert queue.read(message)["last_error"] == "'zip'"
+
+
+def test_an_async_middleware_gets_the_handler_itself(run, queue):
+    received = []
+
+    async def middleware(message, handler):
+        received.append(handler)
+
+    queue.enqueue()
+    run(fail_async, middleware=middleware)
+    eventually(lambda: received)
+    assert received == [fail_async]
 
 
 def test_a_middleware_cannot_drop_a_coroutine(nixie, run, queue):
