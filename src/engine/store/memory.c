@@ -88,6 +88,20 @@ static bool is_above(const struct engine *e, unsigned percent) {
     return e->memory.capacity_bytes > 0 && used_bytes(e) > e->memory.capacity_bytes / 100 * percent;
 }
 
+/* Compares the messages with the room that the overhead leaves. Without any room, no eviction could admit a new message. */
+static bool are_messages_above(const struct engine *e, unsigned percent) {
+    const uint64_t capacity = e->memory.capacity_bytes, overhead = overhead_bytes(e);
+    return capacity > overhead && used_bytes(e) - overhead > (capacity - overhead) / 100 * percent;
+}
+
+/* Successes follow the total usage, so that they never raise the alert about memory. */
+static bool is_due(const struct engine *e, enum evictable kind) {
+    if (kind == EVICTABLE_SUCCEEDED)
+        return is_above(e, SUCCEEDED_PERCENT);
+    return are_messages_above(e,
+                              kind == EVICTABLE_DISCARDED ? DISCARDED_PERCENT : KEPT_COPY_PERCENT);
+}
+
 /* Removes one batch of the set's oldest messages, and returns their number. */
 static uint32_t evict_batch(struct engine *e, const struct queue *q, enum set set) {
     const struct engine_state *st = &e->st;
@@ -105,9 +119,7 @@ static uint32_t evict_batch(struct engine *e, const struct queue *q, enum set se
 
 /* Removes one batch of the first kind that is due, from the next queue in turn. Returns the number of messages. */
 static uint32_t evict_next(struct engine *e) {
-    static const unsigned percents[EVICTABLE_KINDS] = {SUCCEEDED_PERCENT, DISCARDED_PERCENT,
-                                                       KEPT_COPY_PERCENT};
-    for (enum evictable kind = 0; kind < EVICTABLE_KINDS && is_above(e, percents[kind]); kind++) {
+    for (enum evictable kind = 0; kind < EVICTABLE_KINDS && is_due(e, kind); kind++) {
         const struct queue *q = evictable_next(&e->st, kind);
         if (q == NULL)
             continue;

@@ -106,3 +106,21 @@ def test_eviction_takes_the_successes_of_all_queues_before_any_discard(start):
     client = Client(server.restart())
     eventually(lambda: charged(client) <= 0.7 * (3 << 20))
     client.queue("undoable").undiscard(dead["id"])
+
+
+@pytest.mark.parametrize("share", [0.96, 1.1])
+def test_the_charge_for_queues_evicts_no_discard(start, share):
+    server = start(*FLAGS, test_clock=False)
+    client = Client(server)
+    undoable = client.queue("undoable")
+    letter(undoable)
+    [dead] = undoable.letters()
+    undoable.discard(dead["id"])
+    undoable.enqueue()
+    undoable.succeed(undoable.claim())
+    fill(client, range(3 * QUEUES), {}, unused)
+    capacity = charged(client) / share
+    server.flags += ["--memory-max", str(round(capacity / 0.75))]
+    undoable = Client(server.restart()).queue("undoable")
+    eventually(lambda: undoable.counts()["succeeded"] == 0)
+    undoable.undiscard(dead["id"])
