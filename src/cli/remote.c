@@ -365,6 +365,11 @@ struct span reply_text(const struct json *v, const char *name) {
     return json_is(member, JSON_STRING) ? json_string(member) : span_str("");
 }
 
+bool reply_is_incomplete(const struct json *v) {
+    const struct json *complete = json_get(v, "complete");
+    return json_is(complete, JSON_BOOL) && !json_bool(complete);
+}
+
 int64_t reply_number(const struct json *v, const char *name, int64_t otherwise) {
     const struct json *member = json_get(v, name);
     return json_is(member, JSON_INTEGER) ? json_integer(member) : otherwise;

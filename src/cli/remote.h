@@ -83,6 +83,9 @@ void body_put_flag(struct json_writer *w, const char *name, bool is_set);
 struct span reply_text(const struct json *v, const char *name);
 int64_t reply_number(const struct json *v, const char *name, int64_t otherwise);
 
+/* True if the reply has `"complete": false`, which makes its counts lower bounds. */
+bool reply_is_incomplete(const struct json *v);
+
 static inline bool remote_is_success(const struct remote *r) {
     return r->status >= 200 && r->status <= 299;
 }

@@ -29,15 +29,10 @@ int bulk_check(const struct bulk *b, const struct cli *cli) {
 
 /* -- the plan in words ----------------------------------------------------------------------- */
 
-static bool is_incomplete(const struct json *plan) {
-    const struct json *complete = json_get(plan, "complete");
-    return json_is(complete, JSON_BOOL) && !json_bool(complete);
-}
-
 /* "at least 12,418 letters of orders" */
 static void add_letters(const struct bulk *b, const struct json *plan, uint64_t n,
                         struct buf *out) {
-    buf_add_str(out, is_incomplete(plan) ? "at least " : "");
+    buf_add_str(out, reply_is_incomplete(plan) ? "at least " : "");
     text_add_grouped(n, out);
     buf_printf(out, " %s%s of ", b->is_waiting ? "message" : "letter", n == 1 ? "" : "s");
     text_escape(span_str(b->subject.queue), TEXT_ONE_LINE, out);
@@ -71,7 +66,7 @@ static void add_rate_row(const struct json *plan, struct buf *out) {
         buf_printf(out, "%g per second", json_number(rate));
     else
         buf_add_str(out, "unlimited");
-    if (seconds > 0 && seconds < 1e9 && !is_incomplete(plan)) {
+    if (seconds > 0 && seconds < 1e9 && !reply_is_incomplete(plan)) {
         const uint64_t min_seconds = job_number(plan, "estimated_min_seconds");
         buf_add_str(out, ", in about ");
         if (min_seconds > 0 && (double)min_seconds < seconds) {
@@ -158,7 +153,7 @@ static void add_skip_row(const struct json *plan, struct buf *out) {
     if (job_number(plan, "skipped") == 0)
         return;
     begin_row("skipped", out);
-    buf_add_str(out, is_incomplete(plan) ? "at least " : "");
+    buf_add_str(out, reply_is_incomplete(plan) ? "at least " : "");
     job_add_skips(plan, out);
     if (job_number(json_get(plan, "skipped_by"), "no_origin") > 0)
         buf_add_str(out, "; name a destination with --to QUEUE");
@@ -170,7 +165,7 @@ static void add_unjudged_row(const struct json *plan, struct buf *out) {
     if (n == 0)
         return;
     begin_row("left", out);
-    buf_add_str(out, is_incomplete(plan) ? "at least " : "");
+    buf_add_str(out, reply_is_incomplete(plan) ? "at least " : "");
     text_add_grouped(n, out);
     buf_add_str(out, " that the filter cannot evaluate, such as a payload that is not JSON\n");
 }
@@ -270,7 +265,7 @@ void bulk_fetch_plan(struct remote *r) {
 }
 
 int bulk_require_exact(const struct cli *cli, const struct json *plan) {
-    if (!is_incomplete(plan))
+    if (!reply_is_incomplete(plan))
         return -1;
     cli_error(cli, "the server did not count all matches, so there is no exact number to confirm; "
                    "upgrade the server or select fewer messages");
@@ -303,7 +298,7 @@ void bulk_begin_request(const struct bulk *b, struct remote *r, bool is_dry_run)
 
 /* -1 when there is something to do, else the exit code, said. */
 static int check_count(const struct bulk *b, const struct cli *cli, const struct json *plan) {
-    if (is_incomplete(plan) || plan_selects_letters(plan))
+    if (reply_is_incomplete(plan) || plan_selects_letters(plan))
         return -1;
     if (job_number(plan, "selected") == 0) {
         cli_error(cli, "%s: no %s %s", b->subject.queue,
@@ -341,7 +336,7 @@ static int print_plan(struct cli *cli, const struct json *plan) {
     if (cli->format == FORMAT_TABLE)
         cli->format = FORMAT_JSON;
     out_document(cli, plan);
-    bool is_nothing = job_number(plan, "selected") == 0 && !is_incomplete(plan);
+    bool is_nothing = job_number(plan, "selected") == 0 && !reply_is_incomplete(plan);
     return out_check(cli, is_nothing ? CLI_NOT_FOUND : CLI_DONE);
 }
 
@@ -352,7 +347,7 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
     int code = subject_check(&b->subject, r, b->subject.queue);
     if (code >= 0)
         return code;
-    const bool is_empty = job_number(r->reply, "selected") == 0 && !is_incomplete(r->reply);
+    const bool is_empty = job_number(r->reply, "selected") == 0 && !reply_is_incomplete(r->reply);
     const bool has_ambiguous = job_number(r->reply, "ambiguous_count") > 0 &&
                                subject_note_ambiguous(&b->subject, r, is_empty);
     if (b->is_dry_run)

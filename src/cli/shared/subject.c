@@ -220,8 +220,7 @@ bool subject_note_ambiguous(const struct subject *s, struct remote *r, bool is_e
     remote_run(r, "GET", 0);
     const struct json *all = remote_is_success(r) ? json_get(r->reply, "ambiguous_letters") : NULL;
     const size_t count = json_is(all, JSON_ARRAY) ? json_count(all) : 0;
-    const struct json *complete = json_get(r->reply, "complete");
-    const char *bound = json_is(complete, JSON_BOOL) && !json_bool(complete) ? "at least " : "";
+    const char *bound = reply_is_incomplete(r->reply) ? "at least " : "";
     for (size_t i = 0; i < count; i++) {
         const int64_t letters = reply_number(json_at(all, i), "count", 0);
         struct buf name = {.max = SIZE_MAX}, text = {.max = SIZE_MAX};

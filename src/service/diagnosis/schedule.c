@@ -105,10 +105,9 @@ static void on_read(struct loop_aside *a) {
     loop_aside(d->service->loop, &d->step);
 }
 
-static void begin(struct diagnoses *d, struct candidate *c) {
+static void begin(struct diagnoses *d, struct candidate *c, const struct comparable_cause *now) {
     struct service *s = d->service;
-    if (!engine_comparable_cause(s->engine, service_now(s), c->last.key, &c->last))
-        return;
+    c->last = *now;
     d->running = c;
     d->began_at = loop_now(s->loop);
     c->interval_ms = MIN(2 * c->interval_ms, MIN(INTERVAL_MAX_MS, c->last.keep_succeeded_ms / 4));
@@ -190,7 +189,7 @@ static void begin_next(struct diagnoses *d) {
         struct comparable_cause now;
         if (engine_comparable_cause(s->engine, service_now(s), c->last.key, &now) &&
             is_due(d, c, &now))
-            begin(d, c);
+            begin(d, c, &now);
     }
 }
 
@@ -276,6 +275,6 @@ bool diagnosis_prepare(struct service *s, uint64_t key) {
     if (c != d->running && !has_grown(c, &now))
         return true;
     if (d->running == NULL)
-        begin(d, c);
+        begin(d, c, &now);
     return false;
 }
