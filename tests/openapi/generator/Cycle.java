@@ -23,7 +23,7 @@ public final class Cycle {
         var settle = new SettleApi(CLIENT);
         var dead = new DeadLettersApi(CLIENT);
 
-        queues.putQueue(QUEUE, null, null, null, null, new Policy().maxRetries(1L));
+        queues.putQueue(QUEUE, null, null, null, null, null, new Policy().maxRetries(1L));
         System.out.println("enqueued " + enqueue("first").getId() + " " + enqueue("second").getId());
 
         Message first = claim();
