@@ -289,7 +289,10 @@ def without_amqp() -> Steps:
 
 
 def package() -> Steps:
-    return pytest("tests/package", parts=2)
+    """Divided so that the image and the Debian package are each built once."""
+    image_tests = test_files(package="chart_in_image container")
+    yield from pytest(*image_tests, name="image")
+    yield from pytest(*(f"--ignore={path}" for path in image_tests), "tests/package", name="others")
 
 
 def dist() -> Steps:
