@@ -57,7 +57,11 @@ static bool was_only_held(struct engine *e, const struct slot *s, const struct r
     const size_t moves = m->trail.n / TRAIL_ENTRY_BYTES;
     const bool has_left_dlq = last.event == EVENT_DEAD_LETTERED && m->source.queue && moves > 1 &&
                               trail_queue(m->trail, moves - 1) != m->source.queue;
-    return last.event == EVENT_WITHDRAWN || has_left_dlq || s->deliveries > last_attempt(e, s);
+    /* A chain of dead-letter queues can end in the letter's owner. */
+    const bool has_returned = m->source.queue == queue_at(&e->st, s->queue)->number;
+    const uint32_t failed_attempt =
+        has_returned ? slot_letter(&e->st, s)->deliveries_before : last_attempt(e, s);
+    return last.event == EVENT_WITHDRAWN || has_left_dlq || s->deliveries > failed_attempt;
 }
 
 /* The version that counts and filters use. If there is none, a consumer that did not fail the letter must not supply one. */
