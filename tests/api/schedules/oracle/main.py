@@ -10,6 +10,8 @@ from cronsim import CronSim
 # For a minute or hour with an asterisk, cronsim advances by whole hours. It then misses times, or never returns, in these zones, whose
 # transitions do not lead from one full hour to another.
 UNEVEN_ZONES = "Australia/Lord_Howe", "Pacific/Chatham"
+# It also advances to a matching day's midnight without checking that this time exists, and so runs "* 0 * * 0" at 01:00.
+SKIPPED_MIDNIGHT_ZONES = ("America/Havana",)
 MARGIN = 2 * 3600
 
 name, expressions, begin, end = json.load(sys.stdin)
@@ -21,7 +23,7 @@ def local_time(instant):
 
 
 def instants_of(expression):
-    if name in UNEVEN_ZONES and any(field.startswith("*") for field in expression.split()[:2]):
+    if name in UNEVEN_ZONES + SKIPPED_MIDNIGHT_ZONES and any(field.startswith("*") for field in expression.split()[:2]):
         for local in CronSim(expression, local_time(begin)):
             candidates = {int(local.replace(tzinfo=zone, fold=fold).timestamp()) for fold in (0, 1)}
             yield from (instant for instant in candidates if local_time(instant) == local)
