@@ -1,6 +1,6 @@
 """Combines a worker's middleware and handler into one handler."""
 import inspect
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from typing import Any
 
 from ._message import Message
@@ -11,14 +11,6 @@ Middleware = Callable[[Message, Handler], object]
 
 def is_async(function: object) -> bool:
     return inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(type(function).__call__)
-
-
-async def complete(awaitable: Awaitable[Any]) -> Any:
-    """Also runs a coroutine that is returned without `await`. Its message would otherwise succeed without being processed."""
-    result = await awaitable
-    while inspect.iscoroutine(result) and inspect.getcoroutinestate(result) == inspect.CORO_CREATED:
-        result = await result
-    return result
 
 
 def combine(middleware: Middleware, handler: Handler) -> Handler:

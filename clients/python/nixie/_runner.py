@@ -12,14 +12,14 @@ import functools
 import inspect
 import logging
 import threading
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from queue import SimpleQueue
 from typing import Any
 
 from . import _django, _stacks
 from ._errors import NixieError, PermanentError, Postpone, describe
 from ._message import Message
-from ._middleware import complete, is_async
+from ._middleware import is_async
 from ._session import RELEASE, SUCCEED, Outcome, Session
 
 log = logging.getLogger("nixie")
@@ -37,6 +37,14 @@ def cancel(task: asyncio.Task[Any]) -> None:
 
     task.cancel()
     task.get_loop().call_later(CLEANUP_SECONDS, close)
+
+
+async def complete(awaitable: Awaitable[Any]) -> Any:
+    """Also runs a coroutine that is returned without `await`. Its message would otherwise succeed without being processed."""
+    result = await awaitable
+    while inspect.iscoroutine(result) and inspect.getcoroutinestate(result) == inspect.CORO_CREATED:
+        result = await result
+    return result
 
 
 def discard(result: object) -> None:

@@ -17,7 +17,7 @@ from unittest import mock
 from ._client import Client
 from ._errors import ApiError, NixieError, PermanentError, Postpone, describe
 from ._message import Message
-from ._middleware import complete
+from ._runner import complete
 from ._transport import Transport, encode, queue_path
 from ._worker import ExceptionTypes, check_handler
 
