@@ -6,11 +6,13 @@
 #include "http/stream.h"
 #include "net/loop.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+/* LONG exceeds the socket buffers of a client that has not read yet. */
 enum { PIECE = 64 * 1024, LONG = 32 * 1024 * 1024, HEARD = 400 };
 
 /* One connection, and the stream it asks for. */
@@ -132,6 +134,7 @@ struct talk {
 static bool hear(struct talk *talk, int fd) {
     static char in[PIECE];
     ssize_t n = recv(fd, in, sizeof in, 0);
+    CHECK(n >= 0 || errno != EAGAIN); /* the transfer has stalled */
     if (n <= 0)
         return false;
     for (size_t i = 0; i < (size_t)n; i++, talk->bytes++) {
@@ -144,7 +147,7 @@ static bool hear(struct talk *talk, int fd) {
 
 static void *run_client(void *ctx) {
     struct talk *talk = ctx;
-    int fd = dial_port(talk->toy->port, talk->how == READS ? 0 : 4096);
+    int fd = dial_port(talk->toy->port, 0);
     size_t n = strlen(talk->says);
     CHECK_EQ(send(fd, talk->says, n, MSG_NOSIGNAL), (ssize_t)n);
     if (talk->how == READS_LATE || talk->how == READS_NEVER)
