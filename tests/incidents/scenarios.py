@@ -195,13 +195,16 @@ def two_bugs(drill):
 
 
 def redrive_with_late_errors(drill, count):
-    """The errors of the first ten letters arrive between the plan and its confirmation, as they can under load."""
-    drill.configure(objectives={"dead_share": 0.01})  # or ten letters without an error would be a problem of their own after 45 s
+    """The errors of the first letters arrive between the plan and its confirmation, as they can under load."""
+    # Until then, these letters have a cause of their own, which must not page however slow the run is. The objective tolerates them while
+    # they are the only letters. Once the others have failed in a row for 45 s, any cause with ten letters pages despite the objective.
+    late_count = 5
+    drill.configure(objectives={"dead_share": 0.01})
     with Endpoint(200) as delayed:
         drill.adapter.variables["NIXIE_SERVER"] = f"http://127.0.0.1:{delayed.port}"
-        letters = dead_letters(drill, 10)
+        letters = dead_letters(drill, late_count)
         del drill.adapter.variables["NIXIE_SERVER"]
-        letters |= dead_letters(drill, count - 10)
+        letters |= dead_letters(drill, count - late_count)
     drill.require("all orders are dead-lettered", lambda: drill.dead_count() >= count)
     plan = drill.cli("redrive", drill.adapter.redrive_queue(), "--all", "--dry-run").rows[0]
     replies = [drill.client.raw("POST", report.path, report.body) for report in delayed.received]
