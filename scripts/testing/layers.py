@@ -377,6 +377,7 @@ def builds_of(layer: Layer) -> list[Command]:
         asan: [make("asan")],
         tsan: [make("tsan")],
         without_amqp: [make("without-amqp")],
+        package: [make("optimized")],  # otherwise `make install` compiles it within a test's time limit
         dist: [make("needs-release"), make("dist")],
         other_systems: [make("needs-release")],
         fuzz: [make("fuzz-build")],
