@@ -22,9 +22,13 @@ typedef unsigned holder_query(void *ctx, uint32_t holder, uint64_t id, int64_t s
 /* The spans are valid until the next claim or outcome. */
 typedef struct worker_identity holder_identify(void *ctx, uint32_t holder);
 
+/* Returns a new end for the lease of message `id`, which has ended. The lease expires unless that is after `now`. */
+typedef int64_t holder_renew(void *ctx, int64_t now, uint64_t id);
+
 struct holders {
     claim_told *told;          /* NULL: nobody is told */
     holder_query *query;       /* may be NULL */
     holder_identify *identify; /* may be NULL */
+    holder_renew *renew;       /* may be NULL */
     void *ctx;
 };

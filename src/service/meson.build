@@ -6,6 +6,7 @@ hot_sources += files(
   'consumers/processes.c',
   'consumers/scheduler.c',
   'consumers/settler.c',
+  'consumers/unread.c',
   'consumers/unsettled.c',
   'deployments.c',
   'dispatcher.c',

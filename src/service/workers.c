@@ -229,7 +229,7 @@ uint32_t workers_join(struct workers *all, int64_t now, const struct worker_who 
     return w->number;
 }
 
-const struct worker *workers_follow(struct workers *all, uint32_t number, void (*f)(void *ctx),
+const struct worker *workers_follow(struct workers *all, uint32_t number, lease_ended *f,
                                     void *ctx) {
     struct worker *w = all->places[number];
     w->on_settled = f;
@@ -261,7 +261,6 @@ static void end_claim(struct workers *all, struct worker *w, int64_t at) {
 
 void workers_note_event(void *ctx, uint32_t holder, uint64_t id, enum event event, int64_t at,
                         int64_t until, uint32_t bytes) {
-    (void)id;
     struct workers *all = ctx;
     struct worker *w = all->places[holder];
     if (event == EVENT_LEASE_EXPIRED)
@@ -283,7 +282,7 @@ void workers_note_event(void *ctx, uint32_t holder, uint64_t id, enum event even
     w->released += event == EVENT_RELEASED || event == EVENT_EXPIRED;
     w->bytes_in_hand -= bytes;
     if (w->stays && w->on_settled != NULL)
-        w->on_settled(w->ctx);
+        w->on_settled(w->ctx, at, id);
     end_claim(all, w, at);
 }
 

@@ -40,6 +40,8 @@ struct worker_origin {
     bool is_named;
 };
 
+typedef void lease_ended(void *ctx, int64_t now, uint64_t id);
+
 struct worker {
     struct hash_link by_who;        /* first */
     struct worker *previous, *next; /* in `idle` */
@@ -54,8 +56,8 @@ struct worker {
     uint64_t bytes_in_hand;        /* of their payloads */
     int64_t lease_ms, lease_until; /* given last; 0 = none that has a time */
     uint64_t succeeded, failed, released, expired;
-    uint64_t tally_cursor;         /* see success_tally_add */
-    void (*on_settled)(void *ctx); /* see workers_follow */
+    uint64_t tally_cursor;   /* see success_tally_add */
+    lease_ended *on_settled; /* see workers_follow */
     void *ctx;
 };
 
@@ -89,7 +91,7 @@ void workers_wait_no_more(struct workers *all, int64_t now, uint32_t number);
 uint32_t workers_join(struct workers *all, int64_t now, const struct worker_who *who);
 /* Calls f whenever a lease of a worker that joined ends, by any means, until it leaves. f runs inside an
  * engine operation and must not call another. The result is valid until the worker leaves. */
-const struct worker *workers_follow(struct workers *all, uint32_t number, void (*f)(void *ctx),
+const struct worker *workers_follow(struct workers *all, uint32_t number, lease_ended *f,
                                     void *ctx);
 void workers_leave(struct workers *all, uint32_t number); /* 0 is fine */
 

@@ -125,6 +125,8 @@ static void end_lease(struct engine *e, struct slot *s, int64_t now) {
         succeed_in_order(e, s, now, NULL);
         return;
     }
+    if (renew_ended_lease(e, s, now))
+        return;
     uint32_t successor = rewind_successor(e, s);
     if (slot_extra(&e->st, s)->is_excused)
         release_message(e, s, now, 0, false);

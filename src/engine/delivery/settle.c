@@ -120,6 +120,15 @@ static void extend(struct engine *e, struct slot *s, int64_t now, const struct s
     emit_state(e, &r);
 }
 
+bool renew_ended_lease(struct engine *e, struct slot *s, int64_t now) {
+    const int64_t until = holder_renewal(&e->st, s, now);
+    if (until <= now || attempt_deadline(e, s) <= now)
+        return false;
+    e->run = 0; /* the previous run has another lease */
+    extend(e, s, now, &(struct settle){.lease_ms = until - now});
+    return true;
+}
+
 static void fail(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
     struct failure f = {
         .event = EVENT_FAILED,

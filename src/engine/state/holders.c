@@ -39,6 +39,10 @@ struct worker_identity holder_identity(const struct engine_state *st, const stru
                                           : (struct worker_identity){0};
 }
 
+int64_t holder_renewal(const struct engine_state *st, const struct slot *s, int64_t now) {
+    return st->holders.renew ? st->holders.renew(st->holders.ctx, now, s->id) : 0;
+}
+
 void holder_forget(struct engine_state *st, const struct slot *s) {
     const struct extra *x = slot_extra(st, s);
     if (s->state == STATE_PROCESSING && x->next)

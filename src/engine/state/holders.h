@@ -15,5 +15,7 @@ void holder_follow(struct engine_state *st, const struct slot *s, enum event eve
 unsigned holder_flags(const struct engine_state *st, const struct slot *s);
 /* Zeros unless the message is in processing, and its holder is known. */
 struct worker_identity holder_identity(const struct engine_state *st, const struct slot *s);
+/* For a message whose lease has ended: the new end that its holder asks for, or 0. */
+int64_t holder_renewal(const struct engine_state *st, const struct slot *s, int64_t now);
 /* A message is gone, or about to be. */
 void holder_forget(struct engine_state *st, const struct slot *s);

@@ -2,6 +2,7 @@
 
 #include "engine/prefetch.h"
 #include "protocols/pubsub/data.h"
+#include "service/consumers/consumer.h"
 #include "service/receipt.h"
 
 #include <sys/param.h>
@@ -101,6 +102,7 @@ bool acks_apply(struct rpc *c, const struct pubsub_subscription *s, const struct
         size_t n = MIN(r->count - at, CHUNK);
         for (size_t i = 0; i < n; i++)
             make_item(s, r, at + i, &items[i]);
+        consumers_note_settlements(c->service->consumers, queue, items, n);
         if (!rpc_check(c, engine_settle(engine, c->now, queue, items, n, results)))
             return false;
         for (size_t i = 0; o.done != NULL && i < n; i++) {

@@ -1,4 +1,4 @@
-/* StreamingPull. A lease depends only on time: it outlasts its stream, and any call may settle it. */
+/* StreamingPull. A lease outlasts its stream, and any call may settle it. */
 #include "protocols/pubsub/data.h"
 
 #include "base/mem.h"
@@ -160,6 +160,7 @@ static struct pull_stream *stream_new(struct rpc *c,
     s->subscription = *subscription;
     s->answers_keepalives = r->protocol_version >= 1;
     s->consumer.ops = &ops;
+    s->consumer.keeps_unread = true;
     s->consumer.account = rpc_delivery_account(c);
     s->consumer.claim.record_bytes_max = DELIVERIES_RECORD_BYTES_MAX;
     if (r->max_outstanding_messages > 0 && r->max_outstanding_messages <= UINT32_MAX)

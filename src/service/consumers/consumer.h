@@ -19,6 +19,7 @@ struct consumer_queue;
 struct consumers;
 struct effective_policy;
 struct service;
+struct unread_stream;
 
 /* What a transport can take in one delivery. */
 struct room {
@@ -81,6 +82,7 @@ struct consumer {
     bool is_presettled;       /* a message succeeds when it is delivered, and uses no credit */
     bool is_round_robin;      /* it and the other streams of its queue take one message per turn */
     bool reports_settlements; /* credit returns with consumer_settled, not with the lease */
+    bool keeps_unread; /* see unread.h; needs a `who`, and credit that returns with the lease */
 
     /* Read-only for the front end. */
     struct delivery_source *source; /* its queue; NULL while it is detached */
@@ -97,6 +99,7 @@ struct consumer {
     struct worker_origin origin;
     uint64_t browse_from;
     struct reply_waiter memory;
+    struct unread_stream *unread; /* with `keeps_unread` */
 };
 
 /* -- consumers -------------------------------------------------------------------------------- */
@@ -116,6 +119,9 @@ void consumer_wake(struct consumer *c);
 bool consumer_fill(struct consumer *c);
 /* With `reports_settlements`: returns the credit of one delivery, also after the consumer was detached. */
 void consumer_settled(struct consumer *c);
+/* With `keeps_unread`: call it before engine_settle, with the items of one client's request. */
+void consumers_note_settlements(struct consumers *all, struct span queue,
+                                const struct settle *items, size_t n);
 /* A message can go bad between its claim and its delivery. This returns it to its queue, where it is set aside. */
 void consumers_withdraw(struct consumers *all, struct span queue, uint64_t id);
 /* The same for a stream, during `deliver`. The message takes no credit, and is not settled as delivered. */

@@ -5,6 +5,7 @@
 #include "engine/queues.h"
 #include "service/consumers/isolation.h"
 #include "service/consumers/settler.h"
+#include "service/consumers/unread.h"
 #include "service/service.h"
 
 /* In order of priority, then of arrival in the list. */
@@ -68,6 +69,7 @@ struct consumers {
     struct consumer_list letter_waiters, browsers;
     uint64_t letter_arrivals, log_position;
 
+    struct unread_streams *unread;
     struct isolation *isolation;
     struct consumer_list held_back; /* by the isolation of their processes */
     int64_t held_back_at;

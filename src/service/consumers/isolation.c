@@ -5,6 +5,7 @@
 #include "engine/probe_wait.h"
 #include "net/loop.h"
 #include "service/consumers/processes.h"
+#include "service/consumers/unread.h"
 #include "service/service.h"
 
 #include <stdlib.h>
@@ -48,6 +49,7 @@ struct suspect {
 
 struct isolation {
     struct service *service;
+    const struct unread_streams *unread; /* for the engine's callback */
     struct processes processes;
     struct hash_table suspicions, suspects;
     TAILQ_HEAD(suspicion_tailq, suspicion) in_order; /* the least recently used first */
@@ -383,6 +385,11 @@ static unsigned on_query(void *ctx, uint32_t number, uint64_t id, int64_t since)
     return flags;
 }
 
+static int64_t on_renew(void *ctx, int64_t now, uint64_t id) {
+    const struct isolation *all = ctx;
+    return unread_renewal(all->unread, now, id);
+}
+
 /* -- the interface ---------------------------------------------------------------------------- */
 
 /* A known process is one worker. Other clients are told apart by their connection, or else by their name and host. */
@@ -477,14 +484,17 @@ bool isolation_take_change(struct isolation *all) {
     return has_changed;
 }
 
-struct isolation *isolation_new(struct service *s) {
+struct isolation *isolation_new(struct service *s, const struct unread_streams *unread) {
     struct isolation *all = mem_alloc(sizeof *all);
     all->service = s;
+    all->unread = unread;
     processes_init(&all->processes);
     TAILQ_INIT(&all->in_order);
-    engine_follow_claims(
-        s->engine,
-        (struct holders){.told = on_event, .query = on_query, .identify = on_identify, .ctx = all});
+    engine_follow_claims(s->engine, (struct holders){.told = on_event,
+                                                     .query = on_query,
+                                                     .identify = on_identify,
+                                                     .renew = on_renew,
+                                                     .ctx = all});
     return all;
 }
 

@@ -29,9 +29,10 @@
 
 struct isolation;
 struct service;
+struct unread_streams;
 
 /* Takes over engine_follow_claims, and passes the events on to the service's workers. */
-struct isolation *isolation_new(struct service *s);
+struct isolation *isolation_new(struct service *s, const struct unread_streams *unread);
 void isolation_free(struct isolation *all);
 
 struct claimant {

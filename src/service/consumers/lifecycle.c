@@ -228,6 +228,7 @@ static bool expire_if_idle(struct consumer_queue *q, int64_t now) {
 }
 
 static void follow_time_reset(struct consumers *all, int64_t now) {
+    unread_correct_times(all->unread, now);
     for (unsigned i = 0; i < all->queues.bucket_count; i++) {
         for (struct hash_link *l = all->queues.buckets[i]; l != NULL; l = l->next) {
             if (queue_of_link(l)->used_at > now)
@@ -393,8 +394,11 @@ static bool is_stream(const struct consumer *c) {
     return c->kind == CONSUMER_STREAM && is_watcher(c);
 }
 
-static void on_lease_ended(void *consumer) {
-    consumer_settled(consumer);
+static void on_lease_ended(void *consumer, int64_t now, uint64_t id) {
+    struct consumer *c = consumer;
+    if (c->unread != NULL)
+        unread_note_end(c->unread, now, id);
+    consumer_settled(c);
 }
 
 static void join_workers(struct consumer *c, const struct worker_who *who) {
@@ -404,6 +408,8 @@ static void join_workers(struct consumer *c, const struct worker_who *who) {
     if (c->claim.holder != 0)
         c->worker =
             workers_follow(&s->workers, c->claim.holder, follows_leases ? on_lease_ended : NULL, c);
+    if (c->worker != NULL && c->keeps_unread)
+        c->unread = unread_stream_open(c->all->unread, c->queue, who->name, &c->claim);
 }
 
 static void join_group(struct consumer *c) {
@@ -472,6 +478,8 @@ static struct consumer_queue *detach(struct consumer *c) {
     if (c->worker != NULL)
         workers_leave(&s->workers, c->claim.holder);
     c->worker = NULL;
+    unread_stream_close(c->unread);
+    c->unread = NULL;
     q->stream_count -= is_stream(c);
     q->round_robin_count -= c->is_round_robin;
     if (q->active == c)
@@ -533,7 +541,8 @@ struct consumers *consumers_new(struct service *s) {
     TAILQ_INIT(&all->letter_waiters.items);
     TAILQ_INIT(&all->browsers.items);
     TAILQ_INIT(&all->held_back.items);
-    all->isolation = isolation_new(s);
+    all->unread = unread_streams_new(s->engine);
+    all->isolation = isolation_new(s, all->unread);
     all->settler = s->settler = settler_new(s);
     return all;
 }
@@ -547,6 +556,7 @@ void consumers_free(struct consumers *all) {
         return;
     settler_free(all->settler);
     isolation_free(all->isolation);
+    unread_streams_free(all->unread);
     for (struct consumer_queue *q = TAILQ_FIRST(&all->due), *next; q != NULL; q = next) {
         next = TAILQ_NEXT(q, in_due);
         queue_unref(q, 1);
@@ -560,6 +570,11 @@ void consumers_free(struct consumers *all) {
     hash_table_release(&all->queues);
     deadlines_release(&all->expiries);
     free(all);
+}
+
+void consumers_note_settlements(struct consumers *all, struct span queue,
+                                const struct settle *items, size_t n) {
+    unread_note_settlements(all->unread, service_now(all->service), queue, items, n);
 }
 
 void consumers_note_disconnect(struct consumers *all, const char *peer) {

@@ -355,6 +355,8 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
 
     *budget -= (int64_t)(n * MESSAGE_COST + (MAX(bytes_in_flight(c), bytes_before) - bytes_before));
     use_credit(c, (uint32_t)n);
+    if (c->unread != NULL)
+        unread_note_deliveries(c->unread, service_now(s), ids, n);
     if (TAILQ_NEXT(c, in_group) != NULL) {
         TAILQ_REMOVE(&g->members, c, in_group);
         TAILQ_INSERT_TAIL(&g->members, c, in_group);
