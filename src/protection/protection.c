@@ -267,6 +267,7 @@ static void scope_note_failure(struct protection *p, struct failure_scope *scope
         gate_change(&s->gate, GATE_FLOWING, claimed_at);
     }
     s->failures += is_new;
+    s->recent_failures = streak_recent_failures(s, end->now) + is_new;
     s->last_at = end->now;
     s->gate.probes_out = 0;
     gate_note_duration(&s->gate, end->now - claimed_at);

@@ -53,6 +53,10 @@ static inline bool is_slowed(const struct failure_scope *s) {
     return s != NULL && s->streak.gate.state == GATE_PROBING;
 }
 
+static inline uint32_t streak_recent_failures(const struct streak *s, int64_t now) {
+    return now - s->last_at < STREAK_KEPT_MS ? s->recent_failures : 0;
+}
+
 /* P3 */
 static inline bool is_first_loss(const struct tracked_delivery *d) {
     return d->is_lost && !d->was_lost;

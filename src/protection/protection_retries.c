@@ -59,10 +59,16 @@ static uint64_t failing_needed(const struct retry_facts *m) {
     return is_last_delivery(m) ? 2 : 0;
 }
 
+/* They may be dead already, and the successes of other keys end the queue's streak. */
+static uint32_t recent_key_failures(const struct protection *p, const struct retry_facts *m) {
+    const struct failure_scope *key = scope_find(&p->keys, m->delivery->key);
+    return key != NULL ? streak_recent_failures(&key->streak, m->now) : 0;
+}
+
 /* The messages of an ordered key fail one after another, without a chance for a success in between. */
 static uint64_t count_failing(const struct protection *p, const struct retry_facts *m) {
-    const uint64_t failing = MAX(m->retrying, m->blocks_key ? 0 : p->queue.streak.failures);
-    return failing + (m->first_failed_at == 0);
+    const uint32_t in_a_row = MAX(p->queue.streak.failures, recent_key_failures(p, m));
+    return MAX(m->retrying, m->blocks_key ? 0 : in_a_row) + (m->first_failed_at == 0);
 }
 
 int64_t protection_deadline(const struct retry_facts *m) {
@@ -121,12 +127,19 @@ static int64_t last_probe_wait_ms(const struct protection *p, const struct retry
     return m->blocks_key ? MIN(MAX(outage_ms, RECOVERED_MS), PROBE_WAIT_MAX_MS) : PROBE_WAIT_MAX_MS;
 }
 
+/* Blocked keys supply no new messages, so their probes must last for the whole outage, also if the keys failed one after another. */
+static int64_t probing_since(const struct protection *p, const struct retry_facts *m) {
+    const struct streak *s = &p->queue.streak;
+    return m->blocks_key && s->failures > 0 ? MIN(s->since, m->first_failed_at)
+                                            : m->first_failed_at;
+}
+
 /* The earliest probe of a message. Several messages share its wait, so that they do not all sit it out together. The fewer deliveries a
  * limit leaves, the further they are spread. A last one is a probe once the failures have stopped, or else when nothing has shown
  * anything for a long time. */
 static int64_t probe_at(const struct protection *p, const struct retry_facts *m) {
     const int64_t wait_ms = probe_wait_ms(m->delivery->free_failures);
-    const int64_t messages = (int64_t)MAX(m->retrying, 1);
+    const int64_t messages = MAX((int64_t)m->retrying - (int64_t)m->blocked, 1);
     const bool has_recovered = p->queue.streak.failures == 0 && p->succeeded_at >= p->failed_at;
     int64_t at;
     if (is_last_delivery(m)) {
@@ -134,10 +147,10 @@ static int64_t probe_at(const struct protection *p, const struct retry_facts *m)
                  ? last_failure_at(p, m) + RECOVERED_MS
                  : MAX(last_failure_at(p, m), p->last_probe_at) + last_probe_wait_ms(p, m);
     } else {
-        const int64_t age_ms = has_recovered ? 0 : MAX(p->last_probe_at - m->first_failed_at, 0);
+        const int64_t age_ms = has_recovered ? 0 : MAX(p->last_probe_at - probing_since(p, m), 0);
         const int64_t spread_ms =
             (int64_t)((uint64_t)(PROBE_SPREAD * age_ms) / (m->deliveries_left - 1));
-        at = p->last_probe_at + MIN(MAX(wait_ms, spread_ms) / messages, PROBE_WAIT_MAX_MS);
+        at = p->last_probe_at + MIN(MAX(wait_ms, spread_ms) / messages, last_probe_wait_ms(p, m));
     }
     return MAX(at, m->failed_at + wait_ms);
 }
@@ -145,7 +158,7 @@ static int64_t probe_at(const struct protection *p, const struct retry_facts *m)
 int64_t protection_resume(struct protection *p, const struct retry_facts *m, bool may_probe) {
     if (!protection_suspends(p, m))
         return m->now;
-    if (!has_free_failures(m))
+    if (!has_free_failures(m) || m->is_blocked)
         return TIME_NEVER;
     const bool is_risky = is_last_delivery(m) && p->queue.streak.failures > 0;
     if (p->credit > 0 && !is_risky && !protection_key_is_failing(p, m->delivery->key)) {

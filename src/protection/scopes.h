@@ -22,7 +22,8 @@ struct failure_scope {
     struct streak {
         struct gate gate;
         uint32_t failures;
-        uint32_t unusual; /* so many are no chance */
+        uint32_t recent_failures; /* the part since the last pause of STREAK_KEPT_MS */
+        uint32_t unusual;         /* so many are no chance */
         uint32_t deliveries;
         bool has_probed_retry;
         int64_t since, last_at;

@@ -48,8 +48,10 @@ struct retry_facts retry_facts_of(const struct engine *e, const struct slot *s,
                                 .failed_at = (int64_t)s->updated_at,
                                 .expires_at = x->expires_at,
                                 .retrying = q->retrying,
+                                .blocked = q->suspended_in[SUSPENDED_BLOCKED],
                                 .is_queue_filling = queue_is_over_half_full(q),
                                 .blocks_key = slot_blocks_key(st, s),
+                                .is_blocked = line_would_hold(st, s),
                                 .is_last_attempt = x->retry_count + 1U >= s->max_retries,
                                 .deliveries_left = deliveries_left(st, s, d->is_lost)};
 }
@@ -59,6 +61,12 @@ static void make_ready(struct engine_state *st, uint32_t i) {
     const struct tracked_delivery *d = delivery_find(st, s);
     s->was_suspended = d != NULL && d->was_suspended;
     slot_end_aside(st, i);
+}
+
+static enum suspended_list list_for(const struct protection *p, const struct retry_facts *m) {
+    if (m->is_blocked)
+        return SUSPENDED_BLOCKED;
+    return protection_key_is_failing(p, m->delivery->key) ? SUSPENDED_BY_KEY : SUSPENDED_GENERAL;
 }
 
 /* Returns false if the message need not wait. */
@@ -76,9 +84,7 @@ static bool suspend(struct engine *e, uint32_t i, int64_t now) {
         return false;
     d->was_suspended = true;
     if (!s->is_suspended)
-        suspended_add(st, i,
-                      protection_key_is_failing(protection_of(q), d->key) ? SUSPENDED_BY_KEY
-                                                                          : SUSPENDED_GENERAL);
+        suspended_add(st, i, list_for(protection_of(q), &facts));
     timers_set(&st->timers, i, protection_deadline(&facts));
     suspension_note_change(e, q, now, q->suspended <= FEW_MESSAGES);
     return true;

@@ -260,6 +260,8 @@ static void review(struct engine_state *st, uint32_t i) {
     bool holds = line_holds(st, s);
     if (s->state == STATE_PENDING && s->held != holds)
         slot_set_held(st, slot, holds);
+    if (s->is_suspended)
+        suspended_follow_line(st, slot);
 }
 
 /* After any change; nobody may stand there any more. */
@@ -347,6 +349,11 @@ bool line_holds(const struct engine_state *st, const struct slot *s) {
     if (others > 0 && (!in_batches || st->lines[line].redriven > 0))
         return true;
     return p->line ? p->before != 0 : is_before(st, place_at(st, st->lines[line].first), p);
+}
+
+bool line_would_hold(const struct engine_state *st, const struct slot *s) {
+    const struct line *l = line_of(st, s);
+    return l && (l->is_parked || slot_line_place(st, s)->before != 0);
 }
 
 uint32_t line_next(const struct engine_state *st, uint32_t slot) {

@@ -22,6 +22,8 @@ uint32_t line_of_placeholder(const struct engine_state *st, uint32_t placeholder
 void line_follow(struct engine_state *st, uint32_t slot);
 /* True when the slot has to wait behind another: asked while it is attached. */
 bool line_holds(const struct engine_state *st, const struct slot *s);
+/* For a message that waits for its time: true if it would be held if it were due. */
+bool line_would_hold(const struct engine_state *st, const struct slot *s);
 /* Its time has come, or its queue goes by another order now: holds it or lets it go. */
 void line_review(struct engine_state *st, uint32_t slot);
 /* Of a queue that goes in batches: the one that may go when this one was handed out; the first one of the line

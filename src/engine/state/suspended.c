@@ -106,6 +106,14 @@ void suspended_remove(struct engine_state *st, uint32_t i) {
     q->suspended--;
 }
 
+void suspended_follow_line(struct engine_state *st, uint32_t i) {
+    const bool is_blocked = line_would_hold(st, slot_at(st, i));
+    if (is_blocked == (links_of(st, i)->list == SUSPENDED_BLOCKED))
+        return;
+    suspended_remove(st, i);
+    suspended_add(st, i, is_blocked ? SUSPENDED_BLOCKED : SUSPENDED_GENERAL);
+}
+
 uint32_t suspended_rotate(const struct engine_state *st, struct queue *q,
                           enum suspended_list list) {
     const uint32_t i = q->first_suspended[list];

@@ -8,8 +8,9 @@ struct engine_state;
 struct queue;
 struct slot;
 
-/* The messages of a failing key have a list of their own, so that they do not hold up the probes of the others. */
-enum suspended_list { SUSPENDED_GENERAL, SUSPENDED_BY_KEY, SUSPENDED_LISTS };
+/* The messages of a failing key, and those that their key blocks (line_would_hold), have lists of their own, so that they do not hold
+ * up the probes of the others. */
+enum suspended_list { SUSPENDED_GENERAL, SUSPENDED_BY_KEY, SUSPENDED_BLOCKED, SUSPENDED_LISTS };
 
 /* The records have the indexes of the messages' extras, and their pages are allocated on demand. */
 struct delivery_records {
@@ -28,6 +29,8 @@ void delivery_records_release(struct delivery_records *all);
 /* Appends a waiting message to a list. */
 void suspended_add(struct engine_state *st, uint32_t i, enum suspended_list list);
 void suspended_remove(struct engine_state *st, uint32_t i);
+/* Moves a suspended message into SUSPENDED_BLOCKED or out of it, as its line requires. */
+void suspended_follow_line(struct engine_state *st, uint32_t i);
 /* Moves the first message of the list to its end, and returns it. The list is not empty. */
 uint32_t suspended_rotate(const struct engine_state *st, struct queue *q, enum suspended_list list);
 
