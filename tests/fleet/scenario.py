@@ -2,7 +2,7 @@
 import dataclasses
 import random
 
-OK, FAILURE, CRASH = "ok", "failure", "crash"
+OK, FAILURE, CRASH, SKIPPED = "ok", "failure", "crash", "skipped"
 START = 30  # of the incident, in seconds
 BAD_KEY = "tenant-0"
 
@@ -64,9 +64,12 @@ class Scenario:
         are_bad = [True] * self.bad_arrivals.get(now, 0) + [self.random.random() < bad_share for _ in range(count)]
         return [self._add_message(now, is_bad) for is_bad in are_bad]
 
+    def _draw_key(self):
+        return BAD_KEY if self.random.random() < 2 * self.share else f"tenant-{self.random.randint(1, 10)}"
+
     def _add_message(self, now, is_bad):
         draw = self.random
-        key = BAD_KEY if draw.random() < 2 * self.share else f"tenant-{draw.randint(1, 10)}"
+        key = self._draw_key()
         failures = int(draw.random() < 0.005)
         while self.incident == "flaky" and self.is_active(now) and draw.random() < self.share:
             failures += 1

@@ -2,7 +2,7 @@
 import collections
 import contextlib
 
-from fleet.protocols import PROTOCOLS, request
+from fleet.protocols import ORDERED_PROTOCOLS, PROTOCOLS, request
 from fleet.scenario import CRASH, OK, START, Scenario
 from lib.client import Client, at
 from lib.server import Server
@@ -30,6 +30,8 @@ class Worker:
 
 
 class Simulation:
+    scenario_type = Scenario
+
     def __init__(self, scenario, protocol, client):
         self.scenario, self.protocol, self.client = scenario, protocol, client
         self.workers = [Worker(index) for index in range(scenario.workers)]
@@ -54,7 +56,7 @@ class Simulation:
         """True if the first `count` messages have succeeded or are dead. It looks only every ten seconds."""
         if self.now % 10:
             return False
-        return len(set(range(count)) - self.succeeded) <= request(self.client, "GET", "")["dead_letters"]
+        return len(set(range(count)) - self.succeeded) <= request(self.client, self.protocol.queue, "GET", "")["dead_letters"]
 
     def _step(self, arrivals):
         self._advance_and_send(arrivals)
@@ -70,7 +72,7 @@ class Simulation:
         self.unstarted.update((message.number, message) for message in messages if not message.is_bad)
         batch = [{"payload": str(message.number), **({"key": message.key} if message.key else {})} for message in messages]
         method, path = ("POST", "/messages") if batch else ("GET", "")
-        request(self.client, method, path, batch, {"X-Now": at(self.now)})
+        request(self.client, self.protocol.queue, method, path, batch, {"X-Now": at(self.now)})
 
     def _work(self, worker):
         scenario = self.scenario
@@ -86,9 +88,15 @@ class Simulation:
         ended = [job for job in worker.jobs if job.ends_at <= self.now]
         worker.jobs = [job for job in worker.jobs if job.ends_at > self.now]
         self.succeeded.update(job.number for job in ended if job.outcome == OK)
-        results = [(job.receipt, job.outcome == OK) for job in ended]
-        worker.prefetched += worker.connection.exchange(results, scenario.slots - len(worker.jobs))
-        while worker.prefetched and len(worker.jobs) < scenario.slots:
+        self._exchange(worker, ended)
+        self._start_jobs(worker)
+
+    def _exchange(self, worker, ended):
+        results = [(job.receipt, job.outcome) for job in ended]
+        worker.prefetched += worker.connection.exchange(results, self.scenario.slots - len(worker.jobs))
+
+    def _start_jobs(self, worker):
+        while worker.prefetched and len(worker.jobs) < self.scenario.slots:
             worker.jobs.append(self._start(worker, *worker.prefetched.popleft()))
 
     def _start(self, worker, number, receipt):
@@ -108,28 +116,35 @@ class Simulation:
         return any(self.now - message.sent_at > WAIT_SECONDS_MAX and not scenario.fails_everywhere(message, self.now)
                    for message in self.unstarted.values())
 
-    def violations(self, attempts):
-        """Returns the figures that exceed their limits."""
-        scenario = self.scenario
+    def figures(self, attempts):
+        messages = self.scenario.messages
         dead = {int(letter["payload"]) for letter in self.client.letters(limit=1000)}
         # A message that fails by chance as often as it has attempts cannot be told from a bad one.
-        healthy = {message.number for message in scenario.messages if not message.is_bad and message.failures < attempts}
-        figures = {"dead": len(dead & healthy), "stalled": self.stalled, "calls": self.calls,
-                   "left": len(scenario.messages) - len(self.succeeded | dead)}
-        limits = {"dead": 0, "stalled": STALLED_SECONDS_MAX, "left": 0,
-                  "calls": max(scenario.rate, scenario.workers) * (scenario.end - self.calls_from) / 5}
-        print(f"{scenario}; ended at {self.now} s with {figures}")
+        healthy = {message.number for message in messages if not message.is_bad and message.failures < attempts}
+        return {"dead": len(dead & healthy), "stalled": self.stalled, "calls": self.calls,
+                "left": len(messages) - len(self.succeeded | dead)}
+
+    def limits(self):
+        scenario = self.scenario
+        return {"dead": 0, "stalled": STALLED_SECONDS_MAX, "left": 0,
+                "calls": max(scenario.rate, scenario.workers) * (scenario.end - self.calls_from) / 5}
+
+    def violations(self, attempts):
+        """Returns the figures that exceed their limits."""
+        figures, limits = self.figures(attempts), self.limits()
+        print(f"{self.scenario}; ended at {self.now} s with {figures}")
         return {name: figure for name, figure in figures.items() if figure > limits[name]}
 
 
-def simulate(folder, protocol, incident, attempts, seed, protects=True):
+def simulate(folder, protocol, incident, attempts, seed, protects=True, kind=Simulation):
     """Returns the figures that exceed their limits."""
     flags = ["--durability", "none", *(["--protect"] if protects else [])]
     with Server(folder / "data", *flags, amqp="127.0.0.1:0" if protocol == "amqp" else "off") as server, contextlib.ExitStack() as stack:
         client = stack.enter_context(contextlib.closing(Client(server, timeout=120)))
         client.get("/queues", now=at(0))
-        PROTOCOLS[protocol].create_queue(client, attempts)
-        simulation = Simulation(Scenario(incident, seed), PROTOCOLS[protocol], client)
+        connection = (PROTOCOLS | ORDERED_PROTOCOLS)[protocol]
+        connection.create_queue(client, attempts)
+        simulation = kind(kind.scenario_type(incident, seed), connection, client)
         for worker in simulation.workers:
             stack.callback(worker.stop)
         simulation.run()

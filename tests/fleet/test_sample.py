@@ -1,6 +1,7 @@
 """The runs of the gate. Their fleets are small, and their figures are far from the limits."""
 import pytest
 
+from fleet.ordered import OrderedSimulation
 from fleet.simulation import simulate
 
 
@@ -27,3 +28,8 @@ def test_limits(tmp_path, protocol, incident, attempts, seed):
 ])
 def test_an_unprotected_queue_exceeds_the_limits(tmp_path, protocol, incident, seed, exceeded):
     assert simulate(tmp_path, protocol, incident, 5, seed, protects=False).keys() >= exceeded
+
+
+@pytest.mark.parametrize("protects, exceeded", [(True, set()), (False, {"dead"})])
+def test_an_outage_in_a_fifo_queue(tmp_path, protects, exceeded):
+    assert simulate(tmp_path, "fifo", "outage", 3, 2, protects, OrderedSimulation).keys() == exceeded
