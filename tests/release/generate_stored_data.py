@@ -26,8 +26,8 @@ from .conftest import Released, build
 from .protocol_data import fill_over_pubsub, fill_over_servicebus, fill_tokens
 from .sqs_data import SOURCES, fill_over_sqs
 from .storage import ERROR, Plain, fill_over_amqp, fill_over_http
-from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6, SINCE_0_7, archive, history_answers,
-                          queue_answers, source_answers)
+from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6, SINCE_0_7, SINCE_0_8, archive,
+                          history_answers, queue_answers, source_answers)
 
 
 def fan_out(client, topic, window_seconds):
@@ -230,6 +230,22 @@ def fill_with_format_7(server, client):
         channel.basic_reject(channel.basic_get("delayed.retry")[0].delivery_tag, requeue=True)
 
 
+def fill_with_format_8(client):
+    """Schedules with a dead and an unfinished run, objectives that are missed, and an error queue's mapping."""
+    schedules = [{"name": "dead", "cron": "@daily", "time_zone": "Europe/Berlin", "payload": "report", "headers": {"h": 1}},
+                 {"name": "minutely", "cron": "* * * * *", "skip_if_unfinished": True, "ttl_seconds": 86400},
+                 {"name": "paused", "cron": "@hourly", "paused": True}]
+    client.ask("PUT", "/queues/scheduled", {"schedules": schedules})
+    client.ask("POST", "/queues/scheduled/schedules/dead/run", {})
+    client.settle(client.claim("scheduled"), "fail", permanent=True, **ERROR)
+    client.ask("PUT", "/queues/objectives", {"objectives": {"finish_seconds": 60, "dead_share": 0}})
+    client.kill("objectives", "x")
+    client.enqueue("objectives", "late")
+    client.settle(client.claim("objectives"), "fail", retry_after_seconds=3600, **ERROR)
+    client.ask("PUT", "/queues/poison", {"error_queue": True, "error_mapping": {"queues": {"billing": "objectives"}}})
+    client.ask("POST", "/queues/poison/messages", {"payload": "x", "headers": {"handler_poisoned": "billing", "reason_poisoned": "boom"}})
+
+
 def fill(commit, server, client):
     """Uses the features of a release, and no later ones. Returns what is needed to read the data."""
     answers = {"project": None}
@@ -262,6 +278,8 @@ def fill(commit, server, client):
         fill_with_limits(server, client)
     if commit in SINCE_0_7:
         fill_with_format_7(server, client)
+    if commit in SINCE_0_8:
+        fill_with_format_8(client)
     client.now = NOW
     client.ask("GET", "/queues")
     return answers

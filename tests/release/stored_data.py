@@ -16,7 +16,7 @@ from .conftest import releases_since
 from .storage import Plain, picture
 
 SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6 = map(releases_since, ["5a42c74", "d9e4408e", "22a81d51", "2b1f3a20", "21e1b961"])
-SINCE_0_7 = releases_since("0160b8b8")
+SINCE_0_7, SINCE_0_8 = map(releases_since, ["0160b8b8", "fc12afc5"])
 NOW = at(120)
 # The data names a webhook and a broker, which must not be contacted.
 OFFLINE = (*SMALL_SEGMENTS, "--outbound", "off")
@@ -32,6 +32,8 @@ def queue_answers(commit, server, project):
     answers = picture(client)
     if commit in SINCE_0_3:
         answers |= protocol_data.snapshot(server, project, NOW) | {"/topics": client.ask("GET", "/topics")}
+    if commit in SINCE_0_8:
+        answers["/schedules"] = client.ask("GET", "/schedules")
     if commit in SINCE_0_2:
         del answers["/audit?limit=1000"]  # the next snapshot has these entries by number
         answers |= sqs_data.snapshot(client, Raw(server, "json"))
