@@ -75,6 +75,29 @@ def test_times_are_skipped_while_a_run_waits_runs_or_retries(start):
     assert site.due_times() == [due(HOUR), due(5 * HOUR)] and (site.view()["skipped"], site.view()["missed"]) == (3, 0)
 
 
+@pytest.mark.parametrize("is_held", [False, True])
+@pytest.mark.parametrize("has_failed", [False, True])
+def test_an_expired_run_is_not_unfinished(start, is_held, has_failed):
+    """After the downtime, the schedule is due before the message's timer, and a hold keeps the message."""
+    site = Scheduled(start, *FLAGS, "--clock-grace", "3600" if is_held else "0", backoff={"kind": "fixed", "base_seconds": DAY},
+                     schedules=[{**MINUTELY, "skip_if_unfinished": True, "ttl_seconds": 300}])
+    site.wait(60)
+    if has_failed:
+        site.finish(FAIL)
+    site.seconds += 2 * HOUR
+    site.restart()
+    assert site.due_times() == [due(60), due(2 * HOUR + 60)] and site.view()["skipped"] == 0
+    site.act("run", "minutely", expect=409)
+
+
+def test_a_run_that_outlasts_its_ttl_in_a_worker_is_unfinished(start):
+    site = Scheduled(start, schedules=[{**HOURLY, "skip_if_unfinished": True, "ttl_seconds": 60}])
+    site.wait(HOUR)
+    site.claim()
+    site.wait(HOUR)
+    assert site.view()["skipped"] == 1
+
+
 def test_cancelling_a_run_keeps_the_schedule(start):
     site = Scheduled(start, schedules=[{**HOURLY, "skip_if_unfinished": True}])
     site.wait(HOUR)

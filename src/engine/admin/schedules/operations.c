@@ -166,6 +166,6 @@ enum err engine_schedule_run(struct engine *e, int64_t now, struct span queue, s
                               .due_at = now,
                               .progress = schedule_by_name(q, name)->image,
                               .audit = &audit};
-    return schedule_must_skip(e, &d, &run.progress.runs) ? ERR_WRONG_STATE
-                                                         : schedule_enqueue(e, q, now, &run);
+    return schedule_must_skip(e, now, &d, &run.progress.runs) ? ERR_WRONG_STATE
+                                                              : schedule_enqueue(e, q, now, &run);
 }

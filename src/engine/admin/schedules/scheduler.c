@@ -73,13 +73,21 @@ bool schedules_follow_policy(struct engine *e, struct queue *q, int64_t now) {
 
 /* -- runs -------------------------------------------------------------------------------------- */
 
-bool schedule_must_skip(const struct engine *e, const struct schedule_definition *d,
+/* A message outlives its TTL during a hold on retention, and until its timer is handled. It is not delivered meanwhile. */
+static bool can_still_run(const struct engine_state *st, uint64_t id, int64_t now) {
+    const uint32_t slot = slot_find(st, id);
+    if (slot == 0) /* a salvage has lost it */
+        return false;
+    const struct slot *s = slot_at(st, slot);
+    const int64_t expires_at = slot_extra(st, s)->expires_at;
+    return s->state != STATE_PENDING || expires_at == 0 || now < expires_at;
+}
+
+bool schedule_must_skip(const struct engine *e, int64_t now, const struct schedule_definition *d,
                         const struct schedule_runs *runs) {
-    for (size_t i = 0; d->skips_if_unfinished && i < runs->count; i++) {
-        /* A salvage may have lost the message. */
-        if (run_is_unfinished(&runs->items[i]) && slot_find(&e->st, runs->items[i].id) != 0)
+    for (size_t i = 0; d->skips_if_unfinished && i < runs->count; i++)
+        if (run_is_unfinished(&runs->items[i]) && can_still_run(&e->st, runs->items[i].id, now))
             return true;
-    }
     return false;
 }
 
@@ -120,7 +128,7 @@ enum err schedule_enqueue(struct engine *e, const struct queue *q, int64_t now,
 static enum err run_or_skip(struct engine *e, const struct queue *q, int64_t now,
                             struct run_request *run) {
     cursor_mark_handled(&run->progress.cursor, run->due_at);
-    if (!schedule_must_skip(e, run->definition, &run->progress.runs))
+    if (!schedule_must_skip(e, now, run->definition, &run->progress.runs))
         return schedule_enqueue(e, q, now, run);
     run->progress.skipped++;
     return emit_schedule(e, &run->progress);

@@ -17,7 +17,7 @@ bool schedules_follow_policy(struct engine *e, struct queue *q, int64_t now);
 void schedules_step(struct engine *e, struct queue *q, int64_t now, struct time_budget *budget);
 
 /* True if `skip_if_unfinished` forbids a run now. */
-bool schedule_must_skip(const struct engine *e, const struct schedule_definition *d,
+bool schedule_must_skip(const struct engine *e, int64_t now, const struct schedule_definition *d,
                         const struct schedule_runs *runs);
 
 struct run_request {
