@@ -18,6 +18,7 @@ unit_tests = [
   'budget',
   'byte_queue',
   'bytes',
+  'calendar',
   'checkpoint',
   'clean',
   'clean_pace',

@@ -11,7 +11,8 @@ enum {
     HOUR = 60 * MINUTE,
     DAY = 24 * HOUR,
     MONTH_DAYS_MIN = 28,
-    COUNT_STEPS_MAX = 256
+    COUNT_STEPS_MAX = 32,
+    COUNT_STEP_DAYS = 128
 };
 /* A 29 February can take 40 years to fall on the same weekday again. */
 #define HORIZON (INT64_C(41) * 366 * DAY)
@@ -89,26 +90,54 @@ int64_t calendar_next(const struct calendar *c, int64_t after) {
     return next != TIME_NEVER ? next * 1000 : TIME_NEVER;
 }
 
-static int last_value(const struct cron *c, enum cron_field field) {
-    return 63 - __builtin_clzll(c->values[field]);
+/* The number of matching times of a day before `time`, which may be DAY. */
+static int times_before(const struct cron *c, int time) {
+    const int minutes = (time + MINUTE - 1) / MINUTE, hour = minutes / 60;
+    const uint64_t all = c->values[CRON_MINUTE];
+    const int hours = __builtin_popcountll(c->values[CRON_HOUR] ^ values_from(c, CRON_HOUR, hour));
+    const int in_this_hour =
+        cron_has(c, CRON_HOUR, hour)
+            ? __builtin_popcountll(all ^ values_from(c, CRON_MINUTE, minutes % 60))
+            : 0;
+    return hours * __builtin_popcountll(all) + in_this_hour;
 }
 
-/* Adds the later times of the day of `due->latest` in one step, unless a transition is near. */
-static void count_rest_of_day(const struct calendar *c, struct due_count *due) {
+static int nth_value(uint64_t values, int index) {
+    for (; index > 0; index--)
+        values &= values - 1;
+    return __builtin_ctzll(values);
+}
+
+/* The matching time of a day that has `index` others before it. */
+static int nth_time(const struct cron *c, int index) {
+    const int per_hour = __builtin_popcountll(c->values[CRON_MINUTE]);
+    return nth_value(c->values[CRON_HOUR], index / per_hour) * HOUR +
+           nth_value(c->values[CRON_MINUTE], index % per_hour) * MINUTE;
+}
+
+/* Adds the times after `due->latest` a day at a time. Until the zone's next transition, every matching local time is due once. */
+static void count_within_period(const struct calendar *c, int64_t until, struct due_count *due) {
     const int64_t instant = due->latest / 1000;
-    const struct zone_period period = time_zone_period(c->zone, instant - DAY);
-    if (period.ends_at <= instant + DAY)
-        return;
-    const struct cron *cron = &c->cron;
-    const int time = time_of_day(instant + period.offset);
-    const int in_this_hour =
-        __builtin_popcountll(values_from(cron, CRON_MINUTE, time % HOUR / MINUTE + 1));
-    const int later_hours = __builtin_popcountll(values_from(cron, CRON_HOUR, time / HOUR + 1));
-    const int later = in_this_hour + later_hours * __builtin_popcountll(cron->values[CRON_MINUTE]);
-    const int last_time =
-        last_value(cron, CRON_HOUR) * HOUR + last_value(cron, CRON_MINUTE) * MINUTE;
-    due->count += (uint64_t)later;
-    due->latest += (int64_t)(last_time - time) * 1000;
+    const struct zone_period period = time_zone_period(c->zone, instant);
+    const int64_t from = instant + 1 + period.offset;
+    const int64_t end =
+        MIN(MIN(period.ends_at, until + 1), instant + (int64_t)COUNT_STEP_DAYS * DAY) +
+        period.offset;
+    int64_t last_midnight = 0;
+    int last_index = -1;
+    for (int64_t midnight = from - time_of_day(from); midnight < end;) {
+        const int skip = days_to_skip(&c->cron, midnight);
+        const int first = times_before(&c->cron, (int)MAX(from - midnight, 0));
+        const int beyond = times_before(&c->cron, (int)MIN(end - midnight, DAY));
+        if (skip == 0 && first < beyond) {
+            due->count += (uint64_t)(beyond - first);
+            last_midnight = midnight;
+            last_index = beyond - 1;
+        }
+        midnight += (int64_t)MAX(skip, 1) * DAY;
+    }
+    if (last_index >= 0)
+        due->latest = (last_midnight + nth_time(&c->cron, last_index) - period.offset) * 1000;
 }
 
 struct due_count calendar_count(const struct calendar *c, int64_t after, int64_t until) {
@@ -119,7 +148,6 @@ struct due_count calendar_count(const struct calendar *c, int64_t after, int64_t
             return due;
         due.latest = next;
         due.count++;
-        if ((until - next) / 1000 >= DAY)
-            count_rest_of_day(c, &due);
+        count_within_period(c, until / 1000, &due);
     }
 }

@@ -18,5 +18,5 @@ struct due_count {
     uint64_t count;
     int64_t latest; /* of the counted times */
 };
-/* Counts the due times in (after, until]. To bound its work, it may stop after a few hundred. */
+/* Counts the due times in (after, until]. To bound its work, it may stop early, but not before the second of them. */
 struct due_count calendar_count(const struct calendar *c, int64_t after, int64_t until);
