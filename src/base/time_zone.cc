@@ -4,8 +4,10 @@
 #include <cctz/time_zone.h>
 #include <cstdlib>
 #include <cstring>
+#include <fstream>
 #include <map>
 #include <mutex>
+#include <sys/stat.h>
 #include <unistd.h>
 
 struct time_zone {
@@ -22,15 +24,74 @@ bool is_zone_name(const char *name) {
            std::strstr(name, "//") == nullptr;
 }
 
-/* cctz remembers each failure forever. Mistyped names would take memory, and data that is installed later would need a restart. */
-bool has_data(const std::string &name) {
+std::string path_of(const std::string &name) {
     const char *folder = std::getenv("TZDIR");
     if (folder == nullptr || folder[0] == '\0')
         folder = "/usr/share/zoneinfo";
-    return name == "UTC" || access((folder + ("/" + name)).c_str(), R_OK) == 0;
+    return folder + ("/" + name);
+}
+
+/* The last line of a zone's file is its rule for all times after the listed transitions, such as "WET0WEST,M3.5.0/1,M10.5.0". Version 1
+ * of the format has none. */
+std::string read_rule(const char *name) {
+    std::ifstream file(path_of(name), std::ios::binary);
+    const bool has_rule = file.ignore(std::strlen("TZif")).get() != '\0';
+    std::string rule;
+    for (std::string line; has_rule && std::getline(file, line);)
+        rule = line;
+    return rule;
+}
+
+/* Reads up to two digits. */
+int read_number(const char *&text) {
+    int number = 0;
+    for (int i = 0; i < 2 && *text >= '0' && *text <= '9'; i++)
+        number = 10 * number + (*text++ - '0');
+    return number;
+}
+
+/* Reads a name and an optional offset, such as "<+0330>-3:30", as seconds east of UTC. */
+int read_offset(const char *&text, int otherwise) {
+    text += std::strcspn(text, *text == '<' ? ">" : "+-0123456789,");
+    text += *text == '>';
+    if (*text == ',')
+        return otherwise;
+    const int sign = *text == '-' ? 1 : -1;
+    text += *text == '-' || *text == '+';
+    int seconds = 3600 * read_number(text);
+    for (int unit = 60; unit > 0 && *text == ':'; unit /= 60)
+        seconds += unit * read_number(++text);
+    return sign * seconds;
+}
+
+/* Compares the offset in the month after a change such as "M3.5.0/1", in a year that no file lists. */
+bool has_offset_after(const cctz::time_zone &rules, const char *change, int offset) {
+    if (*change != 'M') /* a day of the year, which zic uses for permanent summer time */
+        return true;
+    const cctz::civil_second later(2200, read_number(++change) + 1, 15);
+    return rules.lookup(cctz::convert(later, rules)).offset == offset;
+}
+
+/* cctz 2.3 takes the future offsets from a file's last two transitions instead of from its rule. In a slim file, those can be from
+ * before the zone adopted the rule. */
+bool follows_rule(const cctz::time_zone &rules, const std::string &rule) {
+    const size_t start = rule.find(','), end = rule.rfind(',');
+    if (start == end) /* it has no summer time */
+        return true;
+    const char *text = rule.c_str();
+    const int standard = read_offset(text, 0), summer = read_offset(text, standard + 3600);
+    return has_offset_after(rules, &rule[start + 1], summer) &&
+           has_offset_after(rules, &rule[end + 1], standard);
 }
 
 } // namespace
+
+bool time_zone_has_file(const char *name) {
+    const std::string path = path_of(name);
+    struct stat status;
+    return is_zone_name(name) && stat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode) &&
+           access(path.c_str(), R_OK) == 0;
+}
 
 const time_zone *time_zone_load(const char *name) {
     static std::mutex mutex;
@@ -39,8 +100,11 @@ const time_zone *time_zone_load(const char *name) {
     const auto found = loaded->find(name);
     if (found != loaded->end())
         return &found->second;
+    /* cctz remembers each failure forever. Mistyped names would take memory, and data that is installed later would need a restart. */
+    if (std::strcmp(name, "UTC") != 0 && !time_zone_has_file(name))
+        return nullptr;
     time_zone zone;
-    if (!is_zone_name(name) || !has_data(name) || !cctz::load_time_zone(name, &zone.rules))
+    if (!cctz::load_time_zone(name, &zone.rules) || !follows_rule(zone.rules, read_rule(name)))
         return nullptr;
     return &loaded->emplace(name, zone).first->second;
 }

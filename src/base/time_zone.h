@@ -2,6 +2,7 @@
  * offset. Any thread. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #ifdef __cplusplus
@@ -11,9 +12,11 @@ extern "C" {
 /* Immutable, and valid until the process ends. */
 struct time_zone;
 
-/* Finds a zone by its name in the IANA database, in $TZDIR or /usr/share/zoneinfo; NULL if there is none. "UTC" needs no data. The first
- * successful call for a name reads its file. */
+/* Finds a zone by its name in the IANA database, in $TZDIR or /usr/share/zoneinfo; NULL if there is none, or if cctz misreads its file.
+ * "UTC" needs no data. The first successful call for a name reads its file. */
 const struct time_zone *time_zone_load(const char *name);
+/* Distinguishes those two failures. */
+bool time_zone_has_file(const char *name);
 
 /* -- Pure functions: */
 

@@ -14,6 +14,21 @@
 
 /* -- declaring --------------------------------------------------------------------------------- */
 
+static void refuse_zone(struct field_errors *errors, const char *prefix, const char *zone) {
+    if (time_zone_has_file(zone))
+        field_error_add(
+            errors, prefix, "time_zone", "out_of_range",
+            "names %s, whose file this server cannot read correctly: restart it with the "
+            "system's tzdata, or with files from zic -b fat in TZDIR",
+            zone);
+    else
+        field_error_add(errors, prefix, "time_zone", "out_of_range",
+                        "names the unknown time zone %s: %s", zone,
+                        time_zone_load("Etc/UTC") != NULL
+                            ? "use a name such as America/New_York, in its exact letter case"
+                            : "this server has no time zone data; install tzdata, or set TZDIR");
+}
+
 /* A stored zone may be missing on this node, which must not block the queue's other settings. */
 static void check_entry(struct call *c, size_t index, const struct json *entry,
                         const struct json *stored_list) {
@@ -25,11 +40,7 @@ static void check_entry(struct call *c, size_t index, const struct json *entry,
     char prefix[40];
     snprintf(prefix, sizeof prefix, "schedules[%zu].", index);
     if (calendar.zone == NULL && !span_equal(member_text(stored, "time_zone"), d.zone))
-        field_error_add(errors, prefix, "time_zone", "out_of_range",
-                        "names the unknown time zone %s: %s", zone,
-                        time_zone_load("Etc/UTC") != NULL
-                            ? "use a name such as America/New_York, in its exact letter case"
-                            : "this server has no time zone data; install tzdata, or set TZDIR");
+        refuse_zone(errors, prefix, zone);
     if (calendar.zone != NULL && calendar_next(&calendar, c->now) == TIME_NEVER)
         field_error_add(errors, prefix, "cron", "out_of_range",
                         "names a time that never comes, because the clocks of %s skip it", zone);

@@ -142,6 +142,12 @@ static bool parse_item(enum cron_field field, char *text, uint64_t *values,
     return true;
 }
 
+static bool check_no_zone(const char *text, struct cron_error *error) {
+    return (!span_starts_with(span_str(text), "cron_tz=") &&
+            !span_starts_with(span_str(text), "tz=")) ||
+           refuse(error, "must not begin with CRON_TZ= or TZ=: put the zone into time_zone");
+}
+
 static bool check_field_count(const char *text, struct cron_error *error) {
     int count = text[0] != '\0';
     for (; *text != '\0'; text++)
@@ -163,7 +169,7 @@ static bool has_a_date(const struct cron *c) {
 
 bool cron_parse(struct span text, struct cron *ret, struct cron_error *ret_error) {
     char normal[CRON_BYTES_MAX + 1] = "";
-    if (!normalize(text, normal, ret_error) ||
+    if (!normalize(text, normal, ret_error) || !check_no_zone(normal, ret_error) ||
         (normal[0] == '@' && !expand_shorthand(normal, ret_error)) ||
         !check_field_count(normal, ret_error))
         return false;

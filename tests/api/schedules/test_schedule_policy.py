@@ -31,6 +31,11 @@ def test_a_wrong_member_is_refused_with_its_cause(client, member, value, text):
     assert error["field"] == f"schedules[0].{member}" and text in error["message"]
 
 
+@pytest.mark.parametrize("cron", ["CRON_TZ=Europe/Berlin 0 2 * * *", "TZ=UTC @daily"])
+def test_a_zone_in_the_expression_is_referred_to_time_zone(client, cron):
+    assert "time_zone" in client.put("/queues/wrong-schedule", {"schedules": [{**HOURLY, "cron": cron}]}).json["errors"][0]["message"]
+
+
 @pytest.mark.parametrize("schedules, text", [
     ([HOURLY] * 2, "earlier schedule"), ([HOURLY] * 251, "at most 250"), (HOURLY, "array"), (["@daily"], "objects"),
     ([{**HOURLY, "headers": {"large": "x" * 20_000}}], "16384 bytes"),
