@@ -104,6 +104,7 @@ core_sources += files(
   'topology/definitions_export.c',
   'topology/definitions_import.c',
   'topology/definitions_narrow.c',
+  'topology/definitions_state.c',
   'topology/definitions_users.c',
   'topology/policies.c',
   'topology/subscriptions.c',

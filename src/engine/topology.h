@@ -35,8 +35,6 @@ struct vhost_settings {
  * (the name), ERR_TOO_MANY_EXCHANGES, ERR_DISK_FULL. */
 enum err engine_vhost_put(struct engine *e, int64_t now, struct span vhost,
                           const struct vhost_settings *s, const struct act *act) MUST_CHECK;
-/* Whether engine_vhost_put could create it. ERR_INVALID, ERR_TOO_MANY_EXCHANGES. */
-enum err engine_vhost_check_new(const struct engine *e, struct span vhost) MUST_CHECK;
 bool engine_vhost_is_there(const struct engine *e, struct span vhost);
 enum err engine_vhost(const struct engine *e, struct span vhost,
                       struct vhost_settings *ret) MUST_CHECK; /* ERR_NO_VHOST */

@@ -9,6 +9,7 @@
 #include "alerts/alerts.h"
 #include "api/queues/dry_run.h"
 #include "api/queues/schedules.h"
+#include "engine/topology_checks.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/protocol_settings.h"
@@ -210,7 +211,7 @@ static void apply_update(struct call *c, const struct update *u) {
     struct queue_plan plan;
     enum err e = engine_queue_plan(call_engine(c), c->now, c->queue, &config, &plan);
     if (e == OK && u->declares && !engine_vhost_is_there(call_engine(c), vhost))
-        e = engine_vhost_check_new(call_engine(c), vhost);
+        e = engine_vhost_check(call_engine(c), vhost);
     if (e == OK && u->is_dry_run)
         dry_run_reply(c, &plan, u->policy.keep_dead_ms, u->expires_moved, u->lists_removals);
     else if (e == OK)

@@ -22,7 +22,7 @@
  * dry run says less than is done. */
 static size_t place_of(const struct names *s, uint64_t hash) {
     size_t i = hash & (s->cap - 1);
-    while (s->places[i] != 0 && s->places[i] != hash)
+    while (s->places[i].hash != 0 && s->places[i].hash != hash)
         i = (i + 1) & (s->cap - 1);
     return i;
 }
@@ -31,28 +31,36 @@ static uint64_t hash_of(char kind, struct span name) {
     return hash64(name, (uint64_t)(unsigned char)kind) | 1;
 }
 
-static void put(struct names *s, uint64_t hash) {
-    size_t i = place_of(s, hash);
-    s->n += s->places[i] == 0;
-    s->places[i] = hash;
+static void put(struct names *s, struct name_entry entry) {
+    size_t i = place_of(s, entry.hash);
+    s->n += s->places[i].hash == 0;
+    s->places[i] = entry;
 }
 
-void names_add(struct names *s, char kind, struct span name) {
+void names_put(struct names *s, char kind, struct span name, const void *value) {
     if (s->n >= s->cap / 2) {
         struct names grown = {.cap = s->cap > 0 ? s->cap * 2 : 64};
         grown.places = mem_alloc(grown.cap * sizeof *grown.places);
         for (size_t i = 0; i < s->cap; i++) {
-            if (s->places[i] != 0)
+            if (s->places[i].hash != 0)
                 put(&grown, s->places[i]);
         }
         free(s->places);
         *s = grown;
     }
-    put(s, hash_of(kind, name));
+    put(s, (struct name_entry){hash_of(kind, name), value});
+}
+
+const void *names_get(const struct names *s, char kind, struct span name) {
+    return s->cap > 0 ? s->places[place_of(s, hash_of(kind, name))].value : NULL;
+}
+
+void names_add(struct names *s, char kind, struct span name) {
+    names_put(s, kind, name, "");
 }
 
 bool names_have(const struct names *s, char kind, struct span name) {
-    return s->cap > 0 && s->places[place_of(s, hash_of(kind, name))] != 0;
+    return names_get(s, kind, name) != NULL;
 }
 
 /* -- the report ------------------------------------------------------------------------------ */
@@ -337,7 +345,8 @@ static void import_free(struct import *im) {
     loop_timer_close(&im->timer);
     json_free(im->definitions);
     pattern_draft_release(&im->draft);
-    free(im->made.places);
+    free(im->planned.places);
+    arena_release(&im->planned_values);
     free(im->users.places);
     struct buf *const buffers[] = {&im->report, &im->vhost_text, &im->actor,
                                    &im->reason, &im->source,     &im->destination,

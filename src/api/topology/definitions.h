@@ -3,6 +3,7 @@
 
 #include "api/front.h"
 
+#include "base/arena.h"
 #include "engine/pattern_draft.h"
 #include "engine/topology.h"
 
@@ -14,10 +15,13 @@ struct section {
     uint64_t made, changed, there;
 };
 
-/* Names that a dry run would have made: their hashes, in a table of places. */
+/* A hash table of names, with values. */
 struct names {
-    uint64_t *places; /* 0: free */
-    size_t n, cap;    /* cap: a power of two, at least twice n */
+    struct name_entry {
+        uint64_t hash; /* 0: free */
+        const void *value;
+    } * places;
+    size_t n, cap; /* cap: a power of two, at least twice n */
 };
 
 /* One import, done in slices: other work goes on between them, so that what is there is asked anew for
@@ -41,8 +45,9 @@ struct import {
     uint64_t not_carried;
     struct buf warnings; /* JSON strings, separated by commas */
     unsigned warning_count;
-    struct json_writer w;           /* of the list in the report */
-    struct names made;              /* by a dry run */
+    struct json_writer w; /* of the list in the report */
+    struct names planned; /* the objects that a dry run would have written */
+    struct arena planned_values;
     struct pattern_draft draft;     /* the policies of a dry run */
     struct names users;             /* what permissions say of them (definitions_users.c) */
     struct buf source, destination; /* scoped names */
@@ -71,5 +76,9 @@ void import_refuse(struct import *im, const char *kind, struct span name, const 
 /* Reports an entry that is imported, but may not behave as it did. */
 void import_warn(struct import *im, struct span text);
 
+/* Replaces an earlier value. */
+void names_put(struct names *s, char kind, struct span name, const void *value);
+/* NULL if the name is missing. */
+const void *names_get(const struct names *s, char kind, struct span name);
 void names_add(struct names *s, char kind, struct span name);
 bool names_have(const struct names *s, char kind, struct span name);

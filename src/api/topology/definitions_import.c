@@ -1,11 +1,11 @@
 /* Definitions, entry by entry: each is made, is there, or is told of in the report. */
 #include "api/topology/definitions.h"
+#include "api/topology/definitions_state.h"
 #include "api/topology/topology_body.h"
 #include "api/view.h"
 
 #include "base/json_member.h"
 #include "base/mem.h"
-#include "engine/topics.h"
 #include "engine/vhosts.h"
 #include "model/predicate/binding_filter.h"
 #include "model/scope.h"
@@ -14,8 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { KIND_VHOST = 'v', KIND_EXCHANGE = 'x', KIND_QUEUE = 'q' };
-
 /* -- what all have --------------------------------------------------------------------------- */
 
 struct span import_vhost_of(const struct import *im, const struct json *item) {
@@ -23,13 +21,8 @@ struct span import_vhost_of(const struct import *im, const struct json *item) {
     return json_is(v, JSON_STRING) ? json_string(v) : im->vhost;
 }
 
-static bool is_vhost(struct import *im, struct span scoped) {
-    return engine_vhost_is_there(im->engine, scoped) ||
-           (im->is_dry && names_have(&im->made, KIND_VHOST, scoped));
-}
-
-static bool is_made(struct import *im, char kind, struct span scoped) {
-    return im->is_dry && names_have(&im->made, kind, scoped);
+static bool is_vhost(const struct import *im, struct span scoped) {
+    return import_find_vhost(im, scoped, &(struct vhost_settings){0});
 }
 
 /* The outcome of a verb: true when it was done. */
@@ -132,20 +125,16 @@ void import_vhost_as(struct import *im, struct span name, const struct json *ite
     }
     const struct json *metadata = json_get(item, "metadata");
     struct vhost_settings there, wanted;
-    bool is_there = engine_vhost(im->engine, vhost, &there) == OK;
+    bool is_there = import_find_vhost(im, vhost, &there);
     wanted = there;
     read_deaths(im, name, metadata, &wanted);
     read_default_type(im, name, metadata, &wanted);
     bool is_same = is_there && wanted.reads_deaths == there.reads_deaths &&
                    wanted.default_type == there.default_type;
-    uint64_t *counter = is_same || (!is_there && is_vhost(im, vhost)) ? &im->vhosts.there
-                        : is_there                                    ? &im->vhosts.changed
-                                                                      : &im->vhosts.made;
-    enum err e = OK;
-    if (im->is_dry)
-        names_add(&im->made, KIND_VHOST, vhost);
-    else
-        e = engine_vhost_put(im->engine, im->now, vhost, &wanted, &im->act);
+    uint64_t *counter = is_same    ? &im->vhosts.there
+                        : is_there ? &im->vhosts.changed
+                                   : &im->vhosts.made;
+    const enum err e = is_same ? OK : import_put_vhost(im, vhost, &wanted);
     if (!note(im, e, counter))
         return;
     tell_vhost(im, name, item);
@@ -192,16 +181,10 @@ void import_exchange(struct import *im, const struct json *item) {
         return;
     x.name = buf_span(&im->source);
     struct exchange_view there;
-    if (engine_exchange(im->engine, x.name, &there) == OK) {
+    if (import_find_exchange(im, x.name, &there))
         compare_exchange(im, &x, &there, name, vhost);
-    } else if (is_made(im, KIND_EXCHANGE, x.name)) {
-        im->exchanges.there++;
-    } else if (im->is_dry) {
-        names_add(&im->made, KIND_EXCHANGE, x.name);
-        im->exchanges.made++;
-    } else {
-        (void)note(im, engine_exchange_declare(im->engine, im->now, &x), &im->exchanges.made);
-    }
+    else
+        (void)note(im, import_put_exchange(im, &x), &im->exchanges.made);
 }
 
 /* -- queues ---------------------------------------------------------------------------------- */
@@ -251,16 +234,10 @@ static bool declare(struct import *im, const struct queue_declare *q, struct spa
     im->waits = !im->is_dry && !engine_queue_is_free(im->engine, q->name);
     if (im->waits)
         return false;
-    bool is_there = engine_queue_amqp(im->engine, q->name, &there) == OK;
+    bool is_there = import_find_queue(im, q->name, &there);
     uint64_t *counter = is_there ? &im->queues.changed : &im->queues.made;
-    if (!is_there || !there.is_declared) {
-        bool is_created;
-        if (!im->is_dry)
-            return note(im, engine_queue_declare(im->engine, im->now, q, &is_created), counter);
-        names_add(&im->made, KIND_QUEUE, q->name);
-        ++*counter;
-        return true;
-    }
+    if (!is_there || !there.is_declared)
+        return note(im, import_put_queue(im, q), counter);
     const char *differs = NULL;
     if (there.exclusive)
         differs = "exclusive";
@@ -284,7 +261,7 @@ static void take_default_type(struct import *im, const struct json *item, struct
     struct vhost_settings s;
     const struct json *arguments = json_get(item, whole_member(item, "arguments"));
     if (json_get(item, "type") != NULL || json_get(arguments, "x-queue-type") != NULL ||
-        engine_vhost(im->engine, scope_vhost_of(vhost, text), &s) != OK)
+        !import_find_vhost(im, scope_vhost_of(vhost, text), &s))
         return;
     q->type = queue_type_by_default(s.default_type, q->durable, false, q->auto_delete);
     if (q->type == QUEUE_CLASSIC)
@@ -319,13 +296,11 @@ static bool is_exchange(struct import *im, struct span scoped) {
     struct exchange_view x;
     struct span vhost, name;
     scope_split(scoped, &vhost, &name);
-    return engine_exchange(im->engine, scoped, &x) == OK || is_made(im, KIND_EXCHANGE, scoped) ||
-           (vhost_predeclares(name) && is_made(im, KIND_VHOST, vhost));
+    return import_find_exchange(im, scoped, &x) || (vhost_predeclares(name) && is_vhost(im, vhost));
 }
 
 static bool is_queue(struct import *im, struct span scoped) {
-    struct queue_view q;
-    return engine_queue_brief(im->engine, scoped, &q) == OK || is_made(im, KIND_QUEUE, scoped);
+    return import_find_queue(im, scoped, &(struct queue_amqp_view){0});
 }
 
 /* RabbitMQ exports bindings of queues that it does not export, because they are a connection's. */
@@ -355,11 +330,11 @@ static void report_void_arguments(struct import *im, const char *kind, struct sp
 
 /* A second binding would route by rules that the subscription does not show. */
 static bool has_other_rules(const struct import *im, const struct binding_new *b) {
-    struct binding_new old;
-    if (b->to_exchange || !engine_subscription_binding(im->engine, b->source, b->destination, &old))
+    struct span arguments;
+    if (b->to_exchange || !import_find_subscription(im, b, &arguments))
         return false;
     struct buf stored = {.max = SIZE_MAX}, wanted = {.max = SIZE_MAX};
-    (void)binding_rules_text(old.arguments, &stored);
+    (void)binding_rules_text(arguments, &stored);
     (void)binding_rules_text(b->arguments, &wanted);
     bool differs = !span_equal(buf_span(&stored), buf_span(&wanted));
     buf_release(&stored);
@@ -397,10 +372,8 @@ void import_binding(struct import *im, const struct json *item) {
         import_refuse(im, kind, name, &vhost,
                       "it subscribes to '%.*s' with other rules, which are unchanged",
                       (int)source.n, (const char *)source.p);
-    else if (im->is_dry)
-        im->bindings.made++;
     else
-        (void)note(im, engine_bind(im->engine, im->now, &b), &im->bindings.made);
+        (void)note(im, import_put_binding(im, &b), &im->bindings.made);
 }
 
 /* -- policies -------------------------------------------------------------------------------- */
@@ -443,12 +416,7 @@ void import_policy(struct import *im, const struct json *item) {
     uint64_t *counter = c.is_same    ? &im->policies.there
                         : c.is_there ? &im->policies.changed
                                      : &im->policies.made;
-    enum err e = OK;
-    if (!c.is_same && !im->is_dry)
-        e = engine_pattern_policy_put(im->engine, im->now, &p, &im->act);
-    else if (!c.is_same)
-        pattern_draft_put(&im->draft, &p);
-    if (!note(im, e, counter))
+    if (!note(im, c.is_same ? OK : import_put_policy(im, &p), counter))
         return;
     struct telling t = {.im = im,
                         .kind = "policy",

@@ -94,7 +94,7 @@ static int report(struct import *im, bool is_strict) {
 static bool run(struct import *im) {
     if (im->code < 0)
         im->code = admin_remote_run(&im->admin);
-    return im->code < 0 && remote_is_success(&im->admin.remote);
+    return im->code < 0 && admin_remote_is_success(&im->admin);
 }
 
 /* If it exists, its entry is the reply. */
@@ -141,7 +141,7 @@ static enum status import_rule(struct import *im, const struct config_entity *e,
         }
         return EXISTING;
     }
-    if (im->is_dry || (is_new && rule == e->rules)) /* the first came with the subscription */
+    if (is_new && rule == e->rules) /* the first came with the subscription */
         return CREATED;
     admin_remote_begin(&im->admin, e->path, rule->name);
     atom_rule_add(&im->admin.remote.body, atom_description_name(ATOM_RULE), rule);
@@ -203,8 +203,6 @@ static enum status import_entity(struct import *im, const struct config_entity *
         buf_release(&why);
         return SKIPPED;
     }
-    if (im->is_dry)
-        return CREATED;
     admin_remote_begin(&im->admin, e->path, NO_RULE);
     atom_description_add(&im->admin.remote.body, e->kind, &e->settings, NULL, e->rules);
     return run(im) ? CREATED : skip(im, e, refusal(im));
@@ -270,6 +268,7 @@ static const struct option_spec options[] = {
 static int run_import_servicebus(struct cli *cli, char **args) {
     struct import im = {.cli = cli, .is_dry = is_dry, .code = -1};
     admin_remote_init(&im.admin, cli);
+    im.admin.is_dry_run = is_dry;
     import_report_init(&im.report, is_dry);
     buf_init(&im.text, TEXT_BYTES_MAX);
     int code = read_file(&im, args[0]);

@@ -8,6 +8,7 @@
 #include "cli/transfer/carried.h"
 #include "cli/transfer/sqs_export.h"
 
+#include "base/glob.h"
 #include "base/mem.h"
 
 #include <dirent.h>
@@ -152,7 +153,23 @@ static struct span reason_of(struct span message) {
     return span_of(message.p + skipped, message.n - skipped);
 }
 
-static int carry(struct import *im, size_t i, bool is_target_new) {
+static void put_planned_target(const struct sqs_queue *q, const struct sqs_queue *target,
+                               struct json_writer *w) {
+    const struct json *allowed = json_get(target->attributes, "RedriveAllowPolicy");
+    json_name(w, "DryRunTarget");
+    json_begin(w, '{');
+    body_put_flag(w, "Fifo", glob_match(span_str("*.fifo"), target->name));
+    if (allowed != NULL) {
+        json_name(w, "RedriveAllowPolicy");
+        json_put_value(w, allowed);
+    }
+    json_name(w, "Attributes");
+    put_attributes(q, "", w);
+    json_end(w, '}');
+}
+
+/* `new_target` is its dead-letter queue if this import creates that, or else NULL. */
+static int carry(struct import *im, size_t i, const struct sqs_queue *new_target) {
     const struct sqs_queue *q = &im->found.queues[i];
     struct json_writer w;
     begin(im, "GetQueueUrl", q, &w);
@@ -163,11 +180,13 @@ static int carry(struct import *im, size_t i, bool is_target_new) {
     bool is_there = remote_is_success(im->remote);
     begin(im, "CreateQueue", q, &w);
     json_name(&w, "Attributes");
-    put_attributes(q, im->is_dry && is_target_new ? "RedrivePolicy" : "", &w);
+    put_attributes(q, im->is_dry && new_target != NULL ? "RedrivePolicy" : "", &w);
     if (im->is_dry) {
         json_name(&w, "DryRun");
         json_put_bool(&w, true);
     }
+    if (im->is_dry && new_target != NULL)
+        put_planned_target(q, new_target, &w);
     json_end(&w, '}');
     code = send_it(im, q);
     if (code >= 0)
@@ -235,7 +254,8 @@ static int carry_all(struct import *im) {
             bool is_known = target < e->count;
             if (im->stands[i] != STAND_WAITS || (is_known && im->stands[target] == STAND_WAITS))
                 continue;
-            int code = carry(im, i, is_known && im->stands[target] == STAND_MADE);
+            int code = carry(
+                im, i, is_known && im->stands[target] == STAND_MADE ? &e->queues[target] : NULL);
             if (code >= 0)
                 return code;
             goes_on = true;

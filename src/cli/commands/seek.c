@@ -149,8 +149,10 @@ static int show_plan(const struct cli *cli, const struct target *t, int64_t *ret
     const int code = remote_check(r, t->queue);
     if (code >= 0)
         return code;
-    if (given.is_dry_run)
-        return print_plan(cli, r->reply);
+    if (given.is_dry_run) {
+        const int printed = print_plan(cli, r->reply);
+        return lacks_room(r->reply) ? remote_exit_code(429) : printed;
+    }
     if (!given.is_confirmed)
         *ret_fence = reply_number(r->reply, "fence", OPTION_NOT_GIVEN);
     return confirm(cli, r->reply);

@@ -81,12 +81,18 @@ static void wrap_in_entry(struct buf *body) {
     buf_release(&description);
 }
 
+bool admin_remote_is_success(const struct admin_remote *a) {
+    return remote_is_success(&a->remote) || (a->is_dry_run && a->remote.status == 405);
+}
+
 int admin_remote_run(struct admin_remote *a) {
     struct remote *r = &a->remote;
     struct xml_error ignored = {0};
     if (r->body.n > 0)
         wrap_in_entry(&r->body);
-    remote_run(r, r->body.n > 0 ? "PUT" : "GET", 0);
+    if (r->body.n > 0 && a->is_dry_run)
+        remote_header(r, "Nixie-Dry-Run: ", "yes");
+    remote_run(r, r->body.n == 0 ? "GET" : a->is_dry_run ? "POST" : "PUT", 0);
     arena_release(&a->arena);
     a->reply = xml_parse(buf_span(&r->received), &a->arena, &ignored);
     if (a->reply == NULL) {
@@ -95,7 +101,7 @@ int admin_remote_run(struct admin_remote *a) {
             cli_error(r->cli, "the server does not have the Service Bus admin API");
         return code < 0 ? CLI_FAILED : code;
     }
-    if (remote_is_success(r) || r->status == 400 || r->status == 404 || r->status == 409)
+    if (admin_remote_is_success(a) || r->status == 400 || r->status == 404 || r->status == 409)
         return -1;
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);

@@ -16,6 +16,7 @@
 #include "engine/store/context.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/letter_source.h"
+#include "engine/store/queue_records.h"
 #include "engine/store/read.h"
 #include "engine/store/story.h"
 #include "engine/store/transition.h"
@@ -463,8 +464,10 @@ enum err engine_import(struct engine *e, int64_t now, struct span queue,
         return ERR_MEMORY_FULL;
     if (!fits_queue(q, items, n, ret_results))
         return ERR_QUEUE_FULL;
-    if (dry_run || count == 0)
+    if (count == 0)
         return OK;
+    if (dry_run)
+        return q ? OK : check_new_queue(e, queue);
     enum err err = need_queue(e, now, queue, LOG_USE_ACCEPT, &q);
     if (err != OK)
         return err;

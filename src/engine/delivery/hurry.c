@@ -79,9 +79,9 @@ enum err engine_hurry_some(struct engine *e, int64_t now, struct span queue, con
     const uint32_t n =
         select_step(e, q, h, space_step_size(e, STEP_MESSAGES, STATE_RECORD_BYTES), slots);
     const size_t bytes = n * log_record_bytes(STATE_RECORD_BYTES, 0) + audit_bytes(&entry);
+    if (n > 0 && !log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
+        return ERR_DISK_FULL;
     if (n > 0 && !h->is_dry_run) {
-        if (!log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
-            return ERR_DISK_FULL;
         entry.count = n;
         log_frame_begin(e->log, bytes);
         for (uint32_t k = 0; k < n; k++) {

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "engine/listings.h"
 #include "engine/topics.h"
+#include "engine/topology_checks.h"
 #include "model/predicate/message_fields.h"
 
 #include <stdlib.h>
@@ -112,7 +113,12 @@ static bool find_target(const struct sb_change *c, struct span source, struct sp
     *ret = (struct sb_entity){0};
     if (name.n == 0)
         return true;
-    if (!find(c->engine, name, ret) || ret->is_subscription)
+    const bool exists = find(c->engine, name, ret);
+    if (!exists && c->is_dry_run) {
+        *ret = (struct sb_entity){0};
+        return true;
+    }
+    if (!exists || ret->is_subscription)
         return sb_fail(c->error, SB_ARGUMENT_ERROR,
                        "The forwarding target '%.*s' is not an existing queue or topic.",
                        SB_TEXT(span_cut_utf8(name, LIMIT_QUEUE_NAME)));
@@ -174,7 +180,9 @@ static bool put_queue(const struct sb_change *c, struct span queue, bool exists,
                                         .protocols = &protocols,
                                         .moves_dead_letters = s->forward_dead_letters_to.n > 0};
     enum err err =
-        !is_done  ? OK
+        !is_done ? OK
+        : c->is_dry_run
+            ? engine_queue_plan(c->engine, c->now, queue, &config, &(struct queue_plan){0})
         : binding ? engine_subscription_create(c->engine, c->now, binding, &config, &c->act)
                   : engine_queue_configure(c->engine, c->now, queue, &config, &c->act, &is_created);
     buf_release(&d.protocols);
@@ -340,8 +348,9 @@ bool sb_topic_put(const struct sb_change *c, struct span name, const struct serv
     const struct exchange_new topic = {
         .name = name, .type = EXCHANGE_FANOUT, .durable = true, .arguments = buf_span(&arguments)};
     enum err err =
-        exists ? engine_topic_configure(c->engine, c->now, found.name, topic.arguments, &c->act)
-               : engine_topic_create(c->engine, c->now, &topic, &c->act);
+        c->is_dry_run ? engine_exchange_check(c->engine, &topic)
+        : exists ? engine_topic_configure(c->engine, c->now, found.name, topic.arguments, &c->act)
+                 : engine_topic_create(c->engine, c->now, &topic, &c->act);
     buf_release(&arguments);
     return sb_check(c->error, err, name);
 }
@@ -421,7 +430,9 @@ static bool adopt_queue(const struct sb_change *c, const struct servicebus_setti
                                         .arguments = b->arguments};
     bool existed;
     return put_queue(c, b->destination, true, s, NULL) &&
-           sb_check(c->error, engine_subscribe(c->engine, c->now, &wanted, &c->act, &existed),
+           sb_check(c->error,
+                    c->is_dry_run ? engine_binding_check(c->engine, b)
+                                  : engine_subscribe(c->engine, c->now, &wanted, &c->act, &existed),
                     b->destination);
 }
 
@@ -430,7 +441,7 @@ static bool create_subscription(const struct sb_change *c, struct span topic, st
                                 struct span unbound, const struct servicebus_settings *s,
                                 const struct routing_rule *rule) {
     struct buf queue, arguments;
-    struct exchange_view x;
+    struct exchange_view x = {0};
     buf_init(&arguments, SIZE_MAX);
     bool is_done = subscription_path(topic, name, &queue) && memchr(name.p, '/', name.n) == NULL;
     if (!is_done)
@@ -438,7 +449,8 @@ static bool create_subscription(const struct sb_change *c, struct span topic, st
             c->error, SB_ARGUMENT_ERROR,
             "A subscription's name cannot contain a slash, and its path may have at most %d bytes.",
             LIMIT_QUEUE_NAME);
-    is_done = is_done && sb_check(c->error, engine_exchange(c->engine, topic, &x), topic) &&
+    is_done = is_done &&
+              (c->is_dry_run || sb_check(c->error, engine_exchange(c->engine, topic, &x), topic)) &&
               sb_rules_begin(rule, &arguments, c->error);
     if (is_done) {
         const struct binding_new b = {.source = topic,
@@ -457,6 +469,9 @@ bool sb_subscription_put(const struct sb_change *c, struct sb_subscription which
                          bool is_update) {
     struct sb_entity topic = {0}, queue = {0};
     struct sb_error missing;
+    if (c->is_dry_run && !find(c->engine, which.topic, &topic))
+        return check_name(which.name, c->error) &&
+               create_subscription(c, which.topic, which.name, span_str(""), s, rule);
     if (!find_topic(c->engine, which.topic, &topic))
         return sb_fail_not_found(c->error, which.topic);
     bool has_queue = sb_subscription_find(c->engine, which, &topic, &queue, &missing);

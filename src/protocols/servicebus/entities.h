@@ -19,6 +19,8 @@ struct sb_change {
     int64_t now;
     struct act act;
     struct sb_error *error;
+    /* For the put functions: nothing is written, and a missing topic, subscription or forwarding target counts as planned. */
+    bool is_dry_run;
 };
 
 /* Spans are valid during the call that receives it. */

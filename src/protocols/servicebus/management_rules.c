@@ -34,8 +34,10 @@ static struct sb_change change_of(const struct sb_request *r, struct sb_reply *r
     struct service *s = l->sb->service;
     const struct principal *who =
         sb_access_find(l->sb, &l->connection->access, ACTION_CONSUME, &l->entity);
-    return (struct sb_change){
-        s->engine, service_now(s), {.actor = principal_name(s, who)}, &reply->error};
+    return (struct sb_change){.engine = s->engine,
+                              .now = service_now(s),
+                              .act.actor = principal_name(s, who),
+                              .error = &reply->error};
 }
 
 /* -- adding and removing --------------------------------------------------------------------- */

@@ -3,6 +3,7 @@
 
 #include "base/json_merge.h"
 #include "engine/topics.h"
+#include "engine/topology_checks.h"
 #include "model/predicate/binding_filter.h"
 
 struct stored_rules {
@@ -113,7 +114,10 @@ static bool store(const struct sb_change *c, const struct stored_rules *old, siz
                                    .keys = {old->binding.key},
                                    .key_count = 1,
                                    .arguments = buf_span(&arguments)};
-    enum err err = is_valid ? engine_subscribe(c->engine, c->now, &s, &c->act, &existed) : OK;
+    const struct binding_new binding = {.key = s.keys[0], .arguments = s.arguments};
+    enum err err = !is_valid       ? OK
+                   : c->is_dry_run ? engine_binding_check(c->engine, &binding)
+                                   : engine_subscribe(c->engine, c->now, &s, &c->act, &existed);
     buf_release(&arguments);
     if (err == ERR_INVALID)
         return sb_fail(c->error, SB_NOT_ALLOWED,
@@ -142,6 +146,11 @@ static bool change(const struct sb_change *c, struct sb_subscription which, stru
 
 bool sb_rule_put(const struct sb_change *c, struct sb_subscription which,
                  const struct routing_rule *rule, bool is_update) {
+    struct sb_entity topic = {0}, queue = {0};
+    if (c->is_dry_run &&
+        (sb_subscription_is_unbound(c->engine, which) ||
+         !sb_subscription_find(c->engine, which, &topic, &queue, &(struct sb_error){0})))
+        return store(c, &(struct stored_rules){0}, 0, rule);
     return change(c, which, rule->name, rule, is_update);
 }
 

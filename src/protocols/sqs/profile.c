@@ -319,7 +319,7 @@ static bool update_backlog(struct call *c, struct span queue, const struct profi
     return u->is_done;
 }
 
-bool profile_put(struct call *c, struct span queue, struct profile *p) {
+static bool configure(struct call *c, struct span queue, struct profile *p, bool is_dry_run) {
     struct buf extras;
     buf_init(&extras, SIZE_MAX);
     put_extras(p, &extras);
@@ -331,8 +331,21 @@ bool profile_put(struct call *c, struct span queue, struct profile *p) {
     bool is_created;
     bool is_good = extras.n <= LIMIT_EXTRAS ||
                    call_fail(c, FAULT_OVER_LIMIT, "The queue's tags and policy are too long.");
-    is_good = is_good && update_backlog(c, queue, p) &&
-              call_check(c, engine_queue_configure(e, c->now, queue, &config, &act, &is_created));
+    if (is_dry_run)
+        is_good = is_good && call_check(c, engine_queue_plan(e, c->now, queue, &config,
+                                                             &(struct queue_plan){0}));
+    else
+        is_good =
+            is_good && update_backlog(c, queue, p) &&
+            call_check(c, engine_queue_configure(e, c->now, queue, &config, &act, &is_created));
     buf_release(&extras);
     return is_good;
+}
+
+bool profile_put(struct call *c, struct span queue, struct profile *p) {
+    return configure(c, queue, p, false);
+}
+
+bool profile_check(struct call *c, struct span queue, struct profile *p) {
+    return configure(c, queue, p, true);
 }

@@ -23,6 +23,8 @@ struct profile {
         earlier_job; /* the newest job when the queue was created; jobs up to it are not its move tasks */
     /* Of a FIFO queue: ContentBasedDeduplication; DeduplicationScope and FifoThroughputLimit are the group's. */
     bool is_content_based, is_known_by_group, is_limited_by_group;
+    const struct profile
+        *planned_target; /* in a dry run: a dead-letter queue that does not exist yet */
     /* Where texts lie that were made here. */
     uint8_t target[LIMIT_QUEUE_NAME];
     struct json *extras;
@@ -50,3 +52,5 @@ const char *profile_name(size_t i);
 
 /* Makes the queue, or changes it and its messages. False: the call failed, or comes again. */
 bool profile_put(struct call *c, struct span queue, struct profile *p);
+/* The dry run of profile_put. */
+bool profile_check(struct call *c, struct span queue, struct profile *p);

@@ -17,7 +17,8 @@ static bool set_all(struct call *c, struct profile *p, const struct json *attrib
 }
 
 /* A queue that is there already is as good as made when it has the attributes that were asked for. */
-static bool compare(struct call *c, const struct json *attributes) {
+static bool compare(struct call *c, const struct json *attributes,
+                    const struct profile *planned_target) {
     struct buf was, is;
     buf_init(&was, SIZE_MAX);
     buf_init(&is, SIZE_MAX);
@@ -26,6 +27,7 @@ static bool compare(struct call *c, const struct json *attributes) {
         struct profile p;
         struct span name = json_name_at(attributes, i);
         profile_of(c, &p);
+        p.planned_target = planned_target;
         buf_clear(&was);
         buf_clear(&is);
         profile_get_canonical(c, &p, name, &was);
@@ -51,20 +53,36 @@ static bool note_newest_job(void *ctx, const struct job_view *j) {
 }
 
 /* DryRun is Nixie's own, for `nixie import-sqs`: everything is checked, and nothing made. */
-static bool make(struct call *c, struct span name, bool is_fifo, const struct json *attributes,
-                 const struct json *tags) {
+static bool is_dry_run(const struct call *c) {
     const struct json *dry = member(c->in, "DryRun");
-    bool is_dry = json_is(dry, JSON_BOOL) && json_bool(dry);
+    return json_is(dry, JSON_BOOL) && json_bool(dry);
+}
+
+static bool make(struct call *c, struct span name, bool is_fifo, const struct json *attributes,
+                 const struct json *tags, const struct profile *planned_target) {
     struct profile p;
     profile_begin(&p);
+    p.planned_target = planned_target;
     if (is_fifo)
         fifo_begin(&p);
     p.modified_at = c->now;
     engine_jobs(c->service->engine, c->now, 0, 0, note_newest_job, &p);
-    bool is_good =
-        set_all(c, &p, attributes) && tags_add(c, &p, tags) && (is_dry || profile_put(c, name, &p));
+    bool is_good = set_all(c, &p, attributes) && tags_add(c, &p, tags) &&
+                   (is_dry_run(c) ? profile_check(c, name, &p) : profile_put(c, name, &p));
     profile_release(&p);
     return is_good;
+}
+
+/* A dry run has not created the dead-letter queue. The member DryRunTarget describes that queue with `Fifo` and RedriveAllowPolicy.
+ * Its `Attributes` replace those of the request, which omit RedrivePolicy for older servers. */
+static bool read_planned_target(struct call *c, const struct json *given, struct profile *target,
+                                const struct json **ret_attributes) {
+    const struct json *is_fifo = member(given, "Fifo"),
+                      *allowed = member(given, "RedriveAllowPolicy");
+    if (json_is(is_fifo, JSON_BOOL) && json_bool(is_fifo))
+        fifo_begin(target);
+    return member_map(c, given, "Attributes", ret_attributes) &&
+           profile_set(c, target, span_str("RedriveAllowPolicy"), allowed);
 }
 
 static void answer_url(struct call *c, struct span name) {
@@ -90,8 +108,15 @@ void create_queue(struct call *c) {
     }
     bool is_there =
         engine_queue_brief(c->service->engine, name, &c->queue) == OK && c->queue.deleted_at == 0;
-    if (is_there ? compare(c, attributes) : make(c, name, is_fifo, attributes, tags))
+    const struct json *given = is_dry_run(c) ? member(c->in, "DryRunTarget") : NULL;
+    struct profile target;
+    profile_begin(&target);
+    const struct profile *planned = given != NULL ? &target : NULL;
+    if ((given == NULL || read_planned_target(c, given, &target, &attributes)) &&
+        (is_there ? compare(c, attributes, planned)
+                  : make(c, name, is_fifo, attributes, tags, planned)))
         answer_url(c, name);
+    profile_release(&target);
 }
 
 void set_queue_attributes(struct call *c) {

@@ -112,7 +112,10 @@ bool redrive_policy_set(struct call *c, struct profile *p, struct span text) {
         (!span_equal(target, p->texts.target) && !access_require(c, ACTION_DIVERT, c->queue_name)))
         return false;
     struct queue_view q;
-    if (engine_queue_brief(c->service->engine, target, &q) != OK || q.deleted_at != 0)
+    if (p->planned_target != NULL)
+        q = (struct queue_view){.policy = &p->planned_target->policy,
+                                .texts = &p->planned_target->texts};
+    else if (engine_queue_brief(c->service->engine, target, &q) != OK || q.deleted_at != 0)
         return refuse(c, text, "Dead letter target does not exist.");
     if (queue_is_fifo(&q) != profile_is_fifo(p))
         return refuse(c, text, "Dead-letter queue must be same type of queue as the source..");

@@ -243,7 +243,7 @@ def test_a_resend_that_does_not_fit(client, limit):
     detail = seek(queue, 429, time=at(0), resend_only=True)["detail"]
     sent = queue.counts()["pending"] - 1
     assert sent > 0 and detail.endswith(f"messages already sent again: {sent}")
-    assert "fits" not in seek(queue, time=at(0), dry_run=True) and "already" not in seek(queue, 429, time=at(0))["detail"]
+    assert seek(queue, 429, time=at(0), dry_run=True) and "already" not in seek(queue, 429, time=at(0))["detail"]
 
 
 def test_a_webhook_id_resends_only_its_own_event(client):

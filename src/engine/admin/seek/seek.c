@@ -49,7 +49,8 @@ struct seek {
     enum phase phase;
     struct scan scan;
     struct seek_progress progress;
-    uint64_t planned, planned_bytes; /* that a dry run would have added so far */
+    int64_t growth,
+        growth_bytes; /* of the queue, had the earlier steps of a dry run been written */
     struct act act;
     struct span description; /* for the audit log */
     char *texts;
@@ -115,24 +116,29 @@ static bool has_room(const struct seek *s, const struct queue *q, uint64_t messa
     return intake_of(q, messages, bytes) == INTAKE_TAKES;
 }
 
+static bool has_room_after(const struct seek *s, const struct queue *q, const struct plan *p) {
+    const int64_t messages = s->growth + (int64_t)p->added;
+    const int64_t bytes = s->growth_bytes + (int64_t)p->added_bytes;
+    return (messages <= 0 && bytes <= 0) ||
+           has_room(s, q, (uint64_t)MAX(messages, 0), (uint64_t)MAX(bytes, 0));
+}
+
 static enum err plan_copy(struct seek *s, const struct queue *q, const struct slot *slot,
                           struct plan *p) {
     if (copy_frame_bytes(s->engine, slot) > log_frame_bytes_max(s->engine->log))
         return ERR_TOO_LARGE;
     p->copies[p->copy_count++] = slot;
     p->log_bytes += copy_frame_bytes(s->engine, slot);
-    if (s->is_dry_run) {
-        s->planned++;
-        s->planned_bytes += slot->payload_bytes;
-        s->progress.fitting += has_room(s, q, s->planned, s->planned_bytes);
-    }
-    if (s->is_dry_run || (slot->queue == q->place && slot_is_unfinished(slot)))
+    if (slot->queue == q->place && slot_is_unfinished(slot))
         return OK;
     if (slot->queue != q->place && engine_memory_is_full(s->engine))
         return ERR_MEMORY_FULL;
     p->added++;
     p->added_bytes += slot->payload_bytes;
-    return has_room(s, q, p->added, p->added_bytes) ? OK : ERR_QUEUE_FULL;
+    const bool fits = has_room_after(s, q, p);
+    s->progress.fitting += fits;
+    /* The plan of a resend goes on, to say how many of its messages fit. */
+    return fits || (s->is_dry_run && s->is_resend) ? OK : ERR_QUEUE_FULL;
 }
 
 static enum err plan_own(struct seek *s, const struct queue *q, const struct slot *slot,
@@ -243,16 +249,27 @@ static void emit_audit(struct engine *e, struct audit_entry entry, enum audit_ac
     log_frame_end(e->log);
 }
 
+static void note_growth(struct seek *s, const struct plan *p) {
+    s->growth += (int64_t)p->added - p->discard_count;
+    s->growth_bytes += (int64_t)p->added_bytes;
+    for (uint32_t i = 0; i < p->discard_count; i++)
+        s->growth_bytes -= p->discards[i]->payload_bytes;
+}
+
 static enum err write_step(struct seek *s, int64_t now, const struct queue *q,
                            const struct plan *p) {
     struct engine *e = s->engine;
-    if (s->is_dry_run || p->discard_count + p->copy_count == 0)
+    if (p->discard_count + p->copy_count == 0)
         return OK;
     struct audit_entry entry = entry_about(q, now, AUDIT_DISCARD, 0, &s->act, "");
     entry.result = s->description;
     size_t bytes = p->log_bytes + 2 * audit_bytes(&entry) + RECORD_GONE_META_MAX + LOG_STATE_ROOM;
     if (!log_has_room(e->log, p->copy_count > 0 ? LOG_USE_ACCEPT : LOG_USE_REMOVE, bytes))
         return ERR_DISK_FULL;
+    if (s->is_dry_run) {
+        note_growth(s, p);
+        return OK;
+    }
     emit_audit(e, entry, AUDIT_DISCARD, p->discard_count);
     emit_audit(e, entry, AUDIT_REPLAY, p->copy_count);
     struct removal removal = {.trigger = ON_CLEAR};

@@ -17,6 +17,7 @@
 #include "engine/store/audit.h"
 #include "engine/store/queue_records.h"
 #include "engine/topology.h"
+#include "engine/topology_checks.h"
 #include "model/predicate/binding_filter.h"
 #include "model/scope.h"
 
@@ -103,33 +104,41 @@ void engine_exchanges(const struct engine *e, bool (*f)(void *ctx, const struct 
     free(numbers);
 }
 
-enum err engine_exchange_declare(struct engine *e, int64_t now, const struct exchange_new *x) {
-    (void)now;
-    assert(x->name.n <= LIMIT_QUEUE_NAME && x->alternate.n <= LIMIT_QUEUE_NAME);
-    if (exchange_by_name(&e->st, x->name))
-        return OK;
-    if (!has_vhost(e, x->name))
-        return ERR_NO_VHOST;
+static struct record_exchange exchange_record(const struct engine *e,
+                                              const struct exchange_new *x) {
+    return (struct record_exchange){.exchange = e->st.topology.next_exchange,
+                                    .type = x->type,
+                                    .durable = x->durable,
+                                    .auto_delete = x->auto_delete,
+                                    .internal = x->internal,
+                                    .is_delayed = x->is_delayed,
+                                    .has_alternate = x->has_alternate,
+                                    .name = x->name,
+                                    .alternate = x->alternate,
+                                    .arguments = x->arguments};
+}
+
+enum err engine_exchange_check(const struct engine *e, const struct exchange_new *x) {
     if (x->arguments.n > LIMIT_ARGUMENTS)
         return ERR_TOO_LARGE;
     if (e->st.topology.live_exchanges >= LIMIT_EXCHANGES)
         return ERR_TOO_MANY_EXCHANGES;
     if (x->is_delayed && !log_allows_format(e->log, 3))
         return ERR_OLD_NODE;
-    const struct record_exchange r = {.exchange = e->st.topology.next_exchange,
-                                      .type = x->type,
-                                      .durable = x->durable,
-                                      .auto_delete = x->auto_delete,
-                                      .internal = x->internal,
-                                      .is_delayed = x->is_delayed,
-                                      .has_alternate = x->has_alternate,
-                                      .name = x->name,
-                                      .alternate = x->alternate,
-                                      .arguments = x->arguments};
-    size_t bytes = exchange_bytes(&r);
-    if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
-        return ERR_DISK_FULL;
-    log_frame_begin(e->log, bytes);
+    const struct record_exchange r = exchange_record(e, x);
+    return log_has_room(e->log, LOG_USE_ACCEPT, exchange_bytes(&r)) ? OK : ERR_DISK_FULL;
+}
+
+enum err engine_exchange_declare(struct engine *e, int64_t now, const struct exchange_new *x) {
+    (void)now;
+    assert(x->name.n <= LIMIT_QUEUE_NAME && x->alternate.n <= LIMIT_QUEUE_NAME);
+    if (exchange_by_name(&e->st, x->name))
+        return OK;
+    const enum err err = has_vhost(e, x->name) ? engine_exchange_check(e, x) : ERR_NO_VHOST;
+    if (err != OK)
+        return err;
+    const struct record_exchange r = exchange_record(e, x);
+    log_frame_begin(e->log, exchange_bytes(&r));
     append_exchange(e, &r);
     log_frame_end(e->log);
     return OK;
@@ -307,26 +316,29 @@ static enum err check_filter(const struct engine *e, struct span arguments) {
     return log_allows_format(e->log, 3) || !binding_is_filtered(arguments) ? OK : ERR_OLD_NODE;
 }
 
+enum err engine_binding_check(const struct engine *e, const struct binding_new *b) {
+    const size_t bytes =
+        binding_bytes(&(struct record_binding){.key = b->key, .arguments = b->arguments});
+    if (b->arguments.n > binding_arguments_max(b->arguments) || bytes > log_frame_bytes_max(e->log))
+        return ERR_TOO_LARGE;
+    const enum err err = check_filter(e, b->arguments);
+    if (err != OK)
+        return err;
+    if (e->st.topology.live_bindings >= LIMIT_BINDINGS)
+        return ERR_TOO_MANY_BINDINGS;
+    return log_has_room(e->log, LOG_USE_ACCEPT, bytes) ? OK : ERR_DISK_FULL;
+}
+
 static enum err add_binding(struct engine *e, const struct binding_new *b) {
     assert(b->key.n <= ENVELOPE_TEXT);
     struct record_binding r;
     enum err err = find_ends(e, b, &r);
-    if (err != OK)
+    if (err != OK || binding_find(&e->st, &r))
         return err;
-    if (r.arguments.n > binding_arguments_max(r.arguments) ||
-        binding_bytes(&r) > log_frame_bytes_max(e->log))
-        return ERR_TOO_LARGE;
-    if (binding_find(&e->st, &r))
-        return OK;
-    if ((err = check_filter(e, r.arguments)) != OK)
+    if ((err = engine_binding_check(e, b)) != OK)
         return err;
-    if (e->st.topology.live_bindings >= LIMIT_BINDINGS)
-        return ERR_TOO_MANY_BINDINGS;
     r.binding = e->st.topology.next_binding;
-    size_t bytes = binding_bytes(&r);
-    if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
-        return ERR_DISK_FULL;
-    log_frame_begin(e->log, bytes);
+    log_frame_begin(e->log, binding_bytes(&r));
     append_binding(e, &r);
     log_frame_end(e->log);
     return OK;
@@ -409,6 +421,29 @@ static void emit_declaration(struct engine *e, int64_t now, const struct queue *
     emit_queue(e, r);
 }
 
+/* `q` is NULL for a new queue. */
+static enum err check_declaration(const struct engine *e, const struct queue *q,
+                                  const struct queue_declare *d) {
+    if (d->arguments.n + d->settings.dlx.n + d->settings.dlrk.n > LIMIT_ARGUMENTS)
+        return ERR_TOO_LARGE;
+    return q ? OK : check_new_queue(e, d->name);
+}
+
+/* Consumers declare a queue before they read it, even if another protocol created it. */
+static bool has_room_to_declare(const struct engine *e, bool is_new, const struct record_queue *r) {
+    return log_has_room(e->log, is_new ? LOG_USE_ACCEPT : LOG_USE_SETTLE, queue_bytes(r));
+}
+
+enum err engine_queue_declare_check(struct engine *e, int64_t now, const struct queue_declare *d) {
+    const struct queue *q = queue_by_name(&e->st, d->name);
+    const enum err err = check_declaration(e, q, d);
+    if (err != OK)
+        return err;
+    struct record_queue r = q ? queue_image(q) : new_queue(e, now, d->name, NULL, NULL);
+    queue_image_declare(&r, d);
+    return has_room_to_declare(e, !q || q->deleted_at, &r) ? OK : ERR_DISK_FULL;
+}
+
 enum err engine_queue_declare(struct engine *e, int64_t now, const struct queue_declare *d,
                               bool *ret_created) {
     assert(d->name.n > 0 && d->name.n <= LIMIT_QUEUE_NAME);
@@ -419,17 +454,14 @@ enum err engine_queue_declare(struct engine *e, int64_t now, const struct queue_
         return OK;
     if (!has_vhost(e, d->name))
         return ERR_NO_VHOST;
-    if (d->arguments.n + d->settings.dlx.n + d->settings.dlrk.n > LIMIT_ARGUMENTS)
-        return ERR_TOO_LARGE;
-    const enum err err = q ? OK : check_new_queue(e, d->name);
+    const enum err err = check_declaration(e, q, d);
     if (err != OK)
         return err;
     if (was_deleted && !queue_bring_back(e, q))
         return ERR_DISK_FULL;
     struct record_queue r = q ? queue_image(q) : new_queue(e, now, d->name, NULL, NULL);
     queue_image_declare(&r, d);
-    /* Consumers declare a queue before they read it, even if another protocol created it. */
-    if (!log_has_room(e->log, q && !was_deleted ? LOG_USE_SETTLE : LOG_USE_ACCEPT, queue_bytes(&r)))
+    if (!has_room_to_declare(e, !q || was_deleted, &r))
         return ERR_DISK_FULL;
     emit_declaration(e, now, q, &r);
     if (q)
@@ -478,10 +510,7 @@ static void note_removals(struct engine *e, const struct pattern_policy *p,
     entry->result = buf_span(&e->result);
 }
 
-enum err engine_pattern_policy_put(struct engine *e, int64_t now, const struct pattern_policy *p,
-                                   const struct act *act) {
-    if (!engine_vhost_is_there(e, p->vhost))
-        return ERR_NO_VHOST;
+enum err engine_pattern_policy_check(const struct engine *e, const struct pattern_policy *p) {
     struct expression_error error;
     struct expression *expression = expression_new(p->pattern, &error);
     expression_free(expression);
@@ -489,6 +518,16 @@ enum err engine_pattern_policy_put(struct engine *e, int64_t now, const struct p
         return ERR_INVALID;
     if (p->definition.n + p->pattern.n > LIMIT_ARGUMENTS)
         return ERR_TOO_LARGE;
+    const size_t bytes = pattern_bytes(&(struct record_pattern){.policy = *p});
+    return log_has_room(e->log, LOG_USE_ACCEPT, bytes) ? OK : ERR_DISK_FULL;
+}
+
+enum err engine_pattern_policy_put(struct engine *e, int64_t now, const struct pattern_policy *p,
+                                   const struct act *act) {
+    const enum err err =
+        engine_vhost_is_there(e, p->vhost) ? engine_pattern_policy_check(e, p) : ERR_NO_VHOST;
+    if (err != OK)
+        return err;
     const struct pattern *old = pattern_by_name(&e->st, p->vhost, p->name);
     const struct record_pattern r = {.pattern = old ? old->number : e->st.topology.next_pattern,
                                      .policy = *p};

@@ -5,6 +5,7 @@
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
 #include "engine/topology.h"
+#include "engine/topology_checks.h"
 #include "engine/vhosts.h"
 #include "model/scope.h"
 
@@ -103,11 +104,17 @@ void engine_vhost_repair(struct engine *e, struct span scoped) {
     log_frame_end(e->log);
 }
 
-enum err engine_vhost_check_new(const struct engine *e, struct span vhost) {
-    if (!scope_vhost_is_valid(vhost) || vhost.n > VHOST_NAME_MAX)
+static size_t vhost_bytes(void) {
+    return PREDECLARED * log_record_bytes(STATE_RECORD_BYTES, LIMIT_QUEUE_NAME);
+}
+
+enum err engine_vhost_check(const struct engine *e, struct span vhost) {
+    const bool is_new = default_exchange(e, vhost) == NULL;
+    if (is_new && (!scope_vhost_is_valid(vhost) || vhost.n > VHOST_NAME_MAX))
         return ERR_INVALID;
-    return e->st.topology.live_exchanges + PREDECLARED > LIMIT_EXCHANGES ? ERR_TOO_MANY_EXCHANGES
-                                                                         : OK;
+    if (is_new && e->st.topology.live_exchanges + PREDECLARED > LIMIT_EXCHANGES)
+        return ERR_TOO_MANY_EXCHANGES;
+    return log_has_room(e->log, LOG_USE_ACCEPT, vhost_bytes()) ? OK : ERR_DISK_FULL;
 }
 
 enum err engine_vhost_put(struct engine *e, int64_t now, struct span vhost,
@@ -116,7 +123,7 @@ enum err engine_vhost_put(struct engine *e, int64_t now, struct span vhost,
     if (x && x->image.reads_deaths == s->reads_deaths &&
         x->image.default_queue_type == s->default_type)
         return OK;
-    const enum err err = x ? OK : engine_vhost_check_new(e, vhost);
+    const enum err err = engine_vhost_check(e, vhost);
     if (err != OK)
         return err;
     struct act who = act ? act_cut(act) : (struct act){0};
@@ -125,8 +132,7 @@ enum err engine_vhost_put(struct engine *e, int64_t now, struct span vhost,
                                       .scope = vhost,
                                       .actor = who.actor,
                                       .reason = who.reason};
-    size_t bytes =
-        PREDECLARED * log_record_bytes(STATE_RECORD_BYTES, LIMIT_QUEUE_NAME) + audit_bytes(&entry);
+    size_t bytes = vhost_bytes() + audit_bytes(&entry);
     if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
         return ERR_DISK_FULL;
     log_frame_begin(e->log, bytes);

@@ -115,6 +115,9 @@ static bool run(struct admin_call *c) {
     bool is_writable = c->target.resource >= ADMIN_ENTITY;
     if (is_writable && (method == METHOD_PUT || method == METHOD_DELETE))
         return method == METHOD_PUT ? admin_put(c) : admin_delete(c);
+    /* Nixie's own, for `nixie import-servicebus`. It is no PUT, because an older server would ignore the header. */
+    if (is_writable && method == METHOD_POST && request_header(c->request, "Nixie-Dry-Run").n > 0)
+        return admin_check_put(c);
     put_error(c->reply, 405,
               "The method is not allowed here. Messages are sent and received over AMQP.");
     c->reply->allowed =

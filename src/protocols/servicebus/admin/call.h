@@ -15,6 +15,7 @@ struct admin_call {
     struct sb_access access;
     struct arena arena;
     struct sb_error error;
+    bool is_dry_run;  /* of a PUT that creates an entity or a rule */
     bool comes_again; /* nothing was done yet: repeat the request in the next turn */
 
     /* The target's names as the engine stores them, or would store them. Permissions refer to these. */
@@ -39,6 +40,7 @@ bool admin_add_token(struct admin_call *c, struct span header, struct span path,
 /* Each writes the reply, or sets the error and returns false. */
 bool admin_get(struct admin_call *c) MUST_CHECK;
 bool admin_put(struct admin_call *c) MUST_CHECK;
+bool admin_check_put(struct admin_call *c) MUST_CHECK;
 bool admin_delete(struct admin_call *c) MUST_CHECK;
 /* The reply of admin_get, without a check of permissions. */
 bool admin_describe(struct admin_call *c) MUST_CHECK;

@@ -11,7 +11,8 @@ static struct sb_change change_of(struct admin_call *c, enum action action, stru
     return (struct sb_change){.engine = s->engine,
                               .now = service_now(s),
                               .act.actor = principal_name(s, admin_find(c, action, resource)),
-                              .error = &c->error};
+                              .error = &c->error,
+                              .is_dry_run = c->is_dry_run};
 }
 
 static struct sb_subscription subscription_of(const struct admin_call *c) {
@@ -138,6 +139,14 @@ bool admin_put(struct admin_call *c) {
     bool is_update = request_header(c->request, "If-Match").n > 0;
     c->reply->status = is_update ? 200 : 201;
     return put(c, is_update) && admin_describe(c);
+}
+
+bool admin_check_put(struct admin_call *c) {
+    c->is_dry_run = true;
+    if (!put(c, false))
+        return false;
+    buf_add_str(c->reply->body, "<DryRun/>");
+    return true;
 }
 
 /* -- DELETE ---------------------------------------------------------------------------------- */
