@@ -8,6 +8,7 @@
 #include "engine/upkeep.h"
 #include "log/log.h"
 #include "log/log_health.h"
+#include "model/policy/units.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -405,7 +406,9 @@ static bool set_storage(struct config *c, int id, const char *text, struct troub
 
 static bool value_objectives(const char *text, struct objectives *ret, struct trouble *t) {
     struct json_error ignored;
-    struct json *value = json_parse(span_str(text), &ignored);
+    struct json *given = json_parse(span_str(text), &ignored);
+    struct json *value = json_is(given, JSON_OBJECT) ? members_to_numbers(given) : NULL;
+    json_free(given);
     struct field_errors errors = {0};
     objectives_check(value, &errors);
     if (errors.count == 0)

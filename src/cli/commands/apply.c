@@ -4,6 +4,9 @@
 #include "cli/input.h"
 #include "cli/options.h"
 #include "cli/out.h"
+#include "cli/policy/keep_omitted.h"
+#include "cli/policy/masked_values.h"
+#include "cli/policy/planned_targets.h"
 #include "cli/policy/policy_file.h"
 #include "cli/policy/removals.h"
 #include "cli/policy/topology.h"
@@ -17,7 +20,6 @@
 #include "model/policy/fields.h"
 #include "model/policy/protocol_settings.h"
 #include "model/rabbitmq/exchange.h"
-#include "model/schedule/definition.h"
 #include "model/schedule/hiding.h"
 #include "model/source_record.h"
 
@@ -33,10 +35,11 @@ struct apply {
     const struct cli *cli;
     struct remote *remote;
     struct policy_file file;
-    enum stand *stands;      /* of each entry; STAND_SAME once it is applied */
-    char (*etags)[ETAG_MAX]; /* of each entry as it was shown; empty: none */
-    bool was_confirmed;      /* a person reviewed the differences */
-    bool keeps_omitted;
+    enum stand *stands;           /* of each entry; STAND_SAME once it is applied */
+    char (*etags)[ETAG_MAX];      /* of each entry as it was shown; empty: none */
+    struct json **merged_sources; /* of each source; NULL: it applies as given */
+    bool was_confirmed;           /* a person reviewed the differences */
+    bool keeps_omitted, is_dry_run;
     size_t created, changed;
     size_t sources_changed, topology_changed;
     struct out out;
@@ -376,19 +379,43 @@ static bool would_change(struct apply *a, const struct policy_entry *e) {
     return does;
 }
 
+static const struct json *wanted_source(const struct apply *a, size_t i) {
+    return a->merged_sources[i] != NULL ? a->merged_sources[i] : json_member_at(a->file.sources, i);
+}
+
+/* A missing source is no error. */
+static int get_source(struct remote *r, const char *name) {
+    remote_begin_source(r, name);
+    remote_run(r, "GET", 0);
+    return r->status == 404 ? -1 : remote_check(r, name);
+}
+
+/* A definition with another URL inherits nothing, because the stored options may hold credentials. */
+static int merge_source(struct apply *a, size_t i) {
+    struct remote *r = a->remote;
+    const struct json *given = json_member_at(a->file.sources, i), *url = json_get(given, "url");
+    const int code = get_source(r, (const char *)json_name_at(a->file.sources, i).p);
+    if (code >= 0 || url == NULL || !is_same(url, json_get(r->reply, "url")))
+        return code;
+    struct json *stored = source_definition_of(r->reply);
+    a->merged_sources[i] = keep_omitted(given, stored);
+    json_free(stored);
+    return -1;
+}
+
 static int compare_sources(struct apply *a) {
     struct remote *r = a->remote;
     for (size_t i = 0; i < json_count(a->file.sources); i++) {
         const char *name = (const char *)json_name_at(a->file.sources, i).p;
-        const struct json *given = json_member_at(a->file.sources, i);
         int code = input_check_queue(a->cli, name);
-        if (code >= 0 || (code = source_put(r, name, given, true, NULL)) >= 0)
+        if (code >= 0)
             return code;
-        remote_begin_source(r, name);
-        remote_run(r, "GET", 0);
-        if (r->status != 404 && (code = remote_check(r, name)) >= 0)
+        if (a->keeps_omitted && (code = merge_source(a, i)) >= 0)
             return code;
-        show_source(a, name, given, r->status == 404 ? NULL : r->reply);
+        if ((code = source_put(r, name, wanted_source(a, i), true, NULL)) >= 0 ||
+            (code = get_source(r, name)) >= 0)
+            return code;
+        show_source(a, name, wanted_source(a, i), r->status == 404 ? NULL : r->reply);
     }
     return -1;
 }
@@ -412,61 +439,6 @@ static int compare_topology(struct apply *a) {
     return code;
 }
 
-/* Reports a secret that nixie dump has masked. Returns true if `value` is one. */
-static bool report_mask(const struct apply *a, const struct policy_entry *e, const char *field,
-                        const struct json *value) {
-    if (!json_is(value, JSON_STRING) || !span_equal_str(json_string(value), ALERT_SECRET_MASK))
-        return false;
-    policy_file_error(a->cli, &a->file, e->queue, field,
-                      "is masked (***), and this server has no stored value to keep: "
-                      "nixie dump omits secrets, so write the value into the file");
-    return true;
-}
-
-static size_t check_schedule_masks(const struct apply *a, const struct policy_entry *e,
-                                   const struct json *present) {
-    const struct json *list = json_get(e->given, "schedules");
-    size_t errors = 0;
-    for (size_t i = 0; i < json_count(list); i++) {
-        const struct json *entry = json_at(list, i);
-        const struct json *stored =
-            schedules_find(member_array(present, "schedules"), member_text(entry, "name"));
-        for (const char *const *member = SCHEDULE_CONTENT_MEMBERS; *member != NULL; member++) {
-            char field[64];
-            (void)snprintf(field, sizeof field, "schedules[%zu].%s", i, *member);
-            if (json_get(stored, *member) == NULL)
-                errors += report_mask(a, e, field, json_get(entry, *member));
-        }
-    }
-    return errors;
-}
-
-/* A mask keeps a stored secret, so it needs one. `present` is NULL for a new queue. Returns the number of
- * errors. */
-static size_t check_masks(const struct apply *a, const struct policy_entry *e,
-                          const struct json *present) {
-    const struct json *alerts = json_get(e->given, "alerts");
-    const struct json *push = json_get(present, "push") == NULL ? json_get(e->given, "push") : NULL;
-    const struct json *secrets = json_get(push, "secrets"), *headers = json_get(push, "headers");
-    char field[LIMIT_QUEUE_NAME];
-    size_t errors = 0;
-    for (size_t i = 0; json_count(json_get(present, "alerts")) == 0 && i < json_count(alerts);
-         i++) {
-        (void)snprintf(field, sizeof field, "alerts[%zu].secret", i);
-        errors += report_mask(a, e, field, json_get(json_at(alerts, i), "secret"));
-    }
-    for (size_t i = 0; i < json_count(secrets); i++) {
-        (void)snprintf(field, sizeof field, "push.secrets[%zu]", i);
-        errors += report_mask(a, e, field, json_at(secrets, i));
-    }
-    for (size_t i = 0; i < json_count(headers); i++) {
-        (void)snprintf(field, sizeof field, "push.headers.%.200s",
-                       (const char *)json_name_at(headers, i).p);
-        errors += report_mask(a, e, field, json_member_at(headers, i));
-    }
-    return errors;
-}
-
 static int compare_all(struct apply *a) {
     size_t errors = 0;
     struct remote *r = a->remote;
@@ -478,11 +450,11 @@ static int compare_all(struct apply *a) {
         if (code >= 0)
             return code;
         bool is_there = r->status != 404;
-        a->file.entries[i].exists = is_there;
         const struct json *present = is_there ? json_get(r->reply, "policy") : NULL;
-        errors += check_masks(a, e, present) + check_schedule_masks(a, e, present);
+        errors += masked_values_check(a->cli, &a->file, e, present);
         if (a->keeps_omitted)
-            errors += policy_file_keep_omitted(a->cli, &a->file, &a->file.entries[i], present);
+            errors += policy_file_keep_omitted(a->cli, &a->file, &a->file.entries[i],
+                                               is_there ? r->reply : NULL);
         else if (json_get(present, "push") != NULL && json_get(e->given, "push") == NULL)
             cli_note(
                 a->cli,
@@ -491,6 +463,8 @@ static int compare_all(struct apply *a) {
                              (has_secret(&e->texts) || has_push(e) || has_masked_schedules(e)) &&
                              would_change(a, e);
         a->stands[i] = show(a, e, is_there ? r->reply : NULL, other_secrets);
+        a->file.entries[i].will_be_created =
+            !is_there || (reply_text(r->reply, "deleted_at").n > 0 && a->stands[i] != STAND_SAME);
         struct span etag = reply_text(r->reply, "etag");
         if (etag.n > 0)
             snprintf(a->etags[i], ETAG_MAX, "\"%.*s\"", (int)etag.n, (const char *)etag.p);
@@ -507,6 +481,13 @@ static int compare_all(struct apply *a) {
 
 /* -- doing it -------------------------------------------------------------------------------- */
 
+static int report_conflict(const struct apply *a, const struct policy_entry *e, enum err conflict) {
+    char message[128];
+    (void)snprintf(message, sizeof message, "would be refused: %s", err_text(conflict));
+    policy_file_error(a->cli, &a->file, e->queue, "dead_target", message);
+    return CLI_CONFLICT;
+}
+
 /* One pass over what is left; *ret_done of them went through. What is in conflict may fit once
  * others are done: a target that must allow it first, a circle that is turned round. So it is said
  * only when is_last. */
@@ -516,12 +497,17 @@ static int pass(struct apply *a, bool is_last, size_t *ret_done) {
     for (size_t i = 0; i < a->file.count; i++) {
         if (a->stands[i] == STAND_SAME)
             continue;
-        put(a, a->remote, &a->file.entries[i], false);
-        if (remote_is_success(a->remote)) {
+        struct policy_entry *e = &a->file.entries[i];
+        put(a, a->remote, e, a->is_dry_run);
+        enum err conflict = OK;
+        if (a->is_dry_run ? planned_targets_accept(a->remote, &a->file, e, &conflict)
+                          : remote_is_success(a->remote)) {
             a->stands[i] = STAND_SAME;
+            e->is_accepted = true;
             ++*ret_done;
-        } else if (a->remote->status != 409 || is_last) {
-            int code = remote_check(a->remote, a->file.entries[i].queue);
+        } else if ((a->remote->status != 409 && conflict == OK) || is_last) {
+            int code = conflict != OK ? report_conflict(a, e, conflict)
+                                      : remote_check(a->remote, e->queue);
             a->stands[i] = STAND_SAME; /* never again */
             worst = worst < 0 ? code : worst;
         }
@@ -529,29 +515,37 @@ static int pass(struct apply *a, bool is_last, size_t *ret_done) {
     return worst;
 }
 
-static int put_topology(struct apply *a, enum topology_phase phase) {
-    return a->topology_changed > 0 ? topology_apply(a->remote, &a->file, phase, a->reason) : -1;
-}
-
-static int put_all(struct apply *a) {
+/* A dry run makes the same requests in the same order. */
+static int put_queues(struct apply *a, size_t *ret_done) {
     size_t wanted = a->created + a->changed, done = 0, n;
-    int code = put_topology(a, TOPOLOGY_BEFORE_QUEUES);
-    if (code >= 0)
-        return code;
+    int code = -1;
     do {
         int failed = pass(a, false, &n);
         code = code < 0 ? failed : code;
         done += n;
     } while (n > 0 && done < wanted);
     int failed = pass(a, true, &n);
-    code = code < 0 ? failed : code;
-    done += n + (a->topology_changed > 0);
+    *ret_done = done + n;
+    return code < 0 ? failed : code;
+}
+
+static int put_topology(struct apply *a, enum topology_phase phase) {
+    return a->topology_changed > 0 ? topology_apply(a->remote, &a->file, phase, a->reason) : -1;
+}
+
+static int put_all(struct apply *a) {
+    int code = put_topology(a, TOPOLOGY_BEFORE_QUEUES);
+    if (code >= 0)
+        return code;
+    size_t done;
+    code = put_queues(a, &done);
+    done += a->topology_changed > 0;
     if (code < 0)
         code = put_topology(a, TOPOLOGY_AFTER_QUEUES);
     /* Sources come last, so that their first records meet the new policies. */
     for (size_t i = 0; code < 0 && a->sources_changed > 0 && i < json_count(a->file.sources); i++) {
         code = source_put(a->remote, (const char *)json_name_at(a->file.sources, i).p,
-                          json_member_at(a->file.sources, i), false, a->reason);
+                          wanted_source(a, i), false, a->reason);
         done += code < 0;
     }
     if (code < 0)
@@ -567,7 +561,14 @@ static int ask(const struct apply *a) {
     return ask_yes(a->cli, question);
 }
 
-static int run(struct apply *a, bool is_sure, bool is_dry_run) {
+/* The comparison has already validated the topology and the sources. */
+static int check_all(struct apply *a) {
+    size_t done;
+    const int code = put_queues(a, &done);
+    return code < 0 ? CLI_DONE : code;
+}
+
+static int run(struct apply *a, bool is_sure) {
     out_begin(&a->out, a->cli, true, NULL, 0);
     int code = out_finish(&a->out, compare_all(a));
     if (code >= 0)
@@ -577,8 +578,10 @@ static int run(struct apply *a, bool is_sure, bool is_dry_run) {
     if (a->file.sources != NULL)
         cli_note(a->cli, "sources: %zu to create or change, %zu unchanged", a->sources_changed,
                  json_count(a->file.sources) - a->sources_changed);
-    if (a->created + a->changed + a->sources_changed + a->topology_changed == 0 || is_dry_run)
+    if (a->created + a->changed + a->sources_changed + a->topology_changed == 0)
         return CLI_DONE;
+    if (a->is_dry_run)
+        return check_all(a);
     a->was_confirmed = !is_sure;
     code = is_sure ? -1 : ask(a);
     return code < 0 ? put_all(a) : code;
@@ -593,10 +596,12 @@ static const struct option_spec options[] = {
      .value = "FILE",
      .text = &file,
      .help = "policy file (-: standard input, with --yes or --dry-run)"},
-    {.name = "dry-run", .flag = &is_dry_run, .help = "preview the changes without applying them"},
+    {.name = "dry-run",
+     .flag = &is_dry_run,
+     .help = "show and validate the changes without applying them"},
     {.name = "keep-omitted",
      .flag = &keeps_omitted,
-     .help = "keep queue settings that the file omits, such as a push endpoint"},
+     .help = "keep settings that the file omits, such as a schedule's pause"},
     OPTION_YES(&is_sure),
     OPTION_REASON(&reason),
     OPTION_END,
@@ -606,8 +611,11 @@ static int run_apply(struct cli *cli, char **args) {
     if (file != NULL && args[0] != NULL)
         return cli_usage_error(cli, "%s: one argument too many", args[0]);
     file = file != NULL ? file : args[0];
-    struct apply a = {
-        .cli = cli, .remote = cli->remote, .reason = reason, .keeps_omitted = keeps_omitted};
+    struct apply a = {.cli = cli,
+                      .remote = cli->remote,
+                      .reason = reason,
+                      .keeps_omitted = keeps_omitted,
+                      .is_dry_run = is_dry_run};
     if (file == NULL)
         return cli_usage_error(cli, "which file?");
     int code = policy_file_read(cli, file, &a.file);
@@ -615,7 +623,11 @@ static int run_apply(struct cli *cli, char **args) {
         return code;
     a.stands = mem_alloc((a.file.count + 1) * sizeof *a.stands);
     a.etags = mem_alloc((a.file.count + 1) * sizeof *a.etags);
-    code = run(&a, is_sure, is_dry_run);
+    a.merged_sources = mem_alloc((json_count(a.file.sources) + 1) * sizeof(struct json *));
+    code = run(&a, is_sure);
+    for (size_t i = 0; i < json_count(a.file.sources); i++)
+        json_free(a.merged_sources[i]);
+    free(a.merged_sources);
     free(a.stands);
     free(a.etags);
     policy_file_release(&a.file);

@@ -1,12 +1,13 @@
 #include "cli/policy/policy_file.h"
 
 #include "base/glob.h"
-#include "base/json_member.h"
 #include "base/mem.h"
 #include "cli/input.h"
+#include "cli/policy/keep_omitted.h"
 #include "cli/policy/topology.h"
 #include "cli/text.h"
 #include "model/policy/protocol_settings.h"
+#include "model/policy/units.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 
 #include <stdlib.h>
@@ -20,8 +21,10 @@ static enum yaml_type type_by_name(struct span name) {
         "error-queue", "incomplete", "retry_rejected", "protect",
         "copy",        "durable",    "auto_delete",    "internal",
         NULL};
-    if (glob_match(span_str("*_seconds"), name))
+    if (member_is_seconds(name))
         return YAML_SECONDS;
+    if (member_is_share(name))
+        return YAML_SHARE;
     if (glob_match(span_str("*_bytes"), name))
         return YAML_BYTES;
     return span_is_one_of(name, switches) ? YAML_SWITCH : YAML_ANY;
@@ -90,6 +93,17 @@ static void say(struct reading *r, unsigned line, const char *queue, const char 
     r->has_mistakes = true;
 }
 
+static void compile_entry(struct policy_entry *e, const struct json *policy,
+                          struct field_errors *errors) {
+    buf_clear(&e->memory);
+    buf_clear(&e->stored_protocols);
+    buf_clear(&e->amqp_arguments);
+    e->policy = policy_from_json(policy, errors, &e->memory, &e->texts);
+    protocol_settings_import(e->protocols, span_of(NULL, 0), &e->stored_protocols, errors);
+    (void)rabbitmq_declaration_read(e->protocols, errors, &e->amqp_arguments,
+                                    &(struct queue_declare){0});
+}
+
 static bool read_queue(void *ctx, const char *name, const struct json *v) {
     struct reading *r = ctx;
     struct policy_entry *e = &r->file->entries[r->file->count++];
@@ -104,11 +118,8 @@ static bool read_queue(void *ctx, const char *name, const struct json *v) {
         say(r, line_of(r->file, name, ""), name, "", "must be a mapping of policy settings");
         return true;
     }
-    e->policy = policy_from_json(e->given, &errors, &e->memory, &e->texts);
     e->protocols = json_get(e->given, "protocols");
-    protocol_settings_import(e->protocols, span_of(NULL, 0), &e->stored_protocols, &errors);
-    (void)rabbitmq_declaration_read(e->protocols, &errors, &e->amqp_arguments,
-                                    &(struct queue_declare){0});
+    compile_entry(e, e->given, &errors);
     for (unsigned i = 0; i < errors.count; i++)
         say(r, line_of(r->file, name, errors.items[i].field), name, errors.items[i].field,
             errors.items[i].message);
@@ -175,6 +186,7 @@ int policy_file_read(const struct cli *cli, const char *path, struct policy_file
 void policy_file_release(struct policy_file *f) {
     for (size_t i = 0; i < f->count; i++) {
         json_free(f->entries[i].merged);
+        json_free(f->entries[i].merged_protocols);
         buf_release(&f->entries[i].memory);
         buf_release(&f->entries[i].stored_protocols);
         buf_release(&f->entries[i].amqp_arguments);
@@ -192,38 +204,14 @@ const struct policy_entry *policy_file_find(const struct policy_file *f, struct 
     return NULL;
 }
 
-/* Only `push` is merged further, because `nixie push` maintains its secrets. */
-static void put_merged(struct json_writer *w, const struct json *given,
-                       const struct json *present) {
-    json_begin(w, '{');
-    for (size_t i = 0; i < json_count(given); i++) {
-        const struct json *value = json_member_at(given, i);
-        member_put_name(w, json_name_at(given, i));
-        if (span_equal_str(json_name_at(given, i), "push") && json_is(value, JSON_OBJECT))
-            put_merged(w, value, json_get(present, "push"));
-        else
-            json_put_value(w, value);
-    }
-    for (size_t i = 0; json_is(present, JSON_OBJECT) && i < json_count(present); i++) {
-        if (json_get(given, (const char *)json_name_at(present, i).p) == NULL) {
-            member_put_name(w, json_name_at(present, i));
-            json_put_value(w, json_member_at(present, i));
-        }
-    }
-    json_end(w, '}');
-}
-
 size_t policy_file_keep_omitted(const struct cli *cli, const struct policy_file *f,
-                                struct policy_entry *e, const struct json *present) {
-    struct buf text = {.max = SIZE_MAX};
-    struct json_writer w;
-    json_writer_init(&w, &text);
-    put_merged(&w, e->given, present);
-    e->merged = json_parse_stored(buf_span(&text));
-    buf_release(&text);
+                                struct policy_entry *e, const struct json *queue) {
+    e->merged = keep_omitted(e->given, json_get(queue, "policy"));
+    if (json_is(e->protocols, JSON_OBJECT))
+        e->protocols = e->merged_protocols =
+            keep_omitted(e->protocols, json_get(queue, "protocols"));
     struct field_errors errors = {0};
-    buf_clear(&e->memory);
-    e->policy = policy_from_json(e->merged, &errors, &e->memory, &e->texts);
+    compile_entry(e, e->merged, &errors);
     for (unsigned i = 0; i < errors.count; i++)
         policy_file_error(cli, f, e->queue, errors.items[i].field, errors.items[i].message);
     return errors.count;

@@ -17,14 +17,15 @@
 
 struct policy_entry {
     const char *queue;
-    const struct json *given; /* as it stands in the file, NULL: nothing */
-    struct json *merged;      /* owned; set by policy_file_keep_omitted */
+    const struct json *given;               /* as it stands in the file, NULL: nothing */
+    struct json *merged, *merged_protocols; /* owned; set by policy_file_keep_omitted */
     struct policy policy;
     struct policy_texts texts;
-    const struct json *protocols; /* as given; NULL: the queue keeps its protocol settings */
+    const struct json *protocols; /* NULL: the queue keeps its protocol settings */
     struct buf stored_protocols, amqp_arguments;
-    struct buf memory; /* of the texts */
-    bool exists;       /* on the server; set by apply */
+    struct buf memory;    /* of the texts */
+    bool will_be_created; /* set by apply */
+    bool is_accepted;     /* by the server, possibly in a dry run; set by apply */
 };
 
 struct policy_file {
@@ -44,10 +45,10 @@ void policy_file_release(struct policy_file *f);
 /* The entry of a queue, or NULL. */
 const struct policy_entry *policy_file_find(const struct policy_file *f, struct span queue);
 
-/* Completes an entry with the settings of `present` that it omits, where masked secrets stay masked. Reports errors, and
- * returns their number. */
+/* Completes an entry with the settings that it omits, where masked secrets stay masked. `queue` is the server's view, or NULL.
+ * Reports errors, and returns their number. */
 size_t policy_file_keep_omitted(const struct cli *cli, const struct policy_file *f,
-                                struct policy_entry *e, const struct json *present);
+                                struct policy_entry *e, const struct json *queue);
 
 /* Prints an error about a field of a queue's policy, with its line. */
 void policy_file_error(const struct cli *cli, const struct policy_file *f, const char *queue,

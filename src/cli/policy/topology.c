@@ -155,7 +155,7 @@ static void put_placeholders(struct json_writer *w, const struct policy_file *fi
     for (size_t i = 0; i < file->count; i++) {
         struct span vhost, name;
         uint8_t text[SCOPE_VHOST_BYTES];
-        if (file->entries[i].exists)
+        if (!file->entries[i].will_be_created)
             continue;
         scope_split(span_str(file->entries[i].queue), &vhost, &name);
         json_begin(w, '{');

@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "base/setting.h"
 #include "cli/text.h"
+#include "model/policy/units.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -377,13 +378,15 @@ static void add_string(struct buf *out, struct span text) {
 static bool add_typed(struct buf *out, enum yaml_type type, struct span text, bool is_plain) {
     char string[32];
     int64_t number;
+    if (type == YAML_SECONDS)
+        return seconds_to_json(text, out);
+    if (type == YAML_SHARE)
+        return percentage_to_json(text, out);
     if (text.n == 0 || text.n >= sizeof string || text.p[text.n - 1] <= '9')
         return false;
     (void)snprintf(string, sizeof string, "%.*s", (int)text.n, (const char *)text.p);
     if (type == YAML_SWITCH && is_plain && setting_switch(text) >= 0)
         buf_add_str(out, setting_switch(text) ? "true" : "false");
-    else if (type == YAML_SECONDS && setting_duration(text, &number) == OK)
-        buf_printf(out, "%.15g", (double)number / 1000);
     else if (type == YAML_BYTES && setting_number(string, true, 0, INT64_MAX, &number))
         buf_printf(out, "%lld", (long long)number);
     else

@@ -41,6 +41,7 @@ enum yaml_type {
     YAML_TEXT,    /* also 5000 and true, as they were written */
     YAML_SWITCH,  /* also yes, no, on and off */
     YAML_SECONDS, /* also a duration, such as 5m */
+    YAML_SHARE,   /* also a percentage, such as 5% */
     YAML_BYTES,   /* also a size, such as 10MB */
 };
 

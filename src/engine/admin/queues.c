@@ -8,7 +8,6 @@
 #include "engine/admin/seek/archive_masks.h"
 #include "engine/admin/topology/topology.h"
 #include "engine/delivery/dead_letters/deferred_moves.h"
-#include "engine/delivery/dead_letters/target.h"
 #include "engine/delivery/pause.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/masking.h"
@@ -23,6 +22,7 @@
 #include "engine/topology.h"
 #include "model/content/mask.h"
 #include "model/policy/alert.h"
+#include "model/policy/dead_target.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/policy_report.h"
 #include "model/policy/protocol_settings.h"
@@ -40,16 +40,9 @@ static bool order_may_change(const struct queue *q) {
     return (q->deleted_at ? queue_kept(q) : unfinished(q)) == 0 && q->count[STATE_DISCARDED] == 0;
 }
 
-/* Checks only a new target: a later change of its `allow_from` must not block this queue's other settings. `q` may be NULL. */
-static enum err check_target(const struct engine *e, const struct queue *q, struct span queue,
-                             const struct policy_texts *texts) {
-    if (!texts || texts->target.n == 0 ||
-        (q && span_equal(q->effective.texts.target, texts->target)))
-        return OK;
-    if (target_makes_cycle(e, queue, texts->target))
-        return ERR_TARGET_CYCLE;
-    const struct queue *to = queue_by_name(&e->st, texts->target);
-    return to && !policy_admits(&to->effective.texts, queue) ? ERR_TARGET_REFUSED : OK;
+static const struct policy_texts *find_texts(void *st, struct span queue) {
+    const struct queue *q = queue_by_name(st, queue);
+    return q ? &q->effective.texts : NULL;
 }
 
 static bool closes_breaker(const struct queue *q, const struct record_queue *r) {
@@ -99,9 +92,6 @@ static enum err check_config(const struct engine *e, const struct queue *q, stru
     const struct policy_texts *texts = config->texts;
     assert(!config->policy || texts);
     assert(!config->protocols || config->protocols->n <= LIMIT_EXTRAS);
-    enum err err = check_target(e, q, name, texts);
-    if (err != OK)
-        return err;
     if (texts && !log_allows_format(e->log, 3) &&
         (texts->extensions.n > 0 || alerts_need_format_3(texts->alerts)))
         return ERR_OLD_NODE;
@@ -117,7 +107,8 @@ static enum err check_config(const struct engine *e, const struct queue *q, stru
     if (texts && !log_allows_format(e->log, 8) &&
         policy_extensions_need_format_8(texts->extensions))
         return ERR_OLD_NODE;
-    if (!q && (err = check_new_queue(e, name)) != OK)
+    const enum err err = q ? OK : check_new_queue(e, name);
+    if (err != OK)
         return err;
     if (!q)
         return log_has_room(e->log, LOG_USE_ACCEPT, LOG_STATE_ROOM) ? OK : ERR_DISK_FULL;
@@ -210,9 +201,12 @@ static enum err plan_update(struct engine *e, int64_t now, struct span name,
                 : u->audit_result   ? QUEUE_CHANGED
                                     : QUEUE_UNCHANGED;
     const bool writes = u->audit_result || !span_equal(u->image.extras, q->extras);
-    return !writes || log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(&u->image))
-               ? OK
-               : ERR_DISK_FULL;
+    if (writes && !log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(&u->image)))
+        return ERR_DISK_FULL;
+    /* Last, because the dry run of a file may know that an earlier change removes the conflict. */
+    return config->texts ? dead_target_check(name, config->texts->target, e->st.live_queues,
+                                             find_texts, &e->st)
+                         : OK;
 }
 
 static enum err write_update(struct engine *e, int64_t now, struct update *u,

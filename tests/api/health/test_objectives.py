@@ -8,7 +8,7 @@ from lib.jobs import Jobs
 from lib.observe import eventually, metric
 from lib.on_call import DAY, DIE, FAIL, FLAGS, HOUR, MINUTE, SUCCEED, OnCall
 from lib.server import refused, run
-from lib.storage import SMALL, compact_past
+from lib.storage import SMALL, compact_past, server_env
 from lib.webhooks import reload
 
 TEN_MINUTES = {"finish_seconds": 600}
@@ -23,12 +23,23 @@ def backoff(seconds):
 
 
 @pytest.mark.parametrize("objectives, field", [
-    (600, "objectives"), ({"finish_seconds": 0}, "objectives.finish_seconds"), ({"finish_seconds": "5m"}, "objectives.finish_seconds"),
+    (600, "objectives"), ({"finish_seconds": 0}, "objectives.finish_seconds"), ({"finish_seconds": "soon"}, "objectives.finish_seconds"),
     ({"dead_share": 5}, "objectives.dead_share"), ({"dead_share": -0.1}, "objectives.dead_share"), ({"dead": 0}, "objectives.dead"),
 ])
 def test_a_wrong_objective_is_refused_by_name(client, tmp_path, objectives, field):
     assert client.put("/queues/wrong-objectives", {"objectives": objectives}).json["errors"][0]["field"] == field
     assert field in refused(tmp_path / "data", "--objectives-default", json.dumps(objectives))[2]
+
+
+def test_durations_and_percentages_are_read_in_the_default_and_by_set(start):
+    site = OnCall(start, *FLAGS, "--objectives-default", '{"finish_seconds": "1h", "dead_share": "2.5%"}')
+    by_default = site.figures()
+    env = server_env(site.server)
+    assert run("queues", "jobs", "--set", "objectives.finish_seconds=1h", "--set", "objectives.dead_share=2.5%", env=env).returncode == 0
+    assert site.queue.info()["policy"]["objectives"] == {"finish_seconds": 3600, "dead_share": 0.025}
+    assert {**site.figures(), "default": True} == by_default
+    for wrong in "101%", "%", "5%%":
+        assert "dead_share must be" in run("queues", "jobs", "--set", f"objectives.dead_share={wrong}", env=env).stderr
 
 
 def test_the_default_covers_the_work_queues_without_their_own(start, tmp_path):
