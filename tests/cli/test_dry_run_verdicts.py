@@ -168,6 +168,12 @@ def test_seek(site, flags):
         site.check(refusal, "seek", queue.name, "2020-01-01 00:00:00", "--yes", "-o", "table", *flags)
 
 
+def test_hurry(site):
+    site.admin.queue("later").enqueue(key="k", delay_seconds=3600)
+    site.check('"count":0', "hurry", "later", "key:other", "--yes")
+    site.check(None, "hurry", "later", "key:k", "--yes")
+
+
 def test_a_full_disk(start, tmp_path):
     site = Site(start, tmp_path, *SMALL, "--data-max-bytes", "3M")
     queue = site.admin.queue("done")

@@ -76,7 +76,8 @@ static int print(const struct cli *cli, const struct subject *s, const struct js
         out_text(cli, buf_span(&text));
     }
     buf_release(&text);
-    return out_check(cli, CLI_DONE);
+    const bool finds_nothing = is_dry_run && job_number(reply, "count") == 0;
+    return out_check(cli, finds_nothing ? CLI_NOT_FOUND : CLI_DONE);
 }
 
 static int hurry_matches(const struct cli *cli, const struct subject *s) {
