@@ -354,6 +354,7 @@ struct job_new {
 /* Of a plan with `to`. */
 struct job_ambiguity {
     uint64_t letters;          /* whose candidates include another queue */
+    bool mixes_handlers;       /* collected letters of several handlers go to one destination */
     uint64_t sent_twice;       /* letters that repeat the message of another subscriber's letter */
     const struct span *others; /* the other candidates and origins */
     size_t other_count;
@@ -374,6 +375,7 @@ struct job_warnings {
     /* versions[i].is_claiming: workers of a version that failed these letters still claim there */
     bool old_version_claims;
     struct span full;         /* the next letter waits for room in this queue; empty: it does not */
+    struct span returned_to;  /* as in struct job_sending; or empty */
     uint64_t redriven_before; /* of the letters */
     uint64_t at_limit;        /* of the letters: skipped unless forced */
     uint64_t resent;          /* as in struct job_sending */

@@ -22,6 +22,7 @@ hot_sources += files(
   'delivery/settle.c',
   'delivery/suspension.c',
   'inspect/message_views.c',
+  'inspect/parking_lot.c',
   'inspect/republish.c',
   'inspect/republish_index.c',
   'inspect/routing/route.c',

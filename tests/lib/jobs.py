@@ -6,7 +6,8 @@ from lib.client import NOTHING, TIME, is_whole
 STATES = ("sampling", "running", "paused", "stopped", "cancelled", "done")
 ENDED = ("cancelled", "done")
 SKIPS = ("other_job", "redrive_limit", "edited", "replayed", "unpatchable", "homeless", "too_large", "taken", "no_origin")
-WARNINGS = ("old_version", "paused", "no_worker", "no_room", "redriven_before", "at_limit", "retry_counter", "same_failure")
+WARNINGS = ("old_version", "paused", "no_worker", "no_room", "redriven_before", "at_limit", "retry_counter", "same_failure",
+            "returned_copy")
 COUNTS = ("selected", "succeeded", "died_again", "open", "discarded", "skipped", "remaining", "sent")
 SETTINGS = ("queue", "to", "filter", "name", "actor", "reason", "fence", "ages_from_ms", "unjudged", "rate", "sample", "stop_if", "force", "clear_deaths", "home", "hold")
 REST = ("kind", "selecting", "skipped_by", "created_at", "changed_at", "ended_at", "stop_reason", "warnings", "versions")

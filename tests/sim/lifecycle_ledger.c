@@ -153,6 +153,7 @@ static void check_resend(struct world *w, const struct ledger_entry *letter,
     const bool is_job = m->job_part == JOB_PART_OPEN;
     const struct job_entry *job = &w->lifecycle->jobs[m->job];
     const int to = is_job ? job->to : NO_QUEUE;
+    w->lifecycle->departures[m->tag] = (struct departure){m->id, m->job, letter->queue};
     const bool is_default = (is_copy_of_retry(letter) && m->queue < WORK_QUEUES) ||
                             m->queue == letter->owner ||
                             (m->queue == letter->origin &&

@@ -130,6 +130,17 @@ static void step_settle(struct world *w) {
         settle(w, m, actions[dice(w, sizeof actions / sizeof *actions)]);
 }
 
+/* The queue from which its job has taken the message, if that is another one; or NO_QUEUE. Smaller seeds reproduce recorded faults. */
+static int queue_left_by(const struct world *w, const struct ledger_entry *m) {
+    const struct departure *d = &w->lifecycle->departures[m->tag];
+    const bool has_left =
+        m->job_part == JOB_PART_OPEN && d->id == m->id && d->job == m->job && d->queue != m->queue;
+    if (!has_left || w->seed < 20000 || d->queue > PARKING_LOT)
+        return NO_QUEUE;
+    const struct queue_setup *q = &w->lifecycle->queues[d->queue];
+    return q->was_deleted || q->is_transient ? NO_QUEUE : d->queue; /* it may be a new queue */
+}
+
 /* A framework publishes a retry or a failure, and acknowledges the original. A copy of one of several equal messages is ambiguous. */
 static void step_republish(struct world *w) {
     struct ledger_entry *m = pick(w, is_in_flight);
@@ -143,6 +154,13 @@ static void step_republish(struct world *w) {
     lifecycle_expect(w, "read", engine_letter(w->engine, m->id, &v));
     char payload[TEXT_BYTES] = "", headers[TEXT_BYTES] = "";
     snprintf(payload, sizeof payload, "%.*s", (int)v.payload.n, (const char *)v.payload.p);
+    const int left = queue_left_by(w, m);
+    if (left != NO_QUEUE && dice(w, 2)) {
+        m->is_republished = publish(w, left, m->tag, payload, headers);
+        if (m->is_republished)
+            settle(w, m, SETTLE_SUCCEED);
+        return;
+    }
     const int to = dice(w, 2) ? ERROR_QUEUE : dice(w, 2) ? DELAY : m->queue;
     if (to == ERROR_QUEUE)
         snprintf(

@@ -5,7 +5,7 @@
  *
  * L1 A dead or resent message ends only by an acknowledgement, an explicit removal, or a successor. A crash loses no durable message.
  * L2 A job counts a success only for a final acknowledgement, and a discard only for a removal. It misses no success, and its open letters exist.
- *    A letter is unverified only if its copy does not return.
+ *    A letter is unverified only if its copy does not return. An unchanged copy for the queue that the letter has left is no success.
  * L3 A letter goes to the named queue, or by default to a queue where it failed, not to a delay that it passed.
  * L4 A resend evicts no other message. A job exceeds no limit, and waits or skips only with a reason.
  * L5 A job keeps to its rate, with bursts of at most one second.
@@ -84,7 +84,12 @@ struct lifecycle_world {
             until; /* log positions between which the engine held a message with the tag */
     } tags[TAGS_MAX];
     bool has_died_in_delay[TAGS_MAX]; /* its route did not return, or it was withdrawn */
-    struct job_entry jobs[JOBS_MAX];  /* by number */
+    struct departure {
+        uint64_t id;
+        uint32_t job;
+        int queue;
+    } departures[TAGS_MAX];          /* the latest resend of each tag */
+    struct job_entry jobs[JOBS_MAX]; /* by number */
     bool is_resend_step;
 };
 

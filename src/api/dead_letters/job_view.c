@@ -9,7 +9,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { WARNING_SIZE = 640 };
+enum { WARNING_SIZE = 512 + 2 * LIMIT_QUEUE_NAME };
 
 static void put_counts(const struct job_counts *counts, bool is_outbound, struct json_writer *w) {
     view_number(w, "selected", counts->selected);
@@ -224,6 +224,13 @@ void view_warnings(const struct job_view *j, struct json_writer *w) {
             "%.*s has no room for more redriven messages, which may use 10%% of its capacity; "
             "the job waits until some are processed",
             (int)warnings->full.n, (const char *)warnings->full.p);
+    if (warnings->returned_to.n > 0)
+        put_warning(
+            w, "returned_copy",
+            "a consumer published letters unchanged to %.*s, from which the job took them, so they count as died again; "
+            "if a repair queue passes its results there, declare role: work on %.*s",
+            (int)warnings->returned_to.n, (const char *)warnings->returned_to.p,
+            (int)warnings->returned_to.n, (const char *)warnings->returned_to.p);
     uint64_t again = warnings->redriven_before, at_limit = warnings->at_limit;
     if (again > 0)
         put_warning(w, "redriven_before", "%s%s of these letters %s redriven before", some,

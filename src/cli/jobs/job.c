@@ -67,12 +67,17 @@ static uint64_t sent_and_open(const struct json *job) {
     return open > unsent ? open - unsent : 0;
 }
 
-bool job_lacks_worker(const struct json *job) {
+/* NULL if the job has no such warning. */
+static const struct json *find_warning(const struct json *job, const char *code) {
     const struct json *warnings = json_get(job, "warnings");
-    bool is_so = false;
     for (size_t i = 0; json_is(warnings, JSON_ARRAY) && i < json_count(warnings); i++)
-        is_so |= span_equal_str(reply_text(json_at(warnings, i), "code"), "no_worker");
-    return is_so && !job_is_over(job);
+        if (span_equal_str(reply_text(json_at(warnings, i), "code"), code))
+            return json_at(warnings, i);
+    return NULL;
+}
+
+bool job_lacks_worker(const struct json *job) {
+    return find_warning(job, "no_worker") != NULL && !job_is_over(job);
 }
 
 void job_add_counts(const struct json *job, struct buf *out) {
@@ -246,6 +251,13 @@ void job_advise(const struct cli *cli, const struct json *job) {
                 "if the sent letters were lost, restore them with nixie source recall%s --job %llu",
                 (const char *)queue.p, id);
         buf_release(&queue);
+    }
+    const struct json *returned = job_is_over(job) ? find_warning(job, "returned_copy") : NULL;
+    if (returned != NULL) {
+        struct buf text = {.max = TEXT_BYTES_MAX};
+        add_escaped(returned, "message", "", &text);
+        cli_note(cli, "%.*s", (int)text.n, (const char *)text.p);
+        buf_release(&text);
     }
     if (job_number(json_get(job, "skipped_by"), "refused") > 0)
         cli_note(

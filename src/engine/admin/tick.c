@@ -23,6 +23,7 @@
 #include "engine/delivery/settle.h"
 #include "engine/delivery/suspension.h"
 #include "engine/delivery/ttl_hold.h"
+#include "engine/inspect/parking_lot.h"
 #include "engine/inspect/republish_index.h"
 #include "engine/prefetch.h"
 #include "engine/publish/forward.h"
@@ -341,8 +342,10 @@ static int64_t first_timer_at(const struct engine *e) {
 }
 
 static int64_t run_timers(struct engine *e, int64_t now) {
-    if (!e->first_tick_at)
+    if (!e->first_tick_at) {
         e->first_tick_at = now;
+        parking_lots_restore(e);
+    }
     retention_record_starts(e, now);
     const int64_t damage_at = damage_step(e, now);
     const int64_t resume_at = first_timer_at(e) <= now ? fire_timers(e, now) : TIME_NEVER;

@@ -149,7 +149,8 @@ bool engine_ambiguous_letters(struct engine *e, struct span candidate,
     struct search search = {.engine = e, .candidate = named->number};
     for (uint32_t i = st->oldest_queue; i != 0; i = queue_at(st, i)->newer) {
         const struct queue *q = queue_at(st, i);
-        const bool takes_copies = q->effective.is_error_queue || q->has_resent_letters;
+        const bool takes_copies =
+            q->effective.is_error_queue || q->has_resent_letters || q->has_departed_letters;
         const uint64_t count = takes_copies && !q->dropping ? count_queue(&search, q) : 0;
         if (count == 0)
             continue;

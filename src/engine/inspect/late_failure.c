@@ -143,9 +143,12 @@ bool late_failure_is_possible(const struct engine *e, int64_t now) {
     return e->acked_letters->count > 0 && now - e->acked_letters->last_ack_at <= RECENT_MS;
 }
 
-struct queue *late_failure_origin(const struct engine *e, int64_t now, uint64_t content) {
+struct recent_ack late_failure_find(const struct engine *e, int64_t now, uint64_t content) {
     const struct acked_letter *letter = find_latest(e, content, now, now, NULL);
-    return letter ? queue_by_number(&e->st, letter->queue) : NULL;
+    if (!letter)
+        return (struct recent_ack){0};
+    return (struct recent_ack){.queue = queue_by_number(&e->st, letter->queue),
+                               .job = job_by_number(&e->st, letter->job)};
 }
 
 struct late_failure late_failure_attribute(struct engine *e, const struct slot *s,

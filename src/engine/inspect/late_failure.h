@@ -44,8 +44,13 @@ struct late_failure late_failure_attribute(struct engine *e, const struct slot *
 void late_failure_append(struct engine *e, const struct late_failure *late);
 /* A quick check without false negatives. */
 bool late_failure_is_possible(const struct engine *e, int64_t now);
-/* The queue in which a job's letter with this content was acknowledged lately, or NULL. */
-struct queue *late_failure_origin(const struct engine *e, int64_t now, uint64_t content);
+
+struct recent_ack {
+    struct queue *queue;
+    struct job *job;
+};
+/* Where a job's letter with this content was acknowledged lately. The queue is NULL if there is none. */
+struct recent_ack late_failure_find(const struct engine *e, int64_t now, uint64_t content);
 
 /* A job of parked letters awaits such a failure: briefly after each success, and while a retry that followed one is unfinished.
  * A later message without a counter is no retry. `r` is the record of a published message that has no predecessor. */

@@ -1,6 +1,7 @@
 #include "engine/inspect/republish.h"
 
 #include "engine/inspect/late_failure.h"
+#include "engine/inspect/parking_lot.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/publish.h"
 #include "engine/store/context.h"
@@ -14,9 +15,7 @@
 
 void republish_note_claim(struct engine *e, struct slot *s, const void *connection) {
     struct republish_index *x = e->republish;
-    struct queue *q = queue_at(&e->st, s->queue);
-    if (q->is_lot_until_claim)
-        q->has_resent_letters = q->is_lot_until_claim = false;
+    const struct queue *q = queue_at(&e->st, s->queue);
     if (!republish_index_add(e, s, connection))
         return;
     s->has_successor = false;
@@ -52,14 +51,13 @@ static bool may_write(const struct engine *e, const struct publisher *publisher,
            publisher->may_write(publisher, span_of(q->name, q->name_bytes));
 }
 
-/* NULL unless `s` is open in a job. */
-static struct job *job_of(const struct engine *e, const struct slot *s) {
+struct job *republish_job_of(const struct engine *e, const struct slot *s) {
     const struct letter *l = slot_letter(&e->st, s);
     return l && l->job_part == JOB_PART_OPEN ? job_by_number(&e->st, l->job) : NULL;
 }
 
 bool republish_job_awaits_retry(const struct engine *e, const struct slot *s) {
-    const struct job *j = s->is_resent ? job_of(e, s) : NULL;
+    const struct job *j = s->is_resent ? republish_job_of(e, s) : NULL;
     if (!j || slot_letter(&e->st, s)->is_in_fan_out || !log_allows_format(e->log, OWN_RETRY_FORMAT))
         return false;
     /* A restart forgets the kind of the letters. A needless wait does less harm than a false death. */
@@ -119,9 +117,10 @@ static enum copy_kind classify(struct engine *e, const struct copy_query *query,
                                const struct in_flight *entry, const struct slot *s) {
     if (!republish_matters(e, s))
         return COPY_UNRELATED;
-    struct copy_route route = query->route(query->ctx, republish_home(e, s));
-    route.enters_error_queue |= route.enters_redriven_queue && slot_is_followed(&e->st, s);
-    const struct job *j = job_of(e, s);
+    struct copy_route route = query->route(query->ctx, s);
+    route.enters_redriven_queue &= slot_is_followed(&e->st, s);
+    route.enters_error_queue |= route.enters_redriven_queue;
+    const struct job *j = republish_job_of(e, s);
     if (j && j->sending.has_parked_letters && is_from_producer(query, entry, route))
         return COPY_UNRELATED;
     if (route.returns && is_with_listener(e, s))
@@ -190,7 +189,7 @@ static void add_origin_facts(struct engine *e, const struct copy_query *query, c
     c->is_forbidden =
         !republish_may_be_origin(query->error_queue, owner) ||
         !query->publisher->may_write(query->publisher, span_of(owner->name, owner->name_bytes));
-    c->is_routed_for = c->is_redriven && query->error_queue->has_resent_letters;
+    c->is_routed_for = c->is_redriven && parking_lot_is_possible(query->error_queue);
     c->is_in_relay = !c->is_other_subscriber && entry->marks.died_in != query->marks.died_in &&
                      is_in_relay(e, s);
     c->is_in_x_death = owner == query->died_in;
@@ -200,7 +199,7 @@ static void add_predecessor_facts(struct engine *e, const struct copy_query *que
                                   const struct slot *s, struct copy_candidate *c) {
     const struct in_flight *entry = &e->republish->entries[c->handle];
     const struct letter *l = slot_letter(&e->st, s);
-    const struct copy_route route = query->route(query->ctx, republish_home(e, s));
+    const struct copy_route route = query->route(query->ctx, s);
     c->is_forbidden = !may_write(e, query->publisher, s);
     c->is_routed_for = route.returns || route.enters_redriven_queue;
     c->kind = classify(e, query, entry, s);
@@ -276,9 +275,9 @@ static void note_lost_copy(struct engine *e, const struct slot *s, enum copy_kin
         slot_letter(&e->st, s)->has_lost_copy = true;
 }
 
-static struct copy_route no_route(void *ctx, const struct queue *home) {
+static struct copy_route no_route(void *ctx, const struct slot *original) {
     (void)ctx;
-    (void)home;
+    (void)original;
     return (struct copy_route){0};
 }
 
@@ -303,7 +302,7 @@ bool republish_has_lost_retry(const struct engine *e, const struct slot *s) {
 }
 
 void republish_note_ack(struct engine *e, const struct slot *s, const struct record_state *ack) {
-    struct job *j = job_of(e, s);
+    struct job *j = republish_job_of(e, s);
     if (!j)
         return;
     const struct letter *l = slot_letter(&e->st, s);

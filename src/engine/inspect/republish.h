@@ -6,6 +6,7 @@
 #include "model/dialect/attempt.h"
 
 struct engine;
+struct job;
 struct publisher;
 struct queue;
 struct record_state;
@@ -16,6 +17,8 @@ void republish_note_claim(struct engine *e, struct slot *s, const void *connecti
 bool republish_is_possible(const struct engine *e, const struct queue *to,
                            const struct message_new *m);
 
+/* NULL unless `s` is open in a job. */
+struct job *republish_job_of(const struct engine *e, const struct slot *s);
 /* True if a failure of `s` is not yet its outcome: its job has letters that their application parked, perhaps after its own retries
  * (docs/design/redrive.md#an-applications-own-retries). It then stays open in a delay queue, or in a queue with a listener. */
 bool republish_job_awaits_retry(const struct engine *e, const struct slot *s);
@@ -30,8 +33,8 @@ struct copy_query {
     const struct queue *error_queue;     /* that it enters, or NULL */
     const struct queue *died_in, *named; /* by its x-death and by its other headers, or NULL */
     bool is_declared; /* a mapping has chosen `named`, so no other queue has its original */
-    /* The copy's route, if the original is in `home`. */
-    struct copy_route (*route)(void *ctx, const struct queue *home);
+    /* The copy's route, if this is its original. */
+    struct copy_route (*route)(void *ctx, const struct slot *original);
     void *ctx;
 };
 

@@ -249,12 +249,15 @@ bool republish_prefetch(struct engine *e, const struct message_new *m) {
     return true;
 }
 
-bool republish_has_content(struct engine *e, const struct message_new *m) {
+bool republish_may_have_content(const struct engine *e, uint64_t content) {
     const struct republish_index *x = e->republish;
-    (void)read_all(e, NULL);
-    const uint64_t content = attempt_content(m);
     uint32_t i = hash_index_first(&x->by_content, content);
     while (i && x->entries[i].marks.content != content)
         i = x->entries[i].next_by_content;
-    return i != 0;
+    return i != 0 || x->indexed < x->count;
+}
+
+bool republish_has_content(struct engine *e, const struct message_new *m) {
+    (void)read_all(e, NULL);
+    return republish_may_have_content(e, attempt_content(m));
 }

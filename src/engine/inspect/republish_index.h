@@ -52,6 +52,8 @@ int64_t republish_index_step(struct engine *e, int64_t now);
 bool republish_prefetch(struct engine *e, const struct message_new *m);
 /* A check without false negatives: a message in flight may have the same content. */
 bool republish_has_content(struct engine *e, const struct message_new *m);
+/* The same for the hash of a content. It reads no message, so it is true while any are unread. */
+bool republish_may_have_content(const struct engine *e, uint64_t content);
 
 /* Sets `candidates` to the messages with this content, without any facts, and returns their number. */
 size_t republish_index_search(struct engine *e, uint64_t content);

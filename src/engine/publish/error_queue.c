@@ -13,6 +13,8 @@
 #include "engine/inspect/letter_facts.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/masking.h"
+#include "engine/inspect/parking_lot.h"
+#include "engine/inspect/republish_index.h"
 #include "engine/publish/parked_origin.h"
 #include "engine/store/append.h"
 #include "engine/store/envelopes.h"
@@ -43,18 +45,30 @@ static size_t report_bytes_max(const struct message_new *m) {
     return bytes < REPORT_BYTES_MAX ? bytes : REPORT_BYTES_MAX;
 }
 
-/* True if it has a framework's failure headers, on a server with an error queue. */
-static bool reports_failure(const struct engine *e, const struct message_new *m) {
+bool error_queue_reports_failure(const struct engine *e, const struct message_new *m) {
     return e->st.topology.has_had_error_queues && told_is_failure(m->headers) &&
            attempt_marks_read(m).is_failure;
+}
+
+/* A queue that has stored only its own letters may be a busy work queue, whose other messages need no room. */
+static bool may_return_to_lot(const struct engine *e, int64_t now, const struct queue *q,
+                              const struct message_new *m) {
+    if (!parking_lot_is_possible(q))
+        return false;
+    if (q->has_resent_letters)
+        return true;
+    const uint64_t content = attempt_content(m);
+    return (e->st.resent_in_flight > 0 && republish_may_have_content(e, content)) ||
+           late_failure_find(e, now, content).queue != NULL;
 }
 
 struct letter_room error_queue_room(const struct engine *e, int64_t now, const struct queue *q,
                                     const struct message_new *m, size_t message_bytes,
                                     size_t batch_count) {
     const bool may_be_resent = e->st.resent_in_flight > 0 || late_failure_is_possible(e, now);
-    const bool may_be_letter = q->effective.is_error_queue ||
-                               (may_be_resent && (q->has_resent_letters || reports_failure(e, m)));
+    const bool may_be_letter =
+        q->effective.is_error_queue ||
+        (may_be_resent && (may_return_to_lot(e, now, q, m) || error_queue_reports_failure(e, m)));
     if (!may_be_letter || !log_allows_format(e->log, SOURCE_FORMAT))
         return (struct letter_room){0};
     /* The message, its error and its cause are written for both queues. */

@@ -6,6 +6,9 @@
 #include "engine/publish.h"
 #include "engine/store/context.h"
 
+/* True if the message has a framework's failure headers, on a server with an error queue. */
+bool error_queue_reports_failure(const struct engine *e, const struct message_new *m);
+
 struct letter_room {
     size_t bytes;
     size_t error_bytes; /* the longest error that fits */

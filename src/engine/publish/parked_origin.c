@@ -3,6 +3,7 @@
 #include "engine/delivery/successor.h"
 #include "engine/inspect/late_failure.h"
 #include "engine/inspect/mask_scope.h"
+#include "engine/inspect/parking_lot.h"
 #include "engine/inspect/republish.h"
 #include "engine/inspect/routing/dead_letter_route.h"
 #include "engine/inspect/routing/role.h"
@@ -188,8 +189,8 @@ static struct queue *find_origin(struct arriving *a) {
     if (origin != NULL || a->copied_from != NULL)
         return origin != NULL ? origin : a->copied_from;
     origin = a->died_in;
-    if (origin == NULL && a->queue->has_resent_letters) /* its consumer acknowledges first */
-        origin = late_failure_origin(e, a->now, a->marks.content);
+    if (origin == NULL && parking_lot_is_possible(a->queue)) /* its consumer acknowledges first */
+        origin = late_failure_find(e, a->now, a->marks.content).queue;
     if (origin != NULL)
         add_masks(a, origin);
     return republish_may_be_origin(a->queue, origin) ? origin : NULL;
@@ -228,11 +229,11 @@ struct queue *arriving_find_origin(struct arriving *a) {
 
 /* -- the original ------------------------------------------------------------------------------ */
 
-static struct copy_route route_to_error_queue(void *ctx, const struct queue *home) {
+static struct copy_route route_to_error_queue(void *ctx, const struct slot *original) {
     const struct arriving *a = ctx;
-    (void)home;
+    (void)original;
     return (struct copy_route){.enters_error_queue = true,
-                               .enters_redriven_queue = a->queue->has_resent_letters};
+                               .enters_redriven_queue = parking_lot_is_possible(a->queue)};
 }
 
 static struct copy_query query_of(struct arriving *a) {

@@ -7,6 +7,7 @@
 #include "engine/delivery/successor.h"
 #include "engine/inspect/late_failure.h"
 #include "engine/inspect/mask_scope.h"
+#include "engine/inspect/parking_lot.h"
 #include "engine/inspect/republish.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/publish/error_queue.h"
@@ -109,9 +110,10 @@ struct succession {
     struct buf storage;
     const struct batch *batch;
     struct copy *copies, *end; /* of the message */
-    /* Valid for an original in `home`, as is the copies' `returns`. */
+    /* Valid for an original in `home` and `job`, as is the copies' `returns`. */
     struct copy_route route;
     const struct queue *home;
+    const struct job *job;
     /* After an ambiguous match: the masks of all candidates, and one that may have failed again, or NULL. */
     struct span trail;
     uint8_t trail_bytes[TRAIL_MAX * TRAIL_ENTRY_BYTES];
@@ -127,12 +129,15 @@ static bool may_succeed(const struct copy *c) {
            !c->queue->effective.archive.is_set;
 }
 
-static struct copy_route route_of(void *ctx, const struct queue *home) {
+static struct copy_route route_of(void *ctx, const struct slot *original) {
     struct succession *n = ctx;
-    if (n->home == home)
-        return n->route;
     struct engine *e = n->batch->engine;
+    const struct queue *home = republish_home(e, original);
+    const struct job *job = republish_job_of(e, original);
+    if (n->home == home && n->job == job)
+        return n->route;
     n->home = home;
+    n->job = job;
     n->route = (struct copy_route){0};
     for (struct copy *c = n->copies; c < n->end; c++) {
         if (!may_succeed(c))
@@ -153,7 +158,7 @@ static struct copy_route route_of(void *ctx, const struct queue *home) {
         n->route.returns |= c->returns;
         n->route.is_direct |= c->queue == home && moves_at <= n->batch->now;
         n->route.enters_error_queue |= queue_is_declared_dlq(c->queue);
-        n->route.enters_redriven_queue |= c->queue->has_resent_letters;
+        n->route.enters_redriven_queue |= parking_lot_takes_copy(e, c->queue, home, job);
         if (has_workers) {
             n->route.reaches_workers = true;
             n->route.is_awaited |= queue_has_worker(c->queue, n->batch->now);
@@ -191,13 +196,14 @@ static struct copy_match find_original(struct succession *n) {
 /* True if this copy, which reports a failure of `s`, becomes a dead letter although its queue is not declared. */
 static bool is_letter_of(const struct engine *e, const struct copy *c, const struct slot *s) {
     return c->may_be_letter && slot_is_followed(&e->st, s) &&
-           (c->queue->has_resent_letters || (republish_job_awaits_retry(e, s) && !c->returns));
+           (parking_lot_takes_copy(e, c->queue, republish_home(e, s), republish_job_of(e, s)) ||
+            (republish_job_awaits_retry(e, s) && !c->returns));
 }
 
 static void hand_over(struct succession *n, enum successor_kind kind, const struct slot *s) {
     struct engine *e = n->batch->engine;
     if (kind != SUCCESSOR_FORWARD)
-        (void)route_of(n, republish_home(e, s));
+        (void)route_of(n, s);
     size_t heirs = 0;
     bool has_failed = kind == SUCCESSOR_FAILURE_COPY;
     /* Its only copy takes over as a dead letter, in error_queue_append. */
@@ -206,6 +212,8 @@ static void hand_over(struct succession *n, enum successor_kind kind, const stru
     for (const struct copy *c = n->copies; c < n->end; c++) {
         heirs += is_heir(n, c);
         has_failed |= is_heir(n, c) && (c->error || !is_taken(n->batch, c));
+        if (kind == SUCCESSOR_FAILURE_COPY)
+            parking_lot_note_copy(c->queue, republish_job_of(e, s));
     }
     read_message_head(e, s, &n->storage, &n->record);
     n->predecessor = predecessor_of(e, kind, s, &n->record, heirs);
@@ -291,10 +299,12 @@ static bool is_letter(const struct batch *b, const struct copy *c, const struct 
         return true;
     if (b->succession && b->succession->suspect)
         return is_letter_of(b->engine, c, b->succession->suspect);
-    const struct queue *origin =
-        late_failure_origin(b->engine, b->now, attempt_content(message_of(b, c)));
-    return origin && (c->queue != origin || c->queue->has_resent_letters) &&
-           !message_is_delayed(b->engine, c->queue, r);
+    struct engine *e = b->engine;
+    const struct recent_ack ack = late_failure_find(e, b->now, attempt_content(message_of(b, c)));
+    if (!ack.queue || message_is_delayed(e, c->queue, r))
+        return false;
+    return parking_lot_takes_copy(e, c->queue, ack.queue, ack.job) ||
+           (c->queue != ack.queue && error_queue_reports_failure(e, message_of(b, c)));
 }
 
 /* One failure is one dead letter, even if it reaches several error queues. */
@@ -304,6 +314,9 @@ static void append_letter(struct batch *b, const struct copy *c, const struct pr
         append_letter_copy(b->engine, b->letter_id, r);
         return;
     }
+    if (!p) /* its original may have been acknowledged */
+        parking_lot_note_copy(
+            c->queue, late_failure_find(b->engine, b->now, attempt_content(message_of(b, c))).job);
     error_queue_append(b->engine, b->now, &b->request->publisher, message_of(b, c), r,
                        p ? p->slot : NULL, c->error_bytes);
     b->letter_id = r->id;

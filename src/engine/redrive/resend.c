@@ -7,6 +7,7 @@
 #include "engine/inspect/candidates.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/message_views.h"
+#include "engine/inspect/parking_lot.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/letters.h"
 #include "engine/publish/vacate.h"
@@ -501,25 +502,11 @@ static struct record_state build_copy(struct engine *e, struct resend_plan *p,
     return r;
 }
 
-/* A queue without consumers is a parking lot for the letters that it stores, even if they are its own. A work queue is none, because
- * a repair queue may pass its result back there. */
-static void note_undeclared_lot(struct engine *e, const struct slot *s) {
-    struct queue *q = queue_at(&e->st, s->queue);
-    if (q->has_resent_letters || q->effective.role == QUEUE_ROLE_WORK)
-        return;
-    if (q->watchers > 0 || q->count[STATE_PROCESSING] > 0)
-        return;
-    const bool was_withdrawn = slot_extra(&e->st, s)->reason == REASON_MANUAL;
-    if (was_withdrawn || !queue_role_of(&e->st, q).has_workers)
-        q->has_resent_letters = q->is_lot_until_claim = true;
-}
-
 void letter_note_resend(struct engine *e, const struct slot *s) {
     if (slot_phase(&e->st, s) != PHASE_IN_DLQ)
         return;
     struct queue *dlq = queue_at(&e->st, s->queue);
     dlq->has_resent_letters = true;
-    dlq->is_lot_until_claim = false;
     struct queue *owner =
         dlq->effective.is_error_queue ? queue_by_name(&e->st, slot_source(&e->st, s)) : NULL;
     if (owner)
@@ -558,7 +545,8 @@ enum err resend_commit(struct engine *e, struct resend_plan *p, struct span acto
         return ERR_DISK_FULL;
     letter_note_resend(e, p->slot);
     if (p->is_move)
-        note_undeclared_lot(e, p->slot);
+        parking_lot_note_departure(
+            e, p->slot, p->request.job ? job_by_number(&e->st, p->request.job->job) : NULL);
     char text[EVENT_TEXT_MAX];
     struct record_state r = p->is_copy   ? build_copy(e, p, text)
                             : p->is_move ? build_move(e, p, text)

@@ -45,6 +45,7 @@ void job_sending_release(struct job_sending *s) {
     free(s->suspected_failure);
     buf_release(&s->closings);
     buf_release(&s->late_retries);
+    buf_release(&s->taken_from);
     free(s->refusal);
 }
 

@@ -90,6 +90,8 @@ struct job_sending {
     uint64_t suspects;
     /* New dead letters of other topics with the content of a sent one. They may be failures of a later stage, and do not count. */
     uint64_t equal_contents;
+    struct buf taken_from; /* uint64_t: the numbers of the queues that its letters have left */
+    uint64_t returned_to; /* one of those, if a copy has entered it although it has no role; or 0 */
     bool has_periodic_letters; /* one has repeated until the job stopped following it */
     bool has_parked_letters;   /* it has sent one that a consumer had published to an error queue */
     int64_t copies_due_at;     /* when a copy that an acknowledgement has overtaken is due, or 0 */

@@ -369,14 +369,13 @@ struct queue {
     uint64_t parking_lot;           /* its latest error queue, or 0; not durable */
     bool has_stale_copies;          /* letter_copies.h, C4 */
     bool has_had_listener;          /* a consumer has parked one of its letters; not durable */
-    bool has_resent_letters;        /* letters have left it by a resend; not durable */
-    bool
-        is_lot_until_claim; /* `has_resent_letters` is for its own letters, and a claim clears it */
-    uint64_t moved_letters; /* pending: they died in another queue */
-    uint64_t resent;        /* slots with is_resent */
-    uint64_t unsent;        /* the size of SET_UNSENT */
-    uint64_t not_returned;  /* outbound letters in STATE_SUCCEEDED */
-    uint32_t timer;         /* when upkeep is due */
+    bool has_resent_letters;        /* it is a DLQ from which letters were resent; not durable */
+    bool has_departed_letters;      /* any letter was resent to another queue; not durable */
+    uint64_t moved_letters;         /* pending: they died in another queue */
+    uint64_t resent;                /* slots with is_resent */
+    uint64_t unsent;                /* the size of SET_UNSENT */
+    uint64_t not_returned;          /* outbound letters in STATE_SUCCEEDED */
+    uint32_t timer;                 /* when upkeep is due */
 
     /* sets.c */
     uint32_t sets[SET_COUNT];

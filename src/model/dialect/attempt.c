@@ -201,6 +201,8 @@ enum copy_kind attempt_classify(const struct attempt_marks *copy,
     /* Producers take the direct route too, and may send equal contents. */
     if (route.returns)
         return route.is_direct && has_other_id(copy, original) ? COPY_UNRELATED : COPY_REPEAT;
+    if (route.enters_redriven_queue)
+        return COPY_FAILURE;
     if (route.enters_error_queue)
         return has_failed || !original->is_in_error_queue ? COPY_FAILURE : COPY_UNRELATED;
     /* A listener leaves the failure headers in its retry, so the next failure may add nothing. */

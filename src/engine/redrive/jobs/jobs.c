@@ -244,6 +244,9 @@ static struct job_view view_job(struct engine *e, int64_t now, const struct job 
     const struct queue *full = j->full ? queue_by_number(&e->st, j->full) : NULL;
     if (full && !job_has_ended(j))
         v.warnings.full = span_of(full->name, full->name_bytes);
+    const struct queue *lot = queue_by_number(&e->st, j->sending.returned_to);
+    if (lot)
+        v.warnings.returned_to = span_of(lot->name, lot->name_bytes);
     v.unsent = image.is_outbound && image.counts.open > 0 ? lanes_count(e, j->number) : 0;
     v.unsent = MIN(v.unsent, MIN(v.sent, image.counts.open));
     v.sent -= v.unsent;
