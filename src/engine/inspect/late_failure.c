@@ -188,6 +188,24 @@ void late_failure_append(struct engine *e, const struct late_failure *late) {
     append_job(e, &r);
 }
 
+uint16_t late_failure_revoke(struct engine *e, int64_t now, uint64_t content,
+                             const struct queue *q) {
+    struct acked_letter *latest = find_latest(e, content, now, now, q);
+    if (!latest)
+        return 0;
+    latest->can_fail = false;
+    struct job *j = job_by_number(&e->st, latest->job);
+    struct record_job r = j->image;
+    if (job_bytes(&r) > LATE_FAILURE_BYTES_MAX) {
+        job_add_suspect(&e->st, j, "a new dead letter has the content of a sent letter");
+        return latest->redrive_count;
+    }
+    job_image_count_late_failure(&r, latest->is_unverified);
+    append_job(e, &r);
+    job_wake(&e->st, j);
+    return latest->redrive_count;
+}
+
 /* -- the wait for such failures ---------------------------------------------------------------- */
 
 static void await_retry(struct engine *e, int64_t now, const struct queue *to,

@@ -42,6 +42,10 @@ struct late_failure late_failure_attribute(struct engine *e, const struct slot *
                                            const struct slot *marked, struct record_state *death);
 /* In the frame of that death, and before its record. */
 void late_failure_append(struct engine *e, const struct late_failure *late);
+/* Counts a new letter without an origin against the job whose letter with this content was acknowledged in `q`. Needs an open frame
+ * with LATE_FAILURE_BYTES_MAX. Returns that letter's redrive count, or 0. */
+uint16_t late_failure_revoke(struct engine *e, int64_t now, uint64_t content,
+                             const struct queue *q);
 /* A quick check without false negatives. */
 bool late_failure_is_possible(const struct engine *e, int64_t now);
 

@@ -176,9 +176,7 @@ static bool is_other_subscriber(const struct engine *e, const struct copy_query 
 }
 
 bool republish_may_be_origin(const struct queue *error_queue, const struct queue *origin) {
-    if (origin == NULL || origin == error_queue || origin->deleted_at)
-        return false;
-    return queue_admits(error_queue, span_of(origin->name, origin->name_bytes));
+    return origin != NULL && origin != error_queue && !origin->deleted_at;
 }
 
 /* A listener on a dead-letter queue parks a letter on behalf of its owner. */
@@ -189,6 +187,8 @@ static void add_origin_facts(struct engine *e, const struct copy_query *query, c
     c->is_forbidden =
         !republish_may_be_origin(query->error_queue, owner) ||
         !query->publisher->may_write(query->publisher, span_of(owner->name, owner->name_bytes));
+    c->is_unlisted =
+        owner && !queue_admits(query->error_queue, span_of(owner->name, owner->name_bytes));
     c->is_routed_for = c->is_redriven && parking_lot_is_possible(query->error_queue);
     c->is_in_relay = !c->is_other_subscriber && entry->marks.died_in != query->marks.died_in &&
                      is_in_relay(e, s);

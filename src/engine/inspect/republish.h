@@ -51,7 +51,7 @@ struct copy_match {
 struct copy_match republish_match(struct engine *e, const struct copy_query *query);
 /* Finds a message in flight whose owner is the origin of a copy in an error queue. It changes nothing. */
 struct copy_match republish_find_origin(struct engine *e, const struct copy_query *query);
-/* `origin` may be NULL. */
+/* It ignores `allow_from`, which must not hide evidence. `origin` may be NULL. */
 bool republish_may_be_origin(const struct queue *error_queue, const struct queue *origin);
 
 /* The queue that owns `s`: the source of a dead letter, or else the storing queue. NULL if that source is gone. */

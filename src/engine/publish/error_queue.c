@@ -320,6 +320,16 @@ static void follow_scheduled_run(const struct arriving *a, const struct queue *o
     schedule_append_successor(a->engine, a->now, run, a->record.id, RUN_DEAD);
 }
 
+/* A consumer that acknowledges first has already been counted, although `allow_from` omits its queue. */
+static void revoke_unlisted_success(struct arriving *a) {
+    const bool was_in_flight = a->redriven != NULL && a->redriven->state == STATE_PROCESSING;
+    if (was_in_flight || !arriving_may_write(a, a->unlisted_origin))
+        return;
+    const uint16_t count =
+        late_failure_revoke(a->engine, a->now, a->marks.content, a->unlisted_origin);
+    a->redrive_count = MAX(a->redrive_count, count);
+}
+
 void error_queue_append(struct engine *e, int64_t now, const struct publisher *publisher,
                         const struct message_new *m, const struct record_message *record,
                         const struct slot *original, size_t error_bytes) {
@@ -342,6 +352,7 @@ void error_queue_append(struct engine *e, int64_t now, const struct publisher *p
         append_moved_letter(&a, origin, m);
         follow_scheduled_run(&a, origin, m);
     } else {
+        revoke_unlisted_success(&a);
         append_own_letter(&a);
     }
     free(inherited);

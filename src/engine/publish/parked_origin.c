@@ -152,31 +152,67 @@ static void add_masks_of(struct arriving *a, const struct slot *s) {
         add_masks(a, owner);
 }
 
-/* Of the queues to which a framework's exchange and routing key lead. NULL if that is ambiguous. */
-static struct queue *find_routed_origin(struct arriving *a, struct queue *named) {
+static bool is_listed(const struct arriving *a, const struct queue *q) {
+    return queue_admits(a->queue, name_of(q));
+}
+
+/* Among the queues to which a framework's exchange and routing key lead. */
+struct routed_origin {
+    struct queue *origin;      /* NULL if that is ambiguous */
+    struct queue *only_listed; /* if `allow_from` omits all others */
+    struct queue *consumed;    /* the one that the publisher's connection consumes */
+};
+
+static struct routed_origin find_routed_origin(struct arriving *a, struct queue *named) {
     const struct routes *routes =
         route_original(a->engine, a->now, a->queue, &a->failure, a->failure.exchange);
-    struct queue *found = NULL, *redriven_to = NULL;
-    size_t count = 0;
+    struct routed_origin found = {0};
+    size_t count = 0, listed_count = 0;
     for (size_t i = 0; i < routes->n; i++) {
         struct queue *q = routes->queues[i];
         add_masks(a, q);
         if (!republish_may_be_origin(a->queue, q))
             continue;
-        found = q;
-        count++;
-        if (a->redriven_to == q)
-            redriven_to = q;
+        found.origin = count++ == 0 ? q : NULL;
+        if (is_listed(a, q))
+            found.only_listed = listed_count++ == 0 ? q : NULL;
+        if (span_equal(name_of(q), a->publisher->consumed_queue))
+            found.consumed = q;
     }
-    if (redriven_to != NULL)
-        return redriven_to;
-    if (republish_may_be_origin(a->queue, named) && is_routed_to(routes, named))
-        return named;
-    return count == 1 ? found : NULL;
+    if (republish_may_be_origin(a->queue, a->redriven_to) && is_routed_to(routes, a->redriven_to))
+        found.origin = a->redriven_to;
+    else if (republish_may_be_origin(a->queue, named) && is_routed_to(routes, named))
+        found.origin = named;
+    return found;
 }
 
+/* For a consumer that acknowledges first. An undeclared queue makes a letter only of a redriven message, whose x-death may be older. */
+static struct queue *find_settled_origin(struct arriving *a) {
+    struct queue *acked = parking_lot_is_possible(a->queue)
+                              ? late_failure_find(a->engine, a->now, a->marks.content).queue
+                              : NULL;
+    if (a->died_in != NULL)
+        add_masks(a, a->died_in);
+    if (acked != NULL)
+        add_masks(a, acked);
+    const bool follows_death = republish_may_be_origin(a->queue, a->died_in) &&
+                               (acked == NULL || a->queue->effective.is_error_queue);
+    struct queue *origin = follows_death ? a->died_in : acked;
+    return republish_may_be_origin(a->queue, origin) ? origin : NULL;
+}
+
+/* The queue that `allow_from` chooses among the routed ones, unless there is a sign of another. */
+static struct queue *break_tie(struct arriving *a, const struct routed_origin *routed) {
+    struct queue *listed = routed->only_listed;
+    if (listed == NULL)
+        return NULL;
+    if (a->candidates.count > 0)
+        return candidates_contain(&a->candidates, listed->number) ? listed : NULL;
+    return routed->consumed != NULL ? routed->consumed : listed;
+}
+
+/* The queue that the evidence shows, even if `allow_from` omits it. */
 static struct queue *find_origin(struct arriving *a) {
-    struct engine *e = a->engine;
     const struct republished *r = &a->failure;
     const bool lacks_origin = a->redriven != NULL && r->is_symfony && !a->is_declared;
     struct queue *named = lacks_origin ? a->redriven_to : a->named;
@@ -185,15 +221,12 @@ static struct queue *find_origin(struct arriving *a) {
         add_masks(a, named);
     if (is_certain || a->is_declared)
         return republish_may_be_origin(a->queue, named) ? named : NULL;
-    struct queue *origin = r->is_failure ? find_routed_origin(a, named) : NULL;
-    if (origin != NULL || a->copied_from != NULL)
-        return origin != NULL ? origin : a->copied_from;
-    origin = a->died_in;
-    if (origin == NULL && parking_lot_is_possible(a->queue)) /* its consumer acknowledges first */
-        origin = late_failure_find(e, a->now, a->marks.content).queue;
-    if (origin != NULL)
-        add_masks(a, origin);
-    return republish_may_be_origin(a->queue, origin) ? origin : NULL;
+    const struct routed_origin routed =
+        r->is_failure ? find_routed_origin(a, named) : (struct routed_origin){0};
+    struct queue *origin = routed.origin != NULL ? routed.origin : a->copied_from;
+    if (origin == NULL)
+        origin = find_settled_origin(a);
+    return origin != NULL ? origin : break_tie(a, &routed);
 }
 
 /* The topic that a framework names is an exchange if it has several subscribers. */
@@ -201,11 +234,15 @@ static void add_routed_candidates(struct arriving *a) {
     const struct republished *r = &a->failure;
     const struct routes *routes =
         route_original(a->engine, a->now, a->queue, r, r->exchange.n > 0 ? r->exchange : r->queue);
+    /* The listed subscribers are no candidates if the evidence shows others. */
+    bool has_unlisted = false;
+    for (size_t i = 0; i < a->candidates.count; i++)
+        has_unlisted |= !is_listed(a, queue_by_number(&a->engine->st, a->candidates.queues[i]));
     for (size_t i = 0; i < routes->n; i++) {
         const struct queue *q = routes->queues[i];
         add_masks(a, q);
-        if (!q->effective.archive.is_set && republish_may_be_origin(a->queue, q) &&
-            arriving_may_write(a, q))
+        if (!has_unlisted && !q->effective.archive.is_set && republish_may_be_origin(a->queue, q) &&
+            is_listed(a, q) && arriving_may_write(a, q))
             candidates_add(&a->candidates, q->number);
     }
 }
@@ -213,6 +250,10 @@ static void add_routed_candidates(struct arriving *a) {
 struct queue *arriving_find_origin(struct arriving *a) {
     struct engine *e = a->engine;
     struct queue *origin = find_origin(a);
+    if (origin != NULL && !is_listed(a, origin)) {
+        a->unlisted_origin = origin;
+        origin = NULL;
+    }
     if (origin != NULL) {
         /* The subscriber that failed may have acknowledged first, so an origin that was only matched takes no mask away. */
         if (origin == a->copied_from && origin != a->named && e->st.topology.has_had_masks)
@@ -221,6 +262,8 @@ struct queue *arriving_find_origin(struct arriving *a) {
     } else {
         if (a->copied_from != NULL)
             candidates_add(&a->candidates, a->copied_from->number);
+        if (arriving_may_write(a, a->unlisted_origin))
+            candidates_add(&a->candidates, a->unlisted_origin->number);
         add_routed_candidates(a);
     }
     a->record.trail = candidates_write(e, &a->candidates, a->record.trail, e->masked.trail);

@@ -20,6 +20,8 @@ struct arriving {
     const struct slot *copied;
     struct queue *copied_from;
     struct candidates candidates;
+    struct queue
+        *unlisted_origin; /* it has failed there, but `allow_from` omits that queue; or NULL */
     const struct slot *redriven; /* or NULL */
     struct queue *redriven_to;   /* its home */
     uint16_t redrive_count;
@@ -32,7 +34,7 @@ void arriving_init(struct engine *e, int64_t now, const struct publisher *publis
                    const struct record_message *record, struct arriving *ret);
 /* `original` is the resent message that it copies, if the caller has found that already. */
 void arriving_match_in_flight(struct arriving *a, const struct slot *original);
-/* NULL if the origin is unknown or ambiguous. */
+/* NULL if the origin is unknown, ambiguous or unlisted. */
 struct queue *arriving_find_origin(struct arriving *a);
 /* False for NULL. */
 bool arriving_may_write(const struct arriving *a, const struct queue *q);

@@ -376,6 +376,12 @@ void change_count_late_failure(struct record_state *r, uint32_t job) {
     r->job_outcome = JOB_OUTCOME_RETURNED_LATE;
 }
 
+void job_image_count_late_failure(struct record_job *r, bool was_unverified) {
+    r->counts.succeeded--;
+    r->counts.unverified -= was_unverified && r->counts.unverified > 0;
+    r->counts.died_again++;
+}
+
 /* -- removals ---------------------------------------------------------------------------------- */
 
 bool trigger_removes(enum trigger trigger, enum message_phase phase) {

@@ -68,6 +68,8 @@ void discard_change(const struct engine *e, struct record_state *r, enum trigger
                     int64_t now, enum discard_reason why, struct span text);
 /* After ON_FAILURE of a message in no job: turns one of this job's successes into a failure (late_failure.h). */
 void change_count_late_failure(struct record_state *r, uint32_t job);
+/* The same in the job's own image, for a new letter that has no record of a death. */
+void job_image_count_late_failure(struct record_job *r, bool was_unverified);
 /* Sets only the phase: for a new message, whose image starts as live, and for ON_OUTBOUND. */
 void image_transition(const struct engine *e, struct message_image *m, enum trigger trigger);
 /* T2, for a message that exists. */

@@ -45,20 +45,26 @@ static bool is_excluded(enum copy_question question, const struct copy_candidate
     return question == COPY_FIND_PREDECESSOR && c->kind == COPY_UNRELATED;
 }
 
+static int compare_origins(const struct copy_candidate *a, const struct copy_candidate *b) {
+    /* A relay only returns retries. */
+    if (a->is_in_relay || b->is_in_relay)
+        return b->is_in_relay - a->is_in_relay;
+
+    /* A redriven message has failed before. */
+    if (a->is_redriven || b->is_redriven)
+        return a->is_redriven - b->is_redriven;
+
+    /* So has one in the queue that x-death names. */
+    return a->is_in_x_death - b->is_in_x_death;
+}
+
 /* Positive if `a` is the likelier original, negative if `b` is, and 0 for a tie. */
 static int compare(enum copy_question question, const struct copy_candidate *a,
                    const struct copy_candidate *b) {
     if (question == COPY_FIND_ORIGIN) {
-        /* A relay only returns retries. */
-        if (a->is_in_relay || b->is_in_relay)
-            return b->is_in_relay - a->is_in_relay;
-
-        /* A redriven message has failed before. */
-        if (a->is_redriven || b->is_redriven)
-            return a->is_redriven - b->is_redriven;
-
-        /* So has one in the queue that x-death names. */
-        return a->is_in_x_death - b->is_in_x_death;
+        /* The list may be incomplete, so it only breaks a tie. */
+        const int order = compare_origins(a, b);
+        return order != 0 ? order : b->is_unlisted - a->is_unlisted;
     }
 
     /* A route back to the message's queue is better evidence than a route elsewhere. */

@@ -18,8 +18,9 @@ struct copy_candidate {
     struct label_match labels;
     bool uses_other_lot; /* its queue's last letter went to another error queue */
 
-    uint64_t owner;           /* the number of the queue to which it belongs */
-    bool is_forbidden;        /* by the publisher's permissions, or by a declaration */
+    uint64_t owner; /* the number of the queue to which it belongs */
+    bool
+        is_forbidden; /* by the publisher's permissions, or because that queue cannot be an origin */
     bool is_other_subscriber; /* the publisher consumes another queue of its exchange */
     bool is_routed_for; /* the copy takes a route that only a failure of this message would take */
     bool is_redriven;
@@ -27,6 +28,7 @@ struct copy_candidate {
     /* For the origin. */
     bool is_in_relay;   /* it has passed a delay that the copy's x-death lacks */
     bool is_in_x_death; /* the copy's x-death names its owner */
+    bool is_unlisted;   /* the error queue's `allow_from` omits its owner */
 
     /* For the predecessor. */
     enum copy_kind kind;
