@@ -35,6 +35,7 @@ sources_files = files(
   'kafka/properties.c',
   'kafka/reader.c',
   'kafka/record_cache.c',
+  'kafka/retry_time.c',
   'kafka/skip.c',
   'kafka/subscription.c',
   'kafka/survey.c',

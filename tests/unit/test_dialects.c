@@ -129,6 +129,12 @@ static const struct sample samples[] = {
          "{'X-Symfony-Messenger':'{\\'X-Message-Stamp-Symfony\\\\\\\\Component\\\\\\\\Messenger\\\\\\\\Stamp\\\\\\\\SentToFailureTransportStamp\\':"
          "\\'[{\\\\\\'originalReceiverName\\\\\\':\\\\\\'a\\\\\\'}]\\'}'}",
      .failure = "symfony|a|a|-1||", .sent_headers = "{'X-Symfony-Messenger':'{}'}"},
+    {RABBITMQ, .broker_dialect = "x-death",
+     .value = "{'actor_name':'bill','args':[1],'options':{'retries':20,'max_retries':20},"
+              "'message_id':'7f','message_timestamp':1}",
+     .failure = "x-death|work||-1||",
+     .sent_value = "{'actor_name':'bill','args':[1],'options':{'max_retries':20},"
+                   "'message_id':'7f','message_timestamp':1}"},
     {RABBITMQ, .broker_dialect = "x-death", .headers = "{'laravel':{'attempts':3}}",
      .value = "{'uuid':'1','displayName':'Bill','maxTries':3,'retryUntil':99,'data':{}}",
      .failure = "x-death|work||-1|Bill|", .sent_headers = "{'laravel':{}}",

@@ -228,8 +228,8 @@ static void plan_content(struct engine *e, struct resend_plan *p, const struct e
         restore_address(e, p);
     if (edit)
         apply_edit(e, p, edit);
-    const bool was_reset =
-        error_queue_restore(e, s, to, next_redrive_count(e, s), m) || remove_deadline(e, s, to, m);
+    const bool was_reset = error_queue_restore(e, s, to, next_redrive_count(e, s), m) ||
+                           remove_deadline(e, s, to, m) || remove_retry_count(e, s, to, m);
     const bool was_cleared = p->request.clear_deaths && forget_deaths(e, m);
     p->is_rewritten = to || edit || was_reset || was_cleared;
     p->is_batchable = !p->is_rewritten && !p->to->deleted_at && !copy_next(&e->st, s);

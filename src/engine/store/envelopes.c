@@ -199,3 +199,17 @@ bool remove_deadline(struct engine *e, const struct slot *s, const struct queue 
     }
     return place != DEADLINE_NONE;
 }
+
+bool remove_retry_count(struct engine *e, const struct slot *s, const struct queue *to,
+                        struct record_message *m) {
+    struct buf changed = {.max = SIZE_MAX};
+    const bool has_count = may_remove_deadline(e, s, to) && m->damaged_at == 0 &&
+                           retry_count_remove(payload_if_read(m), &changed);
+    if (has_count) {
+        buf_clear(&e->restored);
+        buf_add_span(&e->restored, buf_span(&changed));
+        change_payload(e, m, buf_span(&e->restored));
+    }
+    buf_release(&changed);
+    return has_count;
+}

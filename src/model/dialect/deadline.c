@@ -18,6 +18,9 @@ static const struct task_format laravel_body = {"\"maxTries\"", "displayName", "
 static const struct task_format rebus_body = {"\"rbs2-", "headers.rbs2-msg-id",
                                               "headers.rbs2-time-to-be-received", false};
 
+static const struct task_format dramatiq_body = {"\"actor_name\"", "actor_name", "options.retries",
+                                                 false};
+
 static bool remove_from(struct span text, const struct task_format *format, struct buf *out) {
     if (!text_contains(text, format->sign_text))
         return false;
@@ -60,10 +63,25 @@ bool deadline_is_set(struct span headers, struct span payload) {
     return is_set;
 }
 
-/* Laravel and Rebus write their settings before the data. Celery writes the body first, and its headers after it. */
+/* Dramatiq's broker for SQS encodes the message. */
+bool retry_count_remove(struct span payload, struct buf *out) {
+    return remove_from_base64(payload, &dramatiq_body, out) ||
+           remove_from(payload, &dramatiq_body, out);
+}
+
+bool retry_count_is_set(struct span payload) {
+    struct buf unused = {.max = SIZE_MAX};
+    const bool is_set = retry_count_remove(payload, &unused);
+    buf_release(&unused);
+    return is_set;
+}
+
+/* Laravel, Rebus and Dramatiq write their settings before the data. Celery writes the body first, and its headers after it. */
 bool deadline_may_follow(struct span prefix) {
     return text_contains(prefix, laravel_body.sign_text) ||
            text_contains(prefix, rebus_body.sign_text) ||
+           text_contains(prefix, dramatiq_body.sign_text) ||
+           text_starts_with(prefix, span_str("eyJxdWV1ZV9uYW1l")) || /* {"queue_name in base64 */
            text_starts_with(prefix, span_str("{\"body")) ||
            text_starts_with(prefix, span_str("eyJib2R5")); /* the same in base64 */
 }

@@ -104,6 +104,13 @@ void celery_prepare(struct dialect_view *view, struct dialect_message *m) {
         m->note = "their expiry time is removed, because Celery discards an expired task";
 }
 
+void dramatiq_prepare(struct dialect_view *view, struct dialect_message *m) {
+    struct buf body = {.max = SIZE_MAX};
+    if (retry_count_remove(m->value, &body))
+        m->value = dialect_keep(view, buf_span(&body));
+    buf_release(&body);
+}
+
 void laravel_prepare(struct dialect_view *view, struct dialect_message *m) {
     if (dialect_text(view, "$.attempts").n > 0)
         (void)dialect_set_json(view, &m->value, "attempts", span_str("0"));

@@ -14,6 +14,7 @@ void rascal_read(struct dialect_view *view, struct dialect_failure *f);
 void eventbridge_read(struct dialect_view *view, struct dialect_failure *f);
 void eventbridge_prepare(struct dialect_view *view, struct dialect_message *m);
 void celery_prepare(struct dialect_view *view, struct dialect_message *m);
+void dramatiq_prepare(struct dialect_view *view, struct dialect_message *m);
 void laravel_prepare(struct dialect_view *view, struct dialect_message *m);
 
 /* easynetq.c */

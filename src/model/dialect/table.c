@@ -284,6 +284,15 @@ const struct dialect dialects[] = {
         .prepare = laravel_prepare,
         .content = "data|job|uuid",
     },
+    {
+        .name = "dramatiq",
+        .brokers = QUEUES,
+        .marks = "",
+        .signs = "$.actor_name",
+        .body_text = "\"message_timestamp\"",
+        .prepare = dramatiq_prepare,
+        .content = "message_id|actor_name|args|kwargs",
+    },
 };
 
 const size_t dialect_count = sizeof dialects / sizeof dialects[0];

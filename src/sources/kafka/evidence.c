@@ -8,19 +8,18 @@
  *    Spring appends the same suffix to the names of the topic and the group. */
 #include "sources/kafka/evidence.h"
 
-#include "model/metadata/value.h"
 #include "sources/kafka/convert.h"
 #include "sources/kafka/group.h"
 #include "sources/kafka/group_list.h"
 #include "sources/kafka/names.h"
 #include "sources/kafka/options.h"
+#include "sources/kafka/retry_time.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
 
 #define CONNECT_PREFIX "connect-"
-#define FIRST_DELAY_MS_MAX 600000
 #define MARKERS_MAX 1000 /* a group that is further behind is assumed to have records left */
 
 bool kafka_destination_has_group(const struct source_destination *d, const char *group) {
@@ -46,32 +45,6 @@ static bool returns_to_dialect(const struct source_destination *d, const char *d
 
 bool kafka_destination_is_share_group(const struct source_destination *d) {
     return returns_to_dialect(d, "share-group");
-}
-
-/* The headers have the due time of each retry and the time of death. The first delay is not recorded, but it is at most
- * the time since the record was produced, and normally no longer than the later ones together. */
-static int64_t retry_ms_of(const struct source_record *letter) {
-    int64_t first = 0, last = 0;
-    struct typed_header header;
-    for (struct span rest = letter->metadata.headers; typed_header_next(&rest, &header);) {
-        if (header.value.type != VALUE_STRING || !span_equal_str(header.name, KAFKA_DUE_HEADER))
-            continue;
-        last = kafka_due_time(header.value.bytes);
-        first = first > 0 ? first : last;
-    }
-    if (first <= 0 || last <= first)
-        return 0;
-    int64_t later_ms = last - first, age_ms = first - MAX(letter->origin.timestamp, 0);
-    /* A greater age is taken for the consumer's lag. */
-    return later_ms +
-           (age_ms >= 0 && age_ms <= MAX(later_ms, FIRST_DELAY_MS_MAX) ? age_ms : later_ms);
-}
-
-int64_t kafka_destination_retry_ms(const struct source_destination *d) {
-    int64_t ms = 0;
-    for (size_t i = 0; i < d->example_count; i++)
-        ms = MAX(ms, retry_ms_of(&d->examples[i]));
-    return ms;
 }
 
 /* -- goals ----------------------------------------------------------------------------------- */
@@ -470,7 +443,7 @@ bool kafka_observe(struct kafka_client *client, struct source_cohort *cohort) {
                             .readers.max = SIZE_MAX,
                             .idle.max = SIZE_MAX};
     snprintf(o.topic, sizeof o.topic, "%.*s", (int)d->topic.n, d->topic.p);
-    cohort->retry_ms = kafka_destination_retry_ms(d);
+    cohort->retry_ms = kafka_retry_time(d).ms;
     if (kafka_destination_is_share_group(d)) {
         cohort->evidence = EVIDENCE_UNAVAILABLE;
         snprintf(cohort->reason, sizeof cohort->reason,

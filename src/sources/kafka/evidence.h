@@ -10,8 +10,6 @@ bool kafka_destination_has_group(const struct source_destination *d, const char 
 /* True if the letters return to the topic of a known consumer, so that no other group is evidence. */
 bool kafka_destination_needs_consumer(const struct source_destination *d);
 bool kafka_destination_is_share_group(const struct source_destination *d);
-/* An upper estimate of the time that a failing record spends in Spring's retry topics; 0 without them. */
-int64_t kafka_destination_retry_ms(const struct source_destination *d);
 
 /* sources/connector.h describes this as observe(). The client must read uncommitted records. */
 bool kafka_observe(struct kafka_client *client, struct source_cohort *cohort);

@@ -4,6 +4,7 @@
 #include "sources/kafka/evidence.h"
 #include "sources/kafka/group_list.h"
 #include "sources/kafka/options.h"
+#include "sources/kafka/retry_time.h"
 #include "sources/kafka/survey.h"
 
 #include <inttypes.h>
@@ -125,7 +126,9 @@ static void report_second_failures(const struct inspection *in, struct source_de
             "The dead letters for %s have no headers, so a second failure is recognized only if the consumer "
             "writes the same value to its dead-letter topic.",
             topic);
-    int64_t retry_ms = kafka_destination_retry_ms(d);
+    const struct kafka_retry_time retries = kafka_retry_time(d);
+    const int64_t retry_ms = retries.ms;
+    d->has_unknown_retries |= retries.is_unknown;
     /* A consumer may commit a record that it is still retrying. */
     d->forecast = (struct source_forecast){.lacks_proof = kafka_destination_is_share_group(d),
                                            .delay_ms = KAFKA_COMMIT_INTERVAL_MS,

@@ -18,7 +18,7 @@
 static bool is_moved_by_application(const struct source_config *config,
                                     struct source_record letter) {
     static const char *const others[] = {
-        "sqs", "sns-lambda", "eventbridge", "lambda-destination", "celery", "laravel"};
+        "sqs", "sns-lambda", "eventbridge", "lambda-destination", "celery", "laravel", "dramatiq"};
     struct buf scratch = {.max = SIZE_MAX};
     letter.error_class = letter.error = (struct span){0};
     source_dialect_read(config, &letter,

@@ -219,6 +219,15 @@ def test_dramatiq_counts_in_the_payload(shop):
     assert shop.outcome() == (1, 0, 0)
 
 
+@pytest.mark.parametrize("argument_bytes", [1, 100_000])
+def test_a_redrive_resets_dramatiqs_count(client, queue, argument_bytes):
+    task = {"queue_name": "work", "actor_name": "bill", "args": ["x" * argument_bytes], "options": {"max_retries": 20}, "message_id": "7f"}
+    bury(queue, 1, payload=json.dumps({**task, "options": {"retries": 20, "max_retries": 20}}))
+    jobs = Jobs(client)
+    jobs.read_sent(jobs.redrive(queue=queue.name))
+    assert json.loads(queue.succeed(queue.claim())["payload"]) == task
+
+
 def forward_to_two(shop, **second):
     shop.api.put("/topics/events", {})
     for name, policy in ("a", {}), ("b", second):

@@ -155,6 +155,17 @@ def test_dramatiq(program, broker):
     assert [version for _, version in identities(queue)] == ["7"]
 
 
+def test_a_redriven_dramatiq_message_gets_all_its_retries(program, broker):
+    main = 'bill.send("bad")\ndramatiq.Worker(broker).start()\nimport signal\nsignal.pause()\n'
+    worker = program(PATIENT + samples("hooks.md#dramatiq")[0] + main, broker, packages("libraries/python/tasks"), AMQP_URL=broker.amqp_url)
+    queue = broker.client.queue("default")
+    hooks.expect(worker, queue, SHOP_CAUSE, succeeded=2)
+    path = f"/redrives/{broker.client.post('/redrives', {'queue': 'default', 'all': True}).json['id']}"
+    worker.until(lambda: broker.client.get(path).json["state"] == "done", queue.counts)
+    job = broker.client.get(path).json
+    assert (job["succeeded"], job["died_again"], queue.counts()["succeeded"]) == (0, 1, 4)
+
+
 @pytest.mark.parametrize("bodies, has_body, classes", [([b"a", b"b", b"b", b""], True, ["Ea", "Eb", "Eb", "E"]), ([b"a"], False, ["Ea"]),
                                                        ([b"a", b"b"], False, ["Ea", None])])
 def test_pika_without_a_message_id(nixie, broker, bodies, has_body, classes):
