@@ -139,6 +139,7 @@ core_sources += files(
   'inspect/causes/retry_views.c',
   'inspect/causes/steady_deaths.c',
   'inspect/candidates.c',
+  'inspect/handlers.c',
   'inspect/late_failure.c',
   'inspect/letter_expiry.c',
   'inspect/letter_facts.c',

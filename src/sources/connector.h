@@ -44,6 +44,7 @@ struct source_config {
     uint64_t collect_max; /* dead letters; 0: no limit. The runner enforces it through the demand */
     int64_t observe_ms;   /* 0: derived from the broker's retry settings */
     const struct json *options; /* an object of strings, or NULL */
+    struct json *queues;        /* the option of that name, parsed; or NULL */
     struct credential_provider *credentials, *registry_credentials; /* sources/auth.h; or NULL */
     struct source_throttle *throttle;                               /* sources/throttle.h */
     void *shared; /* from the connector's shared_new(), or NULL */
@@ -219,7 +220,8 @@ struct source_destination {
 
 enum source_finding {
     FINDING_NOTE,
-    FINDING_WARNING, /* known to go wrong here: compaction, other subscribers, a missing topic */
+    FINDING_WARNING, /* known to go wrong here: compaction, other subscribers */
+    FINDING_MISSING, /* a warning that the destination does not exist, or cannot be reached */
     /* A warning that the broker's routes would not return a second failure. An application may, so the letters are only unverified. */
     FINDING_NO_WAY_BACK,
     /* A warning that the broker would deliver nothing, or that the source no longer reads the letters' queue. No sample passes. */

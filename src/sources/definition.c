@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/secrets.h"
 #include "credentials/method.h"
+#include "model/dialect/mapping.h"
 #include "sources/auth.h"
 #include "sources/dialects.h"
 #include "sources/throttle.h"
@@ -79,6 +80,16 @@ static void check_options(const struct source_definition *d, struct field_errors
     }
 }
 
+static void read_queue_table(struct source_config *c, struct field_errors *errors) {
+    const char *text = source_option(c, "queues");
+    if (text == NULL)
+        return;
+    c->queues = json_parse(span_str(text), &(struct json_error){0});
+    if (!queue_table_is_valid(c->queues))
+        field_error_add(errors, "options.", "queues", "wrong_type",
+                        "must be a JSON object whose values are names of queues or topics");
+}
+
 static void check_url(struct source_definition *d, struct field_errors *errors) {
     const char *url = d->config.url;
     d->connector = url ? connector_find(url) : NULL;
@@ -137,6 +148,8 @@ static void read_members(struct source_definition *d, struct field_errors *error
     if (d->connector->shared_new != NULL)
         c->shared = d->connector->shared_new();
     check_options(d, errors);
+    if (errors->count == 0)
+        read_queue_table(c, errors);
     check_purpose(d, errors);
     if (errors->count == 0)
         source_auth_init(c, d->connector);
@@ -183,6 +196,7 @@ void source_definition_free(struct source_definition *d) {
     free(d->config.allow.items);
     free(d->config.live.items);
     free(d->config.watch.items);
+    json_free(d->config.queues);
     json_free(d->json);
     buf_release(&d->text);
     free(d->name);

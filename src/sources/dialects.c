@@ -7,11 +7,13 @@
 #include "model/dialect/text.h"
 
 #define DEFAULT_TOPIC_NOTE "The topic comes from the source's option default-topic."
+#define QUEUE_TABLE_NOTE "The topic comes from the source's option queues."
 
 /* -- options --------------------------------------------------------------------------------- */
 
 bool source_dialect_has_option(struct span name) {
-    return dialect_mapping_has_option(name) || span_equal_str(name, "default-topic");
+    return dialect_mapping_has_option(name) || span_equal_str(name, "default-topic") ||
+           span_equal_str(name, "queues");
 }
 
 static struct span option(const struct source_config *config, const char *name) {
@@ -161,7 +163,8 @@ static void apply_default_topic(const struct source_config *config, bool is_infe
 bool source_dialect_read_routed(const struct source_config *config, struct source_record *r,
                                 struct source_route *route, struct buf *scratch) {
     struct source_origin *o = &r->origin;
-    if (span_equal_str(o->note, DEFAULT_TOPIC_NOTE)) { /* the option may have changed */
+    /* The option may have changed. */
+    if (span_equal_str(o->note, DEFAULT_TOPIC_NOTE) || span_equal_str(o->note, QUEUE_TABLE_NOTE)) {
         o->note = (struct span){0};
         set_topic(o, (struct span){0});
     }
@@ -195,6 +198,27 @@ bool source_dialect_read_routed(const struct source_config *config, struct sourc
 void source_dialect_read(const struct source_config *config, struct source_record *record,
                          struct buf *scratch) {
     (void)source_dialect_read_routed(config, record, &(struct source_route){0}, scratch);
+}
+
+void source_dialect_apply_queues(const struct source_config *config, struct source_record *record) {
+    struct source_origin *o = &record->origin;
+    if (config->queues == NULL)
+        return;
+    struct letter l;
+    letter_init(&l, config, record);
+    const struct dialect_failure f = dialect_read(&l.view);
+    const struct span listed = queue_table_find(config->queues, &f);
+    const bool names_consumer = f.texts[DIALECT_CONSUMER].n > 0;
+    dialect_view_release(&l.view);
+    if (listed.n == 0 || span_equal(listed, o->topic))
+        return;
+    set_topic(o, listed);
+    o->note = span_str(QUEUE_TABLE_NOTE);
+    /* These belong to the former topic. */
+    o->partition = o->offset = -1;
+    o->message_id = (struct span){0};
+    if (!names_consumer)
+        o->consumer = (struct span){0};
 }
 
 const char *source_dialect_framework(const struct source_config *config,

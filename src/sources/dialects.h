@@ -34,6 +34,10 @@ const char *source_dialect_framework(const struct source_config *config,
 void source_dialect_propose(const struct source_config *config, const struct source_record *record,
                             struct dialect_proposal *proposal);
 
+/* Replaces the topic with the one that the option `queues` declares. It comes last, because a connector may need the recorded topic to
+ * find the original. The new span points into the configuration. */
+void source_dialect_apply_queues(const struct source_config *config, struct source_record *record);
+
 /* Prepares a letter for a redrive: unwraps its value, and removes or resets its framework's failure and retry state in the
  * value and in metadata.headers. It may replace the key and `envelope`. New spans point into the record or into `scratch`, which must be empty.
  * Returns NULL, or why the original cannot be restored (static); the letter must then stay dead. */

@@ -161,21 +161,29 @@ static void put_content_warnings(const struct job_view *j, struct json_writer *w
                     warnings->keeps_deaths ? " --clear-deaths" : "");
 }
 
+static void add_other_origins(const struct job_ambiguity *a, struct buf *text) {
+    buf_add_str(text, "these letters may have failed in ");
+    for (size_t i = 0; i < a->other_count; i++) {
+        buf_add_str(text, i > 0 ? " or " : "");
+        buf_add_span(text, a->others[i]);
+    }
+    buf_add_str(text, a->other_count > 0 ? "" : "another queue");
+    buf_add_str(text, " instead: select those of one subscriber, or declare error_mapping");
+}
+
 static void put_ambiguity(const struct job_ambiguity *a, struct json_writer *w) {
-    if (a->letters + a->sent_twice == 0)
+    if (a->letters + a->sent_twice == 0 && !a->mixes_handlers)
         return;
     struct buf text = {.max = SIZE_MAX};
     if (a->sent_twice > 0)
         buf_printf(&text,
                    "%s message%s would be sent twice, because several subscribers parked a copy; ",
                    number_grouped(a->sent_twice).text, a->sent_twice == 1 ? "" : "s");
-    buf_add_str(&text, "these letters may have failed in ");
-    for (size_t i = 0; i < a->other_count; i++) {
-        buf_add_str(&text, i > 0 ? " or " : "");
-        buf_add_span(&text, a->others[i]);
-    }
-    buf_add_str(&text, a->other_count > 0 ? "" : "another queue");
-    buf_add_str(&text, " instead: select those of one subscriber, or declare error_mapping");
+    if (a->mixes_handlers)
+        buf_add_str(&text, "these letters failed in several handlers: select the cause of one, or "
+                           "set the source's option queues");
+    else
+        add_other_origins(a, &text);
     json_begin(w, '{');
     view_str(w, "code", "ambiguous_origin");
     view_text(w, "message", buf_span(&text));

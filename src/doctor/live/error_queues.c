@@ -6,6 +6,7 @@
 #include "engine/messages.h"
 #include "engine/prefetch.h"
 #include "engine/queues.h"
+#include "model/access.h"
 #include "model/content/mask.h"
 #include "model/dialect/mapping.h"
 #include "model/dialect/proposal.h"
@@ -22,8 +23,11 @@ struct names {
 struct sample {
     struct span queue; /* within its vhost */
     const struct json *mapping;
+    const struct policy_texts *texts;
+    struct span permitted; /* the caller's queue patterns */
     struct dialect_proposal proposal;
     struct names handlers, candidates;
+    struct names unlisted; /* the candidates that allow_from omits */
     bool lacks_origin;
     struct arena memory;
 };
@@ -50,7 +54,12 @@ static void examine(struct sample *s, const struct message_view *m) {
     for (size_t i = 0; i < m->candidate_count; i++) {
         struct span vhost, name;
         scope_split(m->candidates[i], &vhost, &name);
-        add_name(s, &s->candidates, name);
+        if (!queue_patterns_match(s->permitted, m->candidates[i]))
+            continue;
+        if (policy_admits(s->texts, m->candidates[i]))
+            add_name(s, &s->candidates, name);
+        else
+            add_name(s, &s->unlisted, m->candidates[i]);
     }
     s->lacks_origin |= m->source.n == 0;
     unsigned known = 1U << DIALECT_PARTITION | 1U << DIALECT_OFFSET | 1U << DIALECT_TIMESTAMP |
@@ -140,8 +149,30 @@ static void report_mapping(struct doctor_round *d, struct span name, const struc
     buf_release(&setting);
 }
 
-static void check_mapping(struct doctor_round *d, struct span name, const struct json *mapping) {
-    struct sample s = {.mapping = mapping};
+static void report_unlisted(struct doctor_round *d, struct span name,
+                            const struct names *unlisted) {
+    struct buf fact = {.max = SIZE_MAX};
+    buf_add_str(&fact, "letters have no origin, because allow_from omits ");
+    for (size_t i = 0; i < unlisted->count; i++) {
+        buf_add_str(&fact, i > 0 ? " and " : "");
+        buf_add_span(&fact, unlisted->items[i]);
+    }
+    const struct finding f = {
+        .code = "D175",
+        .severity = SEVERITY_INFO,
+        .is_advisory = true,
+        .queue = name,
+        .fact = buf_span(&fact),
+        .fix = span_str(
+            "list every queue whose consumers park messages here, and redrive these letters with --to")};
+    if (unlisted->count > 0)
+        d->found(d->ctx, &f);
+    buf_release(&fact);
+}
+
+static void check_mapping(struct doctor_round *d, struct span name,
+                          const struct policy_texts *texts, const struct json *mapping) {
+    struct sample s = {.mapping = mapping, .texts = texts, .permitted = d->permitted};
     struct span vhost;
     scope_split(name, &vhost, &s.queue);
     uint64_t ids[LETTERS_MAX];
@@ -156,7 +187,45 @@ static void check_mapping(struct doctor_round *d, struct span name, const struct
         examine(&s, &m);
     }
     report_mapping(d, name, &s);
+    report_unlisted(d, name, &s.unlisted);
     arena_release(&s.memory);
+}
+
+static void report_table_entry(struct doctor_round *d, struct span name, struct span listed,
+                               const char *problem, const char *fix) {
+    struct buf fact = {.max = SIZE_MAX};
+    buf_printf(&fact, "error_mapping.queues names %.*s, which %s: its letters get no origin",
+               (int)listed.n, (const char *)listed.p, problem);
+    const struct finding f = {.code = "D174",
+                              .severity = SEVERITY_WARN,
+                              .queue = name,
+                              .fact = buf_span(&fact),
+                              .fix = span_str(fix)};
+    d->found(d->ctx, &f);
+    buf_release(&fact);
+}
+
+/* A policy may name a queue that is created later, so this is no error of the policy. */
+static void check_table(struct doctor_round *d, struct span name, const struct policy_texts *texts,
+                        const struct json *table) {
+    struct span vhost, own;
+    scope_split(name, &vhost, &own);
+    struct buf scoped = {.max = SIZE_MAX};
+    for (size_t i = 0; i < json_count(table); i++) {
+        const struct span listed = json_string(json_member_at(table, i));
+        const bool is_name = scope_name(vhost, listed, &scoped);
+        if (is_name && !queue_patterns_match(d->permitted, buf_span(&scoped)))
+            continue;
+        struct queue_view q;
+        if (!is_name || engine_queue_brief(d->engine, buf_span(&scoped), &q) != OK ||
+            q.deleted_at != 0)
+            report_table_entry(
+                d, name, listed, "does not exist",
+                "correct the name and run nixie queues with --adopt, or create the queue");
+        else if (!policy_admits(texts, buf_span(&scoped)))
+            report_table_entry(d, name, listed, "allow_from omits", "add the queue to allow_from");
+    }
+    buf_release(&scoped);
 }
 
 static void report_unmasked(struct doctor_round *d, struct span name) {
@@ -181,7 +250,9 @@ void round_check_error_queue(struct doctor_round *d, struct span name) {
     if (engine_queue_brief(d->engine, name, &q) != OK || !q.effective->is_error_queue)
         return;
     struct json *extensions = json_parse_stored(q.texts->extensions);
-    check_mapping(d, name, json_get(extensions, "error_mapping"));
+    const struct json *mapping = json_get(extensions, "error_mapping");
+    check_mapping(d, name, q.texts, mapping);
+    check_table(d, name, q.texts, json_get(mapping, "queues"));
     if (q.texts->allow_from.n == 0 && json_count(json_get(extensions, "mask")) == 0)
         report_unmasked(d, name);
     json_free(extensions);

@@ -72,11 +72,15 @@ static bool is_text(const struct json *v, size_t bytes_max) {
     return json_is(v, JSON_STRING) && json_string(v).n > 0 && json_string(v).n <= bytes_max;
 }
 
-static void check_queues(const struct json *table, struct field_errors *errors) {
+bool queue_table_is_valid(const struct json *table) {
     bool is_valid = json_is(table, JSON_OBJECT);
     for (size_t i = 0; is_valid && i < json_count(table); i++)
         is_valid = is_text(json_member_at(table, i), LIMIT_QUEUE_NAME);
-    if (!is_valid)
+    return is_valid;
+}
+
+static void check_queues(const struct json *table, struct field_errors *errors) {
+    if (!queue_table_is_valid(table))
         field_error_add(errors, PREFIX, "queues", "wrong_type",
                         "must be an object whose values are names of queues");
 }
@@ -103,8 +107,7 @@ void error_mapping_check(const struct json *value, struct field_errors *errors) 
         field_error_add(errors, PREFIX, invalid, "not_allowed", "%s", rule);
 }
 
-struct span error_mapping_queue(const struct json *mapping, const struct dialect_failure *f) {
-    const struct json *table = json_get(mapping, "queues");
+struct span queue_table_find(const struct json *table, const struct dialect_failure *f) {
     const struct span keys[] = {f->texts[DIALECT_CONSUMER], f->texts[DIALECT_HANDLER],
                                 f->texts[DIALECT_TOPIC]};
     for (size_t k = 0; k < sizeof keys / sizeof *keys; k++)

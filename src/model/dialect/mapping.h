@@ -17,9 +17,11 @@ struct dialect_mapping dialect_mapping_read(const struct json *options);
 const char *dialect_mapping_find_invalid(const struct json *options, const char **ret_rule);
 
 void error_mapping_check(const struct json *value, struct field_errors *errors);
-/* The queue that the table `queues` assigns to the failure's consumer, or else to its topic. Empty if it has neither. */
-struct span error_mapping_queue(const struct json *mapping, const struct dialect_failure *f);
-/* Appends the path (model/content/path.h) of the field in which a message with these JSON headers names the handler that failed. It
- * appends nothing if there is no such field. */
+/* The table `queues` of an error queue or a source. */
+bool queue_table_is_valid(const struct json *table);
+/* The queue that it assigns to the failure's consumer, or else to its topic. Empty if it has neither, or is NULL. */
+struct span queue_table_find(const struct json *table, const struct dialect_failure *f);
+/* Appends the path (model/content/path.h) of the field in which a message names the handler that failed. It appends nothing if there
+ * is no such field. `headers` is any text that contains the names of its headers. */
 void error_mapping_add_handler_path(const struct json *mapping, struct span headers,
                                     struct buf *out);

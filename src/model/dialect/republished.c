@@ -33,7 +33,7 @@ static const struct dialect_mapping *read_mapping(struct republished *r,
 static void read_declared_queue(struct republished *r, const struct json *error_mapping,
                                 const struct dialect_failure *f) {
     r->is_queue_mapped = dialect_mapped_value(&r->view, DIALECT_TOPIC).type != VALUE_NULL;
-    const struct span listed = error_mapping_queue(error_mapping, f);
+    const struct span listed = queue_table_find(json_get(error_mapping, "queues"), f);
     if (listed.n == 0)
         return;
     r->queue = listed;

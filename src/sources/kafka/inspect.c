@@ -171,7 +171,7 @@ static void report_destination(const struct inspection *in, struct source_destin
     const struct kafka_topic_facts *t = kafka_survey_find(&in->survey, d->topic);
     if (t == NULL || (kafka_error_is_missing_topic(t->error) &&
                       t->error != RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)) {
-        source_destination_report(d, FINDING_WARNING,
+        source_destination_report(d, FINDING_MISSING,
                                   "The topic %.*s does not exist. Its records will be refused.",
                                   (int)d->topic.n, d->topic.p);
         return;

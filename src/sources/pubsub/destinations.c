@@ -143,7 +143,7 @@ static void review(const struct review *v) {
         return;
     }
     if (a->rejection == 404) {
-        source_destination_report(d, FINDING_WARNING, "The topic %.*s does not exist.",
+        source_destination_report(d, FINDING_MISSING, "The topic %.*s does not exist.",
                                   (int)d->topic.n, d->topic.p);
         return;
     }

@@ -96,7 +96,7 @@ static bool start_check(struct pulsar_writer *w, struct check *k) {
     if (!find_topic(&w->client, k->topic, false, &presence))
         return false;
     if (presence == PULSAR_ABSENT)
-        source_destination_report(d, FINDING_WARNING, "Cannot send: %s.", w->client.context->error);
+        source_destination_report(d, FINDING_MISSING, "Cannot send: %s.", w->client.context->error);
     if (presence == PULSAR_ABSENT || d->is_return)
         return true;
     if (d->consumer.n > 0)

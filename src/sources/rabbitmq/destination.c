@@ -276,7 +276,7 @@ static bool check(struct rabbit_router *router, const struct rabbit_topology *t,
                   struct source_destination *d, const struct rabbit_request *queue,
                   bool may_use_default) {
     if (rabbit_queue_is_missing(queue)) {
-        source_destination_report(d, FINDING_WARNING, "The queue %.*s does not exist.",
+        source_destination_report(d, FINDING_MISSING, "The queue %.*s does not exist.",
                                   TEXT(d->topic));
         return true;
     }

@@ -154,6 +154,8 @@ bool source_batch_add(struct source_batch *batch, const struct source_record *re
         r.metadata = metadata_unpack(r.envelope);
     if (!r.origin.is_live && !r.origin.is_incomplete && !r.has_dialect_applied)
         source_dialect_read(batch->config, &r, &batch->dialect_texts);
+    if (r.is_dead && !r.origin.is_live && !r.origin.is_incomplete)
+        source_dialect_apply_queues(batch->config, &r);
     struct source_item item = {.available_at = r.available_at,
                                .ttl_ms = MIN(r.ttl_ms, LIMIT_DELAY_SECONDS * INT64_C(1000)),
                                .is_identity_weak = r.is_identity_weak,

@@ -30,6 +30,7 @@ static void read_record(struct reading *reading, struct source_record *r, bool w
         r->origin = stored;
     else if (stored.dialect.n == 0 && r->origin.dialect.n > 0 && r->origin.note.p == stored.note.p)
         r->origin.note = (struct span){0}; /* it said that no dialect was found */
+    source_dialect_apply_queues(reading->config, r);
     r->reason = reason == REASON_MAX_RETRIES ? REASON_NONE : reason;
 }
 

@@ -131,6 +131,7 @@ static bool run_probe(struct source_session *s) {
     if (connector->is_log && !r->has_stored_letters && report->setup_ms > 0)
         setup_read_broker(&r->proposal, connector, &s->context, report->setup_ms, &r->batch);
     setup_report(&r->proposal, report);
+    setup_check_queues(s, report);
     return true;
 }
 

@@ -1,10 +1,12 @@
 #include "sources/runner/setup.h"
 
 #include "base/clock.h"
+#include "base/mem.h"
 #include "engine/letters.h"
 #include "engine/prefetch.h"
 #include "model/dialect/mapping.h"
 #include "sources/dialects.h"
+#include "sources/inspection.h"
 #include "sources/stored_record.h"
 
 #include <stdlib.h>
@@ -86,4 +88,42 @@ void setup_report(const struct dialect_proposal *p, struct source_report *report
             "these options, and run nixie source remap:%.*s",
             (int)options.n, (const char *)options.p);
     buf_release(&options);
+}
+
+static void report_destination(const struct source_config *config,
+                               const struct source_destination *d, struct source_report *report) {
+    if (!source_names_match(config->allow, d->topic))
+        source_report_note(report, true,
+                           "The option queues names %.*s, which matches no pattern in `allow`.",
+                           (int)d->topic.n, (const char *)d->topic.p);
+    enum source_finding kind;
+    const char *text;
+    for (struct span rest = buf_span(&d->findings); finding_next(&rest, &kind, &text);)
+        if (kind == FINDING_MISSING)
+            source_report_note(report, true, "The option queues names %.*s. %s", (int)d->topic.n,
+                               (const char *)d->topic.p, text);
+}
+
+void setup_check_queues(struct source_session *s, struct source_report *report) {
+    const struct source_config *config = &s->definition->config;
+    const struct connector *connector = s->definition->connector;
+    const size_t count = json_count(config->queues);
+    if (count == 0)
+        return;
+    struct source_destination *all = mem_alloc(count * sizeof *all);
+    for (size_t i = 0; i < count; i++)
+        all[i] =
+            (struct source_destination){.topic = json_string(json_member_at(config->queues, i)),
+                                        .original_offset = -1,
+                                        .findings.max = SIZE_MAX};
+    if (!source_session_connect(s, connector->writer_open, connector->writer_close) ||
+        !connector->inspect(s->handle, all, count))
+        source_report_note(report, true, "The option queues could not be checked: %s",
+                           s->context.error);
+    source_session_disconnect(s, connector->writer_close);
+    for (size_t i = 0; i < count; i++) {
+        report_destination(config, &all[i], report);
+        buf_release(&all[i].findings);
+    }
+    free(all);
 }

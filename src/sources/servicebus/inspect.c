@@ -178,7 +178,7 @@ static bool report_route(struct bus_writer *w, const struct bus_route *r,
     const struct source_config *config = w->context->config;
     const char *refusal = bus_target_refusal(d->topic);
     if (refusal != NULL || r->sender.error.text[0] != '\0') {
-        source_destination_report(d, FINDING_WARNING, "Letters cannot be sent to %.*s: %s",
+        source_destination_report(d, FINDING_MISSING, "Letters cannot be sent to %.*s: %s",
                                   TEXT(d->topic), refusal ? refusal : r->sender.error.text);
         return true;
     }

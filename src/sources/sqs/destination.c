@@ -116,7 +116,7 @@ static void report_missing(const struct sqs_queue *q, struct source_destination 
     const bool is_transport = d->example_count > 0 && span_equal(d->topic, d->consumer) &&
                               span_equal_str(d->examples->origin.dialect, "symfony");
     source_destination_report(
-        d, FINDING_WARNING, "The queue %.*s " SQS_NOT_FOUND " (%s).%s", (int)d->topic.n, d->topic.p,
+        d, FINDING_MISSING, "The queue %.*s " SQS_NOT_FOUND " (%s).%s", (int)d->topic.n, d->topic.p,
         q->error,
         is_transport
             ? " That is the name of a Symfony transport: add the source again with --replace --option default-topic=TRANSPORT=QUEUE, and run nixie source remap."

@@ -1,4 +1,5 @@
 """A sample passes only when a consumer group has committed past it, and each record has one identity."""
+import json
 import time
 
 import pytest
@@ -144,6 +145,34 @@ def test_plan_warns_if_retry_topics_outlast_the_observation(kafka, collect):
     due = [("retry_topic-backoff-timestamp", (then + seconds * 1000).to_bytes(6, "big")) for seconds in (10, 30, 70)]
     source = collect(topic, [{"value": "v", "headers": [("kafka_original-topic", topic), ("kafka_original-timestamp", str(then)), *due]}])
     assert any("can take 70 seconds" in text for text in source.warnings())
+
+
+@pytest.mark.parametrize("seconds, expected", [
+    ((2, 6, 6), "can take 6 seconds"),
+    ((2, 7206, 7206), "can take 4 seconds"),  # the first retry topic was behind
+    ((2, 6, 306), "can take 10 seconds"),  # the second
+    ((302, 306, 306), "can take 8 seconds"),  # the main topic
+    ((60, 660, 6660, 6660), "can take 600 seconds"),
+    ((7202, 14406, 21606), "retries of unknown length")])  # all of them
+def test_the_lag_of_the_incident_is_no_retry_delay(kafka, collect, seconds, expected):
+    topic, then = kafka.create_topic(), int(time.time() - 86400) * 1000
+    due = [("retry_topic-backoff-timestamp", (then + n * 1000).to_bytes(6, "big")) for n in seconds]
+    source = collect(topic, [{"value": "v", "headers": [("kafka_original-topic", topic), ("kafka_original-timestamp", str(then)), *due]}],
+                     observe_seconds=1 if "can take" in expected else None)
+    assert expected in str(source.redrive(dry_run=True)["warnings"])
+
+
+def test_a_table_sends_the_letters_of_a_group_to_its_own_topic(kafka, start):
+    topic, own, dlt = (kafka.create_topic() for _ in range(3))
+    kafka.produce(dlt, [{"value": "v", "headers": spring(topic, 100)}])
+    options = {"queues": json.dumps({"billing": own, "mail": own + "-typo"})}
+    source = KafkaSource(start(test_clock=False), kafka, options, dead=[dlt], allow=["*"]).add()
+    assert [note["message"].split(". ")[1] for note in source.probe().json["notes"] if "option queues" in note["message"]] == [
+        f"The topic {own}-typo does not exist"]
+    source.wait_status(collected=1)
+    source.redrive(sample=0)
+    source.wait_status(sent=1)
+    assert [record.value() for record in kafka.records(own)] == [b"v"]
 
 
 def test_second_deaths_without_headers_stop_the_sample(kafka, collect):

@@ -163,7 +163,9 @@ static void choose_cause(struct engine *e, const struct slot *s, const struct qu
     struct failure_facts grouped = own;
     grouped.fingerprint.n = 0; /* as at collection, the queue's group_by takes precedence */
     grouped = error_group_by(e, s, grouped);
-    grouped = mask_cause(e, s, grouped.fingerprint.n > 0 ? grouped : own);
+    if (grouped.fingerprint.n == 0)
+        grouped.fingerprint = own.fingerprint;
+    grouped = mask_cause(e, s, grouped);
     group_choose_for(e, now, q, &grouped, (struct group_subject){.slot = s}, version, false, ret);
     if (ret->image.total == 0) { /* the group is new, and a recall counts no death */
         ret->image.total = 1;

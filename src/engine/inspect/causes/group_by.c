@@ -1,11 +1,13 @@
 #include "engine/inspect/causes/group_by.h"
 
 #include "engine/inspect/candidates.h"
+#include "engine/inspect/handlers.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/masking.h"
 #include "engine/schemas.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/read.h"
+#include "engine/store/source_records.h"
 #include "model/dialect/mapping.h"
 #include "model/policy/group_by.h"
 #include "model/policy/policy_extensions.h"
@@ -34,17 +36,19 @@ static bool may_be_parked(const struct queue *stored_in, const struct failure_fa
     return stored_in && stored_in->effective.is_error_queue && facts->reason == REASON_REJECTED;
 }
 
-/* Parked letters that may need different destinations get different causes. */
+/* Parked and collected letters that may need different destinations get different causes. */
 static struct failure_facts separate_parked(struct engine *e, struct message_view *m,
                                             struct failure_facts facts) {
     const struct queue *stored_in = queue_by_name(&e->st, m->queue);
-    if (!may_be_parked(stored_in, &facts))
+    const bool is_collected =
+        provenance_is_collected(m->provenance) && source_definition(e, m->queue) != NULL;
+    if (!is_collected && !may_be_parked(stored_in, &facts))
         return facts;
     const struct candidates all = candidates_read(m->trail);
     for (size_t i = 0; i < all.count; i++)
         facts.candidates += hash64(facts.queue, all.queues[i]);
     struct buf field = {.max = SIZE_MAX};
-    error_mapping_add_handler_path(queue_error_mapping(stored_in), m->headers, &field);
+    error_mapping_add_handler_path(handler_mapping(e, stored_in, is_collected), m->headers, &field);
     if (field.n > 0 && read_field(e, buf_span(&field), m))
         facts.handler = buf_span(&e->grouping);
     buf_release(&field);
@@ -65,9 +69,14 @@ struct failure_facts error_group_by_content(struct engine *e, struct message_vie
 struct failure_facts error_group_by(struct engine *e, const struct slot *s,
                                     struct failure_facts facts) {
     struct span field = grouping_field(e, &facts);
-    if (field.n == 0 && !may_be_parked(queue_at(&e->st, s->queue), &facts))
+    const struct queue *stored_in = queue_at(&e->st, s->queue);
+    const bool is_collected = letter_is_collected(e, s);
+    if (field.n == 0 && !is_collected && !may_be_parked(stored_in, &facts))
         return facts;
-    const bool needs_payload = field.n == 0 || group_by_needs_payload(field);
+    const bool needs_payload =
+        field.n > 0 ? group_by_needs_payload(field)
+                    : !is_collected || json_get(handler_mapping(e, stored_in, true),
+                                                dialect_mapping_option(DIALECT_CONSUMER, true));
     struct record_message stored;
     read_message_but(e, s, needs_payload ? LIMIT_PAYLOAD_AT_ONCE : 0, &e->message, &stored);
     struct message_view m = mask_view_of(e, s, &stored);

@@ -3,7 +3,7 @@
 
 #include "engine/store/context.h"
 
-/* Applies the owner's `group_by`, or else adds a parked letter's handler and candidates.
+/* Applies the owner's `group_by`, or else adds the handler and candidates of a parked or collected letter.
  * Overwrites e->message; the result points into e->grouping. */
 struct failure_facts error_group_by(struct engine *e, const struct slot *s,
                                     struct failure_facts facts);

@@ -1,8 +1,10 @@
 #include "engine/redrive/jobs/ambiguity.h"
 
+#include "engine/inspect/handlers.h"
 #include "engine/publish/parked_origin.h"
 #include "engine/redrive/jobs/duplicates.h"
 #include "engine/redrive/unwrap.h"
+#include "engine/store/envelopes.h"
 #include "engine/store/read.h"
 
 #define KEYS_MAX 300000 /* a letter takes up to two */
@@ -25,6 +27,15 @@ static struct failure_key read_key(const struct engine *e, const struct slot *s,
     return key;
 }
 
+/* True if another subscriber's letter has the same message. */
+static bool add_key(struct ambiguity *a, struct failure_key key) {
+    const bool is_repeat = duplicates_contain(&a->seen, key);
+    a->sent_twice += is_repeat;
+    if (a->seen.by_hash.count < KEYS_MAX)
+        duplicates_add(&a->seen, key);
+    return is_repeat;
+}
+
 void ambiguity_add(struct engine *e, struct ambiguity *a, const struct slot *s,
                    const struct queue *to) {
     if (!letter_was_parked(e, s))
@@ -41,14 +52,33 @@ void ambiguity_add(struct engine *e, struct ambiguity *a, const struct slot *s,
     for (size_t i = 0; i < all.count; i++)
         if (all.queues[i] != to->number)
             candidates_add(&a->others, all.queues[i]);
-    const struct failure_key key = read_key(e, s, &m, is_ambiguous);
-    a->sent_twice += duplicates_contain(&a->seen, key);
-    if (a->seen.by_hash.count < KEYS_MAX)
-        duplicates_add(&a->seen, key);
+    (void)add_key(a, read_key(e, s, &m, is_ambiguous));
+}
+
+/* A cause group's letters are read only while they name a handler. */
+void ambiguity_add_collected(struct engine *e, struct ambiguity *a, const struct slot *s,
+                             struct span destination, bool is_chosen) {
+    bool *lacks_handler = &a->lacks_handler[slot_letter(&e->st, s)->group % (2 * LIMIT_GROUPS)];
+    if (*lacks_handler)
+        return;
+    const uint64_t destination_hash = hash64(destination, 0); /* the read may overwrite the name */
+    struct record_message m;
+    read_message_but(e, s, DEADLINE_PAYLOAD_MAX, &e->message, &m);
+    const uint64_t handler = collected_handler_hash(e, s, &m);
+    *lacks_handler = handler == 0;
+    if (handler == 0)
+        return;
+    if (a->first_handler == 0)
+        a->first_handler = handler;
+    struct failure_key key = read_key(e, s, &m, false);
+    key.content += destination_hash;
+    key.variant = hash64(span_of(&handler, sizeof handler), key.content);
+    a->mixes_handlers |= add_key(a, key) || (is_chosen && handler != a->first_handler);
 }
 
 struct job_ambiguity ambiguity_view(const struct engine *e, struct ambiguity *a) {
     return (struct job_ambiguity){.letters = a->letters,
+                                  .mixes_handlers = a->mixes_handlers,
                                   .sent_twice = a->sent_twice,
                                   .others = a->names,
                                   .other_count = candidates_names(e, &a->others, a->names)};

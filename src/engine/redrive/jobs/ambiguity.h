@@ -1,4 +1,4 @@
-/* The warning of a plan that sends the parked letters of several subscribers to one queue
+/* The warning of a plan that sends the parked or collected letters of several subscribers to one queue
  * (docs/design/dead-letters.md#ambiguous-letters). Internal to src/engine/. */
 #pragma once
 
@@ -8,6 +8,9 @@
 /* Starts zeroed. The caller releases `seen`. */
 struct ambiguity {
     uint64_t letters, sent_twice;
+    uint64_t first_handler; /* of the collected letters, as a hash */
+    bool mixes_handlers;
+    bool lacks_handler[2 * LIMIT_GROUPS]; /* by cause group */
     struct candidates others;
     struct duplicates seen;
     struct span names[TRAIL_MAX];
@@ -16,5 +19,8 @@ struct ambiguity {
 /* Adds a letter that the plan sends to `to`. It may read the letter's record. */
 void ambiguity_add(struct engine *e, struct ambiguity *a, const struct slot *s,
                    const struct queue *to);
+/* The same for a collected letter. `is_chosen`: the operator has named this destination for all letters. */
+void ambiguity_add_collected(struct engine *e, struct ambiguity *a, const struct slot *s,
+                             struct span destination, bool is_chosen);
 /* The result points into `a` and the state. */
 struct job_ambiguity ambiguity_view(const struct engine *e, struct ambiguity *a);

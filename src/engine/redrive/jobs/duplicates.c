@@ -1,6 +1,7 @@
 #include "engine/redrive/jobs/duplicates.h"
 
 #include "engine/inspect/candidates.h"
+#include "engine/inspect/handlers.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/read.h"
@@ -30,7 +31,8 @@ bool failure_key_read(struct engine *e, const struct slot *s, struct failure_key
         return false;
     const struct attempt_marks marks = attempt_marks_read(&(struct message_new){
         .payload = m.payload, .headers = m.headers, .key = m.key, .envelope = m.envelope});
-    const uint64_t origin_hash = hash64(origin.consumer, hash64(origin.topic, marks.message_id));
+    const uint64_t origin_hash = hash64(origin.consumer, hash64(origin.topic, marks.message_id)) +
+                                 collected_handler_hash(e, s, &m);
     const uint64_t state =
         marks.has_retry_stamp ? hash64(m.payload, hash64(m.headers, 0)) : marks.retries;
     ret->content = hash64(span_of(&marks.content, sizeof marks.content), origin_hash);

@@ -15,6 +15,7 @@
 #include "engine/send_targets.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/read.h"
+#include "engine/store/source_records.h"
 #include "model/dialect/attempt.h"
 #include "model/dialect/text.h"
 #include "model/dialect/workflow.h"
@@ -106,6 +107,9 @@ static void plan_resend(struct job_plan *p, const struct slot *s, const struct l
         if (request.to)
             ambiguity_add(e, &p->ambiguity, s, request.to);
     }
+    if (letter_is_collected(e, s) && !p->image.is_return)
+        ambiguity_add_collected(e, &p->ambiguity, s, p->selection.route.topic,
+                                p->image.to_name.n > 0);
     check_for_duplicate(p, s);
     check_for_chord(p, s, l);
 }

@@ -6,6 +6,7 @@
 #include "engine/inspect/causes/group_by.h"
 #include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/groups.h"
+#include "engine/inspect/handlers.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/masking.h"
 #include "engine/inspect/schemas.h"
@@ -26,6 +27,7 @@
 #include "engine/store/source_records.h"
 #include "engine/store/story.h"
 #include "engine/store/transition.h"
+#include "model/dialect/mapping.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -91,10 +93,19 @@ static struct failure_facts facts_of(const struct frame *f, const struct source_
                                   .detail = item->detail};
 }
 
+static bool may_name_handler(const struct frame *f, const struct source_item *item) {
+    struct buf path = {.max = SIZE_MAX};
+    error_mapping_add_handler_path(handler_mapping(f->engine, f->queue, true), item->envelope,
+                                   &path);
+    const bool has_path = path.n > 0;
+    buf_release(&path);
+    return has_path;
+}
+
 /* The item's fingerprint is only a fallback, so the queue's group_by takes precedence. */
 static struct failure_facts cause_of(const struct frame *f, const struct source_item *item) {
     struct failure_facts facts = facts_of(f, item);
-    if (f->queue->extensions == NULL)
+    if (f->queue->extensions == NULL && !may_name_handler(f, item))
         return facts;
     const struct record_message stored = {.envelope = item->envelope,
                                           .provenance = item->provenance};
@@ -108,8 +119,9 @@ static struct failure_facts cause_of(const struct frame *f, const struct source_
     original.provenance = item->provenance;
     facts.fingerprint.n = 0;
     facts = error_group_by_content(f->engine, &content, facts);
-    return mask_cause_of_new(f->engine, original,
-                             facts.fingerprint.n > 0 ? facts : facts_of(f, item));
+    if (facts.fingerprint.n == 0)
+        facts.fingerprint = item->fingerprint;
+    return mask_cause_of_new(f->engine, original, facts);
 }
 
 /* Neighbouring records often have the same stack trace, and comparing it is cheaper than hashing it. */
@@ -121,7 +133,7 @@ static uint64_t cause_key(struct frame *f, struct failure_facts cause) {
         !span_equal(cause.error, last->error) || !span_equal(cause.detail, last->detail))
         f->last_key = failure_hash(&cause);
     f->last_cause = cause;
-    return f->last_key;
+    return cause.handler.n > 0 ? hash64(cause.handler, f->last_key) : f->last_key;
 }
 
 /* Returns the bytes for rewriting the history of a letter that has returned. */

@@ -11,6 +11,7 @@
 #include "engine/store/read.h"
 #include "engine/store/story.h"
 #include "engine/store/transition.h"
+#include "model/source_record.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,6 +20,14 @@
 static bool is_error_changed(const struct message_view *m, const struct source_item *item) {
     return !span_equal(m->error_class, item->error_class) || !span_equal(m->error, item->error) ||
            !span_equal(m->detail, item->detail);
+}
+
+/* The consumer may be a handler, which is part of the cause. */
+static bool is_consumer_changed(const struct message_view *m, const struct source_item *item) {
+    struct source_origin before, after;
+    return source_origin_unpack(m->provenance, &before) &&
+           source_origin_unpack(item->provenance, &after) &&
+           !span_equal(before.consumer, after.consumer);
 }
 
 /* The cause's total includes the letter, but its rates, which show new deaths, do not. */
@@ -115,8 +124,9 @@ static enum err remap_letter(struct engine *e, const struct slot *s, int64_t now
     if (span_equal(m.provenance, item->provenance) && !is_error_changed(&m, item))
         return OK;
     /* Without an error, the cause depends on the origin. */
-    bool has_new_error =
-        is_error_changed(&m, item) || !span_equal(m.fingerprint, item->fingerprint);
+    bool has_new_error = is_error_changed(&m, item) ||
+                         !span_equal(m.fingerprint, item->fingerprint) ||
+                         is_consumer_changed(&m, item);
     /* A job has checked its letters' destinations. */
     bool is_held = slot_job_part(e, s) != JOB_PART_NONE;
     enum err err = is_held || r->is_dry_run ? OK : rewrite(e, s, now, item, has_new_error);
