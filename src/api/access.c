@@ -80,6 +80,15 @@ struct span call_queues(const struct call *c) {
     return principal_queues(c->service, &c->principal);
 }
 
+size_t permitted_queues(struct span patterns, const struct span *names, size_t count,
+                        struct span *ret) {
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++)
+        if (queue_patterns_match(patterns, names[i]))
+            ret[kept++] = names[i];
+    return kept;
+}
+
 bool call_sees_job(struct call *c, uint32_t number) {
     struct job_view j;
     return call_queues(c).n == 0 || (engine_job(call_engine(c), c->now, number, &j) == OK &&

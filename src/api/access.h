@@ -15,6 +15,9 @@ void reply_invalid_token(struct reply *reply, bool is_named);
 bool call_permits(const struct call *c, enum action action, struct span queue);
 /* The patterns of the queues on which the caller may perform the route's action; empty for all queues. */
 struct span call_queues(const struct call *c);
+/* Copies the names that match such patterns to `ret`, and returns their number. */
+size_t permitted_queues(struct span patterns, const struct span *names, size_t count,
+                        struct span *ret);
 /* False for a job outside the caller's queues, which is then reported as missing. */
 bool call_sees_job(struct call *c, uint32_t number);
 

@@ -7,6 +7,7 @@
 #include "api/messages/waiters.h"
 #include "api/problem.h"
 #include "base/hash_table.h"
+#include "engine/ambiguous.h"
 #include "engine/letters.h"
 #include "http/request.h"
 #include "http/server.h"
@@ -57,6 +58,7 @@ struct api {
     struct buf name;       /* its queue, decoded */
     struct buf key;        /* its key, decoded */
     struct buf policy;     /* texts of the policy in it */
+    struct span candidates[LETTER_CANDIDATES_MAX]; /* of the letter that it shows */
     struct field_errors errors;
     struct enqueue_body enqueue;
     struct settle_body settle;

@@ -1,5 +1,6 @@
 #include "api/parts.h"
 
+#include "api/access.h"
 #include "api/view.h"
 
 #include "base/mem.h"
@@ -73,9 +74,16 @@ size_t parts_bytes(const struct api *api) {
     return api->parts.bytes;
 }
 
-enum err parts_message(struct api *api, struct span queue, uint64_t id, unsigned flags,
-                       struct message_view *ret) {
-    return read_shown(api, queue, id, flags, false, ret);
+enum err parts_message(struct api *api, const struct principal *reader, struct span queue,
+                       uint64_t id, unsigned flags, struct message_view *ret) {
+    const enum err e = read_shown(api, queue, id, flags, false, ret);
+    if (e == OK && ret->candidate_count > 0) {
+        ret->candidate_count =
+            permitted_queues(principal_queues(api->service, reader), ret->candidates,
+                             ret->candidate_count, api->candidates);
+        ret->candidates = api->candidates;
+    }
+    return e;
 }
 
 enum err parts_sent_letter(struct api *api, struct span queue, uint64_t id,

@@ -5,9 +5,10 @@
 #include "api/front.h"
 
 /* engine_message, or engine_letter when no queue is named, for a reply that shows it: a large payload is
- * put in later, where the view of it stands, unless `flags` (of view.h) leave it out. */
-enum err parts_message(struct api *api, struct span queue, uint64_t id, unsigned flags,
-                       struct message_view *ret) MUST_CHECK;
+ * put in later, where the view of it stands, unless `flags` (of view.h) leave it out. The view names only
+ * the candidate queues that `reader` may access. */
+enum err parts_message(struct api *api, const struct principal *reader, struct span queue,
+                       uint64_t id, unsigned flags, struct message_view *ret) MUST_CHECK;
 /* Likewise for an export, which shows a letter that was sent to a broker as the dead letter that it was. */
 enum err parts_sent_letter(struct api *api, struct span queue, uint64_t id,
                            struct message_view *ret) MUST_CHECK;

@@ -6,6 +6,7 @@
 struct engine;
 
 #define AMBIGUOUS_QUEUES_MAX 16
+#define LETTER_CANDIDATES_MAX 16 /* queues that a view of a letter or a plan names */
 
 struct ambiguous_letters {
     struct {

@@ -87,7 +87,8 @@ static bool write_line(struct export_page *p, const struct message_view *m) {
 /* Skips a letter that was removed, or that died again, after the search found it. */
 static void write_letter(struct export_page *p, uint64_t id) {
     struct message_view m;
-    if (parts_message(p->work.api, p->search.query.queue, id, VIEW_EXACT, &m) == OK &&
+    if (parts_message(p->work.api, &p->work.principal, p->search.query.queue, id, VIEW_EXACT, &m) ==
+            OK &&
         m.is_letter && m.dead_seq <= p->trailer.cursor.fence && write_line(p, &m) &&
         p->next < p->search.page.n)
         p->search.page = (struct letter_page){.n = p->next, .next = {m.died_at, m.dead_seq}};

@@ -1,5 +1,6 @@
 #include "api/dead_letters/job_plan.h"
 
+#include "api/access.h"
 #include "api/dead_letters/job_view.h"
 #include "api/parts.h"
 #include "api/sources/send_check.h"
@@ -87,9 +88,9 @@ static void put_examples(struct planning *p, const struct job_outlook *outlook,
     const size_t bytes_max = work_page_bytes(&p->work, LIMIT_REPLY);
     for (size_t i = 0; i < outlook->n && w->out->n + parts_bytes(api) <= bytes_max; i++) {
         struct message_view m;
-        enum err e = is_patched
-                         ? engine_letter(api->service->engine, outlook->ids[i], &m)
-                         : parts_message(api, (struct span){0}, outlook->ids[i], VIEW_DECODED, &m);
+        enum err e = is_patched ? engine_letter(api->service->engine, outlook->ids[i], &m)
+                                : parts_message(api, &p->work.principal, (struct span){0},
+                                                outlook->ids[i], VIEW_DECODED, &m);
         if (e == OK && is_patched)
             put_preview(p, &m, w);
         else if (e == OK)
@@ -160,7 +161,8 @@ static bool count_ambiguous(struct planning *p, struct engine *e) {
     if (!engine_ambiguous_letters(e, p->body.job.queue, &all))
         return false;
     for (size_t i = 0; i < all.count; i++)
-        p->ambiguous_count += all.items[i].count;
+        if (queue_patterns_match(work_queues(&p->work), all.items[i].queue))
+            p->ambiguous_count += all.items[i].count;
     p->has_sought_ambiguous = true;
     return true;
 }
@@ -185,7 +187,12 @@ static bool go_on(struct work *work) {
     if (p->check.reply.round_ms > 0)
         p->outlook.job.round_ms = p->check.reply.round_ms;
     p->outlook.job.first_round_ms = p->check.reply.first_round_ms;
-    const struct job_outlook outlook = p->outlook;
+    struct job_outlook outlook = p->outlook;
+    struct job_ambiguity *ambiguity = &outlook.job.warnings.ambiguity;
+    struct span others[LETTER_CANDIDATES_MAX];
+    ambiguity->other_count =
+        permitted_queues(work_queues(work), ambiguity->others, ambiguity->other_count, others);
+    ambiguity->others = others;
     assert(job_counts_hold(&outlook.job.counts));
     struct json_writer w;
     json_writer_init(&w, work->reply.body);

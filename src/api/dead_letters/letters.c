@@ -107,8 +107,8 @@ static void put_next(struct page *p) {
     struct api *api = p->work.api;
     struct message_view m;
     unsigned flags = p->flags;
-    enum err e =
-        preview_message(api, (struct span){0}, p->ids[p->at++], p->preview_bytes, &flags, &m);
+    enum err e = preview_message(api, &p->work.principal, (struct span){0}, p->ids[p->at++],
+                                 p->preview_bytes, &flags, &m);
     struct span permitted = work_queues(&p->work);
     if (e != OK || !m.is_letter ||
         !(queue_patterns_match(permitted, m.queue) ||

@@ -12,13 +12,13 @@
 #include <sys/param.h>
 
 /* Returns their number, without those that have become unreadable. */
-static size_t put_messages(struct api *api, struct reply *r, struct span queue, const uint64_t *ids,
-                           size_t n, int64_t now) {
+static size_t put_messages(struct api *api, const struct principal *worker, struct reply *r,
+                           struct span queue, const uint64_t *ids, size_t n, int64_t now) {
     struct json_writer w;
     size_t count = 0;
     for (size_t i = 0; i < n; i++) {
         struct message_view m;
-        enum err e = parts_message(api, queue, ids[i], VIEW_CLAIM, &m);
+        enum err e = parts_message(api, worker, queue, ids[i], VIEW_CLAIM, &m);
         assert(e == OK); /* it was claimed a moment ago */
         if (m.is_damaged) {
             consumers_withdraw(api->service->consumers, queue, ids[i]);
@@ -62,11 +62,12 @@ static void begin_messages(struct reply *r, enum claim_shape shape, bool is_clai
 }
 
 /* Leaves the reply's object open. */
-static void put_claimed(struct api *api, struct reply *r, struct span queue, enum claim_shape shape,
-                        const uint64_t *ids, size_t n, int64_t now) {
+static void put_claimed(struct api *api, const struct principal *worker, struct reply *r,
+                        struct span queue, enum claim_shape shape, const uint64_t *ids, size_t n,
+                        int64_t now) {
     const size_t begin = r->body->n;
     begin_messages(r, shape, n > 0);
-    if (n > 0 && put_messages(api, r, queue, ids, n, now) == 0) {
+    if (n > 0 && put_messages(api, worker, r, queue, ids, n, now) == 0) {
         r->body->n = begin;
         begin_messages(r, shape, false);
     }
@@ -76,9 +77,10 @@ static void put_claimed(struct api *api, struct reply *r, struct span queue, enu
         put_brakes(api, r, queue);
 }
 
-void claim_reply(struct api *api, struct reply *r, struct span queue, enum claim_shape shape,
-                 const uint64_t *ids, size_t n, int64_t now) {
-    put_claimed(api, r, queue, shape, ids, n, now);
+void claim_reply(struct api *api, const struct principal *worker, struct reply *r,
+                 struct span queue, enum claim_shape shape, const uint64_t *ids, size_t n,
+                 int64_t now) {
+    put_claimed(api, worker, r, queue, shape, ids, n, now);
     buf_add_byte(r->body, '}');
 }
 
@@ -124,8 +126,8 @@ bool claim_prepare(struct call *c, struct claim *claim) {
 static void reclaim(struct call *c, uint64_t claim_id, enum claim_shape shape) {
     uint64_t *ids = c->api->ids;
     const size_t n = engine_reclaim(call_engine(c), c->now, c->queue, claim_id, ids);
-    put_claimed(c->api, &c->reply, c->queue, shape, ids, shape == CLAIM_ONE ? MIN(n, 1) : n,
-                c->now);
+    put_claimed(c->api, &c->principal, &c->reply, c->queue, shape, ids,
+                shape == CLAIM_ONE ? MIN(n, 1) : n, c->now);
     buf_add_str(c->reply.body, ",\"reclaimed\":true}");
 }
 
@@ -169,7 +171,7 @@ void claim_or_wait(struct call *c, struct claim_body *body, enum claim_shape sha
     if (e != OK)
         claim_reply_error(&c->reply, shape, e);
     else
-        claim_reply(api, &c->reply, c->queue, shape, api->ids, n, c->now);
+        claim_reply(api, &c->principal, &c->reply, c->queue, shape, api->ids, n, c->now);
 }
 
 void handle_claim(struct call *c) {

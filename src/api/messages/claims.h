@@ -17,7 +17,8 @@ bool claim_prepare(struct call *c, struct claim *claim) MUST_CHECK;
 void claim_or_wait(struct call *c, struct claim_body *body, enum claim_shape shape);
 
 /* Completes a reply with n claimed messages. */
-void claim_reply(struct api *api, struct reply *r, struct span queue, enum claim_shape shape,
-                 const uint64_t *ids, size_t n, int64_t now);
+void claim_reply(struct api *api, const struct principal *worker, struct reply *r,
+                 struct span queue, enum claim_shape shape, const uint64_t *ids, size_t n,
+                 int64_t now);
 /* Completes a reply to a claim that failed. */
 void claim_reply_error(struct reply *r, enum claim_shape shape, enum err e);

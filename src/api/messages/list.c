@@ -87,7 +87,8 @@ static void read_query(struct call *c, struct listing *l) {
 static bool write_message(struct listing *l, struct span queue, uint64_t id) {
     struct message_view m;
     unsigned flags = l->flags;
-    enum err e = preview_message(l->work.api, queue, id, l->preview_bytes, &flags, &m);
+    enum err e =
+        preview_message(l->work.api, &l->work.principal, queue, id, l->preview_bytes, &flags, &m);
     assert(e == OK); /* it was found a moment ago */
     l->bytes += m.payload.n + m.headers.n + m.envelope.n + m.key.n +
                 (m.decoded != NULL ? m.decoded->text.n : 0);

@@ -30,7 +30,7 @@ static void reply_view(struct call *c, const struct message_view *m, unsigned fl
 static enum err message_of(struct call *c, struct span queue, uint64_t id, unsigned flags,
                            struct message_view *ret) {
     struct engine *engine = call_engine(c);
-    enum err e = parts_message(c->api, queue, id, flags, ret);
+    enum err e = parts_message(c->api, &c->principal, queue, id, flags, ret);
     if (e != OK)
         return e;
     engine_message_holder(engine, ret);

@@ -4,12 +4,13 @@
 #include "api/view.h"
 #include "model/schema/payload.h"
 
-enum err preview_message(struct api *api, struct span queue, uint64_t id, size_t bytes,
-                         unsigned *flags, struct message_view *ret) {
+enum err preview_message(struct api *api, const struct principal *reader, struct span queue,
+                         uint64_t id, size_t bytes, unsigned *flags, struct message_view *ret) {
     if ((*flags & (VIEW_NO_PAYLOAD | VIEW_EXACT)) == 0)
         *flags |= VIEW_DECODED;
     /* VIEW_NO_PAYLOAD leaves a payload over LIMIT_PAYLOAD_AT_ONCE on disk. */
-    enum err e = parts_message(api, queue, id, bytes > 0 ? *flags | VIEW_NO_PAYLOAD : *flags, ret);
+    enum err e =
+        parts_message(api, reader, queue, id, bytes > 0 ? *flags | VIEW_NO_PAYLOAD : *flags, ret);
     if (e != OK || bytes == 0)
         return e;
     if (ret->decoded != NULL && ret->decoded->text.n > bytes)

@@ -15,6 +15,7 @@ struct waiter {
     struct hash_link by_claim_id; /* in api->waiters, if the claim has an id */
     struct connection *connection;
     struct api *api;
+    struct principal principal;
     enum claim_shape shape;
     uint8_t worker[LIMIT_WORKER], worker_version[LIMIT_WORKER];
     struct buf results;
@@ -60,6 +61,7 @@ enum err waiter_add(struct call *c, const struct claim_body *claim, enum claim_s
     }
     w->connection = c->connection;
     w->api = c->api;
+    w->principal = c->principal;
     w->shape = shape;
     if (kept.id != 0)
         hash_table_add(&w->api->waiters, &w->by_claim_id, kept.id);
@@ -109,7 +111,8 @@ static void on_deliver(struct consumer *c, const uint64_t *ids, size_t n) {
     struct waiter *w = (struct waiter *)c;
     struct reply r;
     begin_reply(w, &r);
-    claim_reply(w->api, &r, c->queue, w->shape, ids, n, service_now(w->api->service));
+    claim_reply(w->api, &w->principal, &r, c->queue, w->shape, ids, n,
+                service_now(w->api->service));
     finish(w, &r);
 }
 

@@ -12,6 +12,8 @@ enum {
     READS_MAX = 2000,
 };
 
+_Static_assert(TRAIL_MAX <= LETTER_CANDIDATES_MAX, "the API copies the candidates");
+
 bool candidates_contain(const struct candidates *c, uint64_t queue) {
     for (size_t i = 0; i < c->count; i++)
         if (c->queues[i] == queue)
