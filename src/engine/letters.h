@@ -471,6 +471,9 @@ int64_t job_plan_duration_ms(const struct job_view *plan, int64_t backlog_ms);
  * ERR_NO_QUEUE, ERR_TOO_MANY_JOBS (LIMIT_JOBS_ACTIVE not ended), ERR_DISK_FULL. */
 enum err engine_job_start(struct engine *e, int64_t now, const struct job_new *job,
                           uint32_t *ret_number) MUST_CHECK;
+/* The error that engine_job_start would return now. It changes nothing. */
+enum err engine_job_check(const struct engine *e, int64_t now,
+                          const struct job_new *job) MUST_CHECK;
 /* The job of this kind that was made with this idempotency key in the last LIMIT_JOB_KEY_MS.
  * ERR_NO_JOB. */
 enum err engine_job_find(struct engine *e, int64_t now, enum job_kind kind, struct span key,

@@ -28,6 +28,7 @@ struct source_put {
     struct span name, definition;
     bool is_live;     /* a queue that has to be created is ordered by key */
     bool writes_back; /* letters that die from now on are written back */
+    bool is_dry_run;  /* only checks */
 };
 /* Creates or replaces a source. Positions stay, also those of a removed one that filled the same queue from the same kind of
  * broker. ERR_TOO_LARGE at SOURCES_MAX, ERR_OLD_NODE,

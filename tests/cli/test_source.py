@@ -18,6 +18,14 @@ def nixie(start, tmp_path, live):
     return source
 
 
+def test_a_dry_run_of_add_needs_replace_like_the_real_command(nixie):
+    add = ["source", "add", "orders", nixie.broker.url, "--dead", nixie.broker.dlq, "--option", "credentials=aws"]
+    nixie.cli.ok(*add)
+    nixie.cli.ok(*add, "--dry-run")
+    assert nixie.cli.fails(5, *add, "--max", "5", "--dry-run") == nixie.cli.fails(5, *add, "--max", "5")
+    assert nixie.cli.ok(*add, "--max", "5", "--dry-run", "--replace")[0]["dry_run"]
+
+
 def test_add_says_what_will_be_collected_and_dump_keeps_it(nixie, tmp_path):
     add = ["source", "add", "orders", nixie.broker.url, "--dead", nixie.broker.dlq, "--option", "credentials=aws"]
     assert "At most 5 dead letters are collected" in "\n".join(nixie.cli.table(*add, "--max", "5", "--dry-run"))

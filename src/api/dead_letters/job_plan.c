@@ -251,7 +251,9 @@ void job_plan_reply(struct call *c, struct job_body *body, struct json **json) {
     job->act.actor = span_of(p->actor, p->actor_bytes);
     job->idempotency_key = span_of(NULL, 0);
 
-    enum err e = engine_job_plan_begin(call_engine(c), c->now, job, &p->plan);
+    enum err e = engine_job_check(call_engine(c), c->now, job);
+    if (e == OK)
+        e = engine_job_plan_begin(call_engine(c), c->now, job, &p->plan);
     if (e == OK) {
         engine_job_plan_use_scan(p->plan, work_scan(&p->work));
         work_begin(c, &p->work);

@@ -327,7 +327,8 @@ static bool store(struct broker_work *b) {
     const struct source_put put = {.name = span_str(d->name),
                                    .definition = buf_span(&d->text),
                                    .is_live = d->config.live.count > 0,
-                                   .writes_back = d->config.dlt != NULL};
+                                   .writes_back = d->config.dlt != NULL,
+                                   .is_dry_run = b->is_dry_run};
     struct source_definition *old = source_definition_load(s->engine, put.name);
     bool is_other_kind = old && old->connector != d->connector;
     bool is_kept = old && !b->replaces && !span_equal(buf_span(&old->text), put.definition);
@@ -349,7 +350,7 @@ static bool store(struct broker_work *b) {
         reply_problem(&b->work.reply, 409, "too many sources", "%s", shortage);
         return false;
     }
-    enum err e = b->is_dry_run ? OK : engine_source_put(s->engine, service_now(s), &put, &b->act);
+    enum err e = engine_source_put(s->engine, service_now(s), &put, &b->act);
     sources_refresh(s->sources);
     if (e == ERR_TOO_LARGE)
         reply_problem(&b->work.reply, 409, "too many sources", "the limit is %d", SOURCES_MAX);

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "cli/commands/commands.h"
+#include "cli/jobs/bulk.h"
 #include "cli/jobs/job.h"
 #include "cli/jobs/send_check.h"
 #include "cli/options.h"
@@ -74,17 +75,25 @@ static void check_destination(struct remote *r, const char *queue, uint64_t id) 
     send_check_show(r->cli, r->reply);
 }
 
+static const struct column check_columns[] = {
+    {.title = "ID", .member = "id", .is_right = true},
+    {.title = "OUTBOUND", .member = "outbound"},
+};
+
 static int run_replay(struct cli *cli, char **args) {
     struct verb verb = {.method = "POST",
                         .write = write_replay,
                         .columns = verb_columns,
                         .column_count = VERB_COLUMN_COUNT};
-    if (given.is_dry_run && cli->format == FORMAT_TABLE)
-        cli->format = FORMAT_JSON;
-    if (!given.is_dry_run && !cli->quiet)
+    const bool is_check_table = given.is_dry_run && dry_run_prints_table(cli);
+    if (is_check_table) {
+        verb.columns = check_columns;
+        verb.column_count = sizeof check_columns / sizeof *check_columns;
+    }
+    if ((is_check_table || !given.is_dry_run) && !cli->quiet)
         verb.before = check_destination;
     int code = verb_run(&verb, cli, args);
-    if (code == 0 && is_outbound)
+    if (code == 0 && is_outbound && !given.is_dry_run)
         cli_note(
             cli,
             "sending continues in the background, and the broker may still refuse a letter; nixie show gives the outcome");
@@ -106,7 +115,7 @@ static const struct option_spec options[] = {
     {.name = "dry-run",
      .flag = &given.is_dry_run,
      .is_whole = true,
-     .help = "print the check of the destination as JSON, and send nothing"},
+     .help = "print the check of the destination, by default as JSON, and send nothing"},
     OPTION_REASON(&given.reason),
     OPTION_END,
 };

@@ -257,7 +257,7 @@ static int add_source(struct remote *r, const char *name, const char *url) {
         return code;
     remote_begin_source(r, name);
     remote_query(r, "dry_run", given.is_dry_run ? "true" : NULL);
-    remote_query(r, "replace", given.replaces || given.is_dry_run ? NULL : "false");
+    remote_query(r, "replace", given.replaces ? NULL : "false");
     remote_query(r, "reason", given.reason);
     if ((code = write_definition(r, url)) >= 0)
         return code;

@@ -11,6 +11,7 @@
 #include "cli/shared/ticker.h"
 #include "cli/text.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -214,6 +215,13 @@ static void add_examples(const struct json *plan, struct buf *out) {
     }
 }
 
+/* For a script that passes them to the real command. */
+static void add_fence_row(const struct json *plan, struct buf *out) {
+    begin_row("fence", out);
+    buf_printf(out, "--fence %" PRIu64 " --ages-from-ms %" PRIu64 "\n", job_number(plan, "fence"),
+               job_number(plan, "ages_from_ms"));
+}
+
 void bulk_show_plan(const struct bulk *b, const struct cli *cli, const struct json *plan,
                     struct warnings *warnings) {
     struct buf text;
@@ -227,6 +235,8 @@ void bulk_show_plan(const struct bulk *b, const struct cli *cli, const struct js
     begin_row("cutoff", &text);
     buf_printf(&text, "any message that %s later is excluded\n",
                b->is_waiting ? "arrives" : "is dead-lettered");
+    if (b->is_dry_run)
+        add_fence_row(plan, &text);
     add_text_row(plan, "to", &text);
     send_check_add_topics(plan, &text);
     add_text_row(plan, "why", &text);
@@ -240,7 +250,7 @@ void bulk_show_plan(const struct bulk *b, const struct cli *cli, const struct js
     add_skip_row(plan, &text);
     add_unjudged_row(plan, &text);
     add_examples(plan, &text);
-    (void)fwrite(text.p, 1, text.n, stderr);
+    (void)fwrite(text.p, 1, text.n, b->is_dry_run ? stdout : stderr);
     buf_release(&text);
     warnings_say(warnings, cli, plan);
 }
@@ -332,12 +342,21 @@ static int ask(const struct bulk *b, const struct cli *cli, const struct json *p
     return code;
 }
 
-static int print_plan(struct cli *cli, const struct json *plan) {
-    if (cli->format == FORMAT_TABLE)
+bool dry_run_prints_table(struct cli *cli) {
+    if (cli->format == FORMAT_TABLE && cli->format_name == NULL)
         cli->format = FORMAT_JSON;
-    out_document(cli, plan);
-    bool is_nothing = job_number(plan, "selected") == 0 && !reply_is_incomplete(plan);
-    return out_check(cli, is_nothing ? CLI_NOT_FOUND : CLI_DONE);
+    return cli->format == FORMAT_TABLE;
+}
+
+/* Returns the exit code with which the real command would refuse the plan. */
+static int print_plan(const struct bulk *b, struct cli *cli, const struct json *plan) {
+    if (dry_run_prints_table(cli))
+        bulk_show_plan(b, cli, plan, &(struct warnings){.n = 0});
+    else
+        out_document(cli, plan);
+    const bool is_nothing = job_number(plan, "selected") == 0 && !reply_is_incomplete(plan);
+    const int code = is_nothing ? CLI_NOT_FOUND : check_count(b, cli, plan);
+    return out_check(cli, code < 0 ? CLI_DONE : code);
 }
 
 /* -1 when the job is to be made: then of what the plan told. */
@@ -351,7 +370,7 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
     const bool has_ambiguous = job_number(r->reply, "ambiguous_count") > 0 &&
                                subject_note_ambiguous(&b->subject, r, is_empty);
     if (b->is_dry_run)
-        return print_plan(cli, r->reply);
+        return print_plan(b, cli, r->reply);
     if (has_ambiguous && is_empty)
         return CLI_NOT_FOUND;
     b->planned = job_number(r->reply, "selected");

@@ -52,7 +52,7 @@ struct bulk {
         OPTION_REASON(&(to).reason), OPTION_YES(&(to).is_sure),                                    \
         {.name = "dry-run",                                                                        \
          .flag = &(to).is_dry_run,                                                                 \
-         .help = "print the plan as JSON without running it"},                                     \
+         .help = "print the plan, by default as JSON, without running it"},                        \
         {.name = "no-wait",                                                                        \
          .flag = &(to).is_not_waiting,                                                             \
          .help = "print the new job and exit without waiting for it"},                             \
@@ -66,7 +66,9 @@ int bulk_run(struct bulk *b, struct cli *cli);
 
 /* Prepares in `r` the request for the plan or for the job. */
 void bulk_begin_request(const struct bulk *b, struct remote *r, bool is_dry_run);
-/* Describes the plan and its warnings on standard error. */
+/* A dry run prints JSON even on a terminal, unless -o asks for a table. This sets the format accordingly. */
+bool dry_run_prints_table(struct cli *cli);
+/* Describes the plan and its warnings on standard error. A dry run's plan goes to standard output. */
 void bulk_show_plan(const struct bulk *b, const struct cli *cli, const struct json *plan,
                     struct warnings *warnings);
 /* Posts the dry run prepared in `r` and shows its progress. The outcome is in `r`, as after remote_run. */

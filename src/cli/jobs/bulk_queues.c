@@ -154,19 +154,31 @@ static int plan_all(struct run *run, struct bulk common) {
     return CLI_NOT_FOUND;
 }
 
-static int print_plans(const struct run *run) {
-    struct out out;
-    if (run->cli->format == FORMAT_TABLE)
-        run->cli->format = FORMAT_JSON;
-    out_begin(&out, run->cli, true, NULL, 0);
-    for (size_t i = 0; i < run->part_count; i++)
-        if (run->parts[i].plan != NULL)
-            out_item(&out, run->parts[i].plan);
-    return out_finish(&out, CLI_DONE);
-}
-
 static bool has_letters_to_send(const struct part *part) {
     return part->plan != NULL && plan_selects_letters(part->plan);
+}
+
+/* -1 if any queue has letters to send. */
+static int check_plans(const struct run *run) {
+    for (size_t i = 0; i < run->part_count; i++)
+        if (has_letters_to_send(&run->parts[i]))
+            return -1;
+    cli_error(run->cli, "all matches would be skipped");
+    return CLI_CONFLICT;
+}
+
+static int print_plans(const struct run *run) {
+    const bool is_table = dry_run_prints_table(run->cli);
+    struct out out;
+    out_begin(&out, run->cli, true, NULL, 0);
+    for (const struct part *p = run->parts; p < run->parts + run->part_count; p++) {
+        if (p->plan != NULL && is_table)
+            bulk_show_plan(&p->bulk, run->cli, p->plan, &(struct warnings){.n = 0});
+        else if (p->plan != NULL)
+            out_item(&out, p->plan);
+    }
+    const int code = check_plans(run);
+    return out_finish(&out, code < 0 ? CLI_DONE : code);
 }
 
 static int confirm(const struct run *run, const struct bulk *b) {
@@ -181,12 +193,9 @@ static int confirm(const struct run *run, const struct bulk *b) {
         letters += job_number(part->plan, "remaining");
         queues += has_letters_to_send(part);
     }
-    if (queues == 0) {
-        cli_error(run->cli, "all matches would be skipped");
-        return CLI_CONFLICT;
-    }
-    if (b->is_sure)
-        return -1;
+    const int code = check_plans(run);
+    if (code >= 0 || b->is_sure)
+        return code;
     char question[160];
     (void)snprintf(question, sizeof question, "%s %s letter%s of %zu queue%s?", b->verb,
                    number_grouped(letters).text, letters == 1 ? "" : "s", queues,

@@ -425,21 +425,36 @@ static unsigned format_of_job(const struct record_job *r) {
     return is_newest ? 4 : is_new || r->bypass_pause || (r->to_name.n > 0 && !r->to) ? 3 : 2;
 }
 
-enum err engine_job_start(struct engine *e, int64_t now, const struct job_new *job,
-                          uint32_t *ret_number) {
-    struct record_job r;
-    enum err err = job_image_of_new(e, now, job, &r);
+/* Makes the job's first records, and checks that they may be written. */
+static enum err prepare_start(const struct engine *e, int64_t now, const struct job_new *job,
+                              struct record_job *r, struct audit_entry *entry) {
+    const enum err err = job_image_of_new(e, now, job, r);
     if (err != OK)
         return err;
-    if (!log_allows_format(e->log, format_of_job(&r)))
+    if (!log_allows_format(e->log, format_of_job(r)))
         return ERR_OLD_NODE;
     if (e->st.jobs_active >= LIMIT_JOBS_ACTIVE)
         return ERR_TOO_MANY_JOBS;
-    const struct act who = {.actor = r.actor, .reason = r.reason};
-    struct audit_entry entry = job_entry(&r, now, AUDIT_JOB_CREATED, &who);
-    entry.result = span_str(r.when_deployed ? "redrive when deployed" : job_kind_name(r.kind));
-    if (!log_has_room(e->log, start_use(e, &r), job_bytes(&r) + audit_bytes(&entry)))
-        return ERR_DISK_FULL;
+    const struct act who = {.actor = r->actor, .reason = r->reason};
+    *entry = job_entry(r, now, AUDIT_JOB_CREATED, &who);
+    entry->result = span_str(r->when_deployed ? "redrive when deployed" : job_kind_name(r->kind));
+    return log_has_room(e->log, start_use(e, r), job_bytes(r) + audit_bytes(entry)) ? OK
+                                                                                    : ERR_DISK_FULL;
+}
+
+enum err engine_job_check(const struct engine *e, int64_t now, const struct job_new *job) {
+    struct record_job r;
+    struct audit_entry entry;
+    return prepare_start(e, now, job, &r, &entry);
+}
+
+enum err engine_job_start(struct engine *e, int64_t now, const struct job_new *job,
+                          uint32_t *ret_number) {
+    struct record_job r;
+    struct audit_entry entry;
+    const enum err err = prepare_start(e, now, job, &r, &entry);
+    if (err != OK)
+        return err;
     if (e->st.job_count >= LIMIT_JOBS_KEPT)
         forget_oldest(e);
     emit_job(e, &r, &entry);

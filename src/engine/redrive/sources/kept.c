@@ -69,6 +69,8 @@ enum err engine_recall_some(struct engine *e, int64_t now, struct span queue, co
         return ERR_OLD_NODE;
     struct time_budget budget = engine_budget(e);
     const struct slot *s = next_selected(e, q, r, &budget);
+    if (s && r->is_dry_run && !log_has_room(e->log, LOG_USE_OPTIONAL, LOG_STATE_ROOM))
+        return ERR_DISK_FULL;
     for (; s && r->is_dry_run; s = next_selected(e, q, r, &budget)) {
         r->recalled++;
         advance(e, r, s);

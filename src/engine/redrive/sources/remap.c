@@ -129,6 +129,8 @@ static enum err remap_letter(struct engine *e, const struct slot *s, int64_t now
                          is_consumer_changed(&m, item);
     /* A job has checked its letters' destinations. */
     bool is_held = slot_job_part(e, s) != JOB_PART_NONE;
+    if (!is_held && r->is_dry_run && !log_has_room(e->log, LOG_USE_OPTIONAL, slot_record_bytes(s)))
+        return ERR_DISK_FULL;
     enum err err = is_held || r->is_dry_run ? OK : rewrite(e, s, now, item, has_new_error);
     if (err == ERR_DISK_FULL)
         return err;

@@ -10,6 +10,7 @@
 #include "engine/sources.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
+#include "engine/store/queue_records.h"
 #include "engine/store/source_records.h"
 
 enum { CURSOR_BYTES = 16, REMOVAL_BYTES = 16 };
@@ -133,6 +134,16 @@ static size_t end_removal(const struct engine *e, const struct queue *q,
     return 1;
 }
 
+/* The remaining checks of a change that is not made. */
+static enum err check_put(const struct engine *e, const struct source_put *put, bool is_unchanged) {
+    const enum err err = queue_by_name(&e->st, put->name) ? OK : check_new_queue(e, put->name);
+    if (err != OK || is_unchanged)
+        return err;
+    return log_has_room(e->log, LOG_USE_OPTIONAL, LOG_STATE_ROOM + put->definition.n)
+               ? OK
+               : ERR_DISK_FULL;
+}
+
 static enum err put_source(struct engine *e, int64_t now, const struct source_put *put,
                            const struct json *definition, const struct act *act) {
     bool has_limits = json_get(definition, "copy") || json_get(definition, "max") ||
@@ -143,9 +154,12 @@ static enum err put_source(struct engine *e, int64_t now, const struct source_pu
     struct source_view last;
     if (old == NULL && engine_source_at(e, SOURCES_MAX - 1, &last))
         return ERR_TOO_LARGE;
+    const bool is_unchanged = old && span_equal(old->image.value, put->definition);
+    if (put->is_dry_run)
+        return check_put(e, put, is_unchanged);
     struct queue *q;
     enum err err = source_need_queue(e, now, put->name, put->is_live, &q);
-    if (err != OK || (old && span_equal(old->image.value, put->definition)))
+    if (err != OK || is_unchanged)
         return err;
     uint8_t value[CURSOR_BYTES];
     struct record_source records[3];
@@ -167,7 +181,7 @@ enum err engine_source_put(struct engine *e, int64_t now, const struct source_pu
     struct json *definition = json_parse(put->definition, &error);
     enum err err = put_source(e, now, put, definition, act);
     json_free(definition);
-    if (err == OK)
+    if (err == OK && !put->is_dry_run)
         late_returns_expire(e, put->name, INT64_MAX);
     return err;
 }
