@@ -1,15 +1,13 @@
 """Runs every command of docs/operations/production.md, unchanged, under systemd. One system without a network plays both machines."""
 import json
-import re
-import shutil
 
 import pytest
 
-from lib import guides, machine
+from lib import guides, machine, static_installation
 from lib.observe import eventually
-from lib.server import NIXIE, ROOT
 
 pytestmark = pytest.mark.heavy
+archive = static_installation.archive
 
 # The page's prerequisites. The certificate expires soon, which raises a server alert.
 PREPARE = r"""
@@ -45,27 +43,10 @@ AMQP_LOGIN = """/usr/bin/python3 -c 'import pika, sys; pika.BlockingConnection(p
 
 
 @pytest.fixture
-def archive(tmp_path_factory):
-    """The program under test and its units, in the layout of a release archive. tests/dist installs the real one."""
-    root = tmp_path_factory.mktemp("archive") / "nixie"
-    for folder in "bin", "share/nixie", "lib/sysusers.d", "lib/systemd/system":
-        (root / folder).mkdir(parents=True)
-    shutil.copy(NIXIE, root / "bin/nixie")
-    shutil.copy(ROOT / "dist/nixie.conf", root / "share/nixie")
-    shutil.copy(ROOT / "dist/nixie.sysusers", root / "lib/sysusers.d/nixie.conf")
-    values = {"bindir": "/usr/local/bin", "description": "Nixie", "options": "--config /etc/nixie/nixie.conf", "state": "nixie",
-              "settings": "/etc/nixie/backups/%i.conf"}
-    for template in ROOT.glob("dist/*.service.in"):
-        (root / "lib/systemd/system" / template.stem).write_text(re.sub(r"@(\w+)@", lambda name: values[name[1]], template.read_text()))
-    machine.output("tar", "--create", "--use-compress-program=gzip -1", "--file=nixie.tar.gz", "nixie", cwd=root.parent)
-    return root.with_suffix(".tar.gz")
-
-
-@pytest.fixture
 def shell(archive, tmp_path):
     """Runs commands as an ordinary user. The variables and the umask last from call to call, as in one terminal."""
     with machine.booted(tmp_path) as run, open(archive, "rb") as content:
-        run(PREPARE, stdin=content)
+        run(static_installation.IMITATE_RHEL_8 + PREPARE, stdin=content)
         yield lambda commands: run(f"set -a; . ./shell-state\n{commands}\n{{ export -p; umask -p; }} >shell-state", "ann")
 
 
