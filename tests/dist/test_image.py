@@ -97,6 +97,10 @@ def test_time_zones(podman):
     assert_knows_zone(podman.serve().client, "Europe/Berlin")
 
 
+def test_older_zone_names(podman):
+    assert_knows_zone(podman.serve().client, "US/Eastern")
+
+
 def test_the_released_commands(podman):
     volume = "-v", "nixie:/var/lib/nixie"
     podman.serve(*volume, "-e", "NIXIE_AMQP=0.0.0.0:5672", "-e", "NIXIE_AMQP_USER=shop:s3cret")
