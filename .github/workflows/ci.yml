@@ -17,11 +17,11 @@ jobs:
       image: node:20-bookworm # Debian 12 with Git, make and Node.js
       options: --init --privileged # tests mount file systems
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: git config --system safe.directory "$GITHUB_WORKSPACE"

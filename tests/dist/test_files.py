@@ -65,6 +65,10 @@ def test_the_archive_installs_a_service_as_the_manual_says(tmp_path):
         assert run("ps -o user=,args= -C nixie").split()[:2] == ["nixie", "/usr/local/bin/nixie"]
 
 
+def test_the_program_of_the_archive_passes_the_smoke_test_of_the_workflow(program):
+    output(ROOT / "scripts/packaging/smoke_test", program, VERSION)
+
+
 @pytest.mark.parametrize("arch", ARCHITECTURES)
 @pytest.mark.parametrize("platform", ["manylinux_2_17", "musllinux_1_1"])
 def test_pip_selects_the_wheel_with_the_same_program(archives, arch, platform, tmp_path):

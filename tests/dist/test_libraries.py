@@ -2,6 +2,7 @@
 import pathlib
 import shutil
 import sys
+import zipfile
 
 import pytest
 
@@ -91,3 +92,10 @@ def test_java(git_url, assert_runs_a_job, tmp_path, source):
     run_commands(f"{install}mvn -q {PLUGINS}:maven-dependency-plugin:3.6.1:copy-dependencies",
                  {"MAVEN_OPTS": f"-Dmaven.repo.local={repository} -XX:TieredStopAtLevel=1"}, tmp_path, timeout=480)
     assert_runs_a_job(*JAVA, "-cp", tmp_path / "target/dependency/*", tmp_path / "Mailer.java")
+
+
+def test_the_jars_that_maven_central_requires(tmp_path):
+    project = shutil.copytree(ROOT / "clients/java", tmp_path / "java")
+    run_commands("mvn -q -P central package", {"MAVEN_OPTS": "-XX:TieredStopAtLevel=1"}, project, timeout=480)
+    assert "nixie/Worker.java" in zipfile.ZipFile(project / f"target/nixie-{VERSION}-sources.jar").namelist()
+    assert "nixie/nixie/Worker.html" in zipfile.ZipFile(project / f"target/nixie-{VERSION}-javadoc.jar").namelist()
