@@ -23,6 +23,7 @@ from kombu.compression import compress  # type: ignore[import]
 from ._celery_chords import prepare_rerun
 from ._celery_pool import disable_solo_heartbeats, keep_running_jobs, reconnect_after_ack_timeout, restore_prefetch_in_loop, settle_fatal_errors
 from ._celery_settings import acks_on, override_settings, override_tasks
+from ._celery_sqs import survive_sqs_outages
 from ._reporter import Reporter
 
 log = logging.getLogger("nixie")
@@ -43,6 +44,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
             properties |= reporter._amqp_properties(app.conf.broker_transport_options.get("client_properties"))
             reporter = reporter._renamed(properties["connection_name"])
             set_client_properties(consumer, properties)
+            survive_sqs_outages(consumer)
             if dead_letters:
                 override_tasks(app)
                 keep_running_jobs(consumer)

@@ -7,6 +7,7 @@ import pytest
 
 from lib import celery_workers as fixtures
 from lib import python_hooks as hooks
+from lib import restarts, sqs
 from lib.python_library import AWS, SHOP_CAUSE, causes
 
 broker, tasks = fixtures.broker, fixtures.tasks
@@ -242,6 +243,39 @@ def test_task_protocol_1_over_sqs(celery_worker, broker):
     queue = broker.client.queue("celery")
     hooks.end_visibility(worker, queue, lambda: queue.counts()["succeeded"] == 1)
     hooks.expect(worker, queue, SHOP_CAUSE)
+
+
+# -- Outages of the SQS server
+
+# kombu 5.5 acknowledges only between its polls, so they are short.
+SQS_OPTIONS = 'app.conf.update(worker_prefetch_multiplier=1, broker_transport_options={"is_secure": False, "wait_time_seconds": 1})\n'
+SQS_SETUPS = {"hook": HOOK, "reports only": "nixie.hooks.celery(app, dead_letters=False)\n", "no hook": ""}
+
+
+def sqs_variables(broker):
+    return {"CELERY_BROKER_URL": f"sqs://key:secret@127.0.0.1:{broker.port}", **AWS}
+
+
+@pytest.mark.parametrize(("version", "setup"), [*((v, "hook") for v in VERSIONS), ("5.7.0", "reports only"), ("5.6.3", "no hook")])
+def test_polling_resumes_after_the_sqs_server_was_down(celery_worker, broker, tasks, setup):
+    def send_first_task_again():
+        broker.client.close()
+        sqs.connect(broker).send_message(QueueUrl="celery", MessageBody=tasks.payload(1).decode())
+
+    worker = celery_worker(SQS_OPTIONS + 'bill.delay("good")', SQS_SETUPS[setup], concurrency=1, **sqs_variables(broker))
+    restarts.assert_resumes(broker, worker, send_first_task_again, lambda: restarts.count_succeeded(broker, "celery"))
+
+
+@every_version
+def test_a_failed_deletion_frees_its_prefetch_slot(celery_worker, broker, tasks):
+    worker = celery_worker(SQS_OPTIONS + 'slow.delay("finish"), bill.delay("good")', concurrency=1, AWS_MAX_ATTEMPTS="1",
+                           **sqs_variables(broker))
+    worker.wait_for(worker.notes)
+    stop(broker)
+    worker.signal("finish")
+    worker.wait_for(lambda: "Could not connect to the endpoint URL" in worker.output.read_text())
+    broker.start()
+    worker.wait_for(lambda: tasks.read(2)["status"] == "succeeded")
 
 
 # -- Existing settings
