@@ -11,7 +11,7 @@ import urllib.parse
 
 import pytest
 
-from lib import sdk
+from lib import restarts, sdk
 from lib.collector import certificate
 from lib.pubsub import METHODS, TYPES
 
@@ -121,6 +121,24 @@ def test_worker(language, mode, command, start, tmp_path):
                 [order for order in shipments if order % 3 == customer])
     assert sorted(shop.orders("/confirmed")) == list(range(1, ORDERS + 1))
     assert all(operator.queue(name)["conservation"]["holds"] for name in (BILLING, SHIPPING))
+
+
+@pytest.mark.parametrize("language", BUILD)
+def test_worker_resumes_after_the_server_was_down(language, command, start, tmp_path):
+    cert, key = certificate(tmp_path, "nixie")
+    server = start("--tls-cert", cert, "--tls-key", key, env={"NIXIE_TOKEN": TOKEN}, test_clock=False)
+    operator = Operator(server.port, cert)
+
+    def publish():
+        order = {"data": "MQ==", "attributes": {"city": "Bern"}, "orderingKey": "customer-1"}
+        assert "messageIds" in operator.call("POST", "/v1/projects/shop/topics/orders:publish", {"messages": [order]})
+
+    with restarts.Shop() as shop:
+        variables = {"TOKEN": TOKEN, "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": cert, "SSL_CERT_FILE": cert, "METADATA_SERVER_DETECTION": "none",
+                     "NO_GCE_CHECK": "true", "GCE_METADATA_HOST": shop.address, "GCE_METADATA_IP": shop.address}
+        with sdk.running([*command(language), f"127.0.0.1:{server.port}", f"http://{shop.address}", 1], tmp_path, variables) as worker:
+            restarts.assert_resumes(server, worker, publish,
+                                    lambda: min(operator.counts(name).get("succeeded", 0) for name in (BILLING, SHIPPING)))
 
 
 def test_our_messages_match_the_sdk():

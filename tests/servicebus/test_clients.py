@@ -1,5 +1,6 @@
 """Microsoft's SDKs at work, one program each (clients/README.md)."""
 import collections
+import contextlib
 import functools
 import pathlib
 import ssl
@@ -7,7 +8,7 @@ import time
 
 import pytest
 
-from lib import sdk
+from lib import restarts, sdk
 from lib.client import FORM, Client, at
 from lib.collector import certificate
 from lib.servicebus import create_queue
@@ -129,6 +130,22 @@ def test_worker(name, command, start, tmp_path):
     assert shop.attempts.pop(POISON) == [*range(1, DELIVERIES + 1), 1]
     assert shop.attempts.pop(IN_FLIGHT) in ([1], [1, 2])
     assert shop.attempts == {order: [1, 2] if order in FAIL_ONCE else [1] for order in range(1, ORDERS) if order != POISON}
+
+
+@pytest.mark.parametrize("name", BUILD)
+def test_receiver_resumes_after_the_server_was_down(name, command, start, tmp_path):
+    program = command(name)
+    server = start("--servicebus-key", "Root:secret", amqp="127.0.0.1:0", test_clock=False)
+
+    def send():
+        with contextlib.closing(Client(server)) as client:
+            client.queue("orders").enqueue("1")
+
+    with contextlib.closing(Client(server)) as client:
+        create_queue(client, "orders")
+    send()
+    with sdk.running([*program, "receive", connection_string(server.amqp_port), "no shop"], tmp_path, {}) as worker:
+        restarts.assert_resumes(server, worker, send, lambda: restarts.count_succeeded(server, "orders"))
 
 
 @pytest.mark.parametrize("name", BUILD)

@@ -14,6 +14,7 @@ import time
 
 import pytest
 
+from lib import restarts, sdk
 from lib.client import Client
 from lib.node import modules
 from lib.packages import install
@@ -256,3 +257,21 @@ def test_client(client, start, tmp_path):
         ends = nixie.get(f"/queues/{queue}").json["conservation"]
         assert ends["holds"] and (ends["accepted"] == sent or client in COPYING), ends
         assert ends["succeeded_total"] == ends["accepted"] + ends["moved_in"] - ends["moved_out"], ends
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("client", LIGHT + HEAVY, ids=lambda client: client.__name__)
+def test_client_resumes_after_the_server_was_down(client, start, tmp_path):
+    server = start(test_clock=False)
+    make_queues(Raw(server, "json"), 30)
+
+    def send_first_order_again():
+        """Its body has the client's own format."""
+        with contextlib.closing(Client(server)) as nixie, contextlib.closing(Raw(server, "json")) as sqs:
+            sqs("SendMessage", QueueUrl="orders", MessageBody=nixie.queue("orders").payload(1).decode())
+
+    command = client(CLIENTS / client.__name__, tmp_path)
+    with restarts.Shop() as shop:
+        with running([*command, f"http://127.0.0.1:{server.port}", "orders", f"http://{shop.address}", 1], tmp_path) as process:
+            restarts.assert_resumes(server, sdk.Worker(process, tmp_path / "output"), send_first_order_again,
+                                    lambda: restarts.count_succeeded(server, "orders"))

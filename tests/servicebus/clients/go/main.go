@@ -105,6 +105,15 @@ func work() {
 	}
 }
 
+func receiveWithDefaults() {
+	receiver := must(must(sb.NewClientFromConnectionString(connectionString, nil)).NewReceiverForQueue("orders", nil))
+	for {
+		for _, message := range must(receiver.ReceiveMessages(ctx, 1, nil)) {
+			check(receiver.CompleteMessage(ctx, message, nil))
+		}
+	}
+}
+
 func pointer[T any](value T) *T {
 	return &value
 }
@@ -240,5 +249,5 @@ func tour() {
 }
 
 func main() {
-	map[string]func(){"work": work, "tour": tour}[mode]()
+	map[string]func(){"work": work, "receive": receiveWithDefaults, "tour": tour}[mode]()
 }

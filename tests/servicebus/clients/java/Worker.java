@@ -83,6 +83,12 @@ public class Worker {
         Thread.currentThread().join();
     }
 
+    static void receiveWithDefaults() throws InterruptedException {
+        new ServiceBusClientBuilder().connectionString(connectionString).processor().queueName("orders").processMessage(context -> { })
+            .processError(context -> System.out.println(context.getException())).buildProcessorClient().start();
+        Thread.currentThread().join();
+    }
+
     /** The SDK always uses HTTPS on port 443, so the HTTP client redirects its requests. */
     static ServiceBusAdministrationClient connectAdmin(String text) {
         var server = URI.create(text.split("[=;]")[1]);
@@ -227,6 +233,7 @@ public class Worker {
         connectionString = args[1];
         shop = args[2];
         if (args[0].equals("work")) work();
+        else if (args[0].equals("receive")) receiveWithDefaults();
         else tour(connectAdmin(args[3]));
     }
 }

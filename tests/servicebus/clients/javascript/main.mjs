@@ -30,6 +30,13 @@ async function work() {
   });
 }
 
+function receiveWithDefaults() {
+  new ServiceBusClient(connectionString).createReceiver('orders').subscribe({
+    processMessage: async () => {},
+    processError: async ({ error }) => console.log(error.message),
+  });
+}
+
 async function list(entities) {
   const all = [];
   for await (const entity of entities) all.push(entity);
@@ -129,4 +136,4 @@ async function tour() {
   report('done');
 }
 
-await { work, tour }[mode]();
+await { work, receive: receiveWithDefaults, tour }[mode]();

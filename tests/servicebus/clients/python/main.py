@@ -57,6 +57,12 @@ def work():
             print(error)
 
 
+def receive_with_defaults():
+    receiver = ServiceBusClient.from_connection_string(connection_string).get_queue_receiver("orders")
+    for message in receiver:
+        receiver.complete_message(message)
+
+
 def connect_admin():
     admin = ServiceBusAdministrationClient.from_connection_string(sys.argv[4])
     admin._impl._client._base_url = f"http://{admin.fully_qualified_namespace}"  # the SDK has no option for plain HTTP
@@ -164,4 +170,4 @@ def tour():
     report("done")
 
 
-{"work": work, "tour": tour}[mode]()
+{"work": work, "receive": receive_with_defaults, "tour": tour}[mode]()
