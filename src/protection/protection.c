@@ -357,8 +357,8 @@ void protection_note_end(struct protection *p, const struct effective_policy *po
         d->has_failed = true;
         d->free_failures += excuse_is_by_protection(end->excuse);
     }
-    d->is_unprotected =
-        !end->is_for_protection || end->excuse == EXCUSE_BREAKER || is_first_loss(d);
+    d->is_unprotected = !end->is_for_protection || end->excuse == EXCUSE_BREAKER ||
+                        never_waits(d, policy, end->is_ordered);
     d->was_lost |= end->is_lost && end->is_for_protection;
 }
 

@@ -9,8 +9,8 @@
  * P2 Suspended messages are probed one at a time (gate.h), each less and less often (probe_schedule.h). A success resumes two more.
  *    Both apply only to messages that can be delivered.
  * P3 Waiting is costly for a last delivery, and for a message that has a retry route, crashes its worker or blocks its key. It waits
- *    only while other messages are failing, in the queue or lately in its key. The retry after a first lost delivery never waits, and a
- *    loss beside other messages is then free.
+ *    only while other messages are failing, in the queue or lately in its key. The retry after a first lost delivery waits only in an
+ *    ordered queue with a delivery limit. A first loss beside other messages is free.
  * P4 A worker that has failed four new messages in a row gets the newest and a random one in turn. After an unusual run of 12 s it is
  *    *slowed*: it gets only probes, until one succeeds. A new worker inherits that state from its host, or else from the queue.
  * P5 A retry prefers a second worker, host and version, and avoids a version that fails far more often than the others. If it lands
@@ -81,7 +81,7 @@ struct retry_facts {
     uint64_t blocked;        /* the suspended ones among them with `is_blocked` */
     bool is_queue_filling;
     bool had_neighbors; /* it was lost together with other messages */
-    bool blocks_key;
+    bool is_ordered, blocks_key;
     bool is_blocked;          /* its key is parked, or has an earlier message */
     bool is_last_attempt;     /* the one that is failing, or the next one */
     uint64_t deliveries_left; /* under its delivery limit */

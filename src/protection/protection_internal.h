@@ -62,6 +62,12 @@ static inline bool is_first_loss(const struct tracked_delivery *d) {
     return d->is_lost && !d->was_lost;
 }
 
+/* P3. In an ordered queue with a delivery limit, those retries would use up all probes at once. */
+static inline bool never_waits(const struct tracked_delivery *d,
+                               const struct effective_policy *policy, bool is_ordered) {
+    return is_first_loss(d) && !(is_ordered && effective_delivery_limit(policy, true) != UNLIMITED);
+}
+
 static inline uint32_t successes_needed(uint32_t share_ppm) {
     return (PPM + share_ppm - 1) / share_ppm;
 }

@@ -102,8 +102,8 @@ struct judgement protection_judge(const struct protection *p, const struct retry
         v.excuse = EXCUSE_WORKER;
     /* Others may have failed too by the time that a last delivery is due. */
     const bool precedes_last = m->policy->protects && m->deliveries_left == 1;
-    v.may_wait =
-        (is_first || lacks_evidence) && (precedes_last || may_wait(p, m)) && !is_first_loss(d);
+    v.may_wait = (is_first || lacks_evidence) && (precedes_last || may_wait(p, m)) &&
+                 !never_waits(d, m->policy, m->is_ordered);
     return v;
 }
 

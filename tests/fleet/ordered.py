@@ -9,7 +9,8 @@ from fleet.simulation import Simulation
 
 BATCH_MAX = 8  # so that a key's messages end within their lease
 # An ordered key is not protected while the others succeed, and its skipped messages share the deliveries of a flaky one.
-ORDERED_INCIDENTS = ["bug", "outage", "release", "host", "crash"]
+# A bad message in a FIFO queue blocks its key for all its leases, so a bug outlasts the simulation.
+ORDERED_INCIDENTS = ["outage", "release", "host", "crash"]
 
 
 class OrderedScenario(Scenario):

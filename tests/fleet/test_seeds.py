@@ -19,7 +19,7 @@ def test_limits(tmp_path, protocol, incident, attempts, seed):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("incident, attempts", [*((incident, 5) for incident in ORDERED_INCIDENTS), ("outage", 3)])
+@pytest.mark.parametrize("incident, attempts", [*((incident, 5) for incident in ORDERED_INCIDENTS), ("outage", 3), ("release", 3)])
 @pytest.mark.parametrize("protocol", ORDERED_PROTOCOLS)
 def test_limits_of_ordered_batches(tmp_path, protocol, incident, attempts, seed):
     assert not simulate(tmp_path, protocol, incident, attempts, seed, kind=OrderedSimulation)

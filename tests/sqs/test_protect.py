@@ -18,17 +18,19 @@ def protected_queue(raw, client, name, suffix=""):
     return queue, dead
 
 
-def receive_all(queue, count=10):
+def receive_all(queue, count=10, keeps_alive=True):
     while messages := queue.receive(MaxNumberOfMessages=count):
+        if not keeps_alive:
+            queue.raw.close()
         yield from messages
 
 
-def idle_seconds_after_outage(queue, batch_size, outage_seconds):
+def idle_seconds_after_outage(queue, batch_size, outage_seconds, keeps_alive):
     """Each group starts with a backlog. Failed and skipped messages time out."""
     for number in range(3 * GROUPS):
         queue.send(str(number), MessageGroupId=f"group-{number % GROUPS}")
     for second in range(0, 3 * outage_seconds, 2):
-        if (messages := list(receive_all(queue, batch_size))) and second >= outage_seconds:
+        if (messages := list(receive_all(queue, batch_size, keeps_alive))) and second >= outage_seconds:
             break
         queue.pass_time(2)
     finished = []
@@ -42,10 +44,10 @@ def idle_seconds_after_outage(queue, batch_size, outage_seconds):
     return second - outage_seconds
 
 
-@pytest.mark.parametrize("outage_seconds", [90, 180])
-def test_a_fifo_queue_resumes_no_later_with_batches_and_loses_nothing(raw, client, name, outage_seconds):
-    single, batches = (idle_seconds_after_outage(protected_queue(raw, client, f"{name}-{size}", ".fifo")[0], size, outage_seconds)
-                       for size in (1, 10))
+@pytest.mark.parametrize("outage_seconds, keeps_alive", [(90, True), (180, True), (180, False)])
+def test_a_fifo_queue_resumes_no_later_with_batches_and_loses_nothing(raw, client, name, outage_seconds, keeps_alive):
+    queues = {size: protected_queue(raw, client, f"{name}-{size}", ".fifo")[0] for size in (1, 10)}
+    single, batches = (idle_seconds_after_outage(queue, size, outage_seconds, keeps_alive) for size, queue in queues.items())
     assert batches <= single <= outage_seconds
 
 

@@ -1,8 +1,8 @@
 """With `protect`, Spring Cloud AWS resumes a FIFO queue after an outage no later with its default batches than with single receives.
 
 Spring runs in lockstep with the test clock. A relay holds each of its receives until the test forwards it as a short poll. A listener
-receives again only after it has handled its previous messages, so the result does not depend on the machine's speed. All receives share
-one connection, as with the SDK's keep-alive, because the server recognizes a failing worker by its connection.
+receives again only after it has handled its previous messages, so the result does not depend on the machine's speed. The SDK may keep
+a connection or close it, which the server takes for the loss of a worker, so the relay does both.
 """
 import contextlib
 import json
@@ -29,10 +29,10 @@ RESUME_SECONDS_MAX = 900
 class Shop(sdk.Mock):
     """Processes orders with GET, and relays SQS requests with POST."""
 
-    def __init__(self, nixie, outage_end):
+    def __init__(self, nixie, outage_end, keeps_alive):
         super().__init__()
         self.RequestHandlerClass = RelayHandler
-        self.nixie, self.outage_end, self.now = nixie, outage_end, 0
+        self.nixie, self.outage_end, self.keeps_alive, self.now = nixie, outage_end, keeps_alive, 0
         self.receives = {name: queue.Queue() for name in QUEUES}
         self.results = {name: queue.Queue() for name in QUEUES}
         self.resumed_after = {}  # by queue: the seconds from the end of the outage to the next success
@@ -55,6 +55,8 @@ class Shop(sdk.Mock):
         while name not in self.resumed_after:
             request = self.receives[name].get(timeout=180)
             result = sqs("ReceiveMessage", **{**request, "WaitTimeSeconds": 0})
+            if not self.keeps_alive:
+                sqs.close()
             self.results[name].put(result)
             if not result.get("Messages"):
                 return
@@ -84,8 +86,8 @@ def classpath(tmp_path_factory):
     return java.compile_folder(pathlib.Path(__file__).resolve().parent / "clients/spring", tmp_path_factory.mktemp("spring"))
 
 
-@pytest.mark.parametrize("outage_seconds", [90, 180])
-def test_batches_resume_no_later_than_single_receives(outage_seconds, classpath, start, tmp_path):
+@pytest.mark.parametrize("outage_seconds, keeps_alive", [(90, True), (180, True), (180, False)])
+def test_batches_resume_no_later_than_single_receives(outage_seconds, keeps_alive, classpath, start, tmp_path):
     server = start("--protect")
     nixie, sqs, groups = Client(server, now=at(0)), Raw(server, "json"), random.Random(1)
     nixie.get("/queues")
@@ -93,7 +95,7 @@ def test_batches_resume_no_later_than_single_receives(outage_seconds, classpath,
         create_queue(sqs, name)
     sqs.close()  # it would be idle while Spring starts
 
-    with Shop(server, OUTAGE_START + outage_seconds) as shop:
+    with Shop(server, OUTAGE_START + outage_seconds, keeps_alive) as shop:
         command = [*JAVA, "-cp", classpath, "fifo.FifoWorker", f"http://{shop.address}"]
         with sdk.running(command, tmp_path, {**AWS, "AWS_REGION": "us-east-1"}) as worker:
             worker.until(lambda: all(receives.qsize() for receives in shop.receives.values()), lambda: "the listeners did not start")

@@ -230,17 +230,21 @@ static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now,
     return 0;
 }
 
-/* The messages behind a probe would use up their deliveries with it. */
-static bool allows_followers(const struct claim *claim, const struct slot *s) {
-    return !claim->is_one_per_key && !s->was_suspended;
+/* In an outage, the messages behind a retry would use up their deliveries with it. */
+static bool allows_followers(const struct engine_state *st, const struct claim *claim,
+                             const struct slot *s) {
+    const struct effective_policy *p = &queue_at(st, s->queue)->effective;
+    const bool goes_alone = p->protects && slot_extra(st, s)->first_failed_at != 0 &&
+                            effective_delivery_limit(p, false) != UNLIMITED;
+    return !claim->is_one_per_key && !goes_alone;
 }
 
 /* Whether the claim can have another one beside the first: a message that goes alone does. */
 static bool has_second(struct engine *e, struct queue *q, int64_t now, const struct claim *claim,
                        uint32_t first) {
     return claim->count > 1 &&
-           (q->ready > 1 ||
-            (allows_followers(claim, slot_at(&e->st, first)) && line_next(&e->st, first))) &&
+           (q->ready > 1 || (allows_followers(&e->st, claim, slot_at(&e->st, first)) &&
+                             line_next(&e->st, first))) &&
            circuit_allows(q, 2) > 1 && limits_allow(q, now, 2) > 1 && !is_isolated(&e->st, first);
 }
 
@@ -345,7 +349,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
             return ERR_UNCACHED;
         if (n == 0)
             in_company = has_second(e, q, now, claim, i);
-        const bool continues_key = allows_followers(claim, s);
+        const bool continues_key = allows_followers(&e->st, claim, s);
         bytes += s->payload_bytes;
         record_bytes += slot_content_bytes(s);
         deliver(e, s, now, claim, &cursor, in_company);

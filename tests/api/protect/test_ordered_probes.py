@@ -1,4 +1,6 @@
 """In a queue with batches, only the first message of a key is a probe."""
+import pytest
+
 NO_BACKOFF = {"kind": "fixed", "base_seconds": 0}
 
 
@@ -23,7 +25,7 @@ def next_claim(world, queue):
     raise AssertionError("the queue stands still")
 
 
-def test_a_probe_is_the_first_of_its_key_and_goes_alone(world):
+def test_a_probe_is_the_first_of_its_key(world):
     queue = in_outage(world, a=5, b=5, c=5)
     for _ in range(3):
         [probe] = next_claim(world, queue)
@@ -47,3 +49,12 @@ def test_a_key_continues_after_each_success_although_a_review_cannot_examine_its
         world.wait(1)
         message = queue.claim()
         assert message["payload"] == f"a{number}"
+
+
+@pytest.mark.parametrize("policy, batch", [({"protect": True, "max_deliveries": 5}, ["a0"]), ({"protect": True}, ["a0", "a1"]),
+                                           ({"max_deliveries": 5}, ["a0", "a1"])])
+def test_under_a_delivery_limit_a_retry_is_delivered_without_its_batch(world, policy, batch):
+    queue = world.queue(order="batch", backoff=NO_BACKOFF, **policy)
+    queue.batch([{"payload": payload, "key": "a"} for payload in ("a0", "a1")])
+    queue.fail(queue.claim())
+    assert [message["payload"] for message in next_claim(world, queue)] == batch
