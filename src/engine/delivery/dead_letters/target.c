@@ -530,14 +530,3 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
 void target_release(struct target *t) {
     carry_release(&t->carry);
 }
-
-bool target_makes_cycle(const struct engine *e, struct span queue, struct span target) {
-    /* Follows the chain of targets: a queue has at most one. */
-    for (uint32_t steps = 0; target.n > 0; steps++) {
-        if (span_equal(target, queue) || steps > e->st.live_queues)
-            return true;
-        const struct queue *q = queue_by_name(&e->st, target);
-        target = q ? q->effective.texts.target : (struct span){0};
-    }
-    return false;
-}

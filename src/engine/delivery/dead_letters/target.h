@@ -43,6 +43,3 @@ bool target_keeps_letter(struct engine *e, const struct queue *q, int64_t now,
 /* ON_FAILURE, or ON_FAILURE_BEFORE_RETRY if the job of `s` awaits a retry by way of the target. */
 enum trigger target_failure_trigger(struct engine *e, const struct slot *s, int64_t now,
                                     const struct target *t);
-
-/* True when a queue with that target would, by the targets of others, come back to itself. */
-bool target_makes_cycle(const struct engine *e, struct span queue, struct span target);
