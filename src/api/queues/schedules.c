@@ -22,11 +22,11 @@ static void refuse_zone(struct field_errors *errors, const char *prefix, const c
             "system's tzdata, or with files from zic -b fat in TZDIR",
             zone);
     else
-        field_error_add(errors, prefix, "time_zone", "out_of_range",
-                        "names the unknown time zone %s: %s", zone,
-                        time_zone_load("Etc/UTC") != NULL
-                            ? "use a name such as America/New_York, in its exact letter case"
-                            : "this server has no time zone data; install tzdata, or set TZDIR");
+        field_error_add(
+            errors, prefix, "time_zone", "out_of_range", "names the unknown time zone %s: %s", zone,
+            time_zone_load("Etc/UTC") != NULL
+                ? "use a name such as America/New_York, in its exact letter case; older names such as US/Eastern may need tzdata-legacy"
+                : "this server has no time zone data; install tzdata, or set TZDIR");
 }
 
 /* A stored zone may be missing on this node, which must not block the queue's other settings. */

@@ -77,7 +77,7 @@ static const char *health_fix(const struct health *h) {
         return "nixie show has its attempts; max_deliveries ends such loops";
     if (h->rule == HEALTH_RULE_SCHEDULE)
         return h->schedules.newest.kind == SCHEDULE_LACKS_ZONE
-                   ? "install or update tzdata on this server"
+                   ? "install or update tzdata on this server, and tzdata-legacy for older names"
                    : "fix the error that nixie show has, then redrive the letter or use nixie schedules --run";
     if (h->rule == HEALTH_RULE_DEAD_SHARE)
         return "fix the cause that nixie groups shows, and redrive or discard the letters";
