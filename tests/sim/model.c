@@ -500,10 +500,6 @@ static bool holds_something(const struct model *m, int queue) {
 static void queue_put(struct run *r, struct outcome *ret) {
     const struct op *op = r->op;
     struct model_queue *q = &r->m->queues[op->queue];
-    if (op->has_policy)
-        ret->error = target_check(r->m, op->queue, &op->texts);
-    if (ret->error != OK)
-        return;
     ret->created = !q->exists;
     if (q->exists && (!op->has_policy || (policy_equal(&q->policy, &op->policy) &&
                                           is_same_texts(&q->texts, &op->texts))))
@@ -512,6 +508,8 @@ static void queue_put(struct run *r, struct outcome *ret) {
         ret->error = ERR_NOT_EMPTY;
     else if (op->error == ERR_DISK_FULL)
         ret->error = ERR_DISK_FULL;
+    else if (op->has_policy)
+        ret->error = target_check(r->m, op->queue, &op->texts);
     if (ret->error != OK || !next_frame(r))
         return;
     audit_queue(r, q->exists ? AUDIT_QUEUE_CHANGED : AUDIT_QUEUE_CREATED);
