@@ -64,8 +64,14 @@ def names_the_error_queue(app):
     park(app.others[0], FAILURE, "audit.dlq")
 
 
+def holds_the_original_despite_the_name(app):
+    app.shop.api.queue("orders.dlq").put(error_queue=True, allow_from=["orders"])
+    app.get("audit")
+    park(app.channel, FAILURE, "orders.dlq")
+
+
 @pytest.mark.parametrize("evidence", [holds_the_original, acknowledges_first, is_the_only_one_in_flight, is_named_by_x_death, was_redriven,
-                                      names_the_error_queue])
+                                      names_the_error_queue, holds_the_original_despite_the_name])
 def test_evidence_of_an_unlisted_queue_leaves_no_origin(app, evidence):
     evidence(app)
     [letter] = app.shop.api.letters()
@@ -75,6 +81,15 @@ def test_evidence_of_an_unlisted_queue_leaves_no_origin(app, evidence):
         "letters have no origin, because allow_from omits audit"]
     app.shop.redrive(letter["queue"], to="work")
     assert CARD not in app.work.all()[0]["payload"]
+
+
+@pytest.mark.parametrize("holder, origin, candidates", [("orders", "orders", None), ("audit", None, ["audit", "orders"])])
+def test_the_name_of_an_error_queue_does_not_overrule_a_held_original(app, holder, origin, candidates):
+    app.shop.api.queue("orders.dlq").put(error_queue=True)
+    app.get(holder)
+    park(app.channel, FAILURE, "orders.dlq")
+    [letter] = app.shop.api.letters()
+    assert (letter.get("source_queue"), sorted(letter.get("candidate_queues", [])) or None) == (origin, candidates)
 
 
 @pytest.mark.parametrize("headers", [FAILURE, None])

@@ -230,6 +230,7 @@ static struct copy_match decide(struct engine *e, enum copy_question question,
         copy_match_decide(question, candidates, match.plausible_count, &count);
     if (verdict != COPY_MATCH_NONE)
         match.kind = candidates[0].kind;
+    match.is_held_by_publisher = verdict == COPY_MATCH_ONE && candidates[0].is_held_by_publisher;
     if (verdict == COPY_MATCH_ONE)
         match.original = republish_candidate(e, 0);
     else

@@ -44,6 +44,7 @@ struct copy_match {
     enum copy_kind kind;
     size_t tied_count; /* 0 unless it is ambiguous */
     size_t plausible_count;
+    bool is_held_by_publisher; /* the original */
 };
 
 /* Finds the message in flight that the copy follows. Unless it was only passed on, no further copy can follow it, and it is no longer

@@ -161,6 +161,7 @@ struct routed_origin {
     struct queue *origin;      /* NULL if that is ambiguous */
     struct queue *only_listed; /* if `allow_from` omits all others */
     struct queue *consumed;    /* the one that the publisher's connection consumes */
+    bool is_by_name;           /* the error queue's name has chosen `origin` among several */
 };
 
 static struct routed_origin find_routed_origin(struct arriving *a, struct queue *named) {
@@ -179,10 +180,12 @@ static struct routed_origin find_routed_origin(struct arriving *a, struct queue 
         if (span_equal(name_of(q), a->publisher->consumed_queue))
             found.consumed = q;
     }
-    if (republish_may_be_origin(a->queue, a->redriven_to) && is_routed_to(routes, a->redriven_to))
+    if (republish_may_be_origin(a->queue, a->redriven_to) && is_routed_to(routes, a->redriven_to)) {
         found.origin = a->redriven_to;
-    else if (republish_may_be_origin(a->queue, named) && is_routed_to(routes, named))
+    } else if (republish_may_be_origin(a->queue, named) && is_routed_to(routes, named)) {
         found.origin = named;
+        found.is_by_name = count > 1;
+    }
     return found;
 }
 
@@ -223,6 +226,9 @@ static struct queue *find_origin(struct arriving *a) {
         return republish_may_be_origin(a->queue, named) ? named : NULL;
     const struct routed_origin routed =
         r->is_failure ? find_routed_origin(a, named) : (struct routed_origin){0};
+    /* The error queue's name and the publisher contradict each other. */
+    if (routed.is_by_name && a->holds_original && a->copied_from != NULL && a->copied_from != named)
+        return NULL;
     struct queue *origin = routed.origin != NULL ? routed.origin : a->copied_from;
     if (origin == NULL)
         origin = find_settled_origin(a);
@@ -335,6 +341,7 @@ static const struct slot *find_copied(struct arriving *a) {
         if (s->is_resent) /* so that `redrive_limit` holds */
             a->redrive_count = MAX(a->redrive_count, slot_letter(&a->engine->st, s)->redrive_count);
     }
+    a->holds_original = match.is_held_by_publisher;
     return match.original;
 }
 

@@ -19,6 +19,7 @@ struct arriving {
     /* The message in flight that it copies, and its owner; NULL without one, or if the match is ambiguous. */
     const struct slot *copied;
     struct queue *copied_from;
+    bool holds_original; /* on the connection that has published the copy */
     struct candidates candidates;
     struct queue
         *unlisted_origin; /* it has failed there, but `allow_from` omits that queue; or NULL */
