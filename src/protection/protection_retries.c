@@ -134,6 +134,11 @@ static int64_t probing_since(const struct protection *p, const struct retry_fact
                                             : m->first_failed_at;
 }
 
+/* A few keys with one probe each would otherwise use them up in the first seconds, and leave only last deliveries. */
+static int64_t spread_min_ms(const struct retry_facts *m) {
+    return m->blocks_key && m->deliveries_left == 2 ? SEVERAL_MESSAGES * RECOVERED_MS : 0;
+}
+
 /* The earliest probe of a message. Several messages share its wait, so that they do not all sit it out together. The fewer deliveries a
  * limit leaves, the further they are spread. A last one is a probe once the failures have stopped, or else when nothing has shown
  * anything for a long time. */
@@ -150,7 +155,9 @@ static int64_t probe_at(const struct protection *p, const struct retry_facts *m)
         const int64_t age_ms = has_recovered ? 0 : MAX(p->last_probe_at - probing_since(p, m), 0);
         const int64_t spread_ms =
             (int64_t)((uint64_t)(PROBE_SPREAD * age_ms) / (m->deliveries_left - 1));
-        at = p->last_probe_at + MIN(MAX(wait_ms, spread_ms) / messages, last_probe_wait_ms(p, m));
+        const int64_t shared_ms =
+            MAX(MAX(wait_ms, spread_ms), has_recovered ? 0 : spread_min_ms(m));
+        at = p->last_probe_at + MIN(shared_ms / messages, last_probe_wait_ms(p, m));
     }
     return MAX(at, m->failed_at + wait_ms);
 }

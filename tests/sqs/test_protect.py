@@ -51,6 +51,17 @@ def test_a_fifo_queue_resumes_no_later_with_batches_and_loses_nothing(raw, clien
     assert batches <= single <= outage_seconds
 
 
+def test_few_groups_save_their_probes_for_a_long_outage(raw, client, name):
+    queue, dead = protected_queue(raw, client, name, ".fifo")
+    for number in range(12):
+        queue.send(str(number), MessageGroupId=f"group-{number % 4}")
+    for _ in range(90):
+        for message in queue.receive():
+            queue.hide(message, 0)
+        queue.pass_time(2)
+    assert dead.counts == [0, 0, 0]
+
+
 def fail_at_once(queue, is_failing):
     """Returns the bodies of the failed deliveries."""
     failed = []
