@@ -27,3 +27,10 @@ def test_a_dry_run_fails_if_all_matches_would_be_skipped(cli):
         dry, real = (cli.run("redrive", *selection, option) for option in ("--dry-run", "--yes"))
         assert dry.returncode == real.returncode == 5 and "all matches would be skipped" in dry.stderr
         assert json.loads(dry.stdout)["skipped"] == 2
+
+
+def test_a_dry_run_fails_if_no_match_can_be_patched(cli):
+    bury(cli, 2)
+    for selection in [cli.queue, "--all"], ["--all-queues", f"queue:{cli.queue}"]:
+        dry, real = (cli.run("redrive", *selection, "--set", "payload.a=1", option) for option in ("--dry-run", "--yes"))
+        assert dry.returncode == real.returncode == 3 and "all matches would be skipped" in dry.stderr

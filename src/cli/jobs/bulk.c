@@ -306,6 +306,16 @@ void bulk_begin_request(const struct bulk *b, struct remote *r, bool is_dry_run)
     json_end(&w, '}');
 }
 
+static void report_all_skipped(const struct bulk *b, const struct cli *cli,
+                               const struct json *plan) {
+    struct buf skips;
+    buf_init(&skips, TEXT_BYTES_MAX);
+    job_add_skips(plan, &skips);
+    cli_error(cli, "%s: all matches would be skipped: %.*s", b->subject.queue, (int)skips.n,
+              (const char *)skips.p);
+    buf_release(&skips);
+}
+
 /* -1 when there is something to do, else the exit code, said. */
 static int check_count(const struct bulk *b, const struct cli *cli, const struct json *plan) {
     if (reply_is_incomplete(plan) || plan_selects_letters(plan))
@@ -316,12 +326,7 @@ static int check_count(const struct bulk *b, const struct cli *cli, const struct
                   b->is_all ? "found" : "matches");
         return CLI_NOT_FOUND;
     }
-    struct buf skips;
-    buf_init(&skips, TEXT_BYTES_MAX);
-    job_add_skips(plan, &skips);
-    cli_error(cli, "%s: all matches would be skipped: %.*s", b->subject.queue, (int)skips.n,
-              (const char *)skips.p);
-    buf_release(&skips);
+    report_all_skipped(b, cli, plan);
     return CLI_CONFLICT;
 }
 
@@ -348,14 +353,18 @@ bool dry_run_prints_table(struct cli *cli) {
     return cli->format == FORMAT_TABLE;
 }
 
-/* Returns the exit code with which the real command would refuse the plan. */
+/* Returns the exit code with which the real command would refuse the plan, or end without having done anything. */
 static int print_plan(const struct bulk *b, struct cli *cli, const struct json *plan) {
     if (dry_run_prints_table(cli))
         bulk_show_plan(b, cli, plan, &(struct warnings){.n = 0});
     else
         out_document(cli, plan);
     const bool is_nothing = job_number(plan, "selected") == 0 && !reply_is_incomplete(plan);
-    const int code = is_nothing ? CLI_NOT_FOUND : check_count(b, cli, plan);
+    int code = is_nothing ? CLI_NOT_FOUND : check_count(b, cli, plan);
+    if (code < 0 && plan_skips_all(plan)) {
+        report_all_skipped(b, cli, plan);
+        code = CLI_PARTLY;
+    }
     return out_check(cli, code < 0 ? CLI_DONE : code);
 }
 

@@ -171,13 +171,19 @@ static int print_plans(const struct run *run) {
     const bool is_table = dry_run_prints_table(run->cli);
     struct out out;
     out_begin(&out, run->cli, true, NULL, 0);
+    bool skips_all = true;
     for (const struct part *p = run->parts; p < run->parts + run->part_count; p++) {
+        skips_all &= p->plan == NULL || plan_skips_all(p->plan);
         if (p->plan != NULL && is_table)
             bulk_show_plan(&p->bulk, run->cli, p->plan, &(struct warnings){.n = 0});
         else if (p->plan != NULL)
             out_item(&out, p->plan);
     }
-    const int code = check_plans(run);
+    int code = check_plans(run);
+    if (code < 0 && skips_all) {
+        cli_error(run->cli, "all matches would be skipped");
+        code = CLI_PARTLY;
+    }
     return out_finish(&out, code < 0 ? CLI_DONE : code);
 }
 

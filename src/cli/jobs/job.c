@@ -43,6 +43,10 @@ bool plan_selects_letters(const struct json *plan) {
     return job_number(plan, "remaining") > 0 || job_number(plan, "max_count") > 0;
 }
 
+bool plan_skips_all(const struct json *plan) {
+    return job_number(plan, "remaining") == 0 && !reply_is_incomplete(plan);
+}
+
 bool job_is_over(const struct json *job) {
     int state = job_state(job);
     return state == JOB_STOPPED || state == JOB_CANCELLED || state == JOB_DONE;
