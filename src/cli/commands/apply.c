@@ -8,6 +8,7 @@
 #include "cli/policy/masked_values.h"
 #include "cli/policy/planned_targets.h"
 #include "cli/policy/policy_file.h"
+#include "cli/policy/queue_tables.h"
 #include "cli/policy/removals.h"
 #include "cli/policy/topology.h"
 #include "cli/remote.h"
@@ -542,10 +543,15 @@ static int put_all(struct apply *a) {
     done += a->topology_changed > 0;
     if (code < 0)
         code = put_topology(a, TOPOLOGY_AFTER_QUEUES);
+    for (const struct policy_entry *e = a->file.entries; e < a->file.entries + a->file.count; e++)
+        if (e->is_accepted)
+            queue_table_check_policy(a->cli, e->queue, e->merged != NULL ? e->merged : e->given);
     /* Sources come last, so that their first records meet the new policies. */
     for (size_t i = 0; code < 0 && a->sources_changed > 0 && i < json_count(a->file.sources); i++) {
-        code = source_put(a->remote, (const char *)json_name_at(a->file.sources, i).p,
-                          wanted_source(a, i), false, a->reason);
+        const char *name = (const char *)json_name_at(a->file.sources, i).p;
+        code = source_put(a->remote, name, wanted_source(a, i), false, a->reason);
+        if (code < 0)
+            queue_table_check_source(a->cli, name, wanted_source(a, i));
         done += code < 0;
     }
     if (code < 0)
@@ -642,7 +648,7 @@ const struct command apply_command = {
         "The file is YAML. The top-level key queues maps queue names to policies. Omitted settings are\n"
         "reset to their defaults; queues that are not listed are unaffected. The command shows the\n"
         "differences and asks for confirmation before applying them. The key sources maps source names to\n"
-        "definitions; it needs the admin role, and connections are not tested. The key topology, which\n"
+        "definitions; it needs the admin role, and a connection need not work. The key topology, which\n"
         "nixie dump --all writes, also needs that role.\n",
     .examples =
         "  nixie apply queues.yaml\n"

@@ -15,7 +15,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { PROBE_WAIT_S = 30, TEXT_MAX = 4096, SINCE_BYTES_MAX = 64 };
+enum { TEXT_MAX = 4096, SINCE_BYTES_MAX = 64 };
 
 static struct {
     struct option_list dead, allow, live, watch, options;
@@ -261,7 +261,7 @@ static int add_source(struct remote *r, const char *name, const char *url) {
     remote_query(r, "reason", given.reason);
     if ((code = write_definition(r, url)) >= 0)
         return code;
-    remote_run(r, "PUT", PROBE_WAIT_S);
+    remote_run(r, "PUT", SOURCE_PROBE_WAIT_S);
     if ((code = remote_check(r, name)) >= 0)
         return code;
     if (r->cli->format == FORMAT_TABLE)

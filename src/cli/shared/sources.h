@@ -3,6 +3,8 @@
 
 #include "cli/remote.h"
 
+enum { SOURCE_PROBE_WAIT_S = 30 }; /* for the reply to a connection test */
+
 /* Begins the path "/sources/NAME". */
 void remote_begin_source(struct remote *r, const char *name);
 /* The members of a source that define it, as a new object. Accepts NULL. */

@@ -1,7 +1,10 @@
 """The letters of several handlers in one dead-letter queue (docs/sources/frameworks.md#several-handlers)."""
 import json
+import subprocess
 
 import pytest
+
+from lib.server import NIXIE
 
 WATERMILL = {"topic_poisoned": "events", "reason_poisoned": "database is down"}
 FORMS = {"watermill": ("handler_poisoned", WATERMILL, {}),
@@ -77,3 +80,16 @@ def test_the_connection_test_reports_unusable_names_in_the_table(nixie, broker, 
 def test_an_invalid_table_is_refused(nixie):
     for text in "billing=orders", '["orders"]', '{"billing": 1}', '{"billing": ""}':
         assert "options.queues" in nixie.refusal(options={"queues": text})
+
+
+def test_apply_stores_a_table_and_warns_of_a_missing_queue(nixie, broker, table):
+    def apply(**options):
+        source = nixie.definition(options={"queues": json.dumps({**table, "audit": broker.work + "-adit"}), **options})
+        done = subprocess.run([NIXIE, "--server", f"127.0.0.1:{nixie.server.port}", "apply", "-", "--yes"], text=True, check=True,
+                              input=json.dumps({"sources": {"orders": source}}), capture_output=True)
+        return [line for line in done.stderr.splitlines() if "warning" in line]
+
+    [warning] = apply()
+    assert f"The option queues names {broker.work}-adit" in warning
+    [warning] = apply(credentials="absent")
+    assert "could not be checked" in warning and nixie.call("GET", "/sources/orders")["options"]["credentials"] == "absent"
