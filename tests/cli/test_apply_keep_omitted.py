@@ -98,3 +98,16 @@ def test_a_source_keeps_its_pause_and_its_omitted_members(start, tmp_path):
     assert deploy(cli, {"sources": {"s": {**given, "dead": ["other"]}}}) == ["dead"]
     assert client.get("/sources/s").json["paused"]
     assert set(deploy(cli, {"sources": {"s": {**given, "url": "kafka://127.0.0.1:2"}}})) == {"url", "dead", "allow", "observe_seconds"}
+
+
+def test_stored_headers_do_not_move_to_another_host(cli):
+    def apply(**push):
+        return cli.run("apply", "-", "--keep-omitted", "--yes", stdin=yaml.safe_dump({"queues": {cli.queue: {"push": push}}}).encode())
+
+    assert apply(url=URL, headers={"X-A": "a", "X-B": "b"}).returncode == 0
+    refused = apply(url="https://other.invalid/")
+    assert refused.returncode == 1 and refused.stderr.count("push.headers must be given again") == 1
+    assert apply(url="https://other.invalid/", headers={"X-A": "new"}).returncode == 0
+    assert list(cli.api("GET").json()["policy"]["push"]["headers"]) == ["X-A"]
+    assert apply(url="https://third.invalid/", headers={}).returncode == 0
+    assert not cli.api("GET").json()["policy"]["push"].get("headers")

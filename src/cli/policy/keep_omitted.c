@@ -4,6 +4,7 @@
 #include "base/json_merge.h"
 #include "model/policy/fields.h"
 #include "model/policy/policy.h"
+#include "model/policy/push_policy.h"
 #include "model/schedule/definition.h"
 
 static void add_member(const char *name, const struct json *value, struct buf *out) {
@@ -73,6 +74,24 @@ static bool is_replaced(struct span name, const struct json *given) {
 
 static void add_object(const struct json *given, const struct json *stored, struct buf *out);
 
+/* Stored headers cannot move to another origin, so a table that the file gives replaces them. */
+static void add_push(const struct json *given, const struct json *stored, struct buf *out) {
+    const struct span url = member_text(given, "url");
+    if (url.n == 0 || json_get(given, "headers") == NULL ||
+        span_equal(push_url_origin(url), push_url_origin(member_text(stored, "url")))) {
+        add_object(given, stored, out);
+        return;
+    }
+    struct buf text = {.max = SIZE_MAX};
+    buf_add_byte(&text, '{');
+    json_add_members_except(stored, "headers", &text);
+    buf_add_byte(&text, '}');
+    struct json *kept = json_parse_stored(buf_span(&text));
+    add_object(given, kept, out);
+    json_free(kept);
+    buf_release(&text);
+}
+
 static void add_value(struct span name, const struct json *given, const struct json *stored,
                       struct buf *out) {
     if (span_equal_str(name, "schedules") && json_is(given, JSON_ARRAY) &&
@@ -83,6 +102,8 @@ static void add_value(struct span name, const struct json *given, const struct j
         json_dump_exact(given != NULL ? given : stored, out);
     else if (span_equal_str(name, "backoff"))
         add_backoff(given, stored, out);
+    else if (span_equal_str(name, "push"))
+        add_push(given, stored, out);
     else
         add_object(given, stored, out);
 }

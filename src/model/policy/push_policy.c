@@ -7,6 +7,7 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <string.h>
 
 enum { KEY_BYTES_MIN = 24, HEADERS_MAX = 16, HEADER_NAME_BYTES_MAX = 64 };
 enum { TIMEOUT_SECONDS_DEFAULT = 15, TIMEOUT_SECONDS_MAX = 600, HOUR_SECONDS = 3600 };
@@ -271,6 +272,18 @@ struct rewrite {
     struct buf *out;
 };
 
+/* Several values of one member share an error. */
+static void report_lost_value(struct field_errors *errors, const char *member) {
+    const struct span last =
+        span_str(errors->count > 0 ? errors->items[errors->count - 1].field : "");
+    if (span_starts_with(last, "push.") &&
+        strcmp((const char *)last.p + strlen("push."), member) == 0)
+        return;
+    field_error_add(
+        errors, "push.", member, "required",
+        "must be given again: stored values are kept only while the URL's scheme, host and port are unchanged");
+}
+
 static void rewrite_value(const struct rewrite *r, const char *member, const struct json *v,
                           const struct json *stored) {
     if (r->errors == NULL && json_is(v, JSON_STRING)) {
@@ -280,9 +293,7 @@ static void rewrite_value(const struct rewrite *r, const char *member, const str
     if (is_mask(v) && json_is(stored, JSON_STRING))
         v = stored;
     else if (is_mask(v))
-        field_error_add(
-            r->errors, "push.", member, "required",
-            "must be given again: stored values are kept only while the URL's scheme, host and port are unchanged");
+        report_lost_value(r->errors, member);
     json_dump(v, r->out);
 }
 
