@@ -31,7 +31,7 @@ def test_an_experimental_kind_is_named_once(nixie):
 def test_only_an_experimental_dialect_is_named(nixie, header, parts):
     nixie.broker.put(nixie.broker.dlq, ["a"], MessageAttributes={header: {"DataType": "String", "StringValue": "boom"}})
     assert nixie.collect(1)[0]["source"]["dialect"] in ("rebus", "spring")
-    [line] = warnings_of_add(nixie, "--dry-run")
+    [line] = warnings_of_add(nixie, "--dry-run", "--replace")
     assert f"support for {parts} is experimental" in line
 
 
