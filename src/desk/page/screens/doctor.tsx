@@ -109,6 +109,8 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D171: ['Messages to adopt'],
   D172: ['Error queue needs a mapping'],
   D173: ['Unmasked error queue'],
+  D174: ['Mapping names an unusable queue'],
+  D175: ['Origin missing from allow_from'],
   D180: ['Compaction copies often'],
 };
 
