@@ -262,12 +262,13 @@ static void pack_envelope(struct span stored, struct span properties, struct buf
 }
 
 const char *source_dialect_prepare(const struct source_config *config, struct source_record *r,
-                                   struct buf *scratch) {
+                                   bool is_sample, struct buf *scratch) {
     /* A skipped record comes from its own topic, so it has no envelope or failure headers to remove. */
     if (r->origin.read_from.n + r->origin.dialect.n == 0 && broker_of(config) == DIALECT_KAFKA)
         return NULL;
     struct letter l;
     letter_init(&l, config, r);
+    l.view.is_for_sample = is_sample;
     const struct dialect_message m = dialect_prepare(&l.view);
     struct buf envelope = {.max = SIZE_MAX};
     struct span *changed[4] = {&r->metadata.headers, &r->key};

@@ -269,7 +269,7 @@ static void check_failure(const struct source_record *r, const char *expected) {
 
 static void check_prepared(struct letter *l, const struct sample *s) {
     uint64_t digest = source_dialect_digest(&l->config, &l->record);
-    source_dialect_prepare(&l->config, &l->record, &l->prepared);
+    source_dialect_prepare(&l->config, &l->record, false, &l->prepared);
     CHECK(source_dialect_digest(&l->config, &l->record) == digest);
     struct buf headers = {.max = SIZE_MAX};
     headers_to_json(l->record.metadata.headers, NULL, &headers);
@@ -316,7 +316,7 @@ static void easynetq_gets_its_route_and_properties_back(void) {
     struct source_route route = {0};
     CHECK(source_dialect_read_routed(&l.config, &l.record, &route, &l.scratch));
     CHECK(span_equal_str(route.exchange, "e") && span_equal_str(route.key, "k"));
-    source_dialect_prepare(&l.config, &l.record, &l.prepared);
+    source_dialect_prepare(&l.config, &l.record, false, &l.prepared);
     struct envelope v;
     struct properties p = {0};
     CHECK(envelope_unpack(l.record.envelope, &v) == OK && properties_read(v.properties, &p));
@@ -366,7 +366,7 @@ static void easynetq_headers_get_their_wire_types(void) {
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct letter l;
         letter_init(&l, &(struct sample){RABBITMQ, .value = cases[i].letter});
-        CHECK(source_dialect_prepare(&l.config, &l.record, &l.prepared) == NULL);
+        CHECK(source_dialect_prepare(&l.config, &l.record, false, &l.prepared) == NULL);
         CHECK(span_equal(l.record.metadata.headers, cases[i].list));
         letter_release(&l);
     }
@@ -389,7 +389,7 @@ static void letters_that_cannot_be_restored_are_refused(void) {
     for (const struct sample *s = refused; s < refused + sizeof refused / sizeof *s; s++) {
         struct letter l;
         letter_init(&l, s);
-        CHECK(source_dialect_prepare(&l.config, &l.record, &l.prepared) != NULL);
+        CHECK(source_dialect_prepare(&l.config, &l.record, false, &l.prepared) != NULL);
         letter_release(&l);
         check_finding(s, FINDING_WARNING);
     }

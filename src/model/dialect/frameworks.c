@@ -104,9 +104,10 @@ void celery_prepare(struct dialect_view *view, struct dialect_message *m) {
         m->note = "their expiry time is removed, because Celery discards an expired task";
 }
 
+/* Its retries take days, and a source cannot see them, so a broken worker would pass a sample that had them. */
 void dramatiq_prepare(struct dialect_view *view, struct dialect_message *m) {
     struct buf body = {.max = SIZE_MAX};
-    if (retry_count_remove(m->value, &body))
+    if (!view->is_for_sample && retry_count_remove(m->value, &body))
         m->value = dialect_keep(view, buf_span(&body));
     buf_release(&body);
 }

@@ -20,3 +20,11 @@ def test_a_redrive_resets_the_count_and_recognizes_the_next_death(nixie, broker)
     assert json.loads(base64.b64decode(sent))["options"] == {"max_retries": 20}
     broker.put(broker.dlq, [task(retries=20, max_retries=20, traceback="another")])  # its retries have dropped all headers
     eventually(lambda: nixie.call("GET", f"/redrives/{job['id']}")["died_again"] == 1)
+
+
+def test_a_sample_keeps_its_count_and_the_later_letters_do_not(nixie, broker):
+    broker.put(broker.dlq, [task(retries=20), task(retries=21)])
+    nixie.collect(2, observe_seconds=1, options={"default-topic": broker.work})
+    nixie.redrive(sample=1)
+    options = [json.loads(base64.b64decode(broker.consume(broker.work, 1)[0]["Body"]))["options"] for _ in range(2)]
+    assert options[0]["retries"] in (20, 21) and options[1] == {}
