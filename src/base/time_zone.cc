@@ -35,7 +35,7 @@ std::string path_of(const std::string &name) {
  * of the format has none. */
 std::string read_rule(const char *name) {
     std::ifstream file(path_of(name), std::ios::binary);
-    const bool has_rule = file.ignore(std::strlen("TZif")).get() != '\0';
+    const bool has_rule = file.ignore(sizeof "TZif" - 1).get() != '\0';
     std::string rule;
     for (std::string line; has_rule && std::getline(file, line);)
         rule = line;

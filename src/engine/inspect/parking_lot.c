@@ -33,7 +33,7 @@ static void restore_job(struct engine *e, struct job *job) {
             continue;
         struct queue *stored_in = queue_at(&e->st, g->queue);
         const bool may_leave_named =
-            stored_in == named && (g->image.source.n > 0 || job->image.home);
+            named != NULL && stored_in == named && (g->image.source.n > 0 || job->image.home);
         if (may_leave_named || span_equal(g->image.source, job->image.queue_name))
             mark(stored_in, job);
     }
