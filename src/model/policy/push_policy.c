@@ -292,7 +292,7 @@ static void rewrite_value(const struct rewrite *r, const char *member, const str
     }
     if (is_mask(v) && json_is(stored, JSON_STRING))
         v = stored;
-    else if (is_mask(v))
+    else if (is_mask(v) && r->errors != NULL)
         report_lost_value(r->errors, member);
     json_dump(v, r->out);
 }
