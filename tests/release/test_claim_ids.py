@@ -36,12 +36,13 @@ def test_a_release_verifies_and_serves_a_log_with_claim_ids(release, tmp_path, i
 
 
 def test_the_current_workers_work_with_a_released_server(release, tmp_path):
-    """Each loses one reply, whose message then waits for its lease."""
+    """Each loses one reply. Before 0.8, its message then waits for its lease."""
+    waiting = 0 if release.name in releases_since("fc12afc5") else 1
     with Released(release / "build/nixie", tmp_path / "data", test_clock=False) as server, ReplyRelay(server.port) as relay, \
             contextlib.closing(Client(server)) as client, Fleet(client, tmp_path) as fleet:
         fleet.start(relay.url)
         for queue in map(client.queue, fleet.workers):
             relay.lose_claim()
             queue.batch([{"payload": "job"}] * 5)
-            eventually(lambda queue=queue: queue.counts()["succeeded"] == 4, 120)
-            assert queue.counts()["processing"] == 1
+            eventually(lambda queue=queue: queue.counts()["succeeded"] == 5 - waiting, 120)
+            assert queue.counts()["processing"] == waiting
