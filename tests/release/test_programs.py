@@ -20,6 +20,7 @@ NOT_RERUN = {
     "cluster": "the released tests depend on the timing of elections; test_cluster_data.py covers upgrades",
     "demo": "a demo ships with its server; only the example workers are rerun",
     "desk": "the web console ships with its server",
+    "dist": "it tests the release files of today's tree",
     "docs": "the manual ships with its server",
     "fleet": "it measures today's `protect` with today's simulated workers; the rules in api/protect are rerun",
     "incidents": "the drills ship with their server; test_libraries.py runs the crash drill with the released libraries",
