@@ -5,6 +5,7 @@ usage: scripts/check_source.py
 
 Prints `file:line: what is wrong` for each finding, then `N passed, N failed` counting rules.
 """
+import graphlib
 import pathlib
 import re
 import subprocess
@@ -26,8 +27,8 @@ PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failur
                     "service/topic_access.h"}
 MAY_INCLUDE = {
     "base": set(),
-    "diagnosis/stacktrace": {"base", "model/fields.h"},  # below the model, whose masks, filters and dialects read stack traces
-    "model": {"base", "diagnosis/stacktrace"},
+    "model": {"base"},
+    "model/stacktrace": {"base", "model/fields.h"},
     "diagnosis": {"base", "model"},
     "protection": {"base", "model"},
     "health": {"base", "model", "diagnosis/fingerprint/title.h", "protection"},
@@ -53,7 +54,7 @@ MAY_INCLUDE = {
                            "service/dispatcher.h", "wire"},
     "push": PROTOCOL | {"engine/lineage.h", "log/log_part.h", "outbound", "service/dispatcher.h", "wire/pubsub"},
     "history": {"base", "model", "net", "service/service.h"} | VERBS,
-    "doctor/live": VERBS | {"base", "model", "diagnosis", "doctor", "alerts/alerts.h", "credentials/cluster.h", "engine/damage.h",
+    "doctor/live": VERBS | {"base", "model", "diagnosis", "doctor", "credentials/cluster.h", "engine/damage.h",
                             "engine/upkeep.h", "log/log_damage.h", "net/forwarded.h", "service/cluster.h", "service/identity.h",
                             "service/service.h", "sources/runner/sources.h"},
     "app": VERBS | LOG_MANAGEMENT | {
@@ -183,6 +184,20 @@ def includes_follow_the_layers():
                     yield f"{name}:{number}: <{header}> is not for this file, but for {where} in src/"
             elif header not in STANDARD and not header.startswith(STANDARD_FOLDERS):
                 yield f"{name}:{number}: <{header}> is no header this project uses"
+
+
+def folders_have_no_cycle() -> Iterator[str]:
+    """Includes follow MAY_INCLUDE, so it must have no cycle. A subfolder counts as part of its folder; only protocols are separate."""
+    def component(path: str) -> str:
+        return "/".join(path.split("/")[:2 if path.startswith("protocols/") else 1])
+
+    graph: graphlib.TopologicalSorter[str] = graphlib.TopologicalSorter()
+    for folder, allowed in MAY_INCLUDE.items():
+        graph.add(component(folder), *sorted({component(path) for path in allowed} - {component(folder)}))
+    try:
+        graph.prepare()
+    except graphlib.CycleError as error:
+        yield f"scripts/check_source.py:1: MAY_INCLUDE allows a cycle: {' -> '.join(reversed(error.args[1]))}"
 
 
 def engine_layer(name: str) -> int:
@@ -355,6 +370,7 @@ def nothing_is_left_to_do():
 
 RULES = [
     includes_follow_the_layers,
+    folders_have_no_cycle,
     engine_uses_only_lower_layers,
     engine_modules_have_their_own_headers,
     includes_stay_in_the_tree_or_its_folder,

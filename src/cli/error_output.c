@@ -2,8 +2,8 @@
 
 #include "base/encoding.h"
 #include "base/limits.h"
-#include "diagnosis/stacktrace/killed.h"
-#include "diagnosis/stacktrace/trace.h"
+#include "model/stacktrace/killed.h"
+#include "model/stacktrace/trace.h"
 
 #include <ctype.h>
 #include <signal.h>

@@ -1,4 +1,4 @@
-/* A queue's rules for the origin of stack frames (diagnosis/stacktrace/frame_rules.h). Loop thread. */
+/* A queue's rules for the origin of stack frames (model/stacktrace/frame_rules.h). Loop thread. */
 #pragma once
 
 #include "base/bytes.h"

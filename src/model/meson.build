@@ -81,6 +81,17 @@ core_sources += files(
   'rabbitmq/delayed_retry.c',
   'rabbitmq/exchange.c',
   'rabbitmq/rabbitmq_policy.c',
+  'stacktrace/frame_rules.c',
+  'stacktrace/heading.c',
+  'stacktrace/origin.c',
+  'stacktrace/own_package.c',
+  'stacktrace/read.c',
+  'stacktrace/scan.c',
+  'stacktrace/shorten.c',
+  'stacktrace/trace.c',
+  'stacktrace/unwrap.c',
+  'stacktrace/unwrap_json.c',
+  'stacktrace/unwrap_prefix.c',
 )
 subdir('content')
 subdir('filter')

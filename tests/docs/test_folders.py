@@ -31,13 +31,14 @@ def test_the_map_names_each_folder_once():
     ("api", "protocols/amqp/amqp.h"),
     ("model", "diagnosis/fingerprint/cause.h"),
     ("model", "protection/breaker.h"),
-    ("diagnosis/stacktrace", "model/message.h"),
+    ("model/stacktrace", "model/message.h"),
     ("diagnosis/differences", "engine/queues.h"),
     ("protection", "health/health.h"),
     ("health", "engine/health.h"),
     ("doctor", "engine/queues.h"),
     ("doctor", "doctor/live/server.h"),
     ("doctor/live", "api/view.h"),
+    ("doctor/live", "alerts/alerts.h"),
     ("engine", "doctor/doctor.h"),
     ("sources/kafka", "sources/runner/session.h"),
     ("sources/runner", "api/view.h"),
@@ -47,6 +48,21 @@ def test_a_planted_include_is_found(findings, folder, header):
     assert (ROOT / "src" / folder).is_dir() and (ROOT / "src" / header).is_file()
     [finding] = findings("includes_follow_the_layers", f"src/{folder}/planted.c", f'#include "base/bytes.h"\n#include "{header}"\n')
     assert finding.endswith(f'may not include "{header}"')
+
+
+@pytest.mark.parametrize(("folder", "allowed", "cycle"), [
+    ("model", "diagnosis/fingerprint/cause.h", {"model", "diagnosis"}),
+    ("doctor/live", "alerts/alerts.h", {"doctor", "alerts"}),
+    ("outbound", "service/service.h", {"outbound", "service"}),
+    ("protocols/grpc", "protocols/pubsub", {"protocols/grpc", "protocols/pubsub"}),
+    ("push", "backup", {"push", "backup", "api"}),
+    ("desk", "cli", set()),
+])
+def test_a_permission_that_closes_a_cycle_is_found(folder, allowed, cycle):
+    script = runpy.run_path(ROOT / "scripts/check_source.py")["main"].__globals__
+    script["MAY_INCLUDE"][folder] |= {allowed}
+    found = [set(line.rpartition(": ")[2].split(" -> ")) for line in script["folders_have_no_cycle"]()]
+    assert found == ([cycle] if cycle else [])
 
 
 @pytest.mark.parametrize(("text", "count"), [

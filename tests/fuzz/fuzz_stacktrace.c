@@ -1,5 +1,5 @@
 /* Any bytes as a stack trace. A shortened one fits its limit, and stays UTF-8. */
-#include "diagnosis/stacktrace/trace.h"
+#include "model/stacktrace/trace.h"
 
 #include <assert.h>
 

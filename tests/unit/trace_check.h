@@ -2,7 +2,7 @@
 #pragma once
 
 #include "check.h"
-#include "diagnosis/stacktrace/trace.h"
+#include "model/stacktrace/trace.h"
 
 /* "Type: message [application frames]" for each exception, from the root cause outwards. */
 static inline void describe(struct span text, struct buf *out) {

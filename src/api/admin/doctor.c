@@ -1,4 +1,5 @@
 /* GET /doctor: the findings of src/doctor/ over a page of queues, some queues a turn. */
+#include "alerts/alerts.h"
 #include "api/access.h"
 #include "api/admin/backup_status.h"
 #include "api/admin/view_findings.h"
@@ -111,6 +112,7 @@ void handle_doctor(struct call *c) {
         .work = {.api = c->api, .principal = c->principal},
         .with_server = values[0].n == 0 && values[2].n == 0 && call_queues(c).n == 0,
         .round = {.service = c->service,
+                  .default_alerts = alerts_default_of,
                   .engine = call_engine(c),
                   .now = c->now,
                   .started_at = c->api->started_at,

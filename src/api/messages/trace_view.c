@@ -1,7 +1,7 @@
 #include "api/messages/trace_view.h"
 
 #include "api/view.h"
-#include "diagnosis/stacktrace/trace.h"
+#include "model/stacktrace/trace.h"
 
 static void put_block(void *writer, const struct trace_block *block) {
     static const char *const kinds[] = {[TRACE_BLOCK_TEXT] = "text",

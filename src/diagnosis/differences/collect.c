@@ -8,11 +8,11 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "diagnosis/differences/mentions.h"
-#include "diagnosis/stacktrace/trace.h"
 #include "model/content/path.h"
 #include "model/dialect/dialect.h"
 #include "model/metadata/metadata.h"
 #include "model/source_record.h"
+#include "model/stacktrace/trace.h"
 
 #include <assert.h>
 #include <math.h>

@@ -1,7 +1,7 @@
 /* Leaves out the names that a JavaScript bundler changes with each release. Pure functions; any thread. */
 #pragma once
 
-#include "diagnosis/stacktrace/trace.h"
+#include "model/stacktrace/trace.h"
 
 bool bundle_is_minified(const struct trace *t);
 

@@ -6,7 +6,7 @@
 #include "diagnosis/fingerprint/bundle.h"
 #include "diagnosis/fingerprint/title.h"
 #include "diagnosis/fingerprint/validation.h"
-#include "diagnosis/stacktrace/trace.h"
+#include "model/stacktrace/trace.h"
 
 enum {
     FRAMES_HASHED = 5,

@@ -1,6 +1,5 @@
 #include "doctor/live/queue.h"
 
-#include "alerts/alerts.h"
 #include "diagnosis/differences/differences.h"
 #include "doctor/live/attempts.h"
 #include "doctor/live/clock.h"
@@ -212,7 +211,7 @@ void round_check_patient(struct doctor_round *d, const struct patient *p) {
     const struct policy_sources sources = {q.policy, q.texts, q.effective, q.protocols};
     struct policy_texts texts = *q.texts;
     if (texts.alerts.n == 0)
-        texts.alerts = alerts_default_of(d->service->alerts, &q);
+        texts.alerts = d->default_alerts(d->service->alerts, &q);
     const struct doctor_queue facts = {.name = q.name,
                                        .policy = q.policy,
                                        .texts = &texts,

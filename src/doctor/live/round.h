@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/kept.h"
 #include "doctor/doctor.h"
+#include "engine/queues.h"
 #include "service/service.h"
 
 enum { QUEUES_MOST = 100 }; /* in one round */
@@ -28,6 +29,7 @@ struct doctor_round {
     int64_t now, started_at;
     size_t limit;
     struct span permitted; /* a token's queue patterns; borrowed, so set again before each step */
+    struct span (*default_alerts)(const struct alerts *a, const struct queue_view *q);
     doctor_found *found;
     void *ctx;
 

@@ -1,6 +1,5 @@
 #include "engine/delivery/failure.h"
 
-#include "diagnosis/stacktrace/trace.h"
 #include "engine/delivery/circuit.h"
 #include "engine/delivery/claim.h"
 #include "engine/delivery/controller.h"
@@ -20,6 +19,7 @@
 #include "engine/store/transition.h"
 #include "model/content/placeholder.h"
 #include "model/dialect/workflow.h"
+#include "model/stacktrace/trace.h"
 
 #include <string.h>
 #include <sys/param.h>

@@ -1,7 +1,6 @@
 #include "engine/delivery/settle.h"
 
 #include "base/clock.h"
-#include "diagnosis/stacktrace/trace.h"
 #include "engine/delivery/amend.h"
 #include "engine/delivery/attempt_time.h"
 #include "engine/delivery/controller.h"
@@ -19,6 +18,7 @@
 #include "engine/store/lineage.h"
 #include "engine/store/transition.h"
 #include "model/metadata/metadata.h"
+#include "model/stacktrace/trace.h"
 
 #include <assert.h>
 #include <sys/param.h>

@@ -1,10 +1,10 @@
 #include "engine/inspect/letter_facts.h"
 
-#include "diagnosis/stacktrace/trace.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/read.h"
 #include "model/metadata/told.h"
+#include "model/stacktrace/trace.h"
 
 struct failure_facts facts_of_failure(const struct engine *e, const struct slot *s,
                                       const struct record_event *ev, enum reason reason) {

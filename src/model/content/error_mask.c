@@ -2,10 +2,10 @@
 
 #include "base/ascii.h"
 #include "base/glob.h"
-#include "diagnosis/stacktrace/trace.h"
 #include "model/content/path.h"
 #include "model/content/quotes.h"
 #include "model/dialect/dialect.h"
+#include "model/stacktrace/trace.h"
 
 #include <inttypes.h>
 

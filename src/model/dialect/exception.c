@@ -1,8 +1,8 @@
 #include "model/dialect/exception.h"
 
 #include "base/encoding.h"
-#include "diagnosis/stacktrace/trace.h"
 #include "model/dialect/text.h"
+#include "model/stacktrace/trace.h"
 
 #define CAUSED_BY "\nCaused by: "
 

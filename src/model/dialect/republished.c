@@ -3,7 +3,6 @@
 #include "base/json_edit.h"
 #include "base/json_member.h"
 #include "base/limits.h"
-#include "diagnosis/stacktrace/trace.h"
 #include "model/dialect/frameworks.h"
 #include "model/dialect/mapping.h"
 #include "model/dialect/table.h"
@@ -11,6 +10,7 @@
 #include "model/metadata/header_table.h"
 #include "model/metadata/metadata.h"
 #include "model/rabbitmq/exchange.h"
+#include "model/stacktrace/trace.h"
 
 #include <string.h>
 

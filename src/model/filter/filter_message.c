@@ -4,7 +4,6 @@
 #include "base/limits.h"
 #include "base/number.h"
 #include "base/text_search.h"
-#include "diagnosis/stacktrace/trace.h"
 #include "model/arn.h"
 #include "model/content/path.h"
 #include "model/filter/class_name.h"
@@ -13,6 +12,7 @@
 #include "model/metadata/metadata.h"
 #include "model/metadata/trace.h"
 #include "model/source_record.h"
+#include "model/stacktrace/trace.h"
 
 #include <assert.h>
 #include <sys/param.h>

@@ -1,6 +1,5 @@
 #include "model/policy/fields.h"
 
-#include "diagnosis/stacktrace/frame_rules.h"
 #include "model/content/mask.h"
 #include "model/dialect/mapping.h"
 #include "model/message.h"
@@ -13,6 +12,7 @@
 #include "model/policy/queue_role.h"
 #include "model/policy/rules.h"
 #include "model/schedule/definition.h"
+#include "model/stacktrace/frame_rules.h"
 
 #include <assert.h>
 #include <stddef.h>

@@ -5,7 +5,7 @@
 #include "base/json_count.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "diagnosis/stacktrace/trace.h"
+#include "model/stacktrace/trace.h"
 #include "protocols/otlp/fields.h"
 
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 #include "sources/runner/batch.h"
 
 #include "base/limits.h"
-#include "diagnosis/stacktrace/trace.h"
+#include "model/stacktrace/trace.h"
 #include "sources/dialects.h"
 #include "sources/stored_record.h"
 

@@ -1,6 +1,5 @@
 #include "engine/delivery/reports/error_report.h"
 
-#include "diagnosis/stacktrace/trace.h"
 #include "engine/delivery/reports/retry_copies.h"
 #include "engine/reports.h"
 #include "engine/store/append.h"
@@ -8,6 +7,7 @@
 #include "engine/store/lineage.h"
 #include "engine/store/read.h"
 #include "engine/store/story.h"
+#include "model/stacktrace/trace.h"
 
 static bool is_letter_in_flight(const struct engine *e, const struct slot *s) {
     return slot_is_letter_copy(s, slot_letter(&e->st, s));

@@ -1,10 +1,10 @@
 #include "engine/distinctions.h"
 #include "base/mem.h"
-#include "diagnosis/stacktrace/trace.h"
 #include "engine/application_frames.h"
 #include "engine/inspect/letter_facts.h"
 #include "engine/inspect/masking.h"
 #include "engine/store/context.h"
+#include "model/stacktrace/trace.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* The syntax of a frame in each language. */
-#include "diagnosis/stacktrace/scan.h"
+#include "model/stacktrace/scan.h"
 
 #include "base/ascii.h"
-#include "diagnosis/stacktrace/heading.h"
+#include "model/stacktrace/heading.h"
 
 enum { LINE_DIGITS_MAX = 9, RUST_HASH_BYTES = 19 };
 

@@ -1,7 +1,7 @@
-/* Splits a text into stack frames and other lines. Private to diagnosis/stacktrace. Pure functions; any thread. */
+/* Splits a text into stack frames and other lines. Private to model/stacktrace. Pure functions; any thread. */
 #pragma once
 
-#include "diagnosis/stacktrace/trace.h"
+#include "model/stacktrace/trace.h"
 
 /* Python's logging prints this before the frames of the logging call itself. */
 #define PYTHON_STACK_INFO "Stack (most recent call last):"

@@ -2,8 +2,8 @@
  * functions; any thread. */
 #pragma once
 
-#include "diagnosis/stacktrace/trace.h"
 #include "model/fields.h"
+#include "model/stacktrace/trace.h"
 
 #define FRAME_RULES_MAX 16
 #define FRAME_RULE_BYTES_MAX 100

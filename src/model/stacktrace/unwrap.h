@@ -1,4 +1,4 @@
-/* Restores a trace that a logger has wrapped. Private to diagnosis/stacktrace. Pure functions; any thread.
+/* Restores a trace that a logger has wrapped. Private to model/stacktrace. Pure functions; any thread.
  *
  * Each function appends the restored text and returns true, or returns false if the text does not have its
  * wrapping. `out` is then unspecified. */

@@ -1,7 +1,7 @@
 /* Tells application frames from those of libraries and the runtime: by the installation folder where a
  * trace has paths, and otherwise by well-known namespaces. */
 #include "base/ascii.h"
-#include "diagnosis/stacktrace/scan.h"
+#include "model/stacktrace/scan.h"
 
 #define NAME(text)                                                                                 \
     { (const uint8_t *)(text), sizeof(text) - 1 }

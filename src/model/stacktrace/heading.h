@@ -1,4 +1,4 @@
-/* Recognizes "Type: message" and the prefixes of loggers. Private to diagnosis/stacktrace. Pure functions; any thread. */
+/* Recognizes "Type: message" and the prefixes of loggers. Private to model/stacktrace. Pure functions; any thread. */
 #pragma once
 
 #include "base/bytes.h"

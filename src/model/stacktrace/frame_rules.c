@@ -1,6 +1,6 @@
-#include "diagnosis/stacktrace/frame_rules.h"
+#include "model/stacktrace/frame_rules.h"
 
-#include "diagnosis/stacktrace/scan.h"
+#include "model/stacktrace/scan.h"
 
 static bool is_rule(const struct json *value) {
     if (!json_is(value, JSON_STRING))

@@ -1,8 +1,8 @@
-#include "diagnosis/stacktrace/heading.h"
+#include "model/stacktrace/heading.h"
 
 #include "base/ascii.h"
 #include "base/encoding.h"
-#include "diagnosis/stacktrace/scan.h"
+#include "model/stacktrace/scan.h"
 
 enum { HEADING_BYTES_MAX = 300, TIME_BYTES_MAX = 32 };
 

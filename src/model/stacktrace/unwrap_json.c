@@ -1,7 +1,7 @@
 /* Finds the trace in a JSON log record by its frames, whatever its member is called. */
 #include "base/json.h"
-#include "diagnosis/stacktrace/scan.h"
-#include "diagnosis/stacktrace/unwrap.h"
+#include "model/stacktrace/scan.h"
+#include "model/stacktrace/unwrap.h"
 
 enum { DEPTH_MAX = TRACE_CHAIN_MAX };
 

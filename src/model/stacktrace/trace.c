@@ -4,11 +4,11 @@
  * Python and PHP print the root cause first, and the others last. */
 #include "base/ascii.h"
 #include "base/encoding.h"
-#include "diagnosis/stacktrace/frame_rules.h"
-#include "diagnosis/stacktrace/heading.h"
-#include "diagnosis/stacktrace/killed.h"
-#include "diagnosis/stacktrace/own_package.h"
-#include "diagnosis/stacktrace/scan.h"
+#include "model/stacktrace/frame_rules.h"
+#include "model/stacktrace/heading.h"
+#include "model/stacktrace/killed.h"
+#include "model/stacktrace/own_package.h"
+#include "model/stacktrace/scan.h"
 
 struct parser {
     struct trace *trace;

@@ -1,6 +1,6 @@
-#include "diagnosis/stacktrace/unwrap.h"
+#include "model/stacktrace/unwrap.h"
 
-#include "diagnosis/stacktrace/scan.h"
+#include "model/stacktrace/scan.h"
 
 /* A list ends with an empty entry. The first match counts. */
 struct replacement {

@@ -1,5 +1,5 @@
 /* Shortens a trace by applying ever stricter limits until it fits. */
-#include "diagnosis/stacktrace/scan.h"
+#include "model/stacktrace/scan.h"
 
 #include <assert.h>
 

@@ -1,9 +1,9 @@
 /* Reads a text as it is, or else without a logger's wrapping. */
-#include "diagnosis/stacktrace/frame_rules.h"
-#include "diagnosis/stacktrace/killed.h"
-#include "diagnosis/stacktrace/own_package.h"
-#include "diagnosis/stacktrace/scan.h"
-#include "diagnosis/stacktrace/unwrap.h"
+#include "model/stacktrace/frame_rules.h"
+#include "model/stacktrace/killed.h"
+#include "model/stacktrace/own_package.h"
+#include "model/stacktrace/scan.h"
+#include "model/stacktrace/unwrap.h"
 
 /* Frames of Ruby and PHP are recognized even in a wrapped trace. */
 static bool may_be_wrapped(const struct trace *t) {

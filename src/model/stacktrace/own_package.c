@@ -1,6 +1,6 @@
-#include "diagnosis/stacktrace/own_package.h"
+#include "model/stacktrace/own_package.h"
 
-#include "diagnosis/stacktrace/scan.h"
+#include "model/stacktrace/scan.h"
 
 /* The folders of Maven, Gradle, and Spring Boot's JAR before and since 3.2. Other folders may hold a launcher. */
 static bool ends_with_own_folder(struct span text) {

@@ -1,7 +1,7 @@
 /* Learns a line prefix from the last frame that has one, and removes it from all lines that begin alike. */
 #include "base/ascii.h"
-#include "diagnosis/stacktrace/scan.h"
-#include "diagnosis/stacktrace/unwrap.h"
+#include "model/stacktrace/scan.h"
+#include "model/stacktrace/unwrap.h"
 
 enum { PREFIX_BYTES_MAX = 250 };
 
