@@ -148,14 +148,3 @@ uint32_t set_list_after(const struct engine_state *st, const struct queue *q, en
     assert(set != SET_READY);
     return list_subtree(st, q->sets[set], arrival, max, ret_slots);
 }
-
-uint32_t set_sample(const struct engine_state *st, const struct queue *q, enum set set,
-                    uint64_t random_bits) {
-    uint32_t i = q->sets[set];
-    for (uint32_t next = i; next; random_bits >>= 1) {
-        i = next;
-        const struct slot *s = slot_at(st, i);
-        next = !s->left || (s->right && random_bits & 1) ? s->right : s->left;
-    }
-    return i;
-}

@@ -51,9 +51,6 @@ uint32_t set_before(const struct engine_state *st, const struct queue *q, enum s
 /* Lists up to `max` slots after `arrival`, in order, and returns their number. Not for SET_READY. */
 uint32_t set_list_after(const struct engine_state *st, const struct queue *q, enum set set,
                         uint64_t arrival, uint32_t max, uint32_t *ret_slots);
-/* The leaf that `random_bits` lead to, 0 = the set is empty. Not uniformly distributed. */
-uint32_t set_sample(const struct engine_state *st, const struct queue *q, enum set set,
-                    uint64_t random_bits);
 /* In SET_READY: one for each lane and priority, falling. */
 #define LANE_LINES (PRIORITY_MOST + 1)
 #define LINES (LANE_COUNT * LANE_LINES)
