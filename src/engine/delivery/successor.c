@@ -36,10 +36,6 @@ static const struct inheritance {
     /* clang-format on */
 };
 
-static struct span name_of(const struct queue *q) {
-    return span_of(q->name, q->name_bytes);
-}
-
 /* -- the predecessor --------------------------------------------------------------------------- */
 
 /* False for a dead letter, unless a listener's copy continues its redrive. */
@@ -110,8 +106,8 @@ static void derive_origin(const struct engine *e, const struct predecessor *p,
     /* A message that returns to its first queue has no origin. */
     const struct span first = p->record->origin.n > 0
                                   ? p->record->origin
-                                  : name_of(queue_by_number(&e->st, p->record->queue));
-    m->origin = name_of(queue_at(&e->st, p->slot->queue));
+                                  : queue_name(queue_by_number(&e->st, p->record->queue));
+    m->origin = queue_name(queue_at(&e->st, p->slot->queue));
     if (m->first_origin.n == 0 && !span_equal(first, m->origin) && log_allows_format(e->log, 3))
         m->first_origin = first;
 }
@@ -156,7 +152,7 @@ static void derive_source(struct engine *e, const struct predecessor *p, const s
                                       .priority = p->image.priority};
     if (message_is_delayed(e, to, m) && log_allows_format(e->log, LIFECYCLE_FORMAT)) {
         (void)need_letter(&m->image);
-        m->origin = name_of(from);
+        m->origin = queue_name(from);
     } else {
         m->source = (struct source_image){0};
     }
@@ -183,7 +179,7 @@ void message_derive(struct engine *e, const struct predecessor *p, struct record
         const struct message_view original = mask_view_of(e, p->slot, p->record);
         struct message_view copy = {.trail = m->trail};
         if (p->kind != SUCCESSOR_EDIT) /* an edited copy has yet to enter its destination */
-            copy.queue = name_of(to);
+            copy.queue = queue_name(to);
         m->trail = mask_carry(e, &original, &copy, e->masked.trail);
     }
     if (to->effective.archive.is_set && p->kind != SUCCESSOR_EDIT) /* it has no consumers */
@@ -222,8 +218,9 @@ void message_derive_letter(const struct engine *e, const struct predecessor *p, 
     const struct message_image *dead = &p->image;
     const bool is_fan_out = p->kind == SUCCESSOR_FAN_OUT;
     /* Any copy may come to represent the letter, and must then be redriven to the same queue. */
-    if (!is_fan_out || (owner.n > 0 && !span_equal(owner, m->origin) &&
-                        !span_equal(p->record->origin, name_of(queue_by_number(&e->st, m->queue)))))
+    if (!is_fan_out ||
+        (owner.n > 0 && !span_equal(owner, m->origin) &&
+         !span_equal(p->record->origin, queue_name(queue_by_number(&e->st, m->queue)))))
         copy_origin(p->record, m);
     m->source = p->record->source;
     derive_failed_id(e, p->record, m);
@@ -252,7 +249,7 @@ void successor_append(struct engine *e, const struct predecessor *p, struct reco
     const struct span owner = slot_source(&e->st, p->slot);
     /* Back in the queue where it failed, it is a retry. */
     if (!INHERITANCE[p->kind].death || !p->image.letter.dead_seq ||
-        span_equal(owner, name_of(to))) {
+        span_equal(owner, queue_name(to))) {
         append_message(e, m);
         successor_count_repeats(e, p, m);
         return;

@@ -34,10 +34,6 @@
 #define REPORT_BYTES_MAX (LIMIT_ERROR_CLASS + LIMIT_ERROR + LIMIT_DETAIL)
 #define ADDRESS_BYTES_MAX (4 * (size_t)ENVELOPE_TEXT) /* of a packed death with one key */
 
-static struct span name_of(const struct queue *q) {
-    return span_of(q->name, q->name_bytes);
-}
-
 /* -- arrival ----------------------------------------------------------------------------------- */
 
 static size_t report_bytes_max(const struct message_new *m) {
@@ -107,13 +103,13 @@ static struct failure_facts choose_cause(const struct arriving *a, const struct 
                                          const struct queue *owner, bool stays,
                                          struct group_choice *ret) {
     struct engine *e = a->engine;
-    struct failure_facts facts = {.queue = name_of(owner),
+    struct failure_facts facts = {.queue = queue_name(owner),
                                   .reason = REASON_REJECTED,
                                   .fingerprint = a->fingerprint,
                                   .error_class = a->failure.error_class,
                                   .error = a->failure.error,
                                   .detail = a->failure.detail};
-    struct message_view original = {.queue = name_of(a->queue), .source = name_of(owner)};
+    struct message_view original = {.queue = queue_name(a->queue), .source = queue_name(owner)};
     view_set_record(&original, &a->record);
     struct message_view content = original;
     facts = mask_cause_of_new(e, original, error_group_by_content(e, &content, facts));
@@ -225,7 +221,7 @@ static void record_address(struct arriving *a, const struct queue *origin, struc
                       .keys = {v.keys[0]},
                       .key_count = 1};
     struct span vhost;
-    scope_split(name_of(origin), &vhost, &d.queue);
+    scope_split(queue_name(origin), &vhost, &d.queue);
     if (envelope_unpack(a->record.envelope, &v) != OK)
         return;
     v.deaths[v.death_count++] = d;
@@ -252,7 +248,7 @@ static void append_moved_letter(struct arriving *a, const struct queue *origin,
     t.message = a->record;
     t.message.how = MESSAGE_MOVED;
     t.message.moved_from = origin->number;
-    t.message.origin = name_of(origin);
+    t.message.origin = queue_name(origin);
     if (trail_add(a->record.trail, origin->number, REASON_REJECTED, t.trail, &t.message.trail.n))
         t.message.trail.p = t.trail;
 
@@ -422,7 +418,7 @@ static void stored_release(struct stored *m) {
 static bool needs_new_owner(const struct stored *m, const struct slot *s) {
     const struct arriving *a = &m->arriving;
     return a->is_declared && m->owner != a->queue &&
-           !span_equal(slot_source(&a->engine->st, s), name_of(m->owner));
+           !span_equal(slot_source(&a->engine->st, s), queue_name(m->owner));
 }
 
 struct adoption_plan error_queue_plan_adoption(struct engine *e, int64_t now,
@@ -456,7 +452,7 @@ static void rewrite_record(struct engine *e, const struct slot *s, const struct 
     uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
     if (stored->is_letter) {
         struct message_view before = mask_view_of(e, s, &m);
-        before.queue = name_of(stored->owner);
+        before.queue = queue_name(stored->owner);
         m.trail = mask_carry(e, &before, &(struct message_view){.queue = before.queue}, trail);
         m.origin = (struct span){0};
         m.source = (struct source_image){0};

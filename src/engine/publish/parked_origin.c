@@ -14,14 +14,10 @@
 #include <assert.h>
 #include <sys/param.h>
 
-static struct span name_of(const struct queue *q) {
-    return span_of(q->name, q->name_bytes);
-}
-
 void error_queue_read(const struct queue *q, const struct record_message *m,
                       struct republished *ret) {
     struct span vhost, name;
-    scope_split(name_of(q), &vhost, &name);
+    scope_split(queue_name(q), &vhost, &name);
     const struct message_new content = {
         .payload = m->payload, .headers = m->headers, .key = m->key, .envelope = m->envelope};
     republished_init(ret, name, queue_error_mapping(q), &content);
@@ -39,7 +35,7 @@ struct attempt_marks error_queue_marks(struct republished *r) {
 /* Names in headers belong to the error queue's vhost. The result is valid until the next call. */
 static struct span scoped_like(struct engine *e, const struct queue *q, struct span name) {
     struct span vhost, own;
-    scope_split(name_of(q), &vhost, &own);
+    scope_split(queue_name(q), &vhost, &own);
     return name.n > 0 && scope_name(vhost, name, &e->scoped) ? buf_span(&e->scoped)
                                                              : (struct span){0};
 }
@@ -99,13 +95,13 @@ static const struct slot *find_redriven(struct engine *e, struct redrive_mark ma
 }
 
 bool arriving_may_write(const struct arriving *a, const struct queue *q) {
-    return q != NULL && a->publisher->may_write(a->publisher, name_of(q));
+    return q != NULL && a->publisher->may_write(a->publisher, queue_name(q));
 }
 
 /* The message gets the masks of each queue that it may have come from, even if none of them becomes its origin. */
 static void add_masks(struct arriving *a, const struct queue *from) {
-    const struct message_view before = {.queue = name_of(from)};
-    const struct message_view after = {.queue = name_of(a->queue), .trail = a->record.trail};
+    const struct message_view before = {.queue = queue_name(from)};
+    const struct message_view after = {.queue = queue_name(a->queue), .trail = a->record.trail};
     a->record.trail = mask_carry(a->engine, &before, &after, a->engine->masked.trail);
 }
 
@@ -122,7 +118,7 @@ static struct queue *queue_after_delay(struct arriving *a, const struct queue *d
     memcpy(v->keys, expiry->keys, sizeof v->keys);
     v->key_count = expiry->key_count;
     v->bcc_count = v->death_count = 0;
-    const struct death_info death = {.queue = name_of(delay), .reason = REASON_EXPIRED};
+    const struct death_info death = {.queue = queue_name(delay), .reason = REASON_EXPIRED};
     struct record_message m = a->record;
     m.trail = (struct span){0};
     struct routes routes = {0};
@@ -153,7 +149,7 @@ static void add_masks_of(struct arriving *a, const struct slot *s) {
 }
 
 static bool is_listed(const struct arriving *a, const struct queue *q) {
-    return queue_admits(a->queue, name_of(q));
+    return queue_admits(a->queue, queue_name(q));
 }
 
 /* Among the queues to which a framework's exchange and routing key lead. */
@@ -177,7 +173,7 @@ static struct routed_origin find_routed_origin(struct arriving *a, struct queue 
         found.origin = count++ == 0 ? q : NULL;
         if (is_listed(a, q))
             found.only_listed = listed_count++ == 0 ? q : NULL;
-        if (span_equal(name_of(q), a->publisher->consumed_queue))
+        if (span_equal(queue_name(q), a->publisher->consumed_queue))
             found.consumed = q;
     }
     if (republish_may_be_origin(a->queue, a->redriven_to) && is_routed_to(routes, a->redriven_to)) {

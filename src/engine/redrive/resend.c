@@ -47,10 +47,6 @@ void resend_plan_release(struct resend_plan *p) {
     buf_release(&p->changed_texts);
 }
 
-static struct span name_of(const struct queue *q) {
-    return span_of(q->name, q->name_bytes);
-}
-
 static struct queue *storing_queue(const struct engine *e, const struct resend_plan *p) {
     return queue_at(&e->st, p->slot->queue);
 }
@@ -77,10 +73,10 @@ static struct span queue_after_delay(struct engine *e, struct resend_plan *p) {
     struct span failed_in = slot_source(&e->st, s);
     if (failed_in.n == 0 && !letter_is_moved(e, s) &&
         slot_extra(&e->st, s)->reason != REASON_MANUAL)
-        failed_in = name_of(storing_queue(e, p));
+        failed_in = queue_name(storing_queue(e, p));
     if (failed_in.n == 0 && m->source.queue) { /* a copy of a retry that the delay fanned out */
         const struct queue *source = queue_by_number(&e->st, m->source.queue);
-        failed_in = name_of(source ? source : storing_queue(e, p));
+        failed_in = queue_name(source ? source : storing_queue(e, p));
     }
     return !span_equal(failed_in, m->origin) && message_began_in_delay(e, m) ? failed_in
                                                                              : (struct span){0};
@@ -93,7 +89,7 @@ static struct span home_name(struct engine *e, struct resend_plan *p) {
     if (p->stored.origin.n > 0)
         return p->stored.origin;
     const struct span owner = slot_source(&e->st, p->slot); /* of an adopted letter */
-    return owner.n > 0 ? owner : name_of(storing_queue(e, p));
+    return owner.n > 0 ? owner : queue_name(storing_queue(e, p));
 }
 
 /* Otherwise the default is the queue that the operator named: the letter failed there. */
@@ -207,12 +203,12 @@ static void restore_address(struct engine *e, struct resend_plan *p) {
     struct record_message *m = &p->message;
     const struct span after_delay = queue_after_delay(e, p);
     struct span vhost, failed_in = {0};
-    if (span_equal(after_delay, name_of(p->to)))
+    if (span_equal(after_delay, queue_name(p->to)))
         scope_split(after_delay, &vhost, &failed_in);
     restore_publishing(e, m, failed_in);
     struct envelope v;
     uint64_t ms;
-    if (after_delay.n > 0 && span_equal(m->origin, name_of(p->to)) &&
+    if (after_delay.n > 0 && span_equal(m->origin, queue_name(p->to)) &&
         envelope_unpack(m->envelope, &v) == OK && number_parse(v.expiration, INT64_MAX / 2, &ms))
         p->delay_ms = ms > 0 ? (int64_t)ms : 1;
 }
@@ -321,7 +317,7 @@ struct span resend_default_destination(struct engine *e, const struct slot *s,
                                        const struct resend_request *request,
                                        struct resend_plan *p) {
     reset(e, p, s, request);
-    return goes_home(e, p) ? home_name(e, p) : name_of(request->via);
+    return goes_home(e, p) ? home_name(e, p) : queue_name(request->via);
 }
 
 enum resend_verdict resend_plan(struct engine *e, const struct slot *s, int64_t now,
@@ -422,12 +418,12 @@ static void carry_masks(struct engine *e, struct resend_plan *p) {
 static void record_departure(struct engine *e, struct resend_plan *p, const struct queue *from) {
     struct record_message *m = &p->message;
     m->trail = candidates_write(e, &(struct candidates){0}, m->trail, e->masked.trail);
-    if (span_equal(m->origin, name_of(p->to))) {
+    if (span_equal(m->origin, queue_name(p->to))) {
         m->origin = (struct span){0};
         return;
     }
     if (p->slot->state == STATE_DEAD && m->origin.n == 0)
-        m->origin = name_of(from);
+        m->origin = queue_name(from);
     carry_masks(e, p);
 }
 

@@ -2,17 +2,13 @@
 
 #include "engine/state/state.h"
 
-static struct span name_of(const struct queue *q) {
-    return span_of(q->name, q->name_bytes);
-}
-
 struct span group_owner(const struct engine_state *st, const struct group *g) {
-    return g->image.source.n > 0 ? g->image.source : name_of(queue_at(st, g->queue));
+    return g->image.source.n > 0 ? g->image.source : queue_name(queue_at(st, g->queue));
 }
 
 bool group_is_in(const struct engine_state *st, const struct group *g, const struct queue *scope) {
     return !queue_at(st, g->queue)->dropping &&
-           (!scope || g->queue == scope->place || span_equal(g->image.source, name_of(scope)));
+           (!scope || g->queue == scope->place || span_equal(g->image.source, queue_name(scope)));
 }
 
 static const struct group *next_of_all(const struct engine_state *st, uint32_t place) {
@@ -34,7 +30,7 @@ const struct group *group_next_in(const struct engine_state *st, const struct qu
             return group_at(st, i);
         g = NULL;
     }
-    while ((g = group_next_of_source(st, name_of(scope), g)))
+    while ((g = group_next_of_source(st, queue_name(scope), g)))
         if (g->queue != scope->place && group_is_in(st, g, NULL))
             return g;
     return NULL;
@@ -76,7 +72,7 @@ bool cause_is_empty(const struct engine_state *st, uint64_t key) {
 
 uint64_t queue_letter_count(const struct engine_state *st, const struct queue *q) {
     return q->count[STATE_DEAD] + (q->deleted_at ? 0 : q->moved_letters) +
-           group_letters_of_source(st, name_of(q));
+           group_letters_of_source(st, queue_name(q));
 }
 
 struct span slot_source(const struct engine_state *st, const struct slot *s) {

@@ -615,6 +615,10 @@ void apply_cleaned(struct engine_state *st, uint64_t segment);
 /* Sets the image of a detached slot. */
 void slot_take_image(struct engine_state *st, uint32_t i, const struct message_image *m);
 
+static inline struct span queue_name(const struct queue *q) {
+    return span_of(q->name, q->name_bytes);
+}
+
 static inline bool queue_has_successes(const struct queue *q) {
     return q->count[STATE_SUCCEEDED] > q->not_returned;
 }

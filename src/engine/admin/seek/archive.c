@@ -28,10 +28,6 @@ struct snapshot_build {
 
 /* -- archives ---------------------------------------------------------------------------------- */
 
-static struct span name_of(const struct queue *q) {
-    return span_of(q->name, q->name_bytes);
-}
-
 struct queue *queue_in_use_by_number(const struct engine_state *st, uint64_t number) {
     struct queue *q = queue_by_number(st, number);
     return q && !q->dropping && !q->deleted_at ? q : NULL;
@@ -47,13 +43,13 @@ const struct binding *queue_next_binding(const struct engine_state *st, const st
 
 struct exchange *queue_topic(const struct engine *e, const struct queue *q) {
     struct binding_new b;
-    return engine_oldest_binding(e, name_of(q), &b) ? exchange_by_name(&e->st, b.source) : NULL;
+    return engine_oldest_binding(e, queue_name(q), &b) ? exchange_by_name(&e->st, b.source) : NULL;
 }
 
 bool archive_expire(struct engine *e, const struct queue *q, int64_t now) {
     const struct audit_entry entry = {.at = now,
                                       .action = AUDIT_QUEUE_DELETED,
-                                      .queue = name_of(q),
+                                      .queue = queue_name(q),
                                       .actor = span_str("system"),
                                       .result = span_str("the archive expired")};
     return emit_deleted(e, q, now, &entry) == OK;
@@ -192,7 +188,7 @@ static enum err put_complete(struct engine *e, int64_t now, const struct queue *
         .policy = q->effective.base,
         .mask_from = q->extensions,
         .protocols = protocols};
-    return put_archive(e, now, name_of(q), &a, act);
+    return put_archive(e, now, queue_name(q), &a, act);
 }
 
 enum err engine_snapshot_update(struct engine *e, int64_t now, struct span name, int64_t expires_at,
@@ -233,7 +229,8 @@ static enum err make_name_free(struct engine *e, int64_t now, const struct snaps
 /* If the disk is full, it stays until it expires. */
 static void delete_incomplete(const struct snapshot_build *b, int64_t now) {
     const struct queue *snapshot = queue_in_use_by_number(&b->engine->st, b->snapshot);
-    enum err err = snapshot ? engine_queue_vacate(b->engine, now, name_of(snapshot), &b->act) : OK;
+    enum err err =
+        snapshot ? engine_queue_vacate(b->engine, now, queue_name(snapshot), &b->act) : OK;
     (void)err;
 }
 

@@ -6,10 +6,6 @@
 
 #include <stdlib.h>
 
-static struct span name_of(const struct queue *q) {
-    return span_of(q->name, q->name_bytes);
-}
-
 static void cache_begin(struct listing_cache *c, size_t count_max) {
     c->names = mem_grow(c->names, (count_max + 1) * sizeof *c->names);
     c->count = 0;
@@ -62,7 +58,7 @@ struct name_listing engine_queue_listing(struct engine *e, struct span vhost) {
         for (uint32_t i = e->st.oldest_queue; i; i = queue_at(&e->st, i)->newer) {
             const struct queue *q = queue_at(&e->st, i);
             if (q->name && !q->dropping && !q->deleted_at)
-                c->names[c->count++] = name_of(q);
+                c->names[c->count++] = queue_name(q);
         }
         cache_finish(c, compare_scoped);
     }
@@ -96,7 +92,7 @@ struct name_listing engine_subscription_listing(struct engine *e, struct span to
         for (uint32_t i = x->first; i; i = binding_at(&e->st, i)->next) {
             const struct binding *b = binding_at(&e->st, i);
             if (!b->to_exchange)
-                c->names[c->count++] = name_of(queue_at(&e->st, b->to));
+                c->names[c->count++] = queue_name(queue_at(&e->st, b->to));
         }
         cache_finish(c, compare_last_segments);
     }

@@ -12,10 +12,6 @@
 #define HOPS_MAX 32 /* NServiceBus chains 28 delay queues */
 #define DELAYED_PER_SETTLED 100
 
-static struct span name_of(const struct queue *q) {
-    return span_of(q->name, q->name_bytes);
-}
-
 /* -- roles ------------------------------------------------------------------------------------- */
 
 /* An operator who removes a stuck message from a delay queue is not its consumer. Nor does a failure without a delivery show one. */
@@ -33,7 +29,7 @@ static bool is_consumed(const struct queue *q) {
 
 /* A source without consumers may be a delay queue, so its target counts only if no client sends to it. */
 static bool is_dead_target(const struct engine_state *st, const struct queue *q) {
-    struct queue_place place = {.target = name_of(q)};
+    struct queue_place place = {.target = queue_name(q)};
     for (const struct queue *source; (source = queue_behind(st, &place)) != NULL;) {
         if (q->ledger.accepted == 0 || is_consumed(source))
             return true;
@@ -125,7 +121,7 @@ static const struct queue *route_expiry(const struct route_search *search, const
     if (!dead_topic_takes(&q->effective, REASON_EXPIRED))
         return target_of_policy(search->engine, q, REASON_EXPIRED, m->trail);
     const struct death_info expiry = {
-        .queue = name_of(q), .reason = REASON_EXPIRED, .published_at = m->created_at};
+        .queue = queue_name(q), .reason = REASON_EXPIRED, .published_at = m->created_at};
     dead_letter_route(search->engine, q, m->image.expires_at, &expiry, m, v, routes);
     return NULL;
 }
