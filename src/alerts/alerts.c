@@ -2,8 +2,10 @@
 
 #include "alerts/digest.h"
 #include "alerts/incidents.h"
+#include "alerts/objective.h"
 #include "alerts/post.h"
 #include "alerts/server.h"
+#include "alerts/unhealthy.h"
 #include "alerts/watch.h"
 #include "base/hash.h"
 #include "base/logging.h"
@@ -164,6 +166,8 @@ static bool needs_early_watch(const struct alerts *a, const struct queue_view *b
         if (alert->kind == ALERT_UNHEALTHY &&
             engine_health(e, now, brief->name).state != HEALTH_HEALTHY)
             return true;
+        if (alert->kind == ALERT_OBJECTIVE && engine_incidents(e, brief->name).count > 0)
+            return true;
         if (alert->kind == ALERT_WAITING && brief->ready > 0 &&
             engine_queue(e, brief->name, &q) == OK &&
             waiting_exceeds(e, &q, alert->after_ms / 2, now))
@@ -284,11 +288,13 @@ void alerts_note(struct alerts *a, struct span queue, int64_t now) {
 
 /* -- looking --------------------------------------------------------------------------------- */
 
-/* Enqueues a->body as alert i. After a failure, the next look tries again. */
-static bool post(struct alerts *a, struct watch *w, size_t i, uint64_t incident, int64_t now) {
+/* Enqueues a->body as alert i. After a failure, the next look tries again. `page` is that of ALERT_OBJECTIVE, or 0. */
+static bool post(struct alerts *a, struct watch *w, size_t i, uint64_t incident, uint64_t page,
+                 int64_t now) {
     const struct alert *alert = &w->alerts->items[i];
     const struct alert_route route = {.is_default = w->is_default,
-                                      .incident = alert->format == ALERT_PAGERDUTY ? incident : 0};
+                                      .incident = alert->format == ALERT_PAGERDUTY ? incident : 0,
+                                      .problem = page};
     save(a, w); /* first, so that no trigger is durable without the incident that resolves it */
     enum err err = alerts_post_put(a->post, now, watch_name(w), alert, &route, buf_span(&a->body));
     if (err != OK)
@@ -320,7 +326,7 @@ static void check(struct alerts *a, struct watch *w, size_t i, struct stopped_jo
     if (w->alerts->items[i].format == ALERT_PAGERDUTY ||
         !alert_is_about_causes(w->alerts->items[i].kind))
         incident = incident_open(w, i, buf_span(&a->body), incident_context_of(a), now);
-    if (post(a, w, i, incident, now))
+    if (post(a, w, i, incident, 0, now))
         watch_told(w, i, &q, now);
 }
 
@@ -334,7 +340,7 @@ static void check_approval(struct alerts *a, struct watch *w, size_t i,
     if (count == 0)
         return;
     const bool has_incident = w->alerts->items[i].format == ALERT_PAGERDUTY;
-    if (post(a, w, i, has_incident ? incident_open_approval(w, i, now) : 0, now)) {
+    if (post(a, w, i, has_incident ? incident_open_approval(w, i, now) : 0, 0, now)) {
         w->told[i].approval_at = now;
         w->told[i].approvals = count;
     }
@@ -346,7 +352,7 @@ static void trigger_due(struct alerts *a, struct watch *w, size_t i, int64_t now
     struct queue_view q;
     for (uint64_t id; (id = incident_next_due(w, i, e, now)) != 0 && begin_check(a, w, now, &q);) {
         watch_write_incident(w, e, i, &q, id, now, &a->body);
-        if (!post(a, w, i, id, now))
+        if (!post(a, w, i, id, 0, now))
             return;
         incident_note_triggered(w, id, now);
     }
@@ -360,11 +366,28 @@ static void check_failing(struct alerts *a, struct watch *w, size_t i, int64_t n
 static void check_unhealthy(struct alerts *a, struct watch *w, size_t i, int64_t now) {
     const struct health health = engine_health(a->service->engine, now, watch_name(w));
     w->desk_url = a->service->desk_url;
-    incidents_review_unhealthy(w, incident_context_of(a), now);
+    incidents_review_kind(w, ALERT_UNHEALTHY, incident_context_of(a), now);
     if (!health_is_bad(&health) || now < w->state.snoozed_until)
         return;
-    incidents_open_unhealthy(w, i, &health, incident_context_of(a), now);
+    unhealthy_open_incidents(w, i, &health, incident_context_of(a), now);
     trigger_due(a, w, i, now);
+}
+
+static void check_objective(struct alerts *a, struct watch *w, size_t i, int64_t now) {
+    struct engine *e = a->service->engine;
+    w->desk_url = a->service->desk_url;
+    incidents_review_kind(w, ALERT_OBJECTIVE, incident_context_of(a), now);
+    if (now < w->state.snoozed_until)
+        return;
+    objective_open_pages(w, i, incident_context_of(a), now);
+    struct queue_view q;
+    for (struct incident *part;
+         (part = objective_next_due(w, i, e, now)) && begin_check(a, w, now, &q);) {
+        objective_write_page(w, e, i, &q, part, now, &a->body);
+        if (!post(a, w, i, part->id, part->cause, now))
+            return;
+        objective_note_sent(w, e, part, now);
+    }
 }
 
 /* False: the queue has no alerts any more. */
@@ -378,7 +401,7 @@ static bool look(struct alerts *a, struct watch *w, struct stopped_jobs *stopped
         sample_deaths(a, w, &q, now);
     for (size_t i = 0; i < w->alerts->count; i++) {
         const enum alert_kind kind = w->alerts->items[i].kind;
-        if (!alert_is_about_causes(kind) && kind != ALERT_FAILING && kind != ALERT_UNHEALTHY)
+        if (!alert_is_about_causes(kind) && kind != ALERT_FAILING && !alert_reports_recovery(kind))
             check(a, w, i, stopped, now);
         if (w->alerts->items[i].reports_approvals)
             check_approval(a, w, i, stopped, now);
@@ -435,7 +458,7 @@ static bool may_announce(const struct alerts *a, struct watch *w, size_t i, enum
         !digest_is_due(&a->digests, kind, w->alerts->receivers[i], now))
         return false;
     if (kind != ALERT_FAILING)
-        return kind == ALERT_UNHEALTHY || watch_has_news(w, i, now);
+        return alert_reports_recovery(kind) || watch_has_news(w, i, now);
     return now >= w->state.snoozed_until &&
            engine_failing_causes(a->service->engine, now, watch_name(w)) > 0;
 }
@@ -453,6 +476,8 @@ static uint64_t announce(struct alerts *a, enum alert_kind kind, int64_t now) {
                 check_failing(a, w, i, now);
             else if (kind == ALERT_UNHEALTHY)
                 check_unhealthy(a, w, i, now);
+            else if (kind == ALERT_OBJECTIVE)
+                check_objective(a, w, i, now);
             else
                 check(a, w, i, NULL, now);
         }
@@ -464,7 +489,8 @@ static uint64_t announce(struct alerts *a, enum alert_kind kind, int64_t now) {
 }
 
 static void announce_all(struct alerts *a, int64_t now) {
-    static const enum alert_kind others[] = {ALERT_FAILING, ALERT_NEW_GROUP, ALERT_REGRESSED_GROUP};
+    static const enum alert_kind others[] = {ALERT_OBJECTIVE, ALERT_FAILING, ALERT_NEW_GROUP,
+                                             ALERT_REGRESSED_GROUP};
     const uint64_t kinds = announce(a, ALERT_UNHEALTHY, now);
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (kinds & UINT64_C(1) << others[i])

@@ -2,7 +2,7 @@
  * thread.
  *
  * Every two seconds some of the queues with alerts in their policy are looked at (all of them, when
- * there are few), and all that have new or failing causes or an `unhealthy` alert.
+ * there are few), and all that have new or failing causes or an alert of the kind `unhealthy` or `objective`.
  * An alert whose condition holds, and that was not told within its repeat time,
  * becomes a message in the queue ALERTS_QUEUE. The dispatcher delivers that queue,
  * with the retries and the dead letters of any queue.
@@ -13,8 +13,8 @@
 
 #include "base/bytes.h"
 #include "model/fields.h"
+#include "model/policy/alert.h"
 
-#define ALERTS_QUEUE "nixie.alerts"
 #define ALERT_BODY_MAX (64 * 1024)    /* what is sent, at most */
 #define ALERTS_SNOOZE_SECONDS 2592000 /* at most */
 

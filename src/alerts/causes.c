@@ -1,7 +1,6 @@
 #include "alerts/causes.h"
 
 #include "base/clock.h"
-#include "base/hash.h"
 #include "base/json_member.h"
 #include "base/percent.h"
 #include "diagnosis/fingerprint/title.h"
@@ -41,14 +40,14 @@ void alert_put_time(struct json_writer *w, const char *name, int64_t ms) {
     json_put_str(w, text);
 }
 
-uint64_t error_hash(struct span title) {
-    if (title.n == 0)
-        return 0;
-    struct buf pattern = {.max = SIZE_MAX};
-    title_hide_values(title_without_task(title), &pattern); /* an outage fails many tasks */
-    const uint64_t hash = hash64(buf_span(&pattern), 0);
-    buf_release(&pattern);
-    return hash;
+void alert_add_top_error(const struct causes *c, struct buf *out) {
+    if (c->top_title.n == 0)
+        return;
+    struct buf title = {.max = SIZE_MAX};
+    title_for_alert(c->top_title, c->quotes_values, &title);
+    buf_add_span(out, span_cut_utf8(buf_span(&title), ALERT_TITLE_BYTES_MAX));
+    buf_add_str(out, " - ");
+    buf_release(&title);
 }
 
 bool group_is_involved(const struct group_view *g) {
@@ -73,7 +72,7 @@ struct error_search {
 static void find_continuing(void *ctx, const struct group_view *g) {
     struct error_search *s = ctx;
     s->is_found |= (g->retrying.count > 0 || g->last_seen > s->since) && !g->rules->is_muted &&
-                   error_hash(g->title) == s->error;
+                   title_error_hash(g->title) == s->error;
 }
 
 bool error_continues(struct engine *e, int64_t now, struct span queue, uint64_t error,
@@ -121,11 +120,11 @@ static bool is_announced(const struct causes *c, const struct group_view *g) {
     return at >= c->since && at < c->until && at > 0;
 }
 
-/* The cause's own part among the incidents of the same alert as `incident`, or NULL. */
+/* The cause's own part among the incidents of the same alert as `incident`, or NULL. The newest, if its error has recurred. */
 static const struct incident *part_of(const struct alert_state *state, uint64_t incident,
                                       const struct group_view *g) {
     const struct incident *first = alert_state_find(state, incident);
-    for (size_t k = 0; first != NULL && k < state->count; k++) {
+    for (size_t k = first != NULL ? state->count : 0; k-- > 0;) {
         const struct incident *part = &state->incidents[k];
         if (part->cause == g->key && part->receiver == first->receiver && part->kind == first->kind)
             return part;
@@ -139,7 +138,7 @@ static bool is_in_incident(const struct alert_state *state, uint64_t incident,
     const struct incident *part = part_of(state, incident, g);
     if (part != NULL)
         return part->id == incident;
-    return alert_state_find(state, incident)->errors.hashes[0] == error_hash(g->title);
+    return alert_state_find(state, incident)->errors.hashes[0] == title_error_hash(g->title);
 }
 
 /* The current minute may have only just begun. */
@@ -152,8 +151,10 @@ static uint64_t rank_of(const struct selection *s, const struct group_view *g) {
     if (warns_of_loss(kind))
         return 0;
     const struct incident *part = part_of(&s->watch->state, s->causes->incident, g);
-    const uint64_t news =
-        part != NULL && part->until == 0 ? UINT64_MAX / 2 : 0; /* the reason for this alert */
+    const struct incident_view *objective = s->causes->objective;
+    const bool is_reason =
+        objective != NULL ? objective->cause == g->key : part != NULL && part->until == 0;
+    const uint64_t news = is_reason ? UINT64_MAX / 2 : 0;
     const uint64_t deaths = in_last_minutes(g->minutes);
     if (kind == ALERT_RATE)
         return deaths;
@@ -176,12 +177,40 @@ static bool breaks_schedule(const struct selection *s, const struct group_view *
     return search.is_found;
 }
 
+/* An old letter keeps its cause involved, which explains no later incident. */
+static bool has_stopped(const struct selection *s, const struct group_view *g) {
+    const int64_t last_at = MAX(g->last_seen, g->retrying.last_failed_at);
+    return g->retrying.count == 0 && s->now - last_at >= HEALTH_WINDOW_MS &&
+           !is_in_incident(&s->watch->state, s->causes->incident, g);
+}
+
+/* A declaration is exact, so this includes muted causes. */
+static bool is_on_page(const struct selection *s, const struct group_view *g) {
+    const struct incident_view *lead = s->causes->objective;
+    if (g->key == lead->cause || lead->incident->kind != INCIDENT_DYING)
+        return g->key == lead->cause;
+    const struct incident_list list = engine_incidents(s->engine, watch_name(s->watch));
+    const struct error_id error = error_id_of(g->key, g->title);
+    bool has_own = false, is_further_error = false;
+    for (const struct objective_incident *x = list.items; x < list.items + list.count; x++) {
+        if (x->kind != INCIDENT_DYING || g->last_seen < x->harm.first_at)
+            continue;
+        if (error_id_equal(x->harm.error, error) && x->page == lead->incident->page)
+            return true;
+        has_own |= error_id_equal(x->harm.error, error) && x->is_active;
+        is_further_error |= error_id_is_mixed(x->harm.error) && x->page == lead->incident->page;
+    }
+    return is_further_error && !has_own;
+}
+
 static bool is_selected(const struct selection *s, const struct group_view *g) {
     const struct causes *c = s->causes;
     if (s->rivals != NULL)
         return !has_letters(g) && !g->rules->is_muted && rank_of(s, g) > s->rivals->top_rank;
     if (c->kind == ALERT_UNHEALTHY)
-        return group_is_involved(g) || breaks_schedule(s, g);
+        return (group_is_involved(g) || breaks_schedule(s, g)) && !has_stopped(s, g);
+    if (c->kind == ALERT_OBJECTIVE)
+        return is_on_page(s, g);
     if (c->kind == ALERT_FAILING || c->kind == ALERT_WAITING)
         return group_is_failing(g) &&
                (c->incident == 0 || is_in_incident(&s->watch->state, c->incident, g));
@@ -225,7 +254,7 @@ static void select_causes(struct selection *s, int64_t now) {
                  : kind == ALERT_REGRESSED_GROUP ? GROUPS_BY_LAST_SEEN
                                                  : GROUPS_BY_COUNT,
         .with_empty =
-            alert_is_about_causes(kind) || kind == ALERT_FAILING || kind == ALERT_UNHEALTHY,
+            alert_is_about_causes(kind) || kind == ALERT_FAILING || alert_reports_recovery(kind),
         .with_retrying = true,
         .limit = SIZE_MAX,
     };

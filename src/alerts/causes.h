@@ -3,6 +3,7 @@
 
 #include "alerts/watch.h"
 #include "diagnosis/fingerprint/fingerprint.h"
+#include "engine/health.h"
 #include "engine/letters.h"
 
 #define ALERT_TITLE_BYTES_MAX 256
@@ -12,10 +13,11 @@ struct causes {
     struct buf out; /* a JSON array, which the caller ends and releases */
     enum alert_kind kind;
     int64_t since, until; /* of the announcements of new or regressed causes */
-    uint64_t incident;    /* of ALERT_FAILING and ALERT_UNHEALTHY */
-    size_t n;             /* all that are selected; ALERT_CAUSES_SHOWN are written */
-    size_t unresolved;    /* of the n */
-    uint64_t retrying;    /* messages of the n */
+    uint64_t incident;    /* of ALERT_FAILING, ALERT_UNHEALTHY and ALERT_OBJECTIVE */
+    const struct incident_view *objective; /* of the last: the incident that the alert leads with */
+    size_t n;          /* all that are selected; ALERT_CAUSES_SHOWN are written */
+    size_t unresolved; /* of the n */
+    uint64_t retrying; /* messages of the n */
     size_t muted;
     bool quotes_values;
     uint64_t top_rank;
@@ -35,8 +37,9 @@ void alert_causes_put(struct causes *c, const struct watch *w, struct engine *e,
 void alert_causes_put_retrying(const struct causes *listed, const struct watch *w, struct engine *e,
                                int64_t now, struct json_writer *out);
 
-/* Identifies an error by its title, without values such as order numbers. 0 for an empty title. */
-uint64_t error_hash(struct span title);
+/* Appends the title of the first cause and a dash, if there is one. A phone may show no more of an alert. */
+void alert_add_top_error(const struct causes *c, struct buf *out);
+
 /* These ignore muted causes. */
 bool group_is_involved(const struct group_view *g);
 bool group_is_failing(const struct group_view *g);

@@ -142,6 +142,20 @@ static void add_verdicts(struct json *const *documents, size_t count, struct buf
     free(matching);
 }
 
+/* "3 incidents have opened: SUMMARY | SUMMARY | SUMMARY". Beyond a few, only the queues are named. A wave has pages or recoveries. */
+static void add_incidents(struct json *const *documents, size_t count, struct buf *out) {
+    const bool has_ended = span_equal_str(member_text(documents[0], "state"), "healthy");
+    buf_printf(out, "%zu incidents have %s: ", count, has_ended ? "ended" : "opened");
+    for (size_t i = 0; i < count && i < ENTRIES_MAX; i++) {
+        buf_add_str(out, i > 0 ? " | " : "");
+        buf_add_span(out, member_text(documents[i], "summary"));
+    }
+    if (count > ENTRIES_MAX) {
+        buf_add_str(out, " | more in ");
+        add_queue_names(documents + ENTRIES_MAX, count - ENTRIES_MAX, out);
+    }
+}
+
 /* A queue's latest health alert replaces its earlier ones. Moves the remaining ones to the front, and returns their number. */
 static size_t keep_latest(struct json **documents, size_t count) {
     struct span *queues = mem_alloc(count * sizeof *queues);
@@ -177,6 +191,8 @@ void digest_write(enum alert_kind kind, struct json **documents, size_t count, s
     struct buf summary = {.max = SIZE_MAX};
     if (kind == ALERT_UNHEALTHY) {
         add_verdicts(documents, count, &summary);
+    } else if (kind == ALERT_OBJECTIVE) {
+        add_incidents(documents, count, &summary);
     } else {
         buf_printf(&summary, "%" PRIu64 " %s in ", d.causes,
                    kind == ALERT_NEW_GROUP ? "new failure causes"

@@ -197,7 +197,9 @@ static void put_headline(struct json_writer *w, const char *name, enum alert_for
     buf_add_span(&line, c->summary);
     if (c->count > 0) {
         buf_add_str(&line, ". ");
-        add_cause_line(&c->causes[0], span_equal_str(c->kind, "unhealthy"), &line);
+        const int kind = alert_kind_parse(c->kind);
+        const bool leads_with_title = kind >= 0 && alert_reports_recovery((enum alert_kind)kind);
+        add_cause_line(&c->causes[0], leads_with_title, &line);
     }
     put_escaped(w, name, format, buf_span(&line), max);
     buf_release(&line);

@@ -1,11 +1,12 @@
 #include "alerts/incidents.h"
 
 #include "alerts/causes.h"
+#include "alerts/objective.h"
+#include "alerts/unhealthy.h"
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/logging.h"
-#include "engine/group_list.h"
-#include "engine/schedules.h"
+#include "diagnosis/fingerprint/title.h"
 #include "sources/runner/sources.h"
 
 #include <inttypes.h>
@@ -13,12 +14,10 @@
 
 /* Bridges a redrive whose letters fail again, and the first minute after a start, when no rate is known. */
 #define CLEAR_MS 60000
-#define INCIDENTS_PER_ALERT_MAX 8
-#define PARTS_PER_ALERT_MAX 32 /* in one queue, whose record stores them */
 #define JOINABLE_MS 300000
 #define RESTORED_MS 3600000
 
-static bool belongs_to(const struct incident *incident, const struct watch *w, size_t i) {
+bool incident_belongs_to(const struct incident *incident, const struct watch *w, size_t i) {
     return incident->kind == w->alerts->items[i].kind &&
            incident->receiver == w->alerts->receivers[i] && !incident->is_approval;
 }
@@ -30,15 +29,15 @@ static struct error_set errors_of(const struct watch *w, enum alert_kind kind,
     const struct json *causes = member_array(root, "causes");
     struct error_set errors = {0};
     if (kind == ALERT_BREAKER_OPENED) {
-        errors.hashes[0] = error_hash(member_text(root, "breaker_cause"));
+        errors.hashes[0] = title_error_hash(member_text(root, "breaker_cause"));
     } else if (kind == ALERT_SOURCE_FAILING) {
-        errors.hashes[0] = error_hash(span_str(w->source->error));
+        errors.hashes[0] = title_error_hash(span_str(w->source->error));
     } else if (alert_is_about_causes(kind)) {
         for (size_t i = 0; i < json_count(causes) && i < ALERT_CAUSES_SHOWN; i++)
-            errors.hashes[i] = error_hash(member_text(json_at(causes, i), "title"));
+            errors.hashes[i] = title_error_hash(member_text(json_at(causes, i), "title"));
     } else if ((kind == ALERT_RATE || kind == ALERT_DEAD_LETTER || kind == ALERT_WAITING) &&
                json_count(causes) > 0) {
-        errors.hashes[0] = error_hash(member_text(json_at(causes, 0), "title"));
+        errors.hashes[0] = title_error_hash(member_text(json_at(causes, 0), "title"));
     }
     json_free(root);
     return errors;
@@ -60,7 +59,7 @@ static uint64_t find_in(const struct watch *other, const struct watch *w, size_t
                         struct engine *e, int64_t now) {
     for (size_t k = 0; k < other->state.count; k++) {
         const struct incident *incident = &other->state.incidents[k];
-        if (belongs_to(incident, w, i) && is_joinable(incident, error, e, now))
+        if (incident_belongs_to(incident, w, i) && is_joinable(incident, error, e, now))
             return incident->id;
     }
     return 0;
@@ -71,15 +70,21 @@ static bool shares_incidents(const struct watch *w, enum alert_kind kind, uint64
     return i >= 0 && w->alerts->items[i].shares_incidents;
 }
 
-static uint64_t find_joinable(const struct watch *w, size_t i, uint64_t error,
-                              struct incident_context all, int64_t now) {
+static uint64_t find_shared(const struct watch *w, size_t i, uint64_t error,
+                            struct incident_context all, int64_t now) {
     const struct alert *alert = &w->alerts->items[i];
-    uint64_t id = find_in(w, w, i, error, all.engine, now);
+    uint64_t id = 0;
     for (size_t k = 0; id == 0 && alert->shares_incidents && k < all.count; k++) {
         if (shares_incidents(all.watches[k], alert->kind, w->alerts->receivers[i]))
             id = find_in(all.watches[k], w, i, error, all.engine, now);
     }
     return id;
+}
+
+static uint64_t find_joinable(const struct watch *w, size_t i, uint64_t error,
+                              struct incident_context all, int64_t now) {
+    const uint64_t id = find_in(w, w, i, error, all.engine, now);
+    return id != 0 ? id : find_shared(w, i, error, all, now);
 }
 
 /* The id of the first error's incident if every error has one. Otherwise 0, and only the new errors remain in the set. */
@@ -100,17 +105,11 @@ static uint64_t match_errors(const struct watch *w, size_t i, struct error_set *
     return 0;
 }
 
-/* The parts of one alert's incidents in its queue. */
-struct parts {
-    struct incident *newest; /* or NULL */
-    size_t count, incidents;
-};
-
-static struct parts parts_of(struct watch *w, size_t i) {
-    struct parts parts = {0};
+struct incident_parts incident_parts_of(struct watch *w, size_t i) {
+    struct incident_parts parts = {0};
     for (size_t k = 0; k < w->state.count; k++) {
         struct incident *part = &w->state.incidents[k];
-        if (!belongs_to(part, w, i))
+        if (!incident_belongs_to(part, w, i))
             continue;
         parts.newest = part;
         parts.count++;
@@ -119,20 +118,22 @@ static struct parts parts_of(struct watch *w, size_t i) {
     return parts;
 }
 
-/* Adds `part` to the incident of its errors, or to a new one. */
-static struct incident *add_part(struct watch *w, size_t i, struct incident part,
-                                 struct incident_context all, int64_t now) {
-    const struct parts parts = parts_of(w, i);
+static uint64_t new_id(const struct watch *w, const struct incident *part, int64_t now) {
+    const uint64_t seed[] = {(uint64_t)now, part->kind, part->receiver, part->cause};
+    return hash64(span_of(seed, sizeof seed), hash64(watch_name(w), 0)) | 1;
+}
+
+struct incident *incident_add_part(struct watch *w, size_t i, struct incident part,
+                                   struct incident_context all, int64_t now) {
+    const struct incident_parts parts = incident_parts_of(w, i);
     part.kind = w->alerts->items[i].kind;
     part.receiver = w->alerts->receivers[i];
     part.joinable_until = now + JOINABLE_MS;
     part.id = match_errors(w, i, &part.errors, all, now);
     if (part.id == 0 && parts.incidents >= INCIDENTS_PER_ALERT_MAX)
         part.id = parts.newest->id;
-    if (part.id == 0) {
-        const uint64_t seed[] = {(uint64_t)now, part.kind, part.receiver, part.cause};
-        part.id = hash64(span_of(seed, sizeof seed), hash64(watch_name(w), 0)) | 1;
-    }
+    if (part.id == 0)
+        part.id = new_id(w, &part, now);
     /* A long outage extends its part, so that room remains for other errors. */
     if (part.cause == 0 && parts.count > 0 && parts.newest->id == part.id) {
         parts.newest->joinable_until = part.joinable_until;
@@ -141,17 +142,29 @@ static struct incident *add_part(struct watch *w, size_t i, struct incident part
     return alert_state_add(&w->state, part);
 }
 
+void incident_add_page(struct watch *w, size_t i, struct incident part, bool may_share,
+                       struct incident_context all, int64_t now) {
+    part.kind = w->alerts->items[i].kind;
+    part.receiver = w->alerts->receivers[i];
+    part.joinable_until = now + JOINABLE_MS;
+    if (may_share && part.errors.hashes[0] != 0)
+        part.id = find_shared(w, i, part.errors.hashes[0], all, now);
+    if (part.id == 0 || alert_state_find(&w->state, part.id) != NULL)
+        part.id = new_id(w, &part, now);
+    (void)alert_state_add(&w->state, part);
+}
+
 uint64_t incident_open(struct watch *w, size_t i, struct span document, struct incident_context all,
                        int64_t now) {
     const struct alert *alert = &w->alerts->items[i];
-    const struct parts parts = parts_of(w, i);
+    const struct incident_parts parts = incident_parts_of(w, i);
     struct incident *incident = parts.newest, part = {.since = w->state.cursors[i].since};
     /* New causes get their own incident, because an acknowledged one notifies nobody. */
     if (incident == NULL || (alert_is_about_causes(alert->kind) && incident->since != part.since &&
                              parts.count < PARTS_PER_ALERT_MAX)) {
         if (alert->shares_incidents)
             part.errors = errors_of(w, alert->kind, document);
-        incident = add_part(w, i, part, all, now);
+        incident = incident_add_part(w, i, part, all, now);
     }
     incident->until = now;
     incident->clear_since = 0;
@@ -191,12 +204,12 @@ static void open_if_failing(void *ctx, const struct group_view *g) {
     const struct failing_search *s = ctx;
     if (!group_is_failing(g))
         return;
-    const struct incident part = {.cause = g->key, .errors.hashes = {error_hash(g->title)}};
+    const struct incident part = {.cause = g->key, .errors.hashes = {title_error_hash(g->title)}};
     size_t count = 0;
     bool is_known_error = false;
     for (size_t k = 0; k < s->watch->state.count; k++) {
         const struct incident *other = &s->watch->state.incidents[k];
-        if (!belongs_to(other, s->watch, s->alert))
+        if (!incident_belongs_to(other, s->watch, s->alert))
             continue;
         if (other->cause == part.cause)
             return;
@@ -205,7 +218,7 @@ static void open_if_failing(void *ctx, const struct group_view *g) {
     }
     /* An outage with many causes leaves room for other errors. */
     if (count < PARTS_PER_ALERT_MAX - (is_known_error ? INCIDENTS_PER_ALERT_MAX : 0))
-        (void)add_part(s->watch, s->alert, part, s->all, s->now);
+        (void)incident_add_part(s->watch, s->alert, part, s->all, s->now);
 }
 
 void incidents_open_failing(struct watch *w, size_t i, struct incident_context all, int64_t now) {
@@ -216,172 +229,14 @@ void incidents_open_failing(struct watch *w, size_t i, struct incident_context a
     engine_groups(all.engine, now, &query, open_if_failing, &s, &ignored);
 }
 
-/* -- an unhealthy queue ---------------------------------------------------------------------- */
-
-/* In place of the key and the error of a cause. */
-enum {
-    PART_STALL = 1,
-    PART_UNEXPLAINED,
-    PART_REFUSAL,
-    PART_EXCESS,
-    PART_OUTAGE,
-    PART_SCHEDULE,
-    PART_LATENESS, /* a stall that follows from failures which have paged */
-};
-
-struct news_search {
-    struct failing_search search;
-    struct incident parts[PARTS_PER_ALERT_MAX];
-    size_t count;
-    bool has_failing; /* one of them has lasted */
-};
-
-static bool is_same_error(const struct incident *a, const struct incident *b) {
-    return (a->cause == b->cause && a->cause != PART_SCHEDULE) ||
-           a->errors.hashes[0] == b->errors.hashes[0];
-}
-
-static bool has_part(const struct watch *w, size_t i, uint64_t cause, uint64_t error) {
-    const struct incident part = {.cause = cause, .errors.hashes = {error}};
-    for (size_t k = 0; k < w->state.count; k++)
-        if (belongs_to(&w->state.incidents[k], w, i) &&
-            is_same_error(&w->state.incidents[k], &part))
-            return true;
-    return false;
-}
-
-static void add_if_new(struct news_search *s, uint64_t cause, uint64_t error, bool has_lasted) {
-    if (has_part(s->search.watch, s->search.alert, cause, error))
-        return;
-    const struct incident part = {.cause = cause, .errors.hashes = {error}};
-    s->has_failing |= has_lasted;
-    for (size_t k = 0; k < s->count; k++)
-        if (is_same_error(&s->parts[k], &part))
-            return;
-    if (s->count < PARTS_PER_ALERT_MAX)
-        s->parts[s->count++] = part;
-}
-
-static void add_if_involved(void *ctx, const struct group_view *g) {
-    const struct news_search *s = ctx;
-    /* The key alone finds a reported cause, without the cost of hashing its title. */
-    if (group_is_involved(g) && !has_part(s->search.watch, s->search.alert, g->key, g->key))
-        add_if_new(ctx, g->key, error_hash(g->title), g->retrying.is_failing);
-}
-
-static bool has_excess(const struct health *h) {
-    return h->objectives.excess.failing_since != 0;
-}
-
-/* True if a rule about failures applies that is no objective. */
-static bool has_outage(const struct health *h) {
-    return h->has_suspect ||
-           (h->failure_rule != HEALTH_RULE_NONE && h->failure_rule != HEALTH_RULE_DEAD_SHARE &&
-            h->failure_rule != HEALTH_RULE_LATE);
-}
-
-/* Adds a part to the newest incident, if there is one, without a trigger. */
-static void join_newest(struct watch *w, size_t i, uint64_t cause, uint64_t error) {
-    const struct parts parts = parts_of(w, i);
-    if (parts.count == 0 || has_part(w, i, cause, error))
-        return;
-    struct incident part = *parts.newest;
-    part.cause = cause;
-    part.errors = (struct error_set){.hashes = {error}};
-    (void)alert_state_add(&w->state, part);
-}
-
-/* Failures that have paged also make messages late or dead, which is no news. An excess can stay for days, though, so a later outage
- * or stall is. */
-static void join_consequences(struct watch *w, size_t i, const struct health *h, int64_t now) {
-    const bool has_old_excess =
-        has_excess(h) && now - h->objectives.excess.failing_since >= HEALTH_SILENCE_MS;
-    if (h->stall_rule == HEALTH_RULE_LATE && (h->late_reason == LATE_RETRYING || has_outage(h)))
-        join_newest(w, i, PART_LATENESS, PART_LATENESS);
-    if (has_excess(h))
-        join_newest(w, i, PART_EXCESS, PART_EXCESS);
-    if (has_excess(h) && !has_old_excess)
-        join_newest(w, i, PART_OUTAGE, PART_OUTAGE);
-}
-
-/* Absent workers need a person even if failures had made the messages late before. */
-static bool is_stall_news(const struct watch *w, size_t i, const struct health *h) {
-    if (h->is_unattended && (h->state == HEALTH_STALLED || has_excess(h)))
-        return true;
-    if (has_part(w, i, PART_LATENESS, PART_LATENESS))
-        return false;
-    return h->state == HEALTH_STALLED ||
-           (h->rule == HEALTH_RULE_DEAD_SHARE && h->stall_rule != HEALTH_RULE_NONE);
-}
-
-/* In place of the error of its part. */
-static uint64_t schedule_hash(const struct watch *w, const struct schedule_fault *fault) {
-    return hash64(fault->name, hash64(watch_name(w), 0)) | 1;
-}
-
-/* Each broken schedule is news, unless its run is one of the failures that have paged. */
-static void add_schedule(void *ctx, const struct schedule_fault *fault) {
-    struct news_search *s = ctx;
-    struct watch *w = s->search.watch;
-    const size_t i = s->search.alert;
-    if (parts_of(w, i).count + s->count >= PARTS_PER_ALERT_MAX - INCIDENTS_PER_ALERT_MAX)
-        return; /* leaves room for other errors */
-    struct group_view g;
-    if (fault->cause != 0 &&
-        engine_group(s->search.all.engine, s->search.now, fault->cause, &g) == OK) {
-        if (group_is_involved(&g) && has_part(w, i, g.key, error_hash(g.title)))
-            join_newest(w, i, PART_SCHEDULE, schedule_hash(w, fault));
-        add_if_new(s, g.key, error_hash(g.title), false);
-    }
-    add_if_new(s, PART_SCHEDULE, schedule_hash(w, fault), true);
-}
-
-/* One trigger covers all errors that have appeared by then, because an outage often has several. */
-void incidents_open_unhealthy(struct watch *w, size_t i, const struct health *health,
-                              struct incident_context all, int64_t now) {
-    struct news_search s = {.search = {.watch = w, .alert = i, .all = all, .now = now}};
-    join_consequences(w, i, health, now);
-    const size_t known = parts_of(w, i).count;
-    if (known >= PARTS_PER_ALERT_MAX)
-        return;
-    const struct group_query query = {.queue = watch_name(w),
-                                      .order = GROUPS_BY_FAILING,
-                                      .with_empty = true, /* a redrive may have taken its letters */
-                                      .with_retrying = true,
-                                      .limit = SIZE_MAX};
-    uint64_t ignored;
-    if (health->rule == HEALTH_RULE_REFUSED)
-        add_if_new(&s, PART_REFUSAL, PART_REFUSAL, true);
-    if (is_stall_news(w, i, health))
-        add_if_new(&s, PART_STALL, PART_STALL, true);
-    if (health->failure_rule != HEALTH_RULE_NONE)
-        engine_groups_visit(
-            all.engine, now, &query,
-            (struct group_visitor){.visit = add_if_involved, .ctx = &s, .is_brief = true},
-            &ignored);
-    if (has_excess(health) && has_outage(health))
-        add_if_new(&s, PART_OUTAGE, PART_OUTAGE, true);
-    engine_schedule_faults(all.engine, now, watch_name(w), add_schedule, &s);
-    if (known + s.count == 0)
-        add_if_new(&s, PART_UNEXPLAINED, 0, true);
-    if (s.count == 0 || (known > 0 && !s.has_failing))
-        return;
-    struct incident part = *add_part(w, i, s.parts[0], all, now);
-    for (size_t k = 1; k < s.count && known + k < PARTS_PER_ALERT_MAX; k++) {
-        part.cause = s.parts[k].cause;
-        part.errors = s.parts[k].errors;
-        (void)alert_state_add(&w->state, part);
-    }
-}
-
-/* -- triggers of both kinds ------------------------------------------------------------------ */
+/* -- triggers of failing causes and unhealthy queues ----------------------------------------- */
 
 uint64_t incident_next_due(const struct watch *w, size_t i, struct engine *e, int64_t now) {
     for (size_t k = 0; k < w->state.count; k++) {
         const struct incident *part = &w->state.incidents[k];
         const bool is_recent = part->until != 0 && part->until <= now &&
                                now < part->until + w->alerts->items[i].repeat_ms;
-        if (belongs_to(part, w, i) && !is_recent &&
+        if (incident_belongs_to(part, w, i) && !is_recent &&
             (part->kind == ALERT_UNHEALTHY || cause_is_failing(e, now, part->cause)))
             return part->id;
     }
@@ -430,17 +285,24 @@ static enum err post_resolution(const struct watch *w, const struct alert *alert
     return err;
 }
 
-/* In the formats without incidents, one message follows the last part. */
+/* In the formats without incidents, one message follows each page of ALERT_OBJECTIVE, and the last part of ALERT_UNHEALTHY. */
 static enum err post_recovery(struct watch *w, size_t i, const struct queue_view *q,
                               const struct incident *part, struct incident_context all,
                               int64_t now) {
     const struct alert *alert = &w->alerts->items[i];
-    if (alert->kind != ALERT_UNHEALTHY || alert->format == ALERT_PAGERDUTY ||
-        parts_of(w, i).count > 1 || part->until == 0)
+    const bool is_page = alert->kind == ALERT_OBJECTIVE;
+    const bool has_recovered =
+        is_page ? objective_page_state(w, all.engine, part) == PAGE_ENDED
+                : alert->kind == ALERT_UNHEALTHY && incident_parts_of(w, i).count == 1;
+    if (!has_recovered || alert->format == ALERT_PAGERDUTY || part->until == 0)
         return OK;
     struct buf body = {.max = ALERT_BODY_MAX};
-    watch_write_incident(w, all.engine, i, q, part->id, now, &body);
-    const struct alert_route route = {.is_default = w->is_default};
+    if (is_page)
+        objective_write_recovery(w, all.engine, i, q, part, now, &body);
+    else
+        watch_write_incident(w, all.engine, i, q, part->id, now, &body);
+    const struct alert_route route = {.is_default = w->is_default,
+                                      .problem = is_page ? part->cause : 0};
     const enum err err =
         alerts_post_put(all.post, now, watch_name(w), alert, &route, buf_span(&body));
     buf_release(&body);
@@ -462,43 +324,6 @@ static bool keeps_failing(const struct watch *w, const struct incident *part, st
     return group_is_involved(&g) || h.succeeded_at < MAX(g.last_seen, g.retrying.last_failed_at);
 }
 
-struct schedule_search {
-    const struct watch *watch;
-    const struct incident *part;
-    bool is_found;
-};
-
-static void match_schedule(void *ctx, const struct schedule_fault *fault) {
-    struct schedule_search *s = ctx;
-    s->is_found |= s->part->cause == fault->cause ||
-                   s->part->errors.hashes[0] == schedule_hash(s->watch, fault);
-}
-
-static bool is_about_broken_schedule(const struct watch *w, const struct incident *part,
-                                     const struct engine *e, int64_t now) {
-    struct schedule_search search = {.watch = w, .part = part};
-    engine_schedule_faults(e, now, watch_name(w), match_schedule, &search);
-    return search.is_found;
-}
-
-/* A pause repairs nothing. Beside an excess or a broken schedule, the other conditions end by themselves, so that they can page
- * again. */
-static bool stays_unhealthy(const struct watch *w, const struct incident *part, struct engine *e,
-                            int64_t now) {
-    const struct health h = engine_health(e, now, watch_name(w));
-    if (h.rule == HEALTH_RULE_SCHEDULE && h.failure_rule == HEALTH_RULE_NONE)
-        return is_about_broken_schedule(w, part, e, now);
-    if (has_excess(&h) && (part->cause == PART_STALL || part->cause == PART_LATENESS))
-        return h.stall_rule != HEALTH_RULE_NONE;
-    if (has_excess(&h) && part->cause == PART_REFUSAL)
-        return h.rule == HEALTH_RULE_REFUSED;
-    /* Harm that goes on may be an outage only now and then. */
-    if (has_excess(&h) && part->cause == PART_OUTAGE)
-        return has_outage(&h) || h.awaits_success ||
-               now - h.objectives.excess.died_at < HEALTH_SILENCE_MS;
-    return h.state != HEALTH_HEALTHY || h.awaits_success;
-}
-
 /* The protection stores no evidence, nor does release 0.7 or a server with a full disk.
  * Until a message succeeds, unfinished work and dead letters stand in for it. */
 static bool awaits_evidence(const struct incident *part, struct engine *e,
@@ -517,12 +342,20 @@ static bool awaits_evidence(const struct incident *part, struct engine *e,
 
 static bool persists(struct watch *w, size_t i, const struct queue_view *q, struct incident *part,
                      struct engine *e, struct stopped_jobs *stopped, int64_t now) {
-    const bool holds = part->kind == ALERT_UNHEALTHY ? stays_unhealthy(w, part, e, now)
+    const bool holds = part->kind == ALERT_UNHEALTHY ? unhealthy_persists(w, part, e, now)
                        : part->kind == ALERT_FAILING
                            ? keeps_failing(w, part, e, now)
                            : watch_persists(w, e, i, q, part, stopped, now);
     part->restored_at = holds ? 0 : MIN(part->restored_at, now);
     return holds || awaits_evidence(part, e, q, now);
+}
+
+static bool has_cleared(struct incident *incident, bool holds, int64_t now) {
+    if (holds)
+        incident->clear_since = 0;
+    else if (incident->clear_since == 0)
+        incident->clear_since = now;
+    return incident->clear_since != 0 && now - incident->clear_since >= CLEAR_MS;
 }
 
 /* The view of a queue visits all its causes, so the parts of its incidents share one until a part ends. */
@@ -536,6 +369,9 @@ static bool review(struct watch *w, struct incident *incident, struct incident_c
                    struct stopped_jobs *stopped, struct shared_view *view, int64_t now) {
     const int i = alert_list_find(w->alerts, incident->kind, incident->receiver);
     const struct queue_view *q = &view->queue;
+    const bool is_page = incident->kind == ALERT_OBJECTIVE;
+    if (is_page && i >= 0 && objective_page_state(w, all.engine, incident) == PAGE_OPEN)
+        return false;
     if (!view->is_current)
         view->is_current = engine_queue(all.engine, watch_name(w), &view->queue) == OK;
     if (i < 0 || !view->is_current) {
@@ -544,11 +380,8 @@ static bool review(struct watch *w, struct incident *incident, struct incident_c
                  incident->id);
         return true;
     }
-    if (persists(w, (size_t)i, q, incident, all.engine, stopped, now))
-        incident->clear_since = 0;
-    else if (incident->clear_since == 0)
-        incident->clear_since = now;
-    if (incident->clear_since == 0 || now - incident->clear_since < CLEAR_MS)
+    if (!is_page &&
+        !has_cleared(incident, persists(w, (size_t)i, q, incident, all.engine, stopped, now), now))
         return false;
     view->is_current = false;
     if (post_resolution(w, &w->alerts->items[i], incident, all, now) != OK ||
@@ -570,10 +403,11 @@ void incidents_review(struct watch *w, struct incident_context all, struct stopp
     }
 }
 
-void incidents_review_unhealthy(struct watch *w, struct incident_context all, int64_t now) {
+void incidents_review_kind(struct watch *w, enum alert_kind kind, struct incident_context all,
+                           int64_t now) {
     struct shared_view view = {0};
     for (size_t k = w->state.count; k-- > 0;) {
-        if (w->state.incidents[k].kind == ALERT_UNHEALTHY &&
+        if (w->state.incidents[k].kind == kind &&
             review(w, &w->state.incidents[k], all, NULL, &view, now))
             alert_state_remove(&w->state, k);
     }

@@ -5,6 +5,7 @@ core_sources += files(
   'digest.c',
   'formats.c',
   'incidents.c',
+  'objective.c',
   'order.c',
   'post.c',
   'server.c',
@@ -12,6 +13,7 @@ core_sources += files(
   'source_alerts.c',
   'state.c',
   'triggers.c',
+  'unhealthy.c',
   'waiting.c',
   'watch.c',
 )

@@ -24,7 +24,8 @@ struct alert_position alert_position_of(uint64_t id, struct span headers, struct
     struct alert_position position = {.id = id};
     struct json *members = json_parse_stored(headers);
     /* PagerDuty's events are matched by their incident instead. */
-    if (span_equal_str(member_text(members, "kind"), "unhealthy") &&
+    const int kind = alert_kind_parse(member_text(members, "kind"));
+    if (kind >= 0 && alert_reports_recovery((enum alert_kind)kind) &&
         json_get(members, "incident") == NULL) {
         for (size_t i = 0; i < sizeof names / sizeof *names; i++)
             position.subject = hash64(member_text(members, names[i]), position.subject) | 1;

@@ -3,7 +3,7 @@
  *
  * A message's payload is the alert as a JSON document, which triggers.h completes and formats.h translates at delivery.
  * Its headers are kind, queue, and either url or, if the destination is a secret, receiver.
- * Those for PagerDuty add incident and action. Those about the server add problem, and their queue is empty.
+ * Those for PagerDuty add incident and action. Those about the server or an objective add problem; the queue of the former is empty.
  * A message is sent only while the queue has such an alert. Credentials are looked up then, so that no message holds
  * one and nothing else put into that queue is ever sent. */
 #pragma once
@@ -25,7 +25,8 @@ struct alert_route {
     bool is_default;   /* of the server, whose URLs are secret */
     uint64_t incident; /* PagerDuty's; otherwise 0 */
     bool resolves;
-    uint64_t problem; /* of the server itself: the `cause` of its incident; otherwise 0 */
+    uint64_t
+        problem; /* the `cause` of an incident of the server itself, or of ALERT_OBJECTIVE; otherwise 0 */
 };
 
 struct alerts_post *alerts_post_new(struct service *service, const struct address_rules *rules,

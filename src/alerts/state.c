@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum { ID_DIGITS = 16, SNAPSHOT_INTERVAL_MS = 15 * 1000 };
 
@@ -40,6 +41,10 @@ static void read_incident(const struct json *v, struct alert_state *s) {
                                          .since = member_integer(v, "since", 0),
                                          .until = member_integer(v, "until", 0),
                                          .cause = alert_id_get(v, "cause"),
+                                         .objective_id = alert_id_get(v, "objective"),
+                                         .objective_kind = (enum incident_kind)MAX(
+                                             incident_kind_parse(member_text(v, "about")), 0),
+                                         .is_recurrence = member_is_true(v, "recurrence"),
                                          .restored_at = TIME_NEVER,
                                          .errors.hashes = {alert_id_get(v, "error")},
                                          .joinable_until = member_integer(v, "joinable_until", 0)});
@@ -133,6 +138,33 @@ static size_t write_cursors(const struct alert_state *s, struct json_writer *w) 
     return count;
 }
 
+static void write_incident(const struct incident *incident, struct json_writer *w) {
+    json_begin(w, '{');
+    alert_id_put(w, "id", incident->id);
+    alert_id_put(w, "receiver", incident->receiver);
+    member_put_text(w, "kind", span_str(alert_kind_name(incident->kind)));
+    member_put_number(w, "since", (uint64_t)incident->since);
+    member_put_number(w, "until", (uint64_t)incident->until);
+    if (incident->is_approval) {
+        json_name(w, "approval");
+        json_put_bool(w, true);
+    }
+    if (incident->cause != 0) {
+        alert_id_put(w, "cause", incident->cause);
+        alert_id_put(w, "error", incident->errors.hashes[0]);
+        member_put_number(w, "joinable_until", (uint64_t)incident->joinable_until);
+    }
+    if (incident->objective_id != 0)
+        alert_id_put(w, "objective", incident->objective_id);
+    if (incident->kind == ALERT_OBJECTIVE)
+        member_put_text(w, "about", span_str(incident_kind_name(incident->objective_kind)));
+    if (incident->is_recurrence) {
+        json_name(w, "recurrence");
+        json_put_bool(w, true);
+    }
+    json_end(w, '}');
+}
+
 /* Leaves `out` empty for an empty state. */
 static void write_state(const struct alert_state *s, struct span snapshot, struct buf *out) {
     struct json_writer w;
@@ -141,25 +173,8 @@ static void write_state(const struct alert_state *s, struct span snapshot, struc
     member_put_number(&w, "snoozed_until", (uint64_t)s->snoozed_until);
     json_name(&w, "incidents");
     json_begin(&w, '[');
-    for (size_t i = 0; i < s->count; i++) {
-        const struct incident *incident = &s->incidents[i];
-        json_begin(&w, '{');
-        alert_id_put(&w, "id", incident->id);
-        alert_id_put(&w, "receiver", incident->receiver);
-        member_put_text(&w, "kind", span_str(alert_kind_name(incident->kind)));
-        member_put_number(&w, "since", (uint64_t)incident->since);
-        member_put_number(&w, "until", (uint64_t)incident->until);
-        if (incident->is_approval) {
-            json_name(&w, "approval");
-            json_put_bool(&w, true);
-        }
-        if (incident->cause != 0) {
-            alert_id_put(&w, "cause", incident->cause);
-            alert_id_put(&w, "error", incident->errors.hashes[0]);
-            member_put_number(&w, "joinable_until", (uint64_t)incident->joinable_until);
-        }
-        json_end(&w, '}');
-    }
+    for (size_t i = 0; i < s->count; i++)
+        write_incident(&s->incidents[i], &w);
     json_end(&w, ']');
     const size_t cursors = write_cursors(s, &w);
     if (snapshot.n > 0) {

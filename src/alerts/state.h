@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "health/incidents.h"
 #include "model/policy/alert.h"
 
 struct engine;
@@ -24,6 +25,12 @@ struct incident {
     int64_t since, until;
     /* ALERT_FAILING has a part for each cause, and ALERT_UNHEALTHY for each error. Its `until` is 0 before the first trigger. */
     uint64_t cause;
+    /* ALERT_OBJECTIVE has a part for each page of health/incidents.h, whose id is its `cause`. This is the last of the page's incidents
+     * that it has reported. In a part of ALERT_UNHEALTHY, it is the incident that has the same harm, or 0. */
+    uint64_t objective_id;
+    enum incident_kind objective_kind; /* of ALERT_OBJECTIVE */
+    bool
+        is_recurrence; /* of ALERT_UNHEALTHY: it exists only for that incident, and while that is active */
     /* Its first review after a start, or TIME_NEVER before that; 0 if its evidence was restored, or its condition has held
      * again. Not durable. */
     int64_t restored_at;

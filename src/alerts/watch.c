@@ -5,7 +5,6 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "diagnosis/fingerprint/fingerprint.h"
-#include "diagnosis/fingerprint/title.h"
 #include "engine/alert_state.h"
 #include "engine/health.h"
 #include "engine/letters.h"
@@ -240,6 +239,7 @@ static bool may_hold(const struct watch *w, const struct engine *e, const struct
     case ALERT_REDRIVE_STOPPED:
     case ALERT_FAILING:
     case ALERT_UNHEALTHY:
+    case ALERT_OBJECTIVE:
         return true;
     case ALERT_WAITING:
         return waiting_is_due(&t->backlog, e, a, q, now);
@@ -270,16 +270,9 @@ static void say_held_back(struct buf *out, const struct alert *a, const struct q
     }
 }
 
-/* It begins with the error, which is all that a phone may show. */
 static void say_health(struct buf *out, const struct watch *w, const struct health *h,
                        const struct causes *c) {
-    if (c->top_title.n > 0) {
-        struct buf title = {.max = SIZE_MAX};
-        title_for_alert(c->top_title, c->quotes_values, &title);
-        buf_add_span(out, span_cut_utf8(buf_span(&title), ALERT_TITLE_BYTES_MAX));
-        buf_add_str(out, " - ");
-        buf_release(&title);
-    }
+    alert_add_top_error(c, out);
     buf_add_span(out, watch_name(w));
     if (!health_is_bad(h)) {
         buf_add_str(out, h->is_muted ? " still fails, but its causes are muted" : " has recovered");
@@ -344,6 +337,7 @@ static void say(struct buf *out, const struct watch *w, const struct alert *a,
                    q->ready, (now - q->oldest_ready_at) / 1000);
         break;
     case ALERT_UNHEALTHY: /* say_health */
+    case ALERT_OBJECTIVE: /* objective.c */
         break;
     }
 }
@@ -369,16 +363,10 @@ static void put_details(const struct watch *w, struct engine *e, const struct al
     }
 }
 
-static void write_body(const struct watch *w, struct engine *e, const struct alert *a,
-                       const struct queue_view *q, struct causes *c, int64_t now,
-                       struct buf *body) {
-    struct buf summary;
-    buf_init(&summary, LIMIT_QUEUE_NAME + 1024);
-    const struct health health = engine_health(e, now, watch_name(w));
-    if (a->kind == ALERT_UNHEALTHY)
-        say_health(&summary, w, &health, c);
-    else
-        say(&summary, w, a, q, c, now);
+void watch_write_verdict(const struct watch *w, struct engine *e, size_t i,
+                         const struct queue_view *q, const struct causes *c,
+                         const struct alert_verdict *verdict, int64_t now, struct buf *body) {
+    const struct alert *a = &w->alerts->items[i];
     struct json_writer writer, *out = &writer;
     json_writer_init(out, body);
     json_begin(out, '{');
@@ -394,20 +382,40 @@ static void write_body(const struct watch *w, struct engine *e, const struct ale
     else
         json_put_null(out);
     alert_put_time(out, "at", now);
-    member_put_text(out, "summary", buf_span(&summary));
+    member_put_text(out, "summary", verdict->summary);
     member_put_number(out, "dead", q->dead_letters);
     alert_put_time(out, "oldest_death", q->oldest_death_at);
     alert_put_time(out, "soonest_expiry", q->soonest_expiry);
     member_put_number(out, "deaths_a_minute", deaths_a_minute(w));
-    if (a->kind == ALERT_UNHEALTHY) {
-        member_put_text(out, "state", span_str(health_state_name(health.state)));
-        alert_put_time(out, "since", health.since);
+    if (alert_reports_recovery(a->kind)) {
+        member_put_text(out, "state", span_str(health_state_name(verdict->state)));
+        alert_put_time(out, "since", verdict->since);
+    }
+    if (verdict->incident.n > 0) {
+        json_name(out, "incident");
+        json_put_raw(out, verdict->incident);
     }
     put_details(w, e, a, q, c, now, out);
     member_put_number(out, "causes_total", c->n);
     json_name(out, "causes");
     json_put_raw(out, buf_span(&c->out));
     json_end(out, '}');
+}
+
+static void write_body(const struct watch *w, struct engine *e, size_t i,
+                       const struct queue_view *q, const struct causes *c, int64_t now,
+                       struct buf *body) {
+    const struct alert *a = &w->alerts->items[i];
+    struct buf summary;
+    buf_init(&summary, LIMIT_QUEUE_NAME + 1024);
+    const struct health health = engine_health(e, now, watch_name(w));
+    if (a->kind == ALERT_UNHEALTHY)
+        say_health(&summary, w, &health, c);
+    else
+        say(&summary, w, a, q, c, now);
+    const struct alert_verdict verdict = {
+        .summary = buf_span(&summary), .state = health.state, .since = health.since};
+    watch_write_verdict(w, e, i, q, c, &verdict, now, body);
     buf_release(&summary);
 }
 
@@ -468,7 +476,7 @@ bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_v
     bool holds = c.n > 0 || !(is_news || a->kind == ALERT_REDRIVE_STOPPED || is_all_muted(&c));
     struct queue_view again; /* looking at groups ended what q's texts were valid for */
     if (holds && engine_queue(e, watch_name(w), &again) == OK)
-        write_body(w, e, a, &again, &c, now, body);
+        write_body(w, e, i, &again, &c, now, body);
     else if (is_news)
         move_cursor(w, i, now);
     buf_release(&c.out);
@@ -489,7 +497,7 @@ size_t watch_ask_approval(const struct watch *w, struct engine *e, size_t i,
     const bool is_due = c.n > 0 && now >= w->state.snoozed_until &&
                         (has_new_job || !is_recent(a, t->approval_at, now));
     if (is_due)
-        write_body(w, e, a, q, &c, now, body);
+        write_body(w, e, i, q, &c, now, body);
     buf_release(&c.out);
     return is_due ? c.n : 0;
 }
@@ -503,7 +511,7 @@ void watch_write_incident(const struct watch *w, struct engine *e, size_t i,
     c.quotes_values = w->alerts->items[i].quotes_values;
     alert_causes_put(&c, w, e, now);
     json_end(&c.w, ']');
-    write_body(w, e, &w->alerts->items[i], q, &c, now, body);
+    write_body(w, e, i, q, &c, now, body);
     buf_release(&c.out);
 }
 

@@ -9,6 +9,7 @@
 #include "alerts/waiting.h"
 #include "base/hash_table.h"
 #include "engine/queues.h"
+#include "health/health.h"
 #include "model/policy/alert.h"
 
 /* What an alert of the policy has told. */
@@ -30,6 +31,7 @@ struct deaths_sample {
     uint64_t deaths, muted;
 };
 
+struct causes;
 struct source_status;
 
 /* A parsed list of alerts. */
@@ -96,7 +98,18 @@ size_t watch_ask_approval(const struct watch *w, struct engine *e, size_t i,
 void watch_write_incident(const struct watch *w, struct engine *e, size_t i,
                           const struct queue_view *q, uint64_t incident, int64_t now,
                           struct buf *body);
-/* Whether the condition that alert i has reported as this incident still applies. Not for those two kinds. */
+/* The members of a document that depend on its kind. */
+struct alert_verdict {
+    struct span summary;
+    enum health_state state; /* these two only for a kind that reports its recovery */
+    int64_t since;
+    struct span incident; /* a JSON object, or empty */
+};
+/* Appends a document of alert i. */
+void watch_write_verdict(const struct watch *w, struct engine *e, size_t i,
+                         const struct queue_view *q, const struct causes *c,
+                         const struct alert_verdict *verdict, int64_t now, struct buf *body);
+/* Whether the condition that alert i has reported as this incident still applies. Not for those two kinds, nor for ALERT_OBJECTIVE. */
 bool watch_persists(const struct watch *w, struct engine *e, size_t i, const struct queue_view *q,
                     const struct incident *incident, struct stopped_jobs *stopped, int64_t now);
 /* Appends a document of the same form that says that it is a test. */

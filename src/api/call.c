@@ -11,6 +11,7 @@
 #include "service/consumers/presence.h"
 
 #include "base/clock.h"
+#include "engine/health.h"
 #include "engine/prefetch.h"
 #include "engine/topology.h"
 
@@ -272,6 +273,8 @@ static bool set_clock(struct call *c) {
     c->now = service_now(s);
     if (s->test_clock) {
         for (int i = 0; i < TICKS_MAX && engine_tick(s->engine, c->now) <= c->now; i++) {}
+        for (int i = 0; i < TICKS_MAX && c->now > 0 && engine_review_health(s->engine, c->now);
+             i++) {}
     }
     return true;
 }

@@ -89,6 +89,7 @@ core_sources += files(
   'queues/queue_document.c',
   'queues/queue_push.c',
   'queues/queue_settings.c',
+  'queues/incidents.c',
   'queues/queues.c',
   'queues/ranking.c',
   'queues/seek.c',

@@ -468,9 +468,10 @@ static void put_conservation(struct json_writer *w, const struct queue_view *q) 
     json_end(w, '}');
 }
 
-static void put_health(struct json_writer *w, const struct health *h, struct span error) {
+static void put_health(struct json_writer *w, const struct queue_more *more) {
+    const struct health *h = more->health;
     struct buf reason = {.max = SIZE_MAX};
-    health_describe_with_error(h, error, &reason);
+    health_describe_with_error(h, more->health_error, &reason);
     json_name(w, "health");
     json_begin(w, '{');
     view_str(w, "state", health_state_name(h->state));
@@ -480,6 +481,10 @@ static void put_health(struct json_writer *w, const struct health *h, struct spa
         char key[GROUP_KEY_SIZE];
         group_key_write(h->cause, key);
         view_str(w, "cause", key);
+    }
+    if (more->incidents.n > 0) {
+        json_name(w, "incidents");
+        json_put_raw(w, more->incidents);
     }
     json_end(w, '}');
     buf_release(&reason);
@@ -503,13 +508,24 @@ static void put_objectives(struct json_writer *w, const struct objective_view *v
     put_double_or_null(w, "dead_share", declared->has_dead_share, declared->dead_share);
     put_double_or_null(w, "dead_share_last_hour", hour.finished > 0,
                        hour.died > 0 ? (double)hour.died / (double)hour.finished : 0);
-    put_double_or_null(w, "excess", declared->has_dead_share, v->excess);
+    put_double_or_null(w, "excess", v->limit.is_set, v->excess);
+    if (v->limit.is_hourly || declared->has_dead_per_hour) {
+        put_double_or_null(w, "dead_per_hour", true,
+                           v->limit.is_hourly ? v->limit.allowed : declared->dead_per_hour);
+        view_number(w, "dead_last_hour", hour.died);
+    }
+    if (declared->success_ms != 0) {
+        view_number(w, "success_seconds", (uint64_t)declared->success_ms / 1000);
+        view_number(w, "silent_seconds", (uint64_t)v->silent_ms / 1000);
+    }
     json_name(w, "missed");
     json_begin(w, '[');
     if (v->misses_finish_time)
         json_put_str(w, "finish_seconds");
-    if (v->misses_dead_share)
-        json_put_str(w, "dead_share");
+    if (v->misses_death_limit)
+        json_put_str(w, v->limit.is_hourly ? "dead_per_hour" : "dead_share");
+    if (v->misses_success_time)
+        json_put_str(w, "success_seconds");
     json_end(w, ']');
     view_flag(w, "default", declared->is_default && objectives_are_set(declared));
     json_end(w, '}');
@@ -529,7 +545,7 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
         view_queue_settings(q, more->amqp, w);
     }
     if (more->health != NULL)
-        put_health(w, more->health, more->health_error);
+        put_health(w, more);
     if (more->objectives != NULL)
         put_objectives(w, more->objectives);
     put_counts(w, q);

@@ -28,6 +28,7 @@ void view_message_members(const struct message_view *m, unsigned flags, int64_t 
 /* What is told of a queue beside its view. */
 struct queue_more {
     const struct health *health;             /* may be NULL */
+    struct span incidents;                   /* a JSON array, or empty */
     struct span health_error;                /* engine_health_error */
     const struct objective_view *objectives; /* may be NULL */
     uint64_t failing_causes;

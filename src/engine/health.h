@@ -2,6 +2,7 @@
 #pragma once
 
 #include "health/health.h"
+#include "health/incident_text.h"
 
 struct engine;
 
@@ -10,19 +11,35 @@ struct health engine_health(const struct engine *e, int64_t now, struct span que
 /* The masked title of the verdict's leading cause, or an empty span. Valid until the next change. */
 struct span engine_health_error(const struct engine *e, const struct health *h);
 
+/* The same for any cause. */
+struct span engine_cause_title(const struct engine *e, uint64_t key);
+
+/* The open incidents of a queue, in the order of their ids. Valid until the next change. */
+struct incident_list {
+    const struct objective_incident *items;
+    size_t count;
+};
+/* As of the last review. Empty for a missing or deleted queue. */
+struct incident_list engine_incidents(const struct engine *e, struct span queue);
+/* For one of them. */
+struct incident_view engine_incident(const struct engine *e, int64_t now, struct span queue,
+                                     const struct objective_incident *incident);
+
 /* A queue's objectives, and the figures that they are compared with. */
 struct objective_view {
     struct objectives declared;
     int64_t oldest_due_ms; /* the time for which its oldest unfinished message has been due */
     struct finish_counts last_hour;
     double excess; /* in messages */
-    bool misses_finish_time, misses_dead_share;
+    struct death_limit limit;
+    int64_t silent_ms; /* with `success_ms`: since the last success, or the declaration */
+    bool misses_finish_time, misses_death_limit, misses_success_time;
 };
 /* Zeros for a missing or deleted queue. */
 struct objective_view engine_objectives(const struct engine *e, int64_t now, struct span queue);
 /* For the queues whose policy has no `objectives`. Not durable. */
 void engine_set_default_objectives(struct engine *e, struct objectives objectives);
 
-/* Call it in every loop iteration, before the log's batch is taken, so that a death and the excess reach the disk together. Does a
+/* Call it in every loop iteration, before the log's batch is taken, so that a death and its incident reach the disk together. Does a
  * bounded amount of work, and returns true when it should be called again at once. */
 bool engine_review_health(struct engine *e, int64_t now);

@@ -103,8 +103,12 @@ void evidence_resume(struct health_evidence *ev, int64_t now) {
     if (!ev->stored.has_failures)
         return;
     renew(&ev->loop.signal, ev->stored.active_at, now);
-    for (size_t i = 0; ev->suspects != NULL && i <= HEALTH_SUSPECTS; i++)
-        renew(&ev->suspects[i].signal, ev->stored.active_at, now);
+    for (size_t i = 0; ev->suspects != NULL && i <= HEALTH_SUSPECTS; i++) {
+        struct health_suspect *s = &ev->suspects[i];
+        renew(&s->signal, ev->stored.active_at, now);
+        s->delivered_at = now;
+        ev->has_unproven_suspect |= s->is_unproven;
+    }
 }
 
 /* -- harm -------------------------------------------------------------------------------------- */
@@ -253,10 +257,30 @@ static uint32_t version_id(struct span version) {
     return version.n > 0 ? (uint32_t)hash64(version, 0) | 1 : 0;
 }
 
+/* It has left once the others have had a run of deliveries that its share makes too unlikely. */
+static void follow_unproven(struct health_suspect *s, int64_t now, uint32_t own, uint32_t count) {
+    s->delivered_at = own > 0 ? now : s->delivered_at;
+    s->other_deliveries = own > 0 ? 0 : s->other_deliveries + count;
+    const double share = (double)MAX(s->total.deliveries, s->total.failures) /
+                         (double)MAX(s->total.all_deliveries, s->total.all_failures);
+    if (!suspect_is_on(s, now) || pow(1 - MIN(share, 0.5), s->other_deliveries) * BLAME_ODDS < 1)
+        s->is_unproven = false;
+}
+
+void evidence_note_worker_success(struct health_evidence *ev, const struct worker_identity *w) {
+    const uint32_t ids[] = {[SUSPECT_HOST] = w->host, [SUSPECT_VERSION] = version_id(w->version)};
+    ev->has_unproven_suspect = false;
+    for (struct health_suspect *s = ev->suspects; s < ev->suspects + HEALTH_SUSPECTS; s++) {
+        s->is_unproven &= s->id != ids[s->kind];
+        ev->has_unproven_suspect |= s->is_unproven;
+    }
+}
+
 void evidence_note_deliveries(struct health_evidence *ev, int64_t now, uint32_t host,
                               struct span version, uint32_t count) {
     ev->delivered_at = now;
-    if (ev->suspects == NULL || now - ev->failed_at >= HEALTH_LINGER_MS)
+    if (ev->suspects == NULL ||
+        (now - ev->failed_at >= HEALTH_LINGER_MS && !ev->has_unproven_suspect))
         return;
     const uint32_t ids[] = {[SUSPECT_HOST] = host, [SUSPECT_VERSION] = version_id(version)};
     for (struct health_suspect *s = ev->suspects; s < ev->suspects + HEALTH_SUSPECTS; s++) {
@@ -265,10 +289,14 @@ void evidence_note_deliveries(struct health_evidence *ev, int64_t now, uint32_t 
         s->recent.deliveries += own;
         s->total.all_deliveries += count;
         s->total.deliveries += own;
+        if (s->is_unproven)
+            follow_unproven(s, now, own, count);
     }
 }
 
 static uint32_t recent_failures(const struct health_suspect *s, int64_t now) {
+    if (s->is_unproven && suspect_is_on(s, now))
+        return MAX(s->recent.failures, 1);
     return now - s->failed_at < HEALTH_LINGER_MS ? s->recent.failures : 0;
 }
 
@@ -345,6 +373,7 @@ static void blame(struct health_evidence *ev, enum suspect_kind kind, uint32_t i
     if (id == 0)
         return;
     struct health_suspect *s = find_suspect(ev, kind, id, now);
+    const bool stays_suspect = s->is_unproven && suspect_is_on(s, now);
     add_total_failure(s, now);
     if (recent_failures(s, now) == 0 ||
         s->recent.deliveries / DELIVERIES_PER_FAILURE > s->recent.failures + 1) {
@@ -359,9 +388,14 @@ static void blame(struct health_evidence *ev, enum suspect_kind kind, uint32_t i
     }
     s->recent.failures++;
     s->failed_at = now;
-    if (stands_out(s, now) && (signal_is_on(&s->signal, now) || is_beyond_chance(&s->recent) ||
-                               is_beyond_chance(&s->total)))
-        confirm(&s->signal, false, MAX(s->since, now - HEALTH_WINDOW_MS), now);
+    if (stays_suspect ||
+        (stands_out(s, now) && (signal_is_on(&s->signal, now) || is_beyond_chance(&s->recent) ||
+                                is_beyond_chance(&s->total)))) {
+        confirm(&s->signal, stays_suspect, MAX(s->since, now - HEALTH_WINDOW_MS), now);
+        s->is_unproven = signal_is_due(&s->signal, now);
+        s->delivered_at = now;
+        ev->has_unproven_suspect |= s->is_unproven;
+    }
     if (now - s->halved_at < HALF_LIFE_MS ||
         (s->recent.failures < SUSPECT_FAILURES && now - s->halved_at < HEALTH_WINDOW_MS))
         return;

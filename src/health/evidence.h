@@ -83,6 +83,10 @@ struct health_suspect {
     struct suspect_counts recent; /* halved every minute */
     struct suspect_counts total;  /* since it last failed about as often as the others */
     struct scope_text name;
+    /* It was reported, and has had no success since. Its failures may then be too rare to keep the signal on. */
+    bool is_unproven;
+    int64_t delivered_at;
+    uint32_t other_deliveries; /* since then */
 };
 
 /* The message that has last failed far too often, or has lost its worker once more. */
@@ -119,6 +123,7 @@ struct health_evidence {
     struct failure_surge surge;
     struct failure_loop loop;
     bool is_restored;
+    bool has_unproven_suspect; /* may be true without one */
     struct stored_verdict stored;
     uint64_t blocker_id; /* the ordered message that has last failed after several attempts, or 0 */
     struct health_suspect
@@ -157,6 +162,8 @@ void evidence_note_deliveries(struct health_evidence *ev, int64_t now, uint32_t 
 /* `failures` are the message's earlier ones. */
 void evidence_note_success(struct health_evidence *ev, struct health_moment at, int64_t began_at,
                            uint32_t failures);
+/* Call it for each success while `has_unproven_suspect` is set. */
+void evidence_note_worker_success(struct health_evidence *ev, const struct worker_identity *w);
 /* Successes of the queue whose consumer parks its letters here: `count` since the last call, and `recent` in the window. */
 void evidence_note_other_successes(struct health_evidence *ev, struct health_moment at,
                                    uint64_t count, uint32_t recent);
@@ -184,6 +191,12 @@ static inline bool signal_is_due(const struct health_signal *s, int64_t now) {
 
 static inline bool signal_is_on(const struct health_signal *s, int64_t now) {
     return signal_is_due(s, now) && now - s->confirmed_at < HEALTH_LINGER_MS;
+}
+
+/* A host or version that has had no delivery for HEALTH_SILENCE_MS has left. */
+static inline bool suspect_is_on(const struct health_suspect *s, int64_t now) {
+    return signal_is_on(&s->signal, now) ||
+           (s->is_unproven && now - s->delivered_at < HEALTH_SILENCE_MS);
 }
 
 static inline bool surge_counts(const struct failure_surge *s, int64_t now) {

@@ -62,7 +62,7 @@ static bool has_surge(const struct health_facts *f) {
 static const struct health_suspect *find_suspect(const struct health_facts *f) {
     const struct health_suspect *all = f->evidence->suspects, *found = NULL;
     for (int i = 0; all != NULL && i <= HEALTH_SUSPECTS; i++)
-        if (signal_is_on(&all[i].signal, f->now) && (found == NULL || all[i].kind > found->kind))
+        if (suspect_is_on(&all[i], f->now) && (found == NULL || all[i].kind > found->kind))
             found = &all[i];
     return found;
 }
@@ -185,12 +185,12 @@ bool health_falls_behind(const struct health_facts *f) {
     return !has_long_jobs || f->has_fallen_behind || f->ready > trend->older.ready;
 }
 
-static enum late_reason late_reason_of(const struct health_facts *f) {
+enum late_reason health_late_reason(const struct health_facts *f, enum due_stage stage) {
     if (f->paused_at != 0)
         return LATE_PAUSED;
     if (f->absent_since != 0)
         return LATE_NO_WORKER;
-    switch (f->objectives.stage) {
+    switch (stage) {
     case DUE_BLOCKED:
         return LATE_BLOCKED;
     case DUE_RUNNING:
@@ -270,6 +270,8 @@ struct health health_judge(const struct health_facts *f) {
     if (f->schedules.count > 0 && yields_to_schedule(&h, &f->schedules.newest))
         h = verdict(HEALTH_DEGRADED, HEALTH_RULE_SCHEDULE, f->schedules.newest.since,
                     f->schedules.count);
+    if (f->objectives.silent_since != 0 && h.state < HEALTH_STALLED)
+        h = verdict(HEALTH_STALLED, HEALTH_RULE_SILENT, f->objectives.silent_since, 0);
     h.schedules = f->schedules;
     h.all_fail = !failures.has_suspect &&
                  (failures.state == HEALTH_FAILING ||
@@ -289,7 +291,7 @@ struct health health_judge(const struct health_facts *f) {
     h.is_unattended = h.stall_rule != HEALTH_RULE_NONE && is_unattended(f, &stall);
     h.waiting = f->ready;
     h.objectives = f->objectives;
-    h.late_reason = late_reason_of(f);
+    h.late_reason = health_late_reason(f, f->objectives.stage);
     h.lacks_memory = f->refusal.lacks_memory;
     return h;
 }
@@ -312,6 +314,7 @@ uint64_t cause_weight(struct cause_counts c, enum health_rule rule) {
 bool cause_is_significant(struct cause_counts c, enum health_rule rule, uint64_t top_weight) {
     const uint64_t weight = cause_weight(c, rule);
     if (rule == HEALTH_RULE_DEAD_SHARE)
-        return weight > 0 && (c.allows_no_deaths || 4 * weight >= top_weight);
-    return weight > 0 && (4 * weight >= top_weight || c.died + cause_unrecovered(c) >= HEALTH_MANY);
+        return c.is_dying || (weight > 0 && (c.allows_no_deaths || 4 * weight >= top_weight));
+    return weight > 0 &&
+           (c.is_dying || 4 * weight >= top_weight || c.died + cause_unrecovered(c) >= HEALTH_MANY);
 }

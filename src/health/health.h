@@ -3,6 +3,7 @@
 
 #include "health/backlog_trend.h"
 #include "health/evidence.h"
+#include "health/incidents.h"
 #include "health/schedule_fault.h"
 
 /* From the best to the worst. The metric nixie_queue_health has these numbers. */
@@ -33,6 +34,7 @@ enum health_rule {
     HEALTH_RULE_HUNG,
     HEALTH_RULE_SLOW,
     HEALTH_RULE_LATE,
+    HEALTH_RULE_SILENT,
     /* Degraded: */
     HEALTH_RULE_SUSPECT,
     HEALTH_RULE_LOOP,
@@ -63,7 +65,10 @@ struct objective_facts {
     int64_t late_since; /* 0 if `finish_ms` holds */
     int64_t age_ms;     /* of the oldest unfinished message, with `finish_ms` */
     enum due_stage stage;
+    struct death_limit limit;
     struct death_excess excess; /* advanced to the present */
+    int64_t silent_since;       /* 0 without such an incident */
+    int64_t silent_ms;          /* since the last success */
 };
 
 struct broken_schedules {
@@ -135,6 +140,9 @@ struct health health_judge(const struct health_facts *f);
 /* The condition of HEALTH_RULE_SLOW, which needs only the evidence and the facts about the backlog. */
 bool health_falls_behind(const struct health_facts *f);
 
+/* Why a message in this stage is late. Needs only the facts about the pause and the backlog. */
+enum late_reason health_late_reason(const struct health_facts *f, enum due_stage stage);
+
 const char *health_state_name(enum health_state state);
 /* Appends one sentence in lower case, without a final period. It quotes nothing from messages. */
 void health_describe(const struct health *h, struct buf *out);
@@ -150,6 +158,7 @@ struct cause_counts {
     uint64_t retrying, died, failures, recoveries;
     uint64_t died_in_excess; /* since the excess over `dead_share` began */
     bool allows_no_deaths;   /* that share is 0 */
+    bool is_dying;           /* an active incident has its error */
 };
 
 /* Its retrying messages, unless a fifth of them recover. */

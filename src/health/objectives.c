@@ -44,12 +44,38 @@ int64_t finish_late_since(int64_t finish_ms, int64_t age_ms, int64_t late_since,
 
 /* -- the excess of deaths ---------------------------------------------------------------------- */
 
+struct death_limit death_limit_of(const struct objectives *o, bool lacks_successes) {
+    if (o->has_dead_per_hour && (lacks_successes || !o->has_dead_share))
+        return (struct death_limit){.is_set = true, .is_hourly = true, .allowed = o->dead_per_hour};
+    if (lacks_successes && o->dead_share > 0)
+        return (struct death_limit){
+            .is_set = true, .is_hourly = true, .allowed = DEAD_PER_HOUR_DEFAULT};
+    return (struct death_limit){.is_set = o->has_dead_share, .allowed = o->dead_share};
+}
+
+int64_t death_limit_allows(struct death_limit limit, uint64_t finished, int64_t minutes) {
+    const double letters =
+        limit.allowed * (limit.is_hourly ? (double)minutes / 60 : (double)finished);
+    return (int64_t)(MIN(letters, UINT32_MAX) * EXCESS_PER_LETTER + 0.5);
+}
+
+int64_t death_limit_tolerance(struct death_limit limit) {
+    return limit.allowed > 0 ? EXCESS_FAILING_LETTERS * EXCESS_PER_LETTER : 0;
+}
+
+int64_t excess_after(int64_t amount, uint64_t died, int64_t allowed) {
+    amount += (int64_t)died * EXCESS_PER_LETTER - allowed;
+    return MIN(MAX(amount, 0), EXCESS_LETTERS_MAX * EXCESS_PER_LETTER);
+}
+
+uint64_t excess_in_letters(int64_t amount) {
+    return (uint64_t)((amount + EXCESS_PER_LETTER - 1) / EXCESS_PER_LETTER);
+}
+
 int64_t excess_projected(const struct death_excess *x, double share) {
-    const int64_t amount = x->amount + (int64_t)x->minute.died * EXCESS_PER_LETTER;
-    if (share == 0)
-        return amount;
-    const int64_t allowed = (int64_t)(share * (double)x->minute.finished * EXCESS_PER_LETTER + 0.5);
-    return MIN(MAX(amount - allowed, 0), EXCESS_LETTERS_MAX * EXCESS_PER_LETTER);
+    const struct death_limit limit = {.is_set = true, .allowed = share};
+    return excess_after(x->amount, x->minute.died,
+                        death_limit_allows(limit, x->minute.finished, 1));
 }
 
 static void set_amount(struct death_excess *x, int64_t amount) {
@@ -64,8 +90,7 @@ static void complete_minute(struct death_excess *x, double share, int64_t now) {
     x->total.finished += x->minute.finished;
     x->total.died += x->minute.died;
     set_amount(x, excess_projected(x, share));
-    const int64_t tolerated = share == 0 ? 0 : EXCESS_FAILING_LETTERS * EXCESS_PER_LETTER;
-    if (x->failing_since == 0 && x->amount > tolerated)
+    if (x->failing_since == 0 && x->amount > EXCESS_FAILING_LETTERS * EXCESS_PER_LETTER)
         x->failing_since = x->minute_end;
     x->minute = (struct finish_counts){0};
     x->minute_end = now - now % MINUTE_MS + MINUTE_MS;

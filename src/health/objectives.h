@@ -34,7 +34,30 @@ struct finish_counts {
 /* Whole numbers keep a share such as 0.01 from leaving a remainder. */
 #define EXCESS_PER_LETTER INT64_C(1000000000)
 
-/* Zeros are the initial state. */
+/* The deaths that a queue's objectives allow. */
+struct death_limit {
+    bool is_set;
+    bool is_hourly;
+    double allowed; /* for each hour, or else as a share of the finished messages */
+};
+
+/* A share above 0 would allow no death in a queue that `lacks_successes`, so `dead_per_hour` replaces it. */
+struct death_limit death_limit_of(const struct objectives *o, bool lacks_successes);
+/* The deaths that it allows beside `finished` messages in so many minutes, and the excess that is no incident yet. Both are in units of
+ * EXCESS_PER_LETTER. */
+int64_t death_limit_allows(struct death_limit limit, uint64_t finished, int64_t minutes);
+int64_t death_limit_tolerance(struct death_limit limit);
+
+static inline bool death_limit_is_share(struct death_limit limit) {
+    return !limit.is_hourly && limit.allowed > 0;
+}
+
+/* The excess after a minute with these deaths. It stays between 0 and 20 letters. */
+int64_t excess_after(int64_t amount, uint64_t died, int64_t allowed);
+/* Rounds up. */
+uint64_t excess_in_letters(int64_t amount);
+
+/* The verdict on a share above 0. With any other limit, it follows from the incidents (health/incidents.h). Zeros are the initial state. */
 struct death_excess {
     int64_t amount;             /* of the completed minutes, in units of EXCESS_PER_LETTER */
     int64_t failing_since;      /* 0 while the objective holds */

@@ -1,8 +1,8 @@
 /* The names and reasons of verdicts (health.h). */
 #include "health/health.h"
 
-#include "base/duration.h"
 #include "diagnosis/fingerprint/title.h"
+#include "health/incident_text.h"
 
 #include <inttypes.h>
 
@@ -32,36 +32,10 @@ static void add_waiting(uint64_t messages, const char *why, struct buf *out) {
                messages == 1 ? "message waits" : "messages wait", why);
 }
 
-static void add_lateness(const struct health *h, struct buf *out) {
-    static const char *const reasons[] = {
-        [LATE_PAUSED] = "the queue is paused",
-        [LATE_NO_WORKER] = "no worker asks for work",
-        [LATE_LIMITED] = "max_rate or max_processing holds messages back",
-        [LATE_BACKLOG] = "the workers have not caught up with the backlog",
-        [LATE_BLOCKED] = "its key is parked or blocked by an earlier message",
-        [LATE_RUNNING] = "its worker has not finished it",
-        [LATE_RETRYING] = "it is still being retried"};
-    const struct objective_facts *o = &h->objectives;
-    buf_add_str(out, "a message has been due for ");
-    text_add_duration(o->age_ms / 1000 * 1000, out);
-    buf_add_str(out, " (objective: ");
-    text_add_duration(o->declared.finish_ms, out);
-    if (o->age_ms < o->declared.finish_ms)
-        buf_add_str(out, "; the stall ends at half of that");
-    buf_printf(out, "), and %s", reasons[h->late_reason]);
-}
-
 static void add_dead_share(const struct objective_facts *o, struct buf *out) {
-    const struct finish_counts total = o->excess.total;
-    if (o->declared.dead_share == 0) {
-        const int64_t letters = (o->excess.amount + EXCESS_PER_LETTER - 1) / EXCESS_PER_LETTER;
-        buf_printf(out, "%" PRId64 " %s died (objective: 0%%)", letters,
-                   letters == 1 ? "message has" : "messages have");
-        return;
-    }
-    buf_printf(out, "%" PRIu64 " of %" PRIu64 " messages have died (%.3g%%; objective: %g%%)",
-               total.died, total.finished, 100 * (double)total.died / (double)total.finished,
-               100 * o->declared.dead_share);
+    const struct death_excess *x = &o->excess;
+    describe_deaths(o->limit, o->limit.allowed == 0 ? excess_in_letters(x->amount) : x->total.died,
+                    x->total, out);
 }
 
 static void add_schedules(const struct broken_schedules *broken, struct buf *out) {
@@ -101,7 +75,11 @@ static void add_rule(const struct health *h, enum health_rule rule, struct buf *
                    h->lacks_memory ? "memory-max is reached" : "its disk is full");
         return;
     case HEALTH_RULE_LATE:
-        add_lateness(h, out);
+        describe_lateness(h->objectives.age_ms, h->objectives.declared.finish_ms, h->late_reason,
+                          out);
+        return;
+    case HEALTH_RULE_SILENT:
+        describe_silence(h->objectives.silent_ms, h->objectives.declared.success_ms, out);
         return;
     case HEALTH_RULE_ABSENT:
         add_waiting(h->waiting, "no worker asks for work", out);
@@ -144,6 +122,10 @@ void health_describe(const struct health *h, struct buf *out) {
     }
     if (has_excess && h->rule != HEALTH_RULE_DEAD_SHARE) {
         add_dead_share(&h->objectives, out);
+        buf_add_str(out, "; ");
+    }
+    if (h->objectives.silent_since != 0 && h->rule != HEALTH_RULE_SILENT) {
+        add_rule(h, HEALTH_RULE_SILENT, out);
         buf_add_str(out, "; ");
     }
     if (h->schedules.count > 0 && h->rule != HEALTH_RULE_SCHEDULE) {

@@ -535,7 +535,7 @@ class Queue:
     def _do(self, expect, method, path, body=NOTHING, **more):
         reply = self.client.call(method, self.path + path, body, **more)
         expected = expect if isinstance(expect, tuple) else (expect,)
-        assert reply.status in expected, f"{method} {self.path + path} {body!r}: expected {expect}, got {reply!r}"
+        assert reply.status in expected, f"expected {expect}, got {reply!r}: {method} {self.path + path} {body!r:.1000}"
         return reply
 
     def enqueue(self, payload="x", now=NOTHING, expect=201, http=None, **fields):

@@ -20,7 +20,7 @@ static double dead_share_objective(const struct objective_view *v) {
 }
 
 static double excess(const struct objective_view *v) {
-    return v->declared.has_dead_share ? v->excess : NO_SAMPLE;
+    return v->limit.is_set ? v->excess : NO_SAMPLE;
 }
 
 const struct objective_series OBJECTIVE_SERIES[] = {

@@ -1,6 +1,7 @@
 #include "api/access.h"
 #include "api/front.h"
 #include "api/parameters.h"
+#include "api/queues/incidents.h"
 #include "api/queues/queue_document.h"
 #include "api/queues/ranking.h"
 #include "api/view.h"
@@ -50,8 +51,11 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
     struct queue_amqp_view amqp;
     bool has_amqp = engine_queue_amqp(s->engine, q->name, &amqp) == OK;
     const struct health health = engine_health(s->engine, now, q->name);
+    struct buf incidents = {.max = SIZE_MAX};
+    view_incidents(s->engine, now, q->name, &incidents);
     struct queue_more more = {
         .health = &health,
+        .incidents = buf_span(&incidents),
         .health_error = engine_health_error(s->engine, &health),
         .snoozed_until = alerts_snoozed_until(s->alerts, q->name, now),
         .unattended_since = engine_queue_unattended(s->engine, now, q),
@@ -78,6 +82,7 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
     view_queue(&visible, &more, w);
     buf_release(&protocols);
     buf_release(&storage);
+    buf_release(&incidents);
 }
 
 void reply_queue(struct call *c, unsigned status) {

@@ -1,6 +1,7 @@
 /* A title begins as the first letter's message, and loses each value that a later letter does not share. */
 #include "diagnosis/fingerprint/title.h"
 
+#include "base/hash.h"
 #include "diagnosis/fingerprint/cause.h"
 #include "diagnosis/fingerprint/lexer.h"
 #include "model/content/quotes.h"
@@ -156,6 +157,16 @@ void title_hide_values(struct span title, struct buf *out) {
     for (struct lexeme x; lexer_next(&l, &x);)
         buf_add_span(out, x.kind == LEXEME_VALUE ? span_str(x.placeholder) : x.text);
     end_title(out);
+}
+
+uint64_t title_error_hash(struct span title) {
+    if (title.n == 0)
+        return 0;
+    struct buf pattern = {.max = SIZE_MAX};
+    title_hide_values(title_without_task(title), &pattern); /* an outage fails many tasks */
+    const uint64_t hash = hash64(buf_span(&pattern), 0);
+    buf_release(&pattern);
+    return hash;
 }
 
 /* -- merging ----------------------------------------------------------------------------------- */

@@ -6,7 +6,9 @@
 
 /* Replaces `out` with the title, with a placeholder for each value, also for that of a split or of `group_by`. */
 void title_hide_values(struct span title, struct buf *out);
-/* The same for only the values of splits and of `group_by`. With `shows_values`, it hides just their addresses and identifiers. */
+/* Identifies an error by its title, without values such as order numbers, and without the task. 0 for an empty title. */
+uint64_t title_error_hash(struct span title);
+/* The same as title_hide_values for only the values of splits and of `group_by`. With `shows_values`, it hides just their addresses and identifiers. */
 void title_for_alert(struct span title, bool shows_values, struct buf *out);
 /* Skips a type such as Go's "*errors.errorString: ", with which errors and the titles of release 0.5 begin. */
 struct span title_without_anonymous_type(struct span title);

@@ -28,30 +28,24 @@ enum err engine_create_alert_queue(struct engine *e, int64_t now, struct span qu
     return OK;
 }
 
+/* Copies the members that have one of these names, or else all others. */
+static void copy_members(const struct json *from, const char *const *names, bool are_included,
+                         struct json_writer *w) {
+    for (size_t i = 0; i < json_count(from); i++) {
+        if (span_is_one_of(json_name_at(from, i), names) == are_included) {
+            member_put_name(w, json_name_at(from, i));
+            json_put_value(w, json_member_at(from, i));
+        }
+    }
+}
+
 static enum err write_if_changed(struct engine *e, const struct queue *q,
                                  const struct record_queue *r) {
     if (span_equal(q->alert_state, r->alert_state))
         return OK;
-    if (!log_allows_format(e->log, 4))
-        return ERR_OLD_NODE;
-    if (!log_has_room(e->log, LOG_USE_ALERT, queue_bytes(r)))
-        return ERR_DISK_FULL;
-    emit_queue(e, r);
-    return OK;
-}
-
-static enum err write_with_incidents(struct engine *e, const struct queue *q, struct record_queue r,
-                                     const struct json *incidents) {
-    struct buf storage = {.max = SIZE_MAX};
-    struct json_writer w;
-    queue_json_begin_without(&r, SERVER_INCIDENTS_MEMBER, &w, &storage);
-    if (incidents != NULL) {
-        json_name(&w, SERVER_INCIDENTS_MEMBER);
-        json_put_value(&w, incidents);
-    }
-    queue_json_finish(&r, &w, &storage);
-    const enum err err = write_if_changed(e, q, &r);
-    buf_release(&storage);
+    const enum err err = check_alert_state(e, r);
+    if (err == OK)
+        emit_queue(e, r);
     return err;
 }
 
@@ -59,29 +53,39 @@ enum err engine_set_server_incidents(struct engine *e, struct span queue, struct
     const struct queue *q = queue_by_name(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;
-    struct json *value = json_parse_stored(incidents);
-    const enum err err = write_with_incidents(e, q, queue_image(q), value);
-    json_free(value);
+    struct record_queue r = queue_image(q);
+    struct buf storage = {.max = SIZE_MAX};
+    struct json_writer w;
+    queue_json_begin_without(&r, SERVER_INCIDENTS_MEMBER, &w, &storage);
+    if (incidents.n > 0) {
+        json_name(&w, SERVER_INCIDENTS_MEMBER);
+        json_put_raw(&w, incidents);
+    }
+    queue_json_finish(&r, &w, &storage);
+    const enum err err = write_if_changed(e, q, &r);
+    buf_release(&storage);
     return err;
 }
 
 enum err engine_queue_set_alert_state(struct engine *e, struct span queue, struct span state) {
+    static const char *const of_others[] = {RETENTION_START_MEMBER, RETENTION_CUT_MEMBER,
+                                            OBJECTIVE_STATE_MEMBER, SERVER_INCIDENTS_MEMBER, NULL};
     const struct queue *q = queue_by_name(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;
     struct record_queue r = queue_image(q);
-    struct buf storage = {.max = SIZE_MAX}, cut_storage = {.max = SIZE_MAX};
-    r.alert_state = state;
-    retention_start_set(&r, q->retention_start, &storage);
-    retention_cut_set(&r, q->retention_cut, &cut_storage);
-    struct buf objective_storage = {.max = SIZE_MAX};
-    objective_state_set(&r, &q->stored_objective_state, &objective_storage);
-    struct json *before = json_parse_stored(q->alert_state);
-    const enum err err = write_with_incidents(e, q, r, json_get(before, SERVER_INCIDENTS_MEMBER));
+    struct buf storage = {.max = SIZE_MAX};
+    struct json_writer w;
+    struct json *own = json_parse_stored(state), *before = json_parse_stored(r.alert_state);
+    json_writer_init(&w, &storage);
+    json_begin(&w, '{');
+    copy_members(own, of_others, false, &w);
+    copy_members(before, of_others, true, &w);
+    queue_json_finish(&r, &w, &storage);
+    const enum err err = write_if_changed(e, q, &r);
+    json_free(own);
     json_free(before);
     buf_release(&storage);
-    buf_release(&cut_storage);
-    buf_release(&objective_storage);
     return err;
 }
 

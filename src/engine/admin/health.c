@@ -85,10 +85,14 @@ struct health engine_health(const struct engine *e, int64_t now, struct span que
     return h;
 }
 
-struct span engine_health_error(const struct engine *e, const struct health *h) {
-    const struct group *g = h->cause != 0 ? cause_primary(&e->st, h->cause) : NULL;
-    const struct retry_cause *c = h->cause != 0 ? retry_cause_by_key(&e->st, h->cause) : NULL;
+struct span engine_cause_title(const struct engine *e, uint64_t key) {
+    const struct group *g = key != 0 ? cause_primary(&e->st, key) : NULL;
+    const struct retry_cause *c = key != 0 ? retry_cause_by_key(&e->st, key) : NULL;
     return g != NULL ? g->image.title : c != NULL ? c->image.title : (struct span){0};
+}
+
+struct span engine_health_error(const struct engine *e, const struct health *h) {
+    return engine_cause_title(e, h->cause);
 }
 
 struct objective_view engine_objectives(const struct engine *e, int64_t now, struct span queue) {
@@ -101,7 +105,10 @@ struct objective_view engine_objectives(const struct engine *e, int64_t now, str
                                   .oldest_due_ms = oldest_due_age_ms(&oldest, now),
                                   .excess = (double)facts.excess.amount / EXCESS_PER_LETTER,
                                   .misses_finish_time = facts.late_since != 0,
-                                  .misses_dead_share = facts.excess.failing_since != 0};
+                                  .limit = facts.limit,
+                                  .silent_ms = facts.silent_ms,
+                                  .misses_death_limit = facts.excess.failing_since != 0,
+                                  .misses_success_time = facts.silent_since != 0};
     if (q->guard != NULL)
         view.last_hour = finish_window_sum(&q->guard->finishes, now);
     return view;

@@ -1,54 +1,50 @@
 /* Keeps the parts of each queue's verdict that depend on earlier moments: the trend of its backlog, the end of a refusal, and the state
  * of its objectives, which it also stores. */
 #include "engine/admin/health.h"
+#include "engine/admin/incidents.h"
 #include "engine/delivery/guard.h"
+#include "engine/delivery/reports/acked_failures.h"
 #include "engine/health.h"
 #include "engine/inspect/objective_facts.h"
 #include "engine/prefetch.h"
 #include "engine/store/append.h"
+#include "engine/store/queue_records.h"
 
 #include <sys/param.h>
 
 enum { REVIEW_INTERVAL_MS = 2000 };
 
-/* Counts that leave no excess are not worth a record. */
-static struct objective_state state_to_store(const struct queue *q) {
-    struct objective_state state = q->objective_state;
-    const double share = q->effective.objectives.dead_share;
-    if (state.excess.amount == 0 && excess_projected(&state.excess, share) == 0)
-        state.excess = (struct death_excess){0};
-    return state;
-}
-
-static bool differs_from_stored(const struct queue *q, const struct objective_state *state) {
-    const struct objective_state *stored = &q->stored_objective_state;
-    const double share = q->effective.objectives.dead_share;
-    return state->late_since != stored->late_since ||
-           state->excess.amount != stored->excess.amount ||
-           state->excess.failing_since != stored->excess.failing_since ||
-           excess_projected(&state->excess, share) != excess_projected(&stored->excess, share);
-}
-
 /* Without room, the next review tries again. */
 static void store_objective_state(struct engine *e, struct queue *q, struct time_budget *budget) {
-    const struct objective_state current = q->objective_state, state = state_to_store(q);
-    if (!differs_from_stored(q, &state) || !log_allows_format(e->log, 4))
+    if (objective_state_digest(q) == q->objective_state.digest)
         return;
     struct record_queue r = queue_image(q);
     struct buf storage = {.max = SIZE_MAX};
-    objective_state_set(&r, &state, &storage);
-    if (log_has_room(e->log, LOG_USE_ALERT, queue_bytes(&r)))
-        emit_queue(e, &r);
-    q->objective_state = current; /* with the counts that were left out */
+    objective_state_write(q, &r, &storage);
+    if (check_alert_state(e, &r) == OK) {
+        objective_state_mark_stored(q, &r);
+        if (!span_equal(r.alert_state, q->alert_state))
+            emit_queue(e, &r);
+    }
     buf_release(&storage);
     budget_charge(budget, COST_READ);
 }
 
 static void review_objectives(struct engine *e, struct queue *q, int64_t now,
                               struct time_budget *budget) {
+    struct objective_state *state = &q->objective_state;
+    if (!objectives_are_set(&q->effective.objectives) && q->schedules == NULL &&
+        state->digest == 0 && state->incidents.open_count == 0)
+        return;
+    if (state->must_resume_acked)
+        acked_failures_resume(e, q, now);
+    review_incidents(e, q, now);
     const struct objective_facts facts = objective_facts_of(e, q, now);
-    q->objective_state =
-        (struct objective_state){.excess = facts.excess, .late_since = facts.late_since};
+    state->late_since = facts.late_since;
+    if (death_limit_is_share(facts.limit))
+        excess_advance(&state->excess, facts.limit.allowed, now);
+    else /* for release 0.8, and for a change to a share */
+        state->excess = facts.excess;
     store_objective_state(e, q, budget);
 }
 

@@ -6,6 +6,7 @@
 #include "engine/health.h"
 #include "engine/inspect/causes/failing.h"
 #include "engine/inspect/mask_scope.h"
+#include "engine/state/stored_fields.h"
 
 #include <string.h>
 #include <sys/param.h>
@@ -14,23 +15,7 @@ enum { CAUSES_BYTES_MAX = 16 * 1024, SNAPSHOT_ROOM = 64 * 1024 };
 
 /* -- integer members --------------------------------------------------------------------------- */
 
-/* An integer or a flag in a struct, or one in each element of an array. The names are stored, so a renamed member keeps its old one. */
-struct field {
-    const char *name; /* NULL ends a table */
-    size_t offset, size, count, stride;
-};
-
-/* clang-format off */
-#define SIZE_OF(type, member) sizeof(((struct type *)0)->member)
-#define FIELD(type, member) {#member, offsetof(struct type, member), SIZE_OF(type, member), 1, 0}
-/* NOLINTBEGIN(bugprone-macro-parentheses): the arguments are parts of a member's name */
-#define COLUMN(type, array, member)                                                              \
-    {#array "." #member, offsetof(struct type, array[0].member), SIZE_OF(type, array[0].member), \
-     SIZE_OF(type, array) / SIZE_OF(type, array[0]), SIZE_OF(type, array[0])}
-/* NOLINTEND(bugprone-macro-parentheses) */
-/* clang-format on */
-
-static const struct field EVIDENCE_FIELDS[] = {
+static const struct stored_field EVIDENCE_FIELDS[] = {
     COLUMN(health_evidence, buckets, succeeded),
     COLUMN(health_evidence, buckets, failed),
     COLUMN(health_evidence, buckets, harmed),
@@ -87,7 +72,7 @@ static const struct field EVIDENCE_FIELDS[] = {
     {0},
 };
 
-static const struct field SUSPECT_FIELDS[] = {
+static const struct stored_field SUSPECT_FIELDS[] = {
     FIELD(health_suspect, kind),
     FIELD(health_suspect, id),
     FIELD(health_suspect, signal.since),
@@ -100,17 +85,22 @@ static const struct field SUSPECT_FIELDS[] = {
     FIELD(health_suspect, recent.deliveries),
     FIELD(health_suspect, recent.all_failures),
     FIELD(health_suspect, recent.all_deliveries),
+    FIELD(health_suspect, total.failures),
+    FIELD(health_suspect, total.deliveries),
+    FIELD(health_suspect, total.all_failures),
+    FIELD(health_suspect, total.all_deliveries),
+    FIELD(health_suspect, is_unproven),
     {0},
 };
 
-static const struct field GUARD_FIELDS[] = {
+static const struct stored_field GUARD_FIELDS[] = {
     FIELD(guard, lost_at),
     FIELD(guard, copy_failed_at),
     FIELD(guard, limited_at),
     {0},
 };
 
-static const struct field BACKLOG_FIELDS[] = {
+static const struct stored_field BACKLOG_FIELDS[] = {
     FIELD(queue, trend.older.at),
     FIELD(queue, trend.older.ready),
     FIELD(queue, trend.older.deliveries),
@@ -127,7 +117,7 @@ static const struct field BACKLOG_FIELDS[] = {
     {0},
 };
 
-static const struct field REFUSAL_FIELDS[] = {
+static const struct stored_field REFUSAL_FIELDS[] = {
     FIELD(queue, refusal.since),
     FIELD(queue, refusal.last_at),
     FIELD(queue, refusal.accepted),
@@ -135,7 +125,7 @@ static const struct field REFUSAL_FIELDS[] = {
     {0},
 };
 
-static const struct field VERDICT_FIELDS[] = {
+static const struct stored_field VERDICT_FIELDS[] = {
     FIELD(stored_verdict, absent_since),
     FIELD(stored_verdict, hung_since),
     FIELD(stored_verdict, active_at),
@@ -143,7 +133,7 @@ static const struct field VERDICT_FIELDS[] = {
     {0},
 };
 
-static const struct field IMAGE_FIELDS[] = {
+static const struct stored_field IMAGE_FIELDS[] = {
     FIELD(record_group, key),
     FIELD(record_group, reason),
     FIELD(record_group, is_explicit),
@@ -156,7 +146,7 @@ static const struct field IMAGE_FIELDS[] = {
     {0},
 };
 
-static const struct field CAUSE_FIELDS[] = {
+static const struct stored_field CAUSE_FIELDS[] = {
     FIELD(retry_cause, active_since),
     FIELD(retry_cause, has_acked_failures),
     FIELD(retry_cause, has_foreign_messages),
@@ -164,49 +154,6 @@ static const struct field CAUSE_FIELDS[] = {
     COLUMN(retry_cause, recoveries.buckets, events),
     {0},
 };
-
-static int64_t load(const struct field *f, const void *object, size_t index) {
-    const void *p = (const char *)object + f->offset + index * f->stride;
-    if (f->size == sizeof(bool))
-        return *(const bool *)p;
-    return f->size == sizeof(uint32_t) ? *(const uint32_t *)p : *(const int64_t *)p;
-}
-
-static void store(const struct field *f, void *object, size_t index, int64_t value) {
-    void *p = (char *)object + f->offset + index * f->stride;
-    if (f->size == sizeof(bool))
-        *(bool *)p = value != 0;
-    else if (f->size == sizeof(uint32_t))
-        *(uint32_t *)p = (uint32_t)value;
-    else
-        *(int64_t *)p = value;
-}
-
-/* Each is an array without its trailing zeros. */
-static void write_fields(const struct field *f, const void *object, struct json_writer *w) {
-    for (; f->name != NULL; f++) {
-        size_t count = f->count;
-        while (count > 0 && load(f, object, count - 1) == 0)
-            count--;
-        if (count == 0)
-            continue;
-        json_name(w, f->name);
-        json_begin(w, '[');
-        for (size_t i = 0; i < count; i++)
-            json_put_i64(w, load(f, object, i));
-        json_end(w, ']');
-    }
-}
-
-static void read_fields(const struct field *f, const struct json *from, void *object) {
-    for (; f->name != NULL; f++) {
-        const struct json *values = member_array(from, f->name);
-        for (size_t i = 0; i < f->count; i++) {
-            const struct json *v = i < json_count(values) ? json_at(values, i) : NULL;
-            store(f, object, i, json_is(v, JSON_INTEGER) ? json_integer(v) : 0);
-        }
-    }
-}
 
 static void write_text(struct json_writer *w, const char *name, struct span text) {
     if (text.n > 0 && span_is_utf8(text))
@@ -222,7 +169,7 @@ static void write_suspects(const struct health_evidence *ev, struct json_writer 
         const struct health_suspect *s = &ev->suspects[i];
         json_begin(w, '{');
         if (s->signal.since != 0) {
-            write_fields(SUSPECT_FIELDS, s, w);
+            stored_fields_write(SUSPECT_FIELDS, s, w);
             write_text(w, "name", span_of(s->name.chars, s->name.bytes));
         }
         json_end(w, '}');
@@ -235,7 +182,7 @@ static void read_suspects(const struct json *list, struct health_evidence *ev) {
         ev->suspects = mem_alloc((HEALTH_SUSPECTS + 1) * sizeof *ev->suspects);
     for (size_t i = 0; i < json_count(list) && i <= HEALTH_SUSPECTS; i++) {
         struct health_suspect s = {0};
-        read_fields(SUSPECT_FIELDS, json_at(list, i), &s);
+        stored_fields_read(SUSPECT_FIELDS, json_at(list, i), &s);
         scope_text_set(&s.name, member_text(json_at(list, i), "name"));
         if (i == HEALTH_SUSPECTS ? s.kind <= SUSPECT_KEY : s.kind <= SUSPECT_VERSION)
             ev->suspects[i] = s;
@@ -285,8 +232,8 @@ static void write_cause(const struct engine *e, const struct queue *q, const str
                         struct json_writer *w) {
     const struct record_group *r = &c->image;
     json_begin(w, '{');
-    write_fields(IMAGE_FIELDS, r, w);
-    write_fields(CAUSE_FIELDS, c, w);
+    stored_fields_write(IMAGE_FIELDS, r, w);
+    stored_fields_write(CAUSE_FIELDS, c, w);
     write_text(w, "title", r->title);
     write_text(w, "error_class", r->error_class);
     write_text(w, "culprit", r->culprit);
@@ -320,7 +267,7 @@ static void read_cause(struct engine *e, struct queue *q, const struct json *v) 
                              .error_class = member_text(v, "error_class"),
                              .culprit = member_text(v, "culprit"),
                              .pattern = member_text(v, "pattern")};
-    read_fields(IMAGE_FIELDS, v, &r);
+    stored_fields_read(IMAGE_FIELDS, v, &r);
     if (r.reason >= REASON_COUNT || r.last_seen < 0 || retry_cause_by_key(&e->st, r.key) != NULL)
         return;
     group_count_death(&r, r.last_seen, VERSION_NONE);
@@ -329,7 +276,7 @@ static void read_cause(struct engine *e, struct queue *q, const struct json *v) 
     struct retry_cause *c = retry_cause_new(&e->st, q, &r);
     if (c == NULL)
         return;
-    read_fields(CAUSE_FIELDS, v, c);
+    stored_fields_read(CAUSE_FIELDS, v, c);
     c->is_stale = member_integer(v, "masks", 0) != hash_of_masks(e, q, c->has_foreign_messages);
 }
 
@@ -347,13 +294,13 @@ static void write_evidence(const struct engine *e, const struct queue *q, int64_
                                            .has_failures = h.failure_rule != HEALTH_RULE_NONE};
     json_name(w, "evidence");
     json_begin(w, '{');
-    write_fields(EVIDENCE_FIELDS, &g->health, w);
+    stored_fields_write(EVIDENCE_FIELDS, &g->health, w);
     write_suspects(&g->health, w);
     json_end(w, '}');
-    write_fields(VERDICT_FIELDS, &verdict, w);
-    write_fields(GUARD_FIELDS, g, w);
+    stored_fields_write(VERDICT_FIELDS, &verdict, w);
+    stored_fields_write(GUARD_FIELDS, g, w);
     if (q->has_fallen_behind)
-        write_fields(BACKLOG_FIELDS, q, w);
+        stored_fields_write(BACKLOG_FIELDS, q, w);
     write_causes(e, q, now, w);
 }
 
@@ -366,7 +313,7 @@ void engine_health_snapshot(const struct engine *e, int64_t now, struct span que
     const struct queue *q = queue_by_name(&e->st, queue);
     json_begin(w, '{');
     if (q != NULL)
-        write_fields(REFUSAL_FIELDS, q, w);
+        stored_fields_write(REFUSAL_FIELDS, q, w);
     if (q != NULL && engine_health_snapshot_fits(e))
         write_evidence(e, q, now, w);
     json_end(w, '}');
@@ -376,23 +323,23 @@ bool engine_health_restore(struct engine *e, struct span queue, const struct jso
     struct queue *q = queue_by_name(&e->st, queue);
     if (q == NULL || snapshot == NULL)
         return false;
-    read_fields(REFUSAL_FIELDS, snapshot, q);
+    stored_fields_read(REFUSAL_FIELDS, snapshot, q);
     const struct json *evidence = json_get(snapshot, "evidence");
     if (evidence == NULL)
         return false;
     struct guard *g = guard_of(q);
     struct health_evidence *ev = &g->health;
-    read_fields(EVIDENCE_FIELDS, evidence, ev);
+    stored_fields_read(EVIDENCE_FIELDS, evidence, ev);
     ev->newest %= HEALTH_BUCKETS;
     ev->deaths.oldest %= HEALTH_MANY;
     ev->repeats.oldest %= HEALTH_MANY;
     read_suspects(member_array(evidence, "suspects"), ev);
     if (q->effective.objectives.has_dead_share)
         evidence_declare_dead_share(ev);
-    read_fields(VERDICT_FIELDS, snapshot, &ev->stored);
+    stored_fields_read(VERDICT_FIELDS, snapshot, &ev->stored);
     ev->is_restored = true;
-    read_fields(GUARD_FIELDS, snapshot, g);
-    read_fields(BACKLOG_FIELDS, snapshot, q);
+    stored_fields_read(GUARD_FIELDS, snapshot, g);
+    stored_fields_read(BACKLOG_FIELDS, snapshot, q);
     const struct json *causes = member_array(snapshot, "causes");
     for (size_t i = json_count(causes); i-- > 0;)
         read_cause(e, q, json_at(causes, i));

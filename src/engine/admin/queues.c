@@ -107,6 +107,9 @@ static enum err check_config(const struct engine *e, const struct queue *q, stru
     if (texts && !log_allows_format(e->log, 8) &&
         policy_extensions_need_format_8(texts->extensions))
         return ERR_OLD_NODE;
+    if (texts && !log_allows_format(e->log, 9) &&
+        (alerts_need_format_9(texts->alerts) || policy_extensions_need_format_9(texts->extensions)))
+        return ERR_OLD_NODE;
     const enum err err = q ? OK : check_new_queue(e, name);
     if (err != OK)
         return err;

@@ -357,6 +357,14 @@ static bool is_repeated_crash(const struct engine *e, const struct slot *s,
            holder_flags(&e->st, s) & HOLDER_IS_DISCONNECTED;
 }
 
+/* A consumer that requeues into a delayed retry has failed, although it names no error. */
+static bool blame_requeue(const struct attempt *attempt, struct record_event *event) {
+    if (attempt->outcome != OUTCOME_RETURNED || attempt->is_worker_lost)
+        return false;
+    event->error = span_str("requeued");
+    return true;
+}
+
 void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
     uint32_t i = slot_find(&e->st, s->id);
     struct queue *q = queue_at(&e->st, s->queue);
@@ -399,8 +407,9 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
         emit_retry(e, &r, attempt.judgement, d.excuse);
         if (is_failure)
             retrying_note_failure(e, s, &r.event, d.reason);
-        else if (has_crashed_again && blame_lost_worker(e, s, &r))
-            retrying_note_crash(e, s, &r.event, d.reason);
+        else if ((has_crashed_again && blame_lost_worker(e, s, &r)) ||
+                 (wait_ms > 0 && blame_requeue(&attempt, &r.event)))
+            retrying_note_release(e, s, &r.event, d.reason);
     }
     end.is_for_breaker = q->breaker == BREAKER_HALF_OPEN && d.is_outage_sign;
     end.excuse = d.excuse;

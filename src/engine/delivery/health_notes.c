@@ -7,9 +7,11 @@
 #include "engine/delivery/reports/error_report.h"
 #include "engine/delivery/reports/retry_copies.h"
 #include "engine/delivery/retrying.h"
+#include "engine/inspect/causes/groups.h"
+#include "engine/inspect/objective_facts.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/store/envelopes.h"
-#include "engine/store/excess_notes.h"
+#include "engine/store/objective_notes.h"
 #include "engine/store/read.h"
 #include "engine/store/schedule_records.h"
 #include "model/dialect/attempt.h"
@@ -114,13 +116,16 @@ void health_note_pushback(struct engine *e, const struct slot *s, int64_t now) {
 }
 
 bool health_note_reported_cause(struct engine *e, const struct slot *s,
-                                const struct record_event *error) {
+                                const struct record_event *error, struct error_id *ret_error) {
     struct rule rule;
     if (s->is_resent ||
         (rules_find(queue_at(&e->st, s->queue)->rules, error->error_class, error->error, &rule) &&
          rule.action == RULE_RELEASE))
         return false;
-    retrying_note_handled(e, s, error);
+    const struct retry_cause *cause = retrying_note_handled(e, s, error);
+    const bool is_needed =
+        cause != NULL && objectives_limit_deaths(&queue_at(&e->st, s->queue)->effective.objectives);
+    *ret_error = is_needed ? error_id_of(cause->image.key, cause->image.title) : ERROR_UNKNOWN;
     return true;
 }
 
@@ -137,7 +142,8 @@ static bool note_reported_error(struct engine *e, const struct slot *s, int64_t 
     struct record_event error;
     if (s->state != STATE_PROCESSING || !error_find_specific(e, s, false, &error))
         return false;
-    if (!health_note_reported_cause(e, s, &error))
+    struct error_id error_id;
+    if (!health_note_reported_cause(e, s, &error, &error_id))
         return true;
     struct guard *g = guard_of(queue_at(&e->st, s->queue));
     if (take_one(&g->unacked_parked))
@@ -146,7 +152,7 @@ static bool note_reported_error(struct engine *e, const struct slot *s, int64_t 
     /* Celery's retry has counted the failure, but without the worker, which matters for a first one. */
     if (!take_one(&g->unacked_retries) || failures == 1)
         health_note_failure(e, s, now, FAILURE_REJECTION);
-    acked_failures_note_ack(e, s, now, failures);
+    acked_failures_note_ack(e, s, now, failures, error_id);
     return true;
 }
 
@@ -172,8 +178,11 @@ void health_note_ack(struct engine *e, const struct slot *s, int64_t now, bool i
     /* Headers are read only while republished retries are failing. */
     if (g->copy_failed_at != 0 && now - g->copy_failed_at < HEALTH_WINDOW_MS)
         failures += failures_of_copy(e, s);
-    if (!s->is_resent) /* else it takes a whole letter off */
-        excess_count_finish(e, q, now, false);
+    objectives_note_success(q, now, s->is_resent);
+    if (g->health.has_unproven_suspect) {
+        const struct worker_identity worker = holder_identity(&e->st, s);
+        evidence_note_worker_success(&g->health, &worker);
+    }
     evidence_note_success(&g->health, moment_of(q, now),
                           g->health.streak.since != 0 ? now - attempt_elapsed_ms(e, s, now) : now,
                           failures);
@@ -197,29 +206,46 @@ void health_note_stored(struct engine *e, const struct slot *s, int64_t now) {
 
 /* -- final failures ---------------------------------------------------------------------------- */
 
-#define FAILED_ELSEWHERE UINT32_MAX /* in place of the number of failures */
+struct final_failure {
+    uint32_t failures;
+    bool is_elsewhere;    /* it has failed in another queue or broker */
+    bool lacks_successes; /* which are unknown too */
+    struct death_note death;
+};
 
-static void note_final(struct engine *e, struct queue *q, int64_t now, uint32_t failures) {
-    guard_of(q)->health.lacks_successes = failures == FAILED_ELSEWHERE;
-    evidence_note_death(&q->guard->health, moment_of(q, now),
-                        failures == FAILED_ELSEWHERE ? 1 : failures);
-    excess_count_finish(e, q, now, true);
+static void note_final(struct engine *e, struct queue *q, int64_t now, struct final_failure f) {
+    guard_of(q)->health.lacks_successes = f.is_elsewhere;
+    evidence_note_death(&q->guard->health, moment_of(q, now), f.failures);
+    objectives_note_death(e, q, now, f.lacks_successes, &f.death);
 }
 
-void health_note_death(struct engine *e, struct queue *q, const struct slot *s, int64_t now) {
+static struct death_note death_in(const struct engine *e, const struct queue *q,
+                                  const struct group *cause, int64_t died_at) {
+    if (!objectives_limit_deaths(&q->effective.objectives))
+        return (struct death_note){0};
+    return (struct death_note){.error = group_error(&e->st, cause),
+                               .died_at = died_at,
+                               .leaves_no_letter = cause == NULL,
+                               .awaits_error = cause != NULL && group_awaits_errors(e, cause)};
+}
+
+void health_note_death(struct engine *e, struct queue *q, const struct slot *s,
+                       const struct group *cause, int64_t now) {
     if (s != NULL && s->is_resent)
         return;
     const uint32_t failures = s == NULL                      ? 0
                               : s->state == STATE_PROCESSING ? failure_number(e, s)
                                                              : tries_of(&e->st, s);
     if (failures > 0 || queue_role_of(&e->st, q).role == QUEUE_ROLE_WORK)
-        note_final(e, q, now, failures);
+        note_final(
+            e, q, now,
+            (struct final_failure){.failures = failures, .death = death_in(e, q, cause, now)});
 }
 
 void health_note_undeliverable(struct engine *e, struct queue *q, const struct slot *s,
-                               int64_t now) {
+                               const struct group *cause, int64_t now) {
     if (!s->is_resent)
-        note_final(e, q, now, 0);
+        note_final(e, q, now, (struct final_failure){.death = death_in(e, q, cause, now)});
 }
 
 void health_note_parked(struct engine *e, struct queue *origin, const struct slot *original,
@@ -233,7 +259,13 @@ void health_note_parked(struct engine *e, struct queue *origin, const struct slo
     } else if (e->reports.copies != NULL) {
         retry_copies_note_parked(e, now, origin);
     }
-    note_final(e, origin, now, 1);
+}
+
+void health_note_parked_letter(struct engine *e, struct queue *origin, const struct slot *original,
+                               const struct group *cause, int64_t now) {
+    if (original == NULL || !original->is_resent)
+        note_final(e, origin, now,
+                   (struct final_failure){.failures = 1, .death = death_in(e, origin, cause, now)});
 }
 
 /* The consumer's queue is too uncertain to be blamed, but its successes show whether parking is rare. */
@@ -242,7 +274,7 @@ static void lend_successes(struct guard *from, struct queue *to, int64_t now) {
     from->lent_successes = total + 1; /* the acknowledgement of the parked message */
     evidence_note_other_successes(&to->guard->health, moment_of(to, now), count,
                                   evidence_counts(&from->health, now).succeeded);
-    excess_count_other_successes(to, now, count);
+    objectives_note_other_successes(to, now, count);
 }
 
 void health_note_adopted(struct engine *e, struct queue *q, const struct publisher *publisher,
@@ -251,16 +283,28 @@ void health_note_adopted(struct engine *e, struct queue *q, const struct publish
     q->muted_deaths += cause != NULL && cause->image.rules.is_muted;
     const struct queue *consumed =
         publisher->consumed_queue.n > 0 ? queue_by_name(&e->st, publisher->consumed_queue) : NULL;
-    if (consumed != NULL && consumed != q && consumed->guard != NULL)
+    const bool knows_successes = consumed != NULL && consumed != q && consumed->guard != NULL;
+    if (knows_successes)
         lend_successes(consumed->guard, q, now);
-    note_final(e, q, now, FAILED_ELSEWHERE);
+    note_final(e, q, now,
+               (struct final_failure){.failures = 1,
+                                      .is_elsewhere = true,
+                                      .lacks_successes = !knows_successes,
+                                      .death = death_in(e, q, cause, now)});
 }
 
-void health_note_collected(struct engine *e, struct queue *q, int64_t now) {
-    note_final(e, q, now, FAILED_ELSEWHERE);
+void health_note_collected(struct engine *e, struct queue *q, const struct group *cause,
+                           int64_t died_at, int64_t now) {
+    note_final(e, q, now,
+               (struct final_failure){.failures = 1,
+                                      .is_elsewhere = true,
+                                      .lacks_successes = queue_only_collects(e, q),
+                                      .death = death_in(e, q, cause, died_at)});
 }
 
-void health_note_loss(struct engine *e, struct queue *q, int64_t now, uint32_t failures) {
+void health_note_loss(struct engine *e, struct queue *q, int64_t now,
+                      const struct acked_failure *failure) {
     guard_of(q)->lost_at = now;
-    note_final(e, q, now, failures);
+    const struct death_note death = {failure->error, .died_at = now, .leaves_no_letter = true};
+    note_final(e, q, now, (struct final_failure){.failures = failure->failures, .death = death});
 }

@@ -33,22 +33,28 @@ void health_note_stored(struct engine *e, const struct slot *s, int64_t now);
 void health_note_pushback(struct engine *e, const struct slot *s, int64_t now);
 /* Counts the reported error of an acknowledged message in its cause. False if that error is no failure. */
 bool health_note_reported_cause(struct engine *e, const struct slot *s,
-                                const struct record_event *error);
+                                const struct record_event *error, struct error_id *ret_error);
 
-/* Final failures. Each counts as one death. */
+/* Final failures. Each counts as one death. `cause` is the group of its letter, or NULL if it leaves none. */
 
 /* `s` is NULL for a message that dies on arrival, because the queue is full. */
-void health_note_death(struct engine *e, struct queue *q, const struct slot *s, int64_t now);
+void health_note_death(struct engine *e, struct queue *q, const struct slot *s,
+                       const struct group *cause, int64_t now);
 /* The server cannot route or read it. */
 void health_note_undeliverable(struct engine *e, struct queue *q, const struct slot *s,
-                               int64_t now);
+                               const struct group *cause, int64_t now);
 /* A consumer of `origin` has published a message to an error queue. `original` is the message in flight that it copies, or NULL. */
 void health_note_parked(struct engine *e, struct queue *origin, const struct slot *original,
                         int64_t now);
-/* The same without an origin. It counts in the error queue, which owns the letter. `cause` is NULL if that queue is full. */
+/* Follows that call, once the cause is known. */
+void health_note_parked_letter(struct engine *e, struct queue *origin, const struct slot *original,
+                               const struct group *cause, int64_t now);
+/* Both, without an origin. It counts in the error queue, which owns the letter. */
 void health_note_adopted(struct engine *e, struct queue *q, const struct publisher *publisher,
                          const struct group *cause, int64_t now);
 /* A source has collected a new letter. */
-void health_note_collected(struct engine *e, struct queue *q, int64_t now);
+void health_note_collected(struct engine *e, struct queue *q, const struct group *cause,
+                           int64_t died_at, int64_t now);
 /* Its worker has reported an error and acknowledged it, and no retry has followed. */
-void health_note_loss(struct engine *e, struct queue *q, int64_t now, uint32_t failures);
+void health_note_loss(struct engine *e, struct queue *q, int64_t now,
+                      const struct acked_failure *failure);

@@ -185,17 +185,18 @@ void retrying_note_failure(struct engine *e, const struct slot *s,
         sort(e, s, failure, reason);
 }
 
-void retrying_note_crash(struct engine *e, struct slot *s, const struct record_event *failure,
-                         enum reason reason) {
+void retrying_note_release(struct engine *e, struct slot *s, const struct record_event *failure,
+                           enum reason reason) {
     slot_set_retry_cause(&e->st, s, MAX(slot_extra(&e->st, s)->retry_cause, RETRY_UNSORTED));
     retrying_note_failure(e, s, failure, reason);
 }
 
-void retrying_note_handled(struct engine *e, const struct slot *s,
-                           const struct record_event *failure) {
+const struct retry_cause *retrying_note_handled(struct engine *e, const struct slot *s,
+                                                const struct record_event *failure) {
     struct retry_cause *c = sort(e, s, failure, REASON_REJECTED);
     if (c != NULL)
         c->has_acked_failures = true;
+    return c;
 }
 
 void retrying_note_success(struct engine *e, const struct slot *s, int64_t now) {

@@ -1,31 +1,57 @@
 #include "engine/inspect/objective_facts.h"
 
 #include "engine/inspect/routing/role.h"
+#include "engine/store/source_records.h"
+#include "model/policy/alert.h"
+
+#include <sys/param.h>
+
+bool queue_only_collects(const struct engine *e, const struct queue *q) {
+    const struct source_entry *source = source_definition(e, queue_name(q));
+    return source != NULL && json_get(source->definition, "live") == NULL;
+}
 
 struct objectives queue_objectives(const struct engine *e, const struct queue *q) {
     if (q->deleted_at != 0)
         return (struct objectives){0};
     struct objectives o = q->effective.objectives;
     /* Messages are meant to stay in a dead-letter queue, a delay queue or an archive. */
-    if (o.is_default && o.finish_ms != 0 && queue_role_of(&e->st, q).role != QUEUE_ROLE_WORK)
-        o.finish_ms = 0;
+    if (o.is_default && (o.finish_ms != 0 || o.success_ms != 0) &&
+        queue_role_of(&e->st, q).role != QUEUE_ROLE_WORK)
+        o.finish_ms = o.success_ms = 0;
+    /* These two are meant to be silent. */
+    if (o.is_default && o.success_ms != 0 &&
+        (queue_only_collects(e, q) || span_equal_str(queue_name(q), ALERTS_QUEUE)))
+        o.success_ms = 0;
     return o;
 }
 
-/* With a share of 0, only letters take the excess off. If they have all left in another way, or the failures left none, it would
- * never end. */
-static bool has_nothing_to_resolve(const struct engine *e, const struct queue *q,
-                                   const struct death_excess *x, int64_t now) {
-    if (x->amount == 0 || now - x->died_at < HEALTH_KEPT_MS)
-        return false;
-    for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));)
-        if (g->count + g->open > 0)
-            return false;
-    return true;
+static bool has_recent_deaths(const struct incident_state *s, int64_t now) {
+    for (uint32_t i = 0; i < s->open_count; i++)
+        if (s->open[i].kind == INCIDENT_DYING && now - s->open[i].harm.harmed_at < HEALTH_WINDOW_MS)
+            return true;
+    return false;
+}
+
+/* Resolved letters of an earlier incident can keep a share's excess low, but must not hide the deaths of a later one. */
+struct death_excess queue_excess(const struct queue *q, int64_t now) {
+    const struct incident_state *incidents = &q->objective_state.incidents;
+    const struct death_limit limit =
+        death_limit_of(&q->effective.objectives, incidents->lacks_successes);
+    if (!limit.is_set)
+        return (struct death_excess){0};
+    if (death_limit_is_share(limit)) {
+        struct death_excess x = q->objective_state.excess;
+        excess_advance(&x, limit.allowed, now);
+        if (x.failing_since != 0 || !has_recent_deaths(incidents, now))
+            return x;
+    }
+    return incidents_as_excess(incidents, limit);
 }
 
 struct objective_facts objective_facts_of(const struct engine *e, const struct queue *q,
                                           int64_t now) {
+    const struct incident_state *incidents = &q->objective_state.incidents;
     struct objective_facts f = {.declared = queue_objectives(e, q)};
     if (f.declared.finish_ms != 0) {
         const struct oldest_due oldest = queue_oldest_due(&e->st, q);
@@ -34,11 +60,16 @@ struct objective_facts objective_facts_of(const struct engine *e, const struct q
         f.late_since =
             finish_late_since(f.declared.finish_ms, f.age_ms, q->objective_state.late_since, now);
     }
-    if (f.declared.has_dead_share) {
-        f.excess = q->objective_state.excess;
-        excess_advance(&f.excess, f.declared.dead_share, now);
-        if (f.declared.dead_share == 0 && has_nothing_to_resolve(e, q, &f.excess, now))
-            f.excess = (struct death_excess){0};
+    if (objectives_limit_deaths(&f.declared)) {
+        f.limit = death_limit_of(&f.declared, incidents->lacks_successes);
+        f.excess = queue_excess(q, now);
+    }
+    if (f.declared.success_ms != 0 && incidents->silent_from != 0) {
+        const struct objective_incident *silent =
+            incidents_find_active(incidents, INCIDENT_SILENT, (struct error_id){0});
+        f.silent_ms = MAX(now - MAX(incidents->silent_from, incidents->succeeded_at), 0);
+        if (silent != NULL && f.silent_ms >= f.declared.success_ms)
+            f.silent_since = silent->opened_at;
     }
     return f;
 }

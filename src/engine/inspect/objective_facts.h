@@ -8,3 +8,7 @@ struct objectives queue_objectives(const struct engine *e, const struct queue *q
 /* Zeros, at little cost, for a queue without objectives. */
 struct objective_facts objective_facts_of(const struct engine *e, const struct queue *q,
                                           int64_t now);
+/* True for the queue of a source that collects only dead letters. */
+bool queue_only_collects(const struct engine *e, const struct queue *q);
+/* The member `excess` alone. */
+struct death_excess queue_excess(const struct queue *q, int64_t now);

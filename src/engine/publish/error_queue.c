@@ -232,8 +232,8 @@ static void record_address(struct arriving *a, const struct queue *origin, struc
 static void append_moved_letter(struct arriving *a, const struct queue *origin,
                                 const struct message_new *m) {
     struct engine *e = a->engine;
-    health_note_parked(e, queue_at(&e->st, origin->place),
-                       origin == a->copied_from ? a->copied : NULL, a->now);
+    const struct slot *original = origin == a->copied_from ? a->copied : NULL;
+    health_note_parked(e, queue_at(&e->st, origin->place), original, a->now);
     struct buf envelope = {.max = SIZE_MAX};
     record_address(a, origin, &envelope);
     append_in_origin(a, origin, m);
@@ -262,6 +262,8 @@ static void append_moved_letter(struct arriving *a, const struct queue *origin,
     a->redrive_count = MAX(a->redrive_count, late.redrive_count);
     const struct failure_facts facts =
         append_cause(a, origin, origin, target_keeps_letter(e, origin, a->now, &t), &death.image);
+    health_note_parked_letter(e, queue_at(&e->st, origin->place), original,
+                              group_by_number(&e->st, death.image.letter.group), a->now);
     append_state(e, &death);
     target_append(e, slot, a->now, &facts, &death, &t);
     target_release(&t);
@@ -362,10 +364,13 @@ const struct slot *error_queue_overflow(struct engine *e, int64_t now,
     arriving_init(e, now, publisher, record, &a);
     arriving_match_in_flight(&a, NULL);
     struct queue *origin = arriving_find_origin(&a);
-    if (arriving_may_write(&a, origin))
-        health_note_parked(e, origin, origin == a.copied_from ? a.copied : NULL, now);
-    else
+    if (arriving_may_write(&a, origin)) {
+        const struct slot *original = origin == a.copied_from ? a.copied : NULL;
+        health_note_parked(e, origin, original, now);
+        health_note_parked_letter(e, origin, original, NULL, now);
+    } else {
         health_note_adopted(e, queue_at(&e->st, a.queue->place), publisher, NULL, now);
+    }
     record->trail = a.record.trail;
     republished_release(&a.failure);
     return (!origin || origin == a.redriven_to) && arriving_may_write(&a, a.redriven_to)

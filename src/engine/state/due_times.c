@@ -202,3 +202,41 @@ struct oldest_due queue_oldest_due(const struct engine_state *st, const struct q
     }
     return oldest;
 }
+
+/* D3: the latest due time up to `until` among the new messages of one priority, or 0. A letter among them has arrived at its last
+ * change, and is also in a tree. */
+static int64_t newest_due_in_line(const struct engine_state *st, const struct queue *q,
+                                  unsigned line, int64_t until) {
+    int64_t newest = 0;
+    for (uint32_t i = q->sets[SET_READY]; i != 0;) {
+        const struct slot *s = slot_at(st, i);
+        if (slot_line(s) != line) {
+            i = slot_line(s) < line ? s->right : s->left;
+            continue;
+        }
+        const bool has_node = slot_extra(st, s)->has_due_node;
+        const int64_t due_at = has_node ? (int64_t)s->updated_at : slot_due_at(st, s);
+        if (due_at <= until && !has_node)
+            newest = MAX(newest, due_at);
+        i = due_at <= until ? s->right : s->left;
+    }
+    return newest;
+}
+
+struct oldest_due queue_newest_due(const struct engine_state *st, const struct queue *q,
+                                   int64_t until) {
+    struct oldest_due newest = {0};
+    const uint32_t next_second = (uint32_t)MIN(MAX(until, 0) / 1000 + 1, UINT32_MAX);
+    for (int stage = 0; stage < DUE_STAGES; stage++) {
+        const uint32_t i = treap_before(&seconds, st, q->due_trees[stage], &next_second);
+        if (i != 0)
+            newest.at[stage] = st->due_seconds.nodes[i].second * INT64_C(1000);
+    }
+    uint32_t i = set_first(st, q, SET_READY);
+    while (i != 0 && slot_lane(slot_at(st, i)) == LANE_NEW) {
+        const unsigned line = slot_line(slot_at(st, i));
+        newest.at[DUE_READY] = MAX(newest.at[DUE_READY], newest_due_in_line(st, q, line, until));
+        i = set_after(st, q, SET_READY, line + 1, 0);
+    }
+    return newest;
+}

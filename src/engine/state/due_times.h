@@ -47,3 +47,6 @@ void slot_postpone_due_at(struct engine_state *st, const struct slot *s, int64_t
 
 /* The times may be up to a second too late. */
 struct oldest_due queue_oldest_due(const struct engine_state *st, const struct queue *q);
+/* The same for the newest messages that have been due since `until` or longer. */
+struct oldest_due queue_newest_due(const struct engine_state *st, const struct queue *q,
+                                   int64_t until);

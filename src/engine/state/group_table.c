@@ -118,6 +118,8 @@ void apply_group(struct engine_state *st, const struct record_group *r, uint64_t
     st->cause_events += g->position == 0 || r->regressed_at != g->image.regressed_at ||
                         r->announce_at != g->image.announce_at;
     st->may_regroup |= r->rules.task != REGROUP_NONE;
+    if (!span_equal(r->title, g->image.title))
+        g->title_hash = 0;
     g->image = *r;
     st->group_keys[g->place].key = r->key;
     group_keep_texts(&g->image, &g->texts);

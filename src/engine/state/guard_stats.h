@@ -28,7 +28,8 @@ struct queue_failures {
     bool is_muted;
     enum health_rule rule; /* regardless of `is_muted` */
     int64_t since;
-    uint64_t top_cause, top_weight;
+    uint64_t top_cause, top_rank; /* of the leading cause */
+    uint64_t top_weight;
 };
 
 struct guard {

@@ -2,22 +2,50 @@
  * (queue_json.h). Part of state.h. */
 #pragma once
 
-#include "health/objectives.h"
+#include "health/incidents.h"
 #include "log/record.h"
 
 struct engine_state;
+struct group;
 struct queue;
 
-/* Zeros while the queue meets its objectives with no excess. */
+#define OBJECTIVE_STATE_MEMBER "objectives"
+#define STORED_ACKED_FAILURES_MAX 32
+
+/* A message with a reported error that was acknowledged, and whose retry may still be published (delivery/reports/acked_failures.h). */
+struct acked_failure {
+    uint64_t id;
+    uint64_t identity[3]; /* struct retry_identity */
+    struct error_id error;
+    int64_t failed_at;
+    uint32_t failures;
+};
+
+/* Zeros while the queue meets its objectives with no excess. Higher layers count in it between the records. */
 struct objective_state {
     struct death_excess excess;
     int64_t late_since; /* from `finish_seconds` until half of it; otherwise 0 */
+    struct incident_state incidents;
+    struct acked_failure *acked;
+    uint32_t acked_count;
+    bool must_resume_acked; /* they come from a record */
+    bool is_from_0_8;       /* its record has an excess, but no incidents */
+    /* Of the stored state: */
+    uint64_t text_hash, digest;
 };
 
-/* Replaces the member of the record. `storage` must be empty, and then holds r->alert_state. */
-void objective_state_set(struct record_queue *r, const struct objective_state *state,
-                         struct buf *storage);
+void objective_state_release(struct objective_state *state);
+/* Changes whenever the state has to be stored. 0 if nothing is worth storing. */
+uint64_t objective_state_digest(const struct queue *q);
+/* Replaces the member of the record with the queue's state, which must then be appended. `storage` must be empty, and then holds
+ * r->alert_state. */
+void objective_state_write(const struct queue *q, struct record_queue *r, struct buf *storage);
+/* Call it before that record is appended. */
+void objective_state_mark_stored(struct queue *q, const struct record_queue *r);
 /* Takes the state of a record. A record that only repeats the stored state keeps the counts since then. */
 void queue_apply_objective_state(struct queue *q, const struct record_queue *r);
 /* Compiles the queue's own objectives, or else the server's default. */
 void queue_compile_objectives(struct engine_state *st, struct queue *q);
+
+/* ERROR_UNKNOWN for NULL. */
+struct error_id group_error(const struct engine_state *st, const struct group *g);

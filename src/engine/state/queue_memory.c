@@ -33,6 +33,8 @@ void queue_memory_update(struct queue *q) {
     if (q->memory_total == NULL)
         return;
     struct queue_memory m = {.bytes = sizeof *q + TABLES_BYTES + settings_bytes(q)};
+    m.bytes += q->objective_state.incidents.open_count * sizeof(struct objective_incident) +
+               q->objective_state.incidents.pending_count * sizeof(struct pending_deaths);
     if (q->claimers != NULL)
         m.bytes += CLAIMERS * sizeof *q->claimers;
     const struct guard *g = q->guard;

@@ -171,6 +171,7 @@ static void queue_destroy(struct queue *q) {
         evidence_release(&q->guard->health);
     }
     free(q->guard);
+    objective_state_release(&q->objective_state);
     json_free(q->extensions);
     json_free(q->allow_from);
     queue_release_declaration(q);

@@ -3,12 +3,9 @@
 #include "base/json_member.h"
 #include "engine/state/queue_json.h"
 
-#define MEMBER "retention_start"
-#define CUT_MEMBER "retention_cut"
-
 struct letter_place retention_start_get(const struct record_queue *r) {
     struct json *state = json_parse_stored(r->alert_state);
-    const struct json *member = json_get(state, MEMBER);
+    const struct json *member = json_get(state, RETENTION_START_MEMBER);
     const struct letter_place legacy = r->legacy_retention_start;
     const struct letter_place start = {member_integer(member, "died_at", INT64_MIN),
                                        (uint64_t)member_integer(member, "dead_seq", 0)};
@@ -21,9 +18,9 @@ struct letter_place retention_start_get(const struct record_queue *r) {
 
 void retention_start_set(struct record_queue *r, struct letter_place start, struct buf *storage) {
     struct json_writer w;
-    queue_json_begin_without(r, MEMBER, &w, storage);
+    queue_json_begin_without(r, RETENTION_START_MEMBER, &w, storage);
     if (start.dead_seq != 0) {
-        json_name(&w, MEMBER);
+        json_name(&w, RETENTION_START_MEMBER);
         json_begin(&w, '{');
         if (start.died_at != INT64_MIN) {
             json_name(&w, "died_at");
@@ -38,7 +35,7 @@ void retention_start_set(struct record_queue *r, struct letter_place start, stru
 
 struct retention_cut retention_cut_get(const struct record_queue *r) {
     struct json *state = json_parse_stored(r->alert_state);
-    const struct json *member = json_get(state, CUT_MEMBER);
+    const struct json *member = json_get(state, RETENTION_CUT_MEMBER);
     const struct retention_cut cut = {member_integer(member, "at", 0),
                                       (uint64_t)member_integer(member, "next_id", 0)};
     json_free(state);
@@ -47,9 +44,9 @@ struct retention_cut retention_cut_get(const struct record_queue *r) {
 
 void retention_cut_set(struct record_queue *r, struct retention_cut cut, struct buf *storage) {
     struct json_writer w;
-    queue_json_begin_without(r, CUT_MEMBER, &w, storage);
+    queue_json_begin_without(r, RETENTION_CUT_MEMBER, &w, storage);
     if (cut.next_id != 0) {
-        json_name(&w, CUT_MEMBER);
+        json_name(&w, RETENTION_CUT_MEMBER);
         json_begin(&w, '{');
         json_name(&w, "at");
         json_put_i64(&w, cut.at);

@@ -4,6 +4,9 @@
 
 #include "log/record.h"
 
+#define RETENTION_START_MEMBER "retention_start"
+#define RETENTION_CUT_MEMBER "retention_cut"
+
 #define RETENTION_COVERS_ALL ((struct letter_place){INT64_MIN, 1})
 /* The `alert_state` of a new queue with that start. */
 #define RETENTION_COVERS_ALL_JSON "{\"retention_start\":{\"dead_seq\":1}}"

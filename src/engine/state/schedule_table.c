@@ -111,6 +111,8 @@ static void follow(struct engine_state *st, uint64_t id, uint64_t next_id, enum 
     runs.items[index].id = next_id;
     runs_set_state(&runs, index, state, at != 0 ? at : runs.items[index].due_at);
     replace_runs(st, s, &runs);
+    if (state == RUN_SUCCEEDED)
+        s->succeeded_at = at;
 }
 
 /* A consumer can give a run up and still acknowledge its message. Only a redrive or a move revives such a run. */

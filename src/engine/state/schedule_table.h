@@ -18,6 +18,7 @@ struct schedule {
         struct hash_link link; /* first; its hash is the message's id */
         struct schedule *owner;
     } links[SCHEDULE_RUNS_MAX]; /* of image.runs */
+    int64_t succeeded_at; /* of a run; 0 if compaction or a checkpoint has replaced that record */
 
     /* admin/schedules/scheduler.c; not durable */
     int64_t step_at;          /* when it needs its next step */

@@ -255,6 +255,7 @@ struct group {
     uint32_t next_by_number;
     struct record_group image; /* its spans point into texts */
     char *texts;               /* owner of all of them */
+    uint64_t title_hash;       /* the cache of group_error, or 0 */
     struct group_links links;
 };
 
@@ -386,8 +387,8 @@ struct queue {
     /* due_times.c */
     uint32_t due_trees[DUE_STAGES];
 
-    /* objective_state.c; higher layers count in the first */
-    struct objective_state objective_state, stored_objective_state;
+    /* objective_state.c */
+    struct objective_state objective_state;
 
     /* schedule_table.c */
     struct schedule *schedules;
@@ -581,7 +582,7 @@ struct engine_state {
     uint64_t hash_seed;
     bool protects_by_default;             /* not durable */
     struct objectives default_objectives; /* the same */
-    bool has_had_dead_share;              /* in any queue */
+    bool has_had_objectives;              /* in any queue */
     struct due_seconds due_seconds;
     struct queue_numbers changed_health; /* see queue_note_health */
     struct footprint footprint;

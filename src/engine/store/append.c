@@ -1,9 +1,9 @@
 #include "engine/store/append.h"
 
 #include "engine/store/damage.h"
-#include "engine/store/excess_notes.h"
 #include "engine/store/job_feedback.h"
 #include "engine/store/key_parking.h"
+#include "engine/store/objective_notes.h"
 #include "engine/store/record_types.h"
 #include "engine/store/report_index.h"
 #include "engine/store/space.h"
@@ -165,7 +165,7 @@ void append_state(struct engine *e, const struct record_state *r) {
     }
     if (r->job_was == JOB_PART_OPEN || r->image.letter.job_part == JOB_PART_OPEN)
         pacing_note_change(e, r);
-    excess_count_change(e, r);
+    objectives_note_change(e, r);
     uint8_t meta[RECORD_META_MAX];
     size_t n = record_state_put(meta, r);
     assert(n <= STATE_RECORD_BYTES);
@@ -200,7 +200,7 @@ void append_gone(struct engine *e, const struct record_gone *r) {
     uint8_t meta[RECORD_GONE_META_MAX];
     size_t n = record_gone_put(meta, r);
     log_record_append(e->log, RECORD_GONE, span_of(meta, n), NULL, 0);
-    excess_count_removal(e, r);
+    objectives_note_removal(e, r);
     apply_gone(&e->st, r);
     engine_report_demand(e, e->log);
     assert(e->st.orphans == 0);

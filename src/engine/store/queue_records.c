@@ -32,6 +32,12 @@ size_t queue_room(const struct queue *q) {
     return queue_bytes(&r);
 }
 
+enum err check_alert_state(const struct engine *e, const struct record_queue *r) {
+    if (!log_allows_format(e->log, 4))
+        return ERR_OLD_NODE;
+    return log_has_room(e->log, LOG_USE_ALERT, queue_bytes(r)) ? OK : ERR_DISK_FULL;
+}
+
 enum err check_new_queue(const struct engine *e, struct span name) {
     if (is_stream_probe_name(name))
         return ERR_INVALID;

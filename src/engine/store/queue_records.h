@@ -15,6 +15,9 @@ enum err emit_queue_audited(struct engine *e, const struct record_queue *r, int6
                             enum audit_action action, const struct act *act,
                             const char *result) MUST_CHECK;
 
+/* Whether a record that changes only the alert state may be written. It may use the disk's reserve. ERR_OLD_NODE, ERR_DISK_FULL. */
+enum err check_alert_state(const struct engine *e, const struct record_queue *r) MUST_CHECK;
+
 /* Whether a queue of that name may be created. ERR_TOO_MANY_QUEUES; ERR_INVALID for a reserved name. */
 enum err check_new_queue(const struct engine *e, struct span name) MUST_CHECK;
 

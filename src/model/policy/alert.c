@@ -32,6 +32,7 @@ static const char *const kind_names[ALERT_KIND_COUNT + 1] = {
     [ALERT_FAILING] = "failing",
     [ALERT_WAITING] = "waiting",
     [ALERT_UNHEALTHY] = "unhealthy",
+    [ALERT_OBJECTIVE] = "objective",
 };
 
 static const char *const format_names[] = {[ALERT_JSON] = "json",
@@ -191,9 +192,9 @@ static void read_alert(const struct json *v, size_t number, struct field_errors 
     if (secret.n > 0)
         memcpy(ret->secret, secret.p, secret.n);
     ret->secret_bytes = secret.n;
-    const int64_t repeat_seconds = alert_is_about_causes(ret->kind) ? ALERT_CAUSES_SECONDS
-                                   : ret->kind == ALERT_UNHEALTHY   ? YEAR_SECONDS
-                                                                    : 3600;
+    const int64_t repeat_seconds = alert_is_about_causes(ret->kind)    ? ALERT_CAUSES_SECONDS
+                                   : alert_reports_recovery(ret->kind) ? YEAR_SECONDS
+                                                                       : 3600;
     ret->repeat_ms =
         1000 * field_int(&f, "repeat_seconds", REPEAT_SECONDS_LEAST, YEAR_SECONDS, repeat_seconds);
 }
@@ -274,6 +275,10 @@ bool alerts_need_format_6(struct span stored) {
 bool alerts_need_format_7(struct span stored) {
     return contains(stored, "\"values\":") || contains(stored, "\"awaiting_approval\":") ||
            contains(stored, "\"kind\":\"unhealthy\"");
+}
+
+bool alerts_need_format_9(struct span stored) {
+    return contains(stored, "\"kind\":\"objective\"");
 }
 
 static uint64_t digest(const struct span *parts, size_t count) {

@@ -8,6 +8,7 @@
 
 #include "model/policy/policy.h"
 
+#define ALERTS_QUEUE "nixie.alerts"
 #define ALERTS_MAX 16
 #define ALERT_URL_MAX 1024
 #define ALERT_SECRET_MAX 255
@@ -32,8 +33,10 @@ enum alert_kind {
     ALERT_WAITING, /* a message has been ready for after_ms */
     /* From record format 7. */
     ALERT_UNHEALTHY, /* the queue is failing, stalled or degraded */
+    /* From record format 9. */
+    ALERT_OBJECTIVE, /* the queue misses an objective (health/incidents.h) */
 };
-#define ALERT_KIND_COUNT 15
+#define ALERT_KIND_COUNT 16
 #define ALERT_LAG_DEFAULT 10000
 /* The default interval between alerts about causes. With the grace period for late errors, it stays below a minute. */
 #define ALERT_CAUSES_SECONDS 40
@@ -41,6 +44,11 @@ enum alert_kind {
 /* True for the kinds that report each cause once. */
 static inline bool alert_is_about_causes(enum alert_kind k) {
     return k == ALERT_NEW_GROUP || k == ALERT_REGRESSED_GROUP;
+}
+
+/* True for the kinds that report each incident once, and then its recovery. */
+static inline bool alert_reports_recovery(enum alert_kind k) {
+    return k == ALERT_UNHEALTHY || k == ALERT_OBJECTIVE;
 }
 
 static inline bool alert_is_about_source(enum alert_kind k) {
@@ -89,6 +97,8 @@ bool alerts_need_format_5(struct span json);
 bool alerts_need_format_6(struct span stored);
 /* The same for a kind or member that release 0.6 cannot read. */
 bool alerts_need_format_7(struct span stored);
+/* The same for a kind that release 0.8 cannot read. */
+bool alerts_need_format_9(struct span stored);
 
 /* Identifies the alert's destination (format, URL and routing key) without revealing it. */
 uint64_t alert_receiver_id(const struct alert *a);

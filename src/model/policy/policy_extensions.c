@@ -170,3 +170,12 @@ bool policy_extensions_need_format_8(struct span stored) {
     json_free(members);
     return does;
 }
+
+bool policy_extensions_need_format_9(struct span stored) {
+    struct json *members = json_parse_stored(stored);
+    const struct json *objectives = json_get(members, "objectives");
+    const bool does = json_get(objectives, "success_seconds") != NULL ||
+                      json_get(objectives, "dead_per_hour") != NULL;
+    json_free(members);
+    return does;
+}

@@ -37,3 +37,4 @@ void policy_protect_compile(const struct json *members, bool by_default,
 bool policy_extensions_need_format_7(struct span stored);
 /* The same for release 0.7. */
 bool policy_extensions_need_format_8(struct span stored);
+bool policy_extensions_need_format_9(struct span stored);

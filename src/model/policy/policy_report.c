@@ -156,8 +156,12 @@ static void report_default_objectives(struct report *r, const struct objectives 
         return;
     if (o->finish_ms != 0)
         report_default(r, "objectives.finish_seconds", (double)o->finish_ms / 1000);
+    if (o->success_ms != 0)
+        report_default(r, "objectives.success_seconds", (double)o->success_ms / 1000);
     if (o->has_dead_share)
         report_default(r, "objectives.dead_share", o->dead_share);
+    if (o->has_dead_per_hour)
+        report_default(r, "objectives.dead_per_hour", o->dead_per_hour);
 }
 
 static void report_all_compiled(struct report *r) {

@@ -56,6 +56,11 @@ void cursor_mark_handled(struct schedule_cursor *c, int64_t due) {
         begin_span(c, due);
 }
 
+int64_t cursor_last_handled(const struct schedule_cursor *c) {
+    const size_t n = spans_until(c, c->position);
+    return n > 0 ? c->spans[n - 1].last : c->position;
+}
+
 /* K3: the times that a wrong clock has jumped over are due again, and were not missed. */
 static enum cursor_step follow_clock_back(struct schedule_cursor *c, int64_t now) {
     const size_t n = spans_until(c, now);

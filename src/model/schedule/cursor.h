@@ -37,6 +37,8 @@ enum cursor_step cursor_advance(struct schedule_cursor *c, const struct calendar
 /* After CURSOR_DUE. */
 void cursor_mark_handled(struct schedule_cursor *c, int64_t due);
 
+/* The last time that was handled, or the moment of the last start if that is later. */
+int64_t cursor_last_handled(const struct schedule_cursor *c);
 /* The first time after `after` that will be due, or TIME_NEVER. */
 int64_t cursor_next(const struct schedule_cursor *c, const struct calendar *calendar,
                     int64_t after);

@@ -59,6 +59,20 @@ const struct schedule_run *runs_last_finished(const struct schedule_runs *runs) 
     return NULL;
 }
 
+const struct schedule_run *runs_first_unfinished(const struct schedule_runs *runs) {
+    for (size_t i = 0; i < runs->count; i++)
+        if (run_is_unfinished(&runs->items[i]))
+            return &runs->items[i];
+    return NULL;
+}
+
+const struct schedule_run *runs_last_dead(const struct schedule_runs *runs) {
+    for (size_t i = runs->count; i-- > 0;)
+        if (has_died(&runs->items[i]))
+            return &runs->items[i];
+    return NULL;
+}
+
 const struct schedule_run *runs_broken(const struct schedule_runs *runs, int64_t now) {
     for (size_t i = runs->count; i-- > 0;) {
         const struct schedule_run *run = &runs->items[i];

@@ -46,5 +46,9 @@ void runs_set_state(struct schedule_runs *runs, size_t index, enum run_state sta
 
 /* The latest run that has ended, or NULL. */
 const struct schedule_run *runs_last_finished(const struct schedule_runs *runs);
+/* The oldest run that has not ended, or NULL. */
+const struct schedule_run *runs_first_unfinished(const struct schedule_runs *runs);
+/* The latest run that has died, unless a later one has succeeded; or NULL. */
+const struct schedule_run *runs_last_dead(const struct schedule_runs *runs);
 /* The latest run that makes the schedule broken, or NULL. */
 const struct schedule_run *runs_broken(const struct schedule_runs *runs, int64_t now);

@@ -1,6 +1,7 @@
 /* The views of schedules, and the actions of operators. */
 #include "base/json_member.h"
 #include "base/json_merge.h"
+#include "engine/admin/schedules/faults.h"
 #include "engine/admin/schedules/scheduler.h"
 #include "engine/schedules.h"
 #include "engine/store/audit.h"
@@ -9,46 +10,6 @@
 #include <stdio.h>
 
 /* -- views ------------------------------------------------------------------------------------- */
-
-static uint64_t cause_of_message(const struct engine_state *st, uint64_t id) {
-    const uint32_t slot = slot_find(st, id);
-    if (slot == 0)
-        return 0;
-    const struct letter *letter = slot_letter(st, slot_at(st, slot));
-    if (letter != NULL && letter->group != 0)
-        return group_at(st, letter->group)->image.key;
-    const struct retry_cause *cause = slot_retry_cause(st, slot_at(st, slot));
-    return cause != NULL ? cause->image.key : 0;
-}
-
-static struct schedule_fault fault_of(const struct engine *e, const struct queue *q,
-                                      const struct schedule *s, int64_t now) {
-    if (s->lacks_zone_since != 0)
-        return (struct schedule_fault){
-            .kind = SCHEDULE_LACKS_ZONE,
-            .name = s->image.name,
-            .zone = member_text(schedules_find(queue_schedules(q), s->image.name), "time_zone"),
-            .since = s->lacks_zone_since};
-    const struct schedule_run *run = runs_broken(&s->image.runs, now);
-    if (run == NULL)
-        return (struct schedule_fault){0};
-    return (struct schedule_fault){.kind = run->state == RUN_FAILING ? SCHEDULE_RUN_FAILS
-                                                                     : SCHEDULE_RUN_DIED,
-                                   .name = s->image.name,
-                                   .since = run->failed_at,
-                                   .message_id = run->id,
-                                   .cause = cause_of_message(&e->st, run->id)};
-}
-
-void engine_schedule_faults(const struct engine *e, int64_t now, struct span queue,
-                            void (*f)(void *ctx, const struct schedule_fault *fault), void *ctx) {
-    const struct queue *q = queue_in_use(&e->st, queue);
-    for (const struct schedule *s = q != NULL ? q->schedules : NULL; s != NULL; s = s->next) {
-        const struct schedule_fault fault = fault_of(e, q, s, now);
-        if (fault.kind != SCHEDULE_WORKS)
-            f(ctx, &fault);
-    }
-}
 
 static struct schedule_view view_of(const struct engine *e, const struct queue *q,
                                     const struct json *entry, int64_t now) {
@@ -73,7 +34,7 @@ static struct schedule_view view_of(const struct engine *e, const struct queue *
     v.last_finished = runs_last_finished(runs);
     v.missed = s->image.cursor.missed;
     v.skipped = s->image.skipped;
-    v.fault = fault_of(e, q, s, now);
+    v.fault = schedule_fault_of(e, q, s, now);
     v.refusal = s->refusal;
     return v;
 }

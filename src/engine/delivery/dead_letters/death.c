@@ -69,8 +69,6 @@ static void emit_letter(struct engine *e, struct record_state *r, uint32_t slot,
     const struct slot *s = slot_at(&e->st, slot);
     struct queue *q = queue_at(&e->st, s->queue);
     const bool is_final = target_keeps_letter(e, q, now, t);
-    if (is_final)
-        health_note_death(e, q, s, now);
     set_dead(&r->image, now, facts->reason);
     r->image.next_at = t->is_deferred ? now : 0;
     struct group_choice choice;
@@ -86,6 +84,8 @@ static void emit_letter(struct engine *e, struct record_state *r, uint32_t slot,
     if (corrects_job)
         late_failure_append(e, &late);
     group_append(e, &choice);
+    if (is_final)
+        health_note_death(e, q, s, group_by_number(&e->st, choice.group), now);
     append_state(e, r);
     if (t->count)
         target_append(e, slot, now, facts, r, t);
@@ -179,9 +179,9 @@ void arrival_append(struct engine *e, int64_t now, const struct record_message *
                     struct arrival *a) {
     const struct failure_facts facts = {.reason = REASON_MAX_LENGTH};
     struct queue *q = queue_by_number(&e->st, m->queue);
-    if (a->is_final)
-        health_note_death(e, q, NULL, now);
     group_append(e, &a->choice);
+    if (a->is_final)
+        health_note_death(e, q, NULL, group_by_number(&e->st, a->choice.group), now);
     append_message(e, m);
     if (a->target.count)
         target_append(e, slot_find(&e->st, m->id), now, &facts, NULL, &a->target);
@@ -203,12 +203,12 @@ void append_unroutable(struct engine *e, uint32_t slot, int64_t now, struct span
     if (may_move && (q->effective.dead_topic.is_set || q->effective.texts.target.n > 0))
         r.image.next_at = now; /* a deferred move */
     end_note(q, false, r.image.deliveries);
-    health_note_undeliverable(e, q, s, now);
     struct group_choice choice;
     group_choose(e, now, q, &facts, (struct span){0}, true, &choice);
     r.image.letter.group = choice.group;
     r.image.letter.version = choice.version;
     group_append(e, &choice);
+    health_note_undeliverable(e, q, s, group_by_number(&e->st, choice.group), now);
     append_state(e, &r);
 }
 

@@ -10,6 +10,7 @@
 #include "engine/store/schedule_records.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 enum {
@@ -37,10 +38,9 @@ struct late_report {
 };
 
 struct open_failure {
-    struct retry_identity identity;
-    uint64_t id, queue; /* the queue's number */
-    int64_t failed_at, noted_at;
-    uint32_t failures;
+    struct acked_failure failure;
+    uint64_t queue; /* its number */
+    int64_t noted_at;
 };
 
 /* The arrays are rings, whose counters only grow. */
@@ -77,35 +77,87 @@ void acked_failures_release(struct engine *e) {
 
 /* -- waiting for a retry ----------------------------------------------------------------------- */
 
+static struct retry_identity identity_of(const struct acked_failure *f) {
+    struct retry_identity identity;
+    _Static_assert(sizeof identity.keys == sizeof f->identity, "it is stored whole");
+    memcpy(identity.keys, f->identity, sizeof identity.keys);
+    return identity;
+}
+
+/* A storm is reported by the failures that fit, but no scheduled run may be missing. */
+static void store(struct engine *e, struct queue *q, const struct acked_failure *f) {
+    struct objective_state *state = &q->objective_state;
+    const bool is_counted = objectives_limit_deaths(&q->effective.objectives) &&
+                            state->acked_count < STORED_ACKED_FAILURES_MAX;
+    const struct retry_identity identity = identity_of(f);
+    if ((!is_counted && !message_is_scheduled_run(e, f->id)) ||
+        retry_copies_follow(e, &identity, f->id))
+        return;
+    state->acked = mem_grow(state->acked, (state->acked_count + 1) * sizeof *state->acked);
+    state->acked[state->acked_count++] = *f;
+    queue_note_health(&e->st, q);
+}
+
+/* Failures are decided in their order. */
+static void remove_stored(struct engine *e, struct queue *q, uint64_t id) {
+    struct objective_state *state = &q->objective_state;
+    if (state->acked_count == 0 || state->acked[0].id != id)
+        return;
+    memmove(state->acked, state->acked + 1, --state->acked_count * sizeof *state->acked);
+    queue_note_health(&e->st, q);
+}
+
 static void decide_oldest(struct engine *e, int64_t now) {
     struct acked_failures *all = e->reports.acked;
-    const struct open_failure *f = &all->failures[all->decided_count++ % FAILURES_MAX];
-    struct queue *q = queue_by_number(&e->st, f->queue);
-    if (retry_copies_take(e, &f->identity, f->id, f->failed_at) || q == NULL)
+    const struct open_failure *oldest = &all->failures[all->decided_count++ % FAILURES_MAX];
+    const struct acked_failure *f = &oldest->failure;
+    const struct retry_identity identity = identity_of(f);
+    struct queue *q = queue_by_number(&e->st, oldest->queue);
+    if (q != NULL)
+        remove_stored(e, q, f->id);
+    if (retry_copies_take(e, &identity, f->id, f->failed_at) || q == NULL)
         return;
-    health_note_loss(e, q, now, f->failures);
+    health_note_loss(e, q, now, f);
     schedule_note_failure(e, now, f->id, RUN_DEAD);
 }
 
-static void await_retry(struct engine *e, const struct slot *s, int64_t now,
-                        struct open_failure f) {
+static void await_retry(struct engine *e, const struct queue *q, int64_t now,
+                        struct acked_failure f) {
     struct acked_failures *all = e->reports.acked;
     if (all->failures == NULL)
         all->failures = mem_alloc(FAILURES_MAX * sizeof *all->failures);
     if (all->failure_count - all->decided_count == FAILURES_MAX)
         decide_oldest(e, now);
-    f.id = s->id;
-    f.queue = queue_at(&e->st, s->queue)->number;
-    f.noted_at = now;
-    all->failures[all->failure_count++ % FAILURES_MAX] = f;
+    all->failures[all->failure_count++ % FAILURES_MAX] = (struct open_failure){f, q->number, now};
 }
 
-void acked_failures_note_ack(struct engine *e, const struct slot *s, int64_t now,
-                             uint32_t failures) {
+void acked_failures_resume(struct engine *e, struct queue *q, int64_t now) {
+    struct objective_state *state = &q->objective_state;
+    state->must_resume_acked = false;
     retry_copies_open(e, now);
-    struct open_failure f = {.identity = retry_identity_of(e, s), .failures = failures};
-    f.failed_at = retry_copies_failed_at(e, &f.identity);
-    await_retry(e, s, now, f);
+    for (uint32_t i = 0; i < state->acked_count; i++)
+        await_retry(e, q, now, state->acked[i]);
+}
+
+/* `f` lacks the members that follow from the message. */
+static void add_failure(struct engine *e, const struct slot *s, int64_t now,
+                        const struct retry_identity *identity, struct acked_failure f) {
+    struct queue *q = queue_at(&e->st, s->queue);
+    if (q->objective_state.must_resume_acked)
+        acked_failures_resume(e, q, now);
+    f.id = s->id;
+    memcpy(f.identity, identity->keys, sizeof f.identity);
+    await_retry(e, q, now, f);
+    store(e, q, &f);
+}
+
+void acked_failures_note_ack(struct engine *e, const struct slot *s, int64_t now, uint32_t failures,
+                             struct error_id error) {
+    retry_copies_open(e, now);
+    const struct retry_identity identity = retry_identity_of(e, s);
+    const struct acked_failure f = {
+        .error = error, .failed_at = retry_copies_failed_at(e, &identity), .failures = failures};
+    add_failure(e, s, now, &identity, f);
 }
 
 static int64_t decide_due(struct engine *e, int64_t now, struct time_budget *budget) {
@@ -178,13 +230,14 @@ static bool is_named_by(struct engine *e, const struct slot *s, const struct rec
 
 static void count_late_report(struct engine *e, const struct slot *s, int64_t now,
                               const struct record_report *r) {
-    const struct open_failure f = {
-        .identity = retry_identity_of(e, s), .failed_at = r->failure.at, .failures = 1};
+    const struct retry_identity identity = retry_identity_of(e, s);
+    struct acked_failure f = {.failed_at = r->failure.at, .failures = 1};
     /* A hook and a tracer may both report one failure of a task, whose retry has the same id. */
     const bool is_duplicate =
-        llabs(retry_copies_failed_at(e, &f.identity) - f.failed_at) <= REPORT_CLOCK_SKEW_MS;
-    if (!is_duplicate && retry_copies_cover(e, s) && health_note_reported_cause(e, s, &r->failure))
-        await_retry(e, s, now, f);
+        llabs(retry_copies_failed_at(e, &identity) - f.failed_at) <= REPORT_CLOCK_SKEW_MS;
+    if (!is_duplicate && retry_copies_cover(e, s) &&
+        health_note_reported_cause(e, s, &r->failure, &f.error))
+        add_failure(e, s, now, &identity, f);
 }
 
 /* Searches the acknowledgements, newest first. False if it has to continue in a later step. */

@@ -11,6 +11,7 @@
 #include "engine/store/append.h"
 #include "engine/store/copies.h"
 #include "engine/store/letter_source.h"
+#include "engine/store/objective_notes.h"
 #include "engine/store/read.h"
 #include "engine/store/source_records.h"
 #include "engine/store/story.h"
@@ -283,7 +284,10 @@ enum report_outcome late_error_attach(struct engine *e, int64_t now, const struc
     if (!amend(e, s, attempt, &end, *error, m.version))
         return REPORT_WAITING;
     if (moves) {
+        const struct error_id before =
+            group_error(&e->st, group_at(&e->st, slot_letter(&e->st, s)->group));
         join_home(e, s, error, &m);
+        objectives_note_late_error(e, before, group_by_number(&e->st, m.home_group), m.died_at);
         move_copy(e, s, &m);
         leave_cause(e, &m, m.home, m.is_counted);
     }

@@ -159,6 +159,16 @@ int64_t retry_copies_failed_at(const struct engine *e, const struct retry_identi
     return entry != NULL ? entry->failed_at : 0;
 }
 
+bool retry_copies_follow(const struct engine *e, const struct retry_identity *identity,
+                         uint64_t id) {
+    for (size_t i = 0; i < IDENTITY_QUEUE; i++) {
+        const struct entry *entry = find(e->reports.copies, identity->keys[i]);
+        if (entry != NULL && entry->copies > 0 && entry->copy_id > id)
+            return true;
+    }
+    return false;
+}
+
 bool retry_copies_take(struct engine *e, const struct retry_identity *identity, uint64_t id,
                        int64_t failed_at) {
     bool is_retried = false;

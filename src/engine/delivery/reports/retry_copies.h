@@ -35,6 +35,9 @@ void retry_copies_note_report(struct engine *e, int64_t now, const struct slot *
 bool retry_copies_cover(const struct engine *e, const struct slot *s);
 /* The time of the last error that was attached to a message with this content, or 0. */
 int64_t retry_copies_failed_at(const struct engine *e, const struct retry_identity *identity);
+/* True if a retry that is newer than the message `id` has been published. */
+bool retry_copies_follow(const struct engine *e, const struct retry_identity *identity,
+                         uint64_t id);
 /* True if a retry follows this failure of the message `id`. Each retry answers for one failure. */
 bool retry_copies_take(struct engine *e, const struct retry_identity *identity, uint64_t id,
                        int64_t failed_at);

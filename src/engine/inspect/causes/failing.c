@@ -44,11 +44,16 @@ static uint64_t deaths_since(const struct record_group *r, int64_t since) {
 }
 
 /* An acknowledged failure becomes a death some time after its cause has counted it: `earlier_ms`. */
-static uint64_t deaths_in_excess(const struct queue *q, const struct record_group *r,
-                                 int64_t earlier_ms, int64_t now) {
-    struct death_excess excess = q->objective_state.excess;
-    excess_advance(&excess, q->effective.objectives.dead_share, now);
-    return excess.failing_since != 0 ? deaths_since(r, MAX(excess.began_at - earlier_ms, 0)) : 0;
+static uint64_t deaths_in_excess(const struct death_excess *excess, const struct record_group *r,
+                                 int64_t earlier_ms) {
+    return excess->failing_since != 0 ? deaths_since(r, MAX(excess->began_at - earlier_ms, 0)) : 0;
+}
+
+/* Only a cause that a recent death has is involved, although older ones may have the same error. */
+static bool is_dying(const struct queue *q, struct error_id error, const struct record_group *r) {
+    const struct objective_incident *incident =
+        incidents_find_active(&q->objective_state.incidents, INCIDENT_DYING, error);
+    return incident != NULL && r->last_seen >= incident->harm.first_at - MINUTE_MS;
 }
 
 /* The window of the causes ends with the queue's last failure or successful retry, because a verdict can outlast that. */
@@ -62,6 +67,7 @@ static int64_t window_end(const struct queue *q, int64_t now) {
 static struct cause cause_of(const struct engine *e, const struct queue *q, uint64_t key,
                              int64_t now) {
     const int64_t end = window_end(q, now);
+    const struct death_excess excess = queue_excess(q, now);
     struct cause c = {.key = key,
                       .group = cause_primary(&e->st, key),
                       .retries = retry_cause_by_key(&e->st, key)};
@@ -69,14 +75,19 @@ static struct cause cause_of(const struct engine *e, const struct queue *q, uint
         span_equal(group_owner(&e->st, c.group), span_of(q->name, q->name_bytes))) {
         c.owns_letters = true;
         c.counts.died = group_count_in_window(&c.group->image, end);
-        c.counts.died_in_excess = deaths_in_excess(q, &c.group->image, 0, now);
+        c.counts.died_in_excess = deaths_in_excess(&excess, &c.group->image, 0);
+        c.counts.is_dying =
+            excess.failing_since != 0 && is_dying(q, group_error(&e->st, c.group), &c.group->image);
         c.counts.allows_no_deaths = q->effective.objectives.dead_share == 0;
         c.is_muted = c.group->image.rules.is_muted;
     }
     if (c.retries != NULL && c.retries->queue == q->place) {
         if (c.retries->has_acked_failures && q->guard != NULL &&
-            q->guard->lost_at >= q->objective_state.excess.began_at)
-            c.counts.died_in_excess += deaths_in_excess(q, &c.retries->image, MINUTE_MS, now);
+            q->guard->lost_at >= excess.began_at) {
+            c.counts.died_in_excess += deaths_in_excess(&excess, &c.retries->image, MINUTE_MS);
+            c.counts.is_dying |=
+                is_dying(q, (struct error_id){key, ERROR_UNKNOWN.title_hash}, &c.retries->image);
+        }
         c.counts.retrying = c.retries->count;
         c.counts.failures = group_count_in_window(&c.retries->image, end);
         c.counts.recoveries = window_sum(&c.retries->recoveries, end, HEALTH_WINDOW_MS).events;
@@ -176,8 +187,13 @@ static void add_counts(void *ctx, const struct cause *c) {
 static void find_top(void *ctx, const struct cause *c) {
     struct queue_failures *f = ctx;
     const uint64_t weight = c->is_muted ? 0 : cause_weight(c->counts, f->rule);
-    if (weight > f->top_weight) {
-        f->top_weight = weight;
+    f->top_weight = MAX(f->top_weight, weight);
+    /* An excess includes errors that have stopped, and these do not lead. */
+    const uint64_t rank =
+        weight +
+        (weight > 0 && c->counts.is_dying && f->rule == HEALTH_RULE_DEAD_SHARE ? UINT32_MAX : 0);
+    if (rank > f->top_rank) {
+        f->top_rank = rank;
         f->top_cause = c->key;
     }
 }

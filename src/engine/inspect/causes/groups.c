@@ -142,6 +142,11 @@ static bool expects_reports(const struct engine *e) {
     return has_reporter && record_type_is_allowed(e, RECORD_REPORT);
 }
 
+bool group_awaits_errors(const struct engine *e, const struct group *g) {
+    return error_is_placeholder(g->image.error_class, g->image.title, (struct span){0}) &&
+           expects_reports(e);
+}
+
 /* For a group that a death creates or reopens. */
 static void placeholder_delay_alerts(const struct engine *e, int64_t now,
                                      const struct failure_facts *facts,

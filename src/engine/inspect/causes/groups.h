@@ -48,3 +48,5 @@ bool group_choose_like(struct engine *e, int64_t now, const struct queue *to,
 
 /* How long alerts wait for the errors of a placeholder cause. Tracing SDKs export every five seconds. */
 #define PLACEHOLDER_GRACE_MS 15000
+/* True if it is such a cause, and a worker of this server reports errors. */
+bool group_awaits_errors(const struct engine *e, const struct group *g);

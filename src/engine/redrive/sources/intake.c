@@ -22,6 +22,7 @@
 #include "engine/store/audit.h"
 #include "engine/store/context.h"
 #include "engine/store/envelopes.h"
+#include "engine/store/objective_notes.h"
 #include "engine/store/read.h"
 #include "engine/store/report_index.h"
 #include "engine/store/source_records.h"
@@ -254,9 +255,12 @@ static uint64_t append_letter(const struct frame *f, const struct source_item *i
                               const struct plan *p) {
     struct engine *e = f->engine;
     int64_t died_at = time_of_death(f, item);
-    if (is_new_failure(f, item, p))
-        health_note_collected(e, queue_at(&e->st, f->queue->place), f->now);
     uint32_t group = append_cause(f, item, p);
+    if (is_new_failure(f, item, p))
+        health_note_collected(e, queue_at(&e->st, f->queue->place), group_by_number(&e->st, group),
+                              died_at, f->now);
+    else if (p->lineage.redrive_count > 0)
+        objectives_note_repeat(e, group_by_number(&e->st, group), died_at);
     struct record_message m = {
         .id = e->st.next_id,
         .queue = f->queue->number,

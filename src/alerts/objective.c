@@ -1,0 +1,240 @@
+#include "alerts/objective.h"
+
+#include "alerts/causes.h"
+#include "base/json_member.h"
+#include "diagnosis/fingerprint/title.h"
+#include "engine/schedules.h"
+
+#include <inttypes.h>
+
+/* -- pages ------------------------------------------------------------------------------------- */
+
+static struct incident *find_part(const struct watch *w, size_t i, uint64_t page) {
+    for (size_t k = 0; k < w->state.count; k++)
+        if (incident_belongs_to(&w->state.incidents[k], w, i) &&
+            w->state.incidents[k].cause == page)
+            return &w->state.incidents[k];
+    return NULL;
+}
+
+/* With `share_incidents`, queues share the page of an error, and that of lateness or of silence. A schedule is its queue's own. */
+static struct error_set subject_of(const struct objective_incident *incident) {
+    switch (incident->kind) {
+    case INCIDENT_DYING:
+        return (struct error_set){.hashes = {incident->harm.error.title_hash}};
+    case INCIDENT_SCHEDULE:
+        return (struct error_set){.hashes = {incident->schedule}};
+    case INCIDENT_LATE:
+    case INCIDENT_SILENT:
+        break;
+    }
+    return (struct error_set){.hashes = {UINT64_MAX - incident->kind}};
+}
+
+void objective_open_pages(struct watch *w, size_t i, struct incident_context all, int64_t now) {
+    const struct incident_list list = engine_incidents(all.engine, watch_name(w));
+    for (const struct objective_incident *x = list.items; x < list.items + list.count; x++) {
+        const struct incident part = {
+            .cause = x->page, .objective_kind = x->kind, .errors = subject_of(x)};
+        if (find_part(w, i, x->page) == NULL)
+            incident_add_page(w, i, part, x->kind != INCIDENT_SCHEDULE, all, now);
+    }
+}
+
+/* The page's first incident with an id above `after`, or NULL. */
+static const struct objective_incident *next_on_page(struct incident_list list, uint64_t page,
+                                                     uint64_t after) {
+    for (const struct objective_incident *x = list.items; x < list.items + list.count; x++)
+        if (x->page == page && x->id > after)
+            return x;
+    return NULL;
+}
+
+/* PagerDuty adds a further error of the page to its open incident, which notifies nobody. In the other formats, it would be a page. */
+struct incident *objective_next_due(struct watch *w, size_t i, const struct engine *e,
+                                    int64_t now) {
+    const struct alert *alert = &w->alerts->items[i];
+    const struct incident_list list = engine_incidents(e, watch_name(w));
+    for (struct incident *part = w->state.incidents; part < w->state.incidents + w->state.count;
+         part++) {
+        if (!incident_belongs_to(part, w, i))
+            continue;
+        const bool is_due =
+            part->until == 0 || now < part->until || now >= part->until + alert->repeat_ms;
+        const bool adds_errors =
+            alert->format == ALERT_PAGERDUTY && part->objective_kind == INCIDENT_DYING;
+        if ((is_due || adds_errors) &&
+            next_on_page(list, part->cause, is_due ? 0 : part->objective_id) != NULL)
+            return part;
+    }
+    return NULL;
+}
+
+void objective_note_sent(struct watch *w, const struct engine *e, struct incident *part,
+                         int64_t now) {
+    const struct incident_list list = engine_incidents(e, watch_name(w));
+    for (const struct objective_incident *x;
+         (x = next_on_page(list, part->cause, part->objective_id));)
+        part->objective_id = x->id;
+    part->until = now;
+    w->state.is_changed = true;
+}
+
+enum page_state objective_page_state(const struct watch *w, const struct engine *e,
+                                     const struct incident *part) {
+    const struct incident_list list = engine_incidents(e, watch_name(w));
+    if (next_on_page(list, part->cause, 0) != NULL)
+        return PAGE_OPEN;
+    for (const struct objective_incident *x = list.items; x < list.items + list.count; x++)
+        if (x->kind == part->objective_kind && x->id <= part->cause && part->cause <= x->last_id)
+            return PAGE_MERGED;
+    return PAGE_ENDED;
+}
+
+/* -- documents --------------------------------------------------------------------------------- */
+
+static void begin_incident(struct json_writer *out, const struct incident *part) {
+    json_begin(out, '{');
+    member_put_number(out, "id", part->cause);
+    member_put_text(out, "kind", span_str(incident_kind_name(part->objective_kind)));
+}
+
+static size_t count_on_page(struct incident_list list, uint64_t page) {
+    size_t count = 0;
+    for (size_t k = 0; k < list.count; k++)
+        count += list.items[k].page == page;
+    return count;
+}
+
+void objective_write_page(const struct watch *w, struct engine *e, size_t i,
+                          const struct queue_view *q, const struct incident *part, int64_t now,
+                          struct buf *body) {
+    const struct incident_list list = engine_incidents(e, watch_name(w));
+    const struct objective_incident *news = next_on_page(list, part->cause, part->objective_id);
+    const struct incident_view v = engine_incident(
+        e, now, watch_name(w), news != NULL ? news : next_on_page(list, part->cause, 0));
+    struct causes c;
+    alert_causes_init(&c, ALERT_OBJECTIVE, 0, now);
+    c.incident = part->id;
+    c.objective = &v;
+    c.quotes_values = w->alerts->items[i].quotes_values;
+    alert_causes_put(&c, w, e, now);
+    json_end(&c.w, ']');
+
+    struct buf summary = {.max = SIZE_MAX}, incident = {.max = SIZE_MAX}, end = {.max = SIZE_MAX};
+    alert_add_top_error(&c, &summary);
+    buf_add_span(&summary, watch_name(w));
+    buf_add_str(&summary, ": ");
+    incident_describe(&v, &summary);
+    const size_t others = count_on_page(list, part->cause) - 1;
+    if (others > 0)
+        buf_printf(&summary, "; this page has %zu more %s%s", others,
+                   part->objective_kind == INCIDENT_DYING ? "error" : "schedule",
+                   others > 1 ? "s" : "");
+    struct json_writer out;
+    json_writer_init(&out, &incident);
+    begin_incident(&out, part);
+    if (incident_objective_name(&v) != NULL)
+        member_put_text(&out, "objective", span_str(incident_objective_name(&v)));
+    incident_describe_end(&v, &end);
+    member_put_text(&out, "ends_when", buf_span(&end));
+    json_end(&out, '}');
+    const struct alert_verdict verdict = {.summary = buf_span(&summary),
+                                          .state = incident_kind_state(part->objective_kind),
+                                          .since = v.incident->opened_at,
+                                          .incident = buf_span(&incident)};
+    watch_write_verdict(w, e, i, q, &c, &verdict, now, body);
+    buf_release(&end);
+    buf_release(&incident);
+    buf_release(&summary);
+    buf_release(&c.out);
+}
+
+/* The name and the remaining letters of an ended page's error or schedule. */
+struct ended_subject {
+    uint64_t hash;
+    bool quotes_values;
+    struct buf name;
+    uint64_t letters;
+};
+
+static void match_error(void *ctx, const struct group_view *g) {
+    struct ended_subject *s = ctx;
+    if (title_error_hash(g->title) != s->hash)
+        return;
+    s->letters += g->count;
+    if (s->name.n == 0)
+        title_for_alert(g->title, s->quotes_values, &s->name);
+}
+
+static void match_schedule(void *ctx, const struct schedule_view *v) {
+    struct ended_subject *s = ctx;
+    const struct span name = v->definition.name;
+    if (schedule_name_hash(name) == s->hash)
+        buf_printf(&s->name, "the broken schedule \"%.*s\"", (int)name.n, (const char *)name.p);
+}
+
+static void find_subject(const struct watch *w, struct engine *e, enum incident_kind kind,
+                         int64_t now, struct ended_subject *s) {
+    static const char *const plain_names[INCIDENT_KIND_COUNT] = {
+        [INCIDENT_LATE] = "late messages",
+        [INCIDENT_DYING] = "dying messages",
+        [INCIDENT_SILENT] = "a time without successes",
+        [INCIDENT_SCHEDULE] = "a broken schedule"};
+    const struct group_query query = {
+        .queue = watch_name(w), .with_empty = true, .with_retrying = true, .limit = SIZE_MAX};
+    uint64_t ignored;
+    if (kind == INCIDENT_DYING)
+        engine_groups(e, now, &query, match_error, s, &ignored);
+    const bool has_error = s->name.n > 0;
+    if (kind == INCIDENT_SCHEDULE &&
+        engine_schedules(e, now, watch_name(w), match_schedule, s) != OK)
+        buf_clear(&s->name);
+    if (s->name.n == 0)
+        buf_add_str(&s->name, plain_names[kind]);
+    if (!has_error)
+        s->hash = 0;
+}
+
+static void add_letters(uint64_t count, struct buf *out) {
+    if (count == 0)
+        buf_add_str(out, "no dead letters remain");
+    else
+        buf_printf(out, "%" PRIu64 " dead %s", count,
+                   count == 1 ? "letter remains" : "letters remain");
+}
+
+void objective_write_recovery(const struct watch *w, struct engine *e, size_t i,
+                              const struct queue_view *q, const struct incident *part, int64_t now,
+                              struct buf *body) {
+    struct ended_subject subject = {.hash = part->errors.hashes[0],
+                                    .quotes_values = w->alerts->items[i].quotes_values,
+                                    .name.max = SIZE_MAX};
+    find_subject(w, e, part->objective_kind, now, &subject);
+    struct buf summary = {.max = SIZE_MAX}, incident = {.max = SIZE_MAX};
+    buf_add_span(&summary, watch_name(w));
+    buf_add_str(&summary, " has recovered from ");
+    buf_add_span(&summary, span_cut_utf8(buf_span(&subject.name), ALERT_TITLE_BYTES_MAX));
+    buf_add_str(&summary, "; ");
+    add_letters(q->dead_letters, &summary);
+    if (subject.hash != 0 && subject.letters < q->dead_letters)
+        buf_printf(&summary, ", %" PRIu64 " of them with that error", subject.letters);
+    const size_t open = engine_incidents(e, watch_name(w)).count;
+    if (open > 0)
+        buf_printf(&summary, "; %zu other %s open", open,
+                   open == 1 ? "incident is" : "incidents are");
+    struct json_writer out;
+    json_writer_init(&out, &incident);
+    begin_incident(&out, part);
+    json_end(&out, '}');
+    struct causes c;
+    alert_causes_init(&c, ALERT_OBJECTIVE, 0, now);
+    json_end(&c.w, ']');
+    const struct alert_verdict verdict = {.summary = buf_span(&summary),
+                                          .incident = buf_span(&incident)};
+    watch_write_verdict(w, e, i, q, &c, &verdict, now, body);
+    buf_release(&c.out);
+    buf_release(&incident);
+    buf_release(&summary);
+    buf_release(&subject.name);
+}

@@ -1,0 +1,179 @@
+#include "engine/store/objective_notes.h"
+
+#include "engine/store/read.h"
+#include "model/policy/policy_removal.h"
+
+static struct death_limit limit_of(const struct queue *q) {
+    return death_limit_of(&q->effective.objectives, q->objective_state.incidents.lacks_successes);
+}
+
+/* -- outcomes ---------------------------------------------------------------------------------- */
+
+void objectives_note_success(struct queue *q, int64_t now, bool is_resent) {
+    const struct objectives *o = &q->effective.objectives;
+    if (!is_resent)
+        finish_window_add(&q->guard->finishes, now, false);
+    if (!objectives_are_set(o))
+        return;
+    incidents_note_successes(&q->objective_state.incidents, o, now, !is_resent);
+    if (!is_resent && o->dead_share > 0 && !q->objective_state.incidents.lacks_successes)
+        excess_note_finish(&q->objective_state.excess, o->dead_share, now, false);
+}
+
+void objectives_note_death(struct engine *e, struct queue *q, int64_t now, bool lacks_successes,
+                           const struct death_note *death) {
+    const struct objectives *o = &q->effective.objectives;
+    finish_window_add(&q->guard->finishes, now, true);
+    if (objectives_limit_deaths(o) || q->schedules != NULL)
+        queue_note_health(&e->st, q);
+    q->objective_state.incidents.lacks_successes = lacks_successes;
+    incidents_note_death(&q->objective_state.incidents, o, now, death);
+    if (death_limit_is_share(limit_of(q)))
+        excess_note_finish(&q->objective_state.excess, o->dead_share, now, true);
+}
+
+void objectives_note_other_successes(struct queue *q, int64_t now, uint64_t count) {
+    const struct objectives *o = &q->effective.objectives;
+    if (!objectives_limit_deaths(o) || count == 0)
+        return;
+    incidents_note_successes(&q->objective_state.incidents, o, now, count);
+    if (o->dead_share == 0)
+        return;
+    excess_advance(&q->objective_state.excess, o->dead_share, now);
+    q->objective_state.excess.minute.finished += count;
+}
+
+/* -- letters ----------------------------------------------------------------------------------- */
+
+/* Notes the queue for a review, and returns it; or NULL if it has no objectives. */
+static struct queue *note_queue(struct engine *e, struct queue *q) {
+    if (q == NULL || !objectives_are_set(&q->effective.objectives))
+        return NULL;
+    queue_note_health(&e->st, q);
+    return q;
+}
+
+static struct queue *note_owner(struct engine *e, const struct group *cause) {
+    if (cause == NULL || !e->st.has_had_objectives)
+        return NULL;
+    return note_queue(e, queue_by_name(&e->st, group_owner(&e->st, cause)));
+}
+
+void objectives_note_repeat(struct engine *e, const struct group *cause, int64_t died_at) {
+    struct queue *q = note_owner(e, cause);
+    if (q != NULL)
+        (void)incidents_note_repeat(&q->objective_state.incidents, group_error(&e->st, cause),
+                                    died_at);
+}
+
+void objectives_note_late_error(struct engine *e, struct error_id from, const struct group *to,
+                                int64_t died_at) {
+    struct queue *q = note_owner(e, to);
+    if (q != NULL)
+        incidents_note_late_error(&q->objective_state.incidents, died_at, from,
+                                  group_error(&e->st, to));
+}
+
+static const struct group *cause_of(const struct engine *e, const struct letter *l) {
+    return l != NULL && l->group != 0 ? group_at(&e->st, l->group) : NULL;
+}
+
+/* One copy stands for a failure, and an edited copy for its original. */
+static bool stands_for_failure(const struct letter *l) {
+    return l != NULL && !l->is_spare && l->edited_to == 0;
+}
+
+/* An edited copy, and a letter that was sent to another queue, have left their cause. */
+static struct queue *note_origin_of_resent(struct engine *e, const struct slot *s) {
+    struct buf storage = {.max = SIZE_MAX};
+    struct record_message m;
+    read_message_head(e, s, &storage, &m);
+    struct queue *q = m.origin.n > 0 ? queue_by_name(&e->st, m.origin) : queue_at(&e->st, s->queue);
+    buf_release(&storage);
+    return note_queue(e, q);
+}
+
+/* An operator has removed the message, or its redrive has succeeded. */
+static void note_resolved(struct engine *e, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    const struct group *cause = cause_of(e, l);
+    struct queue *q = cause != NULL  ? note_owner(e, cause)
+                      : s->is_resent ? note_origin_of_resent(e, s)
+                                     : note_queue(e, queue_at(&e->st, s->queue));
+    if (q == NULL)
+        return;
+    incidents_note_removal(&q->objective_state.incidents);
+    if ((cause != NULL || s->is_resent) && stands_for_failure(l) &&
+        death_limit_is_share(limit_of(q)))
+        excess_note_resolved(&q->objective_state.excess);
+}
+
+static void note_lost(struct engine *e, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    struct queue *q = stands_for_failure(l) ? note_owner(e, cause_of(e, l)) : NULL;
+    if (q != NULL)
+        incidents_note_lost_letter(&q->objective_state.incidents,
+                                   group_error(&e->st, cause_of(e, l)), l->died_at);
+}
+
+/* Its incident may have ended with the discard. Only a limit of 0 opens another for it. */
+static void note_undone_discard(struct engine *e, const struct slot *s, int64_t now) {
+    const struct letter *l = slot_letter(&e->st, s);
+    struct queue *q = stands_for_failure(l) ? note_owner(e, cause_of(e, l)) : NULL;
+    if (q == NULL)
+        return;
+    struct incident_state *incidents = &q->objective_state.incidents;
+    const struct death_note death = {group_error(&e->st, cause_of(e, l)), .died_at = l->died_at};
+    if (!incidents_note_repeat(incidents, death.error, death.died_at) && limit_of(q).allowed == 0)
+        incidents_note_death(incidents, &q->effective.objectives, now, &death);
+}
+
+static bool is_successful_redrive(const struct slot *s, const struct record_state *r) {
+    if (r->event.event != EVENT_SUCCEEDED || r->job_outcome == JOB_OUTCOME_UNVERIFIED)
+        return false;
+    if (s->behind && r->job_was == JOB_PART_NONE) /* its job awaits other copies of a fan-out */
+        return false;
+    /* A message that its consumer has republished has passed its count of redrives on. */
+    return (s->is_resent || r->image.letter.is_outbound) && r->image.letter.redrive_count > 0;
+}
+
+/* A redriven letter fails again, or a consumer of its dead-letter queue gives it up. */
+static bool dies_again(const struct engine *e, const struct slot *s, const struct record_state *r) {
+    const struct letter *l = slot_letter(&e->st, s);
+    const bool was_letter = r->image.letter.redrive_count > 0 || (l != NULL && l->dead_seq != 0);
+    return was_letter && r->image.letter.group != 0 && r->image.letter.died_at != 0 &&
+           (l == NULL || l->died_at != r->image.letter.died_at);
+}
+
+void objectives_note_change(struct engine *e, const struct record_state *r) {
+    const enum event event = r->event.event;
+    if (!e->st.has_had_objectives || (!r->image.has_letter && event != EVENT_DISCARDED))
+        return;
+    const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->id));
+    const bool is_by_policy = span_equal_str(r->event.worker, POLICY_DISCARD_ACTOR);
+    if ((event == EVENT_DISCARDED && !is_by_policy) || is_successful_redrive(s, r))
+        note_resolved(e, s);
+    else if (event == EVENT_DISCARDED || r->job_outcome == JOB_OUTCOME_UNVERIFIED ||
+             (event == EVENT_SUCCEEDED && !s->is_resent))
+        note_lost(e, s);
+    else if (event == EVENT_UNDISCARDED)
+        note_undone_discard(e, s, r->event.at);
+    else if (dies_again(e, s, r))
+        objectives_note_repeat(e, group_by_number(&e->st, r->image.letter.group),
+                               r->image.letter.died_at);
+}
+
+void objectives_note_removal(struct engine *e, const struct record_gone *r) {
+    if (!e->st.has_had_objectives || r->cause == GONE_KEPT_LONG_ENOUGH ||
+        r->cause == GONE_DISCARDED)
+        return;
+    const bool is_by_operator =
+        r->cause == GONE_PURGED || r->cause == GONE_CLEARED || r->cause == GONE_QUEUE_DELETED;
+    for (uint32_t i = 0; i < r->count; i++) {
+        const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->ids[i]));
+        if (is_by_operator)
+            note_resolved(e, s);
+        else
+            note_lost(e, s);
+    }
+}

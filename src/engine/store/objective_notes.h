@@ -1,0 +1,24 @@
+/* Tells a queue's objectives (health/objectives.h, health/incidents.h) of outcomes, and of the letters that leave. engine_review_health
+ * judges and stores the result. Internal to src/engine/. */
+#pragma once
+
+#include "engine/store/context.h"
+
+/* The queue must have a guard for these. */
+
+/* A resent letter has counted as a death, and takes that off the excess instead. */
+void objectives_note_success(struct queue *q, int64_t now, bool is_resent);
+void objectives_note_death(struct engine *e, struct queue *q, int64_t now, bool lacks_successes,
+                           const struct death_note *death);
+/* Messages have succeeded in a queue whose consumer parks its letters in `q`. */
+void objectives_note_other_successes(struct queue *q, int64_t now, uint64_t count);
+
+/* A letter of this cause has died again, and has a new record. */
+void objectives_note_repeat(struct engine *e, const struct group *cause, int64_t died_at);
+/* A report has moved a letter from one cause to another. */
+void objectives_note_late_error(struct engine *e, struct error_id from, const struct group *to,
+                                int64_t died_at);
+
+/* Call these before the record is applied. */
+void objectives_note_change(struct engine *e, const struct record_state *r);
+void objectives_note_removal(struct engine *e, const struct record_gone *r);

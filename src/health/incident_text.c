@@ -1,0 +1,165 @@
+#include "health/incident_text.h"
+
+#include "base/duration.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+static const char *const kind_names[INCIDENT_KIND_COUNT] = {[INCIDENT_LATE] = "late",
+                                                            [INCIDENT_DYING] = "dying",
+                                                            [INCIDENT_SILENT] = "silent",
+                                                            [INCIDENT_SCHEDULE] = "schedule"};
+
+const char *incident_kind_name(enum incident_kind kind) {
+    return kind_names[kind];
+}
+
+int incident_kind_parse(struct span name) {
+    for (int kind = 0; kind < INCIDENT_KIND_COUNT; kind++)
+        if (span_equal_str(name, kind_names[kind]))
+            return kind;
+    return -1;
+}
+
+const char *incident_objective_name(const struct incident_view *v) {
+    switch (v->incident->kind) {
+    case INCIDENT_LATE:
+        return "finish_seconds";
+    case INCIDENT_DYING:
+        return v->limit.is_hourly ? "dead_per_hour" : "dead_share";
+    case INCIDENT_SILENT:
+        return "success_seconds";
+    case INCIDENT_SCHEDULE:
+        break;
+    }
+    return v->incident->harm.last_at != 0 ? "finish_seconds" : NULL;
+}
+
+enum health_state incident_kind_state(enum incident_kind kind) {
+    return kind == INCIDENT_DYING      ? HEALTH_FAILING
+           : kind == INCIDENT_SCHEDULE ? HEALTH_DEGRADED
+                                       : HEALTH_STALLED;
+}
+
+/* -- the figures ------------------------------------------------------------------------------- */
+
+void describe_lateness(int64_t age_ms, int64_t finish_ms, enum late_reason reason,
+                       struct buf *out) {
+    static const char *const reasons[] = {
+        [LATE_PAUSED] = "the queue is paused",
+        [LATE_NO_WORKER] = "no worker asks for work",
+        [LATE_LIMITED] = "max_rate or max_processing holds messages back",
+        [LATE_BACKLOG] = "the workers have not caught up with the backlog",
+        [LATE_BLOCKED] = "its key is parked or blocked by an earlier message",
+        [LATE_RUNNING] = "its worker has not finished it",
+        [LATE_RETRYING] = "it is still being retried"};
+    buf_add_str(out, "a message has been due for ");
+    text_add_duration(age_ms / 1000 * 1000, out);
+    buf_add_str(out, " (objective: ");
+    text_add_duration(finish_ms, out);
+    if (age_ms < finish_ms)
+        buf_add_str(out, "; the stall ends at half of that");
+    buf_printf(out, "), and %s", reasons[reason]);
+}
+
+void describe_deaths(struct death_limit limit, uint64_t deaths, struct finish_counts counts,
+                     struct buf *out) {
+    if (death_limit_is_share(limit) && counts.finished > 0) {
+        buf_printf(out, "%" PRIu64 " of %" PRIu64 " messages have died (%.3g%%; objective: %g%%)",
+                   counts.died, counts.finished,
+                   100 * (double)counts.died / (double)counts.finished, 100 * limit.allowed);
+        return;
+    }
+    buf_printf(out, "%" PRIu64 " %s died (objective: ", deaths,
+               deaths == 1 ? "message has" : "messages have");
+    if (limit.is_hourly)
+        buf_printf(out, "%g per hour)", limit.allowed);
+    else
+        buf_printf(out, "%g%%)", 100 * limit.allowed);
+}
+
+void describe_silence(int64_t age_ms, int64_t success_ms, struct buf *out) {
+    buf_add_str(out, "no message has succeeded for ");
+    text_add_duration(age_ms / 1000 * 1000, out);
+    buf_add_str(out, " (objective: ");
+    text_add_duration(success_ms, out);
+    buf_add_byte(out, ')');
+}
+
+static void describe_dying(const struct incident_view *v, struct buf *out) {
+    const struct objective_incident *incident = v->incident;
+    const struct harm *harm = &incident->harm;
+    const uint64_t unresolved = MAX(incident->letters + harm->lost, 1);
+    describe_deaths(v->limit, v->limit.allowed == 0 ? unresolved : harm->deaths, incident->counts,
+                    out);
+    if (error_id_is_mixed(harm->error))
+        buf_add_str(out, incident->is_active ? " of further errors" : " of one or more errors");
+    else if (death_limit_is_share(v->limit) && harm->deaths < incident->counts.died)
+        buf_printf(out, ", %" PRIu64 " of them with this error", harm->deaths);
+}
+
+void incident_describe(const struct incident_view *v, struct buf *out) {
+    switch (v->incident->kind) {
+    case INCIDENT_LATE:
+        if (v->age_ms > 0) {
+            describe_lateness(v->age_ms, v->declared.finish_ms, v->late_reason, out);
+            return;
+        }
+        buf_add_str(out, "messages were due for longer than the objective of ");
+        text_add_duration(v->declared.finish_ms, out);
+        return;
+    case INCIDENT_DYING:
+        describe_dying(v, out);
+        return;
+    case INCIDENT_SILENT:
+        describe_silence(v->age_ms, v->declared.success_ms, out);
+        return;
+    case INCIDENT_SCHEDULE:
+        if (v->schedule.kind != SCHEDULE_WORKS)
+            schedule_fault_describe(&v->schedule, out);
+        else
+            buf_printf(out,
+                       "schedule \"%.*s\" has missed a due time, and no run has succeeded since",
+                       (int)v->schedule.name.n, (const char *)v->schedule.name.p);
+        return;
+    }
+}
+
+/* -- the end ----------------------------------------------------------------------------------- */
+
+static void describe_dying_end(const struct incident_view *v, struct buf *out) {
+    const bool has_loss = v->incident->harm.lost > 0, has_letters = v->incident->letters > 0;
+    if (v->limit.allowed > 0)
+        buf_add_str(out, v->lacks_successes
+                             ? "30 minutes pass without such a death, or "
+                             : "the deaths are within the objective again, or 30 minutes and a "
+                               "success pass without such a death, or ");
+    if (has_letters || !has_loss)
+        buf_add_str(out, "its dead letters are discarded or successfully redriven");
+    if (has_loss)
+        buf_printf(out,
+                   "%sa day has passed since its last death, because a failure has no dead letter",
+                   has_letters ? ", and " : "");
+}
+
+void incident_describe_end(const struct incident_view *v, struct buf *out) {
+    switch (v->incident->kind) {
+    case INCIDENT_LATE:
+        buf_add_str(out, "no message has been due for more than ");
+        text_add_duration(v->declared.finish_ms / 2, out);
+        buf_add_str(out, " and one has succeeded, or its late messages are removed");
+        return;
+    case INCIDENT_DYING:
+        describe_dying_end(v, out);
+        return;
+    case INCIDENT_SILENT:
+        buf_add_str(out, "a message succeeds");
+        return;
+    case INCIDENT_SCHEDULE:
+        buf_add_str(out, v->schedule.kind == SCHEDULE_LACKS_ZONE ? "the time zone is installed"
+                         : v->schedule.kind == SCHEDULE_RUN_DIED
+                             ? "a run succeeds, or the dead letter is discarded"
+                             : "a run succeeds, or the schedule is paused");
+        return;
+    }
+}

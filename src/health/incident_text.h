@@ -1,0 +1,37 @@
+/* The sentences about an incident (health/incidents.h). They are in lower case, have no final period, and quote nothing from messages.
+ * Pure functions; any thread. */
+#pragma once
+
+#include "health/health.h"
+
+/* An incident with its current figures. Valid until the engine's next operation. */
+struct incident_view {
+    const struct objective_incident *incident;
+    struct objectives declared;
+    struct death_limit limit;
+    bool lacks_successes;
+    uint64_t cause;    /* the key of the leading one, or 0 */
+    struct span title; /* of that cause, with its masks */
+    int64_t age_ms;    /* of a late message, or 0 if none remains; or of the silence */
+    enum late_reason late_reason;
+    struct schedule_fault schedule;
+};
+
+const char *incident_kind_name(enum incident_kind kind);
+int incident_kind_parse(struct span name); /* -1 if it is none */
+/* The member of `objectives` that is missed. NULL for a schedule that is broken whatever the objectives. */
+const char *incident_objective_name(const struct incident_view *v);
+/* The state that such an incident gives its queue. */
+enum health_state incident_kind_state(enum incident_kind kind);
+
+/* Appends the figure and the objective. */
+void incident_describe(const struct incident_view *v, struct buf *out);
+/* Appends the condition that ends it. */
+void incident_describe_end(const struct incident_view *v, struct buf *out);
+
+/* Parts of both, which the reason of a verdict has too. */
+void describe_lateness(int64_t age_ms, int64_t finish_ms, enum late_reason reason, struct buf *out);
+/* With a share above 0, the figure is that of `counts`; otherwise it is `deaths`. */
+void describe_deaths(struct death_limit limit, uint64_t deaths, struct finish_counts counts,
+                     struct buf *out);
+void describe_silence(int64_t age_ms, int64_t success_ms, struct buf *out);

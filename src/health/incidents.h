@@ -1,0 +1,158 @@
+/* The incidents in which a queue misses its objectives (docs/design/health.md#incidents). They depend on the declared objectives and on
+ * the outcomes of its messages, and on no inferred rule. Pure functions; one owner.
+ *
+ * An incident is *active* while further harm of its kind and error belongs to it. It can stay open for much longer.
+ *
+ * I1 A message that becomes late belongs to an active incident. So does a death, unless the objective tolerates it.
+ * I2 At most one late incident is active, and one for each error. The fourth active error stands for all further ones.
+ * I3 An incident that has become inactive never takes harm again, so it hides nothing.
+ * I4 A death ends no incident. Where no death is tolerated, nothing ends one while a letter of it is stored.
+ * I5 Ids grow, the list is in their order, and a page has the id of its first incident.
+ * I6 Each kind has at most INCIDENT_PAGES_MAX pages. A new incident makes the two oldest merge, and is never dropped.
+ * I7 Deaths are judged at the end of their minute, however often the functions are called. */
+#pragma once
+
+#include "base/bytes.h"
+#include "health/objectives.h"
+
+enum {
+    INCIDENT_QUIET_MS = 30 * 60 * 1000,
+    INCIDENT_SHARED_PAGE_MS = 5 * 60 * 1000,
+    INCIDENT_LOSS_MS = 24 * 3600 * 1000, /* for which a death without a letter keeps it open */
+    INCIDENT_PAGES_MAX = 16,
+    INCIDENT_ACTIVE_MAX = 6, /* besides those about schedules */
+};
+
+/* Stored by number: append only. */
+enum incident_kind { INCIDENT_LATE, INCIDENT_DYING, INCIDENT_SILENT, INCIDENT_SCHEDULE };
+#define INCIDENT_KIND_COUNT 4
+
+/* Two are the same error if either member agrees: an outage has many causes with one title, and a cause's title can change. Zeros stand
+ * for several errors. */
+struct error_id {
+    uint64_t cause;      /* its key, or 0 */
+    uint64_t title_hash; /* title_error_hash */
+};
+#define ERROR_UNKNOWN ((struct error_id){.title_hash = 1})
+
+struct error_id error_id_of(uint64_t cause, struct span title);
+bool error_id_equal(struct error_id a, struct error_id b);
+
+static inline bool error_id_is_mixed(struct error_id error) {
+    return error.title_hash == 0;
+}
+
+/* Messages that have died, or that have become late. */
+struct harm {
+    struct error_id error;     /* of deaths */
+    int64_t first_at, last_at; /* include the messages' times of death, or their due times */
+    int64_t harmed_at;         /* when the last one was counted */
+    uint64_t deaths;
+    uint64_t
+        lost; /* deaths whose letter is gone or has never existed, without a decision of an operator */
+};
+
+struct objective_incident {
+    uint64_t id, page;
+    uint64_t last_id; /* of the incidents that were merged into it; otherwise its own */
+    enum incident_kind kind;
+    bool is_active;
+    bool has_removal; /* late: an operator has removed messages since its last harm */
+    int64_t opened_at;
+    struct harm harm;
+    struct finish_counts counts; /* dying: of the whole queue, while it was active */
+    uint64_t letters;            /* dying: those that are unresolved */
+    uint64_t schedule;           /* a hash of the name */
+};
+
+/* Deaths of one error that belong to no incident yet. */
+struct pending_deaths {
+    struct harm harm;
+    int64_t judge_at; /* the end of a minute; 0 once they have been judged and tolerated */
+};
+
+/* Zeros are the initial state. engine/state/objective_state.c lists the members that are stored. */
+struct incident_state {
+    struct objective_incident *open;
+    struct pending_deaths *pending;
+    uint32_t open_count, pending_count;
+    uint64_t last_id;
+    int64_t minute_end;
+    uint64_t minute_successes;
+    /* In units of EXCESS_PER_LETTER. The second has only the deaths that belong to no incident. */
+    int64_t excess, unreported;
+    struct finish_counts unreported_counts; /* of the whole queue, since that was 0 */
+    int64_t succeeded_at;
+    int64_t silent_from;  /* the last success or the declaration; 0 without `success_ms` */
+    bool lacks_successes; /* its letters fail elsewhere, where the successes are too */
+    bool must_count_letters;
+};
+
+void incidents_release(struct incident_state *s);
+
+/* -- events ------------------------------------------------------------------------------------ */
+
+/* `count` is 0 for a resent letter, which has already counted as a death. */
+void incidents_note_successes(struct incident_state *s, const struct objectives *o, int64_t now,
+                              uint64_t count);
+
+struct death_note {
+    struct error_id error;
+    int64_t died_at;
+    bool leaves_no_letter;
+    bool awaits_error; /* it has a placeholder, which a report may still replace */
+};
+void incidents_note_death(struct incident_state *s, const struct objectives *o, int64_t now,
+                          const struct death_note *death);
+/* A letter has died again, or its discard was undone. False if no incident is open to keep it. */
+bool incidents_note_repeat(struct incident_state *s, struct error_id error, int64_t died_at);
+/* A report has replaced the error of a letter. */
+void incidents_note_late_error(struct incident_state *s, int64_t died_at, struct error_id from,
+                               struct error_id to);
+/* Retention or a consumer has removed a letter. */
+void incidents_note_lost_letter(struct incident_state *s, struct error_id error, int64_t died_at);
+/* An operator has removed a message, or a resent letter has succeeded. */
+void incidents_note_removal(struct incident_state *s);
+
+/* -- the review -------------------------------------------------------------------------------- */
+
+struct schedule_facts {
+    uint64_t schedule;
+    bool is_unknown; /* the other members may not show its fault yet */
+    bool is_dead;    /* its latest finished run has died, or it cannot run */
+    int64_t overdue; /* a due time without a success within `finish_ms`, or 0 */
+    bool has_unfinished_run;
+    int64_t succeeded_at; /* 0 if that is unknown */
+};
+
+struct incident_facts {
+    int64_t now;
+    struct objectives objectives;
+    /* The due times of the oldest unfinished message, and of the newest one that is late; or 0. */
+    int64_t oldest_due_at, newest_late_at;
+    const struct schedule_facts *schedules;
+    size_t schedule_count;
+    /* The unresolved letters of a dying incident. It may be too high, unless there are none. */
+    uint64_t (*count_letters)(const void *ctx, const struct objective_incident *incident);
+    const void *ctx;
+};
+
+/* Opens and ends incidents. */
+void incidents_judge(struct incident_state *s, const struct incident_facts *f);
+/* Opens an inactive incident for the excess that release 0.8 has stored with a share of 0. */
+void incidents_adopt_excess(struct incident_state *s, const struct death_excess *x,
+                            const struct incident_facts *f);
+
+/* -- results ----------------------------------------------------------------------------------- */
+
+/* True if a letter of this error and time belongs to a dying incident of exactly that error. */
+bool incident_covers(const struct objective_incident *incident, struct error_id error,
+                     int64_t died_at);
+/* NULL if there is none. */
+const struct objective_incident *incidents_find_active(const struct incident_state *s,
+                                                       enum incident_kind kind,
+                                                       struct error_id error);
+/* The dying incidents, in the form of the verdict on `dead_share`. */
+struct death_excess incidents_as_excess(const struct incident_state *s, struct death_limit limit);
+/* Changes whenever losing the state would lose or repeat a page. 0 if nothing is worth storing. */
+uint64_t incidents_digest(const struct incident_state *s, const struct objectives *o);
