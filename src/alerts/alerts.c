@@ -58,11 +58,6 @@ static struct watch *find(const struct alerts *a, struct span queue) {
     return (struct watch *)link;
 }
 
-static const struct watch *find_for_post(void *ctx, struct span queue) {
-    const struct alerts *a = ctx;
-    return queue.n > 0 ? find(a, queue) : server_alerts_watch(a->server);
-}
-
 static struct watch *add(struct alerts *a, const struct queue_view *q) {
     if (a->count == a->cap) {
         a->cap = a->cap == 0 ? 16 : a->cap * 2;
@@ -143,6 +138,18 @@ static struct watch *add_with_default(struct alerts *a, const struct queue_view 
         watch_set_alerts(w, a->defaults, a->defaults_since, 0);
         watch_look(w, (struct deaths_sample){.at = now});
     }
+    return w;
+}
+
+/* After a restart, a queue under the default has no watch if only its undelivered alerts remain. */
+static const struct watch *find_for_post(void *ctx, struct span queue) {
+    struct alerts *a = ctx;
+    if (queue.n == 0)
+        return server_alerts_watch(a->server);
+    struct watch *w = find(a, queue);
+    struct queue_view q;
+    if (w == NULL && engine_queue_brief(a->service->engine, queue, &q) == OK && has_default(a, &q))
+        w = add_with_default(a, &q, service_now(a->service));
     return w;
 }
 

@@ -66,6 +66,21 @@ def test_a_recovery_waits_for_the_retry_of_its_alert(start, endpoint, form, rest
     assert reports(endpoint) == ["alert", "recovery"]
 
 
+def test_a_restart_keeps_an_undelivered_recovery_under_the_default(start, endpoint):
+    line = serve(start, receiver(endpoint, kind="unhealthy"))
+    retry_after_an_hour(line)
+    stall(line)
+    line.await_delivery()
+    endpoint.status = 500
+    recover(line)
+    line.wait(300, 60)
+    await_failure(line, endpoint)
+    line.restart()
+    line.wait(3600)
+    eventually(lambda: line.alerts()[-1]["status"] in ("succeeded", "dead"))
+    assert reports(endpoint) == ["recovery"]
+
+
 def test_a_delayed_recovery_neither_delays_nor_follows_the_next_alert(start, endpoint):
     line = serve(start, receiver(endpoint, kind="unhealthy"))
     retry_after_an_hour(line)
