@@ -7,6 +7,7 @@ core_sources += files(
   'incidents.c',
   'objective.c',
   'order.c',
+  'paging.c',
   'post.c',
   'server.c',
   'sign.c',

@@ -1,15 +1,17 @@
 #include "alerts/server.h"
 
 #include "alerts/causes.h"
+#include "alerts/paging.h"
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "doctor/doctor.h"
 #include "engine/alert_state.h"
-#include "model/log_identity.h"
+#include "engine/tokens.h"
 #include "service/cluster.h"
 #include "service/service.h"
+#include "sources/runner/sources.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -18,41 +20,43 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#define CLEAR_MS 60000
+#define MINUTE_MS INT64_C(60000)
+#define CLEAR_MS MINUTE_MS
 #define CLEAR_MARGIN_PERCENT 5
-#define PROBLEMS_MAX 64
-#define CODES_MAX 3
-#define SUBJECT_SIZE (FOLLOWER_NAME_MAX + 1)
+#define SUBJECTS_MAX 16 /* of one kind, so that many failing sources cannot hide a full disk */
+#define SUBJECT_SIZE (LIMIT_QUEUE_NAME + 1)
 #define TEXT_SIZE 320
 
-enum problem_kind {
-    PROBLEM_DISK,
-    PROBLEM_MEMORY,
-    PROBLEM_BACKUP,
-    PROBLEM_CERTIFICATE,
-    PROBLEM_NODE,
-    PROBLEM_DAMAGE,
-    PROBLEM_KINDS
-};
-
+/* The names are stored, and scripts/reference derives them from those of the constants. */
 static const struct {
     const char *name;
-    const char *codes[CODES_MAX];
-    int64_t confirm_ms; /* bridges a restart of a node, or a follower's reconnection */
+    int64_t confirm_ms; /* bridges a restart, a reconnection or an operator's procedure */
+    const char *noun;   /* of the subject, if it has one */
     const char *recovery;
 } kinds[PROBLEM_KINDS] = {
-    [PROBLEM_DISK] = {"disk", {"D12", "D26", "D44"}, 0, "the disk has room again"},
-    [PROBLEM_MEMORY] = {"memory", {"D40"}, 0, "memory is no longer near its limit"},
-    [PROBLEM_BACKUP] = {"backup", {"D151"}, 60000, "has caught up or was retired"},
-    [PROBLEM_CERTIFICATE] = {"certificate", {"D42"}, 0, "the TLS certificate was replaced"},
-    [PROBLEM_NODE] = {"node", {"D25"}, 30000, "is no longer missing"},
-    [PROBLEM_DAMAGE] = {"damage", {"D113", "D115"}, 0, "no damaged data is known"},
+    [PROBLEM_DISK] = {"disk", 0, NULL, "the disk has room again"},
+    [PROBLEM_MEMORY] = {"memory", 0, NULL, "memory is no longer near its limit"},
+    [PROBLEM_BACKUP] = {"backup", MINUTE_MS, "backup", "has caught up or was retired"},
+    [PROBLEM_RESTORE] = {"restore", 15 * MINUTE_MS, NULL,
+                         "a following backup has reported, or none is expected any more"},
+    [PROBLEM_CERTIFICATE] = {"certificate", 0, NULL, "the TLS certificate was replaced"},
+    [PROBLEM_TOKEN] = {"token", 0, "token", "was revoked or no longer expires soon"},
+    [PROBLEM_NODE] = {"node", MINUTE_MS / 2, "node", "is no longer missing"},
+    [PROBLEM_ASIDE_LOG] = {"aside_log", MINUTE_MS, NULL,
+                           "no node reports a log that it moved aside"},
+    [PROBLEM_CREDENTIALS] = {"credentials", 5 * MINUTE_MS, NULL,
+                             "the credentials of the Kafka connection were renewed"},
+    [PROBLEM_DAMAGE] = {"damage", 0, NULL, "no damaged data is known"},
+    [PROBLEM_CLOCK] = {"clock", 5 * MINUTE_MS, NULL, "the clocks agree again"},
+    [PROBLEM_RETENTION] = {"retention", 5 * MINUTE_MS, NULL, "retention is no longer on hold"},
+    [PROBLEM_SOURCE] = {"source", 5 * MINUTE_MS, "source", "is no longer failing"},
+    [PROBLEM_SOURCE_LOSS] = {"source_loss", 0, "source", "has lost no further records"},
 };
 
 /* It has an incident for each receiver that was alerted. */
 struct problem {
     enum problem_kind kind;
-    char subject[SUBJECT_SIZE]; /* a node or a follower, or empty */
+    char subject[SUBJECT_SIZE]; /* a node, follower, token or source, or empty */
     uint64_t key;               /* the `cause` of its incidents */
     int64_t since;
     /* Not durable: */
@@ -66,7 +70,7 @@ struct server_alerts {
     struct service *service;
     struct alerts_post *post;
     struct watch *watch;
-    struct problem problems[PROBLEMS_MAX];
+    struct problem problems[PROBLEM_KINDS * SUBJECTS_MAX];
     size_t count;
     char host[256];
     /* Of the current check: */
@@ -96,11 +100,18 @@ static struct problem *find_problem(struct server_alerts *s, uint64_t key) {
     return NULL;
 }
 
-/* NULL if there are too many. */
+static size_t count_problems(const struct server_alerts *s, enum problem_kind kind) {
+    size_t count = 0;
+    for (size_t i = 0; i < s->count; i++)
+        count += s->problems[i].kind == kind;
+    return count;
+}
+
+/* NULL if there are too many of its kind. */
 static struct problem *need_problem(struct server_alerts *s, enum problem_kind kind,
                                     struct span subject, int64_t since) {
     struct problem *p = find_problem(s, key_of(kind, subject));
-    if (p != NULL || s->count == PROBLEMS_MAX)
+    if (p != NULL || count_problems(s, kind) == SUBJECTS_MAX)
         return p;
     p = &s->problems[s->count++];
     *p = (struct problem){.kind = kind, .key = key_of(kind, subject), .since = since};
@@ -108,21 +119,16 @@ static struct problem *need_problem(struct server_alerts *s, enum problem_kind k
     return p;
 }
 
-/* PROBLEM_KINDS if the finding raises no alert. */
-static enum problem_kind kind_of(const struct finding *f) {
-    for (enum problem_kind kind = 0; kind < PROBLEM_KINDS; kind++) {
-        for (size_t i = 0; i < CODES_MAX && kinds[kind].codes[i] != NULL; i++)
-            if (strcmp(f->code, kinds[kind].codes[i]) == 0)
-                return kind;
-    }
-    return PROBLEM_KINDS;
+/* A source has the name of its queue. */
+static struct span subject_of(const struct finding *f) {
+    return f->queue.n > 0 ? f->queue : f->subject;
 }
 
 static void note_finding(void *ctx, const struct finding *f) {
     struct server_alerts *s = ctx;
-    const enum problem_kind kind = kind_of(f);
+    const enum problem_kind kind = problem_kind_of(f->code);
     s->lacks_nodes |= strcmp(f->code, "D28") == 0;
-    struct problem *p = kind < PROBLEM_KINDS ? need_problem(s, kind, f->subject, s->now) : NULL;
+    struct problem *p = kind < PROBLEM_KINDS ? need_problem(s, kind, subject_of(f), s->now) : NULL;
     if (p == NULL || p->is_found)
         return;
     p->is_found = true;
@@ -132,26 +138,44 @@ static void note_finding(void *ctx, const struct finding *f) {
 }
 
 static void note_within_margin(void *ctx, const struct finding *f) {
-    const enum problem_kind kind = kind_of(f);
-    struct problem *p = kind < PROBLEM_KINDS ? find_problem(ctx, key_of(kind, f->subject)) : NULL;
+    const enum problem_kind kind = problem_kind_of(f->code);
+    struct problem *p =
+        kind < PROBLEM_KINDS ? find_problem(ctx, key_of(kind, subject_of(f))) : NULL;
     if (p != NULL)
         p->clear_since = 0;
 }
 
-/* True if the lack of a finding proves nothing. A restart forgets damage until the scrub finds it again, and also absent nodes. */
-static bool is_unexamined(const struct server_alerts *s, const struct problem *p) {
-    const struct service *service = s->service;
-    if (p->kind == PROBLEM_DAMAGE && p->code == NULL && service->scrub.is_on &&
-        service->scrub.passes == 0)
-        return true;
-    if (service->cluster == NULL)
-        return false;
+/* A restart forgets absent nodes, and a leader without Kafka hears of none. */
+static bool is_cluster_unexamined(const struct server_alerts *s, const struct problem *p) {
     struct cluster_view view;
-    service->cluster->look(service, &view);
+    s->service->cluster->look(s->service, &view);
     bool is_forgotten = p->kind == PROBLEM_NODE && s->lacks_nodes;
     for (unsigned i = 0; i < view.count; i++)
         is_forgotten &= strcmp(view.nodes[i].name, p->subject) != 0;
     return is_forgotten || view.is_disconnected || view.is_hung;
+}
+
+static bool is_source_starting(const struct service *service, const char *name) {
+    struct source_status status;
+    return sources_status(service->sources, span_str(name), &status) &&
+           status.state == SOURCE_STARTING;
+}
+
+static bool is_token_expired(struct service *service, const char *name) {
+    const struct token *t = engine_token_named(service->engine, span_str(name));
+    return t != NULL && t->expires_at != 0 && t->expires_at <= service_system_time(service);
+}
+
+/* True if the lack of a finding is no recovery. */
+static bool is_unexamined(const struct server_alerts *s, const struct problem *p) {
+    struct service *service = s->service;
+    if (service->cluster != NULL && is_cluster_unexamined(s, p))
+        return true;
+    if (p->kind == PROBLEM_DAMAGE) /* a restart forgets it until the scrub finds it again */
+        return p->code == NULL && service->scrub.is_on && service->scrub.passes == 0;
+    if (p->kind == PROBLEM_SOURCE)
+        return is_source_starting(service, p->subject);
+    return p->kind == PROBLEM_TOKEN && is_token_expired(service, p->subject);
 }
 
 /* -- the stored incidents -------------------------------------------------------------------- */
@@ -222,8 +246,10 @@ static void write_document(const struct server_alerts *s, const struct problem *
                            struct buf *out) {
     struct buf text = {.max = SIZE_MAX};
     buf_printf(&text, "Nixie on %s%s: ", s->host, is_recovery ? " has recovered" : "");
-    if (is_recovery && p->subject[0] != '\0')
-        buf_printf(&text, "%s %s ", kinds[p->kind].name, p->subject);
+    if (is_recovery && kinds[p->kind].noun != NULL)
+        buf_printf(&text, "%s %s ", kinds[p->kind].noun, p->subject);
+    if (!is_recovery && (p->kind == PROBLEM_SOURCE || p->kind == PROBLEM_SOURCE_LOSS))
+        buf_printf(&text, "%s: ", p->subject); /* the doctor's text does not name it */
     buf_add_str(&text, is_recovery ? kinds[p->kind].recovery : p->fact);
     struct json_writer w;
     json_writer_init(&w, out);

@@ -36,7 +36,7 @@ void engine_record_start(struct engine *e, int64_t now, uint64_t position);
 /* Starts a new generation at entry->at, in a log that may lack changes which clients have seen, and
  * audits it. Message ids, death numbers, job numbers and lease tokens issued from now on differ
  * from those of the lost changes. `backup_at` replaces the time of the last backup. A restore also
- * puts retention on hold (engine/clock_guard.h). For offline tools:
+ * puts retention on hold (engine/clock_guard.h). FOLLOWER_RESTORED replaces the followers. For offline tools:
  * it does not check for disk space. */
 void engine_fork(struct engine *e, const struct audit_entry *entry, int64_t backup_at);
 

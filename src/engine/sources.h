@@ -95,6 +95,9 @@ struct source_limits engine_source_limits(const struct engine *e);
 
 /* The new letters of all batches with `counts_letters` since the source was added. */
 uint64_t engine_source_collected(const struct engine *e, struct span name);
+/* Stores that the source has collected its initial backlog, so that every later letter is a new failure, whatever its age. Without
+ * disk space it does nothing, so call it whenever the source has no backlog. */
+void engine_source_note_caught_up(struct engine *e, struct span name);
 /* How many more live records the queue takes, if it may hold `backlog` unfinished messages. */
 uint64_t engine_source_room(const struct engine *e, struct span name, uint64_t backlog);
 /* True once the sent letters that the items may be compared with are cached. */

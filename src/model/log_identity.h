@@ -16,6 +16,8 @@
 #define LOG_IDENTITY_BYTES_MAX                                                                     \
     (LOG_IDENTITY_FOLLOWED_BYTES + 1 + FOLLOWERS_MAX * (FOLLOWER_FIXED_BYTES + FOLLOWER_NAME_MAX))
 #define FOLLOWER_UNNAMED "unnamed" /* stands for all followers of release 0.6 */
+#define FOLLOWER_RESTORED                                                                          \
+    "restored" /* stands for those before a restore or salvage, until a new one reports */
 
 /* A `nixie backup --follow`. */
 struct follower_entry {

@@ -141,7 +141,7 @@ struct source_demand {
 struct source_progress {
     int64_t lag;     /* records still to be read; -1: unknown */
     uint64_t lost;   /* removed by the broker before they were read, since the last call */
-    bool is_stalled; /* dead letters wait that cannot be read now, so no observation period ends */
+    bool is_stalled; /* records wait that cannot be read now, so no observation period ends */
     char warning[SOURCE_TEXT_MAX]; /* a current problem that does not stop the reader, or empty */
 };
 

@@ -401,13 +401,13 @@ def test_the_lag_of_a_dead_follower_is_shown_also_after_a_restart(timed, folder)
     assert metric(client, LAG) == 27 * 3600 and findings(client)["D151"] == "warn"
 
 
-def test_a_restored_server_has_no_follower(server, folder, tmp_path):
+def test_a_restored_server_misses_its_follower(server, folder, tmp_path):
     with follow(server, folder) as follower:
         follower.wait(lambda: audited(server))
         follower.catch_up(server)
     restore(folder, tmp_path / "restored")
     with Server(tmp_path / "restored", *SMALL, test_clock=False) as restored:
-        assert audited(restored) == 1 and metric(Client(restored), LAG) == 0
+        assert audited(restored) == 1 and metric(Client(restored), LAG) > 0
 
 
 def test_ordinary_backups_have_no_lag_and_no_audited_starts(timed, folder):

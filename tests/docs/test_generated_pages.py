@@ -31,6 +31,8 @@ def copy(tmp_path_factory):
     ("src/api/openapi.json", '"operationId": "hurry"', '"operationId": "rush"', "LAYOUT in scripts/reference: rush"),
     ("src/api/admin/metrics_server.c", "Bytes written.", "Bytes stored.", "metrics.md is stale"),
     ("src/doctor/live/masks.c", '"D30"', '"D999"', "differ in D30, D999"),
+    ("src/alerts/paging.c", '{"D63", PROBLEM_SOURCE_LOSS},', "", "src/alerts/paging.c differ in D63"),
+    ("src/alerts/paging.c", '{"D63", PROBLEM_SOURCE_LOSS},', '{"D63", NO_PAGE},', "doctor.md is stale"),
 ])
 def test_a_changed_source_fails_the_check(copy, source, old, new, complaint):
     (copy / source).write_text((ROOT / source).read_text().replace(old, new))

@@ -57,6 +57,37 @@ static void a_loss_is_reported_once(void) {
     watch_free(w);
 }
 
+static void only_a_stall_or_a_recent_loss_pages(void) {
+    enum { LOST_AT = 1000, RECENT_MS = 30 * 60000 };
+    static const struct {
+        enum source_state state;
+        bool is_stalled;
+        const char *warning;
+        uint64_t lost;
+        int64_t now;
+        const char *codes;
+    } rows[] = {
+        {SOURCE_RUNNING, false, "no queue matches x", 0, LOST_AT, ""},
+        {SOURCE_RUNNING, true, "ACCESS_REFUSED", 0, LOST_AT, "D60"},
+        {SOURCE_RUNNING, true, "", 0, LOST_AT, ""},
+        {SOURCE_FULL, true, "cannot commit offsets", 0, LOST_AT, ""},
+        {SOURCE_FAILING, false, "", 0, LOST_AT, "D60"},
+        {SOURCE_RUNNING, false, "", 3, LOST_AT + RECENT_MS - 1, "D63"},
+        {SOURCE_RUNNING, false, "", 3, LOST_AT + RECENT_MS, ""},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct source_status s = healthy();
+        s.state = rows[i].state;
+        s.is_stalled = rows[i].is_stalled;
+        s.warning = rows[i].warning;
+        s.totals = (struct source_totals){.lost = rows[i].lost, .lost_at = LOST_AT};
+        struct buf found = {.max = SIZE_MAX};
+        source_alert_findings(&s, rows[i].now, add_code, &found);
+        CHECK(span_equal_str(buf_span(&found), rows[i].codes));
+        buf_release(&found);
+    }
+}
+
 #define STALL "\"group\":\"g\",\"topic\":\"t\",\"partition\":1,\"offset\":2,\"lag\":3"
 
 static void stalls_are_reported_without_their_records(void) {
@@ -78,6 +109,7 @@ static void stalls_are_reported_without_their_records(void) {
 int main(void) {
     RUN(lag_must_last_without_interruption);
     RUN(a_loss_is_reported_once);
+    RUN(only_a_stall_or_a_recent_loss_pages);
     RUN(stalls_are_reported_without_their_records);
     return check_done();
 }

@@ -5,8 +5,21 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #define LAGGING_MS INT64_C(60000) /* as in dist/alerts.yml */
+
+static void report_missing_follower(doctor_found *found, void *ctx) {
+    const struct finding f = {
+        .code = "D177",
+        .severity = SEVERITY_WARN,
+        .is_advisory = true,
+        .fact = span_str(
+            "the data had a following backup before it was restored or salvaged, and has none now"),
+        .fix = span_str("run nixie backup DIR --follow with a new folder; if none is wanted, run "
+                        "nixie backup --retire " FOLLOWER_RESTORED)};
+    found(ctx, &f);
+}
 
 void backup_findings(const struct service *s, const struct log_identity *identity, int64_t now,
                      doctor_found *found, void *ctx) {
@@ -14,6 +27,10 @@ void backup_findings(const struct service *s, const struct log_identity *identit
     struct finding f = {.is_advisory = true};
     for (size_t i = 0; i < identity->follower_count; i++) {
         const struct follower_entry *follower = &identity->followers[i];
+        if (strcmp(follower->name, FOLLOWER_RESTORED) == 0) {
+            report_missing_follower(found, ctx);
+            continue;
+        }
         if (follower_lag_ms(follower, now) <= LAGGING_MS)
             continue;
         snprintf(fact, sizeof fact, "the following backup %s is %" PRId64 " seconds behind, and %s",

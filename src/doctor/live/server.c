@@ -9,6 +9,7 @@
 #include "doctor/live/credentials.h"
 #include "doctor/live/error_reports.h"
 #include "doctor/live/scrub.h"
+#include "doctor/live/sources.h"
 #include "doctor/live/tokens.h"
 #include "doctor/no_effect.h"
 #include "doctor/resources.h"
@@ -106,9 +107,11 @@ void server_alert_findings(struct service *s, const struct log_identity *identit
     resource_findings(s, margin_percent, found, ctx);
     backup_findings(s, identity, service_now(s), found, ctx);
     doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), found, ctx);
-    if (s->cluster != NULL) {
-        struct cluster_view view;
-        s->cluster->look(s, &view);
-        cluster_findings(&view, found, ctx);
-    }
+    clock_findings(s, found, ctx);
+    token_alert_findings(s->engine, service_system_time(s), found, ctx);
+    struct source_status source;
+    for (size_t i = 0; sources_status_at(s->sources, i, &source); i++)
+        source_alert_findings(&source, service_now(s), found, ctx);
+    if (s->cluster != NULL)
+        check_cluster(s, found, ctx);
 }

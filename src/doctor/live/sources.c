@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define RECENT_LOSS_MS (30 * INT64_C(60000))
+
 struct sink {
     const char *source;
     doctor_found *found;
@@ -70,6 +72,16 @@ void source_findings(const struct source_status *s, doctor_found *found, void *c
             "inspect the records with nixie source stalls, then fix the consumer or run nixie source skip",
             "stalled partitions of watched consumer groups: %zu", json_count(stalls));
     json_free(stalls);
+}
+
+void source_alert_findings(const struct source_status *s, int64_t now, doctor_found *found,
+                           void *ctx) {
+    struct source_status urgent = *s;
+    if (!s->is_stalled || s->state != SOURCE_RUNNING)
+        urgent.warning = "";
+    if (now - s->totals.lost_at >= RECENT_LOSS_MS)
+        urgent.totals.lost = 0;
+    source_findings(&urgent, found, ctx);
 }
 
 void source_backlog_finding(const struct source_status *s, uint64_t parked, uint64_t unfinished,

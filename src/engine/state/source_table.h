@@ -23,8 +23,7 @@ struct source_entry {
     struct json *definition; /* the parsed value of a definition */
     /* Not durable. */
     enum source_coverage coverage;
-    bool has_caught_up; /* its coverage has been current */
-    int64_t behind_at;  /* when it last stored records while it was not current */
+    int64_t behind_at; /* when it last stored records while it was not current */
     struct late_return late[LATE_RETURN_TOPICS];
 };
 

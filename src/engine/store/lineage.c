@@ -110,6 +110,9 @@ static void remove_follower(struct log_identity *identity, size_t i) {
 enum err engine_note_follower(struct engine *e, int64_t now, const struct follower_entry *report,
                               bool stores_time) {
     struct log_identity identity = e->st.identity;
+    const size_t restored = follower_named(&identity, span_str(FOLLOWER_RESTORED));
+    if (restored < identity.follower_count)
+        remove_follower(&identity, restored);
     const size_t i = follower_index(&identity, report);
     if (i == FOLLOWERS_MAX)
         return ERR_REFUSED;
@@ -196,6 +199,9 @@ void engine_fork(struct engine *e, const struct audit_entry *entry, int64_t back
                                     .forked_at = engine_newest_change(e),
                                     .backup_at = backup_at,
                                     .clock = e->st.identity.clock};
+    if (e->st.identity.follower_count > 0) /* their folders cannot follow a new generation */
+        identity.followers[identity.follower_count++] =
+            (struct follower_entry){.name = FOLLOWER_RESTORED, .at = entry->at};
     if (entry->action == AUDIT_RESTORE)
         identity.clock.restored_before = MAX(identity.forked_at, backup_at) + 1;
     emit_engine_as(e, &r, &identity, entry);

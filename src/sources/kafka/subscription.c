@@ -514,6 +514,7 @@ void kafka_subscription_progress(struct kafka_subscription *s, struct source_pro
         if (s->use == KAFKA_TOPIC_DEAD)
             report_stall(p, progress);
         progress->lag = p->error || progress->lag < 0 ? -1 : progress->lag + kafka_partition_lag(p);
+        progress->is_stalled |= p->error != RD_KAFKA_RESP_ERR_NO_ERROR;
         if (p->error)
             snprintf(warning, SOURCE_TEXT_MAX, "cannot read topic %s, partition %" PRId32 ": %s",
                      rd_kafka_topic_name(p->topic), p->id, rd_kafka_err2str(p->error));
@@ -522,6 +523,7 @@ void kafka_subscription_progress(struct kafka_subscription *s, struct source_pro
         snprintf(warning, SOURCE_TEXT_MAX,
                  "cannot read topic %s: the user lacks the Read permission", s->denied_topic);
         progress->lag = -1;
+        progress->is_stalled = true;
     }
     progress->lost += s->consumer.lost;
     s->consumer.lost = 0;

@@ -34,6 +34,7 @@ struct pull {
     size_t taken;                 /* messages of its reply */
     size_t limit;                 /* of messages per request, lowered after an unreadable reply */
     int64_t next_at;
+    bool is_rejected; /* its latest request */
 };
 
 /* A subscription that has dead-lettered a message. */
@@ -235,7 +236,9 @@ static void release_messages(struct reader *r, const struct pull *p, const struc
 static bool finish_pull(struct reader *r, size_t index, size_t *wanted,
                         struct source_batch *batch) {
     struct pull *p = &r->pulls[index];
-    if (!pubsub_request_finish(p->request) && !recover(r, index))
+    const bool is_ok = pubsub_request_finish(p->request);
+    p->is_rejected = !is_ok && pubsub_request_is_rejected(p->request);
+    if (!is_ok && !recover(r, index))
         return false;
     const struct json *messages = member_array(p->request->reply, "receivedMessages");
     if (p->taken < json_count(messages) && *wanted > 0 && !source_batch_is_full(batch) &&
@@ -343,6 +346,8 @@ bool pubsub_reader_acknowledge(void *reader, struct span receipt) {
 void pubsub_reader_progress(void *reader, struct source_progress *ret) {
     const struct reader *r = reader;
     *ret = (struct source_progress){.lag = -1};
+    for (size_t i = 0; i < r->subscriptions.count; i++)
+        ret->is_stalled |= r->pulls[i].is_rejected;
     if (reader_warning_show(&r->warning, ret))
         return;
     if (r->subscriptions.unmatched != NULL)

@@ -56,6 +56,8 @@ struct source_reader {
     uint64_t stored, live_stored, dead_stored, ends[RING_BATCHES];
     int64_t held_since; /* the next batch, for the sender; on the loop's clock; 0: not held */
     uint64_t reports_seen, open_reports;
+    uint64_t reported_letters; /* dead_stored at the latest report */
+    bool is_drained; /* between the last two reports, no letter arrived or the lag stayed at 0 */
 };
 
 /* -- the reader thread ------------------------------------------------------------------------- */
@@ -188,7 +190,7 @@ static void start(struct source_reader *r) {
     r->control = (struct control){0};
     r->activity = (struct activity){0};
     r->live_received = r->stored = r->live_stored = r->reports_seen = r->open_reports = 0;
-    r->dead_received = r->dead_stored = 0;
+    r->dead_received = r->dead_stored = r->reported_letters = 0;
     r->held_since = 0;
     source_session_start(&r->session, run);
 }
@@ -251,6 +253,10 @@ static uint64_t read_activity(struct source_reader *r) {
     if (r->activity.reports > r->reports_seen) {
         r->reports_seen = r->activity.reports;
         r->open_reports++;
+        r->is_drained =
+            r->stored == received && (r->dead_stored == r->reported_letters ||
+                                      (runner->progress.lag == 0 && r->activity.progress.lag == 0));
+        r->reported_letters = r->dead_stored;
         runner->progress.lag = r->activity.progress.lag;
         runner->progress.is_stalled = r->activity.progress.is_stalled;
         source_text_copy(r->activity.progress.warning, runner->progress.warning);
@@ -259,8 +265,10 @@ static uint64_t read_activity(struct source_reader *r) {
         if (letters_left(runner) == 0)
             source_text_copy("The source has collected its `max`, and takes no more dead letters.",
                              runner->progress.warning);
-        if (r->activity.progress.lost > 0)
+        if (r->activity.progress.lost > 0) {
             engine_cohorts_report_loss(runner->service->engine, runner->name);
+            runner->totals.lost_at = service_now(runner->service);
+        }
         runner->totals.lost += r->activity.progress.lost;
         r->activity.progress.lost = 0;
     }
@@ -298,6 +306,22 @@ static bool is_current(const struct source_reader *r) {
                       : p->lag < CURRENT_LAG || r->runner->definition->config.live.count > 0;
 }
 
+static void report_coverage(const struct source_reader *r, bool has_room) {
+    const struct runner *runner = r->runner;
+    struct engine *engine = runner->service->engine;
+    enum source_coverage coverage = has_room || runner->is_paused ? COVERAGE_BEHIND : COVERAGE_FULL;
+    if (letters_left(runner) == 0) {
+        coverage = COVERAGE_AT_MAX;
+    } else if (runner->definition->config.dead.count == 0) {
+        coverage = COVERAGE_CURRENT;
+    } else if (is_current(r)) {
+        coverage = COVERAGE_CURRENT;
+        if (r->is_drained) /* a current source may still have old letters to read */
+            engine_source_note_caught_up(engine, runner->name);
+    }
+    engine_source_set_coverage(engine, runner->name, coverage);
+}
+
 void source_reader_turn(struct source_reader *r) {
     struct runner *runner = r->runner;
     struct service *service = runner->service;
@@ -325,12 +349,7 @@ void source_reader_turn(struct source_reader *r) {
     else if (r->reports_seen > 1)
         source_session_recover(s);
     runner->is_connected = !is_needed || (s->is_busy && r->reports_seen > 0);
-    enum source_coverage otherwise =
-        has_room || runner->is_paused ? COVERAGE_BEHIND : COVERAGE_FULL;
-    engine_source_set_coverage(service->engine, runner->name,
-                               letters_left(runner) == 0                  ? COVERAGE_AT_MAX
-                               : config->dead.count == 0 || is_current(r) ? COVERAGE_CURRENT
-                                                                          : otherwise);
+    report_coverage(r, has_room);
 }
 
 bool source_reader_is_taking(struct source_reader *r) {

@@ -216,6 +216,7 @@ static struct source_status status_of(const struct sources *all, const struct so
         .name = r->definition->name,
         .kind = r->definition->connector->name,
         .removes_records = r->definition->connector->removes_records,
+        .is_stalled = r->progress.is_stalled,
         .lag = r->progress.lag,
         .unsent = engine_outbound_count(r->service->engine, r->name),
         .error = s->waiting_since ? s->shortage : "",

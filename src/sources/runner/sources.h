@@ -25,6 +25,7 @@ const char *source_state_name(enum source_state state);
 struct source_totals {
     uint64_t collected, consumed; /* dead letters; live records */
     uint64_t sent, lost, errors;
+    int64_t lost_at; /* when `lost` last grew */
 };
 
 /* Valid until the next loop iteration. */
@@ -32,6 +33,7 @@ struct source_status {
     const char *name, *kind;
     enum source_state state;
     bool removes_records;
+    bool is_stalled;             /* as in struct source_progress */
     int64_t lag;                 /* -1: unknown */
     uint64_t unsent;             /* redriven, and not yet confirmed by the broker */
     const char *error, *warning; /* UTF-8; empty if there is none */

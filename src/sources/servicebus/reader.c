@@ -283,10 +283,13 @@ void bus_reader_progress(void *reader, struct source_progress *ret) {
                  "a backlog of dead letters is being collected at the limit of collect-rate");
     if (clock_awake_ms() < r->warning_ends_at)
         memcpy(ret->warning, r->warning, sizeof ret->warning);
-    for (const struct receiver *x = r->receivers; x < r->receivers + r->count; x++)
-        if (!x->link.is_attached)
-            snprintf(ret->warning, sizeof ret->warning, "%.200s: %.300s", x->link.path,
-                     x->link.error.text);
+    for (const struct receiver *x = r->receivers; x < r->receivers + r->count; x++) {
+        if (x->link.is_attached)
+            continue;
+        snprintf(ret->warning, sizeof ret->warning, "%.200s: %.300s", x->link.path,
+                 x->link.error.text);
+        ret->is_stalled = true;
+    }
 }
 
 void bus_reader_close(void *reader) {

@@ -1,4 +1,5 @@
-"""The setting alerts-server. tests/cluster/test_node_alerts.py covers the problems of a cluster."""
+"""The setting alerts-server. test_source_pages.py covers the problems of sources, and tests/cluster/test_node_alerts.py those of a cluster."""
+import itertools
 import json
 import ssl
 import subprocess
@@ -6,10 +7,14 @@ import subprocess
 import pytest
 
 from lib.alerting import ROUTING_KEY, SMALL_DISK, Timeline, bodies, receiver
+from lib.client import Client
+from lib.false_clock import FalseClock
 from lib.observe import eventually, findings, metric
 from lib.server import run
-from lib.storage import SMALL, flip, locate
+from lib.storage import SMALL, backup, flip, locate, restore, server_env
 from lib.webhooks import Endpoint, reload
+
+DAY = 86400
 
 
 @pytest.fixture
@@ -132,6 +137,90 @@ def test_damage_stays_open_until_a_scrub_has_verified_the_log(serve, endpoint, c
     reload(line.server, config, "scrub-interval = 1\n")
     eventually(lambda: metric(line.client, "nixie_scrub_passes_total") > 0 and "D113" not in findings(line.client))
     check_recovers(line, endpoint)
+
+
+def issue_token(line, name, seconds):
+    assert line.client.post("/tokens", {"name": name, "roles": ["consume"], "expires_seconds": seconds}).status == 201
+
+
+@pytest.fixture
+def with_tokens(start, endpoint):
+    token = "s" * 24
+    return Timeline(start("--token", token, "--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)])), token=token)
+
+
+@pytest.mark.parametrize("lifetime, due", [(90 * DAY, 76 * DAY), (6 * DAY, 3 * DAY)])
+def test_an_expiring_token_is_a_problem_until_it_is_revoked(with_tokens, endpoint, lifetime, due):
+    line = with_tokens
+    issue_token(line, "workers", lifetime)
+    issue_token(line, "brief", DAY)
+    line.wait(DAY - 1, due - DAY)
+    assert states(line) == []
+    check_pages_once(line, endpoint, "token", "D152")
+    line.wait(lifetime, 60, 60)
+    line.await_delivery()
+    assert [body["subject"] for body in bodies(endpoint)] == ["workers"]
+    assert line.client.delete("/tokens/workers").status == 204
+    check_recovers(line, endpoint)
+
+
+def test_many_problems_of_one_kind_hide_no_other_kind(with_tokens, endpoint):
+    line = with_tokens
+    for n in range(70):
+        issue_token(line, f"token{n}", 2 * DAY)
+    line.wait(DAY)
+    let_backup_lag(line)
+    assert [body["problem"] for body in bodies(endpoint)] == ["token"] * 16 + ["backup"]
+
+
+def test_retention_that_is_held_after_a_clock_jump(start, endpoint, tmp_path):
+    clock = FalseClock(tmp_path / "clock")
+    client = Client(start("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)]), test_clock=False, env=clock.env))
+    minutes = itertools.count(6, 6)
+
+    def has_paged_after_a_jump():
+        clock.shift(f"+{next(minutes)}m")
+        client.get("/queues")
+        return endpoint.received
+    eventually(has_paged_after_a_jump)
+    assert {(body["problem"], body["code"]) for body in bodies(endpoint)} == {("retention", "D110")}
+
+
+def restored(start, endpoint, tmp_path, has_follower):
+    original = Timeline(start())
+    if has_follower:
+        report_backup(original)
+    backup(original.server, tmp_path / "copy")
+    restore(tmp_path / "copy", tmp_path / "restored")
+    return Timeline(start("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)]), data=tmp_path / "restored"))
+
+
+def release_retention(line):
+    assert run("clock", "release", "--yes", env=server_env(line.server)).returncode == 0
+
+
+def test_retention_that_is_held_after_a_restore(start, endpoint, tmp_path):
+    line = restored(start, endpoint, tmp_path, has_follower=False)
+    line.wait(299)
+    assert states(line) == []
+    check_pages_once(line, endpoint, "retention", "D111")
+    release_retention(line)
+    check_recovers(line, endpoint)
+
+
+@pytest.mark.parametrize("is_retired", [False, True])
+def test_a_restored_server_without_its_follower(start, endpoint, tmp_path, is_retired):
+    line = restored(start, endpoint, tmp_path, has_follower=True)
+    release_retention(line)
+    line.wait(899)
+    assert findings(line.client)["D177"] == "warn" and states(line) == []
+    check_pages_once(line, endpoint, "restore", "D177")
+    if is_retired:
+        assert run("backup", "--retire", "restored", env=server_env(line.server)).returncode == 0
+    else:
+        report_backup(line, "another")
+    check_recovers(line, endpoint)
+    assert [follower["name"] for follower in line.client.get("/backup").json["followers"]] == ["another"] * (not is_retired)
 
 
 def test_each_follower_is_its_own_problem(serve, endpoint):

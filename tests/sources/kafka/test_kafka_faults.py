@@ -1,15 +1,18 @@
 """Crashes, outages, damaged data and access control. These tests share a broker of their own, which they may disrupt."""
+import json
 import os
 import re
 import subprocess
 
 import pytest
 
+from lib.alerting import Timeline, bodies, receiver
 from lib.cluster import Cluster
 from lib.kafka import free_ports
 from lib.kafka_admin import AUTHORIZER, ClusterResource, Group, Topic
 from lib.kafka_client import KafkaClient, single_broker, unique
 from lib.kafka_source import KafkaSource, eventually, pointer, spring, value_of
+from lib.webhooks import Endpoint
 
 PASSWORD = "correct-horse-battery"
 
@@ -113,6 +116,26 @@ def test_records_that_retention_deleted_unread_are_counted(own, server, deleted,
     server.start()
     assert source.values(7 - lost) == [b"%d" % i for i in (0, 1, *range(deleted, 6))] + [None]
     source.wait_status(lag=0, lost=lost, warning="deleted" if lost else None)
+
+
+def test_lost_records_and_an_unreadable_topic_page(own, start):
+    with Endpoint(200) as endpoint:
+        line = Timeline(start("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)])))
+        dlt, hidden = own.create_topic(), own.create_topic()
+        own.produce(dlt, ["0"])
+        source = KafkaSource(line.server, own, dead=[dlt, hidden]).add()
+        source.letters(1)
+        line.server.stop()
+        own.produce(dlt, ["1", "2"])
+        Topic(own.cluster, dlt).delete_records(2)
+        Topic(own.cluster, hidden).grant("Describe")
+        own.create_topic()  # the ACLs are now in force
+        line = Timeline(line.server.start())
+        source.wait_status(state="running", lost=1, warning=f"cannot read topic {hidden}")
+        line.wait(0, 300, 1500, 60)
+        line.await_delivery()
+        assert [(body["problem"], body["state"]) for body in bodies(endpoint)] == [
+            ("source_loss", "failing"), ("source", "failing"), ("source_loss", "healthy")]
 
 
 def test_compaction_of_the_last_record_read_causes_no_repeats(own, server):

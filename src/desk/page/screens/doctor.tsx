@@ -103,6 +103,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D135: ['Ordering keys have no effect'],
   D150: ['No backup'],
   D151: ['Backup is behind'],
+  D177: ['No backup follows the restored server'],
   D152: ['Token expires soon'],
   D160: ['Work is held back'],
   D170: ['Undeclared parking lot'],

@@ -247,8 +247,8 @@ static bool is_new_failure(const struct frame *f, const struct source_item *item
         return false;
     if (f->intake->skipped_by != NULL) /* `nixie guard` skips unattended, and names the crash */
         return !span_equal_str(item->error_class, OPERATOR_SKIP_CLASS);
-    return item->died_at > 0 ? f->now - item->died_at < HEALTH_STALL_MS
-                             : source_definition(f->engine, f->name)->has_caught_up;
+    return (item->died_at > 0 && f->now - item->died_at < HEALTH_STALL_MS) ||
+           source_has_caught_up(f->engine, f->name);
 }
 
 static uint64_t append_letter(const struct frame *f, const struct source_item *item,

@@ -333,10 +333,8 @@ enum err outbound_confirm(struct engine *e, const struct slot *s, int64_t now, i
 
 void engine_source_set_coverage(struct engine *e, struct span name, enum source_coverage coverage) {
     struct source_entry *source = source_definition(e, name);
-    if (source) {
+    if (source)
         source->coverage = coverage;
-        source->has_caught_up |= coverage == COVERAGE_CURRENT;
-    }
 }
 
 /* A redrive must be able to empty a full server, so there only a sample waits. Returns stay in the broker. */

@@ -44,8 +44,8 @@ bool engine_source_position(const struct engine *e, struct span name, size_t ind
 }
 
 uint64_t engine_source_collected(const struct engine *e, struct span name) {
-    const struct source_entry *entry =
-        source_entry_at(&e->st.sources, SOURCE_ENTRY_COLLECTED, name, 0);
+    const struct source_entry *entry = source_entry_find(
+        &e->st.sources, &(struct record_source){.kind = SOURCE_ENTRY_COLLECTED, .source = name});
     return entry && entry->image.value.n == sizeof(uint64_t) ? le_get64(entry->image.value.p) : 0;
 }
 
@@ -55,6 +55,26 @@ void append_collected(struct engine *e, struct span name, uint64_t count) {
     append_source(e, &(struct record_source){.kind = SOURCE_ENTRY_COLLECTED,
                                              .source = name,
                                              .value = span_of(value, sizeof value)});
+}
+
+/* -- the first catch-up ------------------------------------------------------------------------ */
+
+/* Earlier releases keep this entry, and ignore it because its value is not a count. */
+static struct record_source caught_up_record(struct span name) {
+    return (struct record_source){SOURCE_ENTRY_COLLECTED, name, span_str("caught_up"),
+                                  span_str("1")};
+}
+
+bool source_has_caught_up(const struct engine *e, struct span name) {
+    const struct record_source r = caught_up_record(name);
+    return source_entry_find(&e->st.sources, &r) != NULL;
+}
+
+void engine_source_note_caught_up(struct engine *e, struct span name) {
+    const struct record_source r = caught_up_record(name);
+    if (source_definition(e, name) && !source_has_caught_up(e, name) &&
+        log_allows_format(e->log, 4))
+        (void)!emit(e, LOG_USE_ACCEPT, &r, 1, NULL);
 }
 
 /* -- the write-back cursor --------------------------------------------------------------------- */

@@ -1,0 +1,23 @@
+/* Decides for each check of the doctor whether it pages. Internal to src/alerts/. Any thread. */
+#pragma once
+
+enum problem_kind {
+    PROBLEM_DISK,
+    PROBLEM_MEMORY,
+    PROBLEM_BACKUP,
+    PROBLEM_RESTORE,
+    PROBLEM_CERTIFICATE,
+    PROBLEM_TOKEN,
+    PROBLEM_NODE,
+    PROBLEM_ASIDE_LOG,
+    PROBLEM_CREDENTIALS,
+    PROBLEM_DAMAGE,
+    PROBLEM_CLOCK,
+    PROBLEM_RETENTION,
+    PROBLEM_SOURCE,
+    PROBLEM_SOURCE_LOSS,
+    PROBLEM_KINDS
+};
+
+/* The problem that `alerts-server` reports for a check, or PROBLEM_KINDS if it reports none. */
+enum problem_kind problem_kind_of(const char *code);

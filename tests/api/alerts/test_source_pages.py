@@ -1,0 +1,91 @@
+"""A source that fails pages through alerts-server, and its letters count once it has caught up. A second server is the broker."""
+import datetime
+import json
+
+import pika
+import pytest
+
+from lib.alerting import Timeline, bodies, receiver
+from lib.client import FORM, at
+from lib.http_proxy import reserved_port
+from lib.observe import eventually
+from lib.source_client import SourceClient
+from lib.storage import SMALL
+from lib.webhooks import Endpoint
+
+
+@pytest.fixture
+def endpoint():
+    with Endpoint(200) as mock:
+        yield mock
+
+
+@pytest.fixture
+def broker(start):
+    with reserved_port() as port:
+        yield start(amqp=f"127.0.0.1:{port}", test_clock=False)
+
+
+def park(broker, count, headers=None):
+    with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", broker.amqp_port)) as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        channel.queue_declare("dead", durable=True)
+        for n in range(count):
+            channel.basic_publish("", "dead", str(n), pika.BasicProperties(headers=headers))
+
+
+def add_source(line, broker):
+    source = SourceClient(line.server, url=f"amqp://127.0.0.1:{broker.amqp_port}", dead=["dead"])
+    source.add()
+    return source
+
+
+def await_state(source, state):
+    eventually(lambda: source.status()["state"] == state)
+
+
+def reports(line, endpoint):
+    line.await_delivery()
+    return [(body["problem"], body["subject"], body["state"]) for body in bodies(endpoint)]
+
+
+def test_a_source_pages_after_five_minutes_of_failure_and_recovers(start, broker, endpoint):
+    park(broker, 0)
+    line = Timeline(start("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)])))
+    source = add_source(line, broker)
+    broker.kill()
+    await_state(source, "failing")
+    line.wait(0, 299)
+    assert reports(line, endpoint) == []
+    line.wait(1)
+    assert reports(line, endpoint) == [("source", "orders", "failing")]
+    assert ": orders: the source is failing: " in bodies(endpoint)[0]["summary"]
+    line.restart()
+    line.wait(60, 60)
+    assert reports(line, endpoint) == [("source", "orders", "failing")]
+    broker.start()
+    await_state(source, "running")
+    line.wait(0, 60)
+    assert reports(line, endpoint)[1:] == [("source", "orders", "healthy")]
+
+
+@pytest.mark.parametrize("is_dated", [False, True])
+def test_letters_count_after_the_first_catch_up_whatever_their_age(start, broker, is_dated):
+    death = {"queue": "orders", "reason": "rejected", "count": 1, "time": datetime.datetime.strptime(at(-3600), FORM), "exchange": "",
+             "routing-keys": ["orders"]}
+    headers = {"x-death": [death]} if is_dated else None
+
+    def health_with(count):
+        source.letters(count)
+        line.wait(1, 60)
+        return line.client.get("/queues/orders").json["health"]["state"]
+    park(broker, 20, headers)
+    line = Timeline(start(*SMALL))
+    source = add_source(line, broker)
+    assert health_with(20) == "healthy"
+    eventually(lambda: any(b"caught_up" in file.read_bytes() for file in line.server.data.glob("segment-*")))
+    line.server.stop()
+    park(broker, 20, headers)
+    line = Timeline(line.server.start())
+    assert health_with(40) == "failing"
