@@ -256,6 +256,11 @@ void job_advise(const struct cli *cli, const struct json *job) {
                 (const char *)queue.p, id);
         buf_release(&queue);
     }
+    if (job_is_over(job) && member_is_true(job, "outbound") && job_number(job, "unverified") > 0)
+        cli_note(
+            cli,
+            "the unverified letters can still fail, for example after the consumer's own retries; check nixie jobs %llu later",
+            id);
     const struct json *returned = job_is_over(job) ? find_warning(job, "returned_copy") : NULL;
     if (returned != NULL) {
         struct buf text = {.max = TEXT_BYTES_MAX};

@@ -2,7 +2,11 @@
 import base64
 import json
 
+import pytest
+
 from lib.observe import eventually
+from lib.server import run
+from lib.storage import server_env
 
 
 def task(**options):
@@ -28,3 +32,22 @@ def test_a_sample_keeps_its_count_and_the_later_letters_do_not(nixie, broker):
     nixie.redrive(sample=1)
     options = [json.loads(base64.b64decode(broker.consume(broker.work, 1)[0]["Body"]))["options"] for _ in range(2)]
     assert options[0]["retries"] in (20, 21) and options[1] == {}
+
+
+@pytest.mark.parametrize("members", [{"sample": 10}, {"sample": 10, "hold": True}])
+def test_a_sample_of_all_letters_keeps_the_count_too(nixie, broker, members):
+    broker.put(broker.dlq, [task(retries=20)])
+    nixie.collect(1, observe_seconds=1, options={"default-topic": broker.work})
+    nixie.redrive(**members)
+    [sent] = broker.take(broker.work, 1)
+    assert json.loads(base64.b64decode(sent))["options"] == {"retries": 20}
+
+
+def test_the_command_says_that_a_failure_can_arrive_after_the_job(nixie, broker):
+    broker.put(broker.dlq, [task(retries=20)])
+    nixie.collect(1, observe_seconds=1, options={"default-topic": broker.work})
+    assert "--sample or --hold" in str(nixie.redrive(dry_run=True)["warnings"])
+    job = nixie.redrive(without_evidence=True)
+    eventually(lambda: nixie.call("GET", f"/redrives/{job['id']}")["state"] == "done")
+    shown = run("jobs", str(job["id"]), "-o", "table", env=server_env(nixie.server))
+    assert "1 sent and not returned, but unverified" in shown.stdout and "can still fail" in shown.stderr

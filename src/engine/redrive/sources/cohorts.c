@@ -427,7 +427,7 @@ static void apply_depths(struct engine *e, struct job *j, int64_t now, int64_t c
 
 /* -- closing ----------------------------------------------------------------------------------- */
 
-bool cohorts_is_sampling(const struct job *j) {
+static bool is_sampling(const struct job *j) {
     return needs_evidence(j) && !j->image.sample_passed;
 }
 
@@ -494,7 +494,7 @@ static void explain_wait(const struct engine *e, struct job *j, int64_t clock_ms
             c = other;
     j->sending.wait_ms = c ? remaining_wait_ms(c, clock_ms) : 0;
     char text[SAMPLE_REASON_MAX] = "";
-    if (c && cohorts_is_sampling(j) && j->sending.sample_obstacle)
+    if (c && is_sampling(j) && j->sending.sample_obstacle)
         snprintf(text, sizeof text, "%s", j->sending.sample_obstacle);
     else if (c && clock_ms >= c->closes_at &&
              !outbound_may_close(source_definition(e, j->image.queue_name), j))
@@ -504,7 +504,7 @@ static void explain_wait(const struct engine *e, struct job *j, int64_t clock_ms
         snprintf(text, sizeof text,
                  "the consumer has taken the %s; waiting %" PRId64
                  " s more for letters that fail again, based on %s",
-                 cohorts_is_sampling(j) ? "sample" : "letters", howmany(j->sending.wait_ms, 1000),
+                 is_sampling(j) ? "sample" : "letters", howmany(j->sending.wait_ms, 1000),
                  c->wait_basis ? c->wait_basis : "a default");
     else if (c && c->reason && c->evidence == EVIDENCE_ACTIVE)
         snprintf(text, sizeof text,
@@ -541,7 +541,7 @@ bool sample_lacks_evidence(const struct job *j, char ret_reason[static SAMPLE_RE
     const char *obstacle = j->sending.sample_obstacle;
     /* A letter that returned is evidence itself, unlike an unverified one that was recalled. */
     const bool have_all_returned = j->image.counts.succeeded + j->image.counts.unverified == 0;
-    if (!cohorts_is_sampling(j) || (j->sending.has_evidence && !obstacle) || have_all_returned)
+    if (!is_sampling(j) || (j->sending.has_evidence && !obstacle) || have_all_returned)
         return false;
     snprintf(
         ret_reason, SAMPLE_REASON_MAX, NO_EVIDENCE "%s",

@@ -4,7 +4,6 @@
 #include "engine/lanes.h"
 #include "engine/prefetch.h"
 #include "engine/redrive/jobs/pacing.h"
-#include "engine/redrive/sources/cohorts.h"
 #include "engine/redrive/sources/identities.h"
 #include "engine/redrive/sources/lanes.h"
 #include "engine/redrive/sources/outbound.h"
@@ -223,8 +222,8 @@ static bool begin_lane(struct selection *sel, struct send_lane *lane) {
     }
     round->job = lane->job;
     round->is_return = sel->job && sel->job->image.is_return;
-    round->is_sample = sel->job && cohorts_is_sampling(sel->job);
     const struct record_job *job = sel->job ? &sel->job->image : NULL;
+    round->is_sample = job && job->sample > 0 && !job->sample_passed;
     round->death_ms = job && (job->sample == 0 || !job->sample_passed)
                           ? death_times_estimate_ms(&sel->job->sending.death_times)
                           : -1;
