@@ -1,8 +1,8 @@
 /* A dead letter of any broker. The first line holds the headers as a JSON object, and the rest is the value. */
 #include "model/dialect/attempt.h"
-#include "model/dialect/deadline.h"
 #include "model/dialect/dialect.h"
 #include "model/dialect/republished.h"
+#include "model/dialect/task_limit.h"
 #include "model/dialect/text.h"
 #include "model/dialect/workflow.h"
 #include "model/metadata/header_table.h"
@@ -67,7 +67,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         (void)celery_eta(text_before(input, "\n"));
         (void)task_is_timer(text_before(input, "\n"), text_after(input, "\n"));
         (void)celery_kind_of(text_before(input, "\n"), text_after(input, "\n"));
-        (void)deadline_is_set(text_before(input, "\n"), text_after(input, "\n"));
+        (void)task_limit_is_set(TASK_ANY_LIMIT, text_before(input, "\n"), text_after(input, "\n"));
         try_republished(text_before(input, "\n"), text_after(input, "\n"));
     }
     struct dialect_mapping mapping = {.unwrap = span_str("u"), .reset = span_str("r*, t.m")};

@@ -162,7 +162,7 @@ static void read_content(struct engine *e, struct resend_plan *p, bool is_edited
     const struct record_message *m = stored_letter(e, p);
     if (s->payload_bytes <= DEADLINE_PAYLOAD_MAX && !m->damaged_at)
         return;
-    if (is_edited || error_queue_may_restore(e, s, to) || letter_may_have_deadline(e, s, to, m))
+    if (is_edited || error_queue_may_restore(e, s, to) || letter_may_have_task_limit(e, s, to, m))
         read_message(e, s, &p->stored_texts, &p->stored);
     else if (p->is_move || p->request.clear_deaths)
         read_message_to_rewrite(e, s, &p->stored_texts, &p->stored);
@@ -225,7 +225,7 @@ static void plan_content(struct engine *e, struct resend_plan *p, const struct e
     if (edit)
         apply_edit(e, p, edit);
     const bool was_reset = error_queue_restore(e, s, to, next_redrive_count(e, s), m) ||
-                           remove_deadline(e, s, to, m) || remove_retry_count(e, s, to, m);
+                           remove_task_limit(e, s, to, m);
     const bool was_cleared = p->request.clear_deaths && forget_deaths(e, m);
     p->is_rewritten = to || edit || was_reset || was_cleared;
     p->is_batchable = !p->is_rewritten && !p->to->deleted_at && !copy_next(&e->st, s);

@@ -3,7 +3,7 @@
 #include "base/json_edit.h"
 #include "engine/store/letter_source.h"
 #include "engine/store/shared_payloads.h"
-#include "model/dialect/deadline.h"
+#include "model/dialect/task_limit.h"
 #include "model/dialect/text.h"
 #include "model/metadata/properties.h"
 #include "model/metadata/value.h"
@@ -162,54 +162,41 @@ static struct span payload_if_read(const struct record_message *m) {
 }
 
 bool message_has_deadline(struct engine *e, const struct record_message *m) {
-    return deadline_is_set(message_headers(e, m), payload_if_read(m));
+    return task_limit_is_set(TASK_DEADLINE, message_headers(e, m), payload_if_read(m));
 }
 
 /* A source resets the framework's state itself, and `nixie source return` needs the letter unchanged. */
-static bool may_remove_deadline(const struct engine *e, const struct slot *s,
-                                const struct queue *to) {
+static bool may_remove_task_limit(const struct engine *e, const struct slot *s,
+                                  const struct queue *to) {
     const bool was_collected = slot_extra(&e->st, s)->destination != 0;
     return (to != NULL || !was_collected) && log_allows_format(e->log, SOURCE_FORMAT);
 }
 
-bool letter_may_have_deadline(struct engine *e, const struct slot *s, const struct queue *to,
-                              const struct record_message *head) {
-    return may_remove_deadline(e, s, to) && !head->damaged_at &&
+bool letter_may_have_task_limit(struct engine *e, const struct slot *s, const struct queue *to,
+                                const struct record_message *head) {
+    return may_remove_task_limit(e, s, to) && !head->damaged_at &&
            (message_has_deadline(e, head) ||
-            deadline_may_follow(read_payload_prefix(e, s, DEADLINE_PREFIX_BYTES, &e->message)));
+            task_limit_may_follow(read_payload_prefix(e, s, TASK_PREFIX_BYTES, &e->message)));
 }
 
-bool remove_deadline(struct engine *e, const struct slot *s, const struct queue *to,
-                     struct record_message *m) {
-    if (!may_remove_deadline(e, s, to) || m->damaged_at != 0)
+bool remove_task_limit(struct engine *e, const struct slot *s, const struct queue *to,
+                       struct record_message *m) {
+    if (!may_remove_task_limit(e, s, to) || m->damaged_at != 0)
         return false;
     const struct span headers = message_headers(e, m);
     struct buf changed = {.max = SIZE_MAX};
-    const enum deadline_place place = deadline_remove(headers, payload_if_read(m), &changed);
-    if (place != DEADLINE_NONE) {
+    const enum task_part part =
+        task_limit_remove(TASK_ANY_LIMIT, headers, payload_if_read(m), &changed);
+    if (part != TASK_PART_NONE) {
         buf_clear(&e->restored);
         buf_add_span(&e->restored, buf_span(&changed));
     }
     buf_release(&changed);
-    if (place == DEADLINE_IN_HEADERS) {
+    if (part == TASK_PART_HEADERS) {
         m->headers = headers;
         change_headers(e, m, buf_span(&e->restored));
-    } else if (place == DEADLINE_IN_PAYLOAD) {
+    } else if (part == TASK_PART_PAYLOAD) {
         change_payload(e, m, buf_span(&e->restored));
     }
-    return place != DEADLINE_NONE;
-}
-
-bool remove_retry_count(struct engine *e, const struct slot *s, const struct queue *to,
-                        struct record_message *m) {
-    struct buf changed = {.max = SIZE_MAX};
-    const bool has_count = may_remove_deadline(e, s, to) && m->damaged_at == 0 &&
-                           retry_count_remove(payload_if_read(m), &changed);
-    if (has_count) {
-        buf_clear(&e->restored);
-        buf_add_span(&e->restored, buf_span(&changed));
-        change_payload(e, m, buf_span(&e->restored));
-    }
-    buf_release(&changed);
-    return has_count;
+    return part != TASK_PART_NONE;
 }

@@ -28,19 +28,15 @@ void restore_publishing(struct engine *e, struct record_message *m, struct span 
 /* A search for deadlines reads a larger payload only if it begins like a task. */
 #define DEADLINE_PAYLOAD_MAX ((size_t)64 * 1024)
 
-/* True if the message is a task with a deadline (model/dialect/deadline.h). Its payload may be unread. */
+/* True if the message is a task with a deadline (model/dialect/task_limit.h). Its payload may be unread. */
 bool message_has_deadline(struct engine *e, const struct record_message *m);
-/* False if the next two would not change the letter, whose record `head` lacks its large payload. Overwrites e->message. */
-bool letter_may_have_deadline(struct engine *e, const struct slot *s, const struct queue *to,
-                              const struct record_message *head);
-/* Removes the deadline from `m`, which is the letter `s` or its edited copy, unless a source sends it. `to` is NULL if it is resent
+/* False if remove_task_limit would not change the letter, whose record `head` lacks its large payload. Overwrites e->message. */
+bool letter_may_have_task_limit(struct engine *e, const struct slot *s, const struct queue *to,
+                                const struct record_message *head);
+/* Removes the deadline or retry count from `m`, which is the letter `s` or its edited copy, unless a source sends it. `to` is NULL if it is resent
  * where it is stored. False if nothing has changed. The new text is valid until the next call. */
-bool remove_deadline(struct engine *e, const struct slot *s, const struct queue *to,
-                     struct record_message *m);
-
-/* The same for the count of retries in a Dramatiq message. */
-bool remove_retry_count(struct engine *e, const struct slot *s, const struct queue *to,
-                        struct record_message *m);
+bool remove_task_limit(struct engine *e, const struct slot *s, const struct queue *to,
+                       struct record_message *m);
 
 /* Removes the message's x-death history. False if it has none. */
 bool forget_deaths(struct engine *e, struct record_message *m);

@@ -1,8 +1,8 @@
 #include "model/dialect/frameworks.h"
 
 #include "model/arn.h"
-#include "model/dialect/deadline.h"
 #include "model/dialect/exception.h"
+#include "model/dialect/task_limit.h"
 #include "model/dialect/text.h"
 
 /* -- Kafka ----------------------------------------------------------------------------------- */
@@ -83,7 +83,7 @@ void masstransit_read(struct dialect_view *view, struct dialect_failure *f) {
 
 void rebus_prepare(struct dialect_view *view, struct dialect_message *m) {
     struct buf body = {.max = SIZE_MAX};
-    if (deadline_remove((struct span){0}, m->value, &body) == DEADLINE_IN_PAYLOAD) {
+    if (task_limit_remove(TASK_DEADLINE, (struct span){0}, m->value, &body) == TASK_PART_PAYLOAD) {
         m->value = dialect_keep(view, buf_span(&body));
         m->note = "their time to be received is removed, because Rebus deletes an expired message";
     }
@@ -107,7 +107,8 @@ void celery_prepare(struct dialect_view *view, struct dialect_message *m) {
 /* Its retries take days, and a source cannot see them, so a broken worker would pass a sample that had them. */
 void dramatiq_prepare(struct dialect_view *view, struct dialect_message *m) {
     struct buf body = {.max = SIZE_MAX};
-    if (!view->is_for_sample && retry_count_remove(m->value, &body)) {
+    if (!view->is_for_sample && task_limit_remove(TASK_RETRY_COUNT, (struct span){0}, m->value,
+                                                  &body) == TASK_PART_PAYLOAD) {
         m->value = dialect_keep(view, buf_span(&body));
         m->note =
             "Dramatiq's retry count is reset, so a failure can return days after the job has ended. The letters of a sample "

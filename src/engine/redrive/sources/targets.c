@@ -7,8 +7,8 @@
 #include "engine/store/envelopes.h"
 #include "engine/store/read.h"
 #include "model/dialect/attempt.h"
-#include "model/dialect/deadline.h"
 #include "model/dialect/table.h"
+#include "model/dialect/task_limit.h"
 #include "model/metadata/envelope.h"
 #include "model/metadata/metadata.h"
 
@@ -53,7 +53,8 @@ static void examine(struct engine *e, struct send_targets *all, const struct slo
         return;
     t->is_return |= source_origin_returns_to(&origin, t->topic);
     struct attempt_history history = attempt_history_read(metadata_unpack(m.envelope).headers);
-    history.has_unknown_retries |= m.payload.p != NULL && retry_count_is_set(m.payload);
+    history.has_unknown_retries |=
+        m.payload.p != NULL && task_limit_is_set(TASK_RETRY_COUNT, (struct span){0}, m.payload);
     const bool has_mapped_count = span_equal_str(origin.dialect, "custom") && origin.attempts > 1;
     t->retry_ms = MAX(t->retry_ms, history.retry_ms);
     t->has_unknown_retries |= (history.has_unknown_retries || has_mapped_count) &&

@@ -1,4 +1,4 @@
-#include "model/dialect/deadline.h"
+#include "model/dialect/task_limit.h"
 
 #include "base/json_edit.h"
 #include "model/dialect/table.h"
@@ -6,7 +6,7 @@
 
 struct task_format {
     const char *sign_text; /* other texts are not parsed */
-    const char *sign_path, *deadline_path;
+    const char *sign_path, *limit_path;
     bool is_nullable; /* otherwise the member is removed */
 };
 
@@ -24,11 +24,11 @@ static const struct task_format dramatiq_body = {"\"actor_name\"", "actor_name",
 static bool remove_from(struct span text, const struct task_format *format, struct buf *out) {
     if (!text_contains(text, format->sign_text))
         return false;
-    const struct span path = span_str(format->deadline_path);
+    const struct span path = span_str(format->limit_path);
     struct json *root = json_parse_foreign(text, &(struct json_error){0});
     const bool is_task = root != NULL && json_path_get(root, span_str(format->sign_path)) != NULL;
-    const struct json *deadline = is_task ? json_path_get(root, path) : NULL;
-    const bool is_set = deadline != NULL && !json_is(deadline, JSON_NULL);
+    const struct json *limit = is_task ? json_path_get(root, path) : NULL;
+    const bool is_set = limit != NULL && !json_is(limit, JSON_NULL);
     json_free(root);
     return is_set && (format->is_nullable ? json_edit_set(text, path, span_str("null"), out)
                                           : json_edit_remove(text, path, out)) == OK;
@@ -47,37 +47,32 @@ static bool remove_from_base64(struct span text, const struct task_format *forma
     return was_removed;
 }
 
-enum deadline_place deadline_remove(struct span headers, struct span payload, struct buf *out) {
-    if (remove_from(headers, &celery_headers, out))
-        return DEADLINE_IN_HEADERS;
-    if (remove_from_base64(payload, &celery_body, out) || remove_from(payload, &celery_body, out) ||
-        remove_from(payload, &laravel_body, out) || remove_from(payload, &rebus_body, out))
-        return DEADLINE_IN_PAYLOAD;
-    return DEADLINE_NONE;
+/* The brokers for SQS of Celery and Dramatiq encode the message. */
+enum task_part task_limit_remove(enum task_limit limit, struct span headers, struct span payload,
+                                 struct buf *out) {
+    if (limit & TASK_DEADLINE) {
+        if (remove_from(headers, &celery_headers, out))
+            return TASK_PART_HEADERS;
+        if (remove_from_base64(payload, &celery_body, out) ||
+            remove_from(payload, &celery_body, out) || remove_from(payload, &laravel_body, out) ||
+            remove_from(payload, &rebus_body, out))
+            return TASK_PART_PAYLOAD;
+    }
+    if (limit & TASK_RETRY_COUNT && (remove_from_base64(payload, &dramatiq_body, out) ||
+                                     remove_from(payload, &dramatiq_body, out)))
+        return TASK_PART_PAYLOAD;
+    return TASK_PART_NONE;
 }
 
-bool deadline_is_set(struct span headers, struct span payload) {
+bool task_limit_is_set(enum task_limit limit, struct span headers, struct span payload) {
     struct buf unused = {.max = SIZE_MAX};
-    const bool is_set = deadline_remove(headers, payload, &unused) != DEADLINE_NONE;
-    buf_release(&unused);
-    return is_set;
-}
-
-/* Dramatiq's broker for SQS encodes the message. */
-bool retry_count_remove(struct span payload, struct buf *out) {
-    return remove_from_base64(payload, &dramatiq_body, out) ||
-           remove_from(payload, &dramatiq_body, out);
-}
-
-bool retry_count_is_set(struct span payload) {
-    struct buf unused = {.max = SIZE_MAX};
-    const bool is_set = retry_count_remove(payload, &unused);
+    const bool is_set = task_limit_remove(limit, headers, payload, &unused) != TASK_PART_NONE;
     buf_release(&unused);
     return is_set;
 }
 
 /* Laravel, Rebus and Dramatiq write their settings before the data. Celery writes the body first, and its headers after it. */
-bool deadline_may_follow(struct span prefix) {
+bool task_limit_may_follow(struct span prefix) {
     return text_contains(prefix, laravel_body.sign_text) ||
            text_contains(prefix, rebus_body.sign_text) ||
            text_contains(prefix, dramatiq_body.sign_text) ||
