@@ -56,24 +56,25 @@ void ambiguity_add(struct engine *e, struct ambiguity *a, const struct slot *s,
 }
 
 /* A cause group's letters are read only while they name a handler. */
-void ambiguity_add_collected(struct engine *e, struct ambiguity *a, const struct slot *s,
-                             struct span destination, bool is_chosen) {
+uint64_t ambiguity_add_collected(struct engine *e, struct ambiguity *a, const struct slot *s,
+                                 struct span destination, bool is_chosen) {
     bool *lacks_handler = &a->lacks_handler[slot_letter(&e->st, s)->group % (2 * LIMIT_GROUPS)];
     if (*lacks_handler)
-        return;
+        return 0;
     const uint64_t destination_hash = hash64(destination, 0); /* the read may overwrite the name */
     struct record_message m;
     read_message_but(e, s, DEADLINE_PAYLOAD_MAX, &e->message, &m);
     const uint64_t handler = collected_handler_hash(e, s, &m);
     *lacks_handler = handler == 0;
     if (handler == 0)
-        return;
+        return 0;
     if (a->first_handler == 0)
         a->first_handler = handler;
     struct failure_key key = read_key(e, s, &m, false);
     key.content += destination_hash;
     key.variant = hash64(span_of(&handler, sizeof handler), key.content);
     a->mixes_handlers |= add_key(a, key) || (is_chosen && handler != a->first_handler);
+    return handler;
 }
 
 struct job_ambiguity ambiguity_view(const struct engine *e, struct ambiguity *a) {

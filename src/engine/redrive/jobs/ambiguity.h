@@ -19,8 +19,9 @@ struct ambiguity {
 /* Adds a letter that the plan sends to `to`. It may read the letter's record. */
 void ambiguity_add(struct engine *e, struct ambiguity *a, const struct slot *s,
                    const struct queue *to);
-/* The same for a collected letter. `is_chosen`: the operator has named this destination for all letters. */
-void ambiguity_add_collected(struct engine *e, struct ambiguity *a, const struct slot *s,
-                             struct span destination, bool is_chosen);
+/* The same for a collected letter. `is_chosen`: the operator has named this destination for all letters. Returns the
+ * letter's collected_handler_hash, or 0 if it was not read. */
+uint64_t ambiguity_add_collected(struct engine *e, struct ambiguity *a, const struct slot *s,
+                                 struct span destination, bool is_chosen);
 /* The result points into `a` and the state. */
 struct job_ambiguity ambiguity_view(const struct engine *e, struct ambiguity *a);

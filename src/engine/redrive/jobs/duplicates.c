@@ -13,7 +13,8 @@ struct entry {
     uint64_t count;
 };
 
-bool failure_key_read(struct engine *e, const struct slot *s, struct failure_key *ret) {
+bool failure_key_read(struct engine *e, const struct slot *s, uint64_t handler,
+                      struct failure_key *ret) {
     const struct extra *x = slot_extra(&e->st, s);
     if ((x->reason != REASON_REJECTED && x->destination == 0) ||
         s->payload_bytes > DEADLINE_PAYLOAD_MAX)
@@ -32,7 +33,7 @@ bool failure_key_read(struct engine *e, const struct slot *s, struct failure_key
     const struct attempt_marks marks = attempt_marks_read(&(struct message_new){
         .payload = m.payload, .headers = m.headers, .key = m.key, .envelope = m.envelope});
     const uint64_t origin_hash = hash64(origin.consumer, hash64(origin.topic, marks.message_id)) +
-                                 collected_handler_hash(e, s, &m);
+                                 (handler != 0 ? handler : collected_handler_hash(e, s, &m));
     const uint64_t state =
         marks.has_retry_stamp ? hash64(m.payload, hash64(m.headers, 0)) : marks.retries;
     ret->content = hash64(span_of(&marks.content, sizeof marks.content), origin_hash);

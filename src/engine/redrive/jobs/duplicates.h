@@ -10,8 +10,10 @@ struct failure_key {
     uint64_t content, variant;
 };
 
-/* False for a letter that cannot have a duplicate, or is too large to compare. It may read the letter's record. */
-bool failure_key_read(struct engine *e, const struct slot *s, struct failure_key *ret);
+/* False for a letter that cannot have a duplicate, or is too large to compare. It may read the letter's record.
+ * `handler` is its collected_handler_hash, or 0 if the caller does not have it. */
+bool failure_key_read(struct engine *e, const struct slot *s, uint64_t handler,
+                      struct failure_key *ret);
 
 /* True if the letters that were added already cover this one's failure. */
 bool duplicates_contain(const struct duplicates *d, struct failure_key key);

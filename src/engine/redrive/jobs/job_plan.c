@@ -59,10 +59,10 @@ static void check_for_counters(struct job_plan *p, const struct slot *s) {
     w->keeps_deaths |= has_deaths && !p->image.clear_deaths && letter_was_parked(e, s);
 }
 
-static void check_for_duplicate(struct job_plan *p, const struct slot *s) {
+static void check_for_duplicate(struct job_plan *p, const struct slot *s, uint64_t handler) {
     struct failure_key key;
     if (p->image.is_return || (!p->image.sends_once && p->image.counts.selected > COMPARED_MAX) ||
-        !failure_key_read(p->selection.engine, s, &key))
+        !failure_key_read(p->selection.engine, s, handler, &key))
         return;
     p->found.job.warnings.duplicates += duplicates_contain(&p->duplicates, key);
     duplicates_add(&p->duplicates, key);
@@ -107,10 +107,11 @@ static void plan_resend(struct job_plan *p, const struct slot *s, const struct l
         if (request.to)
             ambiguity_add(e, &p->ambiguity, s, request.to);
     }
+    uint64_t handler = 0;
     if (letter_is_collected(e, s) && !p->image.is_return)
-        ambiguity_add_collected(e, &p->ambiguity, s, p->selection.route.topic,
-                                p->image.to_name.n > 0);
-    check_for_duplicate(p, s);
+        handler = ambiguity_add_collected(e, &p->ambiguity, s, p->selection.route.topic,
+                                          p->image.to_name.n > 0);
+    check_for_duplicate(p, s, handler);
     check_for_chord(p, s, l);
 }
 

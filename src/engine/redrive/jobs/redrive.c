@@ -283,7 +283,7 @@ static uint32_t redrive_some(struct engine *e, struct redrive_step *step, const 
         return 0;
     struct failure_key key;
     if (!j->image.sends_once || job_has_tried(&j->image, slot_letter(&e->st, s)) ||
-        !failure_key_read(e, s, &key))
+        !failure_key_read(e, s, 0, &key))
         return plan_and_send(e, step, s, j->image.sends_once ? 1 : max, expects_rewrite);
     const bool is_duplicate = duplicates_contain(&j->sending.duplicates, key);
     const uint32_t sent = is_duplicate ? 0 : plan_and_send(e, step, s, 1, expects_rewrite);
