@@ -27,15 +27,15 @@ static void restore_job(struct engine *e, struct job *job) {
     struct queue *named = queue_by_number(&e->st, job->image.queue);
     if (named != NULL && job->image.to != 0)
         mark(named, job);
-    for (uint32_t i = 1; i <= e->st.group_count; i++) {
-        const struct group *g = e->st.groups[i];
-        if (g == NULL || g->position == 0)
-            continue;
-        struct queue *stored_in = queue_at(&e->st, g->queue);
-        const bool may_leave_named =
-            named != NULL && stored_in == named && (g->image.source.n > 0 || job->image.home);
-        if (may_leave_named || span_equal(g->image.source, job->image.queue_name))
-            mark(stored_in, job);
+    for (const struct group *g = NULL;
+         (g = group_next_of_source(&e->st, job->image.queue_name, g));) {
+        if (g->position != 0)
+            mark(queue_at(&e->st, g->queue), job);
+    }
+    for (const struct group *g = NULL; named != NULL && (g = group_next_in(&e->st, named, g));) {
+        if (g->position != 0 && g->queue == named->place &&
+            (g->image.source.n > 0 || job->image.home))
+            mark(named, job);
     }
 }
 
