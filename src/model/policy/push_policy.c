@@ -266,7 +266,10 @@ void push_policy_compile(struct effective_policy *p) {
 /* -- masking ---------------------------------------------------------------------------------- */
 
 struct rewrite {
-    struct field_errors *errors; /* NULL when masking */
+    /* Writes a secret or a header's value. `stored` is the one in its place in `current`, or NULL. */
+    void (*write_value)(const struct rewrite *r, const char *member, const struct json *v,
+                        const struct json *stored);
+    struct field_errors *errors; /* for restore_value */
     const struct json *current;  /* the stored `push` whose values may be kept, or NULL */
     bool hides_path;
     struct buf *out;
@@ -284,15 +287,20 @@ static void report_lost_value(struct field_errors *errors, const char *member) {
         "must be given again: stored values are kept only while the URL's scheme, host and port are unchanged");
 }
 
-static void rewrite_value(const struct rewrite *r, const char *member, const struct json *v,
-                          const struct json *stored) {
-    if (r->errors == NULL && json_is(v, JSON_STRING)) {
+static void mask_value(const struct rewrite *r, const char *member, const struct json *v,
+                       const struct json *stored) {
+    (void)member, (void)stored;
+    if (json_is(v, JSON_STRING))
         buf_add_str(r->out, "\"" PUSH_MASK "\"");
-        return;
-    }
+    else
+        json_dump(v, r->out);
+}
+
+static void restore_value(const struct rewrite *r, const char *member, const struct json *v,
+                          const struct json *stored) {
     if (is_mask(v) && json_is(stored, JSON_STRING))
         v = stored;
-    else if (is_mask(v) && r->errors != NULL)
+    else if (is_mask(v))
         report_lost_value(r->errors, member);
     json_dump(v, r->out);
 }
@@ -306,7 +314,7 @@ static void rewrite_secrets(const struct rewrite *r, const struct json *secrets)
         while (is_mask(v) && !json_is(stored, JSON_STRING) && next < json_count(current))
             stored = json_at(current, next++);
         buf_add_str(r->out, i > 0 ? "," : "");
-        rewrite_value(r, "secrets", v, stored);
+        r->write_value(r, "secrets", v, stored);
     }
     buf_add_byte(r->out, ']');
 }
@@ -316,8 +324,8 @@ static void rewrite_headers(const struct rewrite *r, const struct json *headers)
     for (size_t i = 0; i < json_count(headers); i++) {
         struct span name = json_name_at(headers, i);
         json_add_name(name, r->out);
-        rewrite_value(r, "headers", json_member_at(headers, i),
-                      json_get(json_get(r->current, "headers"), (const char *)name.p));
+        r->write_value(r, "headers", json_member_at(headers, i),
+                       json_get(json_get(r->current, "headers"), (const char *)name.p));
     }
     buf_add_byte(r->out, '}');
 }
@@ -363,7 +371,9 @@ static struct span rewrite(const struct rewrite *r, const struct json *root) {
 struct span push_policy_mask(struct span extensions, bool hides_path, struct buf *storage) {
     struct json *root = push_policy_parse(extensions);
     if (root != NULL)
-        extensions = rewrite(&(struct rewrite){.hides_path = hides_path, .out = storage}, root);
+        extensions = rewrite(
+            &(struct rewrite){.write_value = mask_value, .hides_path = hides_path, .out = storage},
+            root);
     json_free(root);
     return extensions;
 }
@@ -373,7 +383,8 @@ struct span push_policy_unmask(struct span extensions, struct span current, stru
     struct json *root = push_policy_parse(extensions), *stored = push_policy_parse(current);
     bool is_same_origin =
         span_equal(push_url_origin(url_of(root)), push_url_origin(url_of(stored)));
-    const struct rewrite r = {.errors = errors,
+    const struct rewrite r = {.write_value = restore_value,
+                              .errors = errors,
                               .current = is_same_origin ? json_get(stored, "push") : NULL,
                               .out = storage};
     if (root != NULL)
