@@ -318,7 +318,8 @@ static void report_all_skipped(const struct bulk *b, const struct cli *cli,
 
 /* -1 when there is something to do, else the exit code, said. */
 static int check_count(const struct bulk *b, const struct cli *cli, const struct json *plan) {
-    if (reply_is_incomplete(plan) || plan_selects_letters(plan))
+    const int code = plan_skip_code(plan, b->is_dry_run);
+    if (code < 0 || reply_is_incomplete(plan))
         return -1;
     if (job_number(plan, "selected") == 0) {
         cli_error(cli, "%s: no %s %s", b->subject.queue,
@@ -327,7 +328,7 @@ static int check_count(const struct bulk *b, const struct cli *cli, const struct
         return CLI_NOT_FOUND;
     }
     report_all_skipped(b, cli, plan);
-    return CLI_CONFLICT;
+    return code;
 }
 
 static int ask(const struct bulk *b, const struct cli *cli, const struct json *plan) {
@@ -360,11 +361,7 @@ static int print_plan(const struct bulk *b, struct cli *cli, const struct json *
     else
         out_document(cli, plan);
     const bool is_nothing = job_number(plan, "selected") == 0 && !reply_is_incomplete(plan);
-    int code = is_nothing ? CLI_NOT_FOUND : check_count(b, cli, plan);
-    if (code < 0 && plan_skips_all(plan)) {
-        report_all_skipped(b, cli, plan);
-        code = CLI_PARTLY;
-    }
+    const int code = is_nothing ? CLI_NOT_FOUND : check_count(b, cli, plan);
     return out_check(cli, code < 0 ? CLI_DONE : code);
 }
 

@@ -159,31 +159,30 @@ static bool has_letters_to_send(const struct part *part) {
 }
 
 /* -1 if any queue has letters to send. */
-static int check_plans(const struct run *run) {
-    for (size_t i = 0; i < run->part_count; i++)
-        if (has_letters_to_send(&run->parts[i]))
+static int check_plans(const struct run *run, bool is_dry_run) {
+    int code = CLI_CONFLICT;
+    for (const struct part *p = run->parts; p < run->parts + run->part_count; p++) {
+        const int own = p->plan != NULL ? plan_skip_code(p->plan, is_dry_run) : CLI_CONFLICT;
+        if (own < 0)
             return -1;
+        if (own == CLI_PARTLY)
+            code = own;
+    }
     cli_error(run->cli, "all matches would be skipped");
-    return CLI_CONFLICT;
+    return code;
 }
 
 static int print_plans(const struct run *run) {
     const bool is_table = dry_run_prints_table(run->cli);
     struct out out;
     out_begin(&out, run->cli, true, NULL, 0);
-    bool skips_all = true;
     for (const struct part *p = run->parts; p < run->parts + run->part_count; p++) {
-        skips_all &= p->plan == NULL || plan_skips_all(p->plan);
         if (p->plan != NULL && is_table)
             bulk_show_plan(&p->bulk, run->cli, p->plan, &(struct warnings){.n = 0});
         else if (p->plan != NULL)
             out_item(&out, p->plan);
     }
-    int code = check_plans(run);
-    if (code < 0 && skips_all) {
-        cli_error(run->cli, "all matches would be skipped");
-        code = CLI_PARTLY;
-    }
+    const int code = check_plans(run, true);
     return out_finish(&out, code < 0 ? CLI_DONE : code);
 }
 
@@ -199,7 +198,7 @@ static int confirm(const struct run *run, const struct bulk *b) {
         letters += job_number(part->plan, "remaining");
         queues += has_letters_to_send(part);
     }
-    const int code = check_plans(run);
+    const int code = check_plans(run, false);
     if (code >= 0 || b->is_sure)
         return code;
     char question[160];

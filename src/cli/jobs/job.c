@@ -43,8 +43,12 @@ bool plan_selects_letters(const struct json *plan) {
     return job_number(plan, "remaining") > 0 || job_number(plan, "max_count") > 0;
 }
 
-bool plan_skips_all(const struct json *plan) {
-    return job_number(plan, "remaining") == 0 && !reply_is_incomplete(plan);
+int plan_skip_code(const struct json *plan, bool is_dry_run) {
+    if (!plan_selects_letters(plan))
+        return CLI_CONFLICT;
+    return is_dry_run && job_number(plan, "remaining") == 0 && !reply_is_incomplete(plan)
+               ? CLI_PARTLY
+               : -1;
 }
 
 bool job_is_over(const struct json *job) {

@@ -19,8 +19,9 @@ uint64_t job_passed_on(const struct json *job);
 bool job_is_over(const struct json *job);
 /* True even if the job would skip them all when their turn comes. */
 bool plan_selects_letters(const struct json *plan);
-/* Also true if a job would start, and then skip each letter when it tries to send it. */
-bool plan_skips_all(const struct json *plan);
+/* The exit code if all matches of the plan would be skipped, or else -1. A dry run also predicts that of a job which would start, and
+ * then skip each letter. */
+int plan_skip_code(const struct json *plan, bool is_dry_run);
 
 /* It is not over, and what it sends waits for a worker that is not there. */
 bool job_lacks_worker(const struct json *job);
