@@ -187,6 +187,9 @@ void source_report_topic(struct source_report *report, struct span name, bool is
                          int64_t records);
 void source_report_note(struct source_report *report, bool is_warning, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* A warning that clients can select by the option's name. The text follows "The option NAME ". */
+void source_report_option(struct source_report *report, const char *option, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 
 /* -- destinations ---------------------------------------------------------------------------- */
 

@@ -4,7 +4,6 @@
 #include "cli/text.h"
 
 #define DOCTOR_CODE "D174"
-#define SOURCE_NOTE_PREFIX "The option queues "
 
 static void warn(const struct cli *cli, const char *name, struct span text) {
     struct buf line;
@@ -45,12 +44,10 @@ void queue_table_check_source(const struct cli *cli, const char *name,
     remote_run(&r, "PUT", SOURCE_PROBE_WAIT_S);
     if (!remote_is_success(&r))
         warn(cli, name,
-             span_str(SOURCE_NOTE_PREFIX "could not be checked: the connection test failed."));
+             span_str("The option queues could not be checked: the connection test failed."));
     const struct json *notes = json_get(r.reply, "notes");
-    for (size_t i = 0; json_is(notes, JSON_ARRAY) && i < json_count(notes); i++) {
-        const struct span message = reply_text(json_at(notes, i), "message");
-        if (span_starts_with(message, SOURCE_NOTE_PREFIX))
-            warn(cli, name, message);
-    }
+    for (size_t i = 0; json_is(notes, JSON_ARRAY) && i < json_count(notes); i++)
+        if (span_equal_str(reply_text(json_at(notes, i), "option"), "queues"))
+            warn(cli, name, reply_text(json_at(notes, i), "message"));
     remote_release(&r);
 }

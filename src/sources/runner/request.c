@@ -78,11 +78,17 @@ static void begin_item(struct buf *list, const char *name, struct span text,
     json_put_string(w, buf_span(&utf8));
 }
 
-static void write_note(struct buf *list, enum source_finding kind, const char *text) {
+/* `option` may be NULL. */
+static void write_note(struct buf *list, enum source_finding kind, const char *option,
+                       const char *text) {
     struct json_writer w;
     begin_item(list, "message", span_str(text), &w);
     json_name(&w, "code");
     json_put_str(&w, kind == FINDING_NOTE ? "broker_note" : "broker");
+    if (option != NULL) {
+        json_name(&w, "option");
+        json_put_str(&w, option);
+    }
     if (kind == FINDING_BLIND) {
         json_name(&w, "blind");
         json_put_bool(&w, true);
@@ -115,7 +121,19 @@ void source_report_note(struct source_report *report, bool is_warning, const cha
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
     if (report->notes.n <= REPORT_BYTES_MAX)
-        write_note(&report->notes, is_warning ? FINDING_WARNING : FINDING_NOTE, text);
+        write_note(&report->notes, is_warning ? FINDING_WARNING : FINDING_NOTE, NULL, text);
+}
+
+void source_report_option(struct source_report *report, const char *option, const char *format,
+                          ...) {
+    char text[2 * SOURCE_TEXT_MAX];
+    const size_t n = (size_t)snprintf(text, sizeof text, "The option %s ", option);
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text + n, sizeof text - n, format, args);
+    va_end(args);
+    if (report->notes.n <= REPORT_BYTES_MAX)
+        write_note(&report->notes, FINDING_WARNING, option, text);
 }
 
 static bool run_probe(struct source_session *s) {
@@ -152,13 +170,13 @@ static void report_destination(struct source_report *report, const struct source
     const char *text;
     for (struct span rest = buf_span(&d->findings); finding_next(&rest, &kind, &text);) {
         buf_clear(&note);
-        write_note(&note, kind, text);
+        write_note(&note, kind, NULL, text);
         json_put_raw(&w, buf_span(&note));
         struct buf *notes = &report->notes;
         /* The consumers of a topic share its findings. */
         size_t recent = notes->n < REPEAT_BYTES ? notes->n : REPEAT_BYTES;
         if (recent == 0 || !memmem(notes->p + notes->n - recent, recent, note.p, note.n))
-            write_note(notes, kind, text);
+            write_note(notes, kind, NULL, text);
     }
     buf_release(&note);
     json_end(&w, ']');

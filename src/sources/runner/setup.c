@@ -93,15 +93,14 @@ void setup_report(const struct dialect_proposal *p, struct source_report *report
 static void report_destination(const struct source_config *config,
                                const struct source_destination *d, struct source_report *report) {
     if (!source_names_match(config->allow, d->topic))
-        source_report_note(report, true,
-                           "The option queues names %.*s, which matches no pattern in `allow`.",
-                           (int)d->topic.n, (const char *)d->topic.p);
+        source_report_option(report, "queues", "names %.*s, which matches no pattern in `allow`.",
+                             (int)d->topic.n, (const char *)d->topic.p);
     enum source_finding kind;
     const char *text;
     for (struct span rest = buf_span(&d->findings); finding_next(&rest, &kind, &text);)
         if (kind == FINDING_MISSING)
-            source_report_note(report, true, "The option queues names %.*s. %s", (int)d->topic.n,
-                               (const char *)d->topic.p, text);
+            source_report_option(report, "queues", "names %.*s. %s", (int)d->topic.n,
+                                 (const char *)d->topic.p, text);
 }
 
 void setup_check_queues(struct source_session *s, struct source_report *report) {
@@ -118,8 +117,7 @@ void setup_check_queues(struct source_session *s, struct source_report *report) 
                                         .findings.max = SIZE_MAX};
     if (!source_session_connect(s, connector->writer_open, connector->writer_close) ||
         !connector->inspect(s->handle, all, count))
-        source_report_note(report, true, "The option queues could not be checked: %s",
-                           s->context.error);
+        source_report_option(report, "queues", "could not be checked: %s", s->context.error);
     source_session_disconnect(s, connector->writer_close);
     for (size_t i = 0; i < count; i++) {
         report_destination(config, &all[i], report);

@@ -72,8 +72,8 @@ def test_a_remap_forgets_an_entry_that_was_removed(nixie, broker, table):
 
 def test_the_connection_test_reports_unusable_names_in_the_table(nixie, broker, table):
     names = {**table, "audit": broker.work + "-adit", "other": broker.declare("other-" + broker.work)}
-    notes = [note["message"] for note in nixie.add(allow=[broker.work + "*"], options={"queues": json.dumps(names)})["notes"]]
-    missing, unlisted = [note for note in notes if "option queues" in note]
+    notes = nixie.add(allow=[broker.work + "*"], options={"queues": json.dumps(names)})["notes"]
+    missing, unlisted = [note["message"] for note in notes if note.get("option") == "queues"]
     assert f"The queue {names['audit']} " in missing and f"{names['other']}, which matches no pattern" in unlisted
 
 
