@@ -658,8 +658,9 @@ static uint64_t digest_deaths(uint64_t hash, const struct incident_state *s,
     const int64_t allowed = death_limit_allows(limit, s->minute_successes + died, 1);
     const uint64_t projected =
         limit.allowed > 0 ? excess_in_letters(excess_after(0, died, allowed)) : died;
-    const uint64_t parts[] = {projected, errors, excess_in_letters(s->excess),
-                              excess_in_letters(s->unreported)};
+    /* An hourly excess only falls with time, which a restart repeats. */
+    const uint64_t parts[] = {projected, errors, limit.is_hourly ? 0 : (uint64_t)s->excess,
+                              limit.is_hourly ? 0 : (uint64_t)s->unreported};
     return projected > 0 || s->excess > 0 ? mix(hash, parts, sizeof parts / sizeof *parts) : hash;
 }
 

@@ -65,6 +65,7 @@ unit_tests = [
   'happened',
   'hash_index',
   'http',
+  'incidents',
   'job_decision',
   'job_steps',
   'jobs_body',

@@ -89,7 +89,8 @@ static bool review_changed(struct engine *e, int64_t now, struct time_budget *bu
 
 bool engine_review_health(struct engine *e, int64_t now) {
     struct health_review *review = &e->health_review;
-    const bool is_due = now < review->began_at || now - review->began_at >= REVIEW_INTERVAL_MS;
+    /* By the clock, so that a review follows the end of each minute at once. */
+    const bool is_due = now / REVIEW_INTERVAL_MS != review->began_at / REVIEW_INTERVAL_MS;
     if (is_due && review->queues_left == 0)
         *review = (struct health_review){.began_at = now, .queues_left = e->st.queue_count};
     if (review->queues_left == 0 && e->st.changed_health.count == 0)

@@ -1,0 +1,327 @@
+/* The incidents of a queue, as a table. Each row is a script of steps, and the incidents that are open after it. */
+#include "check.h"
+#include "health/incidents.h"
+
+#include <stdlib.h>
+
+enum { MINUTE = 60 * 1000, LETTERS_MAX = 4096 };
+#define START INT64_C(1800000000000) /* a whole minute */
+
+struct world {
+    struct incident_state state;
+    struct incident_facts facts;
+    struct schedule_facts schedules[26];
+    struct stored_letter {
+        char error;
+        int64_t died_at;
+    } letters[LETTERS_MAX];
+    size_t letter_count;
+};
+
+static struct error_id error_named(char name) {
+    return (struct error_id){.title_hash = (uint64_t)name};
+}
+
+static uint64_t count_letters(const void *ctx, const struct objective_incident *incident) {
+    const struct world *w = ctx;
+    uint64_t count = 0;
+    for (const struct stored_letter *l = w->letters; l < w->letters + w->letter_count; l++) {
+        const bool is_mixed = error_id_is_mixed(incident->harm.error);
+        const struct error_id error = is_mixed ? incident->harm.error : error_named(l->error);
+        count += l->error != 0 && incident_covers(incident, error, l->died_at);
+    }
+    return count;
+}
+
+/* The error `?` awaits a report, and `!` leaves no letter. */
+static void die(struct world *w, char error) {
+    const struct death_note death = {error_named(error), .died_at = w->facts.now,
+                                     .leaves_no_letter = error == '!',
+                                     .awaits_error = error == '?'};
+    incidents_note_death(&w->state, &w->facts.objectives, w->facts.now, &death);
+    if (error != '!')
+        w->letters[w->letter_count++] = (struct stored_letter){error, w->facts.now};
+}
+
+/* Applies a step to the oldest letter with this error. */
+static void change_letter(struct world *w, char step, char error) {
+    struct stored_letter *l = w->letters;
+    while (l->error != (step == 'e' ? '?' : error))
+        l++;
+    if (step == 'e') {
+        incidents_note_late_error(&w->state, l->died_at, error_named('?'), error_named(error));
+        l->error = error;
+    } else if (step == 'r') {
+        l->died_at = w->facts.now;
+        CHECK(incidents_note_repeat(&w->state, error_named(error), l->died_at));
+    } else {
+        if (step == 'x')
+            incidents_note_removal(&w->state);
+        else
+            incidents_note_lost_letter(&w->state, error_named(error), l->died_at);
+        l->error = 0;
+    }
+}
+
+/* A step is a count, a verb, and for most verbs the name of an error or a schedule. */
+static void take_step(struct world *w, long count, char step, char name) {
+    struct incident_facts *f = &w->facts;
+    struct schedule_facts *schedule = &w->schedules[name >= 'A' ? name - 'A' : 0];
+    switch (step) {
+    case 'm': /* minutes pass, with one review at their end */
+        f->now += count * MINUTE;
+        break;
+    case 's': /* successes */
+        incidents_note_successes(&w->state, &f->objectives, f->now, (uint64_t)count);
+        break;
+    case 'd': /* deaths */
+        while (count-- > 0)
+            die(w, name);
+        break;
+    case 'x': /* an operator removes letters, */
+    case 'l': /* retention does, */
+    case 'r': /* their redrive fails, */
+    case 'e': /* or a report gives them an error */
+        while (count-- > 0)
+            change_letter(w, step, name);
+        break;
+    case 'L': /* a message becomes late */
+        f->newest_late_at = f->now - f->objectives.finish_ms;
+        f->oldest_due_at = f->oldest_due_at != 0 ? f->oldest_due_at : f->newest_late_at;
+        break;
+    case 'O': /* the oldest message is so many minutes old, and none is late */
+        f->oldest_due_at = count > 0 ? f->now - count * MINUTE : 0;
+        f->newest_late_at = 0;
+        break;
+    case 'X': /* an operator removes messages */
+        incidents_note_removal(&w->state);
+        break;
+    case 'C': /* the queue only collects letters */
+        w->state.lacks_successes = true;
+        break;
+    case 'D': /* a run dies, */
+    case 'V': /* a schedule is overdue, */
+    case 'U': /* a later run is only enqueued, */
+    case 'S': /* or a run succeeds */
+        *schedule = (struct schedule_facts){.schedule = (uint64_t)name,
+                                            .is_dead = step == 'D',
+                                            .overdue = step == 'V' ? f->now - MINUTE : 0,
+                                            .has_unfinished_run = step == 'V' || step == 'U',
+                                            .succeeded_at = step == 'S' ? f->now : 0};
+        break;
+    default:
+        abort();
+    }
+}
+
+/* "late dying:A dying:B+ (dying:C)": `+` shares the page before it, and parentheses mark an inactive one. */
+static void describe(const struct incident_state *s, struct buf *out) {
+    static const char *const kinds[] = {"late", "dying:", "silent", "schedule:"};
+    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
+        buf_printf(out, "%s%s%s", x > s->open ? " " : "", x->is_active ? "" : "(", kinds[x->kind]);
+        if (x->kind == INCIDENT_DYING)
+            buf_add_byte(out, error_id_is_mixed(x->harm.error) ? '*'
+                                                               : (uint8_t)x->harm.error.title_hash);
+        if (x->kind == INCIDENT_SCHEDULE)
+            buf_add_byte(out, (uint8_t)x->schedule);
+        buf_printf(out, "%s%s", x->page != x->id ? "+" : "", x->is_active ? "" : ")");
+    }
+    buf_add_byte(out, '\0');
+}
+
+static struct world *world_new(const struct objectives *objectives) {
+    struct world *w = calloc(1, sizeof *w);
+    if (w == NULL)
+        abort();
+    w->facts = (struct incident_facts){.now = START,
+                                       .objectives = *objectives,
+                                       .schedules = w->schedules,
+                                       .schedule_count = 26,
+                                       .count_letters = count_letters,
+                                       .ctx = w};
+    incidents_judge(&w->state, &w->facts);
+    return w;
+}
+
+static void world_free(struct world *w) {
+    incidents_release(&w->state);
+    free(w);
+}
+
+static void play(struct world *w, const char *script) {
+    while (*script != '\0') {
+        char *rest;
+        const long count = strtol(script, &rest, 10);
+        const char name = rest[1] != ' ' ? rest[1] : '\0';
+        take_step(w, rest == script ? 1 : count, rest[0], name);
+        incidents_judge(&w->state, &w->facts);
+        script = rest + (name != '\0' ? 2 : 1);
+        script += *script == ' ';
+    }
+}
+
+static const struct objectives none = {0}, zero = {.has_dead_share = true},
+                               tenth = {.has_dead_share = true, .dead_share = 0.1},
+                               hourly = {.has_dead_per_hour = true, .dead_per_hour = 60},
+                               finish = {.finish_ms = INT64_C(10) * MINUTE},
+                               all = {.finish_ms = INT64_C(10) * MINUTE,
+                                      .success_ms = INT64_C(60) * MINUTE,
+                                      .has_dead_share = true};
+
+static const struct {
+    const struct objectives *objectives;
+    const char *script, *expected;
+} rows[] = {
+    {&none, "50dA 1m", ""},
+
+    /* Late */
+    {&finish, "L", "late"},
+    {&finish, "L 1m L 40m L", "late"},
+    {&finish, "L 1m 6O s", "late"},
+    {&finish, "L 1m 5O s", ""},
+    {&finish, "L 1m dA 0O 600m", "late"}, /* I4 */
+    {&finish, "L 1m 0O X", ""},
+    {&finish, "L 1m X", "late"},
+    {&finish, "L 1m s 29m L", "late"},
+    {&finish, "L 1m s 30m L", "(late) late"}, /* I3 */
+    {&finish, "L 1m s 30m L 1m 0O s", ""},
+
+    /* A share of 0 */
+    {&zero, "dA", ""}, /* I7 */
+    {&zero, "dA 1m", "dying:A"},
+    {&zero, "dA xA 1m", ""},
+    {&zero, "2dA 1m xA 1000s 9999m", "(dying:A)"}, /* I4 */
+    {&zero, "2dA 1m 2xA", ""},
+    {&zero, "dA 600m dA 1m", "dying:A"},
+    {&zero, "dA 1m s 29m dA 1m", "dying:A"},
+    {&zero, "dA 1m s 30m dA 1m", "(dying:A) dying:A"},
+    {&zero, "dA 1m s 30m dA 1m xA", "dying:A"},
+    {&zero, "dA 1m s 30m rA 1m", "(dying:A)"},
+    {&zero, "dA 2dB 1m", "dying:B dying:A+"},
+    {&zero, "dA 5m dB 1m", "dying:A dying:B+"},
+    {&zero, "dA 6m dB 1m", "dying:A dying:B"},
+    {&zero, "dA 3m dB 3m dC 1m", "dying:A dying:B+ dying:C"},
+    {&zero, "dA 9m dB 9m dC 9m dD 9m dE 1m", "dying:A dying:B dying:C dying:*"}, /* I2 */
+    {&zero, "d! 1439m", "dying:!"},
+    {&zero, "d! 1440m", ""},
+    {&zero, "dA 1m lA 1438m", "dying:A"},
+    {&zero, "dA lA 1440m", ""},
+
+    /* Errors that are reported late */
+    {&zero, "d? eA 1m", "dying:A"},
+    {&zero, "d? 10m eA 10m", "dying:A"},
+    {&zero, "dA 10m d? 4m eA 10m", "dying:A"},
+    {&zero, "dA 10m d? 2m eB 1m", "dying:A dying:B"},
+    {&zero, "dA 10m d? 6m", "dying:A dying:?"},
+
+    /* A share above 0 */
+    {&tenth, "20dA 80s 1m", ""},
+    {&tenth, "20dA 80s 1m dA 4s 1m", "dying:A"},
+    {&tenth, "1000s 1m 12dA 1m", "dying:A"},
+    {&tenth, "5dA 9dB 1m", "dying:B"},
+    {&tenth, "50dA 1m 199s 1m", "dying:A"},
+    {&tenth, "50dA 1m 200s 1m", ""},
+    {&tenth, "50dA 1m s 29m", "dying:A"},
+    {&tenth, "50dA 1m s 30m", ""},
+    {&tenth, "50dA 9999m", "dying:A"},
+    {&tenth, "50dA 1m 50xA", ""},
+    {&tenth, "999dA 10m 11dB 1m", "dying:A"},
+    {&tenth, "999dA 10m 12dB 1m", "dying:A dying:B"},
+    {&tenth, "dB dC dD dE dF dG dH dI dJ dK dL dM dN dO dP dQ dR dS dT dU dV dW dX dY dZ 3dA 1m",
+     "dying:A"},
+
+    /* Deaths per hour */
+    {&tenth, "C dA 60m dA 60m dA 60m dA 60m dA 60m dA 60m dA 60m 9dA 1m", ""},
+    {&tenth, "C 10dA 1m", ""},
+    {&tenth, "C 11dA 30m", "dying:A"},
+    {&tenth, "C 11dA 31m", ""},
+    {&zero, "C dA 31m dA 1m", "(dying:A) dying:A"},
+    {&hourly, "11dA 1m", ""},
+    {&hourly, "12dA 1m", "dying:A"},
+
+    /* Silent */
+    {&all, "59m", ""},
+    {&all, "60m", "silent"},
+    {&all, "30m s 59m", ""},
+    {&all, "60m s", ""},
+    {&all, "L 600m", "late"},
+    {&all, "dA 1m s 60m", "(dying:A) silent"},
+    {&all, "60m L", "silent late"},
+    {&all, "DA 60m", "schedule:A"},
+    {&all, "DA 1m s 60m", "schedule:A silent"},
+
+    /* Schedules */
+    {&none, "DA DB", "schedule:A schedule:B"},
+    {&none, "DA DB SA", "schedule:B"},
+    {&none, "DA UA", ""},
+    {&finish, "VA 1m UA", "schedule:A"},
+    {&finish, "VA 1m SA", ""},
+};
+
+static void each_script_leaves_its_incidents(void) {
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct world *w = world_new(rows[i].objectives);
+        struct buf text = {.max = SIZE_MAX};
+        play(w, rows[i].script);
+        describe(&w->state, &text);
+        if (strcmp((const char *)text.p, rows[i].expected) != 0)
+            printf("# \"%s\" leaves \"%s\"\n", rows[i].script, (const char *)text.p);
+        CHECK(strcmp((const char *)text.p, rows[i].expected) == 0);
+        buf_release(&text);
+        world_free(w);
+    }
+}
+
+/* I6 */
+static void old_incidents_merge_and_keep_their_letters(void) {
+    struct world *w = world_new(&zero);
+    for (int i = 0; i < 3 * INCIDENT_PAGES_MAX; i++) {
+        play(w, i % 2 == 0 ? "s 40m dA 1m" : "s 40m dB 1m");
+        const struct objective_incident *newest = &w->state.open[w->state.open_count - 1];
+        CHECK(newest->opened_at == w->facts.now && newest->page == newest->id);
+    }
+    CHECK_EQ(w->state.open_count, INCIDENT_PAGES_MAX);
+    play(w, "24xA 23xB");
+    CHECK_EQ(w->state.open_count, 1);
+    world_free(w);
+}
+
+static void schedules_share_a_page_at_the_limit(void) {
+    struct world *w = world_new(&none);
+    for (char name = 'A'; name <= 'Z'; name++)
+        play(w, (char[]){'D', name, '\0'});
+    unsigned pages = 0;
+    for (uint32_t i = 0; i < w->state.open_count; i++)
+        pages += w->state.open[i].page == w->state.open[i].id;
+    CHECK_EQ(w->state.open_count, 26);
+    CHECK_EQ(pages, INCIDENT_PAGES_MAX);
+    CHECK(w->state.open[25].page == w->state.open[25].id);
+    world_free(w);
+}
+
+static void a_clock_that_is_set_back_delays_no_page(void) {
+    struct world *w = world_new(&zero);
+    play(w, "9999m dA -9000m 1m");
+    CHECK_EQ(w->state.open_count, 1);
+    world_free(w);
+}
+
+static void only_harm_is_worth_a_record(void) {
+    struct world *w = world_new(&tenth);
+    play(w, "100s 5dA");
+    CHECK(incidents_digest(&w->state, &tenth) == 0);
+    play(w, "100dA");
+    const uint64_t digest = incidents_digest(&w->state, &tenth);
+    play(w, "100dA");
+    CHECK(digest != 0 && incidents_digest(&w->state, &tenth) == digest);
+    world_free(w);
+}
+
+int main(void) {
+    RUN(each_script_leaves_its_incidents);
+    RUN(old_incidents_merge_and_keep_their_letters);
+    RUN(schedules_share_a_page_at_the_limit);
+    RUN(a_clock_that_is_set_back_delays_no_page);
+    RUN(only_harm_is_worth_a_record);
+    return check_done();
+}
