@@ -27,6 +27,24 @@ def after_function() -> None:
         _close_connections(old=True, broken=False)
 
 
+def hand_over_connections() -> Callable[[], None]:
+    """For a thread that is about to end. Its successor calls the result to adopt the persistent database connections and the caches."""
+    databases, caches = sys.modules["django.db"].connections, sys.modules["django.core.cache"].caches
+    kept = [(caches, alias, caches[alias]) for alias in caches if hasattr(caches._connections, alias)]
+    for connection in databases.all(initialized_only=True):
+        if connection.connection is not None and not connection.in_atomic_block:
+            connection.queries_log.clear()
+            if not connection.allow_thread_sharing:
+                connection.inc_thread_sharing()
+            kept.append((databases, connection.alias, connection))
+
+    def adopt() -> None:
+        for handler, alias, connection in kept:
+            handler[alias] = connection
+
+    return adopt
+
+
 async def before_coroutine(job: object) -> None:
     """Adds the job to `running_coroutines`. The caller removes it before `after_coroutine`."""
     if not running_coroutines and _is_in_use():

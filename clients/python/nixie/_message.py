@@ -1,10 +1,12 @@
 """A claimed message and its lease."""
+import asyncio
 import base64
 import functools
 import json
 import math
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager
 from datetime import datetime
 from typing import Any
 
@@ -50,7 +52,13 @@ class Message:
     `max_retries` is its limit of attempts, and `retry_count` the number that it has used before this one.
     """
 
-    _task_name: str | None = None  # set by the handler of a task framework
+    # The handler of a task framework sets these.
+    _task_name: str | None = None
+    _asyncio_task: asyncio.Task[Any] | None = None  # the handler's thread waits for it, so cancelling it interrupts the handler
+    _retires_thread = False  # no further job may see the thread's local variables
+    _around_death_log: Callable[[BaseException | None], AbstractContextManager[None]] | None = None
+
+    _is_drained = False  # a test runs it, and skips all waits
 
     def __init__(self, raw: dict[str, Any]) -> None:
         self.raw = raw

@@ -5,6 +5,7 @@
 3. A handler that reaches the time limit is interrupted: its task is cancelled, or its thread is abandoned and replaced. A thread that
    finds its message missing from `_threads` has been abandoned.
 4. The loop times out its own tasks, unless it is blocked. If a handler blocks it, only that attempt fails, and the others are released.
+5. A Django task runs its coroutine on a loop of its own, which is cancelled too. After each task, a new thread takes over the slot.
 """
 import asyncio
 import contextlib
@@ -12,6 +13,7 @@ import functools
 import inspect
 import logging
 import threading
+import time
 from collections.abc import Awaitable, Callable
 from queue import SimpleQueue
 from typing import Any
@@ -47,6 +49,11 @@ async def complete(awaitable: Awaitable[Any]) -> Any:
     return result
 
 
+def cancel_in_its_loop(task: asyncio.Task[Any]) -> None:
+    with contextlib.suppress(RuntimeError):  # the loop has just been closed
+        task.get_loop().call_soon_threadsafe(cancel, task)
+
+
 def discard(result: object) -> None:
     """Closes a coroutine, which raises GeneratorExit in it if it has started."""
     if inspect.iscoroutine(result):
@@ -71,7 +78,6 @@ class Runner:
         self._session, self._handler, self._concurrency, self._permanent = session, handler, concurrency, permanent
         self._inbox: SimpleQueue[Message | None] = SimpleQueue()
         self._threads: dict[Message, threading.Thread] = {}
-        self._abandoned: list[threading.Thread] = []
         self._tasks: dict[Message, asyncio.Task[Outcome]] = {}
 
     def run(self, loop: asyncio.AbstractEventLoop | None) -> None:
@@ -86,11 +92,22 @@ class Runner:
             self._session.fail(error)
         for _ in range(threads):
             self._inbox.put(None)
+        self._cancel_own_loops()
 
     async def cancel_tasks(self) -> None:
         for task in self._tasks.values():
             cancel(task)
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+
+    def _cancel_own_loops(self) -> None:
+        """After the grace period, gives the coroutines of rule 5 the same time to clean up as those on the worker's loop."""
+        deadline, threads = time.monotonic() + CLEANUP_SECONDS, []
+        for message, thread in self._threads.copy().items():
+            if (task := message._asyncio_task) is not None:
+                cancel_in_its_loop(task)
+                threads.append(thread)
+        for thread in threads:
+            thread.join(max(0, deadline - time.monotonic()))
 
     def _dispatch(self, messages: list[Message]) -> None:
         if self._loop is not None and self.is_async:
@@ -116,9 +133,15 @@ class Runner:
             if message in self._tasks:
                 with contextlib.suppress(RuntimeError):  # the thread has just closed its loop
                     self._time_out_task(message)
+                self._count_after_cleanup(thread)
+            elif (task := message._asyncio_task) is not None:
+                self._report_hang(message, _stacks.of_coroutine(task.get_coro()) or [])
+                cancel_in_its_loop(task)
+                self._count_after_cleanup(thread)
             else:
                 self._report_hang(message, _stacks.of_thread(thread, below=Runner._work.__code__))
-            self._replace(thread)
+                self._count_abandoned(thread)
+            self._start_thread(thread.name)
         elif self._loop is None:  # not started
             self._session.abandon(message, RELEASE)
         elif not message._lease.overtime:
@@ -127,6 +150,15 @@ class Runner:
         else:
             self._time_out_task(message)
             self._loop.call_soon_threadsafe(self._session.hold_slot())  # a blocked loop could not start another message
+            if self._session.limits.max_abandoned is not None:
+                self._fail_unless_responsive(self._loop)
+
+    def _fail_unless_responsive(self, loop: asyncio.AbstractEventLoop) -> None:
+        """The loop's thread cannot be replaced, so its loss exceeds any `max_abandoned`."""
+        timer = threading.Timer(CLEANUP_SECONDS, self._session.fail, [NixieError("a hung handler blocks the event loop; restart the process")])
+        timer.daemon = True
+        timer.start()
+        loop.call_soon_threadsafe(timer.cancel)
 
     def _time_out_task(self, message: Message) -> None:
         task = self._tasks.get(message)
@@ -148,10 +180,12 @@ class Runner:
 
     # Threads
 
-    def _start_thread(self, name: str) -> None:
-        threading.Thread(target=self._serve_inbox, name=name, daemon=True).start()
+    def _start_thread(self, name: str, prepare: Callable[[], None] | None = None) -> None:
+        threading.Thread(target=self._serve_inbox, args=(prepare,), name=name, daemon=True).start()
 
-    def _serve_inbox(self) -> None:
+    def _serve_inbox(self, prepare: Callable[[], None] | None) -> None:
+        if prepare is not None:
+            prepare()
         while (message := self._inbox.get()) is not None:
             try:
                 if not self._work(message):
@@ -160,7 +194,7 @@ class Runner:
                 self._session.drop(error, message)
 
     def _work(self, message: Message) -> bool:
-        """Returns False if this thread has been abandoned."""
+        """Returns False if this thread has been abandoned or replaced."""
         if self._session.is_stopping or message._lease.has_ended:
             self._session.finish(message, RELEASE)
             return True
@@ -176,17 +210,29 @@ class Runner:
         if self._threads.pop(message, None) is None:
             discard(result)
             return False
+        if message._retires_thread:
+            self._start_thread(threading.current_thread().name, _django.hand_over_connections())
         if result is not None and self._loop is not None and inspect.isawaitable(result):
             self._submit(self._loop, {message: result})
         else:
             self._session.finish(message, outcome)
-        return True
+        return not message._retires_thread
 
-    def _replace(self, thread: threading.Thread) -> None:
-        self._abandoned = [other for other in self._abandoned if other.is_alive()] + [thread]
-        if len(self._abandoned) > max(ABANDONED_THREADS_MAX, self._concurrency):
-            self._session.fail(NixieError(f"{len(self._abandoned)} handler threads are hung; restart the process to free them"))
-        self._start_thread(thread.name)
+    def _count_abandoned(self, thread: threading.Thread) -> None:
+        limits = self._session.limits
+        count = limits.add_abandoned(thread)
+        if count > (max(ABANDONED_THREADS_MAX, self._concurrency) if limits.max_abandoned is None else limits.max_abandoned):
+            subject = "1 handler thread is" if count == 1 else f"{count} handler threads are"
+            self._session.fail(NixieError(f"{subject} hung; restart the process to free {'it' if count == 1 else 'them'}"))
+
+    def _count_after_cleanup(self, thread: threading.Thread) -> None:
+        """The thread of a cancelled coroutine normally ends by itself."""
+        def count_if_alive() -> None:
+            thread.join(CLEANUP_SECONDS + 1)
+            if thread.is_alive() and not self._session.is_stopping:
+                self._count_abandoned(thread)
+
+        threading.Thread(target=count_if_alive, name="nixie-cleanup", daemon=True).start()
 
     # Tasks
 

@@ -8,6 +8,8 @@
    flight is never aborted, and a request that must time out early, to reach another node within a short lease, carries no claim.
 4. One lock guards all state. It is reentrant, because `stop` runs in signal handlers.
 5. An unexpected error in any thread stops the worker. The messages that this thread had are dropped, or the shutdown would wait for them.
+6. Under `max_jobs`, slots are retired so that no claim exceeds the remaining jobs. Only workers that share their limits can claim a surplus,
+   which they release.
 """
 import contextlib
 import itertools
@@ -21,6 +23,7 @@ from typing import Any, NamedTuple
 from ._errors import ApiError, NixieError, UnavailableError
 from ._failure_log import FailureLog
 from ._identity import new_claim_id
+from ._limits import Limits
 from ._message import Message
 from ._presence import Presence
 from ._refusals import CHECK_ROUNDS, answers_empty_request, is_proxy_refusal, shorten
@@ -58,8 +61,9 @@ def make_item(message: Message, fields: dict[str, Any]) -> Item:
 
 
 class Session:
-    def __init__(self, transport: Transport, queue: str, concurrency: int, claim: dict[str, Any], grace_seconds: float) -> None:
+    def __init__(self, transport: Transport, queue: str, concurrency: int, claim: dict[str, Any], grace_seconds: float, limits: Limits) -> None:
         self._transport, self._claim = transport, claim
+        self.limits = limits
         self._claim_path, self._settle_path = queue_path(queue, "claim"), queue_path(queue, "settle")
         self._polls_path = queue_path(queue, "polls")
         self._failure_log = FailureLog()
@@ -69,7 +73,8 @@ class Session:
         self._lock = threading.RLock()
         self._wake_poller, self._wake_settler = threading.Condition(self._lock), threading.Condition(self._lock)
         self._wake_reclaimers = threading.Condition(self._lock)
-        self._free = concurrency  # `hold_slot` and `_start_reclaimer` can make it negative
+        self._slots = concurrency
+        self._free = concurrency  # `hold_slot`, `_retire_slots` and `_start_reclaimer` can make it negative
         self._running: set[Message] = set()
         self._outcomes: list[Item] = []
         self._is_polling = True
@@ -111,6 +116,8 @@ class Session:
                 self._outcomes.append(item)
             if len(self._outcomes) <= 1 or not self._running:
                 self._wake_settler.notify()
+            if self.limits.finish_job():
+                self.stop()
 
     def stop(self, *, abandon: bool = False) -> None:
         with self._lock:
@@ -164,11 +171,23 @@ class Session:
         if self._free > 0:
             self._wake_poller.notify()
 
+    def _retire_slots(self) -> int:
+        """Applies rule 6. Returns the number of free slots."""
+        excess = int(max(0, self._slots - len(self._running) - self.limits.unclaimed_jobs))
+        self._slots -= excess
+        self._free -= excess
+        return self._free
+
     def _accept(self, claimed: list[dict[str, Any]], slots: int) -> None:
         messages = [Message(raw) for raw in claimed]
         with self._lock:
+            admitted = self.limits.admit_jobs(len(messages))
+            messages, surplus = messages[:admitted], messages[admitted:]
             self._running.update(messages)
-            self._add_free(slots - len(messages))
+            self._add_free(slots - len(claimed))
+            if surplus:
+                self._outcomes += [make_item(message, RELEASE) for message in surplus]
+                self._wake_settler.notify()
             if messages:
                 self._lease_seconds = messages[0]._lease.seconds
                 self._next_deadline = min(self._next_deadline, messages[0]._lease.deadline)
@@ -245,7 +264,7 @@ class Session:
         backoff = Backoff(self._transport)
         while True:
             with self._lock:
-                self._wake_poller.wait_for(lambda: self._free > 0 or self.is_stopping)
+                self._wake_poller.wait_for(lambda: self._retire_slots() > 0 or self.is_stopping)
                 if self.is_stopping:
                     return
                 slots = min(self._free, BATCH_MAX)
@@ -284,7 +303,7 @@ class Session:
                 outcomes, extensions = self._take_batch()
                 timeout = self._settle_timeout(backoff)
                 may_claim = not self.is_stopping and not backoff.failures and not self._refusals and timeout == self._transport.timeout
-                count = max(0, len(outcomes) + min(0, self._free)) if may_claim else 0
+                count = max(0, len(outcomes) + min(0, self._retire_slots())) if may_claim else 0
             claim_id = new_claim_id() if count else None
             try:
                 claimed = self._settle(outcomes, extensions, claim_id, count, timeout)

@@ -7,10 +7,11 @@ import math
 import threading
 from collections.abc import Callable, Iterator
 
-from . import _signals
+from . import _exit, _signals
 from ._arguments import Duration, round_up, seconds
 from ._client import Client
 from ._identity import worker_name, worker_version
+from ._limits import Limits
 from ._message import Message
 from ._middleware import Middleware, combine
 from ._runner import CLEANUP_SECONDS, Runner
@@ -42,11 +43,15 @@ class Worker:
     messages.
 
     `middleware(message, handler)` runs instead of the handler, and calls it. It must be async if the handler is.
+
+    For a process under a supervisor, the worker ends after `max_jobs` attempts. It ends with an error when more than `max_abandoned`
+    threads have passed the time limit and still run.
     """
 
     def __init__(self, queue: str, handler: Callable[[Message], object], *, concurrency: int = 1, client: Client | None = None,
                  name: str | None = None, version: str | None = None, lease_seconds: Duration | None = None,
-                 grace_seconds: Duration | None = None, permanent: ExceptionTypes = (), middleware: Middleware | None = None) -> None:
+                 grace_seconds: Duration | None = None, permanent: ExceptionTypes = (), middleware: Middleware | None = None,
+                 max_abandoned: int | None = None, max_jobs: int | None = None) -> None:
         check_handler(handler)
         if middleware is not None:
             handler = combine(middleware, handler)
@@ -62,7 +67,7 @@ class Worker:
         claim = {"worker": worker_name(name), "worker_version": worker_version(version),
                  "lease_seconds": round_up("lease_seconds", lease_seconds)}
         grace = math.inf if grace_seconds is None else seconds("grace_seconds", grace_seconds)
-        self._session = Session((client or Client())._transport, queue, concurrency, claim, grace)
+        self._session = Session((client or Client())._transport, queue, concurrency, claim, grace, Limits(max_jobs, max_abandoned))
         self._runner = Runner(self._session, handler, concurrency, permanent)
         self._has_run = self._is_stop_requested = self._is_stuck = False
         self._signal: int | None = None
@@ -107,12 +112,17 @@ class Worker:
         self._session.stop(abandon=self._session.is_stopping)
 
     def _watch_shutdown(self) -> None:
-        """An abandoned handler that blocks the loop or its executor keeps asyncio.run from returning. A signal then ends the process."""
+        """An abandoned handler that blocks the loop or its executor keeps asyncio.run from returning.
+
+        A signal then ends the process, and so does a declared limit.
+        """
         if self._session.has_abandoned and not self._returned.wait(STUCK_SECONDS):
             logging.getLogger("nixie").error("an abandoned handler blocks the shutdown")
             self._is_stuck = True
             if self._signal is not None:
                 _signals.resend(self._signal)
+            elif self._session.limits.is_declared:
+                _exit.exit_now(int(self._session.error is not None))
 
     async def _serve(self, owns_loop: bool) -> None:
         loop = asyncio.get_running_loop()
@@ -151,5 +161,22 @@ class Worker:
                 yield
             finally:
                 self._returned.set()
+                if self._session.has_abandoned and self._session.limits.is_declared:
+                    _exit.limit_wait_for_threads(int(self._session.error is not None))
         if self._session.error is not None:
             raise self._session.error
+
+
+async def run_together(workers: list[Worker]) -> None:
+    """Runs the workers of a process, whose limits apply to their sum. When one ends, the others stop, so that no queue is left unserved."""
+    if (limits := workers[0]._session.limits).is_declared:
+        for worker in workers:
+            worker._session.limits = limits
+    runs = [asyncio.create_task(worker.run_async()) for worker in workers]
+    await asyncio.wait(runs, return_when=asyncio.FIRST_COMPLETED)
+    for worker in workers:
+        worker.stop()
+    await asyncio.wait(runs)
+    if any(worker._session.has_abandoned for worker in workers):
+        _exit.limit_wait_for_threads(int(any(worker._session.error is not None for worker in workers)))
+    await asyncio.gather(*runs)
