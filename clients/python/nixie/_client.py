@@ -5,6 +5,7 @@ from typing import Any, NamedTuple
 
 from ._arguments import Duration, Payload, message_fields, seconds
 from ._errors import ApiError
+from ._lookup import resolve_id
 from ._transport import Transport, encode, queue_path
 
 BATCH_MAX = 1000
@@ -21,11 +22,6 @@ class MessageState(NamedTuple):
     status: str
     retry_count: int
     last_error: str | None
-
-
-def check_id(message_id: int) -> None:
-    if not isinstance(message_id, int) or isinstance(message_id, bool):
-        raise TypeError(f"message_id must be the integer that enqueue returned, not {message_id!r}")
 
 
 def mark_duplicates(ids: list[int], count: int, items: list[dict[str, Any]]) -> list[int]:
@@ -77,22 +73,24 @@ class Client:
         reply = self._transport.post(queue_path(queue, "messages"), encode([self._with_retry_key(item) for item in items]), expect="ids")
         return mark_duplicates(reply["ids"], reply["duplicates"], items)
 
-    def cancel(self, queue: str, message_id: int) -> bool:
+    def cancel(self, queue: str, message_id: int | str) -> bool:
         """Cancels a pending message. Returns False if it is being processed, has finished or is not in the queue."""
-        check_id(message_id)
+        if (number := resolve_id(self._transport, message_id, queue)) is None:
+            return False
         try:
-            self._transport.request("DELETE", queue_path(queue, f"messages/{message_id}"), b"", expect="id")
+            self._transport.request("DELETE", queue_path(queue, f"messages/{number}"), b"", expect="id")
         except ApiError as error:
             if error.status not in (404, 409) or not error._is_from_nixie:
                 raise
             return "is discarded" in error.detail  # as in a retry after a lost reply
         return True
 
-    def state(self, message_id: int) -> MessageState | None:
+    def state(self, message_id: int | str) -> MessageState | None:
         """Returns None if no queue has the message, for example after its retention. The token needs the role `read`."""
-        check_id(message_id)
+        if (number := resolve_id(self._transport, message_id)) is None:
+            return None
         try:
-            found = self._transport.request("GET", f"/messages/{message_id}", b"", expect="queue").json
+            found = self._transport.request("GET", f"/messages/{number}", b"", expect="queue").json
         except ApiError as error:
             if error.status != 404 or not error._is_from_nixie:
                 raise

@@ -1,5 +1,6 @@
 """HTTP requests to the nodes of one server or cluster: connection reuse, failover and backoff."""
 import contextlib
+import functools
 import http.client
 import json
 import math
@@ -32,15 +33,15 @@ def encode(value: object) -> bytes:
     return json.dumps(value).encode()
 
 
-def queue_path(queue: str, action: str) -> str:
+def queue_path(queue: str, action: str, query: str = "") -> str:
     if not queue:
         raise ValueError("the queue name is empty")
     if not isinstance(queue, str):
         raise TypeError(f"the queue name must be a string, not {type(queue).__name__}")
     suffix = f"/{action}" if action else ""
     if "/" in queue or queue in (".", "..", "-"):  # proxies rewrite such paths
-        return f"/queues/-{suffix}?path_name={quote(queue, safe='')}"
-    return f"/queues/{quote(queue, safe='')}{suffix}"
+        return f"/queues/-{suffix}?path_name={quote(queue, safe='')}{query and '&'}{query}"
+    return f"/queues/{quote(queue, safe='')}{suffix}{query and '?'}{query}"
 
 
 class Request(NamedTuple):
@@ -120,14 +121,19 @@ class Transport:
     replacement: ClassVar["Transport | None"] = None  # of a test's temporary server, which gets the requests of all others
 
     def __init__(self, server: str | Sequence[str] | None, token: str | None, cacert: str | None, timeout: float, retry_seconds: float) -> None:
-        if trial := os.environ.get("NIXIE_TRY_SERVER"):  # set by `nixie try`, whose server has no token
-            server, token = trial, ""
-        server = server or os.environ.get("NIXIE_SERVER") or DEFAULT_SERVER
-        self.nodes = [parse_node(address.strip()) for address in (server.split(",") if isinstance(server, str) else server)]
+        # A temporary server has replaced the environment, so a client that outlives it must read the environment again.
+        self._reconfigure = None if Transport.replacement is None else functools.partial(self._configure, server, token, cacert)
         if timeout < 0:
             raise ValueError(f"timeout must not be negative, but is {timeout}")
         self.retry_seconds = retry_seconds
         self.timeout = timeout
+        self._configure(server, token, cacert)
+
+    def _configure(self, server: str | Sequence[str] | None, token: str | None, cacert: str | None) -> None:
+        if trial := os.environ.get("NIXIE_TRY_SERVER"):  # set by `nixie try`, whose server has no token
+            server, token = trial, ""
+        server = server or os.environ.get("NIXIE_SERVER") or DEFAULT_SERVER
+        self.nodes = [parse_node(address.strip()) for address in (server.split(",") if isinstance(server, str) else server)]
         token = os.environ.get("NIXIE_TOKEN") or None if token is None else token
         self._token_file = os.environ.get("NIXIE_TOKEN_FILE") if token is None else None
         self._token = read_token(self._token_file) if self._token_file else check_token(token or "")
@@ -143,6 +149,15 @@ class Transport:
         self._idle: list[list[http.client.HTTPConnection]] = [[] for _ in self.nodes]
         self._pid = os.getpid()
         weakref.finalize(self, close_all, self._idle)
+
+    def _target(self) -> "Transport":
+        """The transport that sends this one's requests."""
+        if (replacement := Transport.replacement) is not None:
+            return replacement
+        if (reconfigure := self._reconfigure) is not None:
+            reconfigure()
+            self._reconfigure = None
+        return self
 
     def close(self) -> None:
         close_all(self._idle)
@@ -184,8 +199,8 @@ class Transport:
 
         `expect` names a member by which a successful reply is recognized as Nixie's.
         """
-        if (replacement := Transport.replacement) is not None and replacement is not self:
-            return replacement.attempt(method, path, body, timeout, expect, headers)
+        if (target := self._target()) is not self:
+            return target.attempt(method, path, body, timeout, expect, headers)
         index, token = self._current, self._token
         node = self.nodes[index]
         try:
@@ -257,8 +272,8 @@ class Transport:
 
     def open_presence(self) -> socket.socket:
         """Returns the socket of a presence connection to the current node, after the head of its reply."""
-        if (replacement := Transport.replacement) is not None and replacement is not self:
-            return replacement.open_presence()
+        if (target := self._target()) is not self:
+            return target.open_presence()
         node, token = self.nodes[self._current], self._token
         with contextlib.closing(self._new_connection(node, self.timeout)) as connection:
             connection.connect()

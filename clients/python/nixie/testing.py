@@ -7,6 +7,7 @@ import os
 import pathlib
 import shutil
 import subprocess
+import sys
 import sysconfig
 import tempfile
 import time
@@ -18,6 +19,7 @@ from ._client import Client
 from ._errors import ApiError, NixieError, PermanentError, Postpone, describe
 from ._message import Message
 from ._runner import complete
+from ._timetable import Timetable
 from ._transport import Transport, encode, queue_path
 from ._worker import ExceptionTypes, check_handler
 
@@ -41,17 +43,20 @@ class Server:
 
     def drain(self, queue: str, handler: Callable[[Message], object], *, permanent: ExceptionTypes = (), raise_dead: bool = True,
               max_attempts: int = 10_000) -> Drained:
-        """Runs the handler in this thread until the queue is empty. Delayed jobs and retries run without their wait, after the ready ones.
+        """Runs the handler in this thread until the queue is empty. Delayed jobs and retries skip their wait, but keep their order.
 
         With `raise_dead`, the exception of the first job that has died is raised at the end.
         """
         check_handler(handler)
-        drained, attempts = Drained(), 0
-        while (message := self._next_message(queue)) is not None:
+        drained, timetable, attempts = Drained(), Timetable(), 0
+        while (message := self._next_message(queue, timetable)) is not None:
             attempts += 1
             if attempts > max_attempts:
                 raise NixieError(f"{queue} is not empty after {max_attempts} attempts; a job may postpone or enqueue itself forever")
-            self._attempt(message, handler, permanent, drained)
+            message._is_drained = True
+            reply = self._attempt(message, handler, permanent, drained)
+            if message.id <= timetable.last_listed_id and reply["status"] == "pending":
+                timetable.add(reply)
         if raise_dead and drained.dead:
             raise drained.dead[0][1]
         return drained
@@ -59,17 +64,41 @@ class Server:
     def _post(self, queue: str, action: str, **body: object) -> Any:
         return self.client._transport.post(queue_path(queue, action), encode(body))
 
-    def _next_message(self, queue: str) -> Message | None:
+    def _next_message(self, queue: str, timetable: Timetable) -> Message | None:
+        if (django_commit := sys.modules.get("nixie.django._commit")) is not None:
+            django_commit.send_committed_in_test()
         deadline = time.monotonic() + BLOCKED_SECONDS
         while not (claimed := self._post(queue, "claim", count=1, lease_seconds=LEASE_SECONDS)["messages"]):
             unfinished = self._count_unfinished(queue)
             if unfinished == 0:
                 return None
+            if self._hurry_next(queue, timetable):
+                deadline = time.monotonic() + BLOCKED_SECONDS
+                continue
             if time.monotonic() > deadline:
                 raise NixieError(f"{queue} does not deliver its last {unfinished} messages: it is paused or limited, or another worker has them")
             if self._post(queue, "hurry", filter="id:>0")["count"] == 0:
                 time.sleep(POLL_SECONDS)
         return Message(claimed[0])
+
+    def _hurry_next(self, queue: str, timetable: Timetable) -> bool:
+        """Makes the earliest waiting messages due. Returns False if none has a due time."""
+        while page := self._list_pending(queue, timetable.last_listed_id):
+            timetable.last_listed_id = page[-1]["id"]
+            for message in page:
+                timetable.add(message)
+        ids = timetable.skip_to_next()
+        for message_id in ids:
+            try:
+                self._post(queue, f"messages/{message_id}/hurry")
+            except ApiError as error:
+                if error.status not in (404, 409):  # otherwise it has become due by itself, or was cancelled
+                    raise
+        return bool(ids)
+
+    def _list_pending(self, queue: str, after: int) -> Any:
+        path = queue_path(queue, "messages", f"status=pending&limit=1000&preview=1&after={after}")
+        return self.client._transport.request("GET", path, b"").json["messages"]
 
     def _count_unfinished(self, queue: str) -> int:
         try:
@@ -80,7 +109,8 @@ class Server:
             return 0
         return int(counts["pending"] + counts["processing"])
 
-    def _attempt(self, message: Message, handler: Callable[[Message], object], permanent: ExceptionTypes, drained: Drained) -> None:
+    def _attempt(self, message: Message, handler: Callable[[Message], object], permanent: ExceptionTypes, drained: Drained) -> Any:
+        """Returns the message after its settlement."""
         def settle(action: str, **fields: object) -> Any:
             return self._post(message.queue, f"messages/{message.id}/{action}", **fields)
 
@@ -88,14 +118,15 @@ class Server:
             if inspect.isawaitable(result := handler(message)):
                 asyncio.run(complete(result))
         except Postpone as postponement:
-            settle("release", delay_seconds=postponement.delay_seconds)
+            reply = settle("release", delay_seconds=postponement.delay_seconds)
         except Exception as error:
             reply = settle("fail", permanent=isinstance(error, (PermanentError, permanent)), **describe(error))
             if reply["status"] == "dead" or reply["queue"] != message.queue:
                 drained.dead.append((message, error))
         else:
-            settle("succeed")
+            reply = settle("succeed")
             drained.succeeded.append(message)
+        return reply
 
 
 def _find_program() -> str:

@@ -74,3 +74,27 @@ def test_a_queue_that_never_empties_is_an_error(nixie, testing, temporary, monke
     configure(temporary, "pause", "paused")
     with pytest.raises(nixie.NixieError, match="does not deliver"):
         temporary.drain("paused", print)
+
+
+def test_delayed_jobs_run_in_the_order_in_which_they_would_become_due(nixie, temporary):
+    def handle(message):
+        if message.text == "3":
+            temporary.client.enqueue("a/jobs", "3+5", delay_seconds=5 * day)
+        if message.text == "1+3" and message.attempt == 1:
+            raise nixie.Postpone(3 * day)
+
+    day = 86400
+    for name in "7", "1+3", "3", "2":
+        temporary.client.enqueue("a/jobs", name, delay_seconds=int(name[0]) * day)
+    temporary.client.cancel("a/jobs", temporary.client.enqueue("a/jobs", "cancelled", delay_seconds=day))
+    assert [message.text for message in temporary.drain("a/jobs", handle).succeeded] == ["2", "3", "1+3", "7", "3+5"]
+
+
+def test_a_client_that_outlives_the_server_uses_the_environment_again(nixie, testing, server, queue, monkeypatch):
+    monkeypatch.setenv("NIXIE_SERVER", f"127.0.0.1:{server.port}")
+    with testing.temporary_server():
+        client = nixie.Client(retry_seconds=0)
+        client.enqueue(queue.name, "during")
+    with client:
+        client.enqueue(queue.name, "afterwards")
+    assert [message["payload"] for message in queue.all()] == ["afterwards"]

@@ -1,0 +1,48 @@
+"""Converts the ID that a caller has to the server's. A task that waited for a commit has a UUID, which is its property `message_id`."""
+import re
+from collections.abc import Iterator
+from urllib.parse import quote
+
+from ._errors import ApiError
+from ._transport import Transport, queue_path
+
+UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+PAGE_MAX = 1000
+
+
+def resolve_id(transport: Transport, message_id: int | str, queue: str | None = None) -> int | None:
+    """Returns None if no message has the UUID. The server has no index of them, so this searches the queue, or else all queues."""
+    if isinstance(message_id, int) and not isinstance(message_id, bool):
+        return message_id
+    if isinstance(message_id, str) and message_id.isascii() and message_id.isdigit():
+        return int(message_id)
+    if not (isinstance(message_id, str) and UUID.fullmatch(message_id)):
+        raise TypeError(f"message_id must be the integer that enqueue returned, or the ID of a task's result, not {message_id!r}")
+    queues = list(_queue_names(transport)) if queue is None else [queue]
+    # A list omits discarded messages unless it asks for them.
+    matches = (match for status in ("", "&status=discarded") for name in queues
+               for match in _search(transport, name, f"q=message_id:{message_id}{status}"))
+    return next(matches, None)
+
+
+def _queue_names(transport: Transport) -> Iterator[str]:
+    after = ""
+    while True:
+        page = transport.request("GET", f"/queues?policy=no&limit={PAGE_MAX}{after}", b"", expect="queues").json["queues"]
+        yield from (entry["queue"] for entry in page)
+        if len(page) < PAGE_MAX:
+            return
+        after = f"&after={quote(page[-1]['queue'], safe='')}"
+
+
+def _search(transport: Transport, queue: str, query: str) -> Iterator[int]:
+    after: int | None = 0
+    while after is not None:
+        try:
+            page = transport.request("GET", queue_path(queue, "messages", f"{query}&limit=1&preview=1&after={after}"), b"", "messages").json
+        except ApiError as error:
+            if error.status != 404 or not error._is_from_nixie:
+                raise
+            return
+        yield from (message["id"] for message in page["messages"])
+        after = page["next"]
