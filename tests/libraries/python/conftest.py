@@ -5,7 +5,7 @@ import os
 import sys
 
 import pytest
-from lib import python_library
+from lib import django_project, python_library
 
 
 @pytest.fixture(scope="session")
@@ -22,6 +22,12 @@ def nixie(site, monkeypatch):
     module = importlib.import_module("nixie")
     assert module.__file__.startswith(str(site))
     return module
+
+
+@pytest.fixture
+def project(tmp_path, site, start):
+    """A Django project with a server of its own."""
+    return django_project.Project(tmp_path, site, start(test_clock=False))
 
 
 @pytest.fixture

@@ -1,20 +1,13 @@
 """A new Django 6 project, set up from the guide alone."""
-import contextlib
-import itertools
 import json
-import os
-import pathlib
 import signal
-import sys
 
 import pytest
 
-from lib import guides, runbook, sdk
-from lib.client import Client, seconds
-from lib.packages import install
+from lib import guides, runbook
+from lib.client import seconds
+from lib.django_project import PAGE
 
-PAGE = "docs/workers/django.md"
-PACKAGES = pathlib.Path(__file__).resolve().parent / "django6"
 MORE_TASKS = '''
 import asyncio
 from django.contrib.auth.models import User
@@ -45,61 +38,6 @@ def report(signal, task_result, **_):
 for signal in task_enqueued, task_started, task_finished:
     signal.connect(report)
 '''
-
-
-@pytest.fixture(scope="session")
-def python():
-    """Django 6 needs Python 3.12."""
-    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
-    program = sys.executable if sys.version_info >= (3, 12) else sdk.need(cache / "nixie/python-3.13/bin/python3")
-    install(PACKAGES / "requirements.txt", PACKAGES / "build", program, "-m", "pip", "install", "--quiet", "--upgrade", "--no-deps",
-            "--target", "build", "-r", "requirements.txt")
-    return program
-
-
-class Project:
-    def __init__(self, folder, python, site, server):
-        self.folder, self.server, self.numbers = folder / "project", server, itertools.count()
-        self.queue = Client(server).queue("default")
-        self.queue.put(backoff={"kind": "fixed", "base_seconds": 0})
-        self.folder.mkdir()
-        (folder / "bin").mkdir()
-        (folder / "bin/python").symlink_to(python)
-        self.env = {"PATH": f"{folder}/bin:{os.environ['PATH']}", "PYTHONPATH": f"{site}:{PACKAGES}/build", "PYTHONDONTWRITEBYTECODE": "1",
-                    "NIXIE_SERVER": f"http://127.0.0.1:{server.port}"}
-        self.run("python -m django startproject mysite . && python manage.py startapp store")
-        self.append("mysite/settings.py", 'INSTALLED_APPS += ["store"]\n' + guides.samples("django.md", "python")[0])
-        for name, text in guides.files("django.md", "python").items():
-            self.append(name, text)
-
-    def append(self, name, text):
-        with open(self.folder / name, "a") as file:
-            file.write(text)
-
-    def run(self, commands):
-        return runbook.run_commands(commands, self.env, self.folder)
-
-    def shell(self, source):
-        (self.folder / "script").write_text("from store.tasks import *\n" + source)
-        return self.run("python manage.py shell -v 0 <script")
-
-    @contextlib.contextmanager
-    def worker(self, command="python manage.py nixie_worker"):
-        folder = self.folder.parent / f"worker{next(self.numbers)}"
-        folder.mkdir()
-        with sdk.running(["sh", "-c", f"cd '{self.folder}' && exec {command}"], folder, self.env) as worker:
-            yield worker
-            worker.process.terminate()
-            assert worker.process.wait(60) == 0
-
-    def wait(self, worker, **counts):
-        worker.until(lambda: counts.items() <= self.queue.counts().items(), self.queue.counts, 60)
-        return worker.output.read_text()
-
-
-@pytest.fixture
-def project(tmp_path, python, site, start):
-    return Project(tmp_path, python, site, start(test_clock=False))
 
 
 def signals(output):
@@ -153,6 +91,7 @@ print(charge.using(run_after=datetime.datetime.now(datetime.UTC) + datetime.time
 
 
 def test_only_declared_tasks_run(project):
+    project.append("mysite/settings.py", 'TASKS["default"].pop("OPTIONS", None)\n')
     project.append("store/tasks.py", MORE_TASKS)
     project.append("store/unused.py", "print('ran undeclared code')")
     for name in "store.tasks.undeclared", "store.unused.anything", "os.getpid", "":

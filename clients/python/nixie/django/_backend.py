@@ -1,25 +1,32 @@
 """Enqueues Django's tasks."""
-import bisect
 import dataclasses
 import functools
+import logging
 import math
 import time
+import uuid
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from asgiref.sync import sync_to_async
 from django.core.exceptions import ImproperlyConfigured
+from django.db import connections
 from django.tasks import Task, TaskResult, TaskResultStatus
 from django.tasks.backends.base import BaseTaskBackend
+from django.tasks.exceptions import InvalidTask
 from django.tasks.signals import task_enqueued
 from django.utils import timezone
 
 from .._client import Client
+from .._errors import POSTPONE_SECONDS_MAX
+from . import _commit, _sentry
+from ._payload import encode_call, message_fields
+from ._task import MAX_RETRIES_MAX, NixieTask
 
-OPTIONS = ("server", "token", "cacert", "enqueue_seconds")
+log = logging.getLogger("nixie")
+
+OPTIONS = ("server", "token", "cacert", "enqueue_seconds", "on_commit", "deploy_seconds")
 ENQUEUE_SECONDS_DEFAULT = 5
-# The lowest of Django's priorities for each of the server's priorities 1 to 9.
-PRIORITY_THRESHOLDS = (-49, -9, 0, 1, 2, 5, 10, 50, 100)
 
 
 @functools.cache
@@ -29,6 +36,7 @@ def shared_producer(server: str | None, token: str | None, cacert: str | None, r
 
 
 class NixieBackend(BaseTaskBackend):
+    task_class = NixieTask
     supports_defer = True
     supports_async_task = True
     supports_priority = True
@@ -40,6 +48,12 @@ class NixieBackend(BaseTaskBackend):
         self._enqueue_seconds = self.options.get("enqueue_seconds", ENQUEUE_SECONDS_DEFAULT)
         if not isinstance(self._enqueue_seconds, int | float) or not self._enqueue_seconds >= 1:
             raise ImproperlyConfigured(f"enqueue_seconds of TASKS[{alias!r}] must be a number of at least 1")
+        self.deploy_seconds = self.options.get("deploy_seconds", 0)
+        if type(self.deploy_seconds) not in (int, float) or not 0 <= self.deploy_seconds < math.inf:
+            raise ImproperlyConfigured(f"deploy_seconds of TASKS[{alias!r}] must be a number of at least 0")
+        self._database = self.options.get("on_commit")
+        if self._database is not None and not (isinstance(self._database, str) and self._database in connections.settings):
+            raise ImproperlyConfigured(f'on_commit of TASKS[{alias!r}] must be an alias in DATABASES, such as "default"')
         server = self.options.get("server")
         self._connection = {"server": ",".join(server) if isinstance(server, list | tuple) else server,
                             "token": self.options.get("token"), "cacert": self.options.get("cacert")}
@@ -47,26 +61,59 @@ class NixieBackend(BaseTaskBackend):
     def worker_client(self) -> Client:
         return Client(**self._connection)
 
+    def validate_task(self, task: Task) -> None:
+        super().validate_task(task)
+        max_retries = getattr(task, "max_retries", None)
+        if max_retries is not None and (type(max_retries) is not int or not 1 <= max_retries <= MAX_RETRIES_MAX):
+            raise InvalidTask(f"max_retries must be a whole number from 1 to {MAX_RETRIES_MAX}; for more, set it on the queue")
+
     def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
-        result = self._store(task, args, kwargs, time.monotonic() + self._enqueue_seconds)
+        result = self._new_result(task, args, kwargs)
+        if self._database is not None and (deferred := self._defer(result)) is not None:
+            return deferred
+        result = self._send_now(result, time.monotonic() + self._enqueue_seconds)
         task_enqueued.send(type(self), task_result=result)
         return result
 
     async def aenqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
-        """Django's own version would occupy the thread that runs the queries."""
-        deadline = time.monotonic() + self._enqueue_seconds
-        result = await sync_to_async(self._store, thread_sensitive=False)(task, args, kwargs, deadline)
+        """Only the thread that runs the queries knows of their transaction. Django's own version would also occupy it while sending."""
+        result = self._new_result(task, args, kwargs)
+        if self._database is not None and (deferred := await sync_to_async(self._defer)(result)) is not None:
+            return deferred
+        result = await sync_to_async(self._send_now, thread_sensitive=False)(result, time.monotonic() + self._enqueue_seconds)
         await task_enqueued.asend(type(self), task_result=result)
         return result
 
-    def _store(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any], deadline: float) -> TaskResult:
+    def _new_result(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         self.validate_task(task)
-        # The constructor converts the arguments to JSON values, or raises a TypeError.
-        result = TaskResult(task=task, id="", status=TaskResultStatus.READY, enqueued_at=timezone.now(), started_at=None, finished_at=None,
-                            last_attempted_at=None, args=args, kwargs=kwargs, backend=self.alias, errors=[], worker_ids=[])
-        fields = {"key": task.module_path, "priority": bisect.bisect(PRIORITY_THRESHOLDS, task.priority)}
-        if task.run_after is not None:
-            fields["delay_seconds"] = max(0, math.ceil(task.run_after.timestamp() - time.time()))
-        payload = {"task": task.module_path, "args": result.args, "kwargs": result.kwargs}
+        # The constructor copies the arguments as JSON values, or raises a TypeError.
+        return TaskResult(task=task, id="", status=TaskResultStatus.READY, enqueued_at=timezone.now(), started_at=None, finished_at=None,
+                          last_attempted_at=None, args=args, kwargs=kwargs, backend=self.alias, errors=[], worker_ids=[])
+
+    def _send(self, task: Task, payload: str, deadline: float, task_id: str | None = None) -> int:
         client = shared_producer(**self._connection, retry_seconds=self._enqueue_seconds)
-        return dataclasses.replace(result, id=str(client._enqueue_until(deadline, task.queue_name, payload, fields)))
+        return client._enqueue_until(deadline, task.queue_name, payload, message_fields(task, task_id))
+
+    def _send_now(self, result: TaskResult, deadline: float) -> TaskResult:
+        return dataclasses.replace(result, id=str(self._send(result.task, encode_call(result), deadline)))
+
+    def _defer(self, result: TaskResult) -> TaskResult | None:
+        """Returns None outside a transaction. Raises the errors that can be known now, while the caller can still roll back."""
+        connection = connections[self._database]
+        if not _commit.is_in_transaction(connection):
+            return None
+        if message_fields(result.task).get("delay_seconds", 0) > POSTPONE_SECONDS_MAX:
+            raise InvalidTask("run_after must be at most 365 days ahead")
+        result = dataclasses.replace(result, id=str(uuid.uuid4()))
+        _commit.send_on_commit(connection, functools.partial(self._send_committed, result, encode_call(result, result.id)))
+        return result
+
+    def _send_committed(self, result: TaskResult, payload: str) -> None:
+        try:
+            self._send(result.task, payload, time.monotonic() + self._enqueue_seconds, result.id)
+        except Exception as error:
+            with _sentry.one_event(error):
+                log.exception("cannot send the task %s to the queue %s after its commit: %s", result.task.module_path,
+                              result.task.queue_name, payload)
+        else:
+            task_enqueued.send_robust(type(self), task_result=result)

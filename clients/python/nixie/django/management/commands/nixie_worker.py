@@ -1,22 +1,14 @@
 import argparse
 import asyncio
+import functools
 from typing import Any
 
 from django.core.management import BaseCommand, CommandError
 from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, task_backends
 
 from nixie import NixieError, Worker
+from nixie._worker import run_together
 from nixie.django import NixieBackend, run_task
-
-
-async def run_all(workers: list[Worker]) -> None:
-    """A fatal error of one worker stops the others, so that no queue is left unserved by a process that looks alive."""
-    runs = [asyncio.create_task(worker.run_async()) for worker in workers]
-    await asyncio.wait(runs, return_when=asyncio.FIRST_COMPLETED)
-    for worker in workers:
-        worker.stop()
-    await asyncio.wait(runs)
-    await asyncio.gather(*runs)
 
 
 class Command(BaseCommand):
@@ -27,6 +19,9 @@ class Command(BaseCommand):
         parser.add_argument("--backend", default=DEFAULT_TASK_BACKEND_ALIAS, help="the entry in TASKS")
         parser.add_argument("--concurrency", type=int, default=1, metavar="N", help="tasks of each queue that run at once (default: 1)")
         parser.add_argument("--grace-seconds", type=float, metavar="S", help="the longest wait for running tasks in a shutdown")
+        parser.add_argument("--max-abandoned", type=int, metavar="N",
+                            help="exit with an error when more than N threads still run after their time limit")
+        parser.add_argument("--max-jobs", type=int, metavar="N", help="exit after N attempts")
 
     def handle(self, *_: Any, **options: Any) -> None:
         alias = options["backend"]
@@ -39,10 +34,11 @@ class Command(BaseCommand):
         if backend.queues and (unknown := [queue for queue in queues if queue not in backend.queues]):
             raise CommandError(f"the queue {unknown[0]!r} is not among the QUEUES of TASKS[{alias!r}]")
         try:
-            workers = [Worker(queue, run_task, client=backend.worker_client(), concurrency=options["concurrency"],
-                              grace_seconds=options["grace_seconds"]) for queue in queues]
+            arguments: dict[str, Any] = {name: options.get(name) for name in ("grace_seconds", "max_abandoned", "max_jobs")}
+            workers = [Worker(queue, functools.partial(run_task, backend=alias), client=backend.worker_client(),
+                              concurrency=options["concurrency"], **arguments) for queue in queues]
             self.stdout.write(f"Running the tasks of: {', '.join(queues)}")
             self.stdout.flush()
-            asyncio.run(run_all(workers))
+            asyncio.run(run_together(workers))
         except (NixieError, ValueError) as error:
             raise CommandError(error) from error

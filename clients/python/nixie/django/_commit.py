@@ -1,0 +1,103 @@
+"""Sends a task after the outermost commit of a database connection.
+
+It adds to the callbacks of Django's `on_commit`, and closes four gaps:
+
+1. Django keeps a callback after a rollback to a savepoint that `atomic` did not create.
+2. If a callback raises, Django drops the later ones, although the transaction has committed.
+3. With autocommit turned off, Django refuses a callback, or does not call it at the commit.
+4. The transaction around a test never commits, so `drain` sends the tasks that wait only for that one.
+"""
+import weakref
+from collections.abc import Callable
+from typing import Any
+
+from .._transport import Transport
+
+_connections: weakref.WeakSet[Any] = weakref.WeakSet()  # those on which a task has waited
+
+
+class _EarlierSavepoints(set[str]):
+    """Contains every savepoint that the connection has created so far. Django numbers them, as in `s1234_x7`."""
+
+    def __init__(self, connection: Any) -> None:
+        super().__init__(connection.savepoint_ids)
+        self._last_number = connection.savepoint_state
+
+    def __contains__(self, savepoint: object) -> bool:
+        number = str(savepoint).rpartition("_x")[2]
+        return super().__contains__(savepoint) or (number.isdigit() and int(number) <= self._last_number)
+
+
+class _Callback:
+    """Sends at most once to each server. A task from `setUpTestData` outlives the temporary server of one test."""
+
+    def __init__(self, send: Callable[[], None], connection: Any) -> None:
+        self.application_block = next((block for block in connection.atomic_blocks if not block._from_testcase), None)  # the outermost
+        self.is_manual = not (connection.in_atomic_block and connection.commit_on_exit)
+        self._send = send
+        self._servers: list[Transport | None] = []
+
+    def __call__(self) -> None:
+        if Transport.replacement not in self._servers:
+            self._servers.append(Transport.replacement)
+            self._send()
+
+
+def is_in_transaction(connection: Any) -> bool:
+    """Does not connect to the database."""
+    autocommit = connection.settings_dict["AUTOCOMMIT"] if connection.connection is None else connection.autocommit
+    return bool(connection.in_atomic_block or not autocommit)
+
+
+def send_on_commit(connection: Any, send: Callable[[], None]) -> None:
+    """The connection must be in a transaction, and `send` must not raise."""
+    if not connection.in_atomic_block:
+        connection.ensure_connection()  # connecting would drop the callbacks
+    connection.run_on_commit.append((_EarlierSavepoints(connection), _Callback(send, connection), False))
+    if connection not in _connections:
+        _connections.add(connection)
+        _send_despite_failed_callbacks(connection)
+        _send_after_manual_commits(connection)
+
+
+def send_committed_in_test() -> None:
+    """Sends the tasks that would have been sent by now without the test's own transaction."""
+    for connection in list(_connections):
+        if not connection.needs_rollback and connection.atomic_blocks and connection.atomic_blocks[0]._from_testcase:
+            for callback in _callbacks(connection):
+                if callback.application_block not in connection.atomic_blocks:
+                    callback()
+
+
+def _callbacks(connection: Any) -> list[_Callback]:
+    return [entry[1] for entry in connection.run_on_commit if isinstance(entry[1], _Callback)]
+
+
+def _send_despite_failed_callbacks(connection: Any) -> None:
+    run_hooks = connection.run_and_clear_commit_hooks
+
+    def run_hooks_and_send() -> None:
+        connection.validate_no_atomic_block()
+        callbacks = _callbacks(connection)
+        try:
+            run_hooks()
+        except Exception:
+            for callback in callbacks:
+                callback()
+            raise
+
+    connection.run_and_clear_commit_hooks = run_hooks_and_send
+
+
+def _send_after_manual_commits(connection: Any) -> None:
+    commit = connection.commit
+
+    def commit_and_send() -> None:
+        commit()
+        if callbacks := [callback for callback in _callbacks(connection) if callback.is_manual]:
+            connection.run_on_commit = [entry for entry in connection.run_on_commit
+                                        if not (isinstance(entry[1], _Callback) and entry[1].is_manual)]
+        for callback in callbacks:
+            callback()
+
+    connection.commit = commit_and_send
