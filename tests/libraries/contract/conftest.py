@@ -3,10 +3,29 @@ import itertools
 
 import pytest
 
-from lib.contract import COMMANDS, PATIENCE, running
+from lib import django_project, libraries
+from lib.contract import COMMANDS, PATIENCE, PROGRAMS, running
 
 
-@pytest.fixture(params=COMMANDS)
+def django_command():
+    return ["env", f"PYTHONPATH={libraries.CLIENTS / 'python'}:{django_project.packages()}", django_project.interpreter(),
+            PROGRAMS / "django_program.py"]
+
+
+def applies_to_django(item):
+    """`nixie_worker` is only a worker, and has no middleware."""
+    runs_worker = "work" in item.fixturenames or item.originalname == "test_several_workers_stop_together"
+    return runs_worker and "middleware" not in item.originalname
+
+
+def pytest_collection_modifyitems(items):
+    def is_django(item):
+        return item.path.parent == PROGRAMS.parent and hasattr(item, "callspec") and item.callspec.params.get("language") == "django"
+
+    items[:] = [item for item in items if not is_django(item) or applies_to_django(item)]
+
+
+@pytest.fixture(params=[*COMMANDS, "django"])
 def language(request):
     return request.param
 
@@ -17,7 +36,7 @@ def launch(language, tmp_path):
     numbers = itertools.count()
 
     def start(*wrapper, **variables):
-        return stack.enter_context(running([*wrapper, *COMMANDS[language]()], tmp_path / f"program{next(numbers)}", **variables))
+        return stack.enter_context(running([*wrapper, *(COMMANDS | {"django": django_command})[language]()], tmp_path / f"program{next(numbers)}", **variables))
 
     with contextlib.ExitStack() as stack:
         yield start

@@ -7,7 +7,7 @@ import pytest
 from lib.client import at
 from lib.faulty_proxy import FaultyProxy
 
-SETTLE_CLAIMS = ["python", "go", "java"]  # TypeScript claims only in polls
+SETTLE_CLAIMS = ["python", "django", "go", "java"]  # TypeScript claims only in polls
 each_route = pytest.mark.parametrize("language, route", [("typescript", "claim"),
                                                          *((name, route) for name in SETTLE_CLAIMS for route in ("claim", "settle"))])
 FAULTS = {

@@ -67,7 +67,7 @@ def test_several_workers_stop_together(connect, client, queue):
     assert [[message["status"] for message in each.all()] for each in queues] == [["succeeded", "pending"]] * 2
 
 
-@pytest.mark.parametrize("language", ["python", "go", "java"])  # TypeScript closes its side of the connection instead
+@pytest.mark.parametrize("language", ["python", "django", "go", "java"])  # TypeScript closes its side of the connection instead
 def test_a_stop_ends_the_long_poll_of_an_idle_worker(work, connect, orders, tmp_path):
     def has_polled_long():
         queue.enqueue("good")

@@ -172,7 +172,7 @@ def test_the_time_limit_cancels_the_handler(work, queue):
     assert queue.read(id)["error_class"] == "attempt_timeout"
 
 
-@pytest.mark.parametrize("language", ["python", "go", "java"])  # a pending promise holds no thread
+@pytest.mark.parametrize("language", ["python", "django", "go", "java"])  # a pending promise holds no thread
 def test_too_many_hung_handlers_end_the_worker(work, queue):
     queue.put(max_retries=1, max_attempt_seconds=1)
     for _ in range(4):

@@ -126,16 +126,20 @@ class Calls:
             worker.wait()
 
 
-logging.basicConfig()
-calls = Calls()
-for line in sys.stdin:
-    request = json.loads(line)
-    call = request.pop("call")
-    try:
-        emit(result=getattr(calls, call)(**request))
-    except nixie.ApiError as error:
-        emit(error=str(error), kind="refused", status=error.status)
-    except Exception as error:
-        emit(error=str(error), kind="unavailable" if isinstance(error, nixie.UnavailableError) else "other")
-    if call.startswith("work"):
-        break
+def serve(calls):
+    logging.basicConfig()
+    for line in sys.stdin:
+        request = json.loads(line)
+        call = request.pop("call")
+        try:
+            emit(result=getattr(calls, call)(**request))
+        except nixie.ApiError as error:
+            emit(error=str(error), kind="refused", status=error.status)
+        except Exception as error:
+            emit(error=str(error), kind="unavailable" if isinstance(error, nixie.UnavailableError) else "other")
+        if call.startswith("work"):
+            break
+
+
+if __name__ == "__main__":
+    serve(Calls())
