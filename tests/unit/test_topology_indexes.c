@@ -22,7 +22,7 @@ struct text {
     char chars[512];
 };
 
-static struct text queue_name(uint64_t i) {
+static struct text numbered_queue(uint64_t i) {
     struct text t;
     snprintf(t.chars, sizeof t.chars, "queue.%u", (unsigned)i);
     return t;
@@ -32,7 +32,7 @@ static void begin(void) {
     rng_seed(&rng, 1);
     topology_begin(&rig);
     for (unsigned i = 0; i < QUEUES; i++)
-        declare(&rig, queue_name(i).chars, i % 2 ? NULL : "{\"x-queue-type\":\"quorum\"}");
+        declare(&rig, numbered_queue(i).chars, i % 2 ? NULL : "{\"x-queue-type\":\"quorum\"}");
 }
 
 static void end_step(unsigned step) {
@@ -81,7 +81,7 @@ static void topics_route_as_the_matcher_does(void) {
     begin();
     exchange(&rig, "x", EXCHANGE_TOPIC);
     for (unsigned step = 0; step < STEPS; step++) {
-        bind(&rig, "x", queue_name(rng_below(&rng, QUEUES)).chars, random_words().chars, NULL);
+        bind(&rig, "x", numbered_queue(rng_below(&rng, QUEUES)).chars, random_words().chars, NULL);
         end_step(step);
         struct engine_state *st = &rig.engine->st;
         struct exchange *x = exchange_by_name(st, s("x"));
@@ -172,7 +172,8 @@ static void filters_route_as_a_scan_does(void) {
     begin();
     exchange(&rig, "x", EXCHANGE_FANOUT);
     for (unsigned step = 0; step < STEPS; step++) {
-        bind(&rig, "x", queue_name(rng_below(&rng, QUEUES)).chars, "", random_arguments().chars);
+        bind(&rig, "x", numbered_queue(rng_below(&rng, QUEUES)).chars, "",
+             random_arguments().chars);
         while (exchange_by_name(&rig.engine->st, s("x"))->from > 20)
             remove_random_binding("x");
         end_step(step);
@@ -194,7 +195,7 @@ static void too_many_operands_fall_back_to_a_scan(void) {
         char arguments[80];
         snprintf(arguments, sizeof arguments, "{\"x-nixie-filter\":\"attributes.a%u = \\\"x\\\"\"}",
                  i);
-        bind(&rig, "x", queue_name(i % QUEUES).chars, "", arguments);
+        bind(&rig, "x", numbered_queue(i % QUEUES).chars, "", arguments);
     }
     CHECK_EQ(compare_with_scan("{\"a0\":\"x\",\"a299\":\"x\"}", ""), 0);
     rig_end(&rig);
@@ -205,7 +206,7 @@ static void too_many_operands_fall_back_to_a_scan(void) {
 static void check_policies(void) {
     struct engine_state *st = &rig.engine->st;
     for (unsigned i = 0; i < QUEUES; i++) {
-        const struct queue *q = queue_by_name(st, s(queue_name(i).chars));
+        const struct queue *q = queue_by_name(st, s(numbered_queue(i).chars));
         const struct pattern *p = pattern_for(st, s(q->name), true, queue_declaration(q).type);
         CHECK(queue_pattern(st, q) == p);
         CHECK(q->effective.pattern.p == (p != NULL ? p->image.policy.name.p : NULL));
