@@ -1,4 +1,4 @@
-"""The processor time of an idle server whose queue has objectives, an open alert and a million unfinished messages."""
+"""The processor time of an idle server whose queue has objectives, open alerts and a million unfinished messages."""
 import json
 import statistics
 import time
@@ -8,7 +8,7 @@ from harness import Nixie, Table, Trouble, count, settle_down
 
 BATCH = 1000
 POLICY = {"objectives": {"finish_seconds": 1, "dead_share": 0.01}, "lease_seconds": 3600, "backoff": {"kind": "fixed", "base_seconds": 3600},
-          "alerts": [{"kind": "unhealthy", "url": "http://127.0.0.1:1/"}]}
+          "alerts": [{"kind": kind, "url": "http://127.0.0.1:1/"} for kind in ("objective", "unhealthy")]}
 
 
 class Offline(Nixie):
@@ -39,6 +39,6 @@ def point_objectives(settings: Any, table: Table) -> None:
         fill(server, messages)
         settle_down(server)
         share = statistics.median(idle_share(server, seconds) for _ in range(3))
-        if json.loads(server.request("GET", "/queues/jobs"))["objectives"]["missed"] != ["finish_seconds"]:
+        if [incident["kind"] for incident in json.loads(server.request("GET", "/queues/jobs"))["health"].get("incidents", [])] != ["late"]:
             raise Trouble("the queue has not missed its objective")
     table.add("objectives", f"idle with {count(messages)} unfinished messages, share of a core", f"{share:.2%}", target="< 1%", met=share < 0.01)

@@ -257,41 +257,54 @@ static uint32_t version_id(struct span version) {
     return version.n > 0 ? (uint32_t)hash64(version, 0) | 1 : 0;
 }
 
-/* It has left once the others have had a run of deliveries that its share makes too unlikely. */
-static void follow_unproven(struct health_suspect *s, int64_t now, uint32_t own, uint32_t count) {
-    s->delivered_at = own > 0 ? now : s->delivered_at;
-    s->other_deliveries = own > 0 ? 0 : s->other_deliveries + count;
-    const double share = (double)MAX(s->total.deliveries, s->total.failures) /
-                         (double)MAX(s->total.all_deliveries, s->total.all_failures);
-    if (!suspect_is_on(s, now) || pow(1 - MIN(share, 0.5), s->other_deliveries) * BLAME_ODDS < 1)
-        s->is_unproven = false;
+/* A worker that the protection slows is known by its host. */
+static bool is_suspect(const struct health_suspect *s, uint32_t host, uint32_t version) {
+    return s->id == (s->kind == SUSPECT_VERSION ? version : host);
+}
+
+/* It has left once it has not asked for work during a run of other deliveries that its share makes too unlikely. */
+static void follow_unproven(struct health_suspect *s, int64_t now, bool is_own, uint32_t count) {
+    const struct suspect_counts *c = &s->total;
+    const double share = c->all_failures == 0 ? 1
+                                              : (double)MAX(c->deliveries, c->failures) /
+                                                    (double)MAX(c->all_deliveries, c->all_failures);
+    s->other_deliveries = is_own ? 0 : s->other_deliveries + count;
+    s->is_unproven =
+        suspect_is_on(s, now) && pow(1 - MIN(share, 0.5), s->other_deliveries) * BLAME_ODDS >= 1;
+    s->delivered_at = is_own ? now : s->delivered_at;
 }
 
 void evidence_note_worker_success(struct health_evidence *ev, const struct worker_identity *w) {
-    const uint32_t ids[] = {[SUSPECT_HOST] = w->host, [SUSPECT_VERSION] = version_id(w->version)};
+    const uint32_t version = version_id(w->version);
     ev->has_unproven_suspect = false;
-    for (struct health_suspect *s = ev->suspects; s < ev->suspects + HEALTH_SUSPECTS; s++) {
-        s->is_unproven &= s->id != ids[s->kind];
+    for (struct health_suspect *s = ev->suspects; s <= ev->suspects + HEALTH_SUSPECTS; s++) {
+        s->is_unproven &= !is_suspect(s, w->host, version);
         ev->has_unproven_suspect |= s->is_unproven;
     }
 }
 
 void evidence_note_deliveries(struct health_evidence *ev, int64_t now, uint32_t host,
                               struct span version, uint32_t count) {
-    ev->delivered_at = now;
+    ev->delivered_at = count > 0 ? now : ev->delivered_at;
     if (ev->suspects == NULL ||
         (now - ev->failed_at >= HEALTH_LINGER_MS && !ev->has_unproven_suspect))
         return;
-    const uint32_t ids[] = {[SUSPECT_HOST] = host, [SUSPECT_VERSION] = version_id(version)};
-    for (struct health_suspect *s = ev->suspects; s < ev->suspects + HEALTH_SUSPECTS; s++) {
-        const uint32_t own = s->id == ids[s->kind] ? count : 0;
+    const uint32_t id = version_id(version);
+    for (struct health_suspect *s = ev->suspects; s <= ev->suspects + HEALTH_SUSPECTS; s++) {
+        const bool is_own = is_suspect(s, host, id);
         s->recent.all_deliveries += count;
-        s->recent.deliveries += own;
+        s->recent.deliveries += is_own ? count : 0;
         s->total.all_deliveries += count;
-        s->total.deliveries += own;
+        s->total.deliveries += is_own ? count : 0;
         if (s->is_unproven)
-            follow_unproven(s, now, own, count);
+            follow_unproven(s, now, is_own, count);
     }
+}
+
+static void hold_suspect(struct health_evidence *ev, struct health_suspect *s, int64_t now) {
+    s->is_unproven = ev->has_unproven_suspect = true;
+    s->delivered_at = now;
+    s->other_deliveries = 0;
 }
 
 static uint32_t recent_failures(const struct health_suspect *s, int64_t now) {
@@ -392,9 +405,8 @@ static void blame(struct health_evidence *ev, enum suspect_kind kind, uint32_t i
         (stands_out(s, now) && (signal_is_on(&s->signal, now) || is_beyond_chance(&s->recent) ||
                                 is_beyond_chance(&s->total)))) {
         confirm(&s->signal, stays_suspect, MAX(s->since, now - HEALTH_WINDOW_MS), now);
-        s->is_unproven = signal_is_due(&s->signal, now);
-        s->delivered_at = now;
-        ev->has_unproven_suspect |= s->is_unproven;
+        if (signal_is_due(&s->signal, now))
+            hold_suspect(ev, s, now);
     }
     if (now - s->halved_at < HALF_LIFE_MS ||
         (s->recent.failures < SUSPECT_FAILURES && now - s->halved_at < HEALTH_WINDOW_MS))
@@ -413,6 +425,18 @@ static void note_worker(struct health_evidence *ev, int64_t now, const struct wo
     blame(ev, SUSPECT_VERSION, version_id(w->version), w->version, now);
 }
 
+/* The protection excuses the failures of the worker that it slows, which tells its host. */
+static void note_slowed_worker(struct health_evidence *ev, int64_t now,
+                               const struct health_failure *f) {
+    struct health_suspect *slowed = &ev->suspects[HEALTH_SUSPECTS];
+    if (slowed->kind != SUSPECT_WORKER || !suspect_is_on(slowed, now) || f->worker.host == 0 ||
+        (slowed->is_unproven ? slowed->id != f->worker.host : !f->is_free))
+        return;
+    slowed->id = f->worker.host;
+    confirm(&slowed->signal, true, now, now);
+    hold_suspect(ev, slowed, now);
+}
+
 void evidence_note_slowdown(struct health_evidence *ev, int64_t now, const struct slowdown *s) {
     struct health_suspect *slowed = &ev->suspects[HEALTH_SUSPECTS];
     if (s->kind != SLOWDOWN_WORKER && s->kind != SLOWDOWN_KEY) {
@@ -421,7 +445,8 @@ void evidence_note_slowdown(struct health_evidence *ev, int64_t now, const struc
         return;
     }
     slowed->kind = s->kind == SLOWDOWN_KEY ? SUSPECT_KEY : SUSPECT_WORKER;
-    confirm(&slowed->signal, false, s->since, now);
+    slowed->is_unproven &= slowed->kind == SUSPECT_WORKER;
+    confirm(&slowed->signal, suspect_is_on(slowed, now), s->since, now);
     struct buf name = {.max = SIZE_MAX};
     if (s->kind == SLOWDOWN_WORKER)
         buf_add_span(&name, s->name.n > 0 ? s->name : s->address);
@@ -505,6 +530,7 @@ void evidence_note_failure(struct health_evidence *ev, struct health_moment at,
     if (ev->suspects == NULL)
         ev->suspects = mem_alloc((HEALTH_SUSPECTS + 1) * sizeof *ev->suspects);
     extend_streak(ev, at, f);
+    note_slowed_worker(ev, at.now, f);
     ev->failed_at = at.now;
     if (f->number > 1) {
         note_repeat(ev, at, f);

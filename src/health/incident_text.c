@@ -112,7 +112,10 @@ void incident_describe(const struct incident_view *v, struct buf *out) {
         describe_dying(v, out);
         return;
     case INCIDENT_SILENT:
-        describe_silence(v->age_ms, v->declared.success_ms, out);
+        if (v->age_ms > 0)
+            describe_silence(v->age_ms, v->declared.success_ms, out);
+        else
+            buf_add_str(out, "a message has succeeded again, so the incident ends within a minute");
         return;
     case INCIDENT_SCHEDULE:
         if (v->schedule.kind != SCHEDULE_WORKS)

@@ -291,7 +291,7 @@ static void judge_deaths(struct incident_state *s, struct death_limit limit, int
         end_all(s, INCIDENT_DYING);
 }
 
-/* I3. Where some deaths are tolerated, this also ends a dying incident. */
+/* I3. Where some deaths are tolerated, this also ends a dying incident. A silence ends with the minute of a success. */
 static void deactivate_quiet(struct incident_state *s, struct death_limit limit) {
     for (uint32_t i = s->open_count; i-- > 0;) {
         struct objective_incident *incident = &s->open[i];
@@ -301,7 +301,8 @@ static void deactivate_quiet(struct incident_state *s, struct death_limit limit)
             s->minute_end - quiet_from >= INCIDENT_QUIET_MS &&
             (s->succeeded_at >= quiet_from || (is_dying && s->lacks_successes)))
             incident->is_active = false;
-        if (is_dying && !incident->is_active && limit.allowed > 0)
+        if ((is_dying && !incident->is_active && limit.allowed > 0) ||
+            (incident->kind == INCIDENT_SILENT && s->succeeded_at >= incident->opened_at))
             end_incident(s, i);
     }
 }
@@ -560,10 +561,12 @@ static void review_silence(struct incident_state *s, const struct incident_facts
     s->silent_from = success_ms == 0       ? 0
                      : s->silent_from == 0 ? f->now
                                            : MAX(s->silent_from, s->succeeded_at);
-    if (success_ms == 0 || f->now - s->silent_from < success_ms)
-        end_all(s, INCIDENT_SILENT);
-    else if (!is_silence_explained(s))
+    const struct objective_incident *silent = find_active(s, INCIDENT_SILENT, MIXED_ERRORS);
+    const bool is_missed = success_ms != 0 && f->now - s->silent_from >= success_ms;
+    if (is_missed && !is_silence_explained(s))
         (void)open_incident(s, INCIDENT_SILENT, f->now, (struct harm){.harmed_at = f->now});
+    else if (!is_missed && silent != NULL && s->succeeded_at < silent->opened_at)
+        end_all(s, INCIDENT_SILENT); /* the objective has changed */
 }
 
 static void check_invariants(const struct incident_state *s) {

@@ -125,3 +125,14 @@ def test_long_delayed_retries_survive_an_outage(queue, limit):
     plan = queue.plan()
     assert plan["outage_survived_seconds"] >= 900 and plan.get("max_runs", 0) == limit + 1
     assert queue.plan("--attempts", "3")["outage_survived_seconds"] == 90
+
+
+def test_requeues_into_a_delayed_retry_are_failures(node):
+    queue = Queue(node)
+    queue.declare(type="all", min=300000)
+    for _ in range(20):
+        queue.publish()
+        queue.requeue()
+        node.advance(5)
+    view = node.call("GET", f"/queues/{queue.name}")
+    assert (view["retrying"], view["health"]["state"]) == (20, "failing") and view["health"]["reason"].endswith("requeued")

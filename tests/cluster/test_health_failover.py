@@ -46,3 +46,25 @@ def test_the_excess_and_the_due_time_survive_a_failover(new_cluster):
     queue = Client(cluster.wait_for_leader(other_than=first), timeout=90).queue("payments")
     assert "finish_seconds" in queue.info()["objectives"]["missed"]
     wait_for(lambda: queue.info()["objectives"]["excess"] == 3)
+
+
+def test_a_new_leader_reports_the_recovery_of_an_incident(new_cluster):
+    cluster = new_cluster("--alerts-private")
+    cluster.init()
+    cluster.start()
+    with Endpoint(status=202) as endpoint:
+        first = cluster.leader()
+        queue = Client(first, timeout=90).queue("orders")
+        policy = {"objectives": {"finish_seconds": 2}, "alerts": [pager(endpoint, "objective")]}
+        wait_for(lambda: queue.client.put("/queues/orders", policy).status == 201)
+        queue.enqueue()
+        wait_for(lambda: endpoint.received and queue.client.queue("nixie.alerts").info()["counts"]["succeeded"] == 1)
+        [incident] = queue.info()["health"]["incidents"]
+
+        first.kill()
+        queue = Client(cluster.wait_for_leader(other_than=first), timeout=90).queue("orders")
+        assert [other["id"] for other in queue.info()["health"]["incidents"]] == [incident["id"]]
+        queue.succeed(queue.claim())
+        wait_for(lambda: len(endpoint.received) == 2)
+        trigger, recovery = (json.loads(request.body) for request in endpoint.received)
+        assert (recovery["event_action"], recovery["dedup_key"]) == ("resolve", trigger["dedup_key"])

@@ -55,7 +55,7 @@ static void every_kind_has_its_defaults(void) {
         CHECK_EQ(a.kind, k);
         CHECK(strcmp(a.url, "https://example.org/hook") == 0);
         CHECK_EQ(a.secret_bytes, 0);
-        CHECK_EQ(a.repeat_ms, k == ALERT_UNHEALTHY            ? INT64_C(31536000000)
+        CHECK_EQ(a.repeat_ms, k >= ALERT_UNHEALTHY            ? INT64_C(31536000000)
                               : alert_is_about_causes(a.kind) ? 40000
                                                               : 3600000);
         CHECK_EQ(a.after_ms, wanted[k].after_ms);

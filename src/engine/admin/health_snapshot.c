@@ -210,21 +210,17 @@ static bool add_mask(void *ctx, struct span queue) {
     return true;
 }
 
-static struct span name_of(const struct queue *q) {
-    return span_of(q->name, q->name_bytes);
-}
-
 /* A title may quote a value that a later mask hides, so it is valid only under the same masks. */
 static int64_t hash_of_masks(const struct engine *e, const struct queue *q, bool of_all_queues) {
     const struct engine_state *st = &e->st;
     struct mask_sum sum = {.engine = e};
     if (!st->topology.has_had_masks)
         return 0;
-    (void)add_mask(&sum, name_of(q));
-    (void)mask_destinations_each(e, name_of(q), add_mask, &sum);
+    (void)add_mask(&sum, queue_name(q));
+    (void)mask_destinations_each(e, queue_name(q), add_mask, &sum);
     for (uint32_t i = st->oldest_queue; of_all_queues && i != 0; i = queue_at(st, i)->newer)
         if (queue_at(st, i)->extensions != NULL)
-            (void)add_mask(&sum, name_of(queue_at(st, i)));
+            (void)add_mask(&sum, queue_name(queue_at(st, i)));
     return (int64_t)(sum.hash >> 1);
 }
 
@@ -286,7 +282,7 @@ static void write_evidence(const struct engine *e, const struct queue *q, int64_
                            struct json_writer *w) {
     static const struct guard none;
     const struct guard *g = q->guard != NULL ? q->guard : &none;
-    const struct health h = engine_health(e, now, name_of(q));
+    const struct health h = engine_health(e, now, queue_name(q));
     const struct stored_verdict verdict = {.absent_since =
                                                h.rule == HEALTH_RULE_ABSENT ? h.since : 0,
                                            .hung_since = h.rule == HEALTH_RULE_HUNG ? h.since : 0,

@@ -160,7 +160,7 @@ struct incident_view engine_incident(const struct engine *e, int64_t now, struct
     else if (incident->kind == INCIDENT_DYING)
         v.cause = cause_of_deaths(e, q, &incident->harm);
     else if (incident->kind == INCIDENT_SILENT)
-        v.age_ms = MAX(now - state->silent_from, 0);
+        v.age_ms = state->succeeded_at < incident->opened_at ? MAX(now - state->silent_from, 0) : 0;
     else
         add_schedule(e, q, now, &v);
     v.title = engine_cause_title(e, v.cause);

@@ -24,7 +24,7 @@ static struct health_moment moment_of(const struct queue *q, int64_t now) {
 }
 
 void health_note_claim(struct queue *q, int64_t now, const struct claim *claim, size_t count) {
-    if (count > 0)
+    if (count > 0 || (q->guard != NULL && q->guard->health.has_unproven_suspect))
         evidence_note_deliveries(&q->guard->health, now, claim->host_id, claim->worker_version,
                                  (uint32_t)count);
 }

@@ -138,3 +138,40 @@ def test_a_wave_spans_several_checks_and_delays_no_other_alert(start, endpoint):
     line.client.queue("nixie.alerts").resume()
     line.await_delivery()
     assert [body["text"].partition(":")[0] for body in bodies(endpoint)] == ["other", "2 queues are stalled"]
+
+
+@pytest.mark.parametrize("form", ["slack", "teams"])
+def test_a_chat_gets_one_message_for_incidents_that_open_or_end_together(start, endpoint, form):
+    line = serve(start, receiver(endpoint, form, kind="objective"))
+    queues = [line.client.queue(name) for name in "ab"]
+    for queue in queues:
+        queue.put(objectives={"finish_seconds": 60})
+        queue.enqueue()
+    line.wait(60, 10)
+    line.await_delivery()
+    for queue in queues:
+        queue.succeed(queue.claim())
+    line.wait(2, 10)
+    line.await_delivery()
+    alert, recovery = map(json.dumps, bodies(endpoint))
+    assert "2 incidents have opened: a: a message has been due for 1m00s (objective: 1m00s)" in alert and "| b: a message" in alert
+    assert "2 incidents have ended: a has recovered from late messages; no dead letters remain | b has" in recovery
+
+
+def test_the_recovery_of_an_incident_waits_for_its_page_but_not_for_another_incident(start, endpoint):
+    line = serve(start, receiver(endpoint, kind="objective"))
+    queue = line.client.queue("orders")
+    queue.put(objectives={"finish_seconds": 900, "dead_share": 0})
+    queue.dead()
+    line.wait(60)
+    line.await_delivery()
+    retry_after_an_hour(line)
+    endpoint.status = 500
+    stall(line)
+    await_failure(line, endpoint)
+    recover(line)
+    line.restart()
+    await_statuses(line, "succeeded", "pending", "pending")
+    line.wait(3600)
+    line.await_delivery()
+    assert reports(endpoint) == ["alert", "recovery"]

@@ -89,3 +89,24 @@ def test_letters_count_after_the_first_catch_up_whatever_their_age(start, broker
     park(broker, 20, headers)
     line = Timeline(line.server.start())
     assert health_with(40) == "failing"
+
+
+def test_a_share_means_deaths_per_hour_for_collected_letters(start, broker, endpoint):
+    park(broker, 0)
+    line = Timeline(start(*SMALL, "--alerts-private", "--alerts-default", json.dumps([receiver(endpoint, kind="objective")]),
+                          "--objectives-default", '{"dead_share": 0.05, "success_seconds": 60}'))
+    source = add_source(line, broker)
+    eventually(lambda: any(b"caught_up" in file.read_bytes() for file in line.server.data.glob("segment-*")))
+    for total in range(5, 20, 5):
+        park(broker, 5)
+        source.letters(total)
+        line.wait(60, 5 * 3600)
+    assert line.alerts() == []
+    park(broker, 12)
+    source.letters(27)
+    line.wait(60, 29 * 60)
+    assert line.client.get("/queues/orders").json["objectives"]["missed"] == ["dead_per_hour"]
+    line.wait(60)
+    line.await_delivery()
+    page, recovery = (body["summary"] for body in bodies(endpoint))
+    assert page.endswith("orders: 12 messages have died (objective: 1 per hour)") and recovery.endswith("; 27 dead letters remain")

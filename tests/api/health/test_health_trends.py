@@ -84,3 +84,24 @@ def test_a_host_is_blamed_only_beyond_chance(start, failures, state):
         site.process([SUCCEED] * 10, worker="lucky:1")
         site.wait(10)
     assert site.wait(0) == state
+
+
+@pytest.mark.parametrize("protect", [False, True])
+@pytest.mark.parametrize("end", ["succeeds", "leaves"])
+def test_a_bad_host_stays_suspect_until_it_succeeds_or_leaves(start, protect, end):
+    site = OnCall(start, protect=protect, max_retries=100, backoff={"kind": "fixed", "base_seconds": 1, "jitter": "none"})
+
+    def work(bad_outcome, seconds):
+        for host, outcome in ("bad:1", bad_outcome), ("good:1", SUCCEED), ("other:1", SUCCEED):
+            if outcome is not None:
+                site.send()
+                messages = site.claim(1 if host == "bad:1" else 9, worker=host)
+                site.settle(messages, [outcome] * len(messages))
+                site.wait(2)
+        return site.wait(seconds)
+    for _ in range(30):
+        work(FAIL, 5)
+    assert [work(FAIL, 5 * MINUTE) for _ in range(6)] == ["degraded"] * 6 and site.pages() == ["trigger"]
+    for _ in range(8 if end == "succeeds" else 28):
+        work(SUCCEED if end == "succeeds" else None, 20)
+    assert site.pages() == ["trigger", "resolve"]

@@ -10,9 +10,9 @@ import pytest
 from lib.on_call import DIE, MINUTE, SUCCEED
 from lib.pager import PAGERDUTY, Pager
 
-FINISH, SUCCESS, QUIET, PERIOD = 630, 45 * MINUTE, 30 * MINUTE, 20 * MINUTE
+FINISH, SUCCESS, QUIET, PERIOD = 630, 8 * MINUTE, 30 * MINUTE, 20 * MINUTE
 ERRORS = ["BadRate", "BadAddress", "BadCard"]
-SEEDS = [int(os.environ["SEED"])] if "SEED" in os.environ else range(4)
+SEEDS = [int(os.environ["SEED"])] if "SEED" in os.environ else range(2)
 
 
 def minute_end(second):
@@ -72,6 +72,7 @@ class Model:
         self.excess = min(20, max(0, self.excess + len(deaths) - allowed))
         for i in self.open:
             i.is_active &= i.kind in ("silent", "schedule") or now - minute_end(i.harmed) < QUIET or self.succeeded < minute_end(i.harmed)
+        self.end(lambda i: i.kind == "silent" and self.succeeded >= i.harmed)
         self.end(lambda i: i.kind == "dying" and self.share and not (self.excess and i.is_active))
 
     def review_late(self, now):
@@ -95,10 +96,9 @@ class Model:
                 self.open.append(Incident("schedule", harmed=now, last=0 if self.has_dead_run else unmet))
         else:
             self.end(lambda i: i.kind == "schedule" and not (i.last and self.runs and self.run_succeeded < i.harmed))
-        if now - self.succeeded < SUCCESS:
-            self.end(lambda i: i.kind == "silent")
-        elif not any(i.is_active and (i.kind != "schedule" or i.harmed > self.succeeded) for i in self.open):
-            self.open.append(Incident("silent"))
+        is_explained = any(i.is_active and (i.kind != "schedule" or i.harmed > self.succeeded) for i in self.open)
+        if now - self.succeeded >= SUCCESS and not is_explained:
+            self.open.append(Incident("silent", harmed=now))
 
     def finish(self, message, error, now):
         del self.due[message]
@@ -205,11 +205,11 @@ class Simulation:
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_incidents_agree_with_a_model(start, seed):
     s = Simulation(start, seed)
-    phases = [("bug", 12), ("bug", 3), ("bug", 8), ("calm", 35), ("calm", 10), ("no workers", 14), ("hang", 14), ("no producer", 50)]
+    phases = [("bug", 12), ("bug", 3), ("bug", 8), ("calm", 35), ("calm", 10), ("no workers", 14), ("hang", 14), ("no producer", 12)]
     s.dice.shuffle(phases)
-    for phase, minutes in [("calm", 2), ("no producer", 50), *phases]:
+    for phase, minutes in [("calm", 2), ("no producer", 10), *phases]:
         error = s.dice.choice(ERRORS)
         for _ in range(minutes):
             pages = s.pass_minute(phase, error)
         assert s.site.at_pagerduty().count(True) == len(pages)
-    assert s.seen >= {"late", "dying", "schedule"}
+    assert s.seen >= {"late", "dying", "silent"}

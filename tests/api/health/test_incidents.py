@@ -257,6 +257,7 @@ def test_silence_counts_from_the_declaration_and_across_restarts(start):
         site.wait(58)
         site.process([SUCCEED])
     assert [document["state"] for document in site.documents()] == ["stalled", "healthy"] * 2
+    assert site.at_pagerduty() == [False] * 4  # also from `unhealthy`
 
 
 def test_the_default_expects_successes_only_of_work_queues(start):
