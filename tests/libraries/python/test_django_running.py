@@ -174,7 +174,8 @@ def test_no_task_succeeds_without_running(project):
         project.wait(worker, succeeded=2, dead=3)
     assert said(worker) == ["behind a decorator"] * 2
     assert sorted((letter["error_class"], letter["retry_count"]) for letter in project.queue.letters()) == [
-        ("KeyError", 3), ("TypeError", 1), ("TypeError", 1)]
+        ("KeyError", 3), ("PermanentError", 1), ("PermanentError", 1)]
+    assert "[task store.tasks.generator] PermanentError: the task returned a generator" in project.run("nixie groups default")
 
 
 def test_the_time_limit_cancels_an_async_task_which_then_is_not_abandoned(project):

@@ -78,7 +78,7 @@ def call_task(result: TaskResult, message: Message) -> object:
     if inspect.isawaitable(value):
         value = async_to_sync(await_interruptibly)(value, message)
     if inspect.isgenerator(value) or inspect.isasyncgen(value):
-        raise PermanentError from TypeError("the task returned a generator, whose code would never run")
+        raise PermanentError("the task returned a generator, whose code would never run")
     return value
 
 
