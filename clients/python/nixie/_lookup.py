@@ -20,9 +20,11 @@ def resolve_id(transport: Transport, message_id: int | str, queue: str | None = 
         raise TypeError(f"message_id must be the integer that enqueue returned, or the ID of a task's result, not {message_id!r}")
     queues = list(_queue_names(transport)) if queue is None else [queue]
     # A list omits discarded messages unless it asks for them.
-    matches = (match for status in ("", "&status=discarded") for name in queues
-               for match in _search(transport, name, f"q=message_id:{message_id}{status}"))
-    return next(matches, None)
+    for status in "", "&status=discarded":
+        for name in queues:
+            if (number := _first_match(transport, name, f"q=message_id:{message_id}{status}")) is not None:
+                return number
+    return None
 
 
 def _queue_names(transport: Transport) -> Iterator[str]:
@@ -35,7 +37,7 @@ def _queue_names(transport: Transport) -> Iterator[str]:
         after = f"&after={quote(page[-1]['queue'], safe='')}"
 
 
-def _search(transport: Transport, queue: str, query: str) -> Iterator[int]:
+def _first_match(transport: Transport, queue: str, query: str) -> int | None:
     after: int | None = 0
     while after is not None:
         try:
@@ -43,6 +45,8 @@ def _search(transport: Transport, queue: str, query: str) -> Iterator[int]:
         except ApiError as error:
             if error.status != 404 or not error._is_from_nixie:
                 raise
-            return
-        yield from (message["id"] for message in page["messages"])
+            return None
+        if page["messages"]:
+            return int(page["messages"][0]["id"])
         after = page["next"]
+    return None
