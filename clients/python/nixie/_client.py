@@ -98,10 +98,10 @@ class Client:
         is_in_dead_letter_queue = "death" in found and found["status"] in ("pending", "processing")
         return MessageState(found["queue"], "dead" if is_in_dead_letter_queue else found["status"], found["retry_count"], found["last_error"])
 
-    def _enqueue_until(self, deadline: float, queue: str, payload: Payload, fields: dict[str, Any]) -> int:
+    def _enqueue_until(self, deadline: float, queue: str, payload: Payload, fields: dict[str, Any], *, retry: bool = True) -> int:
         """The deadline is on the monotonic clock, and at most `retry_seconds` away."""
         body = encode(self._with_retry_key(message_fields(payload, fields)))
-        return int(self._transport.post_until(deadline, queue_path(queue, "messages"), body, expect="id")["id"])
+        return int(self._transport.post_until(deadline, queue_path(queue, "messages"), body, expect="id", retry=retry)["id"])
 
     def _with_retry_key(self, item: dict[str, Any]) -> dict[str, Any]:
         """A retry after a lost reply must not enqueue a second message."""

@@ -182,13 +182,15 @@ class Transport:
                     raise
             time.sleep(delay)
 
-    def post_until(self, deadline: float, path: str, body: bytes, expect: str) -> Any:
+    def post_until(self, deadline: float, path: str, body: bytes, expect: str, *, retry: bool) -> Any:
         """Like `post`, but gives up by the deadline. Connecting, sending and receiving can each take an attempt's timeout."""
         backoff, error = Backoff(self), UnavailableError("the deadline passed before the request was sent")
         while (remaining := deadline - time.monotonic()) > ATTEMPT_SECONDS_MIN:
             try:
                 return self.attempt("POST", path, body, min(self.timeout, remaining / 3), expect).json
             except UnavailableError as failure:
+                if not retry:
+                    raise
                 error = failure
             time.sleep(max(0, min(backoff.next_delay(error), (deadline - time.monotonic()) / 2)))
         raise error

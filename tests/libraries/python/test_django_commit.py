@@ -43,7 +43,7 @@ def tasks(project):
 def test_transactions_under_the_fixture(project):
     project.append("mysite/settings.py", 'DATABASES["other"] = DATABASES["default"] | {"NAME": "other"}\nTASKS["default"]["QUEUES"] = []\n')
     shutil.copy(PACKAGES / "on_commit_cases.py", project.folder)
-    assert "33 passed" in project.run("python -m pytest --ds mysite.settings on_commit_cases.py")
+    assert "36 passed" in project.run("python -m pytest --ds mysite.settings on_commit_cases.py")
 
 
 def test_the_id_names_the_task_in_the_worker_and_on_the_command_line(project):

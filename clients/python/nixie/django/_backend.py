@@ -35,6 +35,11 @@ def shared_producer(server: str | None, token: str | None, cacert: str | None, r
     return Client(server, token=token, cacert=cacert, retry_seconds=retry_seconds)
 
 
+def log_unsent(task: Task, payload: str, error: BaseException) -> None:
+    with _sentry.one_event(error):
+        log.error("cannot send the task %s to the queue %s after its commit: %s", task.module_path, task.queue_name, payload, exc_info=error)
+
+
 class NixieBackend(BaseTaskBackend):
     task_class = NixieTask
     supports_defer = True
@@ -90,9 +95,9 @@ class NixieBackend(BaseTaskBackend):
         return TaskResult(task=task, id="", status=TaskResultStatus.READY, enqueued_at=timezone.now(), started_at=None, finished_at=None,
                           last_attempted_at=None, args=args, kwargs=kwargs, backend=self.alias, errors=[], worker_ids=[])
 
-    def _send(self, task: Task, payload: str, deadline: float, task_id: str | None = None) -> int:
+    def _send(self, task: Task, payload: str, deadline: float, task_id: str | None = None, *, retry: bool = True) -> int:
         client = shared_producer(**self._connection, retry_seconds=self._enqueue_seconds)
-        return client._enqueue_until(deadline, task.queue_name, payload, message_fields(task, task_id))
+        return client._enqueue_until(deadline, task.queue_name, payload, message_fields(task, task_id), retry=retry)
 
     def _send_now(self, result: TaskResult, deadline: float) -> TaskResult:
         return dataclasses.replace(result, id=str(self._send(result.task, encode_call(result), deadline)))
@@ -105,15 +110,11 @@ class NixieBackend(BaseTaskBackend):
         if message_fields(result.task).get("delay_seconds", 0) > POSTPONE_SECONDS_MAX:
             raise InvalidTask("run_after must be at most 365 days ahead")
         result = dataclasses.replace(result, id=str(uuid.uuid4()))
-        _commit.send_on_commit(connection, functools.partial(self._send_committed, result, encode_call(result, result.id)))
-        return result
+        payload = encode_call(result, result.id)
 
-    def _send_committed(self, result: TaskResult, payload: str) -> None:
-        try:
-            self._send(result.task, payload, time.monotonic() + self._enqueue_seconds, result.id)
-        except Exception as error:
-            with _sentry.one_event(error):
-                log.exception("cannot send the task %s to the queue %s after its commit: %s", result.task.module_path,
-                              result.task.queue_name, payload)
-        else:
+        def send(retry: bool) -> None:
+            self._send(result.task, payload, time.monotonic() + self._enqueue_seconds, result.id, retry=retry)
             task_enqueued.send_robust(type(self), task_result=result)
+
+        _commit.send_on_commit(connection, send, functools.partial(log_unsent, result.task, payload))
+        return result

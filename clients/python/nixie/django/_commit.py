@@ -7,11 +7,18 @@ It adds to the callbacks of Django's `on_commit`, and closes four gaps:
 3. With autocommit turned off, Django refuses a callback, or does not call it at the commit.
 4. The transaction around a test never commits, so `drain` sends the tasks that wait only for that one.
 """
+import contextlib
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
+from .._errors import UnavailableError
 from .._transport import Transport
+
+RETRIED_FAILURES_MAX = 2  # sends in a row; further ones get a single attempt, so that an outage does not hold up a request for each task
+
+Send = Callable[[bool], None]  # the argument allows retries
+LogUnsent = Callable[[BaseException], None]
 
 _connections: weakref.WeakSet[Any] = weakref.WeakSet()  # those on which a task has waited
 
@@ -31,16 +38,31 @@ class _EarlierSavepoints(set[str]):
 class _Callback:
     """Sends at most once to each server. A task from `setUpTestData` outlives the temporary server of one test."""
 
-    def __init__(self, send: Callable[[], None], connection: Any) -> None:
+    def __init__(self, send: Send, log_unsent: LogUnsent, connection: Any) -> None:
         self.application_block = next((block for block in connection.atomic_blocks if not block._from_testcase), None)  # the outermost
         self.is_manual = not (connection.in_atomic_block and connection.commit_on_exit)
-        self._send = send
+        self._send, self._log_unsent = send, log_unsent
+        self._previous = next((entry[1] for entry in reversed(connection.run_on_commit) if isinstance(entry[1], _Callback)), None)
+        self._failures_in_a_row: int = 0
         self._servers: list[Transport | None] = []
 
     def __call__(self) -> None:
+        if Transport.replacement in self._servers:
+            return
+        earlier_failures = 0 if self._previous is None else self._previous._failures_in_a_row
+        try:
+            self._send(earlier_failures < RETRIED_FAILURES_MAX)
+        except Exception as error:
+            self._failures_in_a_row = earlier_failures + isinstance(error, UnavailableError)
+            self.give_up(error)
+        else:
+            self._failures_in_a_row = 0
+            self._servers.append(Transport.replacement)
+
+    def give_up(self, error: BaseException) -> None:
         if Transport.replacement not in self._servers:
             self._servers.append(Transport.replacement)
-            self._send()
+            self._log_unsent(error)
 
 
 def is_in_transaction(connection: Any) -> bool:
@@ -49,11 +71,11 @@ def is_in_transaction(connection: Any) -> bool:
     return bool(connection.in_atomic_block or not autocommit)
 
 
-def send_on_commit(connection: Any, send: Callable[[], None]) -> None:
-    """The connection must be in a transaction, and `send` must not raise."""
+def send_on_commit(connection: Any, send: Send, log_unsent: LogUnsent) -> None:
+    """The connection must be in a transaction."""
     if not connection.in_atomic_block:
         connection.ensure_connection()  # connecting would drop the callbacks
-    connection.run_on_commit.append((_EarlierSavepoints(connection), _Callback(send, connection), False))
+    connection.run_on_commit.append((_EarlierSavepoints(connection), _Callback(send, log_unsent, connection), False))
     if connection not in _connections:
         _connections.add(connection)
         _send_despite_failed_callbacks(connection)
@@ -73,18 +95,30 @@ def _callbacks(connection: Any) -> list[_Callback]:
     return [entry[1] for entry in connection.run_on_commit if isinstance(entry[1], _Callback)]
 
 
+@contextlib.contextmanager
+def _logging_unsent(callbacks: list[_Callback]) -> Iterator[None]:
+    """An exit can interrupt the sending, as when Gunicorn ends a slow request."""
+    try:
+        yield
+    except BaseException as error:
+        for callback in callbacks:
+            callback.give_up(error)
+        raise
+
+
 def _send_despite_failed_callbacks(connection: Any) -> None:
     run_hooks = connection.run_and_clear_commit_hooks
 
     def run_hooks_and_send() -> None:
         connection.validate_no_atomic_block()
         callbacks = _callbacks(connection)
-        try:
-            run_hooks()
-        except Exception:
-            for callback in callbacks:
-                callback()
-            raise
+        with _logging_unsent(callbacks):
+            try:
+                run_hooks()
+            except Exception:
+                for callback in callbacks:
+                    callback()
+                raise
 
     connection.run_and_clear_commit_hooks = run_hooks_and_send
 
@@ -97,7 +131,8 @@ def _send_after_manual_commits(connection: Any) -> None:
         if callbacks := [callback for callback in _callbacks(connection) if callback.is_manual]:
             connection.run_on_commit = [entry for entry in connection.run_on_commit
                                         if not (isinstance(entry[1], _Callback) and entry[1].is_manual)]
-        for callback in callbacks:
-            callback()
+        with _logging_unsent(callbacks):
+            for callback in callbacks:
+                callback()
 
     connection.commit = commit_and_send

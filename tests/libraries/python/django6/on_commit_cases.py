@@ -1,7 +1,9 @@
 """The tests of an application with `on_commit`. test_django_commit.py runs them in a Django project that has the database `other`."""
+import collections
 import datetime
 import json
 import logging
+import time
 
 import pytest
 from asgiref.sync import async_to_sync
@@ -14,6 +16,7 @@ from django.utils import timezone
 from store.tasks import calls, count_users, parent, record
 
 import nixie.testing
+from nixie._transport import Transport
 from nixie.django import run_task
 
 committing = pytest.mark.django_db(transaction=True, databases=["default", "other"])
@@ -41,6 +44,25 @@ def enqueue(request):
 def stored(server):
     messages = server.client._transport.request("GET", "/queues/default/messages", b"").json["messages"]
     return [json.loads(message["payload"])["args"][0] for message in messages]
+
+
+def fail_sends(monkeypatch, error, values):
+    """Makes each attempt to send one of the values raise the error. Returns the number of attempts for each value."""
+    def attempt(transport, method, path, body, *arguments):
+        if method == "POST" and transport is Transport.replacement:
+            value = json.loads(json.loads(body)["payload"])["args"][0]
+            attempts[value] += 1
+            if value in values:
+                raise error
+        return original(transport, method, path, body, *arguments)
+
+    attempts, original = collections.Counter(), Transport.attempt
+    monkeypatch.setattr(Transport, "attempt", attempt)
+    return attempts
+
+
+def logged_as_unsent(caplog):
+    return [json.loads(entry.args[-1])["args"][0] for entry in caplog.records if entry.levelno == logging.ERROR]
 
 
 def test_the_outermost_commit_sends_in_order(drain, enqueue):
@@ -137,6 +159,34 @@ def test_a_failing_callback_or_receiver_loses_no_task(nixie_server):
         record.enqueue(3)
     task_enqueued.disconnect(fail)
     assert stored(nixie_server) == [1, 2, 3]
+
+
+@committing
+def test_an_outage_is_not_waited_out_for_each_task(nixie_server, monkeypatch, caplog):
+    skipped, monotonic = [], time.monotonic
+    monkeypatch.setattr(time, "sleep", skipped.append)
+    monkeypatch.setattr(time, "monotonic", lambda: monotonic() + sum(skipped))
+    monkeypatch.setattr(record.get_backend(), "_enqueue_seconds", 300)
+    attempts = fail_sends(monkeypatch, nixie.UnavailableError("refused"), [1, 2, 3, 4, 6])
+    with transaction.atomic():
+        for value in range(1, 8):
+            record.enqueue(value)
+    assert [value for value, count in attempts.items() if count > 1] == [1, 2, 6]
+    assert stored(nixie_server) == [5, 7] and logged_as_unsent(caplog) == [1, 2, 3, 4, 6]
+
+
+@committing
+@pytest.mark.parametrize("autocommit", [True, False])
+def test_an_exit_during_the_sending_logs_the_remaining_tasks(nixie_server, monkeypatch, caplog, autocommit):
+    fail_sends(monkeypatch, SystemExit(1), [2])
+    transaction.set_autocommit(autocommit)
+    with pytest.raises(SystemExit):
+        with transaction.atomic():
+            for value in 1, 2, 3:
+                record.enqueue(value)
+        transaction.commit()
+    transaction.set_autocommit(True)
+    assert stored(nixie_server) == [1] and logged_as_unsent(caplog) == [2, 3]
 
 
 @committing
