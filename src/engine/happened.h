@@ -12,7 +12,9 @@ struct queue_happened {
     uint32_t arrived, moved_in, succeeded, failed, died;
     uint32_t waiting;  /* pending now, without what is parked */
     int64_t oldest_at; /* since when the first in line could be claimed; 0 = none can */
-    bool is_news;      /* anything of it is other than at the last look */
+    int64_t
+        due_at;   /* the earliest due time of an unfinished message, or 0; not part of `is_news` */
+    bool is_news; /* anything of it is other than at the last look */
 };
 
 /* Looks at up to `most` queues, beginning behind *place (0: the first look; it goes on from call to call), and

@@ -8,6 +8,7 @@
 #include "engine/queues.h"
 #include "history/deaths.h"
 #include "history/file.h"
+#include "history/unfinished.h"
 #include "net/loop.h"
 #include "service/service.h"
 
@@ -32,9 +33,12 @@ struct look {
     uint32_t place;
     bool is_news;
     struct moment all;
+    int64_t now;
+    uint32_t all_due_s;
+    bool has_recent; /* unfinished_is_recent, for any queue */
     struct run runs[RUNS];
     size_t run_count;
-    struct moment found[QUEUES_A_TURN + 1]; /* in this turn, in no order */
+    struct moment found[2 * QUEUES_A_TURN + 1]; /* in this turn, in no order */
     size_t found_count;
 };
 
@@ -43,6 +47,7 @@ struct history {
     struct service *service;
     struct timeline timeline;
     struct deaths deaths;
+    struct unfinished_log unfinished;
     struct look look;
     int64_t minute; /* under way; 0 = none yet */
     uint64_t seen;  /* the service's position at the last look: nothing happens without a record */
@@ -87,8 +92,22 @@ static struct moment moment_of(const struct queue_happened *q) {
     };
 }
 
+static void note_unfinished(struct history *h, const struct queue_happened *q) {
+    struct look *l = &h->look;
+    const uint32_t due_s = unfinished_due_s(q, l->now);
+    l->all_due_s = older(l->all_due_s, due_s);
+    l->has_recent |= unfinished_is_recent(q, l->now);
+    if (unfinished_log_update(&h->unfinished, l->place, q, due_s)) {
+        l->found[l->found_count++] = unfinished_moment(timeline_key(q->name), due_s);
+        l->is_news = true;
+    }
+}
+
 static void note(void *ctx, const struct queue_happened *q) {
-    struct look *l = ctx;
+    struct history *h = ctx;
+    struct look *l = &h->look;
+    if (q->name.n > 0)
+        note_unfinished(h, q);
     add_to_all(&l->all, q);
     l->is_news |= q->is_news;
     if (q->is_news && q->name.n > 0)
@@ -120,19 +139,19 @@ static void keep_found(struct look *l) {
         merge_last(l);
 }
 
-static void begin_look(struct history *h) {
-    h->look = (struct look){.is_on = true, .minute = h->minute};
+static void begin_look(struct history *h, int64_t now) {
+    h->look = (struct look){.is_on = true, .minute = h->minute, .now = now};
     h->seen = service_position(h->service);
 }
 
 static bool is_quiet(const struct history *h) {
-    return h->has_begun && h->seen == service_position(h->service);
+    return h->has_begun && !h->look.has_recent && h->seen == service_position(h->service);
 }
 
 /* True when all queues were seen. */
 static bool look_on(struct history *h) {
     struct look *l = &h->look;
-    bool is_done = engine_happened(h->service->engine, &l->place, QUEUES_A_TURN, note, l);
+    bool is_done = engine_happened(h->service->engine, &l->place, QUEUES_A_TURN, note, h);
     keep_found(l);
     return is_done;
 }
@@ -146,8 +165,9 @@ static void end_look(struct history *h) {
     size_t n = l->run_count > 0 ? r->count : 0;
     l->is_on = false;
     if (l->is_news || !h->has_begun) {
-        struct block *b = block_new(l->minute, 1, (uint32_t)n + 1);
+        struct block *b = block_new(l->minute, 1, (uint32_t)n + 2);
         b->moments[0] = l->all;
+        b->moments[n + 1] = unfinished_moment(TIMELINE_ALL, l->all_due_s);
         if (n > 0)
             memcpy(b->moments + 1, r->items, n * sizeof *r->items);
         for (size_t i = 1; i <= n; i++)
@@ -279,6 +299,7 @@ void history_free(struct history *h) {
         free(h->look.runs[i].items);
     timeline_release(&h->timeline);
     deaths_release(&h->deaths);
+    unfinished_log_release(&h->unfinished);
     history_file_close(&h->file);
     free(h);
 }
@@ -295,7 +316,7 @@ void history_turn(struct history *h, int64_t now) {
             h->is_over = h->is_ending;
             return;
         }
-        begin_look(h);
+        begin_look(h, now);
         h->minute = minute;
     }
     if (!look_on(h)) {
@@ -316,7 +337,7 @@ void history_clock_is_set(struct history *h, int64_t now) {
         h->minute = minute;
         return;
     }
-    begin_look(h);
+    begin_look(h, now);
     h->minute = minute;
     while (!look_on(h))
         continue;
@@ -337,25 +358,43 @@ bool history_is_over(struct history *h, int64_t now) {
 
 /* -- for the front end ----------------------------------------------------------------------- */
 
+/* What has happened since the last look. */
+struct live {
+    int64_t now;
+    struct moment moment;
+    uint32_t due_s;
+};
+
 static void add_live(void *ctx, const struct queue_happened *q) {
-    add_to_all(ctx, q);
+    struct live *live = ctx;
+    add_to_all(&live->moment, q);
+    live->due_s = older(live->due_s, unfinished_due_s(q, live->now));
 }
 
-/* What happened since the last look. False: it is not known. */
-static bool read_live(const struct history *h, struct span queue, struct moment *ret) {
+/* False: it is not known. */
+static bool read_live(const struct history *h, struct span queue, struct live *live) {
     struct engine *e = h->service->engine;
     struct queue_happened q;
-    *ret = (struct moment){0};
     if (queue.n > 0) {
         if (!engine_happening_in(e, queue, &q))
             return false;
-        *ret = moment_of(&q);
+        live->moment = moment_of(&q);
+        live->due_s = unfinished_due_s(&q, live->now);
         return true;
     }
     if (engine_stats(e).queues > LIMIT_HISTORY_LIVE)
         return false;
-    engine_happening(e, add_live, ret);
+    engine_happening(e, add_live, live);
     return true;
+}
+
+static void read_due_times(const struct history *h, uint64_t key, const struct history_query *q,
+                           struct timeline_sum *sums) {
+    struct timeline_sum *unfinished = mem_alloc(q->count * sizeof *unfinished);
+    timeline_read(&h->timeline, unfinished_key(key), q->from, q->step, unfinished, q->count);
+    for (size_t i = 0; i < q->count; i++)
+        sums[i].due_s = older(sums[i].oldest_s, unfinished[i].oldest_s);
+    free(unfinished);
 }
 
 bool history_read(const struct history *h, int64_t now, const struct history_query *q,
@@ -364,17 +403,19 @@ bool history_read(const struct history *h, int64_t now, const struct history_que
         return false;
     uint64_t key = q->queue.n > 0 ? timeline_key(q->queue) : TIMELINE_ALL;
     timeline_read(&h->timeline, key, q->from, q->step, ret_sums, q->count);
+    read_due_times(h, key, q, ret_sums);
     int64_t at = (now / MINUTE_MS - q->from) / q->step;
-    struct moment live;
+    struct live live = {.now = now};
     if (now / MINUTE_MS < q->from || at >= (int64_t)q->count || !read_live(h, q->queue, &live))
         return true;
     struct timeline_sum *s = &ret_sums[at];
-    s->arrivals += live.arrivals;
-    s->successes += live.successes;
-    s->failures += live.failures;
-    s->deaths += live.deaths;
-    s->waiting = live.waiting;
-    s->oldest_s = live.oldest_s;
+    s->arrivals += live.moment.arrivals;
+    s->successes += live.moment.successes;
+    s->failures += live.moment.failures;
+    s->deaths += live.moment.deaths;
+    s->waiting = live.moment.waiting;
+    s->oldest_s = live.moment.oldest_s;
+    s->due_s = older(s->oldest_s, live.due_s);
     s->is_known = true;
     return true;
 }

@@ -3,4 +3,5 @@ core_sources += files(
   'file.c',
   'history.c',
   'timeline.c',
+  'unfinished.c',
 )

@@ -67,6 +67,7 @@ struct timeline timeline_copy(const struct timeline *t);
 struct timeline_sum {
     uint64_t arrivals, successes, failures, deaths;
     uint32_t waiting, oldest_s; /* at the end */
+    uint32_t due_s;             /* of the oldest unfinished message; only history_read sets it */
     bool is_known;              /* false: before the first block */
 };
 

@@ -80,13 +80,21 @@ static struct span_of_time read_span(const struct call *c, const struct span val
 
 /* -- as columns ------------------------------------------------------------------------------ */
 
-enum column { ARRIVALS, SUCCESSES, FAILURES, DEATHS, WAITING, OLDEST, COLUMNS };
+enum column { ARRIVALS, SUCCESSES, FAILURES, DEATHS, WAITING, OLDEST, UNFINISHED, COLUMNS };
+
+static uint64_t age_seconds(uint32_t since_s, int64_t at) {
+    return since_s != 0 && at / 1000 > since_s ? (uint64_t)(at / 1000 - since_s) : 0;
+}
 
 static void put_number(struct json_writer *w, const struct timeline_sum *s, enum column column,
                        int64_t at) {
-    int64_t oldest = s->oldest_s != 0 && at / 1000 > s->oldest_s ? at / 1000 - s->oldest_s : 0;
-    const uint64_t numbers[] = {s->arrivals, s->successes, s->failures,
-                                s->deaths,   s->waiting,   (uint64_t)oldest};
+    const uint64_t numbers[] = {s->arrivals,
+                                s->successes,
+                                s->failures,
+                                s->deaths,
+                                s->waiting,
+                                age_seconds(s->oldest_s, at),
+                                age_seconds(s->due_s, at)};
     if (column >= WAITING && !s->is_known)
         json_put_null(w);
     else
@@ -95,8 +103,13 @@ static void put_number(struct json_writer *w, const struct timeline_sum *s, enum
 
 static void put_columns(struct json_writer *w, const struct timeline_sum *sums, size_t n,
                         const struct history_query *q, int64_t now) {
-    static const char *const names[] = {"arrivals", "successes", "failures",
-                                        "deaths",   "waiting",   "oldest_seconds"};
+    static const char *const names[] = {"arrivals",
+                                        "successes",
+                                        "failures",
+                                        "deaths",
+                                        "waiting",
+                                        "oldest_seconds",
+                                        "oldest_unfinished_seconds"};
     for (enum column column = 0; column < COLUMNS; column++) {
         json_name(w, names[column]);
         json_begin(w, '[');

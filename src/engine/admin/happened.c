@@ -1,5 +1,6 @@
 #include "engine/happened.h"
 #include "engine/admin/queue_views.h"
+#include "engine/state/due_times.h"
 #include "engine/store/context.h"
 
 #include <string.h>
@@ -15,6 +16,15 @@ static struct queue_happened since(const struct queue_seen *now, const struct qu
     };
 }
 
+static int64_t earliest_due_at(const struct engine *e, const struct queue *q) {
+    const struct oldest_due oldest = queue_oldest_due(&e->st, q);
+    int64_t earliest = 0;
+    for (int stage = 0; stage < DUE_STAGES; stage++)
+        if (oldest.at[stage] != 0 && (earliest == 0 || oldest.at[stage] < earliest))
+            earliest = oldest.at[stage];
+    return earliest;
+}
+
 static struct queue_happened look(const struct engine *e, const struct queue *q,
                                   struct queue_seen *ret_now) {
     struct queue_seen now = queue_totals(q);
@@ -23,6 +33,7 @@ static struct queue_happened look(const struct engine *e, const struct queue *q,
         uint64_t waiting = q->count[STATE_PENDING] - q->parked;
         h.waiting = waiting < UINT32_MAX ? (uint32_t)waiting : UINT32_MAX;
         h.oldest_at = q->ready > 0 ? queue_oldest_ready_at(e, q) : 0;
+        h.due_at = earliest_due_at(e, q);
     }
     now.waiting = h.waiting;
     now.oldest_s = (uint32_t)(h.oldest_at / 1000);

@@ -5,7 +5,7 @@ import pytest
 
 from lib.client import Client, T0, at
 
-COLUMNS = ("arrivals", "successes", "failures", "deaths", "waiting", "oldest_seconds")
+COLUMNS = ("arrivals", "successes", "failures", "deaths", "waiting", "oldest_seconds", "oldest_unfinished_seconds")
 
 
 @pytest.fixture
