@@ -4,6 +4,26 @@
 groups:
   - name: nixie
     rules:
+      # Fires once for each page of the alert `objective`. The label `page` keeps an earlier incident from hiding a later one.
+      - alert: NixieObjectiveMissed
+        expr: 'nixie_queue_incidents unless ignoring(kind, page) nixie_queue_alerts_snoozed == 1'
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            {{ $labels.queue }}:
+            {{ if eq $labels.kind "late" }}messages are unfinished for longer than finish_seconds
+            {{- else if eq $labels.kind "dying" }}more messages have died than the objectives allow
+            {{- else if eq $labels.kind "silent" }}no message has succeeded within success_seconds
+            {{- else }}a schedule is broken{{ end }}
+          description: >-
+            It ends when
+            {{ if eq $labels.kind "late" }}the queue has caught up and a message has succeeded, or the late messages are removed
+            {{- else if eq $labels.kind "dying" }}its dead letters are discarded or successfully redriven, or, with an objective above 0, the deaths stop
+            {{- else if eq $labels.kind "silent" }}a message succeeds
+            {{- else }}a run succeeds{{ end }}.
+            The queue's page in the console and `nixie queues QUEUE` show the cause and the exact condition.
+          runbook_url: 'docs/runbook.md#nixieobjectivemissed'
       - alert: NixieDeadLetters
         expr: 'nixie_dead_oldest_age_seconds > 3600'
         for: 5m

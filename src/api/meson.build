@@ -37,6 +37,7 @@ core_sources += files(
   'admin/info.c',
   'admin/metrics.c',
   'admin/metrics_server.c',
+  'admin/incident_metrics.c',
   'admin/objective_metrics.c',
   'admin/repair.c',
   'admin/scrub_metrics.c',

@@ -509,11 +509,11 @@ static void put_objectives(struct json_writer *w, const struct objective_view *v
     put_double_or_null(w, "dead_share_last_hour", hour.finished > 0,
                        hour.died > 0 ? (double)hour.died / (double)hour.finished : 0);
     put_double_or_null(w, "excess", v->limit.is_set, v->excess);
-    if (v->limit.is_hourly || declared->has_dead_per_hour) {
+    if (v->limit.is_hourly || declared->has_dead_per_hour)
         put_double_or_null(w, "dead_per_hour", true,
                            v->limit.is_hourly ? v->limit.allowed : declared->dead_per_hour);
+    if (objective_view_counts_deaths(v))
         view_number(w, "dead_last_hour", hour.died);
-    }
     if (declared->success_ms != 0) {
         view_number(w, "success_seconds", (uint64_t)declared->success_ms / 1000);
         view_number(w, "silent_seconds", (uint64_t)v->silent_ms / 1000);

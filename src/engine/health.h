@@ -34,7 +34,14 @@ struct objective_view {
     struct death_limit limit;
     int64_t silent_ms; /* with `success_ms`: since the last success, or the declaration */
     bool misses_finish_time, misses_death_limit, misses_success_time;
+    bool lacks_successes; /* it only collects letters */
 };
+
+/* True if the number of deaths is the figure to show, and not their share. */
+static inline bool objective_view_counts_deaths(const struct objective_view *v) {
+    return v->limit.is_hourly || v->lacks_successes;
+}
+
 /* Zeros for a missing or deleted queue. */
 struct objective_view engine_objectives(const struct engine *e, int64_t now, struct span queue);
 /* For the queues whose policy has no `objectives`. Not durable. */

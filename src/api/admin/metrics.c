@@ -5,6 +5,7 @@
 
 #include "api/access.h"
 #include "api/admin/credential_metrics.h"
+#include "api/admin/incident_metrics.h"
 #include "api/admin/objective_metrics.h"
 #include "api/admin/source_metrics.h"
 #include "api/front.h"
@@ -671,6 +672,7 @@ void handle_metrics(struct call *c) {
     if (m->permitted.n == 0)
         put_server(c, m->count, m->out);
     source_metrics_put(c->service->sources, m->permitted, m->out);
+    incident_metrics_put(c->service, c->now, m->permitted, m->out);
     connection_set_later(c->connection, &m->later);
     c->waits = c->skips_commit = true; /* its own wait ends if the disk hangs */
     m->commit.done = on_commit;

@@ -19,6 +19,22 @@ static double dead_share_objective(const struct objective_view *v) {
     return v->declared.has_dead_share ? v->declared.dead_share : NO_SAMPLE;
 }
 
+static double dead_last_hour(const struct objective_view *v) {
+    return objective_view_counts_deaths(v) ? (double)v->last_hour.died : NO_SAMPLE;
+}
+
+static double dead_per_hour_objective(const struct objective_view *v) {
+    return v->limit.is_hourly ? v->limit.allowed : NO_SAMPLE;
+}
+
+static double silence(const struct objective_view *v) {
+    return v->declared.success_ms != 0 ? (double)v->silent_ms / 1000 : NO_SAMPLE;
+}
+
+static double success_objective(const struct objective_view *v) {
+    return v->declared.success_ms != 0 ? (double)v->declared.success_ms / 1000 : NO_SAMPLE;
+}
+
 static double excess(const struct objective_view *v) {
     return v->limit.is_set ? v->excess : NO_SAMPLE;
 }
@@ -34,6 +50,16 @@ const struct objective_series OBJECTIVE_SERIES[] = {
     {"nixie_queue_objective_dead_share", "gauge", "The objective dead_share, if the queue has it.",
      dead_share_objective},
     {"nixie_queue_dead_excess", "gauge",
-     "Deaths beyond the objective dead_share, if the queue has it.", excess},
+     "Deaths beyond the objective dead_share or dead_per_hour, if the queue has one.", excess},
+    {"nixie_queue_dead_last_hour", "gauge",
+     "Deaths in the last hour and since server start, if dead_per_hour applies or the queue only collects letters.",
+     dead_last_hour},
+    {"nixie_queue_objective_dead_per_hour", "gauge",
+     "The objective dead_per_hour, if it applies to the queue.", dead_per_hour_objective},
+    {"nixie_queue_silent_seconds", "gauge",
+     "Time since the last success or the declaration of success_seconds, if the queue has that objective.",
+     silence},
+    {"nixie_queue_objective_success_seconds", "gauge",
+     "The objective success_seconds, if the queue has it.", success_objective},
     {0},
 };

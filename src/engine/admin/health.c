@@ -109,6 +109,7 @@ struct objective_view engine_objectives(const struct engine *e, int64_t now, str
                                   .silent_ms = facts.silent_ms,
                                   .misses_death_limit = facts.excess.failing_since != 0,
                                   .misses_success_time = facts.silent_since != 0};
+    view.lacks_successes = q->objective_state.incidents.lacks_successes;
     if (q->guard != NULL)
         view.last_hour = finish_window_sum(&q->guard->finishes, now);
     return view;

@@ -178,7 +178,16 @@ def disk(w):
     w.scrape(2)
 
 
+def objective_missed(w):
+    w.queue.put(now=at(0), objectives={"finish_seconds": 300})
+    w.queue.enqueue(now=at(0))
+    w.scrape(290)
+    yield
+    w.scrape(310)
+
+
 SCENARIOS = {
+    "NixieObjectiveMissed": objective_missed,
     "NixieDeadLetters": dead_letters, "NixieDeathRateStep": death_rate, "NixieNewCause": new_cause,
     "NixieRetentionHalfUsed": retention(0.5), "NixieRetentionNearlyUsed": retention(0.8),
     "NixieDeadLettersExpireSoon": expire_soon, "NixieDeadLettersExpired": expired, "NixieRedriveDiesAgain": dies_again,
@@ -333,9 +342,9 @@ def test_each_rule_has_a_runbook_that_is_there():
 
 def test_the_series_they_name_are_there(start):
     world = World(start)
-    world.queue.put(now=at(0), retention={"dead_seconds": 1000})
+    world.queue.put(now=at(0), retention={"dead_seconds": 1000}, objectives={"dead_share": 0})
     world.kill(1, 0)
-    world.scrape(1)
+    world.scrape(61)
     named = set(re.findall(r"\bnixie_(?!cluster_|credentials_|source_)[a-z_]+", RULES + DASHBOARD))  # see tests/cluster and tests/sources
     there = {name for _, samples in world.scrapes[-1][1].values() for name, _ in samples}
     assert named and named <= there, named - there
