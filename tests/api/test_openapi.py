@@ -6,6 +6,8 @@ import socket
 import pytest
 
 from lib.client import at
+from lib.on_call import DIE
+from lib.pager import Pager
 from lib.routes import operations, resolve
 from lib.server import ROOT
 
@@ -531,6 +533,19 @@ def problems(api, schema, value, where="reply"):
                 yield from problems(api, more, member, f"{where}.{name}")
             elif not more:
                 yield f"{where}: {name} is not described"
+
+
+def test_incidents_and_their_objectives_are_described(api, start):
+    site = Pager(start, objectives={"finish_seconds": 900, "success_seconds": 60, "dead_per_hour": 0},
+                 schedules=[{"name": "closing", "cron": "@yearly"}])
+    site.wait(0)
+    site.wait(60)
+    site.post("schedules/closing/run", {})
+    site.settle(site.claim(), [DIE])
+    site.send()
+    site.wait(900)
+    assert sorted(site.kinds()) == ["dying", "late", "schedule", "silent"]
+    assert list(problems(closed(api), {"$ref": "#/components/schemas/Queue"}, site.queue.info())) == []
 
 
 def closed(api):

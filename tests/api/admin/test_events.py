@@ -208,6 +208,18 @@ def test_alerts(start, hook):
     c.close()
 
 
+def test_the_alert_objective_is_tested_and_streamed(start, hook):
+    server = start("--alerts-private", test_clock=False)
+    c, w = Client(server), Watcher(server)
+    c.queue("a").put(alerts=[{"kind": "objective", "url": hook}], objectives={"dead_share": 0})
+    assert c.post("/queues/a/alerts/test", {}).json["succeeded"]
+    die(c, "a")
+    e = w.next("alert")
+    assert (e["kind"], e["queue"], e["incident"]["kind"]) == ("objective", "a", "dying")
+    w.close()
+    c.close()
+
+
 def test_who_does_not_read_is_sent_away_and_others_are_served(client, watch):
     """It gets what is in its buffers, and then why it ends, if it reads soon."""
     slow, quick = watch(buffer=4096), watch()
