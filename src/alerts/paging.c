@@ -102,6 +102,7 @@ static const struct {
     {"D173", NO_PAGE},
     {"D174", NO_PAGE},
     {"D175", NO_PAGE},
+    {"D176", NO_PAGE},
     {"D177", PROBLEM_RESTORE},
     {"D180", NO_PAGE},
 };

@@ -3,6 +3,7 @@
 
 #include "base/number.h"
 #include "doctor/doctor.h"
+#include "model/policy/alert.h"
 
 /* More than the longest finding: two names of LIMIT_QUEUE_NAME bytes quoted, two owners. */
 #define TEXT_BYTES (16 * 1024)
@@ -80,6 +81,8 @@ void doctor_check_redrive(struct check *c, const struct doctor_redrive *r);
 
 /* owners.c */
 void doctor_check_care(struct check *c);
+void doctor_check_objectives(struct check *c);
+bool doctor_has_alert(const struct doctor_queue *q, enum alert_kind kind);
 void doctor_check_sharer(struct check *c);
 
 /* workers.c */

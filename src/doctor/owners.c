@@ -1,6 +1,35 @@
 /* The doctor's checks of a queue's owner and alerts. */
 #include "doctor/check.h"
 
+#include "base/mem.h"
+
+#include <stdlib.h>
+
+bool doctor_has_alert(const struct doctor_queue *q, enum alert_kind kind) {
+    struct alert *alerts = mem_alloc(ALERTS_MAX * sizeof *alerts);
+    const size_t count = alerts_read(q->texts->alerts, alerts, ALERTS_MAX);
+    bool is_found = false;
+    for (size_t i = 0; i < count; i++)
+        is_found |= alerts[i].kind == kind;
+    free(alerts);
+    return is_found;
+}
+
+/* A policy file does not show the server's default objectives. */
+void doctor_check_objectives(struct check *c) {
+    if (c->q->sources == NULL || c->q->texts->alerts.n == 0 ||
+        objectives_are_set(&c->q->sources->effective->objectives) ||
+        !doctor_has_alert(c->q, ALERT_OBJECTIVE))
+        return;
+    buf_add_str(
+        &c->fact,
+        "the queue has the alert objective but no objectives, so late or dying messages page nobody");
+    fix_command(
+        c, "queues",
+        " --set objectives.finish_seconds=1h --set objectives.dead_share=0.05, or set objectives-default");
+    tell(c, "D176", SEVERITY_WARN);
+}
+
 void doctor_check_care(struct check *c) {
     if (c->q->texts->owner.n > 0)
         return;

@@ -1,23 +1,16 @@
 #include "doctor/push.h"
 
-#include "base/mem.h"
-#include "model/policy/alert.h"
+#include "doctor/check.h"
 #include "model/policy/push_policy.h"
-
-#include <stdlib.h>
 
 #define HORIZON_MS_MIN (60 * 60 * 1000)
 #define STALL_MS (10 * 60 * 1000)
 
-/* `unhealthy` covers the other kinds. */
-static bool has_alert(const struct doctor_queue *q, enum alert_kind kind) {
-    struct alert *alerts = mem_alloc(ALERTS_MAX * sizeof *alerts);
-    size_t count = alerts_read(q->texts->alerts, alerts, ALERTS_MAX);
-    bool is_found = false;
-    for (size_t i = 0; i < count; i++)
-        is_found |= alerts[i].kind == kind || alerts[i].kind == ALERT_UNHEALTHY;
-    free(alerts);
-    return is_found;
+/* A policy file does not show the server's default objectives, so its alert `objective` is trusted. */
+static bool reports_stopped_delivery(const struct doctor_queue *q) {
+    const bool may_be_late = q->sources == NULL || q->sources->effective->objectives.finish_ms != 0;
+    return doctor_has_alert(q, ALERT_BREAKER_OPENED) || doctor_has_alert(q, ALERT_UNHEALTHY) ||
+           (may_be_late && doctor_has_alert(q, ALERT_OBJECTIVE));
 }
 
 void doctor_check_push(const struct doctor_queue *q, doctor_found *found, void *ctx) {
@@ -43,7 +36,7 @@ void doctor_check_push(const struct doctor_queue *q, doctor_found *found, void *
         {is_webhook && doctor_horizon_ms(q->policy) < HORIZON_MS_MIN, "D70", SEVERITY_WARN,
          "webhooks are retried for less than an hour, which an outage of the endpoint can exceed",
          "remove max_retries and backoff from the policy to use the push defaults"},
-        {(is_webhook || q->policy->breaker.is_on) && !has_alert(q, ALERT_BREAKER_OPENED), "D71",
+        {(is_webhook || q->policy->breaker.is_on) && !reports_stopped_delivery(q), "D71",
          SEVERITY_INFO,
          "if the push endpoint disappears, delivery can stop without a dead letter or an alert",
          "add an alert of kind unhealthy"},

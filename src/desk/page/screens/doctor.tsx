@@ -112,6 +112,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D173: ['Unmasked error queue'],
   D174: ['Mapping names an unusable queue'],
   D175: ['Origin missing from allow_from'],
+  D176: ['Alert without objectives'],
   D180: ['Compaction copies often'],
 };
 
