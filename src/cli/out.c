@@ -423,7 +423,7 @@ enum { NESTED_NAME_MAX = 64 }; /* an object with a longer path is printed as JSO
 struct object_walk {
     bool is_foreign; /* what users wrote: nothing in it is a time of ours */
     char prefix[384];
-    const char *const *without; /* members of the outermost object, or NULL */
+    const char *const *without; /* paths of members, or NULL */
     size_t columns;             /* of a value */
 };
 
@@ -437,13 +437,14 @@ static void write_fact(size_t name_columns, struct span name, struct span value)
 static bool write_member(void *ctx, const char *name, const struct json *member) {
     const struct object_walk *walk = ctx;
     struct object_walk inner = {.columns = walk->columns,
+                                .without = walk->without,
                                 .is_foreign = walk->is_foreign || strcmp(name, "headers") == 0 ||
                                               strcmp(name, "decoded") == 0 ||
                                               strcmp(name, "properties") == 0};
-    if (walk->without != NULL && span_is_one_of(span_str(name), walk->without))
-        return true;
     (void)snprintf(inner.prefix, sizeof inner.prefix, "%.80s%s%.255s", walk->prefix,
                    walk->prefix[0] != '\0' ? "." : "", name);
+    if (walk->without != NULL && span_is_one_of(span_str(inner.prefix), walk->without))
+        return true;
     if (json_is(member, JSON_OBJECT) && json_count(member) > 0 &&
         strlen(inner.prefix) < NESTED_NAME_MAX)
         return json_each(member, write_member, &inner);

@@ -80,7 +80,7 @@ void out_cell_error(struct out *o, const struct json *message); /* class and tex
 
 /* An object as lines "name  value", members of members as name.name; for a table of one thing. */
 void out_object(const struct json *v);
-/* The same without one of its members. */
+/* The same without some of its members, such as "health.incidents". */
 void out_object_without(const struct json *v, const char *const *names); /* ends with NULL */
 /* Pieces of a page about one thing: a short name and a value; a line; lines, each indented. Escaped,
  * never cut. */

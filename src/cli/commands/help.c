@@ -56,6 +56,7 @@ static const struct {
     {"purge", " clear empty flush "},
     {"pause", " stop suspend "},
     {"resume", " unpause continue "},
+    {"snooze", " silence mute unsnooze "},
     {"park", " hold quarantine "},
 };
 

@@ -10,6 +10,7 @@
 #include "cli/policy/setting_names.h"
 #include "cli/policy/settings_patch.h"
 #include "cli/remote.h"
+#include "cli/shared/queue_details.h"
 #include "cli/shared/queue_state.h"
 #include "cli/shared/queue_walk.h"
 #include "cli/text.h"
@@ -345,7 +346,7 @@ static int run_queues(struct cli *cli, char **args) {
     if (code < 0 && given.is_adopting)
         code = adopt(r, queue);
     if (code < 0)
-        code = given.is_deleting ? CLI_DONE : out_only(cli, r->reply);
+        code = given.is_deleting ? CLI_DONE : queue_details_print(cli, r->reply);
     return code;
 }
 

@@ -155,7 +155,7 @@ const struct command token_command = {
         "  produce  enqueue and publish\n"
         "  consume  claim and settle\n"
         "  report   report errors, and nothing else\n"
-        "  operate  read, plus redrive, edit, discard, purge, pause and park\n"
+        "  operate  read, plus redrive, edit, discard, purge, pause, snooze and park\n"
         "  admin    everything\n",
     .examples =
         "  nixie token create support --role read\n"

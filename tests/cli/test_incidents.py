@@ -1,0 +1,93 @@
+"""Incidents in nixie queues, nixie snooze, and the doctor's checks of the alert `objective`."""
+import json
+
+import pytest
+
+from lib.observe import eventually
+from lib.server import run
+
+ALERT = {"kind": "objective", "url": "http://127.0.0.1:1/"}
+
+
+@pytest.fixture
+def serve(start):
+    """Starts a server, and returns a function that runs a command against it."""
+    def begin(*flags):
+        server = start("--alerts-private", "--outbound", "off", *flags, test_clock=False)
+
+        def nixie(*args, stdin="", status=0):
+            done = run(*args, "--server", f"http://127.0.0.1:{server.port}", stdin=stdin.encode())
+            assert done.returncode == status, done
+            return done.stdout
+
+        return nixie
+    return begin
+
+
+def put(nixie, queue, **policy):
+    nixie("queues", queue, "--put", "-", stdin=json.dumps(policy))
+
+
+def findings(nixie, queue, status=0):
+    return {json.loads(line)["code"] for line in nixie("doctor", queue, "-o", "ndjson", status=status).splitlines()}
+
+
+def test_a_queue_lists_its_incidents_and_its_snooze(serve):
+    nixie = serve()
+    put(nixie, "jobs", objectives={"dead_share": 0}, alerts=[ALERT])
+    nixie("enqueue", "jobs", "x")
+    nixie("fail", "jobs", "-", "--permanent", "--error", "red \x1b[31m text", stdin=nixie("claim", "jobs"))
+    eventually(lambda: "incidents" in json.loads(nixie("queues", "jobs"))["health"])
+    [incident] = json.loads(nixie("queues", "jobs", "-o", "json"))["health"]["incidents"]
+    text = nixie("queues", "jobs", "-o", "table")
+    heading, *facts = text.split("\n\n")[1].splitlines()
+    assert heading.startswith(f"Incident {incident['id']} (dying), open since ")
+    assert [" ".join(fact.split()) for fact in (facts[0], *facts[2:])] == [
+        "summary 1 message has died (objective: 0%)", f"cause {incident['cause']}",
+        "ends when its dead letters are discarded or successfully redriven"]
+    assert "red" in facts[1] and "\x1b" not in text and "health.incidents" not in text and "are snoozed" not in text
+
+    until = json.loads(nixie("snooze", "jobs", "1h30m"))["alerts_snoozed_until"]
+    assert f"alerts are snoozed until {until}" in nixie("queues", "jobs", "-o", "table")
+    assert nixie("snooze", "jobs", "--end", "-o", "table").splitlines()[1].split() == ["-", "failing", "jobs"]
+
+
+def test_a_snooze_needs_a_duration_and_alerts(serve):
+    nixie = serve()
+    put(nixie, "jobs")
+    for args, status in (("jobs",), 2), (("jobs", "1h", "--end"), 2), (("jobs", "31d"), 2), (("jobs", "30d"), 5), (("other", "1h"), 4):
+        nixie("snooze", *args, status=status)
+
+
+def test_the_doctor_reports_the_alert_on_a_work_queue_without_objectives(serve):
+    nixie = serve("--alerts-default", json.dumps([ALERT]))
+    for queue, policy, is_reported in [("default", {}, True), ("own", {"alerts": [ALERT]}, True), ("silent", {"alerts": []}, False),
+                                       ("chat", {"alerts": [{**ALERT, "kind": "unhealthy"}]}, False), ("delay", {"role": "delay"}, False),
+                                       ("letters", {"role": "dead_letters"}, False), ("hourly", {"objectives": {"dead_per_hour": 5}}, False)]:
+        put(nixie, queue, **policy)
+        assert ("D176" in findings(nixie, queue, 10 if is_reported else 0)) == is_reported, queue
+
+
+def test_default_objectives_satisfy_the_doctor(serve):
+    nixie = serve("--objectives-default", '{"success_seconds": 3600}')
+    put(nixie, "jobs", alerts=[ALERT])
+    assert "D176" not in findings(nixie, "jobs")
+    put(nixie, "jobs", alerts=[ALERT], objectives={})
+    assert "D176" in findings(nixie, "jobs", 10)
+
+
+def test_the_alert_covers_a_push_queue_only_with_finish_seconds(serve):
+    nixie = serve("--push-allow", "127.0.0.1")
+    for objectives, is_reported in ({"dead_share": 0}, True), ({"finish_seconds": 600}, False):
+        put(nixie, "hooks", push={"url": "http://127.0.0.1:1/"}, alerts=[ALERT], objectives=objectives)
+        assert ("D71" in findings(nixie, "hooks")) == is_reported
+
+
+def test_policy_files_keep_the_alert_and_its_objectives(serve):
+    nixie = serve()
+    policy = {"objectives": {"success_seconds": "1h", "dead_per_hour": 0.5}, "alerts": [ALERT]}
+    nixie("apply", "-", "--yes", stdin=json.dumps({"queues": {"jobs": policy}}))
+    nixie("apply", "-", "--yes", "--keep-omitted", stdin=json.dumps({"queues": {"jobs": {"objectives": {"dead_share": 0.1}}}}))
+    nixie("apply", "-", "--yes", stdin=nixie("dump"))
+    stored = json.loads(nixie("queues", "jobs"))["policy"]
+    assert stored["objectives"] == {"success_seconds": 3600, "dead_per_hour": 0.5, "dead_share": 0.1} and stored["alerts"] == [ALERT]
