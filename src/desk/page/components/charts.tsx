@@ -131,7 +131,10 @@ export const History = ({ stats, range }: { stats: Schema['Stats']; range: strin
         title="Age"
         stats={stats}
         format={duration}
-        series={[{ label: 'Oldest ready message', tone: 'warn', values: stats.oldest_seconds }]}
+        series={[
+          { label: 'Oldest unfinished', tone: 'info', values: stats.oldest_unfinished_seconds ?? [] },
+          { label: 'Oldest ready message', tone: 'warn', values: stats.oldest_seconds },
+        ]}
       />
     </div>
   </Card>

@@ -76,17 +76,20 @@ export function QueueInput(props: ComponentProps<typeof Input>) {
   );
 }
 
-/** The reason for a change, and the user's name if it is not known yet. */
-export function AuditFields() {
+/** Asks for the user's name if it is not known yet. */
+export function ActorField() {
   const session = useSession();
   const [needsName] = useState(!session.name && !localStorage.getItem('actor'));
-  return (
-    <div className="fields">
-      <Input name="reason" label="Reason" maxLength={250} help="Shown in the activity log." />
-      {needsName && <Input name="actor" label="Your name" maxLength={40} />}
-    </div>
-  );
+  return needsName ? <Input name="actor" label="Your name" maxLength={40} /> : null;
 }
+
+/** The reason for a change, and the user's name. */
+export const AuditFields = () => (
+  <div className="fields">
+    <Input name="reason" label="Reason" maxLength={250} help="Shown in the activity log." />
+    <ActorField />
+  </div>
+);
 
 /** Runs a form's request and tracks its progress and error. */
 export function useSubmit(submit: (values: Values) => Promise<unknown>) {

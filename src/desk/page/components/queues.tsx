@@ -4,7 +4,7 @@ import { humanize, number } from '../lib/format';
 import { href } from '../state/route';
 import { Badge, QueueLink, type Tone } from './basics';
 import { Bars } from './charts';
-import { Compared, DeclaredObjectives, deadShare, finishTime } from './objectives';
+import { Compared, DeclaredObjectives, deaths, finishTime } from './objectives';
 import { Table } from './table';
 
 export const isBreakerOpen = ({ breaker }: ListedQueue) => breaker != null && breaker.state !== 'closed';
@@ -68,7 +68,7 @@ export const QueueTable = ({ queues }: { queues: ListedQueue[] }) => (
       },
       { title: 'Dead', className: 'number', sort: 'dead', cell: (q) => <CausesLink queue={q.queue} total={q.dead_letters} isBad /> },
       { title: 'Oldest', className: 'number wide', cell: (q) => q.objectives && <Compared {...finishTime(q.objectives)} /> },
-      { title: 'Dead, 1 h', className: 'number wide', cell: (q) => q.objectives && <Compared {...deadShare(q.objectives)} /> },
+      { title: 'Dead, 1 h', className: 'number wide', cell: (q) => q.objectives && <Compared {...deaths(q.objectives)} /> },
       { title: 'Dead, 24 h', className: 'wide', cell: (q) => <Bars values={q.deaths_by_hour} label="Dead letters in the last 24 hours" /> },
     ]}
   />

@@ -6,7 +6,7 @@ import { Notice } from '../components/basics';
 import { Dialog } from '../components/dialog';
 import { AuditFields, Choice, Input, type Values } from '../components/forms';
 import { duration, sentence } from '../lib/format';
-import { ObjectiveFields, objectivesOf, objectivesPatch } from './objectives';
+import { ObjectiveFields, hasNoObjectives, objectivesOf, objectivesPatch } from './objectives';
 
 type Alert = Schema['Alert'];
 type Format = NonNullable<Alert['format']>;
@@ -25,6 +25,7 @@ type Threshold = keyof typeof THRESHOLDS;
 /** Each kind's thresholds, with the server's defaults. */
 const KINDS: Record<Alert['kind'], { label: string; defaults?: Partial<Record<Threshold, number>> }> = {
   unhealthy: { label: 'The queue is unhealthy' },
+  objective: { label: 'An objective is missed' },
   failing: { label: 'A cause keeps failing' },
   waiting: { label: 'A message waits too long', defaults: { after_seconds: 900 } },
   new_group: { label: 'A new cause appears' },
@@ -47,6 +48,9 @@ const FORMATS: Record<Format, { label: string; help: string }> = {
   pagerduty: { label: 'PagerDuty', help: 'Usually https://events.pagerduty.com/v2/enqueue.' },
   json: { label: 'Webhook (JSON)', help: 'Receives the alert as a POST request.' },
 };
+
+/** A pager should ring only for a missed objective. A chat can take the earlier warnings too. */
+const proposedKind = (format: Format): Alert['kind'] => (format === 'pagerduty' ? 'objective' : 'unhealthy');
 
 const describe = ({ kind, format = 'json' }: Alert) => `${KINDS[kind].label}: ${FORMATS[format].label}`;
 
@@ -107,6 +111,8 @@ function TestActions({ queue, alerts, index, onRemove }: { queue: string; alerts
 
 function AlertFields({ id, alert, onChange }: { id: string; alert: Alert; onChange(alert: Alert): void }) {
   const { kind, format = 'json' } = alert;
+  // The kind of a new alert follows its format until the user chooses one.
+  const [isKindProposed, setKindProposed] = useState(!alert.url);
   const noThresholds = Object.fromEntries(Object.keys(THRESHOLDS).map((name) => [name, undefined]));
   const text = (name: 'url' | 'routing_key' | 'secret') => ({
     name: `${id}-${name}`,
@@ -142,10 +148,13 @@ function AlertFields({ id, alert, onChange }: { id: string; alert: Alert; onChan
           label="When"
           value={kind}
           options={KINDS}
-          onChange={(kind) => onChange({ ...alert, ...noThresholds, awaiting_approval: undefined, kind })}
+          onChange={(kind) => {
+            setKindProposed(false);
+            onChange({ ...alert, ...noThresholds, awaiting_approval: undefined, kind });
+          }}
         />
         {Object.entries(KINDS[kind].defaults ?? {}).map(([name, value]) => number(name as Threshold, THRESHOLDS[name as Threshold], value))}
-        {kind === 'unhealthy'
+        {kind === 'unhealthy' || kind === 'objective'
           ? number('repeat_seconds', 'Remind every (seconds)')
           : number('repeat_seconds', 'At most every (seconds)', kind === 'new_group' || kind === 'regressed_group' ? 40 : 3600)}
         <Menu
@@ -153,9 +162,21 @@ function AlertFields({ id, alert, onChange }: { id: string; alert: Alert; onChan
           label="Send to"
           value={format}
           options={FORMATS}
-          onChange={(format) => onChange({ ...alert, format, url: '', secret: undefined, routing_key: undefined })}
+          onChange={(format) =>
+            onChange({
+              ...alert,
+              kind: isKindProposed ? proposedKind(format) : kind,
+              format,
+              url: '',
+              secret: undefined,
+              routing_key: undefined,
+            })
+          }
         />
       </div>
+      {format === 'pagerduty' && kind === 'unhealthy' && (
+        <Notice>This also pages for failures that miss no objective. For a pager, choose “{KINDS.objective.label}”.</Notice>
+      )}
       <Input {...text('url')} label="URL" required help={FORMATS[format].help} />
       {format === 'pagerduty' && <Input {...text('routing_key')} label="Integration key" required help="It is hidden once saved." />}
       {format === 'json' && <Input {...text('secret')} label="Signing secret" placeholder="Unsigned" />}
@@ -194,6 +215,9 @@ export function AlertsDialog({ queue }: { queue: Queue }) {
             alert={alert}
             onChange={(alert) => setRows(rows.map((row) => (row.key === key ? { key, alert } : row)))}
           />
+          {alert.kind === 'objective' && hasNoObjectives(objectives) && (
+            <Notice tone="warn">Declare an objective above. Without one, this alert reports only broken schedules.</Notice>
+          )}
           <TestActions queue={name} alerts={alerts} index={index} onRemove={() => setRows(rows.filter((row) => row.key !== key))} />
         </fieldset>
       ))}

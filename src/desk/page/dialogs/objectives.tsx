@@ -7,17 +7,23 @@ import { duration } from '../lib/format';
 export type Objectives = Required<NonNullable<Schema['Policy']['objectives']>>;
 
 /** Those in effect. A queue's own replace all of the server's default, so the form starts with that. */
-export const objectivesOf = ({ objectives }: Queue): Objectives => ({
-  finish_seconds: objectives?.finish_seconds ?? null,
-  dead_share: objectives?.dead_share ?? null,
-});
+export function objectivesOf({ objectives, policy }: Queue): Objectives {
+  const declared = policy.objectives ?? objectives;
+  return {
+    finish_seconds: declared?.finish_seconds ?? null,
+    dead_share: declared?.dead_share ?? null,
+    success_seconds: declared?.success_seconds ?? null,
+    dead_per_hour: declared?.dead_per_hour ?? null,
+  };
+}
+
+export const hasNoObjectives = (draft: Objectives) => Object.values(draft).every((value) => value == null);
 
 /** The member of a merge patch; `undefined` changes nothing. Clearing the default stores `{}`, which exempts the queue from it. */
 export function objectivesPatch(queue: Queue, draft: Objectives) {
   const before = objectivesOf(queue);
-  if (draft.finish_seconds === before.finish_seconds && draft.dead_share === before.dead_share) return undefined;
-  const isEmpty = draft.finish_seconds == null && draft.dead_share == null;
-  return isEmpty && !queue.objectives?.default ? null : draft;
+  if (Object.entries(before).every(([name, value]) => draft[name as keyof Objectives] === value)) return undefined;
+  return hasNoObjectives(draft) && !queue.objectives?.default ? null : draft;
 }
 
 const finishHelp = (seconds: number | null) =>
@@ -27,6 +33,12 @@ function deadHelp(value: number | null) {
   if (value == null) return 'With 0, one dead letter is too many.';
   return value === 0 ? 'Failing after one dead letter.' : `Failing once over ten messages more than ${share(value)} have died.`;
 }
+
+const successHelp = (seconds: number | null) =>
+  seconds == null ? 'Detects a stopped producer.' : `Stalled once no message has succeeded for ${duration(seconds)}.`;
+
+const hourlyHelp = ({ dead_share }: Objectives) =>
+  dead_share == null ? 'A count instead of a share.' : 'Replaces the share if the queue only collects letters.';
 
 export function ObjectiveFields(props: { draft: Objectives; isDefault?: boolean; onChange(draft: Objectives): void }) {
   const { draft, isDefault, onChange } = props;
@@ -44,6 +56,8 @@ export function ObjectiveFields(props: { draft: Objectives; isDefault?: boolean;
       <div className="fields">
         <Input {...field('finish_seconds')} label="Time to finish (seconds)" min={1} help={finishHelp(draft.finish_seconds)} />
         <Input {...field('dead_share')} label="Dead share (0 to 1)" min={0} max={1} step="any" help={deadHelp(draft.dead_share)} />
+        <Input {...field('dead_per_hour')} label="Dead per hour" min={0} step="any" help={hourlyHelp(draft)} />
+        <Input {...field('success_seconds')} label="Success every (seconds)" min={1} help={successHelp(draft.success_seconds)} />
       </div>
     </fieldset>
   );

@@ -6,6 +6,7 @@ import { Badge, Card, PageHeader, Time } from '../components/basics';
 import { CauseBadge, CauseTitle, causeCounts, isFailing } from '../components/causes';
 import { History, loadHistory } from '../components/charts';
 import { Actions } from '../components/dialog';
+import { IncidentLines, SnoozeSentence, incidentsOf } from '../components/incidents';
 import { JobBadge, jobHref, jobName, jobSummary, loadRunningJobs, loadWaitingJobs } from '../components/jobs';
 import { QueueBadge, QueueTable, isUnhealthy, slowdownSentence } from '../components/queues';
 import { defineScreen, type Loaded } from '../components/screen';
@@ -50,7 +51,7 @@ async function load({ query: { sort = 'harm', range } }: Route) {
   ]);
   const findings = doctor.findings.filter(({ queue, severity }) => !queue && severity === 'critical');
   const sources = external?.sources.filter((source) => sourceProblems(source).length > 0) ?? [];
-  const unhealthy = byHarm.queues.filter(isUnhealthy);
+  const unhealthy = byHarm.queues.filter((queue) => isUnhealthy(queue) || incidentsOf(queue).length > 0);
   // The reason of a degraded queue says more than its cause: it names the host, version or message.
   const failing = ranked.filter(
     (group) => isFailing(group) && !unhealthy.some(({ health }) => health.state === 'degraded' && health.cause === group.key),
@@ -122,13 +123,15 @@ const ATTENTION = {
 
 function QueueItem({ queue: listed }: { queue: ListedQueue }) {
   const { queue, health, attention = [], paused, counts, no_worker_since, soonest_expiry } = listed;
-  const hasVerdict = isUnhealthy(listed);
+  const hasIncidents = incidentsOf(listed).length > 0;
+  const hasVerdict = isUnhealthy(listed) || hasIncidents;
   const badge = hasVerdict ? <QueueBadge queue={listed} /> : <Badge tone="warn">{ATTENTION[attention[0]]}</Badge>;
   const isExpiring = !hasVerdict && attention[0] === 'expiring';
   const link = isExpiring ? href('letters', '', { q: `${term('queue', queue)} expires:<24h` }) : href('queue', queue);
   return (
     <Item badge={badge} link={link} title={queue}>
-      {hasVerdict && (
+      <IncidentLines {...listed} />
+      {hasVerdict && !hasIncidents && (
         <>
           {sentence(health.reason)} Since <Time at={health.since} exact />.{' '}
         </>
@@ -138,6 +141,7 @@ function QueueItem({ queue: listed }: { queue: ListedQueue }) {
           Paused by {paused.by} <Time at={paused.since} />.{' '}
         </>
       )}
+      <SnoozeSentence {...listed} />
       {slowdownSentence(listed)}
       {attention.includes('source') && 'Its source is paused or failing, or reports a stuck consumer group. '}
       {!hasVerdict && attention.includes('no_workers') && (
@@ -155,11 +159,12 @@ function QueueItem({ queue: listed }: { queue: ListedQueue }) {
   );
 }
 
-/** In the order of `queues`, with a failing queue shown as its failing causes. Then the remaining causes. */
+/** In the order of `queues`, with a failing queue shown as its failing causes, after its incidents. Then the remaining causes. */
 function harmItems(queues: ListedQueue[], causes: Group[]) {
   const items = queues.flatMap((queue): (ListedQueue | Group)[] => {
     const own = causes.filter((group) => group.queue === queue.queue);
-    return queue.health.state === 'failing' && own.length > 0 ? own : [queue];
+    if (queue.health.state !== 'failing' || own.length === 0) return [queue];
+    return incidentsOf(queue).length > 0 ? [queue, ...own] : own;
   });
   return [...new Set([...items, ...causes])].map((item) =>
     'health' in item ? <QueueItem key={`queue ${item.queue}`} queue={item} /> : <CauseItem key={item.key} group={item} among={causes} />,

@@ -6,6 +6,7 @@ import { Card, Empty, Notice, PageHeader, Stat, Stats, Time } from '../component
 import { History, loadHistory } from '../components/charts';
 import { Actions, RowAction, type Action } from '../components/dialog';
 import { FilterBox, withFilterError } from '../components/forms';
+import { IncidentsCard, SnoozeSentence, incidentsOf } from '../components/incidents';
 import { ErrorPreview, PayloadPreview, UnjudgedNotice } from '../components/letters';
 import { DeadLetterRoute, PolicyCard, loadPolicy } from '../components/policy';
 import { HEALTH_TONES, QueueBadge, causesHref, isBreakerOpen, isUnhealthy, slowdownSentence } from '../components/queues';
@@ -29,6 +30,7 @@ import {
 } from '../dialogs/queue';
 import { PauseScheduleDialog, RunScheduleDialog } from '../dialogs/schedules';
 import { SettingsDialog } from '../dialogs/settings';
+import { EndSnoozeDialog, SnoozeDialog } from '../dialogs/snooze';
 import { toFilter } from '../lib/filter';
 import { bytes, count, number, sentence } from '../lib/format';
 import { href, useQuery, type Route } from '../state/route';
@@ -102,6 +104,7 @@ function Summary({ queue, ambiguous }: Data) {
           {paused.reason && `: ${paused.reason}`}.{' '}
         </>
       )}
+      {incidentsOf(queue).length === 0 && <SnoozeSentence {...queue} />}
       {slowdownSentence(queue)}
       {suspended > 0 && `${count(suspended, 'retry is', 'retries are')} suspended. `}
       {no_worker_since && (
@@ -131,6 +134,7 @@ function actionsOf({ queue, parkedKeys, schedules, isCollecting }: Data, id?: st
   const name = queue.queue;
   const parked = parkedKeys.find(({ key }) => key === id);
   const schedule = schedules.find((candidate) => candidate.name === id);
+  const hasAlerts = Boolean(queue.policy.alerts?.length || queue.default_alerts?.length);
   return [
     isBreakerOpen(queue) &&
       !queue.paused && { name: 'close', label: 'Close the breaker', primary: true, dialog: <CloseBreakerDialog queue={name} /> },
@@ -150,6 +154,9 @@ function actionsOf({ queue, parkedKeys, schedules, isCollecting }: Data, id?: st
       disabled: queue.deleted_at && 'The queue was deleted.',
       dialog: <ParkDialog queue={name} />,
     },
+    queue.alerts_snoozed_until
+      ? { name: 'end-snooze', label: 'End the snooze', dialog: <EndSnoozeDialog queue={name} /> }
+      : hasAlerts && { name: 'snooze', label: 'Snooze', dialog: <SnoozeDialog queue={name} /> },
     { name: 'alerts', label: 'Alerts', role: 'admin', dialog: <AlertsDialog queue={queue} /> },
     { name: 'settings', label: 'Settings', shortcut: 'e', role: 'admin', dialog: <SettingsDialog queue={queue} /> },
     { name: 'empty', label: 'Empty', danger: true, dialog: <EmptyQueueDialog queue={queue} /> },
@@ -267,6 +274,7 @@ function View(data: Data) {
       >
         <Summary {...data} />
       </PageHeader>
+      {incidentsOf(queue).length > 0 && <IncidentsCard {...queue} />}
       <Card>
         <Stats>
           <Stat label="Ready" value={counts.ready} />
