@@ -13,20 +13,20 @@ archive = static_installation.archive
 PREPARE = r"""
 useradd --create-home --shell /bin/bash ann
 echo 'ann ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ann
-echo "127.0.0.1 $(hostname) nixie.example.com hooks.example.org" >>/etc/hosts
+echo "127.0.0.1 $(hostname) nixie.example.com hooks.example.org events.pagerduty.com" >>/etc/hosts
 cd ~ann
 cat >nixie-0-linux-x86_64.tar.gz
 openssl req -x509 -newkey rsa:2048 -nodes -days 10 -subj /CN=nixie.example.com -keyout privkey.pem -out fullchain.pem \
-    -addext subjectAltName=DNS:nixie.example.com,DNS:hooks.example.org
+    -addext subjectAltName=DNS:nixie.example.com,DNS:hooks.example.org,DNS:events.pagerduty.com
 cat fullchain.pem >>/etc/ssl/certs/ca-certificates.crt
 install -o ann /dev/null shell-state
-touch alerts
+touch pager chat
 cat >receiver.py <<'END'
 import http.server, ssl
 
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
-        with open("alerts", "ab") as alerts:
+        with open("pager" if self.path == "/v2/enqueue" else "chat", "ab") as alerts:
             alerts.write(self.rfile.read(int(self.headers["Content-Length"])) + b"\n")
         self.send_response(204)
         self.end_headers()
@@ -57,8 +57,8 @@ def test_the_checklist_leads_to_a_secured_and_monitored_server_with_a_backup(she
     def queue(name):
         return json.loads(shell(f"nixie queues {name} -o json"))
 
-    def await_alert(text):
-        shell(f"until grep --quiet '{text}' alerts; do sleep 0.2; done")
+    def await_alert(receiver, text):
+        shell(f"until grep --quiet '{text}' {receiver}; do sleep 0.2; done")
 
     shell(install + start + create_tokens)
     assert shell("systemctl is-enabled nixie") == "enabled\n"
@@ -75,12 +75,14 @@ def test_the_checklist_leads_to_a_secured_and_monitored_server_with_a_backup(she
     assert [(q["objectives"]["finish_seconds"], q["objectives"]["dead_share"]) for q in (orders, other)] == [(900, 0.01), (3600, 0.05)]
 
     shell("echo 'alerts-private = true' | sudo tee -a /etc/nixie/nixie.conf")
-    shell(enable_alerts + probe)
-    await_alert("the TLS certificate expires")
+    shell(f"PAGERDUTY_KEY={'0' * 32}\n" + enable_alerts + probe)
+    await_alert("pager", "the TLS certificate expires")
 
     assert "Rehearsal: this is a test" in shell(create_report_token + rehearse)
-    await_alert("Rehearsal: this is a test - rehearsal is failing")
+    await_alert("pager", "Rehearsal: this is a test - rehearsal: 1 message has died")
+    await_alert("chat", "Rehearsal: this is a test - rehearsal is failing")
     shell(resolve)
+    await_alert("pager", '"event_action":"resolve"')
     eventually(lambda: queue("rehearsal")["health"]["state"] == "healthy")
 
     shell(follow)
