@@ -12,7 +12,7 @@ commands = [
   'apply', 'attempts', 'audit', 'backup', 'balance', 'bench', 'cancel', 'claim', 'classify', 'clock', 'cluster', 'completion', 'config', 'dead', 'diff',
   'discard', 'doctor', 'dump', 'edit', 'enqueue', 'export', 'extend', 'fail', 'find', 'group', 'groups', 'guard', 'help', 'hurry', 'import',
   'import-rabbitmq', 'import-servicebus', 'import-sqs', 'jobs', 'ls', 'park', 'pause', 'plan', 'policies', 'policy', 'purge',
-  'push', 'queues', 'regroup', 'release', 'repair', 'replay', 'resume', 'seek',
+  'push', 'queues', 'regroup', 'release', 'repair', 'replay', 'resume', 'seek', 'snooze',
   'schedules', 'show', 'source', 'stats', 'succeed', 'token', 'top', 'try', 'undiscard', 'unpark', 'version', 'vhost', 'vhosts', 'workers',
   'publish', 'subscribe', 'topic', 'topics', 'unsubscribe',
 ]

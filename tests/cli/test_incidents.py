@@ -55,7 +55,8 @@ def test_a_queue_lists_its_incidents_and_its_snooze(serve):
 def test_a_snooze_needs_a_duration_and_alerts(serve):
     nixie = serve()
     put(nixie, "jobs")
-    for args, status in (("jobs",), 2), (("jobs", "1h", "--end"), 2), (("jobs", "31d"), 2), (("jobs", "30d"), 5), (("other", "1h"), 4):
+    for args, status in [(("jobs",), 2), (("jobs", "1h", "--end"), 2), (("jobs", "soon"), 2), (("jobs", "31d"), 1),
+                         (("jobs", "30d"), 5), (("other", "1h"), 4)]:
         nixie("snooze", *args, status=status)
 
 

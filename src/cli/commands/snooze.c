@@ -1,5 +1,4 @@
 /* nixie snooze. */
-#include "alerts/alerts.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
@@ -24,9 +23,8 @@ static int run_snooze(struct cli *cli, char **args) {
     int64_t seconds = 0;
     if (ends == (duration != NULL))
         return cli_usage_error(cli, "give either a duration, such as 2h, or --end");
-    if (duration != NULL && text_seconds(duration, 0, ALERTS_SNOOZE_SECONDS, &seconds) != OK)
-        return cli_usage_error(cli, "%s: expected a duration of at most 30d, such as 90m or 2h",
-                               duration);
+    if (duration != NULL && text_seconds(duration, 0, INT32_MAX, &seconds) != OK)
+        return cli_usage_error(cli, "%s: expected a duration, such as 90m or 2h", duration);
     struct remote *r = cli->remote;
     struct json_writer w;
     remote_begin_queue(r, queue);
@@ -42,7 +40,7 @@ static int run_snooze(struct cli *cli, char **args) {
 const struct command snooze_command = {
     .name = "snooze",
     .summary = "Silence a queue's alerts for a while",
-    .usage = "QUEUE (DURATION | --end) [options]",
+    .usage = "QUEUE [DURATION | --end] [options]",
     .help =
         "Incidents still open and end. Those that are open after the snooze are reported then.\n"
         "A snooze lasts up to 30 days, and replaces an earlier one.\n",
