@@ -16,11 +16,11 @@ export async function eachIncidentSaysWhatEndsIt(ui, api, { setClock }) {
   await setClock('2026-06-01 13:00:00');
   await ui.open('queue/payments');
   await ui.sees(/Silent No message has succeeded for 3h.* Ends when a message succeeds.$/, '.incidents');
-  await ui.sees(/1 message has died .* <img src=x .* Ends when its dead letters are discarded or successfully redriven/, '.incidents');
+  await ui.sees(/1 message has died .* <img src=.* Ends when its dead letters are discarded or successfully redriven/, '.incidents');
   await ui.sees(/schedule "closing" .* Ends when a run succeeds/, '.incidents');
   await ui.sees(/Deaths 1 unresolved Objective: 0%, missed A death counts until .* Without a success 3 h Objective: 1 h, missed/);
   await ui.open('');
-  for (const line of [/Silent since/, /Dying since .*<img src=x/, /Schedule since .*"closing"/]) await ui.sees(line, '.items');
+  for (const line of [/Silent since/, /Dying since .*<img src=/, /Schedule since .*"closing"/]) await ui.sees(line, '.items');
   await ui.sees(/1 unresolved \/ 0%/, 'tbody');
 }
 
@@ -60,7 +60,7 @@ export async function theFormProposesObjectiveForAPager(ui, api, { setClock }) {
   await ui.field('Send to').selectOption('json');
   await ui.fill('URL', ALERT.url);
   await ui.fill('Dead per hour', '2.5');
-  await ui.fill('Success every', '600');
+  await ui.fill('No success', '600');
   await ui.confirm('Save');
   await ui.sees(/Dead in the last hour 0 Objective: 2.5 per hour Without a success 0 s Objective: 10 min/);
   const { objectives, alerts } = (await api.get('/queues/payments')).policy;

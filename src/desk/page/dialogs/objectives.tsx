@@ -57,7 +57,7 @@ export function ObjectiveFields(props: { draft: Objectives; isDefault?: boolean;
         <Input {...field('finish_seconds')} label="Time to finish (seconds)" min={1} help={finishHelp(draft.finish_seconds)} />
         <Input {...field('dead_share')} label="Dead share (0 to 1)" min={0} max={1} step="any" help={deadHelp(draft.dead_share)} />
         <Input {...field('dead_per_hour')} label="Dead per hour" min={0} step="any" help={hourlyHelp(draft)} />
-        <Input {...field('success_seconds')} label="Success every (seconds)" min={1} help={successHelp(draft.success_seconds)} />
+        <Input {...field('success_seconds')} label="No success (seconds)" min={1} help={successHelp(draft.success_seconds)} />
       </div>
     </fieldset>
   );
