@@ -133,6 +133,9 @@ def main():
                 tasks.add.apply_async((1000, 1), retry=True, retry_policy={"max_retries": 20, "interval_start": 0.2, "interval_max": 0.5})
             await_notes(*["add 1001"] * 3, seconds=30)
         with behaviour("shutdown"):
+            # Celery raises an exception in its signal handler. If that interrupts the reading of a result, the pool waits 30 s for it.
+            tasks.last.apply_async()
+            await_notes("result read")
             process.terminate()  # it ends what it does and goes
             assert process.wait(20) == 0
     finally:

@@ -4,6 +4,7 @@ import pathlib
 import signal
 
 import celery
+import celery.worker.request
 import kombu
 
 PREFIX = os.environ["PREFIX"]
@@ -44,6 +45,18 @@ def kill_worker_once(marker):
         note("killing")
         os.kill(os.getpid(), signal.SIGKILL)
     note("survived")
+
+
+class NotedRequest(celery.worker.request.Request):
+    def acknowledge(self):
+        """With late acknowledgements, the worker's main process calls this after it has read the result."""
+        super().acknowledge()
+        note("result read")
+
+
+@app.task(Request=NotedRequest)
+def last():
+    pass
 
 
 @app.task
