@@ -1,9 +1,11 @@
 """A big file of definitions is taken in piece by piece: others are served between, and nothing of it is lost."""
 import json
+import select
 
 import pytest
 
 from lib.client import Client
+from lib.collector import frozen
 from lib.raw import Raw, request
 
 QUEUES = 10000
@@ -74,17 +76,28 @@ def test_it_ends_without_its_client(server, big):
     client.close()
 
 
-def test_a_stop_waits_for_it(start, big, tmp_path):
-    server = start(test_clock=False, data=tmp_path / "kept")
+def stop_during_import(start, data, big, count):
+    """Imports the first `count` queues and bindings. Returns whether the signal arrived before the reply."""
+    definitions = {section: items[:count] for section, items in json.loads(big).items()}
+    server = start(test_clock=False, data=data)
     client = Client(server)
-    with begun(server, client, big) as raw:
-        server.terminate()
-        assert raw.reply().json["queues"]["made"] == QUEUES
+    with begun(server, client, json.dumps(definitions).encode()) as raw:
+        with frozen(server.process):
+            is_unanswered = not select.select([raw.s], [], [], 0)[0]
+            server.terminate()
+        assert raw.reply().json["queues"]["made"] == count
     client.close()
     assert server.wait() == 0
-    client = Client(start(test_clock=False, data=tmp_path / "kept"))
-    assert is_whole(client)
+    client = Client(start(test_clock=False, data=data))
+    stored = client.get("/definitions").json
+    assert len(stored["queues"]) == len(stored["bindings"]) == count
     client.close()
+    return is_unanswered
+
+
+def test_a_stop_waits_for_it(start, big, tmp_path):
+    """A stop waits for at most 25 s, so the import is only as large as this machine needs for the signal to arrive in time."""
+    assert any(stop_during_import(start, tmp_path / str(count), big, count) for count in (1000, 3000, QUEUES))
 
 
 def test_a_client_that_says_no_more_is_answered(server, big):
