@@ -30,6 +30,7 @@ class Drill:
         self.worker, self.starts = None, 0
         self.orders = set()  # the incident's orders, without the background traffic
         self.publishing, self.traffic_ended = threading.Lock(), threading.Event()
+        self.is_traffic_paced = False  # then each background order waits until the consumer has got the previous one
         self.traffic = threading.Thread(target=self._send_traffic, daemon=True)
         self.ledger = stack.enter_context(Ledger())
         self.webhook = stack.enter_context(webhooks.Endpoint(200))
@@ -67,8 +68,10 @@ class Drill:
 
     def _send_traffic(self):
         try:
+            sent = []
             while not self.traffic_ended.wait(0.25):
-                self.publish(self.ledger.create(1))
+                if not self.is_traffic_paced or self.ledger.attempted().issuperset(sent):
+                    self.publish(sent := self.ledger.create(1))
         except Exception as error:
             self.ledger.errors.append(error)
 
@@ -188,9 +191,12 @@ class Drill:
         return self.worker.output.read_text(errors="replace")[-3000:] if self.worker else ""
 
     def wait(self, condition, patience=None, is_renewed=True):
-        """Returns whether the condition became true. By default, every attempt at one of the incident's orders renews the patience."""
+        """Returns whether the condition became true. By default, every attempt at one of the incident's orders renews the patience.
+
+        Without an explicit patience, so does a backlog that is smaller than at any earlier time of this wait.
+        """
         start = last_progress = time.monotonic()
-        seen = len(self.ledger.attempts)
+        seen, smallest_backlog = len(self.ledger.attempts), self.ledger.backlog()
         while True:
             now = time.monotonic()
             self._check_harness()
@@ -200,6 +206,8 @@ class Drill:
             seen += len(recent)
             if is_renewed and any(attempt.id in self.orders for attempt in recent):
                 last_progress = now
+            if patience is None and (backlog := self.ledger.backlog()) < smallest_backlog:
+                last_progress, smallest_backlog = now, backlog
             if now - last_progress > (patience or self.adapter.patience_seconds) or now - start > MAX_WAIT_SECONDS:
                 return False
             time.sleep(POLL_SECONDS)

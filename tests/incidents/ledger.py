@@ -70,6 +70,10 @@ class Ledger(socketserver.ThreadingTCPServer):
     def attempted(self, since=0):
         return {attempt.id for attempt in self.attempts[since:]}
 
+    def backlog(self):
+        """The number of orders that the consumer has never got."""
+        return len(self.orders) - len(self.attempted())
+
     def server_close(self):
         self.is_closed = True
         self.switch(healthy)

@@ -256,7 +256,9 @@ def relapse(drill):
     drill.wait(lambda: len(redrive.failed()) > 200 or redrive.is_settled() and len(redrive.delivered()) >= redrive.job()["sent"])
     redrive.expect("at-most-200-dead", len(redrive.failed()) <= 200)
     redrive.expect("job-stops", redrive.job()["state"] == "stopped")
-    redrive.audit(pages=2 if drill.adapter.reports_errors else 1)
+    pages = 2 if drill.adapter.reports_errors else 1
+    drill.expect_page(pages)  # the new error's 45 seconds begin with its first report, which may be late
+    redrive.audit(pages=pages)
 
 
 def partial_fix(drill):
