@@ -1,4 +1,4 @@
-"""Finds the released tests that have no equal in today's tree.
+"""Finds the released tests that have no equal in a later tree.
 
 Two tests are equal if they have the same code, and each global and fixture that they use leads to equal code in turn. The files that hold
 the code do not matter, so a test or a helper can move without a change.
@@ -64,8 +64,8 @@ def has_equal(test: str, old_file: Module, today: Tree) -> bool:
     return any(test in module.source and is_equal(test, old_file, module) for module in today.test_modules)
 
 
-def changed_tests(path: pathlib.Path, released: Tree, today: Tree) -> list[str]:
-    """The names of the changed or removed tests, and classes of tests, of a released file."""
+def changed_tests(path: pathlib.Path, released: Tree, *later: Tree) -> list[str]:
+    """The names of a released file's tests, and classes of tests, that have no equal in any of the later trees."""
     module = released.module(path)
     tests = [name for name in module.names if name.startswith(("test", "Test")) and isinstance(module.resolve(name), Definition)]
-    return [test for test in tests if not has_equal(test, module, today)]
+    return [test for test in tests if not any(has_equal(test, module, tree) for tree in later)]

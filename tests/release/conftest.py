@@ -10,6 +10,7 @@ from lib.server import ROOT, Server
 FORMATS = re.findall(r"^\| \d+ \| `([0-9a-f]+)` \|.*\| (\S+) \|$", (ROOT / "docs/storage-format.md").read_text(), re.MULTILINE)
 VERSIONS = dict(FORMATS)  # release numbers by commit
 RELEASES = list(VERSIONS)
+FIRST_LIBRARIES = {"python": "22a81d51", "typescript": "22a81d51", "go": "21e1b961", "java": "21e1b961"}  # the release that added each
 
 
 def pytest_itemcollected(item):

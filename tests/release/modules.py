@@ -153,4 +153,5 @@ class Tree:
     @functools.cached_property
     def test_modules(self) -> list[Module]:
         paths = sorted(path.relative_to(self.folder) for path in self.folder.rglob("test_*.py"))
-        return [self.module(path) for path in paths if not any(part.startswith(("build", "node_modules")) for part in path.parts)]
+        own = [path for path in paths if not any(part.startswith(("build", "node_modules")) for part in path.parts)]
+        return list(filter(None, map(self.module, own)))

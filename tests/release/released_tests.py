@@ -11,7 +11,9 @@ import pytest
 from lib.server import NIXIE, ROOT
 
 from . import exemptions
-from .conftest import VERSIONS
+from .changes import changed_tests
+from .conftest import VERSIONS, build, releases_since
+from .modules import Tree
 
 HERE = ROOT / "tests/release"
 PATCHES = exemptions.parse((HERE / "exemptions.txt").read_text())
@@ -48,10 +50,17 @@ def java_version(clients):
     return re.search("<version>(.*?)</version>", (clients / "java/pom.xml").read_text())[1]
 
 
+def copy_input(source, target):
+    """The release check covers the files that are no inputs of a step."""
+    if os.path.isfile(source):
+        shutil.copy2(source, target)
+
+
 def make_tree(release, folder, clients=ROOT / "clients"):
     """Mirrors today's tree, with the release's manual and examples, and a writable tests/. `released` links to the release's tree."""
     links = {entry.name: entry for entry in ROOT.iterdir() if entry.name not in ("docs", "tests", ".git")}
     links |= {name: release / name for name in ("README.md", "examples")} | {"clients": clients, "released": release}
+    folder.mkdir(exist_ok=True)
     for name, target in links.items():
         (folder / name).symlink_to(target)
     shutil.copytree(release / "docs", folder / "docs")
@@ -60,10 +69,26 @@ def make_tree(release, folder, clients=ROOT / "clients"):
         guide.write_text(guide.read_text().replace(java_version(release / "clients"), java_version(clients)))
     unused = shutil.ignore_patterns("fuzz", "sim", "unit", "node_modules", "__pycache__", "build", "build-*")
     for root in (release, ROOT):  # released tests may need files that have since been removed
-        shutil.copytree(root / "tests", folder / "tests", ignore=unused, dirs_exist_ok=True)
+        shutil.copytree(root / "tests", folder / "tests", ignore=unused, copy_function=copy_input, dirs_exist_ok=True)
     for packages in downloaded_packages():
         (folder / packages.relative_to(ROOT)).symlink_to(packages)
     return folder
+
+
+def next_release(release):
+    """Returns its tree, or None for the newest release."""
+    return next((build(commit) for commit in releases_since(release.name)[1:]), None)
+
+
+def select_changed(files, tree, *later):
+    """Returns the tests of the files that have no equal in any of the later trees, which run the others. Skips if there are none."""
+    # A moved page is no change. The source that runs keeps the old address, because it reads the released manual.
+    trees = [Tree(root / "tests", lambda source: reworded(source, ["manual"])) if root != ROOT else Tree(ROOT / "tests")
+             for root in (tree, *later)]
+    tests = [f"{file}::{test}" for file in sorted(files) for test in changed_tests(file.relative_to("tests"), *trees)]
+    if not tests:
+        pytest.skip("no test has changed since")
+    return tests
 
 
 def assert_pass(tree, tests, workers, nixie=NIXIE):

@@ -90,3 +90,16 @@ def test_a_move_changes_a_test_that_reads_its_own_path(changed):
 def test_a_string_that_names_a_moved_constant_requests_no_fixture(changed):
     test = "def test_it(): assert helper() != 'LIMIT'"
     assert changed({FILE: "from lib.c import helper\n" + test, "lib/c.py": HELPER}, {FILE: HELPER + test}) == []
+
+
+def test_a_form_that_several_releases_share_runs_with_the_newest(tmp_path):
+    def tree(name, source):
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "pytest.ini").write_text("[pytest]\npythonpath = .")
+        (tmp_path / name / "test_a.py").write_text(source)
+        return Tree(tmp_path / name)
+
+    second = OLD.replace("[1, 2]", "[1]")
+    trees = tree("first", OLD), tree("second", second), tree("today", second.replace("assert 1", "assert 2"))
+    assert changed_tests(pathlib.Path("test_a.py"), *trees) == ["test_rows"]
+    assert changed_tests(pathlib.Path("test_a.py"), *trees[1:]) == ["test_alone"]

@@ -1,6 +1,7 @@
 """A release's library tests, with its programs and the samples of its guides, pass with today's server.
 
-They run twice: with the released library, as after a server upgrade, and with today's, as after a library upgrade.
+They run twice: with the released library, as after a server upgrade, and with today's, as after a library upgrade. Between a
+library's oldest and newest release, the second run has only the tests that the next release changed.
 """
 import contextlib
 import shutil
@@ -12,34 +13,35 @@ from lib.blocked_workers import WORK, Fleet
 from lib.client import Client
 from lib.server import ROOT
 
-from .conftest import releases_since
-from .released_tests import assert_pass, make_tree, released_source
+from .conftest import FIRST_LIBRARIES, releases_since
+from .released_tests import assert_pass, make_tree, next_release, released_source, select_changed
 
-FIRST_RELEASES = {"python": "22a81d51", "typescript": "22a81d51", "go": "21e1b961", "java": "21e1b961"}
-
-
-def with_releases(first_releases):
-    return [(release, name) for name, first in first_releases.items() for release in releases_since(first)]
+FIRST_RELEASES = FIRST_LIBRARIES | {"contract": "21e1b961"}
+SUITES = [(release, name) for name, first in FIRST_RELEASES.items() for release in releases_since(first)]
 
 
-@pytest.mark.parametrize("library", ["released", "current"])
-@pytest.mark.parametrize("release, folder", with_releases(FIRST_RELEASES | {"contract": "21e1b961"}), indirect=["release"])
-def test_released_programs_work(release, folder, library, tmp_path):
-    root, current_programs = (release, ["server"]) if library == "released" else (ROOT, ["client", "server"])
-    tree, suite = make_tree(release, tmp_path, clients=root / "clients"), f"tests/libraries/{folder}"
+def with_released_suite(release, suite, folder, clients=ROOT / "clients", current_programs=("client", "server")):
+    tree = make_tree(release, folder, clients)
     shutil.rmtree(tree / suite)
     shutil.copytree(release / suite, tree / suite)
     for path in (tree / suite).glob("*.py"):
         path.write_text(released_source(release, f"{suite}/{path.name}", current_programs))
-    assert_pass(tree, [suite], workers=2)
+    return tree
 
 
-@pytest.mark.parametrize("release", releases_since("22a81d51"), indirect=True)
-def test_the_crash_drill_passes_with_the_released_libraries(release, tmp_path):
-    """Those of 0.4 and 0.5 send no process id."""
-    tree = make_tree(release, tmp_path, clients=release / "clients")
-    tests = [f"tests/incidents/test_{kind}[{language}-01]" for kind in ("drills.py::test_drill", "fleet.py::test_fleet")
-             for language, first in FIRST_RELEASES.items() if release.name in releases_since(first)]
+@pytest.mark.parametrize("release, folder", SUITES, indirect=["release"])
+def test_released_programs_work_with_their_library(release, folder, tmp_path):
+    suite = f"tests/libraries/{folder}"
+    assert_pass(with_released_suite(release, suite, tmp_path, release / "clients", ["server"]), [suite], workers=2)
+
+
+@pytest.mark.parametrize("release, folder", SUITES, indirect=["release"])
+def test_released_programs_work_with_the_current_library(release, folder, tmp_path):
+    suite = f"tests/libraries/{folder}"
+    tree, tests = with_released_suite(release, suite, tmp_path / "tree"), [suite]
+    if release.name != FIRST_RELEASES[folder] and (successor := next_release(release)):
+        files = [path.relative_to(tree) for path in tree.glob(f"{suite}/test_*.py")]
+        tests = select_changed(files, tree, with_released_suite(successor, suite, tmp_path / "next"))
     assert_pass(tree, tests, workers=2)
 
 

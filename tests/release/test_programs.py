@@ -1,7 +1,7 @@
 """Programs written against a release keep working.
 
 Each released test that differs from today's runs in its released form, with the rewordings of reworded.tsv and the patches of
-exemptions.txt. Tests that do not differ run anyway, wherever they are today.
+exemptions.txt. Tests that do not differ run anyway, wherever they are today. A form that several releases share runs with the newest.
 """
 import ast
 
@@ -9,10 +9,9 @@ import pytest
 
 from lib.server import NIXIE, ROOT
 
-from .changes import changed_tests
 from .conftest import releases_since
-from .modules import Tree, definitions
-from .released_tests import assert_pass, make_tree, patches_of, released_source, reworded
+from .modules import definitions
+from .released_tests import assert_pass, make_tree, next_release, patches_of, released_source, select_changed
 
 SUITES = ["api", "cli", "amqp", "sqs", "crash", "pubsub", "servicebus", "matrix", "conformance", "openapi", "libraries"]
 SOURCE_SUITES = sorted({str(path.parent.relative_to(ROOT / "tests")) for path in ROOT.glob("tests/sources/**/test_*.py")})
@@ -23,7 +22,7 @@ NOT_RERUN = {
     "dist": "it tests the release files of today's tree",
     "docs": "the manual ships with its server",
     "fleet": "it measures today's `protect` with today's simulated workers; the rules in api/protect are rerun",
-    "incidents": "the drills ship with their server; test_libraries.py runs the crash drill with the released libraries",
+    "incidents": "the drills ship with their server; test_crash_drill.py runs one with the released libraries",
     "package": "it tests the build of today's tree",
     "release": "this folder",
     "tooling": "it tests the scripts of today's tree",
@@ -32,30 +31,39 @@ CLIENT = ["test_golden_path.py", "test_redrive.py", "test_work.py"]  # an operat
 COLLECTOR = "tests/lib/collector.py"
 
 
-@pytest.fixture
-def tree(release, tmp_path):
-    """Has every released test file at its released path, because they import each other."""
-    make_tree(release, tmp_path)
-    for path in release.glob("tests/**/test_*.py"):
-        file = str(path.relative_to(release))
-        if (tmp_path / file).exists():
-            (tmp_path / file).write_text(released_source(release, file))
-    return tmp_path
-
-
-def select_changed(release, tree, paths):
-    # A moved page is no change. The source that runs keeps the old address, because it reads the released manual.
-    released, today = Tree(tree / "tests", lambda source: reworded(source, ["manual"])), Tree(ROOT / "tests")
-    files = sorted(path.relative_to(release / "tests") for path in paths)
-    tests = [f"tests/{file}::{test}" for file in files for test in changed_tests(file, released, today)]
-    if not tests:
-        pytest.skip("no test has changed since")
-    return tests
-
-
 def broker_tests(collector_source):
     """The class of tests that several source suites inherit."""
     return ast.get_source_segment(collector_source, definitions(collector_source)["QueueBrokerTests"][0])
+
+
+def with_released_tests(release, folder):
+    """Has every released test file at its released path, because they import each other."""
+    make_tree(release, folder)
+    for path in release.glob("tests/**/test_*.py"):
+        file = str(path.relative_to(release))
+        if (folder / file).exists():
+            (folder / file).write_text(released_source(release, file))
+    return folder
+
+
+def with_released_broker_tests(release, folder):
+    with_released_tests(release, folder)
+    collector = (folder / COLLECTOR).read_text()
+    (folder / COLLECTOR).write_text(collector.replace(broker_tests(collector), broker_tests(released_source(release, COLLECTOR))))
+    return folder
+
+
+def find_reruns(release, folder, make, paths):
+    """Returns the release's tree, and those tests of the paths that neither today's tree nor the next release has."""
+    tree, later = make(release, folder / "tree"), [ROOT]
+    if successor := next_release(release):
+        later.append(make(successor, folder / "next"))
+    return tree, select_changed([path.relative_to(release) for path in paths], tree, *later)
+
+
+@pytest.fixture
+def tree(release, tmp_path):
+    return with_released_tests(release, tmp_path)
 
 
 def test_no_suite_is_forgotten(release):
@@ -68,18 +76,17 @@ def test_every_exemption_applies(release):
         ast.parse(released_source(release, file))
 
 
-def test_released_tests_pass(release, tree):
+def test_released_tests_pass(release, tmp_path):
     # Today's TypeScript fixtures cannot read a released manual. test_libraries.py runs that whole suite with its own.
     paths = [path for suite in SUITES for path in release.glob(f"tests/{suite}/**/test_*.py") if path.parent.name != "typescript"]
-    assert_pass(tree, select_changed(release, tree, paths), workers=4)
+    tree, tests = find_reruns(release, tmp_path, with_released_tests, paths)
+    assert_pass(tree, tests, workers=4)
 
 
 @pytest.mark.parametrize("suite", SOURCE_SUITES)
 @pytest.mark.parametrize("release", releases_since("d9e4408e"), indirect=True)
-def test_released_source_tests_pass(release, tree, suite):
-    collector = (tree / COLLECTOR).read_text()
-    (tree / COLLECTOR).write_text(collector.replace(broker_tests(collector), broker_tests(released_source(release, COLLECTOR))))
-    tests = select_changed(release, tree, release.glob(f"tests/{suite}/test_*.py"))
+def test_released_source_tests_pass(release, tmp_path, suite):
+    tree, tests = find_reruns(release, tmp_path, with_released_broker_tests, release.glob(f"tests/{suite}/test_*.py"))
     assert_pass(tree, tests, workers=0)  # each worker would start its own broker
 
 
