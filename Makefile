@@ -7,6 +7,7 @@
 #   make test-all  every test: also sanitizers, linters, a browser, Kafka, packaging, third-party clients and older releases
 #   make release-check  the same steps, except those that have passed on the same inputs; MINUTES=n bounds the run
 #   make release-status  the table of those steps
+#   make analyze   the linters on the files that changed since the analyzed commit, which it then advances
 #   make explore   searches for faults with new seeds, and then runs make fuzz
 #   make drills    the incidents with real consumers; the last line is "N of M cells pass"
 #   make conformance  all RabbitMQ clients; PEER=rabbitmq runs them against rabbitmq-server
@@ -43,7 +44,7 @@ ADDRESS ?= 127.0.0.1:8072
 DATA ?= data
 
 .PHONY: all program test-programs optimized run test test-all drills conformance test-clients test-cluster demo demo-outage bench lint sim fuzz asan \
-	tsan without-amqp fuzz-build asan-quick demo-kafka docs format deb dist install uninstall clean release-check release-status explore
+	tsan without-amqp fuzz-build asan-quick demo-kafka docs format deb dist install uninstall clean release-check release-status analyze explore
 # One verb after the other: what builds has all cores.
 .NOTPARALLEL:
 
@@ -75,6 +76,9 @@ release-check: needs-conformance
 
 release-status:
 	@scripts/release_check --status
+
+analyze: needs-lint
+	@scripts/release_check --analyze
 
 explore: needs-conformance
 	@scripts/test build new_seeds

@@ -11,6 +11,14 @@ jobs:
   gate:
     uses: ./.github/workflows/ci.yml
 
+  results:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: scripts/release_check --status
+
   files:
     runs-on: ubuntu-24.04
     container:
@@ -66,7 +74,7 @@ jobs:
       - run: scripts/packaging/start_programs build-dist
 
   publish:
-    needs: [gate, start]
+    needs: [gate, results, start]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

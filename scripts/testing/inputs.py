@@ -1,26 +1,33 @@
-"""The inputs of a step: every file outside the manual, and the pages of the manual that were opened while it ran."""
+"""The files that a step may read, and their hash.
+
+Every step has the server and the build files. A pytest step also has the shared fixtures, its tests, the other files of their suites, and
+every file that this code imports or names in a string. A step lists any further files in `Step.inputs`.
+"""
+import ast
+import collections
 import contextlib
-import ctypes
-import dataclasses
+import fnmatch
+import functools
 import hashlib
 import json
 import os
-import struct
+import pathlib
+import re
 import subprocess
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
-from .steps import ROOT
+from .results import RESULTS
+from .steps import ROOT, Step
 
-IN_OPEN, IN_ONESHOT = 0x20, 0x80000000
-UNREAD = "unread"
-
-
-def digest(value: object) -> str:
-    return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:20]
-
-
-def is_manual(path: str) -> bool:
-    return path.startswith("docs/") or path in ("README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "bench/README.md")
+COMMON = ["src", "meson.build", "meson_options.txt", "Makefile", "scripts/setup",
+          "scripts/testing/runner.py", "scripts/testing/steps.py"]  # these two set the environment and judge the output
+FIXTURES = ["clients", "dist", "examples", "man", "LICENSE", "tests/lib", "tests/conftest.py", "tests/pytest.ini",
+            "tests/crash/*.c", "tests/pubsub/*.c",  # libraries that inject disk faults
+            "tests/*/requirements*.txt", "tests/*/package*.json", "tests/*/pom.xml",  # suites share their downloaded packages
+            "!*.md"]
+IMPORT_PATH = ["tests", "tests/amqp", "tests/api", "tests/cli", "tests/conformance"]  # as in tests/pytest.ini
+TEST_FILES = "tests/*/test_*.py"
+NOT_HELPERS = [f"!{TEST_FILES}", "!*.md", "!tests/*/manual.py", "!tests/incidents/stability.py"]  # these two only generate pages
 
 
 def list_files(*options: str) -> list[str]:
@@ -28,10 +35,7 @@ def list_files(*options: str) -> list[str]:
 
 
 def file_versions() -> dict[str, str]:
-    """The mode and Git object name of each file that is not ignored, whether or not it is committed.
-
-    Unchanged files are not opened, so that `make release-status` does not count as a reader for the step that is running.
-    """
+    """The mode and Git object name of each file that is not ignored, whether or not it is committed, except for the results."""
     versions = {entry.partition("\t")[2]: " ".join(entry.split()[:2]) for entry in list_files("--stage")}
     for name in list_files("--modified", "--others", "--exclude-standard"):
         path = ROOT / name
@@ -43,47 +47,80 @@ def file_versions() -> dict[str, str]:
             versions.pop(name, None)
             continue
         versions[name] = mode + " " + hashlib.sha1(b"blob %d\0" % len(content) + content).hexdigest()
+    versions.pop(RESULTS, None)
     return versions
 
 
-@dataclasses.dataclass(frozen=True)
-class Inputs:
-    code: str  # the hash of all files outside the manual
-    manual: dict[str, str]  # the version of each page, and the hash of the names in each folder
-
-    @staticmethod
-    def read() -> "Inputs":
-        files = file_versions()
-        pages = {path: version for path, version in files.items() if is_manual(path)}
-        folders = {path[:end + 1] for path in pages if path.startswith("docs/") for end, letter in enumerate(path) if letter == "/"}
-        listings = {folder: digest(sorted(path for path in pages if path.startswith(folder))) for folder in folders}
-        return Inputs(digest({path: version for path, version in files.items() if path not in pages}), pages | listings)
-
-    def narrowed_to(self, opened: set[str]) -> dict[str, str]:
-        return {path: version if path in opened else UNREAD for path, version in self.manual.items()}
-
-    def has_manual(self, manual: dict[str, str]) -> bool:
-        """An unread page must still exist, because a test for its existence opens nothing."""
-        return all(path in self.manual and version in (UNREAD, self.manual[path]) for path, version in manual.items())
+def imported_modules(node: ast.AST, file: pathlib.PurePath) -> Iterator[str]:
+    """The paths, without a suffix, that an import statement may refer to."""
+    if isinstance(node, ast.Import):
+        yield from (f"{folder}/{alias.name.replace('.', '/')}" for folder in IMPORT_PATH for alias in node.names)
+    elif isinstance(node, ast.ImportFrom):
+        for folder in [str(file.parents[node.level - 1])] if node.level else IMPORT_PATH:
+            module = str(pathlib.PurePath(folder, *(node.module or "").split(".")))
+            yield from (module, *(f"{module}/{alias.name}" for alias in node.names))
 
 
-@contextlib.contextmanager
-def watching(paths: Iterable[str]) -> Iterator[set[str]]:
-    """Afterwards, the set has the paths that any process opened, and those that inotify could not watch.
+class Project:
+    """The files of the working tree at one moment."""
 
-    Opening a file also counts for its folder. Each watch reports only once, so that the queue of events cannot overflow.
-    """
-    libc = ctypes.CDLL(None)
-    descriptor = libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC)
-    watches = {path: libc.inotify_add_watch(descriptor, bytes(ROOT / path), ctypes.c_uint32(IN_OPEN | IN_ONESHOT)) for path in paths}
-    opened = {path for path, watch in watches.items() if watch < 0}
-    if descriptor < 0:
-        yield opened
-        return
-    with open(descriptor, "rb", buffering=0) as queue:
-        yield opened
-        while events := queue.read(65536):
-            while events:
-                watch, _, _, name_bytes = struct.unpack_from("iIII", events)
-                opened.update(path for path in watches if watches[path] == watch)
-                events = events[16 + name_bytes:]
+    def __init__(self, versions: Mapping[str, str]) -> None:
+        self.versions = versions
+        self.matching = functools.cache(self._matching)
+        self.references = functools.cache(self._references)
+        self.by_name = collections.defaultdict(set)  # the files that each end of a file's or a folder's path stands for
+        for file in versions:
+            parts = file.split("/")
+            for start in range(len(parts)):
+                if start < len(parts) - 1 or file.endswith(".md"):
+                    self.by_name["/".join(parts[start:])].add(file)
+                if not fnmatch.fnmatch(file, TEST_FILES):
+                    for end in range(start + 2, len(parts)):
+                        self.by_name["/".join(parts[start:end])].add(file)
+
+    def _matching(self, pattern: str) -> set[str]:
+        return set(filter(re.compile(f"{fnmatch.translate(pattern)}|{fnmatch.translate(pattern + '/*')}").match, self.versions))
+
+    def select(self, patterns: Iterable[str]) -> set[str]:
+        """A pattern matches files or folders, and its * also matches slashes. One that starts with ! removes earlier matches."""
+        files: set[str] = set()
+        for pattern in patterns:
+            files = files - self.matching(pattern[1:]) if pattern.startswith("!") else files | self.matching(pattern)
+        return files
+
+    def _references(self, file: str) -> set[str]:
+        """The files that a Python file imports or names. A string names a page by its last part, and other paths by at least two."""
+        path = pathlib.PurePath(file)
+        found = {f"{folder}/__init__.py" for folder in path.parents}
+        if fnmatch.fnmatch(file, TEST_FILES):
+            found |= {f"{folder}/conftest.py" for folder in path.parents}
+        with contextlib.suppress(SyntaxError):  # the step will report it
+            for node in ast.walk(ast.parse((ROOT / file).read_bytes())):
+                if isinstance(node, ast.Constant) and isinstance(node.value, str):
+                    name = node.value.partition("#")[0]
+                    found |= {name} if name in self.versions else self.by_name.get(name, set())
+                found.update(f"{module}.py" for module in imported_modules(node, path))
+        return {name for name in found if name in self.versions}
+
+    def with_references(self, files: set[str]) -> set[str]:
+        found, pending = set(files), list(files)
+        while pending:
+            if (file := pending.pop()).startswith("tests/") and file.endswith(".py"):
+                pending += self.references(file) - found
+                found |= self.references(file)
+        return found
+
+    def inputs(self, step: Step) -> set[str]:
+        files = self.select(COMMON) | self.select(step.inputs) | self.select(step.tests)
+        if tests := self.select(step.tests) & self.matching(TEST_FILES):
+            helpers = self.select([*{"tests/" + test.split("/")[1] for test in tests}, *NOT_HELPERS])
+            files |= self.select(FIXTURES) | self.with_references(tests | helpers)
+        return files
+
+    def digest(self, step: Step) -> str:
+        commands = [(command.arguments, command.nixie) for command in [*step.builds, *step.commands.values()]]
+        files = {file: self.versions[file] for file in self.inputs(step)}
+        return hashlib.sha256(json.dumps([commands, files], sort_keys=True).encode()).hexdigest()[:20]
+
+    def undeclared(self, step: Step) -> list[str]:
+        return sorted(self.versions.keys() - self.inputs(step))

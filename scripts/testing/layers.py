@@ -1,4 +1,7 @@
-"""The layers of tests. Each is a function that yields steps, which should take at most about ten minutes on two cores."""
+"""The layers of tests. Each is a function that yields steps, which should take at most about ten minutes on two cores.
+
+inputs.py explains which files a step must list in `inputs`, and steps.py has the values of `load`.
+"""
 import dataclasses
 import os
 import random
@@ -6,7 +9,7 @@ import re
 import subprocess
 from collections.abc import Callable, Iterable
 
-from .steps import ROOT, Command, Step, build_command, pytest, single, totals
+from .steps import ALONE, BACKGROUND, COMPILING, ONE_PROCESS, PARALLEL, ROOT, WAITING, Command, Step, build_command, pytest, single, totals
 
 Steps = Iterable[Step]
 Layer = Callable[[], Steps]
@@ -43,6 +46,23 @@ FOUR_AT_A_TIME = ["-n", "4"]  # for tests that wait for their servers more than 
 FILES_APART = ["-n", "2", "--dist", "loadfile"]
 HEAVY, NOT_HEAVY = ["-m", "heavy"], ["-m", "not heavy"]
 
+# Patterns for `inputs`.
+EVERYTHING = ["*"]
+SIM_SOURCES = ["tests/sim"]
+UNIT_SOURCES = ["tests/unit", *SIM_SOURCES]
+FUZZ_SOURCES = ["tests/fuzz", *SIM_SOURCES]
+C_SOURCES = ["*.[ch]", "*.cc", "*meson.build"]
+NO_PYTHON_TESTS = [*EVERYTHING, "!tests/*/test_*.py"]
+MESON_PROJECT = [*EVERYTHING, "!*.md", "!tests", "!clients", *C_SOURCES]
+PACKAGED = [*EVERYTHING, "!tests", *C_SOURCES, "tests/contract"]
+MAN_SCRIPTS = ["scripts/man", "scripts/man_pages", "docs/reference/settings.md"]
+LIBRARY_PACKAGES = ["clients", "docs/workers"]  # with their READMEs and guides
+# Released tests run with today's helpers of any suite, and with the release's manual.
+RERUN_HELPERS = ["tests", "!*.md", "!tests/*/test_*.py", "!tests/unit", "!tests/sim", "!tests/fuzz", "!tests/incidents/scenarios.py",
+                 "clients", "bench/elasticmq.xml", "debian/changelog", ".gitignore", "package.json", *MAN_SCRIPTS]
+RERUN_SUITES = [f"tests/{suite}/*test_*.py" for suite in
+                "api cli amqp sqs crash pubsub servicebus matrix conformance openapi libraries sources".split()]
+
 
 def paths(pattern: str) -> list[str]:
     return sorted(str(path.relative_to(ROOT)) for path in ROOT.glob(pattern))
@@ -52,6 +72,11 @@ def test_files(**names_by_folder: str) -> list[str]:
     """Finds files in any subfolder. A name without a file stays in the list, so that pytest fails."""
     patterns = [f"tests/{folder}/**/test_{name}.py" for folder, names in names_by_folder.items() for name in names.split()]
     return [path for pattern in patterns for path in paths(pattern) or [pattern]]
+
+
+def other_test_files(folder: str, *taken: str) -> list[str]:
+    """Those directly in the folder. With pytest's --ignore, the whole folder would be an input."""
+    return [path for path in paths(f"{folder}/test_*.py") if path not in taken]
 
 
 def without_slow() -> list[str]:
@@ -84,11 +109,11 @@ def unit_suites(folder: str) -> dict[str, Command]:
 
 
 def unit() -> Steps:
-    yield Step("", {name: command for name, command in unit_suites("build").items() if name not in SLOW_UNIT_SUITES})
+    yield Step("", {name: command for name, command in unit_suites("build").items() if name not in SLOW_UNIT_SUITES}, inputs=UNIT_SOURCES)
 
 
 def slow_unit() -> Steps:
-    yield Step("", {name: totals("build/tests/unit/unit", name) for name in SLOW_UNIT_SUITES})
+    yield Step("", {name: totals("build/tests/unit/unit", name) for name in SLOW_UNIT_SUITES}, inputs=UNIT_SOURCES, load=BACKGROUND)
 
 
 def simulators(folder: str, first: int, count: int, cluster_count: int, *options: object) -> dict[str, Command]:
@@ -98,27 +123,31 @@ def simulators(folder: str, first: int, count: int, cluster_count: int, *options
     return worlds | {"cluster": totals(*cluster, cluster_count), "cluster schedule": totals(*cluster, cluster_count // 10 + 1, "--schedule")}
 
 
+def sim_step(name: str, commands: dict[str, Command]) -> Step:
+    return Step(name, commands, inputs=SIM_SOURCES, load=BACKGROUND)
+
+
 def recorded_seeds(worlds: Iterable[str]) -> dict[str, Command]:
     return {world: totals("build/tests/sim/sim", "--world", world, "--fixed") for world in worlds}
 
 
 def seeds() -> Steps:
     """The simulators' recorded seeds and negative controls."""
-    yield Step("", recorded_seeds(SIM_WORLDS) | {"cluster": totals("build/tests/sim/sim-cluster", "--fixed")})
+    yield sim_step("", recorded_seeds(SIM_WORLDS) | {"cluster": totals("build/tests/sim/sim-cluster", "--fixed")})
 
 
 def quick_seeds() -> Steps:
-    yield Step("", recorded_seeds(world for world in SIM_WORLDS if world not in SLOW_SIM_WORLDS))
+    yield sim_step("", recorded_seeds(world for world in SIM_WORLDS if world not in SLOW_SIM_WORLDS))
 
 
 def further_seeds(first: int) -> Steps:
-    yield Step("further", simulators("build", first, SIM_SEEDS, SIM_CLUSTER_SEEDS))
-    yield Step("ratio 6", simulators("build", first, SIM_SEEDS // 3, SIM_CLUSTER_SEEDS // 3, "--compaction-ratio", 6))
+    yield sim_step("further", simulators("build", first, SIM_SEEDS, SIM_CLUSTER_SEEDS))
+    yield sim_step("ratio 6", simulators("build", first, SIM_SEEDS // 3, SIM_CLUSTER_SEEDS // 3, "--compaction-ratio", 6))
 
 
 def simulation() -> Steps:
     yield from further_seeds(FIRST_SEED)
-    yield single("all sequences", totals("build/tests/unit/unit", "lifecycle_sequences", "--all"))
+    yield single("all sequences", totals("build/tests/unit/unit", "lifecycle_sequences", "--all"), UNIT_SOURCES, BACKGROUND)
 
 
 def new_seeds() -> Steps:
@@ -134,10 +163,15 @@ def fuzz() -> Steps:
     yield single("", totals("scripts/fuzz", 5))
 
 
-def corpora() -> Steps:
+def corpora(folder: str = "build-asan") -> Steps:
     """Each fuzz target on its stored inputs, under AddressSanitizer. A target without inputs fails."""
     names = sorted(source.stem.removeprefix("fuzz_") for source in ROOT.glob("tests/fuzz/fuzz_*.c"))
-    yield Step("", {name: totals(f"build-asan-quick/tests/fuzz/fuzz_{name}", *paths(f"tests/fuzz/corpus/{name}/*")) for name in names})
+    commands = {name: totals(f"{folder}/tests/fuzz/fuzz_{name}", *paths(f"tests/fuzz/corpus/{name}/*")) for name in names}
+    yield Step("", commands, inputs=FUZZ_SOURCES, load=BACKGROUND)
+
+
+def quick_corpora() -> Steps:
+    return corpora("build-asan-quick")
 
 
 # -- The server and the command line
@@ -147,11 +181,11 @@ def quick() -> Steps:
     """A sample of the simulators and of every protocol. Needs neither root nor the network."""
     nixie = "build-asan-quick/nixie" if is_quick_sanitized() else "build/nixie"
     yield from pytest(*FOUR_AT_A_TIME, "--dist", "loadfile", *without_slow(), *test_files(**QUICK_TESTS), nixie=nixie)
-    yield Step("sim", simulators("build", FIRST_SEED, 1, 10))
+    yield sim_step("sim", simulators("build", FIRST_SEED, 1, 10))
 
 
 def contract() -> Steps:
-    yield single("", totals("tests/contract/run"))
+    yield single("", totals("tests/contract/run"), ["tests/contract", "tests/lib"], WAITING)
 
 
 def api() -> Steps:
@@ -163,7 +197,7 @@ def crash() -> Steps:
 
 
 def cli() -> Steps:
-    return pytest(*FOUR_AT_A_TIME, "tests/cli")
+    return pytest(*FOUR_AT_A_TIME, "tests/cli", inputs=MAN_SCRIPTS)
 
 
 def quick_api() -> Steps:
@@ -184,22 +218,23 @@ def desk() -> Steps:
 
 def cluster() -> Steps:
     """CLUSTER_SECONDS makes the chaos test longer."""
-    return pytest("tests/cluster", parts=3)
+    return pytest("tests/cluster", parts=3, load=ALONE)
 
 
 def sources() -> Steps:
-    """The connectors against real brokers, one broker at a time."""
+    """The connectors against real brokers. The outages run all their scenarios at once, against real timeouts."""
     folders = sorted(conftest.parent.name for conftest in ROOT.glob("tests/sources/*/conftest.py"))
     for folder in folders:
-        yield from pytest(f"tests/sources/{folder}", name=folder, parts=SOURCE_PARTS.get(folder, 1))
-    yield from pytest(*(f"--ignore=tests/sources/{folder}" for folder in folders), "tests/sources", name="common")
+        yield from pytest(f"tests/sources/{folder}", name=folder, parts=SOURCE_PARTS.get(folder, 1),
+                          load=ALONE if folder == "outages" else WAITING)
+    yield from pytest(*other_test_files("tests/sources"), name="common", load=WAITING)
 
 
 def drills() -> Steps:
     """Every incident with every consumer."""
     cells = "tests/incidents/test_drills.py"
     yield from pytest(*FOUR_AT_A_TIME, "--split-files", cells, parts=4)
-    yield from pytest(*FOUR_AT_A_TIME, f"--ignore={cells}", "tests/incidents", name="others", parts=2)
+    yield from pytest(*FOUR_AT_A_TIME, *other_test_files("tests/incidents", cells), name="others", parts=2)
 
 
 def quick_drills() -> Steps:
@@ -255,7 +290,7 @@ def clients() -> Steps:
 
 
 def libraries() -> Steps:
-    return pytest("tests/libraries", parts=4)
+    return pytest("tests/libraries", parts=4, inputs=LIBRARY_PACKAGES)
 
 
 # -- Other builds
@@ -264,24 +299,24 @@ def libraries() -> Steps:
 def asan() -> Steps:
     """AddressSanitizer, leaks and UBSan."""
     nixie = "build-asan/nixie"
-    yield Step("unit", unit_suites("build-asan"))
-    yield Step("sim", simulators("build-asan", FIRST_SEED, 1, SIM_CLUSTER_SEEDS // 20))
+    yield Step("unit", unit_suites("build-asan"), inputs=UNIT_SOURCES)
+    yield sim_step("sim", simulators("build-asan", FIRST_SEED, 1, SIM_CLUSTER_SEEDS // 20))
     yield from pytest(*FOUR_AT_A_TIME, "tests/api", name="api", parts=2, nixie=nixie)
     yield from pytest(*FOUR_AT_A_TIME, "--dist", "loadfile", *NOT_HEAVY, *WITHOUT_MEMORY_PEAKS, "tests/amqp", name="amqp", nixie=nixie)
     yield from pytest(*FOUR_AT_A_TIME, *NOT_HEAVY, "tests/sqs", "tests/pubsub", "tests/servicebus", "tests/matrix",
                       name="protocols", nixie=nixie)
     yield from pytest(*test_files(cli=QUICK_TESTS["cli"]), name="cli", nixie=nixie)
     yield from pytest(*test_files(crash="cold_*"), name="cold log", nixie=nixie)
-    yield from pytest(*LIGHT_SOURCE_TESTS, name="sources", nixie=nixie)
+    yield from pytest(*LIGHT_SOURCE_TESTS, name="sources", nixie=nixie, load=ONE_PROCESS)
 
 
 def tsan() -> Steps:
     """ThreadSanitizer, on the tests in which the server's threads interact most."""
-    nixie = "build-tsan/nixie"
+    nixie, inputs = "build-tsan/nixie", ["scripts/tsan-suppressions"]
     yield from pytest(*test_files(api="background_search claim idempotency otlp outbound raw restart shutdown tls"),
-                      name="api", nixie=nixie)
-    yield from pytest(*test_files(crash="cold_*"), name="cold log", nixie=nixie)
-    yield from pytest(*LIGHT_SOURCE_TESTS, name="sources", nixie=nixie)
+                      name="api", nixie=nixie, inputs=inputs)
+    yield from pytest(*test_files(crash="cold_*"), name="cold log", nixie=nixie, inputs=inputs)
+    yield from pytest(*LIGHT_SOURCE_TESTS, name="sources", nixie=nixie, inputs=inputs, load=ONE_PROCESS)
 
 
 def without_amqp() -> Steps:
@@ -291,27 +326,37 @@ def without_amqp() -> Steps:
 def package() -> Steps:
     """Divided so that the image and the Debian package are each built once."""
     image_tests = test_files(package="chart_in_image container")
-    yield from pytest(*image_tests, name="image")
-    yield from pytest(*(f"--ignore={path}" for path in image_tests), "tests/package", name="others")
+    yield from pytest(*image_tests, name="image", inputs=PACKAGED, load=COMPILING)
+    yield from pytest(*other_test_files("tests/package", *image_tests), name="others", inputs=PACKAGED, load=COMPILING)
 
 
 def dist() -> Steps:
     """The files of `make dist`."""
-    return pytest(f"--ignore={OTHER_SYSTEMS}", "tests/dist", parts=2)
+    return pytest(*other_test_files("tests/dist", OTHER_SYSTEMS), parts=2, inputs=PACKAGED, load=PARALLEL)
 
 
 def other_systems() -> Steps:
-    return pytest(OTHER_SYSTEMS)
+    return pytest(OTHER_SYSTEMS, inputs=PACKAGED, load=COMPILING)
+
+
+def release_steps(marker: str, parts: int) -> Steps:
+    """Divided by subject, because the reruns of released tests read most of tests/."""
+    options = [*FILES_APART, "--split-files", "-m", marker]
+    programs, libraries, drill = test_files(release="programs libraries crash_drill")
+    yield from pytest(*options, *other_test_files("tests/release", programs, libraries, drill), name="data", parts=2)
+    yield from pytest(*options, programs, name="programs", parts=parts, inputs=[*RERUN_HELPERS, *RERUN_SUITES])
+    yield from pytest(*options, libraries, name="libraries", parts=parts, inputs=[*RERUN_HELPERS, "tests/libraries"])
+    yield from pytest(*options, drill, name="drill", inputs=[*RERUN_HELPERS, "tests/incidents/*.py"])
 
 
 def release() -> Steps:
     """The data that the last two releases stored, and the programs written for them."""
-    return pytest(*FILES_APART, "--split-files", "-m", "not old_release", "tests/release", parts=7)
+    return release_steps("not old_release", parts=3)
 
 
 def old_releases() -> Steps:
     """The same for all earlier releases."""
-    return pytest(*FILES_APART, "--split-files", "-m", "old_release", "tests/release", parts=11)
+    return release_steps("old_release", parts=4)
 
 
 def stored_data() -> Steps:
@@ -323,11 +368,11 @@ def stored_data() -> Steps:
 
 
 def docs() -> Steps:
-    return pytest(*NOT_HEAVY, "tests/docs")
+    return pytest(*NOT_HEAVY, "tests/docs", inputs=EVERYTHING)
 
 
 def site() -> Steps:
-    return pytest(*HEAVY, "tests/docs")
+    return pytest(*HEAVY, "tests/docs", inputs=NO_PYTHON_TESTS)
 
 
 def demo() -> Steps:
@@ -335,12 +380,13 @@ def demo() -> Steps:
 
 
 def tooling() -> Steps:
-    return pytest("tests/tooling")
+    return pytest("tests/tooling", inputs=EVERYTHING, load=PARALLEL)
 
 
 def lint() -> Steps:
-    for group in ("sources", "compilers", "analyzers 1/2", "analyzers 2/2"):
-        yield single(group, totals("scripts/lint", *group.split()))
+    yield single("sources", totals("scripts/lint", "sources"), EVERYTHING)  # it installs packages under a lock that tests wait for
+    for group in ("compilers", "analyzers 1/2", "analyzers 2/2"):
+        yield single(group, totals("scripts/lint", *group.split()), MESON_PROJECT, BACKGROUND)
 
 
 def quick_lint() -> Steps:
@@ -373,7 +419,8 @@ def builds_of(layer: Layer) -> list[Command]:
         quick_build: [make("test-programs")],
         quick: [make("asan-quick")] if is_quick_sanitized() else [],
         quick_lint: [make("all")],
-        corpora: [make("asan-quick")],
+        corpora: [make("asan")],
+        quick_corpora: [make("asan-quick")],
         asan: [make("asan")],
         tsan: [make("tsan")],
         without_amqp: [make("without-amqp")],
@@ -390,13 +437,14 @@ def builds_of(layer: Layer) -> list[Command]:
 
 
 def steps_of(layer: Layer) -> list[Step]:
-    return [Step(f"{layer.__name__} {step.name}".strip(), step.commands, builds_of(build) + builds_of(layer)) for step in layer()]
+    builds = builds_of(build) + builds_of(layer)
+    return [dataclasses.replace(step, name=f"{layer.__name__} {step.name}".strip(), builds=builds) for step in layer()]
 
 
 # The layers of `make test-all` and of the release check. The cheap ones, and those that most often require a change, come first.
 ALL: list[Layer] = [build, unit, contract, docs, site, lint, slow_unit, seeds, api, cli, crash, amqp, sqs, pubsub, servicebus, matrix,
                     corpora, asan, tsan, simulation, release, old_releases, drills, fleet, sources, cluster, libraries, clients,
                     conformance, desk, demo, package, dist, other_systems, without_amqp, tooling]
-GATE: list[Layer] = [quick_lint, quick_api, quick_cli, quick_crash, quick_protocols, matrix, quick_seeds, corpora, slow_unit, stored_data,
-                     quick_drills, quick_fleet]
+GATE: list[Layer] = [quick_lint, quick_api, quick_cli, quick_crash, quick_protocols, matrix, quick_seeds, quick_corpora, slow_unit,
+                     stored_data, quick_drills, quick_fleet]
 BY_NAME: dict[str, Layer] = {layer.__name__: layer for layer in [*ALL, *GATE, quick_build, quick, new_seeds, fuzz]}

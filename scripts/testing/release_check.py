@@ -1,22 +1,28 @@
-"""Runs the steps that have not passed on the current inputs, one at a time, and prints the table of all steps."""
+"""Runs the steps that have not passed on their current inputs, records their results, and prints the table of all steps."""
 import argparse
 import collections
 import contextlib
+import dataclasses
+import datetime
 import fcntl
 import math
 import os
 import pathlib
+import subprocess
+import sys
 import tempfile
 import threading
 import time
 from collections.abc import Sequence
 
-from . import layers, store
-from .inputs import Inputs, watching
-from .runner import SANITIZERS, Runner
-from .steps import ROOT, Command, Step
+from . import layers, overlap
+from .inputs import Project, file_versions
+from .results import RESULTS, Record, Results
+from .runner import SANITIZERS, Runner, file_name
+from .steps import ALONE, BACKGROUND, CORES, ROOT, Step
 
 EXIT_FAILED, EXIT_UNFINISHED = 1, 3
+LOGS = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "nixie/release-check")
 # The beginnings of the variables that select other tests, seeds, peers or limits.
 OVERRIDES = ("PEER", "SANITIZE", "SEED", "SHRINK", "CRASH_", "CLUSTER_", "FLEET_", "TEST_KAFKA", "NIXIE", "PYTEST_", "PYTHONOPTIMIZE",
              *SANITIZERS)
@@ -38,52 +44,80 @@ def lock_clone() -> int:
     return descriptor
 
 
+def in_order(steps: Sequence[Step], results: Results) -> list[Step]:
+    """Failures come first. Then come the steps that mostly wait, so that the builds can use their idle time, and of those the longest."""
+    def rank(step: Step) -> tuple[bool, float, int]:
+        record = results.of(step.name)
+        return record.result != "failed", step.load or CORES, -record.seconds
+
+    return sorted(steps, key=rank)
+
+
+def with_measured_load(step: Step, record: Record) -> Step:
+    """A measurement can only raise the load, because a step on a busy machine gets less processor time than it could use."""
+    if step.load in (BACKGROUND, ALONE):
+        return step
+    return dataclasses.replace(step, load=max(step.load, record.cpu_seconds / max(record.seconds, 1)))
+
+
 class Check:
     def __init__(self, runner: Runner, seconds: float) -> None:
         self.runner = runner
         self.deadline = time.monotonic() + seconds
-        self.code = Inputs.read().code
-        self.built: dict[Command, bool] = {}
+        self.project = Project(file_versions())
+        self.names = {step.name for layer in layers.ALL for step in layers.steps_of(layer)}
+        self.changed: set[str] = set()  # since the start, even if they were restored: a build may have read them
+        self.mutex = threading.Lock()
 
-    def inputs(self) -> Inputs:
-        """Ends the run after a change outside the manual, which may have outdated the builds and the steps."""
-        inputs = Inputs.read()
-        if inputs.code != self.code:
-            print("stopped, because files outside the manual have changed; see git status")
-            raise InterruptedError
-        return inputs
+    def note_changes(self) -> Project:
+        """Returns the files of the start together with the new ones."""
+        versions = file_versions()
+        with self.mutex:
+            self.changed.update(file for file, _ in versions.items() ^ self.project.versions.items())
+        return self.project if versions.keys() <= self.project.versions.keys() else Project({**versions, **self.project.versions})
 
-    def build(self, command: Command) -> bool:
-        """Builds belong to a clone, so their results are not stored."""
-        if command not in self.built:
-            with tempfile.TemporaryDirectory(prefix="nixie-") as logs:
-                self.built[command] = not self.runner.build(command, pathlib.Path(logs)).failed
-        return self.built[command]
+    def is_outdated(self, step: Step) -> bool:
+        if changed := sorted(self.note_changes().inputs(step) & self.changed):
+            print(f"{step.name:<35} stays pending, because {changed[0]} has changed", flush=True)
+        return bool(changed)
 
     def has_time_for(self, step: Step) -> bool:
         """The duration of a failure is no estimate: the step may have hung."""
-        latest = store.latest(step)
-        return time.monotonic() + (latest.seconds if latest and not latest.result.failed else 0) < self.deadline
+        record = Results.load().of(step.name)
+        if is_late := time.monotonic() + (record.seconds if record.result == "passed" else 0) > self.deadline:
+            print(f"{step.name:<35} needs more time than is left", flush=True)
+        return not is_late
 
-    def attempt(self, step: Step) -> None:
-        inputs, start = self.inputs(), time.monotonic()
-        folder = store.new_folder(step, inputs)
-        print(f"{step.name:<35} started, with logs in {folder}", flush=True)
-        with watching(inputs.manual) as opened:
-            result = self.runner.run(step, folder)
-        manual = inputs.narrowed_to(opened)
-        if self.inputs().has_manual(manual):
-            store.Attempt(folder, result, time.monotonic() - start, manual).save()
+    def build(self, step: Step) -> bool:
+        """Builds belong to a clone, so their results are not stored."""
+        with tempfile.TemporaryDirectory(prefix="nixie-") as logs:
+            result = self.runner.run(step, pathlib.Path(logs))
+        self.note_changes()
+        return not result.failed
+
+    def attempt(self, step: Step) -> bool:
+        if not self.has_time_for(step) or self.is_outdated(step):
+            return False
+        inputs, start = self.project.digest(step), time.monotonic()
+        logs = LOGS / file_name(step.name) / inputs / datetime.datetime.now(datetime.UTC).strftime("%Y%m%dT%H%M%S.%f")
+        print(f"{step.name:<35} started, with logs in {logs}", flush=True)
+        result = self.runner.run(step, logs, self.project.undeclared(step))
+        if self.is_outdated(step):
+            return False
+        if result.failed:
+            (logs / "failed").touch()
+        with self.mutex:
+            results = Results.load()
+            record = results.of(step.name).after_attempt(inputs, result.failed > 0, time.monotonic() - start, result.cpu_seconds)
+            results.records = {name: old for name, old in results.records.items() if name in self.names} | {step.name: record}
+            results.save()
+        return not result.failed
 
     def run(self, steps: Sequence[Step]) -> None:
-        failed = [step for step in steps if (latest := store.latest(step)) and latest.result.failed]
-        for step in sorted(steps, key=lambda step: step not in failed):
-            if store.state(step, self.inputs()) in ("passed", "flaky"):
-                continue
-            if not self.has_time_for(step):
-                print(f"{step.name:<35} needs more time than is left", flush=True)
-            elif all(map(self.build, step.builds)):
-                self.attempt(step)
+        results = Results.load()
+        due = [with_measured_load(step, results.of(step.name)) for step in steps
+               if results.of(step.name).state(self.project.digest(step)) in ("pending", "failed")]
+        overlap.run(in_order(due, results), self.build, self.attempt)
 
 
 def run(steps: Sequence[Step], minutes: float) -> bool:
@@ -100,28 +134,61 @@ def run(steps: Sequence[Step], minutes: float) -> bool:
 
 
 def print_table(steps: Sequence[Step]) -> collections.Counter[str]:
-    inputs, counts = Inputs.read(), collections.Counter(passed=0, flaky=0, failed=0, pending=0)
+    project, results = Project(file_versions()), Results.load()
+    counts = collections.Counter(passed=0, flaky=0, failed=0, pending=0)
     for step in steps:
-        state, attempts = store.state(step, inputs), store.attempts(step, inputs)
+        record, inputs = results.of(step.name), project.digest(step)
+        state = record.state(inputs)
         counts[state] += 1
-        columns = [f"{step.name:<26} {state:<7}", *(f"{last.seconds:5.0f} s  {last.result}" for last in attempts[-1:])]
-        failure_logs = [str(attempt.folder) for attempt in attempts if attempt.result.failed]
-        print("  ".join(columns + failure_logs[-1:]).rstrip())
+        columns = [f"{step.name:<28} {state:<7}"]
+        if state != "pending":
+            columns.append(f"{record.seconds:5} s, CPU {record.cpu_seconds:4} s")
+        if state in ("failed", "flaky"):
+            columns.append(f"failures: {record.failures}")
+            columns += sorted(str(marker.parent) for marker in (LOGS / file_name(step.name) / inputs).glob("*/failed"))[-1:]
+        print("  ".join(columns).rstrip())
     print(f"{len(steps)} steps: " + ", ".join(f"{count} {state}" for state, count in counts.items()))
     return counts
 
 
+def committed_head() -> str:
+    if subprocess.check_output(["git", "status", "--porcelain", "--", ".", f":!{RESULTS}"], cwd=ROOT):
+        sys.exit("the working tree differs from its commit; see git status")
+    return subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=ROOT, text=True).strip()
+
+
+def advance_analyzed_commit() -> int:
+    lock_clone()
+    commit = committed_head()
+    if subprocess.run([ROOT / "scripts/lint", "--quick"], cwd=ROOT, check=False).returncode != 0 or committed_head() != commit:
+        return EXIT_FAILED
+    dataclasses.replace(Results.load(), analyzed_commit=commit).save()
+    print(f"analyzed_commit is now {commit}; commit {RESULTS}")
+    return 0
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, epilog="The exit status is 1 after a failure, or else 3 if steps are pending.")
-    parser.add_argument("--minutes", type=float, default=math.inf, help="stop after this time; an unfinished step stays pending")
+    parser.add_argument("--minutes", type=float, default=math.inf, help="stop after this time; unfinished steps stay pending")
     parser.add_argument("--status", action="store_true", help="only print the table")
-    parser.add_argument("layer", nargs="*", help="default: all")
+    parser.add_argument("--inputs", action="store_true", help="only print each step's files")
+    parser.add_argument("--analyze", action="store_true", help="only lint the files that differ from analyzed_commit, and advance it")
+    parser.add_argument("layer", nargs="*", help="a layer, or the name of one step (default: all)")
     arguments = parser.parse_args()
-    by_name = {layer.__name__: layer for layer in layers.ALL}
-    if unknown := set(arguments.layer) - set(by_name):
-        parser.error(f"no such layer: {' '.join(sorted(unknown))}; there are: {' '.join(by_name)}")
+    if arguments.analyze:
+        return advance_analyzed_commit()
     fix_environment()
-    steps = [step for name in arguments.layer or by_name for step in layers.steps_of(by_name[name])]
+    by_layer = {layer.__name__: layers.steps_of(layer) for layer in layers.ALL}
+    by_name = {step.name: [step] for steps in by_layer.values() for step in steps} | by_layer
+    if unknown := set(arguments.layer) - set(by_name):
+        parser.error(f"no such layer or step: {' '.join(sorted(unknown))}; the layers are: {' '.join(by_layer)}")
+    steps = list({step.name: step for name in arguments.layer or by_layer for step in by_name[name]}.values())
+    if arguments.inputs:
+        project = Project(file_versions())
+        print(*(f"{step.name}\t{file}" for step in steps for file in sorted(project.inputs(step))), sep="\n")
+        return 0
+    if not arguments.status and os.geteuid() != 0:
+        parser.error("the check needs root")
     has_failed = not arguments.status and run(steps, arguments.minutes)
     counts = print_table(steps)
     if has_failed or counts["failed"]:

@@ -9,12 +9,13 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
-from .steps import PYTHON, ROOT, Command, Result, Step, single
+from .steps import PYTHON, ROOT, Command, Result, Step, build_step
 
 COMMAND_SECONDS_MAX = 2400
 LOW_PRIORITY_FACTOR = 5  # such a command mostly waits for idle time
+UNDECLARED = "undeclared.txt"
 SUMMARY_LINES_MAX = 20  # of each failed command
 SHOWN_PREFIXES = ("| ", "SKIPPED ", "ok     ")  # of the lines that a successful command shows: tables, skips and the linters' times
 SANITIZERS = {
@@ -36,7 +37,10 @@ def summarize(output: str) -> list[str]:
 
 
 class Runner:
-    """With a `lock` descriptor, each command runs under supervise.py, which holds the lock until all its processes have ended."""
+    """With a `lock` descriptor, each command runs under supervise.py, which holds the lock until all its processes have ended.
+
+    It also makes the files unreadable that are listed beside the command's log.
+    """
 
     def __init__(self, lock: int | None = None) -> None:
         self.locks = [] if lock is None else [lock]
@@ -56,14 +60,14 @@ class Runner:
             os.killpg(pid, signal.SIGTERM if self.locks else number)
 
     def start(self, command: Command, log: pathlib.Path) -> subprocess.Popen[bytes]:
-        supervisor = [PYTHON, "-IS", str(ROOT / "scripts/testing/supervise.py"), str(os.getpid())] if self.locks else []
+        supervisor = [PYTHON, "-IS", str(ROOT / "scripts/testing/supervise.py"), str(os.getpid()), str(log.with_name(UNDECLARED))]
         env = {**SANITIZERS, **os.environ, "NIXIE": str(ROOT / command.nixie), "PYTHONDONTWRITEBYTECODE": ""}
         log.parent.mkdir(parents=True, exist_ok=True)
         with self.mutex, log.open("wb") as output:
             if self.is_stopped:
                 raise InterruptedError
-            process = subprocess.Popen([*supervisor, *command.arguments], cwd=ROOT, env=env, start_new_session=True, pass_fds=self.locks,
-                                       stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            process = subprocess.Popen([*(supervisor if self.locks else []), *command.arguments], cwd=ROOT, env=env, start_new_session=True,
+                                       pass_fds=self.locks, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
             self.running.add(process.pid)
         # Where Linux shares the processor out by session, the priority of a process has no effect on other sessions.
         if niceness := os.nice(0):
@@ -103,17 +107,20 @@ class Runner:
         print("\n".join([*shown, line, ""]), end="", flush=True)  # one write, because commands finish concurrently
         if result.failed:
             self.failures.append("\n".join([line, *summarize(output)]))
-        return result
+        return result + Result(cpu_seconds=cpu_seconds)
 
-    def run(self, step: Step, logs: pathlib.Path) -> Result:
+    def run(self, step: Step, logs: pathlib.Path, undeclared: Sequence[str] = ()) -> Result:
         """Writes each command's output to the folder `logs`. Raises InterruptedError after stop()."""
+        if self.locks:
+            logs.mkdir(parents=True, exist_ok=True)
+            (logs / UNDECLARED).write_text("".join(f"{file}\n" for file in undeclared))
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
             futures = [pool.submit(self.run_command, f"{step.name} {name}".strip(), command, logs)
                        for name, command in step.commands.items()]
         return sum((future.result() for future in futures), Result())
 
     def build(self, command: Command, logs: pathlib.Path) -> Result:
-        return self.run(single(" ".join(command.arguments), command), logs)
+        return self.run(build_step(command), logs)
 
     def stop_on_signals(self) -> None:
         """The commands have sessions of their own, so the terminal's signals do not reach them."""

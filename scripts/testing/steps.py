@@ -1,5 +1,6 @@
 """Steps, their commands, and how a command's output becomes a result."""
 import dataclasses
+import math
 import os
 import pathlib
 import re
@@ -7,6 +8,15 @@ from collections.abc import Callable, Mapping, Sequence
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PYTHON = "/usr/bin/python3"
+CORES = os.cpu_count() or 1
+
+# The load of a step is the number of cores that the release check reserves for it.
+BACKGROUND = 0.0  # computes without deadlines, so it runs at a low priority
+WAITING = 0.6  # mostly waits for brokers and timeouts
+ONE_PROCESS = 1.0
+PARALLEL = 1.4
+COMPILING = float(CORES)  # a compiler would make other tests miss their deadlines
+ALONE = math.inf  # depends on timing, so not even a background step runs beside it
 
 SKIPS_ALLOWED = (
     "Shoryuken is missing",  # Debian has no package of it
@@ -24,10 +34,11 @@ class Result:
     failed: int = 0
     skipped: int = 0
     note: str = ""
+    cpu_seconds: float = dataclasses.field(default=0, compare=False)
 
     def __add__(self, other: "Result") -> "Result":
         return Result(self.passed + other.passed, self.failed + other.failed, self.skipped + other.skipped,
-                      ", ".join(filter(None, [self.note, other.note])))
+                      ", ".join(filter(None, [self.note, other.note])), self.cpu_seconds + other.cpu_seconds)
 
     def __str__(self) -> str:
         return f"{self.passed} passed, {self.failed} failed" + (f", {self.skipped} skipped" if self.skipped else "")
@@ -46,6 +57,9 @@ class Step:
     name: str
     commands: Mapping[str, Command]
     builds: Sequence[Command] = ()
+    inputs: Sequence[str] = ()  # patterns of the files that it reads, besides those that inputs.py finds
+    tests: Sequence[str] = ()  # the files and folders that pytest collects
+    load: float = PARALLEL
 
 
 def count_build(code: int, output: str) -> Result:
@@ -88,13 +102,21 @@ def totals(*arguments: object) -> Command:
     return Command(tuple(map(str, arguments)), count_totals)
 
 
-def single(name: str, command: Command) -> Step:
-    return Step(name, {"": command})
+def single(name: str, command: Command, inputs: Sequence[str] = (), load: float = ONE_PROCESS) -> Step:
+    return Step(name, {"": command}, inputs=inputs, load=load)
 
 
-def pytest(*arguments: str, name: str = "", parts: int = 1, nixie: str = "build/nixie") -> list[Step]:
+def build_step(command: Command) -> Step:
+    return single(" ".join(command.arguments), command, load=BACKGROUND)
+
+
+def pytest(*arguments: str, name: str = "", parts: int = 1, nixie: str = "build/nixie", inputs: Sequence[str] = (),
+           load: float | None = None) -> list[Step]:
     """One step for each part. tests/conftest.py divides the tests."""
+    tests = [argument for argument in arguments if argument.startswith("tests/")]
+
     def step(name: str, *part: str) -> Step:
-        return single(name.strip(), Command((PYTHON, "-m", "pytest", "-q", "-rsfE", *part, *arguments), count_pytest, nixie))
+        command = Command((PYTHON, "-m", "pytest", "-q", "-rsfE", *part, *arguments), count_pytest, nixie)
+        return Step(name.strip(), {"": command}, inputs=inputs, tests=tests, load=load or (PARALLEL if "-n" in arguments else ONE_PROCESS))
 
     return [step(name)] if parts == 1 else [step(f"{name} {k}/{parts}", f"--part={k}/{parts}") for k in range(1, parts + 1)]

@@ -1,10 +1,13 @@
 """Extracts the code samples of the manual, so that tests run a page's own text."""
+import pathlib
 import re
 
 from lib.server import ROOT
 
+WORKERS = pathlib.PurePath("docs", "workers")  # as one string, it would make all its pages inputs of every step that imports this module
 
-def read(address, folder="docs/workers"):
+
+def read(address, folder=WORKERS):
     """Returns a page, or for PAGE#ANCHOR its section with that second-level heading."""
     page, _, anchor = address.partition("#")
     text = (ROOT / folder / page).read_text()
@@ -14,7 +17,7 @@ def read(address, folder="docs/workers"):
     return sections[anchor]
 
 
-def samples(address, language, folder="docs/workers"):
+def samples(address, language, folder=WORKERS):
     return re.findall(rf"^```{language}\n(.*?)^```$", read(address, folder), re.MULTILINE | re.DOTALL)
 
 
