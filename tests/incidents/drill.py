@@ -30,7 +30,7 @@ class Drill:
         self.worker, self.starts = None, 0
         self.orders = set()  # the incident's orders, without the background traffic
         self.publishing, self.traffic_ended = threading.Lock(), threading.Event()
-        self.is_traffic_paced = False  # then each background order waits until the consumer has got the previous one
+        self.traffic_backlog_max = adapter_class.traffic_backlog_max
         self.traffic = threading.Thread(target=self._send_traffic, daemon=True)
         self.ledger = stack.enter_context(Ledger())
         self.webhook = stack.enter_context(webhooks.Endpoint(200))
@@ -68,10 +68,13 @@ class Drill:
 
     def _send_traffic(self):
         try:
-            sent = []
+            waiting, is_paused = set(), False
             while not self.traffic_ended.wait(0.25):
-                if not self.is_traffic_paced or self.ledger.attempted().issuperset(sent):
-                    self.publish(sent := self.ledger.create(1))
+                waiting -= self.ledger.attempted()
+                is_paused = len(waiting) >= (1 if is_paused else self.traffic_backlog_max)
+                if not is_paused:
+                    waiting.update(ids := self.ledger.create(1))
+                    self.publish(ids)
         except Exception as error:
             self.ledger.errors.append(error)
 

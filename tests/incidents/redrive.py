@@ -60,8 +60,8 @@ class Redrive:
             return ((job["selected"], job["succeeded"] + job.get("not_returned", 0), job["died_again"], job["open"])
                     == (len(self.letters), len(self.processed()), len(self.failed()), 0))
 
-        # On an attached queue, the job ends once the queue has drained, which a consumer that is slower than the traffic prevents.
-        self.drill.is_traffic_paced = self.drill.adapter.is_attached
+        if self.drill.adapter.is_attached:  # the job ends only when the queue has drained, however slow the consumer is
+            self.drill.traffic_backlog_max = 1
         self.expect("job-ends", self.drill.wait(self.is_settled))
         if self.drill.adapter.is_attached:  # a failure can return after the job has ended
             self.drill.wait(lambda: agrees(self.job()))

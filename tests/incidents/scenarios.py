@@ -257,7 +257,7 @@ def relapse(drill):
     redrive.expect("at-most-200-dead", len(redrive.failed()) <= 200)
     redrive.expect("job-stops", redrive.job()["state"] == "stopped")
     pages = 2 if drill.adapter.reports_errors else 1
-    drill.expect_page(pages)  # the new error's 45 seconds begin with its first report, which may be late
+    drill.expect_page(pages)
     redrive.audit(pages=pages)
 
 
