@@ -4,6 +4,7 @@ import subprocess
 import sys
 
 from lib import guides, sdk
+from lib.client import encode
 from lib.server import ROOT, environment
 
 # The application that the guides import. It fails for the order "bad".
@@ -53,5 +54,9 @@ def causes(queue):
     """The class, message and culprit of each dead letter of a lib.client.Queue."""
     if queue.client.get(queue.path).status == 404:
         return []
-    return sorted((letter.get("error_class") or "", letter["last_error"] or "", queue.client.group(letter["death"]["group"]).get("culprit") or "")
-                  for letter in queue.letters())
+
+    def culprit(letter):
+        """A report that arrives after the listing can remove the letter's cause."""
+        return queue.client.get("/groups/" + encode(letter["death"]["group"])).json.get("culprit") or ""
+
+    return sorted((letter.get("error_class") or "", letter["last_error"] or "", culprit(letter)) for letter in queue.letters())
