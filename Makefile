@@ -44,7 +44,8 @@ ADDRESS ?= 127.0.0.1:8072
 DATA ?= data
 
 .PHONY: all program test-programs optimized run test test-all drills conformance test-clients test-cluster demo demo-outage bench lint sim fuzz asan \
-	tsan without-amqp fuzz-build asan-quick demo-kafka docs format deb dist install uninstall clean release-check release-status analyze explore
+	tsan without-amqp fuzz-build asan-quick demo-kafka docs format deb dist install uninstall clean release-check release-status explore \
+	analyze
 # One verb after the other: what builds has all cores.
 .NOTPARALLEL:
 

@@ -94,7 +94,7 @@ class Project:
         found = {f"{folder}/__init__.py" for folder in path.parents}
         if fnmatch.fnmatch(file, TEST_FILES):
             found |= {f"{folder}/conftest.py" for folder in path.parents}
-        with contextlib.suppress(SyntaxError):  # the step will report it
+        with contextlib.suppress(SyntaxError, FileNotFoundError):  # the step then fails, or stays pending
             for node in ast.walk(ast.parse((ROOT / file).read_bytes())):
                 if isinstance(node, ast.Constant) and isinstance(node.value, str):
                     name = node.value.partition("#")[0]

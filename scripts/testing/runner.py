@@ -15,6 +15,7 @@ from .steps import PYTHON, ROOT, Command, Result, Step, build_step
 
 COMMAND_SECONDS_MAX = 2400
 LOW_PRIORITY_FACTOR = 5  # such a command mostly waits for idle time
+SUPERVISE = str(ROOT / "scripts/testing/supervise.py")
 UNDECLARED = "undeclared.txt"
 SUMMARY_LINES_MAX = 20  # of each failed command
 SHOWN_PREFIXES = ("| ", "SKIPPED ", "ok     ")  # of the lines that a successful command shows: tables, skips and the linters' times
@@ -60,14 +61,14 @@ class Runner:
             os.killpg(pid, signal.SIGTERM if self.locks else number)
 
     def start(self, command: Command, log: pathlib.Path) -> subprocess.Popen[bytes]:
-        supervisor = [PYTHON, "-IS", str(ROOT / "scripts/testing/supervise.py"), str(os.getpid()), str(log.with_name(UNDECLARED))]
+        supervisor = [PYTHON, "-IS", SUPERVISE, str(os.getpid()), str(log.with_name(UNDECLARED))] if self.locks else []
         env = {**SANITIZERS, **os.environ, "NIXIE": str(ROOT / command.nixie), "PYTHONDONTWRITEBYTECODE": ""}
         log.parent.mkdir(parents=True, exist_ok=True)
         with self.mutex, log.open("wb") as output:
             if self.is_stopped:
                 raise InterruptedError
-            process = subprocess.Popen([*(supervisor if self.locks else []), *command.arguments], cwd=ROOT, env=env, start_new_session=True,
-                                       pass_fds=self.locks, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            process = subprocess.Popen([*supervisor, *command.arguments], cwd=ROOT, env=env, start_new_session=True, pass_fds=self.locks,
+                                       stdin=subprocess.DEVNULL, stdout=output, stderr=output)
             self.running.add(process.pid)
         # Where Linux shares the processor out by session, the priority of a process has no effect on other sessions.
         if niceness := os.nice(0):

@@ -181,7 +181,8 @@ def test_a_change_reruns_the_steps_that_use_it(project):
 
 def test_a_step_reads_its_inputs_and_shares_the_builds(project):
     project.plant(build="mkdir -p build; echo built >>build/program",
-                  a="cat src/main.c docs/one.md build/program; touch build/download", b="cat docs/two.md tests/lib/fixture.py build/download")
+                  a="cat src/main.c docs/one.md build/program; touch build/download",
+                  b="cat docs/two.md tests/lib/fixture.py build/download")
     assert project.check() == (0, "abc")
     assert (project.root / "build/program").read_text() == "built\n"
 
