@@ -51,6 +51,13 @@ def file_versions() -> dict[str, str]:
     return versions
 
 
+def path_of(node: ast.AST) -> str:
+    """A string, or the strings at the end of an expression such as ROOT / "scripts" / "man"."""
+    if isinstance(node, ast.BinOp) and isinstance(node.op, ast.Div) and (last := path_of(node.right)):
+        return f"{path_of(node.left)}/{last}".lstrip("/")
+    return node.value if isinstance(node, ast.Constant) and isinstance(node.value, str) else ""
+
+
 def imported_modules(node: ast.AST, file: pathlib.PurePath) -> Iterator[str]:
     """The paths, without a suffix, that an import statement may refer to."""
     if isinstance(node, ast.Import):
@@ -96,8 +103,7 @@ class Project:
             found |= {f"{folder}/conftest.py" for folder in path.parents}
         with contextlib.suppress(SyntaxError, FileNotFoundError):  # the step then fails, or stays pending
             for node in ast.walk(ast.parse((ROOT / file).read_bytes())):
-                if isinstance(node, ast.Constant) and isinstance(node.value, str):
-                    name = node.value.partition("#")[0]
+                if name := path_of(node).partition("#")[0]:
                     found |= {name} if name in self.versions else self.by_name.get(name, set())
                 found.update(f"{module}.py" for module in imported_modules(node, path))
         return {name for name in found if name in self.versions}

@@ -430,6 +430,7 @@ def builds_of(layer: Layer) -> list[Command]:
         fuzz: [make("fuzz-build")],
         release: releases[-2:],
         old_releases: releases,
+        cluster: [build_command("scripts/released", "5a42c74")],  # for the rolling upgrade
         drills: [build_command("tests/incidents/run", "--prepare")],
         quick_drills: [build_command("tests/incidents/run", "--prepare", "--quick")],
     }

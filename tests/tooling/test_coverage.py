@@ -61,6 +61,15 @@ def test_a_file_is_an_input_of_its_own_steps(project, file, patterns):
     assert {step.name for step in STEPS if file in project.inputs(step)} == expected
 
 
+@pytest.mark.parametrize(("name", "file"), [
+    ("api", "tests/release/checkpoints.py"), ("desk 1/2", "docs/operations/single-sign-on.md"), ("cluster 1/3", "scripts/released"),
+    ("api", "docs/protocols/http-api/queues.md"),
+], ids=["import", "string", "joined strings", "folder"])
+def test_a_test_declares_a_file_by_naming_it(project, name, file):
+    [step] = [step for step in STEPS if step.name == name]
+    assert file in project.inputs(step) and not step.inputs
+
+
 def test_a_shared_fixture_is_an_input_of_every_python_step(project):
     assert all("tests/lib/server.py" in project.inputs(step) for step in STEPS if step.tests)
 
