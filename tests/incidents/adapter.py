@@ -28,7 +28,7 @@ class Adapter(abc.ABC):
     republished_retries = 0  # the consumer's own retries of a timeout, each of which is a new message
     restart_seconds = 2  # downtime of a slow restart; longer than a source's observation period
     patience_seconds = 30  # a wait fails after this long without an attempt at one of the incident's orders
-    traffic_backlog_max = math.inf  # when so many background orders wait, the traffic pauses until the consumer has got them all
+    traffic_delay_seconds_max = math.inf  # once a background order has waited this long, the traffic pauses until none is waiting
 
     def __init__(self, drill):
         self.drill = drill

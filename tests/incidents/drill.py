@@ -30,7 +30,6 @@ class Drill:
         self.worker, self.starts = None, 0
         self.orders = set()  # the incident's orders, without the background traffic
         self.publishing, self.traffic_ended = threading.Lock(), threading.Event()
-        self.traffic_backlog_max = adapter_class.traffic_backlog_max
         self.traffic = threading.Thread(target=self._send_traffic, daemon=True)
         self.ledger = stack.enter_context(Ledger())
         self.webhook = stack.enter_context(webhooks.Endpoint(200))
@@ -68,13 +67,15 @@ class Drill:
 
     def _send_traffic(self):
         try:
-            waiting, is_paused = set(), False
+            sent_at, is_paused = {}, False  # of the orders that the consumer has not got yet
             while not self.traffic_ended.wait(0.25):
-                waiting -= self.ledger.attempted()
-                is_paused = len(waiting) >= (1 if is_paused else self.traffic_backlog_max)
+                attempted, now = self.ledger.attempted(), time.monotonic()
+                sent_at = {order_id: at for order_id, at in sent_at.items() if order_id not in attempted}
+                is_paused = any(is_paused or now - at > self.adapter.traffic_delay_seconds_max for at in sent_at.values())
                 if not is_paused:
-                    waiting.update(ids := self.ledger.create(1))
-                    self.publish(ids)
+                    [order_id] = self.ledger.create(1)
+                    sent_at[order_id] = now
+                    self.publish([order_id])
         except Exception as error:
             self.ledger.errors.append(error)
 

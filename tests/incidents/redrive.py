@@ -1,4 +1,6 @@
 """A running `nixie redrive`, and the comparison of its job with the ledger."""
+import time
+
 from lib import sdk
 from lib.server import NIXIE
 
@@ -8,6 +10,7 @@ SUCCESS, REFUSED, PARTLY_DONE = 0, (1, 5), 3
 class Redrive:
     def __init__(self, drill, letters, *options, queue=None):
         self.drill, self.letters, self.since = drill, letters, len(drill.ledger.attempts)
+        self.started_at = time.monotonic()
         folder = drill.folder / "redrive"
         folder.mkdir()
         command = [NIXIE, "--server", drill.url, "redrive", queue or drill.adapter.redrive_queue(), "--all", "--yes", *options]
@@ -32,6 +35,13 @@ class Redrive:
 
     def is_settled(self):
         return self.has_ended() and self.job()["open"] == 0
+
+    def wait_until_settled(self):
+        """A slow consumer's failures return late to a source. The job then announces a wait that is a little longer than that delay."""
+        if self.drill.wait(self.is_settled):
+            return True
+        announced = min(self.job().get("wait_seconds", 0), 2 * (time.monotonic() - self.started_at))
+        return self.drill.wait(self.is_settled, announced + self.drill.adapter.patience_seconds) if announced else False
 
     def delivered(self):
         return self.letters & self.drill.ledger.attempted(self.since)
@@ -60,9 +70,7 @@ class Redrive:
             return ((job["selected"], job["succeeded"] + job.get("not_returned", 0), job["died_again"], job["open"])
                     == (len(self.letters), len(self.processed()), len(self.failed()), 0))
 
-        if self.drill.adapter.is_attached:  # the job ends only when the queue has drained, however slow the consumer is
-            self.drill.traffic_backlog_max = 1
-        self.expect("job-ends", self.drill.wait(self.is_settled))
+        self.expect("job-ends", self.wait_until_settled())
         if self.drill.adapter.is_attached:  # a failure can return after the job has ended
             self.drill.wait(lambda: agrees(self.job()))
         self.expect("true-counts", agrees(self.drill.cli("jobs", self.id).rows[0]))

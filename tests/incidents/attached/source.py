@@ -13,7 +13,7 @@ class SourceAdapter(Adapter):
     observe_options = ("--observe", OBSERVE_SECONDS)
     restart_seconds = 4 * OBSERVE_SECONDS  # includes the time that Nixie allows a broker's statistics to catch up
     patience_seconds = 6 * OBSERVE_SECONDS
-    traffic_backlog_max = 200  # more than a restart leaves; a job waits for the queue to drain, so the traffic must not outrun the consumer
+    traffic_delay_seconds_max = 5 * OBSERVE_SECONDS  # longer than a restart, and shorter than the patience
 
     def __init__(self, drill):
         super().__init__(drill)
