@@ -5,6 +5,9 @@ import select
 import socket
 import threading
 
+# Scenarios that all start at once overload their brokers, which then miss Nixie's timeouts before any fault. Later they mostly wait.
+STARTING = threading.Semaphore(4)
+
 
 def shut_down(sockets):
     for s in sockets:
@@ -13,9 +16,14 @@ def shut_down(sockets):
 
 
 class Network:
-    """A cut closes every connection, also new ones. A stall holds all data, and delivers it when the network is restored."""
+    """A cut closes every connection, also new ones. A stall holds all data, and delivers it when the network is restored.
+
+    Creating a network waits while several others have not yet got their first fault.
+    """
 
     def __init__(self):
+        self.start_up = contextlib.ExitStack()
+        self.start_up.enter_context(STARTING)
         self.listeners, self.sockets = [], []
         self.fault = self.trigger = self.failed_client = None
         self.has_failed, self.flows = threading.Event(), threading.Event()
@@ -35,9 +43,11 @@ class Network:
 
     def fail_after(self, pattern, fault):
         """The data that first matches the pattern, in either direction, is the last to arrive."""
+        self.start_up.close()
         self.trigger = re.compile(pattern, re.DOTALL), fault
 
     def fail(self, fault):
+        self.start_up.close()
         self.fault = fault
         if fault == "cut":
             shut_down(self.sockets)
