@@ -106,7 +106,7 @@ void evidence_resume(struct health_evidence *ev, int64_t now) {
     for (size_t i = 0; ev->suspects != NULL && i <= HEALTH_SUSPECTS; i++) {
         struct health_suspect *s = &ev->suspects[i];
         renew(&s->signal, ev->stored.active_at, now);
-        s->delivered_at = now;
+        s->asked_at = now;
         ev->has_unproven_suspect |= s->is_unproven;
     }
 }
@@ -271,7 +271,7 @@ static void follow_unproven(struct health_suspect *s, int64_t now, bool is_own, 
     s->other_deliveries = is_own ? 0 : s->other_deliveries + count;
     s->is_unproven =
         suspect_is_on(s, now) && pow(1 - MIN(share, 0.5), s->other_deliveries) * BLAME_ODDS >= 1;
-    s->delivered_at = is_own ? now : s->delivered_at;
+    s->asked_at = is_own ? now : s->asked_at;
 }
 
 void evidence_note_worker_success(struct health_evidence *ev, const struct worker_identity *w) {
@@ -303,7 +303,7 @@ void evidence_note_deliveries(struct health_evidence *ev, int64_t now, uint32_t 
 
 static void hold_suspect(struct health_evidence *ev, struct health_suspect *s, int64_t now) {
     s->is_unproven = ev->has_unproven_suspect = true;
-    s->delivered_at = now;
+    s->asked_at = now;
     s->other_deliveries = 0;
 }
 

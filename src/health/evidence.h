@@ -85,7 +85,7 @@ struct health_suspect {
     struct scope_text name;
     /* It was reported, and has had no success since. Its failures may then be too rare to keep the signal on. */
     bool is_unproven;
-    int64_t delivered_at;
+    int64_t asked_at;          /* for work */
     uint32_t other_deliveries; /* since then */
 };
 
@@ -157,6 +157,7 @@ void evidence_release(struct health_evidence *ev);
 /* Withdraws the verdicts that the objective replaces, unless it was declared before. */
 void evidence_declare_dead_share(struct health_evidence *ev);
 
+/* While `has_unproven_suspect` is set, call it for a request without any too. */
 void evidence_note_deliveries(struct health_evidence *ev, int64_t now, uint32_t host,
                               struct span version, uint32_t count);
 /* `failures` are the message's earlier ones. */
@@ -193,10 +194,10 @@ static inline bool signal_is_on(const struct health_signal *s, int64_t now) {
     return signal_is_due(s, now) && now - s->confirmed_at < HEALTH_LINGER_MS;
 }
 
-/* A host or version that has had no delivery for HEALTH_SILENCE_MS has left. */
+/* A host or version that has asked for no work for HEALTH_SILENCE_MS has left. */
 static inline bool suspect_is_on(const struct health_suspect *s, int64_t now) {
     return signal_is_on(&s->signal, now) ||
-           (s->is_unproven && now - s->delivered_at < HEALTH_SILENCE_MS);
+           (s->is_unproven && now - s->asked_at < HEALTH_SILENCE_MS);
 }
 
 static inline bool surge_counts(const struct failure_surge *s, int64_t now) {

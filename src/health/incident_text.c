@@ -92,8 +92,8 @@ static void describe_dying(const struct incident_view *v, struct buf *out) {
     const uint64_t unresolved = MAX(incident->letters + harm->lost, 1);
     describe_deaths(v->limit, v->limit.allowed == 0 ? unresolved : harm->deaths, incident->counts,
                     out);
-    if (error_id_is_mixed(harm->error))
-        buf_add_str(out, incident->is_active ? " of further errors" : " of one or more errors");
+    if (error_id_is_mixed(harm->error) && incident->is_active)
+        buf_add_str(out, ", and this incident includes all further errors");
     else if (death_limit_is_share(v->limit) && harm->deaths < incident->counts.died)
         buf_printf(out, ", %" PRIu64 " of them with this error", harm->deaths);
 }
@@ -140,9 +140,10 @@ static void describe_dying_end(const struct incident_view *v, struct buf *out) {
     if (has_letters || !has_loss)
         buf_add_str(out, "its dead letters are discarded or successfully redriven");
     if (has_loss)
-        buf_printf(out,
-                   "%sa day has passed since its last death, because a failure has no dead letter",
-                   has_letters ? ", and " : "");
+        buf_printf(
+            out,
+            "%sa day has passed since its last death, because a failure has no dead letter here",
+            has_letters ? ", and " : "");
 }
 
 void incident_describe_end(const struct incident_view *v, struct buf *out) {

@@ -1,6 +1,5 @@
 #include "health/incidents.h"
 
-#include "base/hash.h"
 #include "base/mem.h"
 #include "diagnosis/fingerprint/title.h"
 
@@ -360,8 +359,7 @@ void incidents_note_successes(struct incident_state *s, const struct objectives 
     s->succeeded_at = now;
 }
 
-/* The letter stays in its incident, but with a new time and perhaps a new error. That incident is unknown, so this extends all that have
- * the error, or else all. */
+/* The letter stays in its incident, but has lost the time by which that was known. So this extends all with the error, or else all. */
 bool incidents_note_repeat(struct incident_state *s, struct error_id error, int64_t died_at) {
     bool has_error = false, is_kept = false;
     for (uint32_t i = 0; i < s->open_count; i++)
@@ -380,6 +378,8 @@ bool incidents_note_repeat(struct incident_state *s, struct error_id error, int6
 
 void incidents_note_death(struct incident_state *s, const struct objectives *o, int64_t now,
                           const struct death_note *death) {
+    for (uint32_t i = 0; i < s->open_count; i++)
+        s->open[i].has_removal = false; /* I4 */
     if (!death_limit_of(o, s->lacks_successes).is_set)
         return;
     advance(s, o, now);
@@ -449,10 +449,19 @@ void incidents_note_lost_letter(struct incident_state *s, struct error_id error,
     s->must_count_letters = true;
 }
 
-void incidents_note_removal(struct incident_state *s) {
+void incidents_note_success_elsewhere(struct incident_state *s) {
+    struct objective_incident *incident = s->open;
+    while (incident < s->open + s->open_count && incident->harm.lost == 0)
+        incident++;
+    if (incident < s->open + s->open_count)
+        incident->harm.lost--;
+}
+
+void incidents_note_removal(struct incident_state *s, int64_t due_at, int64_t died_at) {
     s->must_count_letters = true;
-    for (uint32_t i = 0; i < s->open_count; i++)
-        s->open[i].has_removal = s->open[i].kind == INCIDENT_LATE;
+    for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
+        x->has_removal |= x->kind == INCIDENT_LATE &&
+                          ((due_at != 0 && due_at <= x->harm.last_at) || died_at >= x->opened_at);
 }
 
 /* -- the review -------------------------------------------------------------------------------- */
@@ -469,7 +478,9 @@ static void review_late(struct incident_state *s, const struct incident_facts *f
         harmed_at = MAX(harmed_at, incident->harm.harmed_at);
         const bool is_gone =
             has_caught_up || (!incident->is_active && f->oldest_due_at > incident->harm.last_at);
-        if (finish_ms == 0 || (is_gone && incident->has_removal))
+        const bool is_allowed = finish_ms == 0 || f->now - incident->harm.first_at < finish_ms;
+        if (is_allowed ||
+            (is_gone && incident->has_removal)) /* the first after a change of the objective */
             end_incident(s, i);
     }
     if (f->newest_late_at > reported_until) { /* I1 */
@@ -624,54 +635,4 @@ struct death_excess incidents_as_excess(const struct incident_state *s, struct d
         x.total = incident->counts.died > x.total.died ? incident->counts : x.total;
     }
     return x;
-}
-
-static uint64_t mix(uint64_t hash, const uint64_t *parts, size_t count) {
-    return hash64(span_of(parts, count * sizeof *parts), hash) | 1;
-}
-
-/* Leaves out the members that change with each message of a large incident. */
-static uint64_t digest_incident(uint64_t hash, const struct objective_incident *incident,
-                                struct death_limit limit, int64_t succeeded_at) {
-    const struct harm *harm = &incident->harm;
-    const bool is_dying = incident->kind == INCIDENT_DYING;
-    const uint64_t parts[] = {incident->id,
-                              incident->page,
-                              incident->is_active,
-                              incident->has_removal,
-                              harm->error.title_hash,
-                              (uint64_t)harm->harmed_at / MINUTE_MS,
-                              succeeded_at >= harm->harmed_at,
-                              succeeded_at >= end_of_minute(harm->harmed_at),
-                              is_dying ? (uint64_t)(harm->last_at - harm->first_at) : 0,
-                              limit.allowed == 0 ? harm->lost : harm->lost > 0,
-                              limit.allowed == 0 ? incident->letters : 0};
-    return mix(hash, parts, sizeof parts / sizeof *parts);
-}
-
-/* Deaths that the minute's successes have already made up for are not worth a record. */
-static uint64_t digest_deaths(uint64_t hash, const struct incident_state *s,
-                              struct death_limit limit) {
-    uint64_t died = 0, errors = 0;
-    for (uint32_t i = 0; i < s->pending_count; i++) {
-        const struct harm *harm = &s->pending[i].harm;
-        died += s->pending[i].judge_at != 0 ? harm->deaths : 0;
-        errors += harm->error.title_hash + (harm->lost > 0);
-    }
-    const int64_t allowed = death_limit_allows(limit, s->minute_successes + died, 1);
-    const uint64_t projected =
-        limit.allowed > 0 ? excess_in_letters(excess_after(0, died, allowed)) : died;
-    /* An hourly excess only falls with time, which a restart repeats. */
-    const uint64_t parts[] = {projected, errors, limit.is_hourly ? 0 : (uint64_t)s->excess,
-                              limit.is_hourly ? 0 : (uint64_t)s->unreported};
-    return projected > 0 || s->excess > 0 ? mix(hash, parts, sizeof parts / sizeof *parts) : hash;
-}
-
-uint64_t incidents_digest(const struct incident_state *s, const struct objectives *o) {
-    const struct death_limit limit = death_limit_of(o, s->lacks_successes);
-    uint64_t hash = digest_deaths(0, s, limit);
-    for (uint32_t i = 0; i < s->open_count; i++)
-        hash = digest_incident(hash, &s->open[i], limit, s->succeeded_at);
-    const uint64_t silent_minute = (uint64_t)(s->silent_from + MINUTE_MS - 1) / MINUTE_MS;
-    return s->silent_from != 0 ? mix(hash, &silent_minute, 1) : hash;
 }

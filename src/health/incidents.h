@@ -57,7 +57,8 @@ struct objective_incident {
     uint64_t last_id; /* of the incidents that were merged into it; otherwise its own */
     enum incident_kind kind;
     bool is_active;
-    bool has_removal; /* late: an operator has removed messages since its last harm */
+    bool
+        has_removal; /* late: an operator has removed one of its messages since the last harm or death */
     int64_t opened_at;
     struct harm harm;
     struct finish_counts counts; /* dying: of the whole queue, while it was active */
@@ -104,15 +105,18 @@ struct death_note {
 };
 void incidents_note_death(struct incident_state *s, const struct objectives *o, int64_t now,
                           const struct death_note *death);
-/* A letter has died again, or its discard was undone. False if no incident is open to keep it. */
+/* A letter has died again, or its discard was undone. `error` is the one that it had before, if that is known. False if no incident is
+ * open to keep it. */
 bool incidents_note_repeat(struct incident_state *s, struct error_id error, int64_t died_at);
 /* A report has replaced the error of a letter. */
 void incidents_note_late_error(struct incident_state *s, int64_t died_at, struct error_id from,
                                struct error_id to);
-/* Retention or a consumer has removed a letter. */
+/* Retention or a consumer has removed a letter, or it was resent to another queue. */
 void incidents_note_lost_letter(struct incident_state *s, struct error_id error, int64_t died_at);
-/* An operator has removed a message, or a resent letter has succeeded. */
-void incidents_note_removal(struct incident_state *s);
+/* One of the last kind has succeeded there. */
+void incidents_note_success_elsewhere(struct incident_state *s);
+/* An operator has removed an unfinished message with this due time, or resolved a letter with this time of death. The other is 0. */
+void incidents_note_removal(struct incident_state *s, int64_t due_at, int64_t died_at);
 
 /* -- the review -------------------------------------------------------------------------------- */
 
@@ -154,5 +158,3 @@ const struct objective_incident *incidents_find_active(const struct incident_sta
                                                        struct error_id error);
 /* The dying incidents, in the form of the verdict on `dead_share`. */
 struct death_excess incidents_as_excess(const struct incident_state *s, struct death_limit limit);
-/* Changes whenever losing the state would lose or repeat a page. 0 if nothing is worth storing. */
-uint64_t incidents_digest(const struct incident_state *s, const struct objectives *o);

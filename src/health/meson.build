@@ -7,6 +7,7 @@ hot_sources += files(
 core_sources += files(
   'backlog_trend.c',
   'health.c',
+  'incident_digest.c',
   'incident_text.c',
   'schedule_fault.c',
   'text.c',

@@ -1,6 +1,6 @@
 /* The incidents of a queue, as a table. Each row is a script of steps, and the incidents that are open after it. */
 #include "check.h"
-#include "health/incidents.h"
+#include "health/incident_digest.h"
 
 #include <stdlib.h>
 
@@ -56,7 +56,7 @@ static void change_letter(struct world *w, char step, char error) {
         CHECK(incidents_note_repeat(&w->state, error_named(error), l->died_at));
     } else {
         if (step == 'x')
-            incidents_note_removal(&w->state);
+            incidents_note_removal(&w->state, 0, l->died_at);
         else
             incidents_note_lost_letter(&w->state, error_named(error), l->died_at);
         l->error = 0;
@@ -93,8 +93,8 @@ static void take_step(struct world *w, long count, char step, char name) {
         f->oldest_due_at = count > 0 ? f->now - count * MINUTE : 0;
         f->newest_late_at = 0;
         break;
-    case 'X': /* an operator removes messages */
-        incidents_note_removal(&w->state);
+    case 'X': /* an operator removes a late message */
+        incidents_note_removal(&w->state, START - f->objectives.finish_ms, 0);
         break;
     case 'C': /* the queue only collects letters */
         w->state.lacks_successes = true;
@@ -182,6 +182,9 @@ static const struct {
     {&finish, "L 1m dA 0O 600m", "late"}, /* I4 */
     {&finish, "L 1m 0O X", ""},
     {&finish, "L 1m X", "late"},
+    {&finish, "L 1m X dA 0O", "late"},
+    {&finish, "L 1m dA 0O xA", ""},
+    {&finish, "dA 1m L 1m xA 0O", "late"},
     {&finish, "L 1m s 29m L", "late"},
     {&finish, "L 1m s 30m L", "(late) late"}, /* I3 */
     {&finish, "L 1m s 30m L 1m 0O s", ""},

@@ -108,7 +108,9 @@ struct objective_view engine_objectives(const struct engine *e, int64_t now, str
                                   .limit = facts.limit,
                                   .silent_ms = facts.silent_ms,
                                   .misses_death_limit = facts.excess.failing_since != 0,
-                                  .misses_success_time = facts.declared.success_ms != 0 && facts.silent_ms >= facts.declared.success_ms};
+                                  .misses_success_time =
+                                      facts.declared.success_ms != 0 &&
+                                      facts.silent_ms >= facts.declared.success_ms};
     view.lacks_successes = q->objective_state.incidents.lacks_successes;
     if (q->guard != NULL)
         view.last_hour = finish_window_sum(&q->guard->finishes, now);

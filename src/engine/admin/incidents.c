@@ -113,19 +113,30 @@ static void add_lateness(const struct engine *e, const struct queue *q, int64_t 
     v->cause = stage == DUE_RETRYING ? most_retried_cause(e, q) : 0;
 }
 
-/* The cause of its last death, unless that is gone; then the newest of the same error. */
+static bool has_letter_since(const struct engine *e, const struct group *g, int64_t at) {
+    const struct letter_place before = {at - 1, UINT64_MAX};
+    return g->open > 0 || letters_above(&e->st, &g->dead, before) != 0 ||
+           letters_above(&e->st, &g->moved, before) != 0;
+}
+
+/* The cause of its last death. If its letters have all got another cause since, the newest of those. */
 static uint64_t cause_of_deaths(const struct engine *e, const struct queue *q,
-                                const struct harm *harm) {
-    const uint64_t key = harm->error.cause;
-    if (key != 0 && (cause_primary(&e->st, key) != NULL || retry_cause_by_key(&e->st, key) != NULL))
-        return key;
+                                const struct objective_incident *incident) {
+    const struct harm *harm = &incident->harm;
     const struct group *newest = NULL;
-    for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));)
-        if (!error_id_is_mixed(harm->error) &&
-            error_id_equal(group_error(&e->st, g), harm->error) &&
+    for (const struct group *g = NULL;
+         incident->letters > 0 && (g = group_next_in(&e->st, q, g));) {
+        if (error_id_is_mixed(harm->error) || !has_letter_since(e, g, harm->first_at))
+            continue;
+        if (g->image.key == harm->error.cause)
+            return g->image.key;
+        if (group_oldest_death(&e->st, g) <= harm->last_at &&
             (newest == NULL || g->image.last_seen > newest->image.last_seen))
             newest = g;
-    return newest != NULL ? newest->image.key : 0;
+    }
+    if (newest != NULL)
+        return newest->image.key;
+    return engine_cause_title(e, harm->error.cause).n > 0 ? harm->error.cause : 0;
 }
 
 static void add_schedule(const struct engine *e, const struct queue *q, int64_t now,
@@ -158,7 +169,7 @@ struct incident_view engine_incident(const struct engine *e, int64_t now, struct
     if (incident->kind == INCIDENT_LATE)
         add_lateness(e, q, now, &v);
     else if (incident->kind == INCIDENT_DYING)
-        v.cause = cause_of_deaths(e, q, &incident->harm);
+        v.cause = cause_of_deaths(e, q, incident);
     else if (incident->kind == INCIDENT_SILENT)
         v.age_ms = state->succeeded_at < incident->opened_at ? MAX(now - state->silent_from, 0) : 0;
     else

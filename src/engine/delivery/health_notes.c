@@ -231,8 +231,10 @@ static struct death_note death_in(const struct engine *e, const struct queue *q,
 
 void health_note_death(struct engine *e, struct queue *q, const struct slot *s,
                        const struct group *cause, int64_t now) {
-    if (s != NULL && s->is_resent)
+    if (s != NULL && s->is_resent) {
+        objectives_note_repeat(e, s, cause, now, now);
         return;
+    }
     const uint32_t failures = s == NULL                      ? 0
                               : s->state == STATE_PROCESSING ? failure_number(e, s)
                                                              : tries_of(&e->st, s);
@@ -244,7 +246,9 @@ void health_note_death(struct engine *e, struct queue *q, const struct slot *s,
 
 void health_note_undeliverable(struct engine *e, struct queue *q, const struct slot *s,
                                const struct group *cause, int64_t now) {
-    if (!s->is_resent)
+    if (s->is_resent)
+        objectives_note_repeat(e, s, cause, now, now);
+    else
         note_final(e, q, now, (struct final_failure){.death = death_in(e, q, cause, now)});
 }
 
@@ -263,7 +267,9 @@ void health_note_parked(struct engine *e, struct queue *origin, const struct slo
 
 void health_note_parked_letter(struct engine *e, struct queue *origin, const struct slot *original,
                                const struct group *cause, int64_t now) {
-    if (original == NULL || !original->is_resent)
+    if (original != NULL && original->is_resent)
+        objectives_note_repeat(e, original, cause, now, now);
+    else
         note_final(e, origin, now,
                    (struct final_failure){.failures = 1, .death = death_in(e, origin, cause, now)});
 }

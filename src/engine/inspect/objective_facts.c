@@ -49,6 +49,15 @@ struct death_excess queue_excess(const struct queue *q, int64_t now) {
     return incidents_as_excess(incidents, limit);
 }
 
+/* After a failed redrive, several incidents may count the same letter. */
+static int64_t unresolved_max(const struct engine *e, const struct queue *q) {
+    const struct incident_state *s = &q->objective_state.incidents;
+    uint64_t count = queue_letter_count(&e->st, q) + q->resent;
+    for (uint32_t i = 0; i < s->open_count; i++)
+        count += s->open[i].harm.lost;
+    return (int64_t)MAX(count, 1);
+}
+
 struct objective_facts objective_facts_of(const struct engine *e, const struct queue *q,
                                           int64_t now) {
     const struct incident_state *incidents = &q->objective_state.incidents;
@@ -63,6 +72,8 @@ struct objective_facts objective_facts_of(const struct engine *e, const struct q
     if (objectives_limit_deaths(&f.declared)) {
         f.limit = death_limit_of(&f.declared, incidents->lacks_successes);
         f.excess = queue_excess(q, now);
+        if (f.limit.allowed == 0 && incidents->open_count > 1)
+            f.excess.amount = MIN(f.excess.amount, unresolved_max(e, q) * EXCESS_PER_LETTER);
     }
     if (f.declared.success_ms != 0 && incidents->silent_from != 0) {
         const struct objective_incident *silent =

@@ -5,6 +5,7 @@
 #include "engine/state/queue_json.h"
 #include "engine/state/state.h"
 #include "engine/state/stored_fields.h"
+#include "health/incident_digest.h"
 #include "model/policy/policy_extensions.h"
 
 #include <stdlib.h>

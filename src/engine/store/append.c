@@ -126,6 +126,7 @@ size_t message_bytes(const struct record_message *r) {
 
 void append_message(struct engine *e, const struct record_message *r) {
     assert(r->image.next_phase == PHASE_NONE || r->image.next_phase == image_phase(&r->image));
+    objectives_note_message(e, r);
     if (r->damaged_at) {
         assert(r->payload.n == 0);
         damage_require_format(e);

@@ -59,11 +59,37 @@ static struct queue *note_owner(struct engine *e, const struct group *cause) {
     return note_queue(e, queue_by_name(&e->st, group_owner(&e->st, cause)));
 }
 
-void objectives_note_repeat(struct engine *e, const struct group *cause, int64_t died_at) {
+static const struct group *cause_of(const struct engine *e, const struct letter *l) {
+    return l != NULL && l->group != 0 ? group_at(&e->st, l->group) : NULL;
+}
+
+/* False if no incident is open to keep the letter. */
+static bool extend_incidents(struct engine *e, const struct group *cause, int64_t died_at) {
     struct queue *q = note_owner(e, cause);
-    if (q != NULL)
-        (void)incidents_note_repeat(&q->objective_state.incidents, group_error(&e->st, cause),
-                                    died_at);
+    return q != NULL && incidents_note_repeat(&q->objective_state.incidents,
+                                              group_error(&e->st, cause), died_at);
+}
+
+/* With a limit of 0, a letter that no open incident keeps is a new death. */
+static void note_dead_again(struct engine *e, const struct group *cause, int64_t died_at,
+                            int64_t now) {
+    struct queue *q = note_owner(e, cause);
+    if (q == NULL)
+        return;
+    struct incident_state *incidents = &q->objective_state.incidents;
+    const struct death_note death = {group_error(&e->st, cause), .died_at = died_at};
+    if (!incidents_note_repeat(incidents, death.error, died_at) && limit_of(q).allowed == 0)
+        incidents_note_death(incidents, &q->effective.objectives, now, &death);
+}
+
+void objectives_note_repeat(struct engine *e, const struct slot *s, const struct group *cause,
+                            int64_t died_at, int64_t now) {
+    const struct group *before = s != NULL ? cause_of(e, slot_letter(&e->st, s)) : NULL;
+    if (cause != NULL && before != NULL &&
+        span_equal(group_owner(&e->st, before), group_owner(&e->st, cause)) &&
+        extend_incidents(e, before, died_at))
+        return;
+    note_dead_again(e, cause, died_at, now);
 }
 
 void objectives_note_late_error(struct engine *e, struct error_id from, const struct group *to,
@@ -72,10 +98,6 @@ void objectives_note_late_error(struct engine *e, struct error_id from, const st
     if (q != NULL)
         incidents_note_late_error(&q->objective_state.incidents, died_at, from,
                                   group_error(&e->st, to));
-}
-
-static const struct group *cause_of(const struct engine *e, const struct letter *l) {
-    return l != NULL && l->group != 0 ? group_at(&e->st, l->group) : NULL;
 }
 
 /* One copy stands for a failure, and an edited copy for its original. */
@@ -102,7 +124,11 @@ static void note_resolved(struct engine *e, const struct slot *s) {
                                      : note_queue(e, queue_at(&e->st, s->queue));
     if (q == NULL)
         return;
-    incidents_note_removal(&q->objective_state.incidents);
+    struct incident_state *incidents = &q->objective_state.incidents;
+    if (cause == NULL && s->is_resent && s->queue != q->place)
+        incidents_note_success_elsewhere(incidents);
+    incidents_note_removal(incidents, cause == NULL ? slot_due_at(&e->st, s) : 0,
+                           cause != NULL ? l->died_at : 0);
     if ((cause != NULL || s->is_resent) && stands_for_failure(l) &&
         death_limit_is_share(limit_of(q)))
         excess_note_resolved(&q->objective_state.excess);
@@ -116,16 +142,11 @@ static void note_lost(struct engine *e, const struct slot *s) {
                                    group_error(&e->st, cause_of(e, l)), l->died_at);
 }
 
-/* Its incident may have ended with the discard. Only a limit of 0 opens another for it. */
-static void note_undone_discard(struct engine *e, const struct slot *s, int64_t now) {
-    const struct letter *l = slot_letter(&e->st, s);
-    struct queue *q = stands_for_failure(l) ? note_owner(e, cause_of(e, l)) : NULL;
-    if (q == NULL)
-        return;
-    struct incident_state *incidents = &q->objective_state.incidents;
-    const struct death_note death = {group_error(&e->st, cause_of(e, l)), .died_at = l->died_at};
-    if (!incidents_note_repeat(incidents, death.error, death.died_at) && limit_of(q).allowed == 0)
-        incidents_note_death(incidents, &q->effective.objectives, now, &death);
+/* Another broker has taken the letter back, and cannot show a success. If it fails there, it is collected again. */
+static void note_unreturned(struct engine *e, const struct letter *l) {
+    struct queue *q = note_owner(e, cause_of(e, l));
+    if (q != NULL)
+        incidents_note_removal(&q->objective_state.incidents, 0, 0);
 }
 
 static bool is_successful_redrive(const struct slot *s, const struct record_state *r) {
@@ -150,17 +171,36 @@ void objectives_note_change(struct engine *e, const struct record_state *r) {
     if (!e->st.has_had_objectives || (!r->image.has_letter && event != EVENT_DISCARDED))
         return;
     const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->id));
+    const struct letter *l = slot_letter(&e->st, s);
     const bool is_by_policy = span_equal_str(r->event.worker, POLICY_DISCARD_ACTOR);
+    const bool is_unverified = r->job_outcome == JOB_OUTCOME_UNVERIFIED;
     if ((event == EVENT_DISCARDED && !is_by_policy) || is_successful_redrive(s, r))
         note_resolved(e, s);
-    else if (event == EVENT_DISCARDED || r->job_outcome == JOB_OUTCOME_UNVERIFIED ||
+    else if (is_unverified && r->image.letter.is_outbound)
+        note_unreturned(e, l);
+    else if (event == EVENT_DISCARDED || is_unverified ||
              (event == EVENT_SUCCEEDED && !s->is_resent))
         note_lost(e, s);
-    else if (event == EVENT_UNDISCARDED)
-        note_undone_discard(e, s, r->event.at);
+    else if (event == EVENT_UNDISCARDED && stands_for_failure(l))
+        note_dead_again(e, cause_of(e, l), l->died_at, r->event.at);
     else if (dies_again(e, s, r))
-        objectives_note_repeat(e, group_by_number(&e->st, r->image.letter.group),
+        (void)extend_incidents(e,
+                               cause_of(e, l) != NULL
+                                   ? cause_of(e, l)
+                                   : group_by_number(&e->st, r->image.letter.group),
                                r->image.letter.died_at);
+}
+
+void objectives_note_message(struct engine *e, const struct record_message *r) {
+    if (!e->st.has_had_objectives || (r->how != MESSAGE_MOVED && r->how != MESSAGE_COPIED) ||
+        image_phase(&r->image) != PHASE_RESENT || r->image.letter.group != 0)
+        return;
+    const uint32_t i = slot_find(&e->st, r->how == MESSAGE_COPIED ? r->parent_id : r->id);
+    const struct letter *l = i != 0 ? slot_letter(&e->st, slot_at(&e->st, i)) : NULL;
+    struct queue *q = note_owner(e, cause_of(e, l));
+    if (q != NULL && q->number != r->queue)
+        incidents_note_lost_letter(&q->objective_state.incidents,
+                                   group_error(&e->st, cause_of(e, l)), l->died_at);
 }
 
 void objectives_note_removal(struct engine *e, const struct record_gone *r) {

@@ -13,12 +13,14 @@ void objectives_note_death(struct engine *e, struct queue *q, int64_t now, bool 
 /* Messages have succeeded in a queue whose consumer parks its letters in `q`. */
 void objectives_note_other_successes(struct queue *q, int64_t now, uint64_t count);
 
-/* A letter of this cause has died again, and has a new record. */
-void objectives_note_repeat(struct engine *e, const struct group *cause, int64_t died_at);
+/* A resent letter has died for good, with this cause. `s` is that letter before its death, or NULL. */
+void objectives_note_repeat(struct engine *e, const struct slot *s, const struct group *cause,
+                            int64_t died_at, int64_t now);
 /* A report has moved a letter from one cause to another. */
 void objectives_note_late_error(struct engine *e, struct error_id from, const struct group *to,
                                 int64_t died_at);
 
 /* Call these before the record is applied. */
 void objectives_note_change(struct engine *e, const struct record_state *r);
+void objectives_note_message(struct engine *e, const struct record_message *r);
 void objectives_note_removal(struct engine *e, const struct record_gone *r);

@@ -61,6 +61,13 @@ int64_t cursor_last_handled(const struct schedule_cursor *c) {
     return n > 0 ? c->spans[n - 1].last : c->position;
 }
 
+int64_t cursor_before_missed(const struct schedule_cursor *c, int64_t due) {
+    const size_t n = spans_until(c, due);
+    const bool follows_missed =
+        n > 1 && c->spans[n - 1].first == due && c->spans[n - 1].missed > c->spans[n - 2].missed;
+    return follows_missed ? c->spans[n - 2].last : due - 1;
+}
+
 /* K3: the times that a wrong clock has jumped over are due again, and were not missed. */
 static enum cursor_step follow_clock_back(struct schedule_cursor *c, int64_t now) {
     const size_t n = spans_until(c, now);

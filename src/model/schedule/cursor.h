@@ -39,6 +39,8 @@ void cursor_mark_handled(struct schedule_cursor *c, int64_t due);
 
 /* The last time that was handled, or the moment of the last start if that is later. */
 int64_t cursor_last_handled(const struct schedule_cursor *c);
+/* If times were missed directly before the handled time `due`, the last one that was handled before them; otherwise `due` - 1. */
+int64_t cursor_before_missed(const struct schedule_cursor *c, int64_t due);
 /* The first time after `after` that will be due, or TIME_NEVER. */
 int64_t cursor_next(const struct schedule_cursor *c, const struct calendar *calendar,
                     int64_t after);

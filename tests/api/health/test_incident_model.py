@@ -25,6 +25,7 @@ class Incident:
     error: str = ""
     first: int = 0  # the deaths or due times that it covers
     last: int = 0
+    opened: int = 0
     harmed: int = 0
     is_active: bool = True
     has_removal: bool = False
@@ -46,7 +47,7 @@ class Model:
 
     def harm(self, kind, error, at, now):
         if not self.find(kind, error):
-            self.open.append(Incident(kind, error, first=at))
+            self.open.append(Incident(kind, error, first=at, opened=now))
         incident = self.find(kind, error)
         incident.last, incident.harmed, incident.has_removal = at, now, False
 
@@ -105,6 +106,8 @@ class Model:
         self.minute.append((error, now))
         if error:
             self.letters[message] = (error, now)
+            for i in self.open:
+                i.has_removal = False
         else:
             self.succeeded = now
         if message in self.runs and error:
@@ -114,10 +117,10 @@ class Model:
             self.runs, self.run_succeeded, self.has_dead_run = {run: at for run, at in self.runs.items() if run > message}, now, set()
 
     def resolve(self, letter):
-        del self.letters[letter]
+        _, died = self.letters.pop(letter)
         self.has_dead_run.discard(letter)
         for i in self.open:
-            i.has_removal = True
+            i.has_removal |= died >= i.opened
 
     def die_again(self, letter, copy, now):
         error, _ = self.letters.pop(letter)

@@ -97,6 +97,19 @@ def test_lateness_ends_with_a_removal_but_not_with_an_expiry(start, remove):
     assert site.at_pagerduty() == [False]
 
 
+def test_an_old_letter_is_no_late_message_but_a_longer_objective_ends_lateness(start):
+    site = Pager(start, objectives=TEN_MINUTES)
+    [letter] = site.process([DIE])
+    site.send(ttl_seconds=700)
+    site.wait(600)
+    site.queue.discard(letter)
+    site.wait(200)
+    assert site.at_pagerduty() == [True]
+    site.queue.put(objectives={"finish_seconds": HOUR}, alerts=[WEBHOOK, PAGERDUTY])
+    site.wait(2)
+    assert site.at_pagerduty() == [False]
+
+
 # -- dying messages ---------------------------------------------------------------------------------------------------------
 
 
@@ -149,6 +162,57 @@ def test_a_failed_redrive_is_neither_a_recovery_nor_a_new_page(start, resend, fa
         letter = message["id"]
     site.wait(2)
     assert site.at_pagerduty() == [False]
+
+
+def test_a_letter_that_fails_its_redrive_with_the_error_of_another_incident_stays_in_its_own(start):
+    site = Pager(start, objectives=NO_DEATHS)
+    [letter] = site.process([DIE])
+    calm_down(site)
+    [other] = site.process([CARD_ERROR])
+    calm_down(site)
+    site.queue.replay(letter)
+    site.settle(site.claim(), [CARD_ERROR])
+    site.wait(MINUTE)
+    assert site.at_pagerduty() == [True, True] and site.figures()["excess"] == 2
+    site.queue.discard(other)
+    site.wait(MINUTE)
+    assert site.at_pagerduty() == [True, False] and site.incidents()[0]["error"] == "CardError: declined"
+
+
+def test_a_letter_that_two_incidents_keep_counts_once(start):
+    site, letters = Pager(start, objectives=NO_DEATHS), []
+    for _ in range(2):
+        letters += site.process([DIE])
+        calm_down(site)
+    site.queue.replay(letters[0])
+    site.settle(site.claim(), [DIE])
+    site.queue.discard(letters[1])
+    assert site.wait(MINUTE) == "failing" and site.figures()["excess"] == 1
+
+
+@pytest.mark.parametrize("outcome, is_open", [(SUCCEED, [False]), (DIE, [True, True])], ids=["succeeds", "dies"])
+def test_a_redrive_to_another_queue_ends_an_incident_only_with_its_success(start, outcome, is_open):
+    site = Pager(start, objectives=NO_DEATHS)
+    other = site.client.queue("other")
+    other.put(objectives=NO_DEATHS, alerts=[PAGERDUTY])
+    site.process([DIE])
+    site.wait(MINUTE)
+    Jobs(site.client).redrive(queue="jobs", to="other")
+    site.wait(MINUTE)
+    assert site.at_pagerduty() == [True]
+    other.settle([{"id": other.claim()["id"], **outcome}])
+    site.wait(MINUTE)
+    assert site.at_pagerduty() == is_open
+
+
+def test_a_letter_from_before_the_objective_counts_once_it_dies_again(start):
+    site = Pager(start)
+    [letter] = site.process([DIE])
+    site.wait(HOUR)
+    site.queue.put(objectives=NO_DEATHS, alerts=[PAGERDUTY])
+    site.queue.replay(letter)
+    site.settle(site.claim(), [DIE])
+    assert site.wait(MINUTE) == "failing" and site.at_pagerduty() == [True]
 
 
 def test_an_undone_discard_pages_again(start):
@@ -306,6 +370,15 @@ def test_a_due_time_needs_a_success(start, policy, hold_up, why):
     assert site.summaries()[0].startswith('jobs: schedule "hourly" has been due for 2h00m without a successful run') and why in site.reason()
     assert site.client.post("/queues/jobs/schedules/hourly/pause", {}).status == 200
     assert site.wait(DAY // 2) == "healthy" and site.at_pagerduty() == [False]
+
+
+def test_a_due_time_that_was_missed_without_a_server_needs_a_success(start):
+    site = Pager(start, objectives={"finish_seconds": 30 * MINUTE}, schedules=[HOURLY])
+    site.wait(3 * HOUR + MINUTE)
+    assert "has been due for 2h01m" in site.summaries()[0]
+    site.settle(site.claim(), [SUCCEED])
+    site.wait(2)
+    assert site.at_pagerduty() == [False]
 
 
 def test_a_slow_run_answers_for_the_times_that_it_made_the_schedule_skip(start):

@@ -43,15 +43,17 @@ static struct schedule_fault run_fault(const struct engine *e, const struct sche
                                    .cause = cause_of_message(&e->st, run->id)};
 }
 
-/* The first due time that no success has followed, or 0 if there is none by `until`. A skipped time always follows an unfinished run, and
- * a refused one the last time that was handled. */
+/* The first due time that no success has followed, or 0 if there is none by `until`. A skipped time always follows an unfinished run, a
+ * missed one precedes it, and a refused one follows the last time that was handled. */
 static int64_t first_unmet_time(const struct engine *e, const struct queue *q,
                                 const struct schedule *s, int64_t until) {
     const struct schedule_run *run = runs_first_unfinished(&s->image.runs);
     if (run == NULL && s->refusal == OK)
         return 0;
+    const struct schedule_cursor *cursor = &s->image.cursor;
     const int64_t after =
-        MAX(run != NULL ? run->due_at - 1 : cursor_last_handled(&s->image.cursor), s->succeeded_at);
+        MAX(run != NULL ? cursor_before_missed(cursor, run->due_at) : cursor_last_handled(cursor),
+            s->succeeded_at);
     const struct json *entry = after < until ? entry_of(q, s) : NULL;
     if (entry == NULL)
         return 0;

@@ -76,8 +76,8 @@ static struct cause cause_of(const struct engine *e, const struct queue *q, uint
         c.owns_letters = true;
         c.counts.died = group_count_in_window(&c.group->image, end);
         c.counts.died_in_excess = deaths_in_excess(&excess, &c.group->image, 0);
-        c.counts.is_dying =
-            excess.failing_since != 0 && is_dying(q, group_error(&e->st, c.group), &c.group->image);
+        c.counts.is_dying = excess.failing_since != 0 && !cause_is_empty(&e->st, key) &&
+                            is_dying(q, group_error(&e->st, c.group), &c.group->image);
         c.counts.allows_no_deaths = q->effective.objectives.dead_share == 0;
         c.is_muted = c.group->image.rules.is_muted;
     }

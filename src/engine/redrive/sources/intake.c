@@ -260,7 +260,7 @@ static uint64_t append_letter(const struct frame *f, const struct source_item *i
         health_note_collected(e, queue_at(&e->st, f->queue->place), group_by_number(&e->st, group),
                               died_at, f->now);
     else if (p->lineage.redrive_count > 0)
-        objectives_note_repeat(e, group_by_number(&e->st, group), died_at);
+        objectives_note_repeat(e, NULL, group_by_number(&e->st, group), died_at, f->now);
     struct record_message m = {
         .id = e->st.next_id,
         .queue = f->queue->number,

@@ -1,0 +1,55 @@
+#include "health/incident_digest.h"
+
+#include "base/hash.h"
+
+enum { MINUTE_MS = 60 * 1000 };
+
+static uint64_t mix(uint64_t hash, const uint64_t *parts, size_t count) {
+    return hash64(span_of(parts, count * sizeof *parts), hash) | 1;
+}
+
+/* Leaves out the members that change with each message of a large incident. */
+static uint64_t digest_incident(uint64_t hash, const struct objective_incident *incident,
+                                struct death_limit limit, int64_t succeeded_at) {
+    const struct harm *harm = &incident->harm;
+    const bool is_dying = incident->kind == INCIDENT_DYING;
+    const uint64_t parts[] = {incident->id,
+                              incident->page,
+                              incident->is_active,
+                              incident->has_removal,
+                              harm->error.title_hash,
+                              (uint64_t)harm->harmed_at / MINUTE_MS,
+                              succeeded_at >= harm->harmed_at,
+                              succeeded_at / MINUTE_MS > harm->harmed_at / MINUTE_MS,
+                              is_dying ? (uint64_t)(harm->last_at - harm->first_at) : 0,
+                              limit.allowed == 0 ? harm->lost : harm->lost > 0,
+                              limit.allowed == 0 ? incident->letters : 0};
+    return mix(hash, parts, sizeof parts / sizeof *parts);
+}
+
+/* Deaths that the minute's successes have already made up for are not worth a record. */
+static uint64_t digest_deaths(uint64_t hash, const struct incident_state *s,
+                              struct death_limit limit) {
+    uint64_t died = 0, errors = 0;
+    for (uint32_t i = 0; i < s->pending_count; i++) {
+        const struct harm *harm = &s->pending[i].harm;
+        died += s->pending[i].judge_at != 0 ? harm->deaths : 0;
+        errors += harm->error.title_hash + (harm->lost > 0);
+    }
+    const int64_t allowed = death_limit_allows(limit, s->minute_successes + died, 1);
+    const uint64_t projected =
+        limit.allowed > 0 ? excess_in_letters(excess_after(0, died, allowed)) : died;
+    /* An hourly excess only falls with time, which a restart repeats. */
+    const uint64_t parts[] = {projected, errors, limit.is_hourly ? 0 : (uint64_t)s->excess,
+                              limit.is_hourly ? 0 : (uint64_t)s->unreported};
+    return projected > 0 || s->excess > 0 ? mix(hash, parts, sizeof parts / sizeof *parts) : hash;
+}
+
+uint64_t incidents_digest(const struct incident_state *s, const struct objectives *o) {
+    const struct death_limit limit = death_limit_of(o, s->lacks_successes);
+    uint64_t hash = digest_deaths(0, s, limit);
+    for (uint32_t i = 0; i < s->open_count; i++)
+        hash = digest_incident(hash, &s->open[i], limit, s->succeeded_at);
+    const uint64_t silent_minute = (uint64_t)(s->silent_from + MINUTE_MS - 1) / MINUTE_MS;
+    return s->silent_from != 0 ? mix(hash, &silent_minute, 1) : hash;
+}
