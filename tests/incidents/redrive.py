@@ -36,12 +36,12 @@ class Redrive:
     def is_settled(self):
         return self.has_ended() and self.job()["open"] == 0
 
-    def wait_until_settled(self):
+    def wait(self, condition):
         """A slow consumer's failures return late to a source. The job then announces a wait that is a little longer than that delay."""
-        if self.drill.wait(self.is_settled):
+        if self.drill.wait(condition):
             return True
         announced = min(self.job().get("wait_seconds", 0), 2 * (time.monotonic() - self.started_at))
-        return self.drill.wait(self.is_settled, announced + self.drill.adapter.patience_seconds) if announced else False
+        return self.drill.wait(condition, announced + self.drill.adapter.patience_seconds) if announced else False
 
     def delivered(self):
         return self.letters & self.drill.ledger.attempted(self.since)
@@ -61,7 +61,7 @@ class Redrive:
 
     def expect_unattended(self, ids):
         """The job gets these letters processed. One that stops with unsent letters needs an operator, so the wait ends there."""
-        self.drill.wait(lambda: ids <= self.processed() or self.has_ended() and self.job()["remaining"] > 0)
+        self.wait(lambda: ids <= self.processed() or self.has_ended() and self.job()["remaining"] > 0)
         self.expect("unattended", ids <= self.processed())
 
     def audit(self, *, pages):
@@ -70,7 +70,7 @@ class Redrive:
             return ((job["selected"], job["succeeded"] + job.get("not_returned", 0), job["died_again"], job["open"])
                     == (len(self.letters), len(self.processed()), len(self.failed()), 0))
 
-        self.expect("job-ends", self.wait_until_settled())
+        self.expect("job-ends", self.wait(self.is_settled))
         if self.drill.adapter.is_attached:  # a failure can return after the job has ended
             self.drill.wait(lambda: agrees(self.job()))
         self.expect("true-counts", agrees(self.drill.cli("jobs", self.id).rows[0]))
