@@ -76,9 +76,9 @@ void objective_state_release(struct objective_state *state) {
 /* Counts that leave no excess are not worth a record. */
 static struct death_excess excess_to_store(const struct queue *q) {
     const struct death_excess *x = &q->objective_state.excess;
-    const bool is_empty =
-        x->amount == 0 && excess_projected(x, q->effective.objectives.dead_share) == 0;
-    return is_empty ? (struct death_excess){0} : *x;
+    if (x->amount == 0 && excess_projected(x, q->effective.objectives.dead_share) == 0)
+        return (struct death_excess){0};
+    return *x;
 }
 
 uint64_t objective_state_digest(const struct queue *q) {
