@@ -6,7 +6,7 @@ import pika
 import pytest
 
 from lib.alerting import Timeline, bodies, receiver
-from lib.client import FORM, at
+from lib.client import FORM, Client, at
 from lib.http_proxy import reserved_port
 from lib.observe import eventually
 from lib.source_client import SourceClient
@@ -110,3 +110,27 @@ def test_a_share_means_deaths_per_hour_for_collected_letters(start, broker, endp
     line.await_delivery()
     page, recovery = (body["summary"] for body in bodies(endpoint))
     assert page.endswith("orders: 12 messages have died (objective: 1 per hour)") and recovery.endswith("; 27 dead letters remain")
+
+
+def test_a_letter_that_was_sent_back_ends_its_incident_unless_it_is_collected_again(start, broker, endpoint):
+    failure = {"topic_poisoned": "orders", "reason_poisoned": "no rate"}
+    Client(broker).queue("orders").put()
+    park(broker, 0)
+    line = Timeline(start(*SMALL, "--alerts-private", "--alerts-default", json.dumps([receiver(endpoint, kind="objective")]),
+                          "--objectives-default", '{"dead_share": 0}'))
+    source = SourceClient(line.server, url=f"amqp://127.0.0.1:{broker.amqp_port}", dead=["dead"], allow=["orders"])
+    source.add()
+    eventually(lambda: any(b"caught_up" in file.read_bytes() for file in line.server.data.glob("segment-*")))
+    park(broker, 1, failure)
+    source.letters(1)
+    line.wait(60)
+    source.redrive(observe_seconds=1)
+    eventually(lambda: line.client.get("/redrives/1").json["unverified"] == 1)
+    line.wait(2)
+    assert len(line.alerts()) == 2
+    resent = Client(broker).queue("orders").claim()
+    park(broker, 1, {**resent["headers"], **failure})
+    source.letters(1)
+    line.wait(60)
+    line.await_delivery()
+    assert [body["state"] for body in bodies(endpoint)] == ["failing", "healthy", "failing"]
