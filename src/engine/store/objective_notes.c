@@ -166,6 +166,15 @@ static bool dies_again(const struct engine *e, const struct slot *s, const struc
            (l == NULL || l->died_at != r->image.letter.died_at);
 }
 
+/* An edited copy had no cause before. */
+static void note_new_time_of_death(struct engine *e, const struct letter *before,
+                                   const struct record_state *r) {
+    const struct group *cause = cause_of(e, before);
+    if (cause == NULL)
+        cause = group_by_number(&e->st, r->image.letter.group);
+    (void)extend_incidents(e, cause, r->image.letter.died_at);
+}
+
 void objectives_note_change(struct engine *e, const struct record_state *r) {
     const enum event event = r->event.event;
     if (!e->st.has_had_objectives || (!r->image.has_letter && event != EVENT_DISCARDED))
@@ -184,11 +193,7 @@ void objectives_note_change(struct engine *e, const struct record_state *r) {
     else if (event == EVENT_UNDISCARDED && stands_for_failure(l))
         note_dead_again(e, cause_of(e, l), l->died_at, r->event.at);
     else if (dies_again(e, s, r))
-        (void)extend_incidents(e,
-                               cause_of(e, l) != NULL
-                                   ? cause_of(e, l)
-                                   : group_by_number(&e->st, r->image.letter.group),
-                               r->image.letter.died_at);
+        note_new_time_of_death(e, l, r);
 }
 
 void objectives_note_message(struct engine *e, const struct record_message *r) {
