@@ -149,8 +149,10 @@ static void on_serving_turn(struct serve *v) {
 
 static void before_batch(struct commits *c) {
     const struct serve *v = (struct serve *)(void *)((char *)c - offsetof(struct serve, commits));
-    if (v->is_serving && !v->is_resigning)
-        alerts_scan_causes(v->service.alerts);
+    if (!v->is_serving || v->is_resigning)
+        return;
+    alerts_scan_causes(v->service.alerts);
+    engine_store_health(v->service.engine);
 }
 
 /* The turn that follows does the work. The timer can fire just before the wall clock reaches its time, and must then start again. */

@@ -47,6 +47,8 @@ struct objective_view engine_objectives(const struct engine *e, int64_t now, str
 /* For the queues whose policy has no `objectives`. Not durable. */
 void engine_set_default_objectives(struct engine *e, struct objectives objectives);
 
-/* Call it in every loop iteration, before the log's batch is taken, so that a death and its incident reach the disk together. Does a
- * bounded amount of work, and returns true when it should be called again at once. */
+/* Call it in every loop iteration. Does a bounded amount of work, and returns true when it should be called again at once. */
 bool engine_review_health(struct engine *e, int64_t now);
+/* Call it before each batch of the log is taken, so that a death and its incident reach the disk together: a batch can leave in the
+ * middle of an iteration, before the review. Does a bounded amount of work. */
+void engine_store_health(struct engine *e);

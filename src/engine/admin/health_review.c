@@ -14,6 +14,12 @@
 
 enum { REVIEW_INTERVAL_MS = 2000 };
 
+static bool has_objective_state(const struct queue *q) {
+    const struct objective_state *state = &q->objective_state;
+    return objectives_are_set(&q->effective.objectives) || q->schedules != NULL ||
+           state->digest != 0 || state->incidents.open_count > 0;
+}
+
 /* Without room, the next review tries again. */
 static void store_objective_state(struct engine *e, struct queue *q, struct time_budget *budget) {
     if (objective_state_digest(q) == q->objective_state.digest)
@@ -33,8 +39,7 @@ static void store_objective_state(struct engine *e, struct queue *q, struct time
 static void review_objectives(struct engine *e, struct queue *q, int64_t now,
                               struct time_budget *budget) {
     struct objective_state *state = &q->objective_state;
-    if (!objectives_are_set(&q->effective.objectives) && q->schedules == NULL &&
-        state->digest == 0 && state->incidents.open_count == 0)
+    if (!has_objective_state(q))
         return;
     if (state->must_resume_acked)
         acked_failures_resume(e, q, now);
@@ -85,6 +90,16 @@ static bool review_changed(struct engine *e, int64_t now, struct time_budget *bu
         q->on_health_list = false; /* only now, because its own record notes it again */
     }
     return true;
+}
+
+void engine_store_health(struct engine *e) {
+    const struct queue_numbers *changed = &e->st.changed_health;
+    struct time_budget budget = engine_budget(e);
+    for (size_t i = 0; i < changed->count && budget_take(&budget, COST_VISIT); i++) {
+        struct queue *q = queue_by_number(&e->st, changed->items[i]);
+        if (is_reviewed(q) && has_objective_state(q))
+            store_objective_state(e, q, &budget);
+    }
 }
 
 bool engine_review_health(struct engine *e, int64_t now) {

@@ -10,6 +10,7 @@ NO_DEATHS = {"dead_share": 0}
 CARD_ERROR = {**DIE, "error_class": "CardError", "error": "declined"}
 HOURLY = {"name": "hourly", "cron": "@hourly"}
 YEARLY = {"name": "closing", "cron": "@yearly"}
+DURABLE = ("--outbound", "off")  # for a kill right after a reply: with `--durability none`, the reply does not wait for the log
 
 
 def backoff(seconds):
@@ -131,7 +132,7 @@ def test_a_page_quotes_the_figure_and_its_own_error(start):
 
 @pytest.mark.parametrize("policy", [{}, {"dead_target": {"queue": "letters"}}], ids=["in place", "in a DLQ"])
 def test_each_incident_ends_with_its_own_letters(start, policy):
-    site = Pager(start, objectives=NO_DEATHS, **policy)
+    site = Pager(start, *DURABLE, objectives=NO_DEATHS, **policy)
     site.client.queue("letters").put()
     letters = []
     for count in 300, 2, 3:
@@ -270,9 +271,10 @@ def test_old_incidents_merge_without_a_recovery(start):
     assert site.at_pagerduty() == [True] + [False] * 4 + [True] * 15
 
 
-@pytest.mark.parametrize("has_retry", [False, True])
+@pytest.mark.parametrize("has_retry", [False] * 20 + [True])
 def test_an_acknowledged_failure_survives_a_kill(start, has_retry):
-    site = Pager(start, objectives=NO_DEATHS, schedules=[YEARLY])
+    """Repeated, because only in some runs the batch with the acknowledgement leaves before the queue's review."""
+    site = Pager(start, *DURABLE, objectives=NO_DEATHS, schedules=[YEARLY])
     run_schedule(site, "closing")
     [message] = site.claim()
     report(site, message["id"])
@@ -337,7 +339,7 @@ def test_the_default_expects_successes_only_of_work_queues(start):
 
 
 def test_a_dead_run_pages_each_time_without_objectives(start):
-    site = Pager(start, schedules=[HOURLY])
+    site = Pager(start, *DURABLE, schedules=[HOURLY])
     for outcome in DIE, DIE, SUCCEED, DIE:
         site.wait(HOUR)
         site.settle(site.claim(), [outcome])
