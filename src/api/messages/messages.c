@@ -3,6 +3,7 @@
 #include "api/messages/servicebus_view.h"
 #include "api/messages/story.h"
 #include "api/parts.h"
+#include "api/reading.h"
 #include "api/view.h"
 #include "base/json_merge.h"
 #include "engine/prefetch.h"
@@ -176,7 +177,7 @@ void handle_enqueue(struct call *c) {
         enqueue(c, body);
     else if (!body->is_batch)
         forgive_repeated(c);
-    json_free(json);
+    call_release_body(c, json);
 }
 
 /* -- reading --------------------------------------------------------------------------------- */

@@ -2,6 +2,7 @@
 
 #include "api/access.h"
 #include "api/parameters.h"
+#include "api/reading.h"
 #include "api/view.h"
 #include "base/json_merge.h"
 #include "model/policy/protocol_settings.h"
@@ -310,5 +311,5 @@ void handle_publish(struct call *c) {
     struct json *json = NULL;
     if (call_topic(c, ACTION_PRODUCE, &x) && call_enqueue_body(c, &json, &body))
         publish(c, body);
-    json_free(json);
+    call_release_body(c, json);
 }
