@@ -8,14 +8,8 @@ PAGES = [*ROOT.glob("*.md"), *ROOT.glob("clients/*/README.md"),
          *(page for folder in FOLDERS for page in (ROOT / folder).rglob("*.md") if "node_modules" not in page.parts)]
 
 # The addresses that released programs and alert rules print. Never remove one.
-PRINTED_PAGES = ["cluster.md", "cluster-recovery.md", "doctor.md", "kafka.md", "runbook.md", "settings.md"]
-PRINTED_ALERTS = """BackupStale BalanceBroken BreakerOpen CertificateExpires ConsumerStalled DeadLetters DeadLettersExpired
-    DeadLettersExpireSoon DeathRateStep DeathsOutrunRedrives DescriptorsRunOut DiskFillsUp DiskNearlyFull Down KafkaErrors LogFull
-    LogMovedAside MemoryFull MemoryNearlyFull NewCause NobodyClaims NodeAway NodeBehind NothingConfirmed QueuePaused RedriveDiesAgain
-    Restarts RetentionHalfUsed RetentionNearlyUsed ServerErrors SettingsDiffer SourceFailing SourceLag SourceLostRecords
-    SourceWarning ClockAhead ClockJumped ClockSkew CredentialsFailing DataDamaged DiskHung RestoreHold ScrubStale""".split()
-PRINTED_IN_FOLDERS = """operations/cluster-recovery.md operations/damaged-data.md operations/kafka-for-clusters.md operations/scrub.md
-    reference/doctor.md reference/settings.md sources/kafka.md""".split()
+PRINTED = (ROOT / "tests/docs/printed_addresses.txt").read_text().split()
+MOVED = "This page has moved"
 # Listed with the design pages instead of the users' pages.
 FORMATS = ["storage-format.md", "reference/cluster-format.md"]
 
@@ -77,10 +71,16 @@ def test_design_index_lists_every_page():
 
 
 def test_addresses_that_releases_print_resolve():
-    links = [*PRINTED_PAGES, *PRINTED_IN_FOLDERS, *(f"runbook.md#nixie{alert.lower()}" for alert in PRINTED_ALERTS)]
-    assert [link for link in links if not resolves(ROOT / "docs/README.md", link)] == []
+    assert PRINTED and [link for link in PRINTED if not resolves(ROOT / "docs/README.md", link)] == []
+
+
+def test_a_moved_page_remains_only_for_its_printed_address():
+    moved = {page for page in ROOT.glob("docs/**/*.md") if MOVED in page.read_text()}
+    assert moved and moved <= {ROOT / "docs" / link for link in PRINTED}
+    assert [(page, link) for page in PAGES for link in relative_links(page) if (page.parent / link).resolve() in moved] == []
 
 
 def test_index_lists_every_page():
-    pages = {str(page.relative_to(ROOT / "docs")) for page in ROOT.glob("docs/**/*.md") if page.parent.name != "design"}
-    assert pages - {"README.md", *PRINTED_PAGES, *FORMATS} - set(relative_links(ROOT / "docs/README.md")) == set()
+    pages = {str(page.relative_to(ROOT / "docs")) for page in ROOT.glob("docs/**/*.md")
+             if page.parent.name != "design" and MOVED not in page.read_text()}
+    assert pages - {"README.md", *FORMATS} - set(relative_links(ROOT / "docs/README.md")) == set()
