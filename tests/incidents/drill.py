@@ -15,7 +15,8 @@ from lib.false_clock import FalseClock
 POLL_SECONDS = 0.2
 MAX_WAIT_SECONDS = 900
 SET_UP_PATIENCE_SECONDS = 120
-VERDICT_SECONDS = 60  # by then, failures have lasted long enough to page, and `dead_share` has counted a death
+VERDICT_SECONDS = 60  # by then, failures have lasted long enough to page
+DEATH_VERDICT_SECONDS = 75  # a death may wait 15 s for its error report or its retry, and is judged at the end of that minute
 CLOCK_STEP_SECONDS = 15  # too short to skip a verdict
 ALERT_CHECK_SECONDS = 3  # the server checks every two seconds
 PAGE_PATIENCE_SECONDS = 120
@@ -221,12 +222,16 @@ class Drill:
         assert self.wait(condition, SET_UP_PATIENCE_SECONDS), f"timed out: {step}\n{self.status()}\n{self._output()}"
 
     def advance(self, seconds):
-        """Lets this much of the server's time pass. The server checks its alerts after every step."""
+        """Lets this much of the server's time pass, and then waits for a check of the alerts.
+
+        The server checks its alerts after every step, but before it reviews the incidents. Only the next step reports a new one.
+        """
         if not self.clock:
             time.sleep(seconds + ALERT_CHECK_SECONDS)
             return
-        for skipped in range(0, seconds, CLOCK_STEP_SECONDS):
-            self.skipped_seconds += min(CLOCK_STEP_SECONDS, seconds - skipped)
+        steps = [min(CLOCK_STEP_SECONDS, seconds - skipped) for skipped in range(0, seconds, CLOCK_STEP_SECONDS)]
+        for step in *steps, ALERT_CHECK_SECONDS:
+            self.skipped_seconds += step
             self.clock.shift(f"+{self.skipped_seconds}")
             for _ in range(2):  # the first request may arrive in a turn that began before the shift
                 self.status()
@@ -266,6 +271,6 @@ class Drill:
         self.expect("true-counts", set(counts.values()) == {len(dead)}, f"{counts}, and the ledger has {len(dead)}")
         balance = self.cli("balance", check=False)
         self.expect("true-counts", balance.returncode == 0, balance.stdout + balance.stderr)
-        self.advance(VERDICT_SECONDS)
+        self.advance(DEATH_VERDICT_SECONDS)
         self.require("the alerts are delivered", self.has_sent_alerts)
         self._expect_page_count(pages)
