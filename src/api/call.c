@@ -27,15 +27,18 @@ struct engine *call_engine(struct call *c) {
     return c->service->engine;
 }
 
-/* What another thread has made of the body: the caller's now. */
-static struct json *take_read(struct call *c, struct json_error *ret_error) {
-    struct json *json = c->reading->json;
-    c->reading->json = NULL;
-    *ret_error = c->reading->error;
-    return json;
+/* A large body was parsed on another thread, and is kept for all repetitions of its request. */
+static const struct json *parse_body(struct call *c, struct json_error *ret_error) {
+    if (c->reading != NULL) {
+        *ret_error = c->reading->error;
+        return c->reading->json;
+    }
+    if (c->json == NULL)
+        c->json = reading_parse(c->request, ret_error);
+    return c->json;
 }
 
-bool call_body(struct call *c, bool is_required, struct json **ret_json) {
+bool call_body(struct call *c, bool is_required, const struct json **ret_json) {
     struct span body = c->request->body;
     if (body.n == 0 && is_required && !c->request->has_length) {
         reply_problem(&c->reply, 411, "length required",
@@ -54,8 +57,7 @@ bool call_body(struct call *c, bool is_required, struct json **ret_json) {
         return false;
     }
     struct json_error error;
-    struct json *json =
-        c->reading != NULL ? take_read(c, &error) : reading_parse(c->request, &error);
+    const struct json *json = parse_body(c, &error);
     if (json == NULL) {
         reply_problem(&c->reply, 400, error.is_json ? "unsupported JSON" : "malformed JSON",
                       "line %d, column %d: %s", error.line, error.column, error.text);
@@ -65,13 +67,21 @@ bool call_body(struct call *c, bool is_required, struct json **ret_json) {
     return true;
 }
 
-bool call_enqueue_body(struct call *c, struct json **ret_json, struct enqueue_body **ret_body) {
+struct json *call_take_body(struct call *c) {
+    struct json **owner = c->reading != NULL ? &c->reading->json : &c->json;
+    struct json *json = *owner;
+    *owner = NULL;
+    c->is_body_taken = true;
+    return json;
+}
+
+bool call_enqueue_body(struct call *c, struct enqueue_body **ret_body) {
     struct api *api = c->api;
     struct reading *reading = c->reading;
     *ret_body = reading != NULL ? &reading->enqueue : &api->enqueue;
-    *ret_json = NULL;
     (*ret_body)->is_batch = reading != NULL && (*ret_body)->is_batch;
-    if (!call_body(c, true, ret_json))
+    const struct json *json;
+    if (!call_body(c, true, &json))
         return false;
     if (reading != NULL) {
         api->errors = reading->errors;
@@ -82,7 +92,7 @@ bool call_enqueue_body(struct call *c, struct json **ret_json, struct enqueue_bo
         .is_for_topic = c->key.n > 0,
         .header_key = c->request->headers[HEADER_IDEMPOTENCY_KEY],
     };
-    return call_body_is_good(c, enqueue_body_read(*ret_body, *ret_json, &limits, &api->errors));
+    return call_body_is_good(c, enqueue_body_read(*ret_body, json, &limits, &api->errors));
 }
 
 bool call_actor(struct call *c, struct span *ret_actor) {

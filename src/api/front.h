@@ -83,6 +83,7 @@ struct call {
     struct redrive_check *redrive_check; /* the connection's */
     struct buf *credentials;             /* the connection's; a user's principal borrows from it */
     struct reading *reading; /* of its body, when that was large (api/reading.h); else NULL */
+    struct json *json;       /* a small body, once call_body has parsed it */
     struct span queue;       /* of the path, decoded */
     uint64_t id;             /* of the path: a message's or a job's */
     struct span
@@ -96,6 +97,7 @@ struct call {
     bool comes_again;   /* nothing was done: the same request is to come in another turn */
     bool is_read;       /* it only shows messages, so it can be repeated if its reply must wait */
     bool needs_memory;  /* nothing was done, because its reply is too large for now */
+    bool is_body_taken; /* call_take_body */
 };
 
 /* The engine, which is only reached through here. */
@@ -106,12 +108,15 @@ struct engine *call_engine(struct call *c);
 bool call_actor(struct call *c, struct span *ret_actor);
 
 /* The request's body as JSON. False when the reply is set: malformed, or missing where it is
- * required. An empty body is NULL where it is not. The caller frees it. */
-bool call_body(struct call *c, bool is_required, struct json **ret_json);
+ * required. An empty body is NULL where it is not. The call owns it. */
+bool call_body(struct call *c, bool is_required, const struct json **ret_json);
+
+/* Transfers the result of call_body to work that outlives the call. The request cannot be postponed afterwards. */
+struct json *call_take_body(struct call *c);
 
 /* The same of an enqueue, whose messages it gives: they borrow from the JSON. False when the reply is
- * set; ret_body says even then whether it is a batch, and the JSON may be there. */
-bool call_enqueue_body(struct call *c, struct json **ret_json, struct enqueue_body **ret_body);
+ * set; ret_body says even then whether it is a batch. */
+bool call_enqueue_body(struct call *c, struct enqueue_body **ret_body);
 
 /* Sets the 422 when there are errors in http->errors (cleared before each handler); true when there
  * are none. */

@@ -12,6 +12,7 @@
 #include "engine/prefetch.h"
 #include "service/http_call.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* Who is at the other end of a connection. */
@@ -139,6 +140,8 @@ static enum outcome dispatch(struct caller *caller, struct call *call) {
     call->redrive_check = &caller->redrive_check;
     call->credentials = &caller->credentials;
     call_dispatch(call);
+    json_free(call->json);
+    assert(!call->is_body_taken || !(call->comes_again || call->needs_memory));
     caller->is_management = call->is_management;
     caller->principal = call->principal;
     caller->skips_commit = call->skips_commit;

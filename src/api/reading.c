@@ -116,13 +116,6 @@ void reading_come_again(struct reading *r) {
     loop_timer_start(&r->retry, PREFETCH_RETRY_MS);
 }
 
-void call_release_body(struct call *c, struct json *json) {
-    if (c->comes_again && c->reading != NULL)
-        c->reading->json = json;
-    else
-        json_free(json);
-}
-
 void reading_free(struct reading *r) {
     loop_timer_close(&r->retry);
     json_free(r->json);

@@ -35,6 +35,3 @@ void reading_free(struct reading *r);
 /* Parses a request's body. Broken characters in a failure report are replaced, because refusing the report
  * would lose it. Any thread. */
 struct json *reading_parse(const struct request *request, struct json_error *ret_error);
-
-/* Frees the result of call_body, but keeps a large body for a request that comes again. */
-void call_release_body(struct call *c, struct json *json);

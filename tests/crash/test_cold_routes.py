@@ -7,6 +7,7 @@ import string
 from json import dumps, loads
 
 import pika
+import pytest
 
 from lib.client import encode
 from lib.cold import ColdServer, restart_cold
@@ -18,6 +19,7 @@ PAYLOAD = dumps({"n": 7, "secret": "hidden", "text": "x" * 9000})
 FAILURE = {"error": "down", "detail": "y" * 5000}
 ALL = {"queue": "$queue", "all": True}
 POLICY = {"pattern": "^none$$", "definition": {"max-length": 1}}
+LARGE_BODY_BYTES = 128 * 1024  # LIMIT_BODY_AT_ONCE, which is also the limit of most management routes
 EMPTY_RECORD = "AAAAAAAAAAAAAAAAAAAAAMKU0zgFgAYtwpTTOAWABi0="
 
 
@@ -170,7 +172,7 @@ def prepare(cold, broker, endpoint):
             "source": source.definition, "token": "any", "log_id": client.get("/backup").json["log_id"]}
 
 
-def send(server, values, request, body=None):
+def send(server, values, request, body=None, min_bytes=0):
     """Returns the status and the body, except that of the endless event stream."""
     method, path = string.Template(request).substitute(values).split()
     text = re.sub(r'"#\$(\w+)"', lambda m: dumps(values[m[1]]), dumps(body))
@@ -178,7 +180,7 @@ def send(server, values, request, body=None):
     if path.startswith("/api/"):
         headers["Authorization"] = "Basic " + base64.b64encode(b"guest:guest").decode()
     with contextlib.closing(http.client.HTTPConnection(server.host, server.port, timeout=60)) as connection:
-        connection.request(method, path, None if body is None else string.Template(text).substitute(values), headers)
+        connection.request(method, path, None if body is None else string.Template(text).substitute(values).ljust(min_bytes), headers)
         reply = connection.getresponse()
         return reply.status, b"" if path == "/events" else reply.read()
 
@@ -188,7 +190,9 @@ def count_retrying(client):
     return sum(group.get("retrying", {}).get("count", 0) for group in client.get("/groups?retrying=yes&limit=1000").json["groups"])
 
 
-def test_no_route_blocks(start, tmp_path):
+@pytest.mark.parametrize("min_bytes", [0, LARGE_BODY_BYTES])
+def test_no_route_blocks(start, tmp_path, min_bytes):
+    """A large body is parsed only once, on another thread, and must survive the postponement of its request."""
     cold = ColdServer(start, tmp_path, "--push-allow", "127.0.0.1", "--alerts-private", amqp="127.0.0.1:0")
     with Endpoint(200) as endpoint:
         values = prepare(cold, start(amqp="127.0.0.1:0", test_clock=False), endpoint)
@@ -206,7 +210,7 @@ def test_no_route_blocks(start, tmp_path):
             for (expected, *request), own in zip(REQUESTS, queues, strict=True):
                 if not own and cold.has_read():
                     cold.evict()
-                status, body = send(cold.server, {**values, **own}, *request)
+                status, body = send(cold.server, {**values, **own}, *request, min_bytes=min_bytes)
                 if status == 202:
                     cold.await_reads()
                 if status != expected or cold.blocking_reads():

@@ -190,7 +190,7 @@ void handle_backup_segment(struct call *c) {
 
 void handle_backup_pin(struct call *c) {
     static const char *const names[] = {"first_segment", "last_segment", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
@@ -203,7 +203,6 @@ void handle_backup_pin(struct call *c) {
         backup_pins_set(c->api->backup_pins, c->now, c->key, (uint64_t)first, (uint64_t)last);
         c->reply.status = 204;
     }
-    json_free(json);
 }
 
 void handle_backup_unpin(struct call *c) {
@@ -264,7 +263,7 @@ static struct follower_entry field_follower(const struct fields *f, int64_t at) 
 void handle_backup_record(struct call *c) {
     static const char *const names[] = {"log_id",   "backup_id", "at_ms", "follow",
                                         "follower", "folder_id", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
@@ -282,7 +281,6 @@ void handle_backup_record(struct call *c) {
     struct span actor;
     if (call_actor(c, &actor) && call_is_valid(c))
         record(c, &b, is_follower ? &follower : NULL, json_get(json, "backup_id") != NULL, actor);
-    json_free(json);
 }
 
 void handle_backup_retire(struct call *c) {

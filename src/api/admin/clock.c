@@ -45,7 +45,7 @@ static void reset(struct call *c, const struct act *act) {
 
 static void handle_change(struct call *c, void (*change)(struct call *c, const struct act *act)) {
     static const char *const names[] = {"reason", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, false, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
@@ -57,7 +57,6 @@ static void handle_change(struct call *c, void (*change)(struct call *c, const s
         change(c, &act);
         handle_clock(c);
     }
-    json_free(json);
 }
 
 void handle_clock_release(struct call *c) {

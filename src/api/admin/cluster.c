@@ -56,7 +56,7 @@ static void hand_over(struct call *c, struct span node, const struct act *act) {
 
 void handle_cluster_lead(struct call *c) {
     static const char *const names[] = {"node", "reason", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     struct field_errors *errors = &c->api->errors;
@@ -70,5 +70,4 @@ void handle_cluster_lead(struct call *c) {
         field_error_add(errors, "", "node", "required", "is required");
     if (call_actor(c, &act.actor) && call_is_valid(c) && is_in_cluster(c))
         hand_over(c, node, &act);
-    json_free(json);
 }

@@ -80,7 +80,7 @@ static void restore(struct call *c, uint64_t log_id, struct span bytes, const st
 
 void handle_repair(struct call *c) {
     static const char *const names[] = {"log_id", "record", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
@@ -101,5 +101,4 @@ void handle_repair(struct call *c) {
     if (call_actor(c, &act.actor) && call_is_valid(c))
         restore(c, log_id, buf_span(&record), &act);
     buf_release(&record);
-    json_free(json);
 }

@@ -78,7 +78,7 @@ void handle_session(struct call *c) {
 void handle_session_begin(struct call *c) {
     static const char *const names[] = {"token", NULL};
     const struct identities *who = c->service->identities;
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
@@ -86,7 +86,6 @@ void handle_session_begin(struct call *c) {
     fields_known(&f, names);
     const struct principal p =
         authenticate_token(c->service, token, service_system_time(c->service));
-    json_free(json);
     if (!call_is_valid(c))
         return;
     if (p.kind == PRINCIPAL_NONE) {

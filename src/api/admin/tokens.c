@@ -117,7 +117,7 @@ static bool is_reserved(const struct call *c, struct span name) {
 void handle_token_create(struct call *c) {
     static const char *const names[] = {"name",   "roles", "queues", "expires_seconds",
                                         "reason", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
@@ -140,7 +140,6 @@ void handle_token_create(struct call *c) {
     if (call_actor(c, &act.actor) && call_is_valid(c))
         create(c, &t, &act);
     buf_release(&patterns);
-    json_free(json);
 }
 
 /* -- list and revoke ------------------------------------------------------------------------- */

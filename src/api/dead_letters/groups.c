@@ -276,7 +276,7 @@ static void change_group(struct call *c, uint64_t key, const struct group_change
 
 void handle_group_change(struct call *c) {
     uint64_t key;
-    struct json *json;
+    const struct json *json;
     if (!read_key(c, &key) || !call_body(c, true, &json))
         return;
     struct act act = {0};
@@ -288,12 +288,11 @@ void handle_group_change(struct call *c) {
                       "its owner or note was changed after it was read; read it again and retry");
     else if (is_valid)
         change_group(c, key, &change, &act);
-    json_free(json);
 }
 
 void handle_regroup(struct call *c) {
     static const char *const names[] = {"reason", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, false, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
@@ -313,7 +312,6 @@ void handle_regroup(struct call *c) {
             reply_error(&c->reply, e);
         }
     }
-    json_free(json);
 }
 
 /* -- many ------------------------------------------------------------------------------------ */

@@ -232,15 +232,14 @@ static void release(struct work *work) {
     free(p);
 }
 
-void job_plan_reply(struct call *c, struct job_body *body, struct json **json) {
+void job_plan_reply(struct call *c, struct job_body *body) {
     struct planning *p = mem_alloc(sizeof *p);
     p->work.step = go_on;
     p->work.release = release;
     p->work.is_scan = true;
     p->body = *body;
-    p->json = *json;
+    p->json = call_take_body(c);
     job_body_init(body);
-    *json = NULL;
 
     /* What the request's own text holds. */
     struct job_new *job = &p->body.job;

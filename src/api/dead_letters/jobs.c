@@ -5,7 +5,6 @@
 #include "api/dead_letters/redrive_access.h"
 #include "api/front.h"
 #include "api/parameters.h"
-#include "api/reading.h"
 #include "api/sources/sources.h"
 #include "api/view.h"
 #include "engine/prefetch.h"
@@ -124,23 +123,21 @@ static bool check_delivers(struct call *c, struct span queue) {
     return false;
 }
 
-/* The body was read. A plan goes on with both after the call. */
-static void plan_or_start(struct call *c, struct job_body *b, struct json **json) {
+static void plan_or_start(struct call *c, struct job_body *b) {
     if (!has_good_key(c) || !call_require_job(c, &b->job) || !call_actor(c, &b->job.act.actor) ||
         (b->job.is_return && !source_require_return(c, b->job.queue)) ||
         !check_queue(c, b->job.queue) || !check_queue(c, b->job.to) ||
         !check_delivers(c, b->job.to))
         return;
     if (b->is_dry_run)
-        job_plan_reply(c, b, json);
+        job_plan_reply(c, b);
     else if (!reply_known(c, &b->job))
         start(c, &b->job);
 }
 
-static void finish_new(struct call *c, struct job_body *b, struct json *json) {
-    plan_or_start(c, b, &json);
+static void finish_new(struct call *c, struct job_body *b) {
+    plan_or_start(c, b);
     job_body_release(b);
-    call_release_body(c, json);
 }
 
 /* By the queue that gets the letters. */
@@ -160,7 +157,7 @@ static void check_observation(struct call *c, const struct job_new *job) {
 }
 
 static void handle_new(struct call *c, enum job_kind kind) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     struct job_body b;
@@ -183,17 +180,17 @@ static void handle_new(struct call *c, enum job_kind kind) {
         cancels_body_read(&b, c->queue, json, c->now, &c->api->errors);
         break;
     }
-    finish_new(c, &b, json);
+    finish_new(c, &b);
 }
 
 void handle_source_return(struct call *c) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, false, &json))
         return;
     struct job_body b;
     job_body_init(&b);
     return_body_read(&b, c->queue, json, c->now, &c->api->errors);
-    finish_new(c, &b, json);
+    finish_new(c, &b);
 }
 
 void handle_redrive(struct call *c) {
@@ -343,7 +340,7 @@ static void change(struct call *c, const struct sought *s, const struct job_chan
 
 static void handle_change(struct call *c, bool is_redrive_wanted) {
     struct sought s;
-    struct json *json;
+    const struct json *json;
     if (!find(c, is_redrive_wanted, &s) || !call_body(c, true, &json))
         return;
     struct job_change wanted;
@@ -351,7 +348,6 @@ static void handle_change(struct call *c, bool is_redrive_wanted) {
     job_change_read(&wanted, &act.reason, s.is_redrive, json, &c->api->errors);
     if (call_is_valid(c) && call_actor(c, &act.actor))
         change(c, &s, &wanted, &act);
-    json_free(json);
 }
 
 void handle_redrive_change(struct call *c) {

@@ -170,7 +170,7 @@ static void replay_to_topic(struct call *c, const struct replay_body *b, const s
 }
 
 void handle_replay(struct call *c) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, false, &json))
         return;
     struct replay_body b;
@@ -188,11 +188,10 @@ void handle_replay(struct call *c) {
                                    &act),
                      &replaying);
     }
-    json_free(json);
 }
 
 void handle_discard(struct call *c) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     struct discard_body b;
@@ -203,11 +202,10 @@ void handle_discard(struct call *c) {
         enum err e = engine_discard(call_engine(c), c->now, c->queue, c->id, b.why, &act);
         reply_to(c, e, &discarding);
     }
-    json_free(json);
 }
 
 void handle_undiscard(struct call *c) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, false, &json))
         return;
     struct act act = {.reason = reason_body_read(json, &c->api->errors)};
@@ -215,7 +213,6 @@ void handle_undiscard(struct call *c) {
         enum err e = engine_undiscard(call_engine(c), c->now, c->queue, c->id, &act);
         reply_to(c, e, &undiscarding);
     }
-    json_free(json);
 }
 
 /* -- what waits ------------------------------------------------------------------------------ */
@@ -232,13 +229,12 @@ void handle_cancel(struct call *c) {
 }
 
 void handle_hurry(struct call *c) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, false, &json))
         return;
     struct act act = {.reason = reason_body_read(json, &c->api->errors)};
     if (call_is_valid(c) && call_actor(c, &act.actor))
         reply_to(c, engine_hurry(call_engine(c), c->now, c->queue, c->id, &act), &hurrying);
-    json_free(json);
 }
 
 /* -- edit ------------------------------------------------------------------------------------ */
@@ -318,7 +314,7 @@ static void edit_letter(struct call *c, struct edit_body *b) {
 }
 
 void handle_edit(struct call *c) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     struct edit_body b;
@@ -327,5 +323,4 @@ void handle_edit(struct call *c) {
     if (call_body_is_good(c, edit_body_read(&b, json, payload_bytes_max, &c->api->errors)))
         edit_letter(c, &b);
     edit_body_release(&b);
-    json_free(json);
 }

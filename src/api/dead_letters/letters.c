@@ -4,7 +4,6 @@
 #include "api/messages/story.h"
 #include "api/parameters.h"
 #include "api/parts.h"
-#include "api/reading.h"
 #include "api/view.h"
 #include "api/work.h"
 #include "base/kept.h"
@@ -255,7 +254,7 @@ void handle_dead_import(struct call *c) {
     static const char *const names[] = {"dry_run", NULL};
     struct field_errors *errors = &c->api->errors;
     struct span value;
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     query_read(c->request->query, names, &value, &c->api->scratch, errors);
@@ -266,5 +265,4 @@ void handle_dead_import(struct call *c) {
     if (call_body_is_good(c, letters_body_read(body, json, limits->payload_bytes_most, errors)))
         import(c, body, dry_run);
     letters_body_free(body);
-    call_release_body(c, json);
 }

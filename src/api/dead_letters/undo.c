@@ -45,7 +45,7 @@ static bool go_on(struct work *w) {
 /* `job` is 0 for the discards of policy changes. */
 static void begin(struct call *c, uint32_t job) {
     static const char *const names[] = {"reason", "dry_run", NULL};
-    struct json *json;
+    const struct json *json;
     struct span actor;
     if (!call_body(c, false, &json))
         return;
@@ -70,7 +70,6 @@ static void begin(struct call *c, uint32_t job) {
             memcpy(u->reason, reason.p, reason.n);
         work_begin(c, &u->work);
     }
-    json_free(json);
 }
 
 void handle_discards_undo(struct call *c) {

@@ -2,7 +2,6 @@
 #include "api/management/internal.h"
 
 #include "api/parameters.h"
-#include "api/reading.h"
 #include "base/json_merge.h"
 
 #define PREFIX "/api/"
@@ -251,7 +250,7 @@ static struct json *normalize_body(const struct management_call *m, const struct
 static void handle_with_body(struct management_call *m, const struct management_route *route) {
     struct call *c = m->call;
     bool is_publish = route->handle == management_publish;
-    struct json *body;
+    const struct json *body;
     if (!is_publish && c->request->body.n > LIMIT_BODY_AT_ONCE) {
         reply_error(&c->reply, ERR_TOO_LARGE);
         return;
@@ -269,7 +268,6 @@ static void handle_with_body(struct management_call *m, const struct management_
         route->handle(m);
         json_free(normalized);
     }
-    call_release_body(c, body);
 }
 
 /* -- dispatch --------------------------------------------------------------------------------- */

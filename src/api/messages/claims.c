@@ -2,7 +2,6 @@
 
 #include "api/messages/presence.h"
 #include "api/parts.h"
-#include "api/reading.h"
 #include "api/view.h"
 #include "engine/reclaim.h"
 #include "service/consumers/presence.h"
@@ -175,12 +174,11 @@ void claim_or_wait(struct call *c, struct claim_body *body, enum claim_shape sha
 }
 
 void handle_claim(struct call *c) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, false, &json))
         return;
     struct claim_body body;
     claim_body_read(&body, json, "", &c->api->errors);
     if (call_is_valid(c) && claim_prepare(c, &body.claim))
         claim_or_wait(c, &body, body.has_count ? CLAIM_MANY : CLAIM_ONE);
-    call_release_body(c, json);
 }

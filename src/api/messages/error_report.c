@@ -138,7 +138,7 @@ static void report_by_key(struct call *c, const struct request_body *b) {
 }
 
 void handle_error_report(struct call *c) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     struct request_body body = {.report = {.queue = c->queue, .permitted = call_queues(c)}};
@@ -149,5 +149,4 @@ void handle_error_report(struct call *c) {
         else
             (body.has_receipt ? report_by_receipt : report_by_key)(c, &body);
     }
-    json_free(json);
 }

@@ -64,7 +64,7 @@ static void begin(struct call *c, struct filter *filter, struct hurry hurry, str
 void handle_hurry_many(struct call *c) {
     static const char *const names[] = {"filter",    "rate",   "dry_run", "fence",
                                         "max_count", "reason", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
@@ -83,5 +83,4 @@ void handle_hurry_many(struct call *c) {
         begin(c, filter, hurry, act);
     else
         filter_free(filter);
-    json_free(json);
 }

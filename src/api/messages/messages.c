@@ -3,7 +3,6 @@
 #include "api/messages/servicebus_view.h"
 #include "api/messages/story.h"
 #include "api/parts.h"
-#include "api/reading.h"
 #include "api/view.h"
 #include "base/json_merge.h"
 #include "engine/prefetch.h"
@@ -172,12 +171,10 @@ static void forgive_repeated(struct call *c) {
 
 void handle_enqueue(struct call *c) {
     struct enqueue_body *body;
-    struct json *json;
-    if (call_enqueue_body(c, &json, &body))
+    if (call_enqueue_body(c, &body))
         enqueue(c, body);
     else if (!body->is_batch)
         forgive_repeated(c);
-    call_release_body(c, json);
 }
 
 /* -- reading --------------------------------------------------------------------------------- */

@@ -2,7 +2,6 @@
 #include "api/messages/presence.h"
 
 #include "api/front.h"
-#include "api/reading.h"
 #include "base/mem.h"
 #include "http/stream.h"
 #include "service/consumers/consumer.h"
@@ -60,7 +59,7 @@ static struct span proxy_of(const struct connection *k, int64_t client_port) {
 
 void handle_presence(struct call *c) {
     static const char *const names[] = {"local_port", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, false, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
@@ -68,7 +67,6 @@ void handle_presence(struct call *c) {
         field_error_add(f.errors, "", "body", "wrong_type", "must be an object");
     const int64_t port = field_int(&f, "local_port", 0, UINT16_MAX, 0);
     fields_known(&f, names);
-    call_release_body(c, json);
     if (!require_process_id(c))
         return;
     struct presences *all = c->service->presences;

@@ -1,10 +1,9 @@
 #include "api/messages/claims.h"
-#include "api/reading.h"
 #include "api/view.h"
 #include "engine/prefetch.h"
 
 static void settle_one(struct call *c, enum settle_action action) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, false, &json))
         return;
     struct settle settle;
@@ -19,7 +18,6 @@ static void settle_one(struct call *c, enum settle_action action) {
         else
             call_refuse_verb(c, e);
     }
-    json_free(json);
 }
 
 void handle_succeed(struct call *c) {
@@ -143,11 +141,10 @@ static void settle_many(struct call *c, struct settle_body *body) {
 }
 
 void handle_settle(struct call *c) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     settle_body_read(&c->api->settle, json, &c->api->errors);
     if (call_is_valid(c))
         settle_many(c, &c->api->settle);
-    call_release_body(c, json);
 }

@@ -72,7 +72,7 @@ static void defer_reply(struct call *c) {
 
 static void park(struct call *c, bool parked) {
     static const char *const names[] = {"key", "reason", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     struct field_errors *errors = &c->api->errors;
@@ -94,7 +94,6 @@ static void park(struct call *c, bool parked) {
         else
             reply_error(&c->reply, e);
     }
-    json_free(json);
 }
 
 void handle_key_park(struct call *c) {

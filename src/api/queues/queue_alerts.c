@@ -82,7 +82,7 @@ static void start_test(struct call *c, struct span alerts, size_t index) {
 
 void handle_alerts_test(struct call *c) {
     static const char *const names[] = {"alerts", "index", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, false, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
@@ -100,5 +100,4 @@ void handle_alerts_test(struct call *c) {
             start_test(c, buf_span(&alerts), index);
     }
     buf_release(&alerts);
-    json_free(json);
 }

@@ -246,16 +246,15 @@ static void put_document(struct call *c, const struct current *q, const struct j
 }
 
 void handle_queue_put(struct call *c) {
-    struct json *document;
+    const struct json *document;
     if (!call_body(c, false, &document))
         return;
     const struct current q = current_of(c);
     put_document(c, &q, document, NULL);
-    json_free(document);
 }
 
 void handle_queue_patch(struct call *c) {
-    struct json *patch;
+    const struct json *patch;
     if (!call_body(c, true, &patch))
         return;
     const struct current q = current_of(c);
@@ -271,5 +270,4 @@ void handle_queue_patch(struct call *c) {
         put_document(c, &q, document, patch);
         json_free(document);
     }
-    json_free(patch);
 }

@@ -200,7 +200,7 @@ void handle_queue_effective(struct call *c) {
 
 static void pause_queue(struct call *c, bool paused) {
     static const char *const names[] = {"reason", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, false, &json))
         return;
     struct field_errors *errors = &c->api->errors;
@@ -216,7 +216,6 @@ static void pause_queue(struct call *c, bool paused) {
         else
             reply_error(&c->reply, e);
     }
-    json_free(json);
 }
 
 void handle_queue_pause(struct call *c) {
@@ -229,7 +228,7 @@ void handle_queue_resume(struct call *c) {
 
 void handle_alerts_snooze(struct call *c) {
     static const char *const names[] = {"seconds", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     struct field_errors *errors = &c->api->errors;
@@ -240,7 +239,6 @@ void handle_alerts_snooze(struct call *c) {
         field_error_add(errors, "", "body", "wrong_type", "must be an object");
     else if (seconds < 0 && errors->count == 0)
         field_error_add(errors, "", "seconds", "required", "is required");
-    json_free(json);
     struct queue_view q;
     struct act act = {0};
     if (!call_actor(c, &act.actor) || !call_is_valid(c))

@@ -220,7 +220,7 @@ static void perform(struct call *c, enum schedule_action action, const struct ac
 
 static void handle_action(struct call *c, enum schedule_action action) {
     static const char *const names[] = {"reason", NULL};
-    struct json *body;
+    const struct json *body;
     if (!call_body(c, false, &body))
         return;
     const struct fields f = {.object = body, .prefix = "", .errors = &c->api->errors};
@@ -230,7 +230,6 @@ static void handle_action(struct call *c, enum schedule_action action) {
         field_error_add(f.errors, "", "body", "wrong_type", "must be an object");
     if (call_actor(c, &act.actor) && call_is_valid(c))
         perform(c, action, &act);
-    json_free(body);
 }
 
 void handle_schedule_pause(struct call *c) {

@@ -154,7 +154,7 @@ static void begin(struct call *c, const struct seek_request *r) {
 void handle_seek(struct call *c) {
     static const char *const names[] = {"time",  "id",     "snapshot",   "resend_only", "dry_run",
                                         "fence", "reason", "webhook_id", NULL};
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
@@ -167,5 +167,4 @@ void handle_seek(struct call *c) {
     if (call_actor(c, &r.act.actor) && call_is_valid(c) &&
         (r.snapshot.n == 0 || call_require(c, ACTION_READ, r.snapshot)))
         begin(c, &r);
-    json_free(json);
 }

@@ -12,7 +12,7 @@ static void release(struct work *work) {
 void source_action_begin(struct call *c, size_t size, const char *const names[],
                          void (*read)(struct source_action *a, const struct fields *f),
                          bool (*step)(struct work *w)) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, false, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
@@ -32,5 +32,4 @@ void source_action_begin(struct call *c, size_t size, const char *const names[],
     } else {
         release(&a->work);
     }
-    json_free(json);
 }

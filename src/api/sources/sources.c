@@ -402,11 +402,10 @@ static bool put_step(struct work *work) {
 
 /* NULL when the reply is set. */
 static struct source_definition *read_definition(struct call *c) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return NULL;
     struct source_definition *d = source_definition_new(c->queue, json, &c->api->errors);
-    json_free(json);
     if (d == NULL) {
         reply_fields(&c->reply, &c->api->errors);
         return NULL;
@@ -469,25 +468,22 @@ static bool skip_step(struct work *work) {
 
 void handle_source_skip(struct call *c) {
     struct act act;
-    struct json *body;
+    const struct json *body;
     if (!begin_change(c, &act) || !call_body(c, true, &body))
         return;
     const struct skip_request skip = skip_request_read(body, &c->api->errors);
-    if (!call_is_valid(c)) {
-        json_free(body);
+    if (!call_is_valid(c))
         return;
-    }
     struct source_definition *d = source_definition_load(call_engine(c), c->queue);
     if (d == NULL || d->connector->skip == NULL) {
         reply_problem(&c->reply, 409, "cannot skip", "this kind of source has no consumer offsets");
         source_definition_free(d);
-        json_free(body);
         return;
     }
     struct broker_work *b = mem_alloc(sizeof *b);
     b->work = (struct work){.step = skip_step, .release = release};
     b->queue = c->queue;
     b->texts = spans_keep(&b->queue, 1);
-    b->request = source_request_skip(c->service, d, body, &skip, &act);
+    b->request = source_request_skip(c->service, d, call_take_body(c), &skip, &act);
     work_begin(c, &b->work);
 }

@@ -473,7 +473,7 @@ static struct import *import_new(struct call *c, struct json *definitions) {
 }
 
 /* The import that is asked for, which has the JSON now; NULL when the reply is set. */
-static struct import *read_request(struct call *c, struct json *json) {
+static struct import *read_request(struct call *c, const struct json *json) {
     static const char *const names[] = {"vhost", "dry_run", "reason", NULL};
     struct span values[3];
     struct field_errors *errors = &c->api->errors;
@@ -488,7 +488,7 @@ static struct import *read_request(struct call *c, struct json *json) {
         check(json, errors);
     if (!call_actor(c, &act.actor) || !call_is_valid(c))
         return NULL;
-    struct import *im = import_new(c, json);
+    struct import *im = import_new(c, call_take_body(c));
     im->is_dry = is_dry;
     if (vhost.p == NULL)
         vhost = member_text(json, "original_vhost_name");
@@ -499,7 +499,7 @@ static struct import *read_request(struct call *c, struct json *json) {
 }
 
 void handle_definitions_post(struct call *c) {
-    struct json *json;
+    const struct json *json;
     if (c->api->import_count >= LIMIT_IMPORTS) {
         reply_problem(&c->reply, 503, "too many imports",
                       "the limit on concurrent imports is reached");
@@ -511,6 +511,4 @@ void handle_definitions_post(struct call *c) {
     struct import *im = read_request(c, json);
     if (im != NULL)
         begin(c, im);
-    else
-        json_free(json);
 }

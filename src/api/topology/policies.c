@@ -122,11 +122,10 @@ static void put(struct call *c, const struct json *json) {
 }
 
 void handle_policy_put(struct call *c) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, true, &json))
         return;
     put(c, json);
-    json_free(json);
 }
 
 void handle_policy_delete(struct call *c) {

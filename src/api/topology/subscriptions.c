@@ -90,7 +90,7 @@ static void subscribe(struct call *c, const struct subscription *s) {
 
 void handle_subscription_put(struct call *c) {
     struct exchange_view x;
-    struct json *body;
+    const struct json *body;
     if (!call_topic(c, ACTION_CONSUME, &x) || !call_body(c, false, &body))
         return;
     struct subscription s = {.topic = c->key, .queue = c->queue};
@@ -98,7 +98,6 @@ void handle_subscription_put(struct call *c) {
                       &(struct fields){.object = body, .prefix = "", .errors = &c->api->errors},
                       &c->api->policy);
     subscribe(c, &s);
-    json_free(body);
 }
 
 void handle_subscription_delete(struct call *c) {

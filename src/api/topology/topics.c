@@ -2,7 +2,6 @@
 
 #include "api/access.h"
 #include "api/parameters.h"
-#include "api/reading.h"
 #include "api/view.h"
 #include "base/json_merge.h"
 #include "model/policy/protocol_settings.h"
@@ -222,11 +221,10 @@ static void put_topic(struct call *c, const struct json *body) {
 }
 
 void handle_topic_put(struct call *c) {
-    struct json *body;
+    const struct json *body;
     if (!check_name(c, ACTION_DECLARE) || !call_body(c, false, &body))
         return;
     put_topic(c, body);
-    json_free(body);
 }
 
 void handle_topic_delete(struct call *c) {
@@ -308,8 +306,6 @@ static void publish(struct call *c, const struct enqueue_body *body) {
 void handle_publish(struct call *c) {
     struct exchange_view x;
     struct enqueue_body *body;
-    struct json *json = NULL;
-    if (call_topic(c, ACTION_PRODUCE, &x) && call_enqueue_body(c, &json, &body))
+    if (call_topic(c, ACTION_PRODUCE, &x) && call_enqueue_body(c, &body))
         publish(c, body);
-    call_release_body(c, json);
 }

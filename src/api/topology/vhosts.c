@@ -77,11 +77,10 @@ static void put(struct call *c, const struct json *json) {
 }
 
 void handle_vhost_put(struct call *c) {
-    struct json *json;
+    const struct json *json;
     if (!call_body(c, false, &json))
         return;
     put(c, json);
-    json_free(json);
 }
 
 void handle_vhost_delete(struct call *c) {
