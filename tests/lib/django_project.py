@@ -3,6 +3,7 @@ import contextlib
 import itertools
 import os
 import pathlib
+import shutil
 import sys
 
 from lib import guides, runbook, sdk
@@ -12,6 +13,33 @@ from lib.server import ROOT
 
 PAGE = "docs/workers/django.md"
 PACKAGES = ROOT / "tests/libraries/python/django6"
+TRANSACTION_TASKS = '''
+from django.contrib.auth.models import User
+from django.db import transaction
+
+calls = []
+
+
+@task
+def record(value):
+    calls.append(value)
+
+
+@task
+def parent():
+    with transaction.atomic():
+        record.enqueue("child")
+
+
+@task
+async def count_users():
+    calls.append(await User.objects.acount())
+
+
+@task(takes_context=True)
+def print_id(context):
+    print("running", context.task_result.id, flush=True)
+'''
 
 
 def interpreter():
@@ -54,6 +82,18 @@ class Project:
     def shell(self, source):
         (self.folder / "script").write_text("from store.tasks import *\n" + source)
         return self.run("python manage.py shell -v 0 <script")
+
+    def run_cases(self, name, options=""):
+        """Runs transaction_cases.py and another file of tests in the project, which needs TRANSACTION_TASKS."""
+        self.append("mysite/settings.py", 'DATABASES["other"] = DATABASES["default"] | {"NAME": "other"}\nTASKS["default"]["QUEUES"] = []\n')
+        for file in "case_fixtures.py", "transaction_cases.py", name:
+            shutil.copy(PACKAGES / file, self.folder)
+        (self.folder / "conftest.py").write_text("from case_fixtures import *\n")
+        return self.run(f"python -m pytest --ds mysite.settings {options} transaction_cases.py {name}")
+
+    def use_outbox(self):
+        [settings] = [text for text in guides.samples("django.md", "python") if "nixie.django.outbox" in text]
+        self.append("mysite/settings.py", settings)
 
     def start(self, command):
         folder = self.folder.parent / f"worker{next(self.numbers)}"

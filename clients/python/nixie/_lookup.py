@@ -1,4 +1,4 @@
-"""Converts the ID that a caller has to the server's. A task that waited for a commit has a UUID, which is its property `message_id`."""
+"""Converts the ID that a caller has to the server's. A task from a transaction or an outbox has a UUID, which is its property `message_id`."""
 import re
 from collections.abc import Iterator
 from urllib.parse import quote

@@ -67,6 +67,8 @@ class Server:
     def _next_message(self, queue: str, timetable: Timetable) -> Message | None:
         if (django_commit := sys.modules.get("nixie.django._commit")) is not None:
             django_commit.send_committed_in_test()
+        if (django_outbox := sys.modules.get("nixie.django._outbox")) is not None:
+            django_outbox.forward_in_test(self.client._transport)
         deadline = time.monotonic() + BLOCKED_SECONDS
         while not (claimed := self._post(queue, "claim", count=1, lease_seconds=LEASE_SECONDS)["messages"]):
             unfinished = self._count_unfinished(queue)

@@ -1,49 +1,18 @@
 """The option `on_commit`."""
 import json
-import shutil
 
 import pytest
 
-from lib.django_project import PACKAGES
-
-TASKS = '''
-from django.contrib.auth.models import User
-from django.db import transaction
-
-calls = []
-
-
-@task
-def record(value):
-    calls.append(value)
-
-
-@task
-def parent():
-    with transaction.atomic():
-        record.enqueue("child")
-
-
-@task
-async def count_users():
-    calls.append(await User.objects.acount())
-
-
-@task(takes_context=True)
-def print_id(context):
-    print("running", context.task_result.id, flush=True)
-'''
+from lib.django_project import TRANSACTION_TASKS
 
 
 @pytest.fixture(autouse=True)
 def tasks(project):
-    project.append("store/tasks.py", TASKS)
+    project.append("store/tasks.py", TRANSACTION_TASKS)
 
 
 def test_transactions_under_the_fixture(project):
-    project.append("mysite/settings.py", 'DATABASES["other"] = DATABASES["default"] | {"NAME": "other"}\nTASKS["default"]["QUEUES"] = []\n')
-    shutil.copy(PACKAGES / "on_commit_cases.py", project.folder)
-    assert "36 passed" in project.run("python -m pytest --ds mysite.settings on_commit_cases.py")
+    assert "36 passed" in project.run_cases("on_commit_cases.py")
 
 
 def test_the_id_names_the_task_in_the_worker_and_on_the_command_line(project):

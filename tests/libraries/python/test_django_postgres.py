@@ -1,10 +1,10 @@
-"""Stock Wagtail, and a small connection pool, on a real PostgreSQL. Both are set up from the guide alone."""
+"""Stock Wagtail, a small connection pool and the outbox, on a real PostgreSQL. All are set up from the guide alone."""
 import json
 
 import pytest
 
 from lib import postgres, runbook
-from lib.django_project import PAGE, Project
+from lib.django_project import PAGE, TRANSACTION_TASKS, Project
 
 # Edits and publishes pages through the admin site. Each save pauses before its commit, so that a task that was sent early would run early.
 EDIT_PAGES = """
@@ -98,3 +98,16 @@ def test_two_hung_tasks_do_not_exhaust_a_pool_of_four_connections(tmp_path, site
         project.wait(supervisor, pending=0, processing=0)
     assert [(message["status"], message["retry_count"]) for message in project.queue.all()] == [("dead", 3)] * 2 + [("succeeded", 0)] * 70
     assert database.query("SELECT count(*) FROM ledger") == "70"
+
+
+@pytest.fixture
+def outbox_project(tmp_path, site, start, database):
+    project = Project(tmp_path, site, start(test_clock=False), variant="-wagtail")
+    project.append("mysite/settings.py", settings_of(database))
+    project.append("store/tasks.py", TRANSACTION_TASKS)
+    project.use_outbox()
+    return project
+
+
+def test_the_outbox_under_the_fixture(outbox_project):
+    assert " 48 passed" in outbox_project.run_cases("outbox_cases.py")

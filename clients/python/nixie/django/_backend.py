@@ -19,13 +19,13 @@ from django.utils import timezone
 
 from .._client import Client
 from .._errors import POSTPONE_SECONDS_MAX
-from . import _commit, _sentry
+from . import _commit, _outbox, _sentry
 from ._payload import encode_call, message_fields
 from ._task import MAX_RETRIES_MAX, NixieTask
 
 log = logging.getLogger("nixie")
 
-OPTIONS = ("server", "token", "cacert", "enqueue_seconds", "on_commit", "deploy_seconds")
+OPTIONS = ("server", "token", "cacert", "enqueue_seconds", "on_commit", "outbox", "deploy_seconds")
 ENQUEUE_SECONDS_DEFAULT = 5
 
 
@@ -38,6 +38,14 @@ def shared_producer(server: str | None, token: str | None, cacert: str | None, r
 def log_unsent(task: Task, payload: str, error: BaseException) -> None:
     with _sentry.one_event(error):
         log.error("cannot send the task %s to the queue %s after its commit: %s", task.module_path, task.queue_name, payload, exc_info=error)
+
+
+def prepare_for_later(result: TaskResult) -> tuple[TaskResult, str]:
+    """Returns the result with a UUID, and the payload, of a task that the server gets after `enqueue` has returned."""
+    if message_fields(result.task).get("delay_seconds", 0) > POSTPONE_SECONDS_MAX:
+        raise InvalidTask("run_after must be at most 365 days ahead")
+    result = dataclasses.replace(result, id=str(uuid.uuid4()))
+    return result, encode_call(result, result.id)
 
 
 class NixieBackend(BaseTaskBackend):
@@ -56,12 +64,21 @@ class NixieBackend(BaseTaskBackend):
         self.deploy_seconds = self.options.get("deploy_seconds", 0)
         if type(self.deploy_seconds) not in (int, float) or not 0 <= self.deploy_seconds < math.inf:
             raise ImproperlyConfigured(f"deploy_seconds of TASKS[{alias!r}] must be a number of at least 0")
-        self._database = self.options.get("on_commit")
-        if self._database is not None and not (isinstance(self._database, str) and self._database in connections.settings):
-            raise ImproperlyConfigured(f'on_commit of TASKS[{alias!r}] must be an alias in DATABASES, such as "default"')
+        self._database, self.outbox_database = self._database_option("on_commit"), self._database_option("outbox")
+        if self._database is not None and self.outbox_database is not None:
+            raise ImproperlyConfigured(f"TASKS[{alias!r}] has both on_commit and outbox; remove on_commit, which outbox replaces")
         server = self.options.get("server")
         self._connection = {"server": ",".join(server) if isinstance(server, list | tuple) else server,
                             "token": self.options.get("token"), "cacert": self.options.get("cacert")}
+
+    def _database_option(self, name: str) -> str | None:
+        database: str | None = self.options.get(name)
+        if database is not None and not (isinstance(database, str) and database in connections.settings):
+            raise ImproperlyConfigured(f'{name} of TASKS[{self.alias!r}] must be an alias in DATABASES, such as "default"')
+        return database
+
+    def check(self, **_: Any) -> list[Any]:
+        return [] if self.outbox_database is None else _outbox.check(self.outbox_database)
 
     def worker_client(self) -> Client:
         return Client(**self._connection)
@@ -74,6 +91,8 @@ class NixieBackend(BaseTaskBackend):
 
     def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         result = self._new_result(task, args, kwargs)
+        if self.outbox_database is not None:
+            return self._insert(result)
         if self._database is not None and (deferred := self._defer(result)) is not None:
             return deferred
         result = self._send_now(result, time.monotonic() + self._enqueue_seconds)
@@ -83,6 +102,8 @@ class NixieBackend(BaseTaskBackend):
     async def aenqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         """Only the thread that runs the queries knows of their transaction. Django's own version would also occupy it while sending."""
         result = self._new_result(task, args, kwargs)
+        if self.outbox_database is not None:
+            return await sync_to_async(self._insert)(result)
         if self._database is not None and (deferred := await sync_to_async(self._defer)(result)) is not None:
             return deferred
         result = await sync_to_async(self._send_now, thread_sensitive=False)(result, time.monotonic() + self._enqueue_seconds)
@@ -107,14 +128,26 @@ class NixieBackend(BaseTaskBackend):
         connection = connections[self._database]
         if not _commit.is_in_transaction(connection):
             return None
-        if message_fields(result.task).get("delay_seconds", 0) > POSTPONE_SECONDS_MAX:
-            raise InvalidTask("run_after must be at most 365 days ahead")
-        result = dataclasses.replace(result, id=str(uuid.uuid4()))
-        payload = encode_call(result, result.id)
+        result, payload = prepare_for_later(result)
 
         def send(retry: bool) -> None:
             self._send(result.task, payload, time.monotonic() + self._enqueue_seconds, result.id, retry=retry)
             task_enqueued.send_robust(type(self), task_result=result)
 
-        _commit.send_on_commit(connection, send, functools.partial(log_unsent, result.task, payload))
+        _commit.send_on_commit(connection, result.id, send, functools.partial(log_unsent, result.task, payload))
+        return result
+
+    def _insert(self, result: TaskResult) -> TaskResult:
+        """Never contacts the server. Only the signal waits for the commit."""
+        connection = connections[self.outbox_database]
+        result, payload = prepare_for_later(result)
+        _outbox.insert(connection, result.id, result.task.queue_name, {"payload": payload} | message_fields(result.task, result.id))
+
+        def announce(_retry: bool = False) -> None:
+            task_enqueued.send_robust(type(self), task_result=result)
+
+        if _commit.is_in_transaction(connection):
+            _commit.send_on_commit(connection, result.id, announce, lambda _error: None)
+        else:
+            announce()
         return result

@@ -38,7 +38,8 @@ class _EarlierSavepoints(set[str]):
 class _Callback:
     """Sends at most once to each server. A task from `setUpTestData` outlives the temporary server of one test."""
 
-    def __init__(self, send: Send, log_unsent: LogUnsent, connection: Any) -> None:
+    def __init__(self, task_id: str, send: Send, log_unsent: LogUnsent, connection: Any) -> None:
+        self.task_id = task_id
         self.application_block = next((block for block in connection.atomic_blocks if not block._from_testcase), None)  # the outermost
         self.is_manual = not (connection.in_atomic_block and connection.commit_on_exit)
         self._send, self._log_unsent = send, log_unsent
@@ -46,8 +47,11 @@ class _Callback:
         self._failures_in_a_row: int = 0
         self._servers: list[Transport | None] = []
 
+    def has_run(self) -> bool:
+        return Transport.replacement in self._servers
+
     def __call__(self) -> None:
-        if Transport.replacement in self._servers:
+        if self.has_run():
             return
         earlier_failures = 0 if self._previous is None else self._previous._failures_in_a_row
         try:
@@ -60,7 +64,7 @@ class _Callback:
             self._servers.append(Transport.replacement)
 
     def give_up(self, error: BaseException) -> None:
-        if Transport.replacement not in self._servers:
+        if not self.has_run():
             self._servers.append(Transport.replacement)
             self._log_unsent(error)
 
@@ -71,11 +75,11 @@ def is_in_transaction(connection: Any) -> bool:
     return bool(connection.in_atomic_block or not autocommit)
 
 
-def send_on_commit(connection: Any, send: Send, log_unsent: LogUnsent) -> None:
+def send_on_commit(connection: Any, task_id: str, send: Send, log_unsent: LogUnsent) -> None:
     """The connection must be in a transaction."""
     if not connection.in_atomic_block:
         connection.ensure_connection()  # connecting would drop the callbacks
-    connection.run_on_commit.append((_EarlierSavepoints(connection), _Callback(send, log_unsent, connection), False))
+    connection.run_on_commit.append((_EarlierSavepoints(connection), _Callback(task_id, send, log_unsent, connection), False))
     if connection not in _connections:
         _connections.add(connection)
         _send_despite_failed_callbacks(connection)
@@ -89,6 +93,10 @@ def send_committed_in_test() -> None:
             for callback in _callbacks(connection):
                 if callback.application_block not in connection.atomic_blocks:
                     callback()
+
+
+def waiting_task_ids(connection: Any) -> set[str]:
+    return {callback.task_id for callback in _callbacks(connection) if not callback.has_run()}
 
 
 def _callbacks(connection: Any) -> list[_Callback]:
