@@ -124,9 +124,10 @@ static int repair(struct repairing *r, const struct log_ranges *damage, uint64_t
         return fail(path, strerror(left < 0 ? -left : -result.error));
     if (left == 0)
         return 0;
-    return fail(backup, result.has_diverged
-                            ? "is a backup of another log, or of another history of this one"
-                            : "cannot replace the remaining parts (see docs/operations/scrub.md)");
+    return fail(backup,
+                result.has_diverged
+                    ? "is a backup of another log, or of another history of this one"
+                    : "cannot replace the remaining parts (see docs/operations/damaged-data.md)");
 }
 
 int repair_files_run(const char *path, const char *backup) {

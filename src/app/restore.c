@@ -106,7 +106,8 @@ static bool restore(int dir, struct backup *b, struct staging *to) {
     engine_fork(to->engine, &entry, b->at);
     if (!staging_commit(to))
         return false;
-    printf("restored to %s: a server can start on it\n", to->path);
+    printf("restored to %s: a server can start on it; for a rehearsal, pass --outbound off\n",
+           to->path);
     return true;
 }
 

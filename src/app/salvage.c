@@ -126,7 +126,8 @@ static bool write_new_log(struct salvage_command *c) {
     if (r->lost_bytes > 0)
         printf(
             "warning: the unreadable bytes may have held further messages and changes to queues, policies or bindings\n");
-    printf("%s\nsalvaged to %s: a server can start on it\n", summary, c->target.path);
+    printf("%s\nsalvaged to %s: a server can start on it; for a rehearsal, pass --outbound off\n",
+           summary, c->target.path);
     return true;
 }
 

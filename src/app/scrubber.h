@@ -1,4 +1,4 @@
-/* A server's background scrub (docs/operations/scrub.md). It verifies the log in passes at a bounded rate, repairs damage from the
+/* A server's background scrub (docs/operations/damaged-data.md). It verifies the log in passes at a bounded rate, repairs damage from the
  * cluster's topic, reports the rest to the log, and notices when reported damage has been repaired.
  *
  * The decisions are made on the loop thread. File and Kafka calls run on a thread of its own, which starts on demand,

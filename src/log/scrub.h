@@ -1,4 +1,4 @@
-/* Verifies segment files in bounded steps and locates damage (docs/operations/scrub.md). It opens the files itself and bypasses the
+/* Verifies segment files in bounded steps and locates damage (docs/operations/damaged-data.md). It opens the files itself and bypasses the
  * page cache, so it can run on any thread or in another process. It does not hold compaction back: a segment that is
  * compacted meanwhile looks damaged, so the caller discards ranges below the log's oldest segment afterwards.
  *

@@ -1,4 +1,4 @@
-/* The state of a server's background scrub (docs/operations/scrub.md), for the metrics and the doctor. */
+/* The state of a server's background scrub (docs/operations/damaged-data.md), for the metrics and the doctor. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-/* Repairs damaged ranges of a node's log from the cluster's topic (docs/operations/scrub.md). It reads through a transport of its
+/* Repairs damaged ranges of a node's log from the cluster's topic (docs/operations/damaged-data.md). It reads through a transport of its
  * own, validates records by the rules of every node (judge.h), and finds its offsets in the file `replica`. So it shares
  * nothing with a running replica, and works before the log is open. Any one thread. */
 #pragma once

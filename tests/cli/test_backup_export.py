@@ -49,7 +49,7 @@ def test_the_runbook_recovers_from_a_wrong_purge(tmp_path):
         q.delete(discard=True)
         assert run("backup", folder, "--keep", "3", env=server_env(server)).returncode == 0
 
-        page = {"env": server_env(server), "cwd": tmp_path}
+        page = {"page": "docs/operations/backup.md", "env": server_env(server), "cwd": tmp_path}
         listing = runbook.run("Recover from a wrong purge", replace={"/var/backups/nixie": folder}, **page)
         good = json.loads(listing.splitlines()[0])["path"]
 

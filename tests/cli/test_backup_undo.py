@@ -95,7 +95,8 @@ def test_the_runbook_brings_the_messages_back(server, follower, tmp_path, mistak
     follower.catch_up(server)
 
     def follow_page(block: int, **replace: object) -> str:
-        return runbook.run("Recover from a wrong purge", block=block, replace=replace, env=server_env(server), cwd=tmp_path)
+        return runbook.run("Recover from a wrong purge", block=block, replace=replace, env=server_env(server), cwd=tmp_path,
+                           page="docs/operations/backup.md")
 
     listing = map(json.loads, follow_page(0, **{"/var/backups/nixie": follower.folder}).splitlines())
     path = next(item["path"] for item in listing if item.get("before", "").endswith("of orders"))

@@ -115,7 +115,7 @@ def test_runbook_recovers_a_message_after_compaction(server, tmp_path):
     damage_payload(server)
     wait_until_set_aside(server)  # nothing but the scrub reads it
     compact_past(server, 3)
-    output = runbook.run("Repair messages from a backup", env=server_env(server), page="docs/operations/scrub.md",
+    output = runbook.run("Repair messages from a backup", env=server_env(server), page="docs/operations/damaged-data.md",
                          replace={"/backup/nixie": tmp_path / "backup", "QUEUE": "q"})
     assert "1 of 1 messages repaired" in output
     assert metric(Client(server), "nixie_log_restored_records_total") == 1
@@ -244,7 +244,7 @@ def test_runbook_repairs_a_directory_that_does_not_start(server, tmp_path):
     overwrite(first, 0, bytes(8192))
     os.truncate(second, 100000)
     assert "log repair" in refused(server.data, *SMALL)[2]
-    output = runbook.run("Repair a data directory from a backup", page="docs/operations/scrub.md",
+    output = runbook.run("Repair a data directory from a backup", page="docs/operations/damaged-data.md",
                          replace={"sudo ": "", "/var/lib/nixie": server.data, "/backup/nixie": tmp_path / "backup"})
     assert "2 repaired, 0 still damaged" in output and segments(server.data) == before
     assert_all_delivered(server.start())

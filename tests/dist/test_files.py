@@ -10,7 +10,7 @@ import zipfile
 
 import pytest
 
-from lib import guides, machine
+from lib import guides, machine, runbook
 from lib.machine import output
 from lib.release_files import ARCHITECTURES, DEB, DIST, TOOLS, UID, VERSION, unpack, wheel
 from lib.server import ROOT
@@ -57,10 +57,10 @@ def test_the_contents_of_an_archive(archives, arch):
 
 def test_the_archive_installs_a_service_as_the_manual_says(tmp_path):
     name = f"nixie-{VERSION}-linux-x86_64.tar.gz"
-    commands = re.findall(r"^    (sudo .*)", guides.read("installation.md#install", "docs/operations"), re.MULTILINE)
+    [commands] = runbook.blocks("1. Install", "docs/operations/production.md")
     with machine.booted(tmp_path) as run, open(DIST / name, "rb") as content:
         run(f"cat >{name}", stdin=content)
-        run("\n".join(commands).replace("VERSION", VERSION))
+        run(commands + "systemctl enable --now nixie")
         assert "hello" in run("nixie enqueue welcome hello; systemctl reload nixie; systemctl restart nixie; nixie claim welcome")
         assert run("ps -o user=,args= -C nixie").split()[:2] == ["nixie", "/usr/local/bin/nixie"]
 

@@ -109,7 +109,7 @@ def test_the_released_commands(podman):
     podman("exec", "server", "nixie", "enqueue", "emails", "hello")
 
     queue = podman.serve(*volume, command=["nixie", "serve", "--config", "/etc/nixie/nixie.conf"])
-    worker = yaml.safe_load(guides.samples("docker-compose.md", "yaml", "docs/operations")[0])["services"]["worker"]
+    worker = yaml.safe_load(guides.samples("installation.md", "yaml", "docs/operations")[0])["services"]["worker"]
     podman(*RUN, "--detach", "--name=worker", "--add-host=nixie:127.0.0.1", "-e", "NIXIE_TOKEN=secret",
            "-e", f"NIXIE_SERVER={worker['environment']['NIXIE_SERVER']}", worker["image"], *worker["command"])
     eventually(lambda: queue.counts()["succeeded"] == 1)

@@ -85,7 +85,7 @@ def test_queue_moves_to_another_server(env, start):
 
 
 def test_compose_worker_receives_a_message(start):
-    text = dict(code_blocks("docs/operations/docker-compose.md"))["yaml"]
+    text = dict(code_blocks("docs/operations/installation.md"))["yaml"]
     services = yaml.safe_load(text.replace("${NIXIE_TOKEN:?}", "compose-secret"))["services"]
     server = start(test_clock=False, env=services["nixie"]["environment"])
     env = {name: value.replace("nixie:8072", f"127.0.0.1:{server.port}") for name, value in services["worker"]["environment"].items()}

@@ -1,14 +1,12 @@
-"""Runs docs/operations/installation.md with the archive instead of the Debian package, on a system that imitates RHEL 8."""
-import re
-
+"""Runs the commands for settings, the cron job and its restore with the archive, on a system that imitates RHEL 8."""
 import pytest
 
-from lib import guides, machine, static_installation
+from lib import machine, runbook, static_installation
 
 pytestmark = pytest.mark.heavy
 archive = static_installation.archive
 
-FOLDER = "docs/operations"
+CHECKLIST, BACKUP = "docs/operations/production.md", "docs/operations/backup.md"
 PREPARE = r"""
 useradd --create-home --shell /bin/bash ann
 echo 'ann ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ann
@@ -22,18 +20,17 @@ cat fullchain.pem >>/etc/ssl/certs/ca-certificates.crt
 """
 
 
+def commands(page, *headings):
+    return "".join(block for heading in headings for block in runbook.blocks(heading, page))
+
+
 @pytest.fixture
 def installed(archive, tmp_path):
     """Runs commands as an ordinary user, who has installed the service with a strict umask."""
-    commands = re.findall(r"^    (sudo .*)", guides.read("installation.md#install", FOLDER), re.MULTILINE)
     with machine.booted(tmp_path) as run, open(archive, "rb") as content:
         run(static_installation.IMITATE_RHEL_8 + PREPARE, stdin=content)
-        run("\n".join(["umask 027", *commands]), "ann")
+        run("umask 027\n" + commands(CHECKLIST, "1. Install") + "sudo systemctl enable --now nixie", "ann")
         yield lambda script: run(script, "ann")
-
-
-def section(anchor):
-    return "".join(guides.samples(f"installation.md#{anchor}", "sh", FOLDER))
 
 
 def as_cron_runs_it(table):
@@ -42,17 +39,14 @@ def as_cron_runs_it(table):
     return f"sudo -u {user} env -i PATH=/usr/bin:/bin {' '.join(variables)} /bin/sh -c '{command}'"
 
 
-def test_every_section_works_under_sudo_and_systemd(installed):
-    installed("nixie enqueue welcome hello")
-    assert '"value":"20"' in installed(section("settings"))
-    installed(section("token-and-tls") + section("users"))
-    assert "all writes acknowledged before" in installed(section("backup"))
-    assert "queue welcome: 1 accepted" in installed(section("restore"))
-    assert "hello" in installed("nixie claim welcome")
+def test_a_setting_changes_under_sudo_and_systemd(installed):
+    assert '"value":"20"' in installed(commands("docs/operations/installation.md", "Settings"))
     assert installed("sudo -u nixie nixie --version").startswith("nixie ")
 
 
-def test_the_cron_job_finds_the_program_without_the_link(installed):
-    installed("nixie enqueue welcome hello\n" + section("token-and-tls") + guides.samples("installation.md#backup", "sh", FOLDER)[0])
-    installed("sudo rm /usr/bin/nixie\n" + as_cron_runs_it(installed("sudo cat /etc/cron.d/nixie-backup")))
-    assert "queue welcome: 1 accepted" in installed("sudo /usr/local/bin/nixie restore /var/backups/nixie")
+def test_the_cron_job_finds_the_program_without_the_link_and_its_backup_restores(installed):
+    installed("nixie enqueue welcome hello\n" + commands(CHECKLIST, "2. Require a token and TLS") + commands(BACKUP, "A cron job"))
+    job = as_cron_runs_it(installed("sudo cat /etc/cron.d/nixie-backup"))
+    installed(f"sudo mv /usr/bin/nixie link\n{job}\nsudo mv link /usr/bin/nixie")
+    assert "queue welcome: 1 accepted" in installed(commands(BACKUP, "From a folder or an archive", "Start the server"))
+    assert "hello" in installed("sudo nixie claim welcome --server https://nixie.example.com:8072 --token-file /etc/nixie/token")

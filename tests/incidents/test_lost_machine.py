@@ -68,7 +68,7 @@ def test_the_machine_is_lost(tmp_path):
         drill.server.start()
         for client in drill.client, drill.adapter.client:
             client.close()
-        runbook.run("Resume the workers", {"NIXIE_SERVER": drill.url}, page="docs/operations/lost-machine.md")
+        runbook.run("Resume the workers", {"NIXIE_SERVER": drill.url}, page="docs/operations/backup.md")
         ledger.switch(healthy)
         later = drill.send(20)
         drill.expect_processed("workers-continue", later | {order for order, at in accepted_at.items() if at < backup_at})

@@ -1,7 +1,7 @@
-"""Runs every command of docs/operations/lost-machine.md under systemd. One system plays both machines."""
+"""Follows the manual from a follower to the restored server, with the package under systemd. One system plays both machines."""
 from lib import runbook
 
-PAGE = "docs/operations/lost-machine.md"
+PAGE = "docs/operations/backup.md"
 SET_UP = r"""
 dpkg --install /root/nixie.deb
 openssl rand -hex 24 >/etc/nixie/token
@@ -15,13 +15,14 @@ def test_the_page_leads_to_running_workers(package, booted):
     def run(commands):
         return booted(f"export NIXIE_TOKEN_FILE=/etc/nixie/token\n{commands}")
 
-    def follow(heading):
-        return run("".join(runbook.blocks(heading, PAGE)).replace("https://nixie.example.com", "http://127.0.0.1"))
+    def follow(*headings):
+        return run("".join(block for heading in headings for block in runbook.blocks(heading, PAGE)))
 
     with open(package, "rb") as content:
         booted("cat >/root/nixie.deb", stdin=content)
     booted(SET_UP)
-    follow("Prepare")
+    start_follower, _ = runbook.blocks("With a second machine", "docs/operations/production.md")
+    run(start_follower.replace("https://nixie.example.com", "http://127.0.0.1"))
     run("nixie enqueue orders before")
     run(WAIT.format("nixie restore /var/lib/nixie-backups/main | grep 'queue orders: 1 accepted'"))
 
@@ -30,6 +31,6 @@ def test_the_page_leads_to_running_workers(package, booted):
     assert {"NRestarts=0", "ExecMainStatus=5"} <= set(run("systemctl show nixie-backup@main").split())
     run("systemctl stop nixie; rm -r /var/lib/nixie")
 
-    assert "the backup contains all writes acknowledged before" in follow("Restore")
+    assert "the backup contains all writes acknowledged before" in follow("From a follower", "Start the server")
     assert '"queue":"orders"' in follow("Resume the workers")
     assert "before" in run("nixie work orders --until-empty -- cat")

@@ -3,6 +3,7 @@ import re
 
 import pytest
 
+from lib import runbook
 from lib.machine import output
 from lib.server import ROOT
 
@@ -17,6 +18,11 @@ cd ~ann
 openssl req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=nixie.example.com -addext subjectAltName=DNS:nixie.example.com \
     -keyout privkey.pem -out fullchain.pem
 cat fullchain.pem >>/etc/ssl/certs/ca-certificates.crt
+"""
+CONFIGURE_CLIENT = r"""
+mkdir -p ~/.config/nixie
+sudo cat /etc/nixie/token >~/.config/nixie/token
+printf '%s\n' 'server = home' '[home]' 'server = https://nixie.example.com:8072' 'token-file = token' >~/.config/nixie/client.conf
 """
 COUNTS = r"""nixie queues --output ndjson | sed 's/^{"queue":"\([^"]*\)".*"accepted":\([0-9]*\),.*/\1 \2/'"""
 
@@ -69,13 +75,13 @@ def test_the_manual_is_true(package, older, booted):
     ann.follow("Install")
     assert ann.counts() == {"welcome": "1"}
     assert '"value":"20"' in ann.follow("Settings")
-    ann.follow("Token and TLS")
+    ann.run(runbook.blocks("2. Require a token and TLS", "docs/operations/production.md")[0] + CONFIGURE_CLIENT, "ann")
     assert ann.run("echo $(curl --silent --output /dev/null --write-out '%{http_code}' https://nixie.example.com:8072/queues)") == "401\n"
-    assert '"actor":"ann"' in ann.follow("Users")
 
-    assert "all writes acknowledged before" in ann.follow("Backup")
+    ann.run("sudo nixie backup /var/backups/nixie --server https://nixie.example.com:8072 --token-file /etc/nixie/token", "ann")
     ann.run("nixie enqueue later hello", "ann")
-    assert "queue welcome: 1 accepted" in ann.follow("Restore")
+    restore = [runbook.blocks(heading, "docs/operations/backup.md")[0] for heading in ("From a folder or an archive", "Start the server")]
+    assert "queue welcome: 1 accepted" in ann.run("".join(restore), "ann")
     assert ann.counts() == {"welcome": "1"}
 
     ann.run("mv nixie.deb nixie-before.deb", "ann")

@@ -27,11 +27,12 @@ void node_damage_finding(const char *node, bool is_advisory, doctor_found *found
     char fact[160];
     snprintf(fact, sizeof fact, "node %s has damage in its log that the topic has not repaired",
              node);
-    found(ctx, &(struct finding){
-                   .code = "D115",
-                   .is_advisory = is_advisory,
-                   .severity = SEVERITY_WARN,
-                   .fact = span_str(fact),
-                   .fix = span_str(
-                       "check the node's disk and its log, and see docs/operations/scrub.md")});
+    found(ctx,
+          &(struct finding){
+              .code = "D115",
+              .is_advisory = is_advisory,
+              .severity = SEVERITY_WARN,
+              .fact = span_str(fact),
+              .fix = span_str(
+                  "check the node's disk and its log, and see docs/operations/damaged-data.md")});
 }
