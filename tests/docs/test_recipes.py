@@ -75,13 +75,16 @@ def test_caller_reads_and_removes_a_result(env):
 
 def test_queue_moves_to_another_server(env, start):
     new = {"NIXIE_SERVER": f"http://127.0.0.1:{start(test_clock=False).port}"}
-    runbook.run_commands("nixie enqueue orders bad && nixie claim orders -o ndjson | nixie fail orders - --permanent\n"
-                         "nixie enqueue orders good && nixie queues orders --set max_retries=7", env)
+    runbook.run_commands("""nixie enqueue orders '{"card": "4111-1111"}'
+                            nixie queues orders --set max_retries=7 --set 'mask=["payload.card"]'
+                            nixie claim orders -o ndjson | nixie fail orders - --permanent
+                            nixie enqueue orders good""", env)
     runbook.run("Moving a queue to another server", page="docs/guides/export-import.md",
                 replace={"OLD": env["NIXIE_SERVER"], "NEW": new["NIXIE_SERVER"]})
-    assert payloads(new, "ls", "orders", "--status", "dead") == ["bad"]
+    assert [json.loads(payload) for payload in payloads(new, "ls", "orders", "--status", "dead")] == [{"card": "[masked]"}]
     assert payloads(new, "claim", "orders") == ["good"]
     assert "max_retries: 7" in run("dump", "orders", env=new).stdout
+    assert "4111-1111" in runbook.run_commands("nixie redrive orders --all --yes --no-wait; nixie claim orders --wait 20", new)
 
 
 def test_compose_worker_receives_a_message(start):

@@ -109,7 +109,7 @@ struct settings_error {
  * object. Spans point into `object`. False and *ret_error when a known one has a wrong type or value;
  * unknown ones are left alone. Numbers are whole. The type is always classic when !with_x. That a
  * quorum queue is durable and not exclusive is the caller's to check. Values and types:
- * docs/guides/migrating-from-rabbitmq.md. */
+ * docs/protocols/amqp.md#queue-arguments. */
 bool queue_settings_read(const struct json *object, bool with_x, struct queue_settings *ret,
                          enum queue_type *ret_type, struct settings_error *ret_error) MUST_CHECK;
 /* True when RabbitMQ takes that argument as a whole number only: 5.0 is refused, which JSON cannot tell
