@@ -15,7 +15,7 @@ import threading
 import pytest
 import requests
 
-from lib import kafka
+from lib import guides, kafka
 from lib.cluster import LONG_ELECTION_TIMEOUT, wait_until
 from lib.server import NIXIE, ROOT, Server, environment
 
@@ -48,7 +48,7 @@ def bootstrap(kafka_cache):
 
 
 class Machine(Server):
-    """A running single server, as docs/operations/installation.md leaves it."""
+    """A running single server, as docs/operations/production.md leaves it."""
 
     def __init__(self, site, name, program):
         self.site, self.name, self.root = site, name, site.home / f"{name}{next(site.serials)}"
@@ -203,7 +203,8 @@ def test_from_one_machine_to_a_cluster_and_back(site):
         site.check(a, b, c)
     metrics = requests.get(f"https://127.0.0.1:{site.ports['a'][1]}/metrics", headers={"Authorization": f"Bearer {TOKEN}"},
                            verify=site.certificate, timeout=30).text
-    assert set(re.findall(r"nixie_node_\w+", metrics)) == set(re.findall(r"nixie_node_\w+", PAGE))
+    reference = (ROOT / "docs/reference/metrics.md").read_text()
+    assert set(re.findall(r"nixie_node_\w+", metrics)) == set(re.findall(r"nixie_node_\w+", reference))
 
     wait_for_all_nodes(a)
     a.follow("Planned hand-over")
@@ -263,5 +264,6 @@ def test_every_procedure_is_run():
 
 
 def test_test_brokers_use_the_recommended_timeouts():
-    recommended = dict(line.split("=") for line in re.search(r"```properties\n(.*?)```", PAGE, re.S)[1].splitlines())
+    [properties] = guides.samples("kafka-for-clusters.md#broker-timeouts", "properties", "docs/operations")
+    recommended = dict(line.split("=") for line in properties.splitlines())
     assert recommended == {name: str(kafka.SETTINGS[name]) for name in recommended}

@@ -43,7 +43,7 @@ JAVA = ["java", "-Xmx192m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:
 CLUSTER_ID = "AAAAAAAAAAAAAAAAAAAAAA"  # a UUID in base 64
 
 SETTINGS = {
-    # As docs/operations/high-availability.md has them.
+    # As docs/operations/kafka-for-clusters.md has them.
     "broker.session.timeout.ms": 2000,
     "broker.heartbeat.interval.ms": 500,
     "replica.lag.time.max.ms": 4000,
