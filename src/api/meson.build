@@ -8,7 +8,6 @@ hot_sources += files(
   'messages/bodies.c',
   'messages/claims.c',
   'messages/messages.c',
-  'messages/metadata_json.c',
   'messages/settle.c',
 )
 

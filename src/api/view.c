@@ -4,7 +4,6 @@
 #include "api/queues/queue_alerts.h"
 #include "service/receipt.h"
 
-#include "api/messages/metadata_json.h"
 #include "api/queues/attention.h"
 #include "api/queues/queue_document.h"
 #include "api/sources/origin_json.h"
@@ -12,6 +11,7 @@
 #include "diagnosis/fingerprint/fingerprint.h"
 #include "engine/health.h"
 #include "model/content/content.h"
+#include "model/metadata/metadata_json.h"
 #include "model/metadata/trace.h"
 #include "model/schema/payload.h"
 

@@ -200,3 +200,8 @@ void fields_known(const struct fields *f, const char *const names[]) {
     struct known known = {.fields = f, .names = names};
     json_each(f->object, check_known, &known);
 }
+
+int64_t field_seconds(const struct fields *f, const char *name, int64_t low, int64_t high) {
+    const int64_t seconds = field_int(f, name, low, high, -1);
+    return seconds < 0 ? -1 : seconds * 1000;
+}

@@ -55,6 +55,8 @@ int64_t field_int_or_null(const struct fields *f, const char *name, int64_t low,
 double field_number(const struct fields *f, const char *name, double low, double high,
                     double fallback);
 bool field_bool(const struct fields *f, const char *name, bool fallback);
+/* A number of seconds, as milliseconds; -1 if it is absent. */
+int64_t field_seconds(const struct fields *f, const char *name, int64_t low, int64_t high);
 /* At most `most` bytes, else too_long; absent is {NULL, 0}. */
 struct span field_string(const struct fields *f, const char *name, size_t most);
 /* One of a NULL-terminated list of names; its index. */

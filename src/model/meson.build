@@ -2,7 +2,9 @@ hot_sources += files(
   'fields.c',
   'scope.c',
   'metadata/envelope.c',
+  'metadata/message_json.c',
   'metadata/metadata.c',
+  'metadata/metadata_json.c',
   'policy/objectives.c',
 )
 

@@ -1,5 +1,5 @@
 #include "api/dead_letters/letters_body.h"
-#include "api/messages/metadata_json.h"
+#include "model/metadata/metadata_json.h"
 
 #include "base/clock.h"
 #include "base/mem.h"

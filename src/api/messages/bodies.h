@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "engine/messages.h"
 #include "model/fields.h"
+#include "model/metadata/message_json.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -18,28 +19,6 @@ enum body_verdict {
     BODY_TOO_LARGE, /* a payload is over the limit, the first of errors says which: 413 */
 };
 
-/* -- payload and headers --------------------------------------------------------------------- */
-
-/* What a message carries. The spans borrow from the JSON tree, and from a buffer that may move while
- * more is read into it: of those there are places first. */
-struct content {
-    struct span payload, headers, key, envelope;
-    bool is_payload_null;
-    size_t payload_at, headers_at, key_at, envelope_at; /* in the buffer, +1; 0: not there */
-};
-
-/* How large that buffer may be for a body of so many bytes. */
-size_t content_bytes_max(size_t body_bytes_max);
-/* Reads payload or payload_base64, one of them required, and headers; appends what is decoded to
- * `bytes`. Errors are added. */
-void content_read(struct content *c, const struct fields *f, size_t headers_bytes_max,
-                  struct buf *bytes);
-/* Sets the spans, when `bytes` is complete. */
-void content_place(struct content *c, const struct buf *bytes);
-/* True when its payload is over the limit; then that is the only error. */
-bool content_is_too_large(const struct content *c, const char *prefix, size_t payload_bytes_max,
-                          struct field_errors *errors);
-
 /* -- enqueue --------------------------------------------------------------------------------- */
 
 struct enqueue_limits {
@@ -50,7 +29,7 @@ struct enqueue_limits {
 
 /* Items borrow from the JSON tree and from `bytes`. */
 struct enqueue_body {
-    bool is_batch, is_for_topic;
+    bool is_batch;
     size_t count;
     struct message_new items[LIMIT_BATCH];
     struct content contents[LIMIT_BATCH];

@@ -2,7 +2,7 @@
  * `header_list`, `key`, `key_base64` and `payload_null`. Pure functions; any thread. */
 #pragma once
 
-#include "api/messages/bodies.h"
+#include "model/metadata/message_json.h"
 
 /* Reads those members of a new message into `c`, after content_read and with the same buffer. */
 void metadata_read(struct content *c, const struct fields *f, uint8_t priority, struct buf *bytes);

@@ -1,5 +1,6 @@
-#include "api/messages/metadata_json.h"
+#include "model/metadata/metadata_json.h"
 
+#include "base/limits.h"
 #include "model/metadata/metadata.h"
 #include "model/metadata/properties.h"
 #include "model/metadata/value.h"
