@@ -55,6 +55,7 @@ minimum_versions = {
   'liblz4': '',
   'libnghttp2': '',
   'libpcre2-8': '10.34',
+  'libpq': '12',
   'libprotobuf-c': '',
   'libutf8proc': '',
   'libuv': '',

@@ -111,6 +111,7 @@ FOREIGN = {
     "amqp.h": ("protocols/amqp/", "wire/amqp/"),
     "amqp_framing.h": ("protocols/amqp/", "wire/amqp/"),
     "rabbitmq-c/": "wire/amqp/",
+    "libpq-fe.h": "sources/postgres/",
     "librdkafka/": ("replica/kafka", "credentials/kafka", "sources/kafka/"),
 }
 STANDARD = set("""

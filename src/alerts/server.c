@@ -131,6 +131,8 @@ static void note_finding(void *ctx, const struct finding *f) {
     struct problem *p = kind < PROBLEM_KINDS ? need_problem(s, kind, subject_of(f), s->now) : NULL;
     if (p == NULL || p->is_found)
         return;
+    if (f->since != 0)
+        p->since = MIN(p->since, f->since);
     p->is_found = true;
     p->code = f->code;
     copy_text(f->fact, sizeof p->fact, p->fact);

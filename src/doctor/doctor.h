@@ -24,6 +24,7 @@ struct finding {
     struct span fix;     /* a command, or a change of the policy */
     bool is_advisory;    /* it does not affect the command's exit status */
     struct span subject; /* the node of D25, the follower of D151, or the token of D152 */
+    int64_t since;       /* when the problem began, if the check knows that; otherwise 0 */
 };
 /* The spans live for the call. */
 typedef void doctor_found(void *ctx, const struct finding *finding);

@@ -195,6 +195,8 @@ core_sources += files(
   'redrive/sources/kept.c',
   'redrive/sources/lanes.c',
   'redrive/sources/outbound.c',
+  'redrive/sources/outbox_intake.c',
+  'redrive/sources/outbox_letter.c',
   'redrive/sources/remap.c',
   'redrive/sources/return_time.c',
   'redrive/sources/rounds.c',

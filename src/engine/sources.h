@@ -15,7 +15,7 @@ struct engine;
 struct source_view {
     struct span name;
     struct span text;              /* of the definition */
-    const struct json *definition; /* the engine reads only `allow` and `live` */
+    const struct json *definition; /* the engine reads only `allow`, `live` and `outbox` */
     bool is_paused;
 };
 

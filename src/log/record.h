@@ -578,8 +578,9 @@ enum source_entry_kind {
     SOURCE_ENTRY_POSITION = 3,
     SOURCE_ENTRY_SCHEMA = 4,    /* from the source's schema registry */
     SOURCE_ENTRY_COLLECTED = 5, /* format 4: the number of letters that count for `max` */
-    /* Format 4: removes all entries but the positions. Its value is the queue's number and the kind of broker. */
+    /* Format 4: removes all entries but positions and receipts. Its value is the queue's number and the kind of broker. */
     SOURCE_ENTRY_REMOVED = 6,
+    SOURCE_ENTRY_RECEIPTS = 7, /* format 9: a page of model/outbox/receipts.h */
 };
 
 /* Its data is the name, then the value. An empty value removes the entry. */

@@ -133,7 +133,7 @@ void report_fields(struct codec *c, struct any_record *r) {
 
 void source_fields(struct codec *c, struct any_record *r) {
     code_text(c, &r->source.source, 1);
-    CODE_BYTE(c, r->source.kind, SOURCE_ENTRY_REMOVED);
+    CODE_BYTE(c, r->source.kind, SOURCE_ENTRY_RECEIPTS);
     code_data(c, &r->source.name, 2);
     code_data(c, &r->source.value, 4);
     code_require(c, r->source.source.n > 0);

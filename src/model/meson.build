@@ -5,6 +5,8 @@ hot_sources += files(
   'metadata/message_json.c',
   'metadata/metadata.c',
   'metadata/metadata_json.c',
+  'outbox/receipts.c',
+  'outbox/row.c',
   'policy/objectives.c',
 )
 

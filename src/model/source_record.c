@@ -11,7 +11,9 @@ enum {
     NEEDS_TARGET = 2,
     IS_LIVE = 4,
     IS_POSSIBLE_DUPLICATE = 8,
-    FLAGS_ALL = 15
+    IS_OUTBOX_ROW = 16,
+    IS_UNPARSED = 32,
+    FLAGS_ALL = 63
 };
 enum { NUMBERS = 6, TEXTS = 8, FIXED_BYTES = 1 + 8 * NUMBERS };
 
@@ -54,10 +56,11 @@ void source_origin_pack(const struct source_origin *origin, struct buf *out) {
         o.is_incomplete = true;
     }
     o.needs_target |= o.topic.n > SOURCE_ORIGIN_TEXT_MAX || !span_is_utf8(o.topic);
-    uint8_t fixed[FIXED_BYTES] = {(uint8_t)((o.is_incomplete ? IS_INCOMPLETE : 0) |
-                                            (o.needs_target ? NEEDS_TARGET : 0) |
-                                            (o.is_live ? IS_LIVE : 0) |
-                                            (o.is_possible_duplicate ? IS_POSSIBLE_DUPLICATE : 0))};
+    uint8_t fixed[FIXED_BYTES] = {
+        (uint8_t)((o.is_incomplete ? IS_INCOMPLETE : 0) | (o.needs_target ? NEEDS_TARGET : 0) |
+                  (o.is_live ? IS_LIVE : 0) | (o.is_outbox_row ? IS_OUTBOX_ROW : 0) |
+                  (o.is_unparsed ? IS_UNPARSED : 0) |
+                  (o.is_possible_duplicate ? IS_POSSIBLE_DUPLICATE : 0))};
     for (size_t i = 0; i < NUMBERS; i++)
         le_put64(fixed + 1 + 8 * i, (uint64_t)*layout.numbers[i]);
     buf_add(out, fixed, sizeof fixed);
@@ -80,6 +83,8 @@ bool source_origin_unpack(struct span packed, struct source_origin *ret) {
     struct source_origin o = {.is_incomplete = packed.p[0] & IS_INCOMPLETE,
                               .needs_target = packed.p[0] & NEEDS_TARGET,
                               .is_live = packed.p[0] & IS_LIVE,
+                              .is_outbox_row = packed.p[0] & IS_OUTBOX_ROW,
+                              .is_unparsed = packed.p[0] & IS_UNPARSED,
                               .is_possible_duplicate = packed.p[0] & IS_POSSIBLE_DUPLICATE};
     const struct layout layout = layout_of(&o);
     for (size_t i = 0; i < NUMBERS; i++)
@@ -148,8 +153,8 @@ struct redrive_mark redrive_mark_parse(struct span text) {
 }
 
 const char *const source_members[] = {
-    "url",     "dead", "allow", "live",     "group", "dlt", "watch", "backlog", "observe_seconds",
-    "options", "copy", "max",   "since_ms", NULL};
+    "url",     "dead", "allow", "live",     "group",  "dlt", "watch", "backlog", "observe_seconds",
+    "options", "copy", "max",   "since_ms", "outbox", NULL};
 
 void source_members_write(const struct json *object, struct buf *out) {
     buf_add_byte(out, '{');

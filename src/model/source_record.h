@@ -24,6 +24,9 @@ struct source_origin {
         is_incomplete; /* the content is not the whole record, so only an edited copy can be redriven */
     bool needs_target;                   /* a redrive must name the topic */
     bool is_live, is_possible_duplicate; /* not set by connectors */
+    /* A bad row of an outbox table, whose `topic` is its queue. It is also live, because a redrive gives it to workers. */
+    bool is_outbox_row;
+    bool is_unparsed; /* such a row's payload is its column `message`, which is no valid message */
 };
 
 #define SOURCE_ORIGIN_UNKNOWN                                                                      \

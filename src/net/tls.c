@@ -322,3 +322,8 @@ void tls_close(struct tls *s, struct buf *wire) {
     s->wire = NULL;
     ERR_clear_error();
 }
+
+const char *tls_system_ca_file(void) {
+    const char *chosen = getenv(X509_get_default_cert_file_env());
+    return chosen != NULL ? chosen : X509_get_default_cert_file();
+}

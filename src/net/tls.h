@@ -24,6 +24,9 @@ struct tls_validity {
 };
 struct tls_validity tls_context_validity(const struct tls_context *t);
 
+/* The file with the system's CA certificates, for a library that does not look for it. Any thread. */
+const char *tls_system_ca_file(void);
+
 /* One connection's session. */
 struct tls;
 struct tls *tls_new(struct tls_context *t);

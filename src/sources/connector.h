@@ -39,6 +39,7 @@ struct source_config {
     struct source_names live, watch; /* topics or queues; consumer groups */
     const char *group;               /* consumer group or subscription */
     const char *dlt;
+    const char *outbox;   /* a table */
     bool copies;          /* collect without removing anything from the broker */
     int64_t since;        /* collect only dead letters from this time on; 0: all */
     uint64_t collect_max; /* dead letters; 0: no limit. The runner enforces it through the demand */
@@ -271,7 +272,9 @@ struct connector {
     const char *(*default_auth)(const struct source_config *config);
     /* The URL is not the address that receives the credentials, so the connector validates that address itself. */
     bool derives_endpoint;
-    bool is_stable;       /* as in docs/reference/stability.md */
+    bool is_stable; /* as in docs/reference/stability.md */
+    /* It has only check(), probe() and a writer_open() that fails; see sources/runner/outbox.c. */
+    bool is_outbox;
     bool removes_records; /* collecting removes them from the broker */
     bool hides_retries;   /* a consumer may settle a record that it will retry later */
     bool writes_back;     /* supports `dlt` */

@@ -1,5 +1,6 @@
 #include "sources/connector.h"
 #include "sources/kafka/kafka.h"
+#include "sources/postgres/postgres.h"
 #include "sources/pubsub/pubsub.h"
 #include "sources/pulsar/pulsar.h"
 #include "sources/rabbitmq/rabbitmq.h"
@@ -7,13 +8,8 @@
 #include "sources/sqs/sqs.h"
 
 static const struct connector *const connectors[] = {
-    &kafka_connector,
-    &pubsub_connector,
-    &pulsar_connector,
-    &rabbitmq_connector,
-    &servicebus_connector,
-    &sqs_connector,
-    NULL,
+    &kafka_connector,    &postgres_connector,   &pubsub_connector, &pulsar_connector,
+    &rabbitmq_connector, &servicebus_connector, &sqs_connector,    NULL,
 };
 
 const struct connector *connector_find(const char *url) {

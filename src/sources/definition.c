@@ -55,6 +55,8 @@ static enum option_kind option_kind(const struct connector *connector, struct sp
     for (const struct source_option *o = connector->options; o && o->name; o++)
         if (glob_match(span_str(o->name), name))
             return o->is_secret ? OPTION_SECRET : OPTION_PLAIN;
+    if (connector->is_outbox)
+        return OPTION_UNKNOWN;
     if (source_dialect_has_option(name))
         return OPTION_PLAIN;
     const struct credential_option *o = source_auth_option(connector, name);
@@ -104,8 +106,29 @@ static void check_url(struct source_definition *d, struct field_errors *errors) 
                         "must not contain a password; name a secret in the options");
 }
 
+static void check_outbox(const struct source_definition *d, struct field_errors *errors) {
+    static const char *const for_brokers[] = {
+        "dead", "live", "watch",    "group",           "dlt", "backlog",
+        "copy", "max",  "since_ms", "observe_seconds", NULL};
+    if (d->config.outbox == NULL)
+        field_error_add(errors, "", "outbox", "required",
+                        "is required for %s: the name of the table", d->connector->name);
+    if (d->config.allow.count == 0)
+        field_error_add(errors, "", "allow", "required",
+                        "is required for an outbox: the queues that its rows may name");
+    for (const char *const *name = for_brokers; *name != NULL; name++)
+        if (json_get(d->json, *name) != NULL)
+            field_error_add(errors, "", *name, "not_allowed", "is not supported for an outbox");
+}
+
 static void check_purpose(const struct source_definition *d, struct field_errors *errors) {
     const struct source_config *c = &d->config;
+    if (d->connector->is_outbox) {
+        check_outbox(d, errors);
+        return;
+    }
+    if (c->outbox != NULL)
+        field_error_add(errors, "", "outbox", "not_allowed", "requires a postgres:// URL");
     /* With only `allow`, a source sends the letters that were skipped or imported. */
     if (c->dead.count + c->live.count + c->watch.count + c->allow.count == 0)
         field_error_add(errors, "", "dead", "required",
@@ -135,6 +158,7 @@ static void read_members(struct source_definition *d, struct field_errors *error
     c->watch = read_names(&f, "watch");
     c->group = read_text(&f, "group", field_get(&f, "group"), NAME_BYTES_MAX);
     c->dlt = read_text(&f, "dlt", field_get(&f, "dlt"), NAME_BYTES_MAX);
+    c->outbox = read_text(&f, "outbox", field_get(&f, "outbox"), NAME_BYTES_MAX);
     c->options = field_get(&f, "options");
     c->observe_ms = 1000 * field_int(&f, "observe_seconds", 1, LIMIT_OBSERVE_SECONDS, 0);
     c->copies = field_bool(&f, "copy", false);

@@ -10,9 +10,11 @@ import pika
 import pytest
 import yaml
 
-from lib import guides
+from lib import guides, postgres
 from lib.client import Client
+from lib.collector import certificate
 from lib.machine import output
+from lib.outbox import Database, write_secrets
 from lib.release_files import DEB, TOOLS, UID, assert_knows_zone
 from lib.server import ROOT
 from lib.webhooks import eventually
@@ -99,6 +101,18 @@ def test_time_zones(podman):
 
 def test_older_zone_names(podman):
     assert_knows_zone(podman.serve().client, "US/Eastern")
+
+
+def test_an_outbox_with_scram_over_tls(podman, tmp_path):
+    identity = certificate(tmp_path, "database")
+    write_secrets(tmp_path / "secrets", ca=identity[0].read_text())
+    with postgres.running(5432, identity) as peer:
+        database = Database(peer)
+        queue = podman.serve("--user", str(UID), "--passwd=false", "-v", f"{tmp_path}/secrets:/secrets:ro", "-e", "NIXIE_SECRETS_DIR=/secrets")
+        podman("exec", "server", "nixie", "source", "add", "shop", database.url("?channel_binding=require"), "--outbox", "nixie_outbox",
+               "--allow", "emails", "--option", "password=password", "--option", "tls-ca=ca")
+        database.insert({"payload": "hello"}, "emails")
+        assert queue.claim(wait_seconds=20)["payload"] == "hello"
 
 
 def test_the_released_commands(podman):

@@ -6,10 +6,12 @@ import subprocess
 import confluent_kafka
 import pytest
 
+from lib import postgres
 from lib.client import Client
 from lib.collector import certificate
 from lib.kafka import JAVA, Kafka, classpath, install
 from lib.machine import output
+from lib.outbox import PASSWORD, Database
 from lib.release_files import TOOLS
 from lib.webhooks import Endpoint, eventually
 
@@ -108,3 +110,18 @@ def test_kafka_with_scram_over_tls(chroot, identity, kafka):
         client = Client(server)
         eventually(lambda: len(client.letters()) == len(codecs))
         assert sorted(letter["payload"] for letter in client.letters()) == [codec * 100 for codec in codecs]
+
+
+def test_an_outbox_with_scram_over_tls(chroot, identity):
+    chroot.write("secrets/password", PASSWORD)
+    chroot.write("secrets/ca", identity[0].read_text())
+    with postgres.running(5432, identity) as peer, chroot.server("--secrets-dir", "/secrets") as server:
+        database = Database(peer)
+        add = (f"nixie source add shop '{database.url('?sslmode=verify-full&channel_binding=require', host=HOST)}' --outbox nixie_outbox "
+               "--allow orders --option password=password")
+        assert "certificate" in chroot.run(f"! {add}")
+        chroot.run(f"{add} --option tls-ca=ca --dry-run")
+        chroot.write(BUNDLES["fedora"], identity[0].read_text())
+        chroot.run(add)
+        database.insert({"payload": "hello"})
+        assert Client(server).queue("orders").claim(wait_seconds=20)["payload"] == "hello"

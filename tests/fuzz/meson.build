@@ -39,6 +39,7 @@ fuzz_targets = [
   'mask',
   'node_state',
   'otlp',
+  'outbox',
   'patch',
   'php',
   'policy',

@@ -1,4 +1,4 @@
-"""A temporary PostgreSQL server that listens only on a Unix socket."""
+"""A temporary PostgreSQL server. It listens on a Unix socket, and on loopback if it is given a port."""
 import contextlib
 import os
 import pathlib
@@ -6,10 +6,12 @@ import shutil
 import signal
 import subprocess
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from lib import sdk
 from lib.observe import eventually
+
+USER = "nobody" if os.getuid() == 0 else None  # the server refuses to run as root
 
 
 def programs() -> pathlib.Path:
@@ -19,13 +21,34 @@ def programs() -> pathlib.Path:
 
 
 class Postgres:
-    """`host` is the folder of the socket. The user `postgres` needs no password."""
+    """`host` is the folder of the socket, on which no user needs a password. On loopback, each logs in with SCRAM."""
 
-    def __init__(self, host: str) -> None:
-        self.host = host
+    def __init__(self, host: str, port: int | None = None, settings: Sequence[str] = ()) -> None:
+        self.host, self.port = host, port or 5432
+        self.settings = [f"listen_addresses={'127.0.0.1' if port else ''}", *settings]
+        self.process: subprocess.Popen[bytes] | None = None
+
+    def start(self) -> None:
+        command = [str(programs() / "postgres"), "-D", "data", "-k", self.host, "-p", str(self.port), *(f"-c{s}" for s in self.settings)]
+        self.process = subprocess.Popen(command, cwd=self.host, user=USER, stdin=subprocess.DEVNULL)
+        eventually(lambda: self.run("pg_isready").returncode == 0, 60)
+
+    def kill(self) -> None:
+        """Ends all its processes at once, so the next start recovers from a crash."""
+        if self.process is not None:
+            self.process.send_signal(signal.SIGQUIT)
+            self.process.wait()
+            self.process = None
+
+    def add_file(self, name: str, source: pathlib.Path) -> None:
+        """Copies a file into the data directory, with the permissions that the server requires of a key."""
+        target = pathlib.Path(shutil.copy(source, f"{self.host}/data/{name}"))
+        target.chmod(0o600)
+        if USER:
+            shutil.chown(target, USER)
 
     def run(self, program: str, *arguments: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([programs() / program, "--host", self.host, "--port", "5432", "--username", "postgres", *arguments],
+        return subprocess.run([programs() / program, "--host", self.host, "--port", str(self.port), "--username", "postgres", *arguments],
                               capture_output=True, text=True, timeout=60)
 
     def query(self, sql: str, database: str = "postgres") -> str:
@@ -35,18 +58,21 @@ class Postgres:
 
 
 @contextlib.contextmanager
-def running() -> Iterator[Postgres]:
-    user = "nobody" if os.getuid() == 0 else None  # the server refuses to run as root
+def running(port: int | None = None, identity: tuple[pathlib.Path, pathlib.Path] | None = None,
+            settings: Sequence[str] = ("fsync=off",)) -> Iterator[Postgres]:
+    """With `identity`, a certificate and its key, the server offers TLS."""
     with tempfile.TemporaryDirectory(prefix="postgres-") as folder:
-        if user:
-            shutil.chown(folder, user)
-        subprocess.run([programs() / "initdb", "--pgdata", "data", "--username", "postgres", "--auth", "trust", "--encoding", "UTF8",
-                        "--no-locale", "--no-sync"], cwd=folder, user=user, stdout=subprocess.DEVNULL, check=True, timeout=120)
-        command = [programs() / "postgres", "-D", "data", "-k", folder, "-h", "", "-p", "5432", "-F"]
-        with subprocess.Popen(command, cwd=folder, user=user, stdin=subprocess.DEVNULL) as process:
-            try:
-                server = Postgres(folder)
-                eventually(lambda: server.run("pg_isready").returncode == 0, 60)
-                yield server
-            finally:
-                process.send_signal(signal.SIGQUIT)
+        if USER:
+            shutil.chown(folder, USER)
+        subprocess.run([programs() / "initdb", "--pgdata", "data", "--username", "postgres", "--auth-local", "trust", "--auth-host",
+                        "scram-sha-256", "--encoding", "UTF8", "--no-locale", "--no-sync"],
+                       cwd=folder, user=USER, stdout=subprocess.DEVNULL, check=True, timeout=120)
+        server = Postgres(folder, port, [*settings, f"ssl={'on' if identity else 'off'}"])
+        if identity:
+            server.add_file("server.crt", identity[0])
+            server.add_file("server.key", identity[1])
+        try:
+            server.start()
+            yield server
+        finally:
+            server.kill()

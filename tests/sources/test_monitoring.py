@@ -43,7 +43,7 @@ def test_lag(nixie):
     eventually(lambda: {name: n for name, n in metrics(nixie).items() if n} == {"lag": 25, "full": 1, "consumed_total": 5, "collected_total": 1})
     assert next_alert(nixie, kind="source_lag", records=25)["source"] == {"kind": "sqs", "state": "full", "lag": 25, "lost": 0}
     assert set(re.findall(r"nixie_source_(\w+)", (ROOT / "dist/alerts.yml").read_text())) <= metrics(nixie).keys()
-    assert set(re.findall(r"nixie_source_(\w+)", (ROOT / "docs/reference/metrics.md").read_text())) == metrics(nixie).keys()
+    assert set(re.findall(r"nixie_source_(\w+)", (ROOT / "docs/reference/metrics.md").read_text())) == {*metrics(nixie), "oldest_seconds"}
 
 
 def test_an_outage_and_its_end(nixie):

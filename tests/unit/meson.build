@@ -154,6 +154,7 @@ unit_tests = [
   'setting',
   'settings_file',
   'signature',
+  'outbox',
   'source_depth',
   'source_sqs_endpoint',
   'sources',

@@ -671,7 +671,7 @@ void handle_metrics(struct call *c) {
 
     if (m->permitted.n == 0)
         put_server(c, m->count, m->out);
-    source_metrics_put(c->service->sources, m->permitted, m->out);
+    source_metrics_put(c->service->sources, m->permitted, c->now, m->out);
     incident_metrics_put(c->service, c->now, m->permitted, m->out);
     connection_set_later(c->connection, &m->later);
     c->waits = c->skips_commit = true; /* its own wait ends if the disk hangs */

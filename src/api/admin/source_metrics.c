@@ -9,6 +9,7 @@
 
 enum series {
     LAG,
+    OLDEST,
     FAILING,
     WARNING,
     PAUSED,
@@ -26,6 +27,8 @@ static const struct {
     const char *name, *type, *help;
 } series[] = {
     [LAG] = {"nixie_source_lag", "gauge", "Records still to be read from the broker."},
+    [OLDEST] = {"nixie_source_oldest_seconds", "gauge",
+                "Age of the oldest row that waits in an outbox."},
     [FAILING] = {"nixie_source_failing", "gauge", "1 while reading, sending or watching fails."},
     [WARNING] = {"nixie_source_warning", "gauge", "1 while a problem affects part of the source."},
     [PAUSED] = {"nixie_source_paused", "gauge", "1 if it is paused or outbound work is off."},
@@ -47,27 +50,29 @@ struct sample {
     int64_t values[SERIES_COUNT]; /* -1: unknown */
 };
 
-static struct sample sample_of(const struct source_status *s) {
+static struct sample sample_of(const struct source_status *s, int64_t now) {
     struct json_error error;
     struct json *stalls = json_parse(s->stalls, &error);
     const size_t stalled = json_count(stalls);
     json_free(stalls);
-    return (struct sample){s->name,
-                           s->kind,
-                           {
-                               [LAG] = s->lag,
-                               [FAILING] = s->state == SOURCE_FAILING,
-                               [WARNING] = s->warning[0] != '\0',
-                               [PAUSED] = s->state == SOURCE_PAUSED || s->state == SOURCE_DISABLED,
-                               [FULL] = s->state == SOURCE_FULL,
-                               [UNSENT] = (int64_t)s->unsent,
-                               [STALLED] = (int64_t)stalled,
-                               [COLLECTED] = (int64_t)s->totals.collected,
-                               [CONSUMED] = (int64_t)s->totals.consumed,
-                               [SENT] = (int64_t)s->totals.sent,
-                               [LOST] = (int64_t)s->totals.lost,
-                               [ERRORS] = (int64_t)s->totals.errors,
-                           }};
+    return (struct sample){
+        s->name,
+        s->kind,
+        {
+            [LAG] = s->lag,
+            [OLDEST] = s->is_outbox && s->lag >= 0 ? source_oldest_seconds(s, now) : -1,
+            [FAILING] = s->state == SOURCE_FAILING,
+            [WARNING] = s->warning[0] != '\0',
+            [PAUSED] = s->state == SOURCE_PAUSED || s->state == SOURCE_DISABLED,
+            [FULL] = s->state == SOURCE_FULL,
+            [UNSENT] = (int64_t)s->unsent,
+            [STALLED] = (int64_t)stalled,
+            [COLLECTED] = (int64_t)s->totals.collected,
+            [CONSUMED] = (int64_t)s->totals.consumed,
+            [SENT] = (int64_t)s->totals.sent,
+            [LOST] = (int64_t)s->totals.lost,
+            [ERRORS] = (int64_t)s->totals.errors,
+        }};
 }
 
 static void put_series(size_t which, const struct sample *samples, size_t count, struct buf *out) {
@@ -81,14 +86,15 @@ static void put_series(size_t which, const struct sample *samples, size_t count,
     }
 }
 
-void source_metrics_put(const struct sources *all, struct span permitted, struct buf *out) {
+void source_metrics_put(const struct sources *all, struct span permitted, int64_t now,
+                        struct buf *out) {
     struct buf samples;
     struct source_status status;
     buf_init(&samples, SIZE_MAX);
     for (size_t i = 0; sources_status_at(all, i, &status); i++) {
         if (!queue_patterns_match(permitted, span_str(status.name)))
             continue;
-        const struct sample sample = sample_of(&status);
+        const struct sample sample = sample_of(&status, now);
         buf_add(&samples, &sample, sizeof sample);
     }
     for (size_t i = 0; samples.n > 0 && i < SERIES_COUNT; i++)

@@ -176,7 +176,7 @@ void handle_replay(struct call *c) {
     struct replay_body b;
     struct act act;
     replay_body_read(&b, json, &c->api->errors);
-    if (call_is_valid(c) && call_require_resend(c) && call_actor(c, &act.actor) &&
+    if (call_is_valid(c) && call_require_resend(c, b.topic) && call_actor(c, &act.actor) &&
         check_send(c, &(struct edit){.topic = b.topic, .force = b.force}, b.is_dry_run,
                    (struct span){0}, &replaying)) {
         act.reason = b.reason;
@@ -241,7 +241,7 @@ void handle_hurry(struct call *c) {
 
 static void edit(struct call *c, const struct edit_body *b, struct span preview) {
     struct act act = {.reason = b->reason};
-    if (!call_require_resend(c) || !call_actor(c, &act.actor) ||
+    if (!call_require_resend(c, b->edit.topic) || !call_actor(c, &act.actor) ||
         !check_send(c, &b->edit, b->is_dry_run, preview, &editing))
         return;
     uint64_t id;

@@ -3,6 +3,7 @@
 #include "api/access.h"
 #include "engine/masking.h"
 #include "engine/prefetch.h"
+#include "model/source_record.h"
 
 enum { STEP_MESSAGES = 100 };
 
@@ -28,12 +29,15 @@ static bool require_mask_of(void *ctx, struct span from) {
     return require_mask_kept(to->call, from, to->queue);
 }
 
-/* `to` and `home` are as in struct job_new. A missing message is left for the operation to report. */
+/* `to`, `topic` and `home` are as in struct job_new. A missing message is left for the operation to report. */
 static bool require_destination(struct call *c, struct span queue, uint64_t id, struct span to,
-                                bool home) {
+                                struct span topic, bool home) {
     struct message_view m;
     if (engine_message_in_parts(call_engine(c), queue, id, &m, NULL) != OK)
         return true;
+    struct source_origin origin;
+    if (to.n == 0 && source_origin_unpack(m.provenance, &origin) && origin.is_outbox_row)
+        to = topic;
     uint8_t name[LIMIT_QUEUE_NAME];
     if (to.n == 0)
         to = engine_default_destination(call_engine(c), queue, id, home, name);
@@ -43,8 +47,9 @@ static bool require_destination(struct call *c, struct span queue, uint64_t id, 
                                            &(struct destination){c, to}));
 }
 
-bool call_require_resend(struct call *c) {
-    return !needs_check(c) || require_destination(c, c->queue, c->id, (struct span){0}, false);
+bool call_require_resend(struct call *c, struct span topic) {
+    return !needs_check(c) ||
+           require_destination(c, c->queue, c->id, (struct span){0}, topic, false);
 }
 
 /* Ignores the job's filter, which may match other letters by the time that the job selects. */
@@ -73,7 +78,7 @@ bool call_require_job(struct call *c, struct job_new *job) {
         return false;
     check->letters = rest;
     for (size_t i = 0; i < count; i++)
-        if (!require_destination(c, job->queue, ids[i], job->to, job->home))
+        if (!require_destination(c, job->queue, ids[i], job->to, job->topic, job->home))
             return false;
     if (!job->has_fence || job->fence > check->letters.fence)
         job->fence = check->letters.fence;

@@ -17,6 +17,6 @@ struct redrive_check {
 };
 
 /* For a replay or an edit of the message of the path. */
-bool call_require_resend(struct call *c) MUST_CHECK;
+bool call_require_resend(struct call *c, struct span topic) MUST_CHECK;
 /* For a new job of any kind. Lowers a redrive's fence to the letters that were checked. */
 bool call_require_job(struct call *c, struct job_new *job) MUST_CHECK;

@@ -36,6 +36,8 @@ void origin_view(struct span provenance, bool is_exact, struct json_writer *w) {
     view_text_if_any(w, "dialect", o.dialect);
     view_text_if_any(w, "note", o.note);
     put_if_set(w, "live", o.is_live);
+    put_if_set(w, "outbox", o.is_outbox_row);
+    put_if_set(w, "unparsed", o.is_unparsed);
     put_if_set(w, "incomplete", o.is_incomplete);
     put_if_set(w, "needs_topic", o.needs_target);
     put_if_set(w, "possible_duplicate", o.is_possible_duplicate);

@@ -59,7 +59,7 @@ static void put_credentials(struct json_writer *w, const char *name,
     json_end(w, '}');
 }
 
-static void put_source(struct json_writer *w, const struct service *service,
+static void put_source(struct json_writer *w, struct service *service,
                        const struct source_view *v) {
     struct source_status s = {.state = SOURCE_FAILING,
                               .lag = -1,
@@ -76,6 +76,13 @@ static void put_source(struct json_writer *w, const struct service *service,
         json_put_i64(w, s.lag);
     else
         json_put_null(w);
+    if (s.is_outbox) {
+        json_name(w, "oldest_seconds");
+        if (s.lag >= 0)
+            json_put_i64(w, source_oldest_seconds(&s, service_now(service)));
+        else
+            json_put_null(w);
+    }
     view_text_or_null(w, "error", span_str(s.error));
     view_text_or_null(w, "warning", span_str(s.warning));
     view_time_or_null(w, "failing_since", s.failing_since);
@@ -320,6 +327,27 @@ static void put_notes(struct json_writer *w, struct engine *e, const struct sour
     json_end(w, ']');
 }
 
+static bool member_equals(const struct json *object, const char *name, const char *text) {
+    const struct json *v = json_get(object, name);
+    return json_is(v, JSON_STRING) && span_equal_str(json_string(v), text);
+}
+
+/* Two sources would both store each row. False when the reply is set. */
+static bool check_outbox_is_free(const struct engine *e, const struct source_definition *d,
+                                 struct reply *reply) {
+    struct source_view other;
+    for (size_t i = 0; d->config.outbox != NULL && engine_source_at(e, i, &other); i++) {
+        if (!span_equal_str(other.name, d->name) &&
+            member_equals(other.definition, "url", d->config.url) &&
+            member_equals(other.definition, "outbox", d->config.outbox)) {
+            reply_problem(reply, 409, "source exists", "the source %.*s already reads this table",
+                          (int)other.name.n, other.name.p);
+            return false;
+        }
+    }
+    return true;
+}
+
 /* False when the reply is set. */
 static bool store(struct broker_work *b) {
     struct service *s = b->work.api->service;
@@ -342,6 +370,8 @@ static bool store(struct broker_work *b) {
                                     : "it has a different definition; use replace to change it");
         return false;
     }
+    if (!check_outbox_is_free(s->engine, d, &b->work.reply))
+        return false;
     if (s->draining) {
         reply_problem(&b->work.reply, 503, "draining", "the server is shutting down");
         return false;

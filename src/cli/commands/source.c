@@ -19,7 +19,7 @@ enum { TEXT_MAX = 4096, SINCE_BYTES_MAX = 64 };
 
 static struct {
     struct option_list dead, allow, live, watch, options;
-    const char *group, *dlt, *since, *reason;
+    const char *group, *dlt, *outbox, *since, *reason;
     int64_t backlog, observe_s, max;
     bool copies, is_dry_run, replaces, is_sure;
 } given = {.backlog = OPTION_NOT_GIVEN, .observe_s = OPTION_NOT_GIVEN, .max = OPTION_NOT_GIVEN};
@@ -37,7 +37,14 @@ static const struct option_spec options[] = {
     {.name = "allow",
      .value = "PATTERN",
      .list = &given.allow,
-     .help = "topics that Nixie may read originals from and redrive to; repeatable"},
+     .help =
+         "topics that Nixie may read originals from and redrive to, or the queues that an outbox may fill; repeatable"},
+    {.name = "outbox",
+     .value = "TABLE",
+     .text = &given.outbox,
+     .max = TEXT_MAX,
+     .is_whole = true,
+     .help = "turn the rows of this PostgreSQL table into messages"},
     {.name = "copy",
      .flag = &given.copies,
      .is_whole = true,
@@ -195,6 +202,7 @@ static int write_definition(struct remote *r, const char *url) {
     body_put_text(&w, "url", url);
     body_put_text(&w, "group", given.group);
     body_put_text(&w, "dlt", given.dlt);
+    body_put_text(&w, "outbox", given.outbox);
     body_put_number(&w, "backlog", given.backlog);
     body_put_number(&w, "observe_seconds", given.observe_s);
     body_put_flag(&w, "copy", given.copies);
@@ -210,6 +218,10 @@ static int write_definition(struct remote *r, const char *url) {
 }
 
 static void print_effect(const struct json *reply) {
+    if (json_get(reply, "outbox") != NULL) {
+        out_line(span_str("Each row is deleted from the table once Nixie has stored it."));
+        return;
+    }
     int64_t max = reply_number(reply, "max", 0), since = reply_number(reply, "since_ms", 0);
     if (max > 0)
         (void)printf("At most %" PRId64
@@ -275,6 +287,9 @@ static int add_source(struct remote *r, const char *name, const char *url) {
                  parts->value);
     if (given.is_dry_run)
         cli_note(r->cli, "dry run: nothing was changed");
+    else if (given.outbox != NULL)
+        cli_note(r->cli, "bad rows become dead letters of the queue %s; see nixie groups %s", name,
+                 name);
     else
         cli_note(r->cli, "the source fills the queue %s; see nixie groups %s", name, name);
     return code;
@@ -352,8 +367,9 @@ static int act(struct remote *r, const struct action *action, const char *name) 
 
 static bool has_add_options(void) {
     return given.dead.n + given.allow.n + given.live.n + given.watch.n + given.options.n > 0 ||
-           given.dlt || given.backlog != OPTION_NOT_GIVEN || given.observe_s != OPTION_NOT_GIVEN ||
-           given.replaces || given.copies || given.since || given.max != OPTION_NOT_GIVEN;
+           given.dlt || given.outbox || given.backlog != OPTION_NOT_GIVEN ||
+           given.observe_s != OPTION_NOT_GIVEN || given.replaces || given.copies || given.since ||
+           given.max != OPTION_NOT_GIVEN;
 }
 
 static bool has_skip_options(void) {
@@ -444,7 +460,8 @@ const struct command source_command = {
         "letters into dead letters again, also after the source was removed. remap reads the errors and\n"
         "origins of the stored letters again, with the source's current options.\n\n"
         "URL is kafka://HOSTS, pulsar://HOST, amqp://HOST (RabbitMQ), sqs://HOST, pubsub://PROJECT or\n"
-        "servicebus://HOST.\n\n"
+        "servicebus://HOST. With postgres://USER@HOST/DATABASE and --outbox, the source reads a table into\n"
+        "which an application inserts its messages, as part of its own transactions.\n\n"
         "stalls lists the stalled partitions of the watched Kafka groups. skip stores the next records of a\n"
         "stopped group as dead letters, and then moves its offset past them.\n",
     .examples =
@@ -452,6 +469,7 @@ const struct command source_command = {
         "  nixie source add emails kafka://b1:9092 --live emails --group mailer\n"
         "  nixie source add billing pubsub://my-project --dead billing-dead --option credentials=gcp\n"
         "  nixie source add jobs servicebus://HOST --dead jobs --option connection-string=bus\n"
+        "  nixie source add shop postgres://nixie@db/shop --outbox nixie_outbox --allow 'orders*'\n"
         "  nixie source skip orders --group billing --topic orders --partition 3\n"
         "  nixie source recall orders --job 7\n"
         "  nixie source list\n",

@@ -15,6 +15,7 @@ struct sink {
     const char *source;
     doctor_found *found;
     void *ctx;
+    int64_t since; /* as in struct finding */
 };
 
 static void __attribute__((format(printf, 5, 6)))
@@ -29,7 +30,8 @@ add(const struct sink *s, const char *code, enum severity severity, const char *
                                        .severity = severity,
                                        .queue = span_str(s->source),
                                        .fact = span_str(fact),
-                                       .fix = span_str(fix)});
+                                       .fix = span_str(fix),
+                                       .since = s->since});
 }
 
 /* Connectors report errors as text, in which every failure at the HTTP proxy names it. */
@@ -40,8 +42,12 @@ static const char *fix_for(const char *error, const char *broker_fix) {
 }
 
 void source_findings(const struct source_status *s, doctor_found *found, void *ctx) {
-    const struct sink sink = {s->name, found, ctx};
-    if (s->state == SOURCE_FAILING)
+    const struct sink sink = {s->name, found, ctx, 0};
+    if (s->state == SOURCE_FAILING && s->is_overdue)
+        add(&(struct sink){s->name, found, ctx, s->oldest_row_at}, "D60", SEVERITY_CRITICAL,
+            "remove the cause; the rows stay in the table until then", "the source is failing: %s",
+            s->error);
+    else if (s->state == SOURCE_FAILING)
         add(&sink, "D60", SEVERITY_CRITICAL,
             fix_for(s->error, "check the broker and the source's secrets; Nixie keeps retrying"),
             "the source is failing: %s", s->error);
@@ -53,8 +59,9 @@ void source_findings(const struct source_status *s, doctor_found *found, void *c
     if (s->state == SOURCE_PAUSED || s->state == SOURCE_DISABLED)
         add(&sink, "D61", SEVERITY_WARN,
             s->state == SOURCE_PAUSED ? "run nixie source resume" : "set outbound = on and reload",
-            "the source is %s, and the broker's retention may remove unread records",
-            source_state_name(s->state));
+            "the source is %s, and %s", source_state_name(s->state),
+            s->is_outbox ? "new rows wait in the table"
+                         : "the broker's retention may remove unread records");
     if (s->lag >= ALERT_LAG_DEFAULT)
         add(&sink, "D62", SEVERITY_WARN,
             s->state == SOURCE_FULL ? "add workers, or free disk space or memory"
@@ -87,7 +94,7 @@ void source_alert_findings(const struct source_status *s, int64_t now, doctor_fo
 void source_backlog_finding(const struct source_status *s, uint64_t parked, uint64_t unfinished,
                             doctor_found *found, void *ctx) {
     if (s->state == SOURCE_FULL && parked > 0 && 2 * parked >= unfinished)
-        add(&(struct sink){s->name, found, ctx}, "D65", SEVERITY_CRITICAL,
+        add(&(struct sink){s->name, found, ctx, 0}, "D65", SEVERITY_CRITICAL,
             "list the keys with nixie park, then redrive or discard their dead letters, or unpark them; or raise the source's backlog",
             "the source has stopped reading all keys, and %s of the %s messages in its backlog wait behind parked keys",
             number_grouped(parked).text, number_grouped(unfinished).text);

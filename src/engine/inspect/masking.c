@@ -92,6 +92,11 @@ static struct mask finish_mask(struct collection *c, const struct message_view *
         c->mask.payload.count > 0 ? queue_by_name(&c->engine->st, m->queue) : NULL;
     if (json_get(queue_error_mapping(q), "unwrap") != NULL)
         mask_add_entry(&c->mask, span_str("payload"));
+    /* Neither do they lead into the text of an outbox row, which also has the headers. */
+    struct source_origin origin;
+    if (c->mask.payload.count + c->mask.headers.count > 0 &&
+        source_origin_unpack(m->provenance, &origin) && origin.is_unparsed)
+        mask_add_entry(&c->mask, span_str("payload"));
     return c->mask;
 }
 

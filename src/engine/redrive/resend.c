@@ -15,6 +15,7 @@
 #include "engine/redrive/jobs/jobs.h"
 #include "engine/redrive/sources/lanes.h"
 #include "engine/redrive/sources/outbound.h"
+#include "engine/redrive/sources/outbox_letter.h"
 #include "engine/redrive/unwrap.h"
 #include "engine/store/append.h"
 #include "engine/store/copies.h"
@@ -45,6 +46,7 @@ void resend_plan_init(struct resend_plan *p) {
 void resend_plan_release(struct resend_plan *p) {
     buf_release(&p->stored_texts);
     buf_release(&p->changed_texts);
+    outbox_row_release(&p->row);
 }
 
 static struct queue *storing_queue(const struct engine *e, const struct resend_plan *p) {
@@ -83,6 +85,9 @@ static struct span queue_after_delay(struct engine *e, struct resend_plan *p) {
 }
 
 static struct span home_name(struct engine *e, struct resend_plan *p) {
+    if (p->is_outbox_row)
+        return outbox_letter_queue(e, p->slot,
+                                   p->request.job ? p->request.job->to_name : p->request.topic);
     const struct span after_delay = queue_after_delay(e, p);
     if (after_delay.n > 0)
         return after_delay;
@@ -94,7 +99,7 @@ static struct span home_name(struct engine *e, struct resend_plan *p) {
 
 /* Otherwise the default is the queue that the operator named: the letter failed there. */
 static bool goes_home(const struct engine *e, const struct resend_plan *p) {
-    return p->request.home ||
+    return p->request.home || p->is_outbox_row ||
            (p->request.via == storing_queue(e, p) && letter_is_moved(e, p->slot));
 }
 
@@ -162,7 +167,8 @@ static void read_content(struct engine *e, struct resend_plan *p, bool is_edited
     const struct record_message *m = stored_letter(e, p);
     if (s->payload_bytes <= DEADLINE_PAYLOAD_MAX && !m->damaged_at)
         return;
-    if (is_edited || error_queue_may_restore(e, s, to) || letter_may_have_task_limit(e, s, to, m))
+    if (is_edited || p->is_outbox_row || error_queue_may_restore(e, s, to) ||
+        letter_may_have_task_limit(e, s, to, m))
         read_message(e, s, &p->stored_texts, &p->stored);
     else if (p->is_move || p->request.clear_deaths)
         read_message_to_rewrite(e, s, &p->stored_texts, &p->stored);
@@ -224,6 +230,12 @@ static void plan_content(struct engine *e, struct resend_plan *p, const struct e
         restore_address(e, p);
     if (edit)
         apply_edit(e, p, edit);
+    if (p->is_outbox_row) {
+        p->refusal = outbox_letter_convert(p->now, p->to, m, &p->row);
+        p->is_rewritten = true;
+        keep_changed_texts(p);
+        return;
+    }
     const bool was_reset = error_queue_restore(e, s, to, next_redrive_count(e, s), m) ||
                            remove_task_limit(e, s, to, m);
     const bool was_cleared = p->request.clear_deaths && forget_deaths(e, m);
@@ -240,6 +252,8 @@ static enum resend_verdict plan_edit(struct engine *e, struct resend_plan *p,
     if (p->refusal)
         return RESEND_REFUSED;
     plan_content(e, p, edit);
+    if (p->refusal)
+        return RESEND_REFUSED;
     const struct record_message *m = &p->message;
     if (m->damaged_at || m->headers.n > LIMIT_HEADERS_OF_AMQP ||
         message_bytes(m) + COPY_FRAME_ROOM > log_frame_bytes_max(e->log))
@@ -301,7 +315,7 @@ static enum resend_verdict check_letter(struct engine *e, struct resend_plan *p)
     return p->refusal ? RESEND_REFUSED : RESEND_OK;
 }
 
-static void reset(const struct engine *e, struct resend_plan *p, const struct slot *s,
+static void reset(struct engine *e, struct resend_plan *p, const struct slot *s,
                   const struct resend_request *r) {
     p->request = *r;
     p->slot = s;
@@ -311,6 +325,9 @@ static void reset(const struct engine *e, struct resend_plan *p, const struct sl
     p->is_rewritten = p->is_batchable = p->has_stored = false;
     p->refusal = NULL;
     p->delay_ms = 0;
+    p->is_outbox_row = letter_is_outbox_row(e, s);
+    outbox_row_release(&p->row);
+    p->row = (struct outbox_row){0};
 }
 
 struct span resend_default_destination(struct engine *e, const struct slot *s,
@@ -337,9 +354,9 @@ enum resend_verdict resend_plan(struct engine *e, const struct slot *s, int64_t 
         return plan_edit(e, p, request->edit);
     if (p->is_copy || (request->job && attempt_patch_resets_counters(request->job->patch)))
         return plan_patch(e, p);
-    if (!request->is_dry_run)
+    if (!request->is_dry_run || p->is_outbox_row)
         plan_content(e, p, NULL);
-    return RESEND_OK;
+    return p->refusal ? RESEND_REFUSED : RESEND_OK;
 }
 
 uint64_t resend_id(const struct resend_plan *p) {
@@ -356,12 +373,25 @@ static int64_t expiry(const struct engine *e, const struct resend_plan *p, int64
     return may_wait && queue_role_of(&e->st, p->to).has_workers ? 0 : p->now + ttl_ms;
 }
 
-static void enter_same_queue(struct engine *e, const struct resend_plan *p,
-                             struct message_image *image) {
+/* A row has never been in its queue, so it gets the settings of a new message. */
+static void apply_row_settings(const struct engine *e, struct resend_plan *p,
+                               struct message_image *image) {
+    struct record_message fresh;
+    message_for(e, p->to, p->now, &p->row.message, &fresh);
+    p->message.ttl_ms = fresh.ttl_ms;
+    image->max_retries = fresh.image.max_retries;
+    image->priority = fresh.image.priority;
+    image->next_at = fresh.image.next_at;
+    image->expires_at = fresh.image.expires_at;
+}
+
+static void enter_same_queue(struct engine *e, struct resend_plan *p, struct message_image *image) {
     if (!image->is_ordered)
         set_order(image, p->to, p->message.id, p->message.key);
     image->expires_at = expiry(e, p, p->message.ttl_ms);
     outbound_divert(e, p->slot, image);
+    if (p->is_outbox_row)
+        apply_row_settings(e, p, image);
 }
 
 /* The message gets the settings that it had where it failed, within the limits of its destination. */
@@ -383,10 +413,12 @@ static void enter_other_queue(const struct engine *e, struct resend_plan *p) {
         m->image.order_rank = saved.order_rank;
     }
     m->source = (struct source_image){0};
+    if (p->is_outbox_row)
+        apply_row_settings(e, p, &m->image);
 }
 
 /* The letter becomes pending, without failures. */
-static struct record_state build_change(struct engine *e, const struct resend_plan *p) {
+static struct record_state build_change(struct engine *e, struct resend_plan *p) {
     const struct slot *s = p->slot;
     const bool is_job = p->request.job != NULL;
     if (message_is_set_aside(e, s)) /* unless it was repaired, it dies again at once */
@@ -422,7 +454,7 @@ static void record_departure(struct engine *e, struct resend_plan *p, const stru
         m->origin = (struct span){0};
         return;
     }
-    if (p->slot->state == STATE_DEAD && m->origin.n == 0)
+    if (p->slot->state == STATE_DEAD && m->origin.n == 0 && !p->is_outbox_row)
         m->origin = queue_name(from);
     carry_masks(e, p);
 }
@@ -575,7 +607,7 @@ enum err resend_commit(struct engine *e, struct resend_plan *p, struct span acto
     return err;
 }
 
-void resend_append(struct engine *e, const struct resend_plan *p, struct span actor) {
+void resend_append(struct engine *e, struct resend_plan *p, struct span actor) {
     assert(p->is_batchable);
     struct record_state r = build_change(e, p);
     r.event.worker = actor;

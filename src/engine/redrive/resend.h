@@ -4,6 +4,7 @@
 
 #include "engine/letters.h"
 #include "engine/store/context.h"
+#include "model/outbox/row.h"
 
 struct resend_request {
     struct queue *via;            /* the queue that the operator named; NULL if it is gone */
@@ -41,6 +42,8 @@ struct resend_plan {
     int64_t now, delay_ms;
     bool is_move, is_copy;
     struct record_message stored, message;
+    bool is_outbox_row;
+    struct outbox_row row; /* as outbox_letter_convert sets it */
     struct buf stored_texts, changed_texts;
 };
 
@@ -65,7 +68,7 @@ uint64_t resend_id(const struct resend_plan *p);
 enum err resend_commit(struct engine *e, struct resend_plan *p, struct span actor,
                        const struct audit_entry *entry) MUST_CHECK;
 /* Appends a batchable plan to the open frame, as one state record. Call lanes_add after the frame. */
-void resend_append(struct engine *e, const struct resend_plan *p, struct span actor);
+void resend_append(struct engine *e, struct resend_plan *p, struct span actor);
 
 /* From now on, a resent letter that a consumer publishes to the queue which stores `s` has died again. If a consumer has parked
  * `s` there, its job awaits the application's own retries (inspect/republish.h). */

@@ -8,6 +8,8 @@ struct letter_destination destination_of_record(const struct record_message *m) 
     struct source_origin origin;
     if (!source_origin_unpack(m->provenance, &origin))
         return (struct letter_destination){0};
+    if (origin.is_outbox_row)
+        return (struct letter_destination){.topic = origin.topic, .is_outbox_row = true};
     /* A letter that came from another queue may belong to another broker. */
     if (m->origin.n > 0)
         return (struct letter_destination){.is_incomplete = origin.is_incomplete};
@@ -31,7 +33,8 @@ uint8_t destination_cache_intern(struct destination_cache *cache, struct letter_
     for (uint8_t i = cache->count; i > 0; i--) {
         const struct letter_destination *known = &cache->items[i];
         if (span_equal(known->topic, d.topic) && span_equal(known->consumer, d.consumer) &&
-            known->is_outbound == d.is_outbound && known->is_incomplete == d.is_incomplete)
+            known->is_outbound == d.is_outbound && known->is_incomplete == d.is_incomplete &&
+            known->is_outbox_row == d.is_outbox_row)
             return i;
     }
     if (cache->count == DESTINATION_UNCACHED - 1)

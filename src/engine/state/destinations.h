@@ -8,6 +8,7 @@ struct letter_destination {
     struct span topic, consumer; /* the topic is empty if a redrive must name one */
     bool is_outbound;            /* to the broker, not to workers */
     bool is_incomplete;
+    bool is_outbox_row; /* the topic is a queue of this server */
 };
 
 #define DESTINATION_UNCACHED UINT8_MAX

@@ -50,7 +50,8 @@ struct source_entry *source_entry_at(const struct source_table *table, enum sour
 
 static bool is_removed_by(const struct record_source *entry, const struct record_source *r) {
     if (r->kind == SOURCE_ENTRY_REMOVED && r->value.n > 0)
-        return span_equal(entry->source, r->source) && entry->kind != SOURCE_ENTRY_POSITION;
+        return span_equal(entry->source, r->source) && entry->kind != SOURCE_ENTRY_POSITION &&
+               entry->kind != SOURCE_ENTRY_RECEIPTS;
     return r->kind == SOURCE_ENTRY_DEFINITION ? span_equal(entry->source, r->source)
                                               : compare(entry, r) == 0;
 }

@@ -6,6 +6,7 @@
 
 struct schema_fetcher;
 struct source_observer;
+struct source_outbox;
 struct source_reader;
 struct source_sender;
 struct source_watcher;
@@ -27,10 +28,11 @@ struct runner {
     struct source_definition *definition;
     struct span name;
     bool is_paused;
-    bool is_closing;             /* nothing new begins, and the parts close their handles */
-    atomic_bool is_memory_tight; /* the reader keeps small buffers; also read by its thread */
-    atomic_bool has_batch;       /* set by that thread; stays set until all batches are stored */
-    struct source_reader *reader;
+    bool is_closing;              /* nothing new begins, and the parts close their handles */
+    atomic_bool is_memory_tight;  /* the reader keeps small buffers; also read by its thread */
+    atomic_bool has_batch;        /* set by that thread; stays set until all batches are stored */
+    struct source_reader *reader; /* it has either this or an outbox, as its PART_READER */
+    struct source_outbox *outbox;
     struct source_sender *sender;
     struct source_write_back *write_back;
     struct source_observer *observer;
@@ -43,6 +45,8 @@ struct runner {
     struct source_progress progress;
     char registry_warning[SOURCE_TEXT_MAX];
     bool is_connected, is_full;
+    int64_t oldest_row_at;         /* as in struct source_status */
+    char overdue[SOURCE_TEXT_MAX]; /* why that row waits, once it is overdue; otherwise empty */
 
     struct buf stalls;
     uint64_t stored_end; /* the log position after the last batch */
@@ -56,6 +60,12 @@ bool source_reader_is_taking(struct source_reader *reader);
 /* True while a stored batch has yet to be acknowledged. */
 bool source_reader_is_settling(struct source_reader *reader);
 void source_reader_free(struct source_reader *reader);
+
+void source_outbox_new(struct runner *r);
+void source_outbox_turn(struct source_outbox *outbox);
+/* True from the reading of a batch until its rows are deleted. */
+bool source_outbox_is_settling(struct source_outbox *outbox);
+void source_outbox_free(struct source_outbox *outbox);
 
 /* The sender also runs the write-back and the observer. */
 void source_sender_new(struct runner *r);

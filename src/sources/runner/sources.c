@@ -99,7 +99,10 @@ static void source_start(struct sources *all, const struct source_view *v) {
                                 .progress.lag = -1,
                                 .stalls.max = SIZE_MAX,
                                 .stored_end = service_position(all->service)};
-    source_reader_new(&s->runner);
+    if (d->connector->is_outbox)
+        source_outbox_new(&s->runner);
+    else
+        source_reader_new(&s->runner);
     source_sender_new(&s->runner);
     source_watcher_new(&s->runner);
     schema_fetcher_new(&s->runner);
@@ -126,7 +129,10 @@ static void source_interrupt(struct source *s) {
 static void source_free(struct source *s, bool has_successor) {
     if (!has_successor || source_sender_is_settling(s->runner.sender))
         engine_lanes_forget(s->runner.service->engine, s->runner.name);
-    source_reader_free(s->runner.reader);
+    if (s->runner.outbox != NULL)
+        source_outbox_free(s->runner.outbox);
+    else
+        source_reader_free(s->runner.reader);
     source_sender_free(s->runner.sender);
     source_watcher_free(s->runner.watcher);
     schema_fetcher_free(s->runner.fetcher);
@@ -155,6 +161,12 @@ void sources_refresh(struct sources *all) {
     loop_again(service->loop);
 }
 
+static bool is_settling(const struct runner *r) {
+    return (r->outbox != NULL ? source_outbox_is_settling(r->outbox)
+                              : source_reader_is_settling(r->reader)) ||
+           source_sender_is_settling(r->sender);
+}
+
 /* Live topics and write-backs follow each change of their queue, so such a source is never idle. */
 static bool may_idle(struct runner *r) {
     const struct source_config *config = &r->definition->config;
@@ -163,8 +175,7 @@ static bool may_idle(struct runner *r) {
     for (size_t i = PART_READER + 1; i < PART_COUNT; i++)
         if (r->sessions[i]->is_busy)
             return false;
-    return !source_reader_is_settling(r->reader) && !source_sender_is_settling(r->sender) &&
-           service_is_committed(r->service, r->stored_end);
+    return !is_settling(r) && service_is_committed(r->service, r->stored_end);
 }
 
 /* The short turn of an idle source. Returns false if it has work. */
@@ -184,7 +195,10 @@ static bool source_turn(struct sources *all, struct source *s, bool is_tick) {
     if (s->is_idle && !is_tick && stays_idle(r))
         return false;
     source_sender_turn(r->sender);
-    source_reader_turn(r->reader);
+    if (r->outbox != NULL)
+        source_outbox_turn(r->outbox);
+    else
+        source_reader_turn(r->reader);
     source_watcher_turn(r->watcher);
     schema_fetcher_turn(r->fetcher);
     if (all->commit.link == NULL && !service_is_committed(r->service, r->stored_end))
@@ -192,8 +206,7 @@ static bool source_turn(struct sources *all, struct source *s, bool is_tick) {
     s->is_idle = is_tick && may_idle(r);
     if (!r->is_closing)
         return false;
-    if (loop_now(r->service->loop) >= s->interrupt_at ||
-        !(source_reader_is_settling(r->reader) || source_sender_is_settling(r->sender)))
+    if (loop_now(r->service->loop) >= s->interrupt_at || !is_settling(r))
         source_interrupt(s);
     for (size_t i = 0; i < PART_COUNT; i++)
         if (r->sessions[i]->is_busy || r->sessions[i]->handle != NULL)
@@ -218,6 +231,9 @@ static struct source_status status_of(const struct sources *all, const struct so
         .removes_records = r->definition->connector->removes_records,
         .is_stalled = r->progress.is_stalled,
         .lag = r->progress.lag,
+        .is_outbox = r->outbox != NULL,
+        .is_overdue = r->overdue[0] != '\0' && r->oldest_row_at != 0,
+        .oldest_row_at = r->oldest_row_at,
         .unsent = engine_outbound_count(r->service->engine, r->name),
         .error = s->waiting_since ? s->shortage : "",
         .failing_since = s->waiting_since,
@@ -232,6 +248,12 @@ static struct source_status status_of(const struct sources *all, const struct so
             status.error = r->sessions[i]->error;
             status.failing_since = r->sessions[i]->failing_since;
         }
+    }
+    if (status.is_overdue && is_paused) {
+        status.warning = r->overdue;
+    } else if (status.is_overdue && status.error[0] == '\0') {
+        status.error = r->overdue;
+        status.failing_since = r->oldest_row_at + OUTBOX_OVERDUE_MS;
     }
     if (all->is_disabled || is_paused)
         status.state = all->is_disabled ? SOURCE_DISABLED : SOURCE_PAUSED;
@@ -381,8 +403,7 @@ static void on_drain(void *self) {
 static unsigned count_inflight(const void *self) {
     unsigned count = 0;
     for (const struct source *s = ((const struct sources *)self)->first; s != NULL; s = s->next)
-        count += source_reader_is_settling(s->runner.reader) ||
-                 source_sender_is_settling(s->runner.sender);
+        count += is_settling(&s->runner);
     return count;
 }
 

@@ -11,6 +11,8 @@ struct sources; /* service->sources */
 
 extern const struct front sources_front;
 
+#define OUTBOX_OVERDUE_MS (5 * 60 * 1000)
+
 enum source_state {
     SOURCE_STARTING,
     SOURCE_RUNNING,
@@ -33,15 +35,23 @@ struct source_status {
     const char *name, *kind;
     enum source_state state;
     bool removes_records;
-    bool is_stalled;             /* as in struct source_progress */
-    int64_t lag;                 /* -1: unknown */
-    uint64_t unsent;             /* redriven, and not yet confirmed by the broker */
+    bool is_stalled; /* as in struct source_progress */
+    int64_t lag;     /* -1: unknown */
+    bool is_outbox;
+    bool is_overdue;       /* its oldest row has waited for OUTBOX_OVERDUE_MS */
+    int64_t oldest_row_at; /* when that row was created; 0 if there is none, or `lag` is unknown */
+    uint64_t unsent;       /* redriven, and not yet confirmed by the broker */
     const char *error, *warning; /* UTF-8; empty if there is none */
     int64_t failing_since;       /* 0: not failing */
     struct source_totals totals;
     struct credential_provider *credentials, *registry_credentials; /* or NULL */
     struct span stalls; /* a JSON array, as the connector's watch() wrote it */
 };
+
+/* The age of an outbox's oldest row; 0 without one. */
+static inline int64_t source_oldest_seconds(const struct source_status *s, int64_t now) {
+    return s->oldest_row_at != 0 && now > s->oldest_row_at ? (now - s->oldest_row_at) / 1000 : 0;
+}
 
 /* False past the last source. `all` may be NULL. */
 bool sources_status_at(const struct sources *all, size_t index, struct source_status *ret);

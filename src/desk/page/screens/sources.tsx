@@ -14,15 +14,22 @@ type Source = Schema['Source'] & Required<Pick<Schema['Source'], 'status'>>;
 
 export const loadSources = () => get('/sources') as Promise<{ sources: Source[] }>;
 
-const TONES = { starting: 'info', running: 'good', paused: 'warn', full: 'bad', failing: 'bad', disabled: 'neutral' } as const;
+const TONES = {
+  starting: 'info',
+  running: 'good',
+  paused: 'warn',
+  full: 'bad',
+  failing: 'bad',
+  disabled: 'neutral',
+} as const;
 
 export const SourceBadge = ({ status }: Source) => <Badge tone={TONES[status.state]}>{capitalize(status.state)}</Badge>;
 
 /** The reasons why a source needs attention. */
-export function sourceProblems({ paused, status: { state, error, stalls, credentials, registry_credentials } }: Source) {
+export function sourceProblems({ paused, outbox, status: { state, error, stalls, credentials, registry_credentials } }: Source) {
   return [
     ...(paused ? ['Reading is paused.'] : []),
-    ...(state === 'full' ? ['Reading has stopped until there is room for more messages.'] : []),
+    ...(state === 'full' ? [`${outbox ? 'Rows wait' : 'Reading has stopped'} until there is room for more messages.`] : []),
     ...(error ? [sentence(error)] : []),
     ...[credentials, registry_credentials].flatMap((of) =>
       of?.error && of.error !== error ? [`Credentials cannot be renewed: ${sentence(of.error)}`] : [],
@@ -64,6 +71,7 @@ function SourceCard(source: Source) {
       {status.warning && <Notice tone="warn">{sentence(status.warning)}</Notice>}
       <Stats>
         <Stat label="Lag" value={status.lag ?? 'Unknown'} />
+        {source.outbox && <Stat label="Oldest row, seconds" value={status.oldest_seconds ?? 'Unknown'} />}
         <Stat label="Collected" value={status.collected} />
         <Stat label="Consumed" value={status.consumed} />
         <Stat label="Sent" value={status.sent} />
@@ -72,7 +80,7 @@ function SourceCard(source: Source) {
       </Stats>
       <small>Totals restart from zero with the source or the server, and when the leader changes.</small>
       <Facts>
-        <Fact label="Broker">
+        <Fact label={source.outbox ? 'Database' : 'Broker'}>
           <code>{source.url}</code>
         </Fact>
         <Fact label="Credentials">{status.credentials && <Credentials {...status.credentials} />}</Fact>
@@ -80,11 +88,12 @@ function SourceCard(source: Source) {
         <Fact label="Queue">
           <QueueLink name={name} />
         </Fact>
+        <Fact label="Outbox table">{source.outbox}</Fact>
         <Fact label="Collects from">{source.dead?.join(', ')}</Fact>
         <Fact label="Only copies">{source.copy && 'Nothing is removed from the broker'}</Fact>
         <Fact label="Collects at most">{source.max && count(source.max, 'message')}</Fact>
         <Fact label="Collects since">{source.since_ms && <Time at={source.since_ms} exact />}</Fact>
-        <Fact label="May redrive to">{source.allow?.join(', ')}</Fact>
+        <Fact label={source.outbox ? 'May fill' : 'May redrive to'}>{source.allow?.join(', ')}</Fact>
         <Fact label="Consumes">{source.live?.join(', ')}</Fact>
         <Fact label="Watches groups">{source.watch?.join(', ')}</Fact>
       </Facts>
@@ -125,16 +134,39 @@ const View = ({ sources }: { sources: Source[] }) => (
       actions={
         <Actions
           actions={[
-            { name: 'add', label: 'Add source', role: 'admin', primary: true, dialog: <AddSourceDialog /> },
-            { name: 'pause', role: 'admin', dialog: <ChangeDialog verb="pause" /> },
-            { name: 'resume', role: 'admin', dialog: <ChangeDialog verb="resume" /> },
-            { name: 'withdraw', role: 'admin', dialog: <ChangeDialog verb="withdraw" /> },
-            { name: 'remove', role: 'admin', dialog: <ChangeDialog verb="remove" /> },
+            {
+              name: 'add',
+              label: 'Add source',
+              role: 'admin',
+              primary: true,
+              dialog: <AddSourceDialog />,
+            },
+            {
+              name: 'pause',
+              role: 'admin',
+              dialog: <ChangeDialog verb="pause" />,
+            },
+            {
+              name: 'resume',
+              role: 'admin',
+              dialog: <ChangeDialog verb="resume" />,
+            },
+            {
+              name: 'withdraw',
+              role: 'admin',
+              dialog: <ChangeDialog verb="withdraw" />,
+            },
+            {
+              name: 'remove',
+              role: 'admin',
+              dialog: <ChangeDialog verb="remove" />,
+            },
           ]}
         />
       }
     >
-      A source fills the queue of its name from Kafka, Pulsar, RabbitMQ, Amazon SQS, Google Cloud Pub/Sub or Azure Service Bus.
+      A source fills the queue of its name from Kafka, Pulsar, RabbitMQ, Amazon SQS, Google Cloud Pub/Sub or Azure Service Bus. An outbox
+      source turns the rows of a PostgreSQL table into messages.
     </PageHeader>
     {sources.length === 0 && (
       <Card>

@@ -52,7 +52,11 @@ static bool apply_row(const struct load *l, enum block_kind kind, const struct r
     case BLOCK_DESTINATION:
         (void)destination_cache_intern(
             &st->destinations,
-            (struct letter_destination){row->texts[0], row->texts[1], c[0] != 0, c[1] != 0});
+            (struct letter_destination){.topic = row->texts[0],
+                                        .consumer = row->texts[1],
+                                        .is_outbound = c[0] == DESTINATION_BROKER,
+                                        .is_incomplete = c[1] != 0,
+                                        .is_outbox_row = c[0] == DESTINATION_OUTBOX_ROW});
         return true;
     case BLOCK_AUDIT:
         apply_audit(st, &(struct audit_entry){.number = c[0]}, c[1], c[2]);

@@ -80,8 +80,10 @@ static bool save_begin(struct checkpoint_pass *p) {
 static bool save_destinations(struct checkpoint_pass *p) {
     for (unsigned i = 1; i <= p->st->destinations.count; i++) {
         const struct letter_destination *d = &p->st->destinations.items[i];
-        put(p, BLOCK_DESTINATION,
-            &(struct row){{d->is_outbound, d->is_incomplete}, {d->topic, d->consumer}});
+        const enum destination_kind kind = d->is_outbox_row ? DESTINATION_OUTBOX_ROW
+                                           : d->is_outbound ? DESTINATION_BROKER
+                                                            : DESTINATION_WORKERS;
+        put(p, BLOCK_DESTINATION, &(struct row){{kind, d->is_incomplete}, {d->topic, d->consumer}});
     }
     return true;
 }

@@ -74,3 +74,6 @@ struct row {
 void row_put(struct buf *out, enum block_kind kind, struct row *previous, const struct row *row);
 /* Reads the next row from `in` over the previous one. False if the bytes are invalid. */
 bool row_get(struct span *in, enum block_kind kind, struct row *row) MUST_CHECK;
+
+/* The first column of BLOCK_DESTINATION. Only a log in record format 9 has outbox rows. */
+enum destination_kind { DESTINATION_WORKERS, DESTINATION_BROKER, DESTINATION_OUTBOX_ROW };

@@ -99,6 +99,7 @@ static void plan_resend(struct job_plan *p, const struct slot *s, const struct l
     if (resend_is_skipped(resend_plan(e, s, p->image.created_at, &request, &p->resend), &why)) {
         p->image.counts.remaining--;
         p->image.counts.skipped[why]++;
+        p->refusal = p->refusal ? p->refusal : p->resend.refusal;
         return;
     }
     if (!p->selection.route.is_outbound) {

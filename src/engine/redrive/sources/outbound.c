@@ -6,6 +6,7 @@
 #include "engine/redrive/jobs/destinations.h"
 #include "engine/redrive/sources/cohorts.h"
 #include "engine/redrive/sources/identities.h"
+#include "engine/redrive/sources/outbox_letter.h"
 #include "engine/redrive/sources/return_time.h"
 #include "engine/redrive/unwrap.h"
 #include "engine/sources.h"
@@ -22,9 +23,11 @@ enum { RECHECK_MIN_MS = 250, RECHECK_MAX_MS = 30000 };
 static const char incomplete[] =
     "the record is incomplete, so only a copy with a new payload can be sent";
 
+/* NULL also for an outbox, which sends nothing. */
 static const struct source_entry *source_of(const struct engine *e, const struct slot *s) {
-    const struct queue *q = queue_at(&e->st, s->queue);
-    return source_definition(e, span_of(q->name, q->name_bytes));
+    const struct source_entry *source =
+        source_definition(e, queue_name(queue_at(&e->st, s->queue)));
+    return source && json_get(source->definition, "outbox") == NULL ? source : NULL;
 }
 
 /* -- routing --------------------------------------------------------------------------------- */
@@ -42,6 +45,8 @@ struct outbound_route outbound_route(struct engine *e, const struct slot *s, str
                                      bool has_new_payload) {
     const struct source_entry *source = source_of(e, s);
     const struct letter_destination d = letter_destination_of(e, s);
+    if (d.is_outbox_row)
+        return (struct outbound_route){.refusal = outbox_letter_refusal(e, s, topic)};
     struct outbound_route route = {.is_outbound = source && d.is_outbound,
                                    .topic = topic.n > 0 ? topic : d.topic,
                                    .consumer = d.consumer};
@@ -82,7 +87,7 @@ struct outbound_route outbound_route_of_job(struct engine *e, const struct slot 
                                             const struct record_job *job) {
     if (job->is_return)
         return route_back(e, s);
-    if (job->to)
+    if (job->to && !letter_is_outbox_row(e, s))
         return (struct outbound_route){
             .refusal = letter_destination_of(e, s).is_incomplete
                            ? incomplete

@@ -168,7 +168,7 @@ static enum err put_source(struct engine *e, int64_t now, const struct source_pu
                            const struct json *definition, const struct act *act) {
     bool has_limits = json_get(definition, "copy") || json_get(definition, "max") ||
                       json_get(definition, "since_ms");
-    if (!log_allows_format(e->log, has_limits ? 4 : 3))
+    if (!log_allows_format(e->log, json_get(definition, "outbox") ? 9 : has_limits ? 4 : 3))
         return ERR_OLD_NODE;
     const struct source_entry *old = source_definition(e, put->name);
     struct source_view last;
@@ -230,8 +230,9 @@ enum err engine_source_remove(struct engine *e, int64_t now, struct span name,
     engine_lanes_forget(e, name);
     uint8_t value[REMOVAL_BYTES];
     struct record_source r = {.kind = SOURCE_ENTRY_DEFINITION, .source = name};
-    if (q && source_entry_at(&e->st.sources, SOURCE_ENTRY_POSITION, name, 0) &&
-        log_allows_format(e->log, 4))
+    const bool has_progress = source_entry_at(&e->st.sources, SOURCE_ENTRY_POSITION, name, 0) ||
+                              source_entry_at(&e->st.sources, SOURCE_ENTRY_RECEIPTS, name, 0);
+    if (q && has_progress && log_allows_format(e->log, 4))
         r = removal_record(q, source_definition(e, name)->definition, value);
     const struct audit_entry entry = audit_entry_of(now, name, act, "removed");
     return emit(e, LOG_USE_REMOVE, &r, 1, &entry);

@@ -1,0 +1,333 @@
+#include "sources/postgres/table.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "sources/postgres/connection.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { IDENTIFIER_BYTES_MAX = 63, BATCH_BYTES = 1024 * 1024, CLOCK_TOLERANCE_MS = 1000 };
+
+#define COLUMNS                                                                                          \
+    "id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, uuid uuid NOT NULL DEFAULT gen_random_uuid(), " \
+    "created_at timestamptz NOT NULL DEFAULT clock_timestamp(), queue text NOT NULL, message text NOT NULL"
+
+struct outbox_table {
+    struct postgres *connection;
+    struct outbox_limits limits;
+    struct buf name;       /* quoted */
+    bool is_converted;     /* a text may grow on its way to UTF-8 */
+    int64_t clock_lead_ms; /* of this machine's clock over the database's */
+    struct buf sql;
+    PGresult *rows;
+};
+
+/* -- the name ---------------------------------------------------------------------------------- */
+
+struct table_name {
+    struct span schema, table; /* schema.p is NULL without one */
+};
+
+static struct table_name split_name(const char *text) {
+    const char *dot = strchr(text, '.');
+    return dot ? (struct table_name){span_of(text, (size_t)(dot - text)), span_str(dot + 1)}
+               : (struct table_name){.table = span_str(text)};
+}
+
+static bool is_identifier(struct span name) {
+    return name.n > 0 && name.n <= IDENTIFIER_BYTES_MAX && !memchr(name.p, '.', name.n);
+}
+
+bool outbox_table_check_name(struct source_context *context) {
+    const struct table_name name = split_name(context->config->outbox);
+    return (is_identifier(name.table) && (name.schema.p == NULL || is_identifier(name.schema))) ||
+           source_fail(
+               context,
+               "the outbox must be TABLE or SCHEMA.TABLE, without quotes, and each of 1 to %d bytes",
+               IDENTIFIER_BYTES_MAX);
+}
+
+/* -- running statements -------------------------------------------------------------------------- */
+
+static void add_grant(const struct outbox_table *t, struct buf *out) {
+    const struct span schema = split_name(t->connection->context->config->outbox).schema;
+    const struct span user = span_str(PQuser(t->connection->pg));
+    if (schema.n > 0) {
+        buf_add_str(out, "GRANT USAGE ON SCHEMA ");
+        postgres_add_identifier(schema, out);
+        buf_add_str(out, " TO ");
+        postgres_add_identifier(user, out);
+        buf_add_str(out, "; ");
+    }
+    buf_printf(out, "GRANT SELECT, DELETE ON %.*s TO ", (int)t->name.n, t->name.p);
+    postgres_add_identifier(user, out);
+    buf_add_byte(out, ';');
+}
+
+/* Adds the SQL that corrects the last error. */
+static void explain_error(const struct outbox_table *t) {
+    const struct postgres *c = t->connection;
+    struct buf text = {.max = SIZE_MAX};
+    if (strcmp(c->sqlstate, "42P01") == 0) { /* undefined_table */
+        buf_printf(&text, "the table does not exist; run: CREATE TABLE %.*s (" COLUMNS "); ",
+                   (int)t->name.n, t->name.p);
+        add_grant(t, &text);
+    } else if (strcmp(c->sqlstate, "42703") == 0) { /* undefined_column */
+        buf_printf(&text, "%s; the table needs these columns: " COLUMNS, c->context->error);
+    } else if (strcmp(c->sqlstate, "42501") == 0) { /* insufficient_privilege */
+        buf_printf(&text, "%s; run: ", c->context->error);
+        if (strstr(c->context->error, "row-level security") != NULL)
+            buf_printf(&text, "ALTER TABLE %.*s DISABLE ROW LEVEL SECURITY;", (int)t->name.n,
+                       t->name.p);
+        else
+            add_grant(t, &text);
+    }
+    if (text.n > 0)
+        (void)source_fail(c->context, "%.*s", (int)text.n, text.p);
+    buf_release(&text);
+}
+
+/* Runs and empties t->sql. NULL unless the result has so many columns. */
+static PGresult *run(struct outbox_table *t, int columns) {
+    PGresult *result = postgres_run(t->connection, buf_span(&t->sql));
+    buf_clear(&t->sql);
+    if (result == NULL) {
+        explain_error(t);
+    } else if (PQnfields(result) != columns) {
+        (void)source_fail(t->connection->context, "the database returned an unexpected result");
+        PQclear(result);
+        result = NULL;
+    }
+    return result;
+}
+
+static struct span text_at(const PGresult *result, int row, int column) {
+    return span_of(PQgetvalue(result, row, column), (size_t)PQgetlength(result, row, column));
+}
+
+/* These two return 0 for NULL, and for a missing row. */
+static int64_t integer_at(const PGresult *result, int row, int column) {
+    return row < PQntuples(result) ? strtoll(PQgetvalue(result, row, column), NULL, 10) : 0;
+}
+
+/* Of seconds since the epoch, which may be infinite. */
+static int64_t time_at(const PGresult *result, int row, int column) {
+    const double ms =
+        row < PQntuples(result) ? 1000 * strtod(PQgetvalue(result, row, column), NULL) : 0;
+    return ms > 0 ? ms < (double)LIMIT_TIME_MS ? (int64_t)ms : LIMIT_TIME_MS : 0;
+}
+
+/* -- opening ----------------------------------------------------------------------------------- */
+
+struct outbox_table *outbox_table_open(struct source_context *context,
+                                       struct outbox_limits limits) {
+    struct postgres *connection = postgres_connect(context);
+    if (connection == NULL)
+        return NULL;
+    struct outbox_table *t = mem_alloc(sizeof *t);
+    *t = (struct outbox_table){connection, limits, .name.max = SIZE_MAX, .sql.max = SIZE_MAX};
+    const struct table_name name = split_name(context->config->outbox);
+    if (name.schema.n > 0) {
+        postgres_add_identifier(name.schema, &t->name);
+        buf_add_byte(&t->name, '.');
+    }
+    postgres_add_identifier(name.table, &t->name);
+
+    const char *encoding = PQparameterStatus(connection->pg, "server_encoding");
+    const bool holds_any_bytes = encoding != NULL && strcmp(encoding, "SQL_ASCII") == 0;
+    t->is_converted = !holds_any_bytes && (encoding == NULL || strcmp(encoding, "UTF8") != 0);
+    if (!holds_any_bytes)
+        return t;
+    /* Otherwise one row that is not UTF-8 would fail every read. Pools keep this setting for their client. */
+    buf_add_str(&t->sql, "SET client_encoding = 'SQL_ASCII'");
+    PGresult *result = run(t, 0);
+    if (result == NULL) {
+        outbox_table_close(t);
+        return NULL;
+    }
+    PQclear(result);
+    return t;
+}
+
+void outbox_table_close(struct outbox_table *t) {
+    PQclear(t->rows);
+    postgres_close(t->connection);
+    buf_release(&t->name);
+    buf_release(&t->sql);
+    free(t);
+}
+
+/* -- reading ----------------------------------------------------------------------------------- */
+
+/* Without a conversion, the database knows a size without loading the text. */
+static void add_size(struct outbox_table *t, const char *column) {
+    if (t->is_converted)
+        buf_printf(&t->sql, "coalesce(octet_length(convert_to(%s::text, 'UTF8')), 0)", column);
+    else
+        buf_printf(&t->sql, "coalesce(octet_length(%s::text), 0)", column);
+}
+
+static void add_is_storable(struct outbox_table *t) {
+    buf_add_str(&t->sql, "(id IS NOT NULL AND uuid IS NOT NULL AND ");
+    add_size(t, "queue");
+    buf_printf(&t->sql, " <= %zu AND ", t->limits.queue_bytes);
+    add_size(t, "message");
+    buf_printf(&t->sql, " <= %zu)", t->limits.message_bytes);
+}
+
+/* The running sum ends the batch with the row that reaches BATCH_BYTES. */
+static void write_select(struct outbox_table *t, const struct full_queue *excluded,
+                         size_t excluded_count) {
+    struct buf *sql = &t->sql;
+    buf_add_str(
+        sql,
+        "SELECT id, uuid::uuid, date_part('epoch', coalesce(created_at, now())::timestamptz), queue::text, message::text "
+        "FROM (SELECT *, sum(bytes) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total "
+        "FROM (SELECT id, uuid, created_at, queue, message, ");
+    add_size(t, "message");
+    buf_printf(sql, " AS bytes FROM %.*s WHERE ", (int)t->name.n, t->name.p);
+    add_is_storable(t);
+    for (size_t i = 0; i < excluded_count; i++) {
+        buf_add_str(sql, i == 0 ? " AND coalesce(queue::text, '') NOT IN (" : ", ");
+        postgres_add_literal(span_str(excluded[i].name), sql);
+    }
+    buf_printf(
+        sql,
+        "%s ORDER BY id LIMIT %d) AS first_rows) AS summed WHERE total - bytes < %d ORDER BY id",
+        excluded_count > 0 ? ")" : "", OUTBOX_BATCH_ROWS, BATCH_BYTES);
+}
+
+void outbox_table_release_rows(struct outbox_table *t) {
+    PQclear(t->rows);
+    t->rows = NULL;
+}
+
+bool outbox_table_read(struct outbox_table *t, const struct full_queue *excluded,
+                       size_t excluded_count, struct outbox_batch *ret, bool *ret_has_more) {
+    enum { ID, UUID, CREATED_AT, QUEUE, MESSAGE, COLUMN_COUNT };
+    outbox_table_release_rows(t);
+    write_select(t, excluded, excluded_count);
+    if ((t->rows = run(t, COLUMN_COUNT)) == NULL)
+        return false;
+    int count = 0;
+    size_t bytes = 0;
+    for (; count < PQntuples(t->rows) && count < OUTBOX_BATCH_ROWS; count++) {
+        struct outbox_row *row = &ret->rows[count];
+        *row = (struct outbox_row){.key.id = integer_at(t->rows, count, ID),
+                                   .created_at =
+                                       time_at(t->rows, count, CREATED_AT) + t->clock_lead_ms,
+                                   .queue = text_at(t->rows, count, QUEUE),
+                                   .text = text_at(t->rows, count, MESSAGE)};
+        if (!outbox_uuid_parse(text_at(t->rows, count, UUID), row->key.uuid) ||
+            row->text.n > t->limits.message_bytes || row->queue.n > t->limits.queue_bytes)
+            return source_fail(t->connection->context, "the database returned an unexpected row");
+        ret->outcomes[count] = OUTBOX_UNDECIDED;
+        bytes += row->text.n;
+    }
+    ret->count = (size_t)count;
+    ret->done = 0;
+    *ret_has_more = count == OUTBOX_BATCH_ROWS || bytes >= BATCH_BYTES;
+    return true;
+}
+
+/* -- deleting ---------------------------------------------------------------------------------- */
+
+/* The ids select through the index. The uuids protect the rows that a restarted sequence has given the same ids. */
+static void add_rows_of(struct outbox_table *t, const struct outbox_key *keys, size_t count) {
+    struct buf *sql = &t->sql;
+    buf_printf(sql, " FROM %.*s WHERE id = ANY ('{", (int)t->name.n, t->name.p);
+    for (size_t i = 0; i < count; i++) {
+        buf_add_str(sql, i > 0 ? "," : "");
+        buf_add_i64(sql, keys[i].id);
+    }
+    buf_add_str(sql, "}'::bigint[]) AND uuid::uuid = ANY ('{");
+    for (size_t i = 0; i < count; i++) {
+        char uuid[OUTBOX_UUID_SIZE];
+        outbox_uuid_format(keys[i].uuid, uuid);
+        buf_add_str(sql, i > 0 ? "," : "");
+        buf_add_str(sql, uuid);
+    }
+    buf_add_str(sql, "}'::uuid[])");
+}
+
+/* Fewer rows are deleted if some were gone already, but also if a trigger or a rule keeps them. */
+static bool check_gone(struct outbox_table *t, const struct outbox_key *keys, size_t count) {
+    buf_add_str(&t->sql, "SELECT count(*)");
+    add_rows_of(t, keys, count);
+    PGresult *result = run(t, 1);
+    if (result == NULL)
+        return false;
+    const int64_t left = integer_at(result, 0, 0);
+    PQclear(result);
+    return left == 0 ||
+           source_fail(
+               t->connection->context,
+               "rows remain after their deletion; remove the trigger or rule that keeps them");
+}
+
+static bool delete_some(struct outbox_table *t, const struct outbox_key *keys, size_t count) {
+    buf_add_str(&t->sql, "DELETE");
+    add_rows_of(t, keys, count);
+    PGresult *result = run(t, 0);
+    if (result == NULL)
+        return false;
+    const uint64_t deleted = strtoull(PQcmdTuples(result), NULL, 10);
+    PQclear(result);
+    return deleted >= count || check_gone(t, keys, count);
+}
+
+bool outbox_table_delete(struct outbox_table *t, const struct outbox_key *keys, size_t count) {
+    for (; count > OUTBOX_BATCH_ROWS; keys += OUTBOX_BATCH_ROWS, count -= OUTBOX_BATCH_ROWS)
+        if (!delete_some(t, keys, OUTBOX_BATCH_ROWS))
+            return false;
+    return delete_some(t, keys, count);
+}
+
+/* -- measuring --------------------------------------------------------------------------------- */
+
+/* The lead changes only when a reading contradicts it. If it followed every reading, rows with the same delay could swap places. */
+static void compare_clocks(struct outbox_table *t, int64_t sent_at, int64_t database_time) {
+    const int64_t now = clock_now_ms(), expected = database_time + t->clock_lead_ms;
+    if (expected < sent_at - CLOCK_TOLERANCE_MS || expected > now + CLOCK_TOLERANCE_MS)
+        t->clock_lead_ms = now - database_time;
+}
+
+bool outbox_table_measure(struct outbox_table *t, struct outbox_backlog *ret) {
+    enum { ROWS, OLDEST, NOW, OVERSIZED, OVERSIZED_ID, COLUMN_COUNT };
+    buf_add_str(
+        &t->sql,
+        "SELECT count(*), date_part('epoch', coalesce(min(created_at)::timestamptz, now())), "
+        "date_part('epoch', clock_timestamp()), count(*) FILTER (WHERE NOT is_storable), "
+        "min(id) FILTER (WHERE NOT is_storable) FROM (SELECT id, created_at, ");
+    add_is_storable(t);
+    buf_printf(&t->sql, " AS is_storable FROM %.*s LIMIT %d) AS waiting", (int)t->name.n, t->name.p,
+               OUTBOX_COUNT_MAX);
+    const int64_t sent_at = clock_now_ms();
+    PGresult *result = run(t, COLUMN_COUNT);
+    if (result == NULL)
+        return false;
+    const int64_t now = time_at(result, 0, NOW), age_ms = now - time_at(result, 0, OLDEST);
+    compare_clocks(t, sent_at, now);
+    *ret = (struct outbox_backlog){.rows = integer_at(result, 0, ROWS),
+                                   .oldest_ms =
+                                       age_ms > 0 && integer_at(result, 0, ROWS) > 0 ? age_ms : 0,
+                                   .has_oversized = integer_at(result, 0, OVERSIZED) > 0,
+                                   .oversized_id = integer_at(result, 0, OVERSIZED_ID)};
+    PQclear(result);
+    return true;
+}
+
+void outbox_table_report(const struct outbox_table *t, struct source_report *report) {
+    PGconn *pg = t->connection->pg;
+    if (PQhost(pg)[0] == '/') /* a Unix socket */
+        return;
+    if (!PQsslInUse(pg))
+        source_report_note(
+            report, false,
+            "The connection is not encrypted. To require TLS, add ?sslmode=verify-full to the URL.");
+    else if (!t->connection->verifies_server)
+        source_report_note(
+            report, false,
+            "The server's identity is not verified. To verify it, use ?sslmode=verify-full in the URL.");
+}

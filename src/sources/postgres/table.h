@@ -1,0 +1,42 @@
+/* The statements on an outbox table (docs/design/outbox.md#no-position), under the rules of sources/connector.h. After an error, the table can
+ * only be closed. One thread at a time. */
+#pragma once
+
+#include "base/limits.h"
+#include "engine/outbox.h"
+#include "sources/connector.h"
+
+#define OUTBOX_COUNT_MAX 10000000 /* rows that outbox_table_measure looks at */
+
+struct outbox_table;
+
+struct full_queue {
+    char name[LIMIT_QUEUE_NAME + 1];
+    size_t payload_bytes; /* of the message that it has refused */
+};
+
+/* Validates the name of the table, without I/O. */
+bool outbox_table_check_name(struct source_context *context);
+/* NULL after source_fail(). */
+struct outbox_table *outbox_table_open(struct source_context *context, struct outbox_limits limits);
+void outbox_table_close(struct outbox_table *t);
+
+/* Reads the first committed rows that are within the limits, except those for the `excluded` queues. The rows are not parsed, and their
+ * texts are valid until the next read or outbox_table_release_rows. *ret_has_more is true if the batch is full. */
+bool outbox_table_read(struct outbox_table *t, const struct full_queue *excluded,
+                       size_t excluded_count, struct outbox_batch *ret, bool *ret_has_more);
+void outbox_table_release_rows(struct outbox_table *t);
+/* Succeeds only if none of these rows remains. Without any, it still tests the permission. */
+bool outbox_table_delete(struct outbox_table *t, const struct outbox_key *keys, size_t count);
+
+struct outbox_backlog {
+    int64_t rows;
+    int64_t oldest_ms;    /* the age of the oldest row, by the database's clock */
+    bool has_oversized;   /* a row exceeds the limits, or lacks its uuid */
+    int64_t oversized_id; /* the first such row */
+};
+/* Call it before the first read, which uses the difference of the clocks. */
+bool outbox_table_measure(struct outbox_table *t, struct outbox_backlog *ret);
+
+/* Adds the warnings of the connection test. */
+void outbox_table_report(const struct outbox_table *t, struct source_report *report);

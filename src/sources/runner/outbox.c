@@ -1,0 +1,298 @@
+/* Reads an outbox table, in place of the source's reader (docs/design/outbox.md#receipts). The session's thread and the loop take turns, so
+ * they need no lock:
+ *
+ *   thread: delete the last batch, read and parse the next -> loop: store it, and wait until it is durable -> thread ...
+ *
+ * O1 A row is deleted only when its message and its receipt are durable.
+ * O2 No row is read while a stored one may be in the table. After a start or a failure, all rows that have a receipt are deleted first.
+ * O3 Every read begins at the lowest id, because a transaction can commit a low id at any time.
+ * O4 Once a queue has refused a row, none of its later rows is stored before that one. */
+#include "sources/runner/runner.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "engine/memory.h"
+#include "net/loop.h"
+#include "sources/postgres/table.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum { POLL_MS = 100, MEASURE_MS = 1000 };
+enum { MEASURE_SHARE = 20 }; /* counting a large backlog takes at most this fraction of the time */
+
+struct source_outbox {
+    struct source_session session; /* first */
+    struct runner *runner;
+    struct outbox_limits limits;
+    size_t payload_bytes_max;
+    struct outbox_receipts *receipts;
+
+    struct outbox_batch batch;
+    struct buf stored;       /* the keys of the rows to delete */
+    bool needs_cleanup;      /* O2 */
+    atomic_bool is_deleting; /* `stored` has rows of this connection that are still in the table */
+    bool may_read, has_more;
+    struct buf full_queues; /* struct full_queue */
+
+    struct outbox_backlog backlog;
+    bool has_measured; /* the last run has done that instead of reading */
+    int64_t measure_at;
+
+    /* Loop only. */
+    bool lacks_room, was_overdue;
+};
+
+static size_t full_count(const struct source_outbox *o) {
+    return o->full_queues.n / sizeof(struct full_queue);
+}
+
+/* -- the thread ---------------------------------------------------------------------------------- */
+
+static void *open_table(struct source_context *context) {
+    struct source_outbox *o = (void *)((char *)context - offsetof(struct source_session, context));
+    o->measure_at = 0;
+    return outbox_table_open(context, o->limits);
+}
+
+static void close_table(void *table) {
+    outbox_table_close(table);
+}
+
+static bool measure(struct source_outbox *o) {
+    const int64_t began_at = clock_awake_ms();
+    o->has_measured = outbox_table_measure(o->session.handle, &o->backlog);
+    const int64_t now = clock_awake_ms();
+    o->measure_at = now + MAX(MEASURE_MS, MEASURE_SHARE * (now - began_at));
+    return o->has_measured;
+}
+
+/* Returns when it has rows, or when the loop has something to report or to decide. */
+static bool poll_table(struct source_outbox *o) {
+    struct source_session *s = &o->session;
+    do {
+        if (!o->has_more)
+            (void)poll(NULL, 0, POLL_MS);
+        o->has_more = false;
+        if (o->may_read && !outbox_table_read(s->handle, (const void *)o->full_queues.p,
+                                              full_count(o), &o->batch, &o->has_more))
+            return false;
+    } while (o->batch.count + full_count(o) == 0 && clock_awake_ms() < o->measure_at &&
+             !source_is_stopping(&s->context));
+    for (size_t i = 0; i < o->batch.count; i++)
+        outbox_row_parse(&o->batch.rows[i], o->payload_bytes_max);
+    return true;
+}
+
+static bool delete_stored(struct source_outbox *o) {
+    if (o->stored.n == 0 && !o->needs_cleanup)
+        return true;
+    outbox_table_release_rows(o->session.handle);
+    const bool ok = outbox_table_delete(o->session.handle, (const void *)o->stored.p,
+                                        o->stored.n / sizeof(struct outbox_key));
+    atomic_store(&o->is_deleting, false);
+    return ok;
+}
+
+static bool run(struct source_session *s) {
+    struct source_outbox *o = (struct source_outbox *)s;
+    const bool ok = source_session_connect(s, open_table, close_table) && delete_stored(o) &&
+                    (clock_awake_ms() >= o->measure_at ? measure(o) : poll_table(o));
+    if (!ok)
+        source_session_disconnect(s, close_table);
+    return ok;
+}
+
+static bool run_last(struct source_session *s) {
+    const bool ok = delete_stored((struct source_outbox *)s);
+    source_session_disconnect(s, close_table);
+    return ok;
+}
+
+/* -- storing ------------------------------------------------------------------------------------- */
+
+static void exclude_queue(struct source_outbox *o, const struct outbox_row *refused) {
+    struct full_queue q = {.payload_bytes = refused->message.payload.n};
+    memcpy(q.name, refused->queue.p, refused->queue.n);
+    buf_add(&o->full_queues, &q, sizeof q);
+}
+
+static void readmit_queues(struct source_outbox *o) {
+    struct full_queue *queues = (void *)o->full_queues.p;
+    size_t kept = 0;
+    for (size_t i = 0; i < full_count(o); i++)
+        if (!engine_outbox_queue_has_room(o->runner->service->engine, span_str(queues[i].name),
+                                          queues[i].payload_bytes))
+            queues[kept++] = queues[i];
+    o->full_queues.n = kept * sizeof *queues;
+}
+
+static void release_batch(struct source_outbox *o) {
+    for (size_t i = 0; i < o->batch.count; i++)
+        outbox_row_release(&o->batch.rows[i]);
+    o->batch.count = o->batch.done = 0;
+}
+
+/* Rows without an outcome stay in the table. */
+static void end_batch(struct source_outbox *o) {
+    struct source_totals *totals = &o->runner->totals;
+    const size_t were_full = full_count(o);
+    for (size_t i = 0; i < o->batch.done; i++) {
+        const struct outbox_row *row = &o->batch.rows[i];
+        const enum outbox_outcome outcome = o->batch.outcomes[i];
+        totals->consumed += outcome == OUTBOX_ENQUEUED;
+        totals->collected += outcome == OUTBOX_DEAD_LETTER;
+        if (outcome == OUTBOX_QUEUE_FULL)
+            exclude_queue(o, row);
+        else if (outcome != OUTBOX_BEHIND)
+            buf_add(&o->stored, &row->key, sizeof row->key);
+    }
+    /* Otherwise queues that take a few rows at a time would fill every batch, and the others would never get a turn. */
+    if (full_count(o) == were_full)
+        readmit_queues(o);
+    o->has_more &= o->batch.done == o->batch.count;
+    atomic_store(&o->is_deleting, o->stored.n > 0);
+    release_batch(o);
+}
+
+/* One step. False while the batch needs more. */
+static bool store_batch(struct source_outbox *o) {
+    struct runner *r = o->runner;
+    struct service *service = r->service;
+    if (!r->is_paused && !r->is_closing) {
+        if (service_defers_background(service))
+            return false;
+        const enum err e = engine_outbox_store(service->engine, service_now(service), r->name,
+                                               o->receipts, &o->batch);
+        r->stored_end = service_position(service);
+        o->lacks_room = e != OK;
+        loop_again(service->loop);
+        if (e == OK && o->batch.done < o->batch.count)
+            return false;
+    }
+    end_batch(o);
+    return true;
+}
+
+/* -- the status ---------------------------------------------------------------------------------- */
+
+static void explain_wait(const struct source_outbox *o, char out[static SOURCE_TEXT_MAX]) {
+    const struct runner *r = o->runner;
+    const struct full_queue *full = (const void *)o->full_queues.p;
+    const size_t n = (size_t)snprintf(
+        out, SOURCE_TEXT_MAX,
+        "a row has waited in the outbox for %d minutes or more: ", OUTBOX_OVERDUE_MS / 60000);
+    char *reason = out + n;
+    if (r->is_paused)
+        snprintf(reason, SOURCE_TEXT_MAX - n, "the source is paused");
+    else if (!o->may_read || o->lacks_room)
+        snprintf(reason, SOURCE_TEXT_MAX - n, "the server's disk or memory is full");
+    else if (full_count(o) > 0)
+        snprintf(reason, SOURCE_TEXT_MAX - n, "the queue %s is full", full->name);
+    else if (o->backlog.has_oversized)
+        snprintf(reason, SOURCE_TEXT_MAX - n, "%.400s", r->progress.warning);
+    else
+        snprintf(reason, SOURCE_TEXT_MAX - n, "the source is still reading the backlog");
+}
+
+/* A long transaction, or a downtime of this server, produces old rows that leave at once. It takes two readings to be overdue. */
+static void report_backlog(struct source_outbox *o) {
+    struct runner *r = o->runner;
+    const struct outbox_backlog *b = &o->backlog;
+    const bool is_overdue = b->oldest_ms >= OUTBOX_OVERDUE_MS;
+    r->progress.lag = b->rows;
+    r->oldest_row_at = b->rows > 0 ? service_now(r->service) - b->oldest_ms : 0;
+    r->progress.warning[0] = r->overdue[0] = '\0';
+    if (b->has_oversized)
+        snprintf(r->progress.warning, SOURCE_TEXT_MAX,
+                 "the row with id %" PRId64
+                 " cannot be stored whole, and stays in the table; save and delete it there. "
+                 "A row needs a uuid, and has at most %zu bytes in `message` and %zu in `queue`",
+                 b->oversized_id, o->limits.message_bytes, o->limits.queue_bytes);
+    if (is_overdue && o->was_overdue)
+        explain_wait(o, r->overdue);
+    o->was_overdue = is_overdue;
+}
+
+/* -- turns --------------------------------------------------------------------------------------- */
+
+static void end_run(struct source_outbox *o) {
+    struct source_session *s = &o->session;
+    struct runner *r = o->runner;
+    buf_release(&o->stored);
+    atomic_store(&o->is_deleting, false);
+    o->needs_cleanup = !s->is_ok;
+    r->is_connected = s->is_ok;
+    if (!s->is_ok) {
+        source_session_fail(s, s->context.error);
+        r->progress.lag = -1;
+        r->oldest_row_at = 0;
+    } else if (o->has_measured) {
+        report_backlog(o);
+    } else {
+        source_session_recover(s);
+        o->lacks_room &= o->batch.count > 0;
+        if (o->batch.count == 0)
+            readmit_queues(o);
+    }
+    o->has_measured = false;
+}
+
+static void begin_run(struct source_outbox *o) {
+    struct runner *r = o->runner;
+    const bool has_room =
+        service_has_room(r->service) && !engine_memory_is_full(r->service->engine);
+    o->may_read = has_room && !r->is_paused;
+    r->is_full = !has_room || o->lacks_room || full_count(o) > 0;
+    for (uint64_t n = receipts_first(o->receipts);
+         o->needs_cleanup && n < receipts_end(o->receipts); n++) {
+        const struct outbox_key key = receipts_at(o->receipts, n);
+        buf_add(&o->stored, &key, sizeof key);
+    }
+    source_session_start(&o->session, run);
+}
+
+void source_outbox_turn(struct source_outbox *o) {
+    struct source_session *s = &o->session;
+    const struct runner *r = o->runner;
+    if (source_session_reap(s))
+        end_run(o);
+    if (s->is_busy || (o->batch.count > 0 && !store_batch(o)) ||
+        !service_is_committed(r->service, r->stored_end))
+        return;
+    if (r->is_closing && s->handle != NULL)
+        source_session_start(s, run_last);
+    else if (!r->is_closing && !r->service->is_outbound_off && source_session_is_ready(s))
+        begin_run(o);
+}
+
+bool source_outbox_is_settling(struct source_outbox *o) {
+    return atomic_load(&o->is_deleting) || (!o->session.is_busy && o->batch.count > 0);
+}
+
+void source_outbox_new(struct runner *runner) {
+    struct source_outbox *o = mem_alloc(sizeof *o);
+    struct service *service = runner->service;
+    source_session_init(&o->session, service, runner->definition);
+    o->runner = runner;
+    o->limits = engine_outbox_limits(service->engine);
+    o->payload_bytes_max = service->limits.payload_bytes_most;
+    o->receipts = engine_outbox_receipts(service->engine, runner->name);
+    o->stored = o->full_queues = (struct buf){.max = SIZE_MAX};
+    o->needs_cleanup = o->has_more = true;
+    runner->outbox = o;
+    runner->sessions[PART_READER] = &o->session;
+}
+
+void source_outbox_free(struct source_outbox *o) {
+    source_session_join(&o->session);
+    release_batch(o);
+    source_session_disconnect(&o->session, close_table);
+    receipts_free(o->receipts);
+    buf_release(&o->stored);
+    buf_release(&o->full_queues);
+    free(o);
+}

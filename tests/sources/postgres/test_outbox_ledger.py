@@ -1,0 +1,197 @@
+"""Each committed row becomes exactly one message, in order, through faults of both servers and of the network between them."""
+import contextlib
+import json
+import random
+import threading
+import time
+
+import psycopg
+import pytest
+
+from lib import postgres as postgres_module
+from lib.cluster import Cluster
+from lib.false_clock import FalseClock
+from lib.hung_disk import HungDisk
+from lib.kafka import free_ports
+from lib.kafka_client import shared_broker, unique
+from lib.network import Network
+from lib.observe import eventually
+from lib.outbox import Database, Shop, write_secrets
+
+QUEUES = ["orders-a", "orders-b"]
+
+
+@pytest.fixture
+def database():
+    """On a server of its own, which the test may kill."""
+    with postgres_module.running(free_ports(1)[0]) as server:
+        yield Database(server)
+
+
+@pytest.fixture
+def network():
+    with contextlib.closing(Network()) as network:
+        yield network
+
+
+class Ledger:
+    """Writers insert each job together with a row of the table `orders`, which is the truth even if a commit's reply is lost."""
+
+    def __init__(self, database):
+        self.database, self.writers, self.is_stopping = database, [], threading.Event()
+        self.times, self.rollbacks = {}, 0  # by job: when its transaction began and ended
+        database.execute("CREATE TABLE orders (job text, queue text)")
+
+    @contextlib.contextmanager
+    def writing(self):
+        self.is_stopping.clear()
+        threads = [threading.Thread(target=self.write, args=(len(self.writers) + n,)) for n in range(4)]
+        self.writers += threads
+        for thread in threads:
+            thread.start()
+        try:
+            yield
+        finally:
+            self.is_stopping.set()
+            for thread in threads:
+                thread.join()
+
+    def write(self, writer):
+        chance, number = random.Random(writer), 0
+        while not self.is_stopping.wait(0.05):
+            with contextlib.suppress(psycopg.OperationalError), self.database.connect() as connection:
+                while not self.is_stopping.wait(0.01):
+                    number += 1
+                    self.transact(connection, chance, [f"{writer}.{number}.{n}" for n in range(chance.randint(1, 3))])
+
+    def transact(self, connection, chance, jobs):
+        began = time.monotonic()
+        self.times.update(dict.fromkeys(jobs, (began, float("inf"))))
+        for job in jobs:
+            queue = chance.choice(QUEUES)
+            connection.execute("INSERT INTO orders VALUES (%s, %s)", [job, queue])
+            connection.execute("INSERT INTO nixie_outbox (queue, message) VALUES (%s, %s)", [queue, json.dumps({"payload": job})])
+        time.sleep(0.4 if chance.random() < 0.02 else 0)
+        if chance.random() < 0.1:
+            connection.rollback()
+            self.rollbacks += 1
+        else:
+            connection.commit()
+            self.times.update(dict.fromkeys(jobs, (began, time.monotonic())))
+
+    def check(self, shop):
+        self.database.wait_until_empty()
+        assert self.rollbacks > 0 and shop.queue("shop").all() == []
+        for queue in QUEUES:
+            received = shop.payloads(queue)
+            assert sorted(received) == sorted(self.database.execute("SELECT array_agg(job) FROM orders WHERE queue = %s", queue))
+            latest_start = 0
+            for job in received:
+                began, ended = self.times[job]
+                assert ended >= latest_start, f"{job} came after a transaction that began when it had ended"
+                latest_start = max(latest_start, began)
+
+
+def await_progress(shop, rows=50):
+    before = shop.status()["consumed"]
+    eventually(lambda: shop.status()["consumed"] >= before + rows, 120)
+
+
+def freeze_before_a_delete(network, shop):
+    """Returns once Nixie has stored rows that it cannot delete."""
+    network.has_failed.clear()
+    network.edit_request = lambda data: network.fail("stall") or b"" if b"; DELETE FROM" in data else data
+    assert network.has_failed.wait(60)
+    network.edit_request = bytes
+    assert shop.database.count() > 0
+
+
+def test_one_server(start, database, network, tmp_path):
+    clock, ledger = FalseClock(tmp_path / "clock"), Ledger(database)
+    shop = Shop(start(*write_secrets(tmp_path / "secrets"), test_clock=False, env=clock.env), database)
+    shop.add(url=database.url(port=network.route(database.postgres.port)))
+    with ledger.writing():
+        for _ in range(5):
+            await_progress(shop)
+            shop.server.restart(kill=True)
+        for _ in range(2):
+            await_progress(shop)
+            database.postgres.kill()
+            database.postgres.start()
+
+        await_progress(shop)
+        freeze_before_a_delete(network, shop)
+        assert "has not answered" in shop.wait(state="failing")["error"]
+        network.restore()
+
+        await_progress(shop)
+        freeze_before_a_delete(network, shop)
+        shop.server.kill()
+        clock.shift("+1d")
+        network.restore()
+        shop.server.start()
+        await_progress(shop)
+    database.wait_until_empty()
+    database.execute("ALTER TABLE nixie_outbox ALTER id RESTART")
+    with ledger.writing():
+        await_progress(shop)
+        shop.server.restart(kill=True)
+        await_progress(shop)
+    ledger.check(shop)
+
+
+def test_a_failover(database, network, tmp_path):
+    ledger = Ledger(database)
+    with shared_broker() as kafka, contextlib.ExitStack() as stack:
+        cluster = Cluster(tmp_path, kafka, unique(), *write_secrets(tmp_path / "secrets"), nodes=2)
+        stack.callback(cluster.stop)
+        cluster.init()
+        shop = Shop(cluster.start().leader(), database)
+        eventually(lambda: shop.put(url=database.url(port=network.route(database.postgres.port))).status < 300, 120)
+        with ledger.writing():
+            await_progress(shop)
+            assert database.execute("SELECT count(*) FROM pg_stat_activity WHERE usename = 'nixie'") == 1
+            freeze_before_a_delete(network, shop)
+            shop.server.kill()
+            network.restore()
+            shop.server = cluster.wait_for_leader(other_than=shop.server)
+            cluster.start()
+
+            await_progress(shop)
+            former = shop.server
+            former.pause()  # it wakes up with its connection, when another node leads
+            shop.server = cluster.wait_for_leader(other_than=former)
+            cluster.wait_for_answer(shop.server)
+            await_progress(shop)
+            former.resume()
+            await_progress(shop, 500)
+        ledger.check(shop)
+
+
+def test_undeleted_rows_are_not_repeated_behind_more_rows_than_there_are_receipts(open_shop, database, network):
+    shop = open_shop()
+    shop.add(url=database.url(port=network.route(database.postgres.port)))
+    with database.connect() as large:
+        large.execute("""INSERT INTO nixie_outbox (queue, message) SELECT 'orders-large', '{"payload": ""}' FROM generate_series(1, 70000)""")
+        shop.wait(state="running")
+        database.execute("REVOKE DELETE ON nixie_outbox FROM nixie")
+        database.insert({"payload": "once"})
+        shop.wait(state="failing", consumed=1)
+        shop.server.kill()
+    database.execute("GRANT DELETE ON nixie_outbox TO nixie")
+    shop.server.start()
+    database.wait_until_empty()
+    assert shop.payloads() == ["once"] and shop.queue("orders-large").counts()["pending"] == 70000
+
+
+def test_a_row_is_not_deleted_before_it_is_durable(open_shop, database, tmp_path):
+    disk = HungDisk(tmp_path)
+    shop = open_shop(env=disk.env)
+    shop.add()
+    shop.wait(state="running")
+    disk.hang()
+    database.insert({"payload": "x"})
+    time.sleep(2)
+    assert database.count() == 1
+    disk.recover()
+    database.wait_until_empty()

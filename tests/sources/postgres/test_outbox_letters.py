@@ -1,0 +1,166 @@
+"""Bad rows: their dead letters, masks, edits and redrives."""
+import json
+
+import pytest
+
+from lib.access import SERVER_TOKEN, grant
+from lib.client import Client
+from lib.observe import eventually
+from lib.server import run
+
+CARD = json.dumps({"card": "4111-1111", "item": "lamp"})
+FULL = {"payload": "good", "headers": {"h": 1}, "key": "k", "priority": 3, "max_retries": 7, "ttl_seconds": 900}
+
+
+def assert_is_the_full_message(message):
+    assert [message[name] for name in ("payload", "headers", "key", "priority", "max_retries")] == ["good", {"h": 1}, "k", 3, 7]
+    assert message["expires_at"] and "source" not in message and "origin_queue" not in message
+
+
+@pytest.mark.parametrize("message, queue, error_class, words", [
+    ('{"payload": ', "orders", "InvalidJSON", "line 1"),
+    ("", "orders", "InvalidJSON", "line 1"),
+    ('[{"payload": "x"}]', "orders", "InvalidMessage", "one JSON object"),
+    ('{"payload": "x", "delay": 5}', "orders", "InvalidMessage", "delay"),
+    ('{"payload": {"a": 1}}', "orders", "InvalidMessage", "payload must be a string"),
+    ('{"payload": "x", "routing_key": "r"}', "orders", "InvalidMessage", "routing_key"),
+    ({"payload": "x" * 2_000_000}, "orders", "MessageTooLarge", "payload-max"),
+    ({"payload": "x" * 200}, "orders-small", "MessageTooLarge", "max_bytes is 100"),
+    ({"payload": "x"}, "payments", "QueueNotAllowed", "payments"),
+    ({"payload": "x"}, "", "InvalidQueueName", "1 to 255 bytes"),
+    ({"payload": "x"}, "orders" * 100, "InvalidQueueName", "1 to 255 bytes")], ids=lambda value: str(value)[:20])
+def test_a_bad_row_is_a_whole_dead_letter_and_blocks_nothing(shop, message, queue, error_class, words):
+    shop.queue("orders-small").put(max_bytes=100)
+    letter = shop.letter(message, queue)
+    assert (letter["reason"], letter["error_class"]) == ("unroutable", error_class) and words in letter["last_error"]
+    assert (letter["source"]["topic"] or "", letter["source"]["read_from"]["offset"]) == (queue, 1)
+    assert shop.queue("shop").payload(letter).decode() == (message if isinstance(message, str) else message["payload"])
+    shop.database.insert({"payload": "next"})
+    shop.database.wait_until_empty()
+    assert shop.payloads() == ["next"] and shop.client.get("/queues/payments").status == 404
+    shop.queue("shop").client.check_conservation()
+
+
+def test_a_bad_row_misses_the_objective_of_the_sources_queue(shop):
+    shop.queue("shop").put(objectives={"dead_share": 0})
+    shop.letter("{")
+    eventually(lambda: shop.queue("shop").info()["health"]["state"] == "failing")
+
+
+@pytest.mark.parametrize("restarts, padding", [(False, 0), (True, 0), (True, 500_000)])
+def test_an_invalid_row_is_sent_only_once_it_is_a_valid_message(shop, restarts, padding):
+    letter = shop.letter(json.dumps(FULL)[:-1] + " " * padding)
+    if restarts:
+        shop.server.restart(kill=True)
+    letters = shop.queue("shop")
+    assert "valid message" in letters.replay(letter, expect=409)["detail"]
+    assert "valid message" in letters.edit(letter, payload="good", expect=409)["detail"]
+    assert "belong in that JSON" in letters.edit(letter, payload=json.dumps(FULL), headers={"h": 2}, expect=409)["detail"]
+    assert shop.redrive()["skipped"] == 1
+    assert shop.payloads() == [] and letters.claim() is None
+    letters.edit(letter, payload=json.dumps(FULL))
+    assert_is_the_full_message(shop.queue().claim())
+
+
+def test_a_patch_repairs_many_rows(shop):
+    for _ in range(3):
+        shop.letter(json.dumps({**FULL, "colour": "red"}))
+    done = run("--server", f"127.0.0.1:{shop.server.port}", "redrive", "shop", "--all", "--remove", "payload.colour", "--yes", "--no-wait")
+    assert done.returncode == 0, done
+    for _ in range(3):
+        assert_is_the_full_message(message := shop.queue().claim(wait_seconds=20))
+        shop.queue().succeed(message)
+
+
+def test_a_redrive_goes_only_to_an_allowed_queue(shop):
+    for name in "payments", "orders":
+        shop.queue(name).put()
+    letter = shop.letter(FULL, "payments")
+    assert "`allow`" in shop.queue("shop").replay(letter, expect=409)["detail"]
+    assert "`allow`" in shop.queue("shop").edit(letter, payload="x", expect=409)["detail"]
+    assert "does not exist" in shop.queue("shop").replay(letter, topic="orders-new", expect=409)["detail"]
+    assert [shop.redrive(**where)["skipped"] for where in ({}, {"to": "payments"}, {"topic": "payments"})] == [1, 1, 1]
+    assert shop.payloads("payments") == []
+    shop.add(allow=["payments"])
+    shop.queue("shop").replay(letter)
+    assert_is_the_full_message(shop.queue("payments").claim())
+
+
+@pytest.mark.parametrize("way", ["to", "topic", "replay", "edit", "edit the text"])
+def test_a_row_with_a_misspelled_queue_is_sent_to_the_right_one(shop, way):
+    shop.queue("orders-dead").put()
+    shop.queue().put(dead_target={"queue": "orders-dead"})
+    letter = shop.letter("{" if way == "edit the text" else FULL, "ordres")
+    if way == "replay":
+        shop.queue("shop").replay(letter, topic="orders")
+    elif way.startswith("edit"):
+        shop.queue("shop").edit(letter, topic="orders", payload="good" if way == "edit" else json.dumps(FULL))
+    else:
+        shop.redrive(**{way: "orders"})
+    assert_is_the_full_message(message := shop.queue().claim(wait_seconds=20))
+
+    shop.queue().fail(message, permanent=True)  # it is now a message of its queue
+    shop.server.restart(kill=True)
+    shop.redrive(queue="orders-dead")
+    assert shop.queue().claim()["payload"] == "good"
+
+
+def test_a_redriven_row_keeps_its_delay(shop):
+    shop.queue().put()
+    for payload, age in ("waits", 10), ("due", 4000):
+        shop.letter({"payload": payload, "delay_seconds": 3600}, "ordres", age=age)
+    shop.redrive(to="orders")
+    shop.server.restart(kill=True)
+    assert [m["payload"] for m in shop.queue().claim_many(2)] == ["due"] and shop.queue().all()[0]["available_at"]
+
+
+def test_the_sources_queue_can_also_be_a_target(shop):
+    shop.add(allow=["shop"])
+    shop.queue("shop").put(order="block")
+    letter = shop.letter("{", "shop")
+    elsewhere = shop.letter(FULL, "elsewhere")
+    shop.queue("shop").edit(letter, payload=json.dumps(FULL))
+    assert_is_the_full_message(message := shop.queue("shop").claim())
+    shop.queue("shop").succeed(message)
+    shop.queue("shop").replay(elsewhere, topic="shop")
+    assert_is_the_full_message(shop.queue("shop").claim(wait_seconds=20))
+
+
+def test_letters_can_be_redriven_after_the_source_is_removed(shop):
+    letter = shop.letter("{")
+    assert shop.client.post("/sources/shop/return", {"all": True}).status == 409
+    shop.client.delete("/sources/shop")
+    shop.queue("shop").replay(letter, expect=409)
+    shop.queue("shop").edit(letter, payload=json.dumps(FULL))
+    assert_is_the_full_message(shop.queue().claim())
+
+
+@pytest.mark.parametrize("mask", [["payload.card", "header.token"], ["header.token"]])
+@pytest.mark.parametrize("is_set_later", [False, True])
+def test_a_letter_has_its_targets_mask(shop, mask, is_set_later):
+    message = {"payload": CARD, "headers": {"token": "tok-98765"}}
+    for name in () if is_set_later else ("orders", "payments"):
+        shop.queue(name).put(mask=mask)
+    letters = [shop.letter(message, "payments"), shop.letter(json.dumps({**message, "x": 1})), shop.letter(json.dumps(message)[:-1])]
+    for name in "orders", "payments":
+        shop.queue(name).put(mask=mask)
+    shown = [shop.client.get(path).body.decode() for path in ["/dead", "/queues/shop/messages", *(f"/messages/{m['id']}" for m in letters)]]
+    assert not any("98765" in text or ("4111-" in text and "payload.card" in mask) for text in shown)
+    assert "lamp" in shown[2] and shop.client.letters("header.token:tok-98765") == []
+
+    shop.queue("orders-plain").put()
+    shop.queue("shop").replay(letters[0], topic="orders-plain")
+    eventually(lambda: shop.payloads("orders-plain"))
+    assert shop.queue("orders-plain").all()[0]["headers"] == {"token": "[masked]"}
+    assert shop.queue("orders-plain").claim()["headers"] == message["headers"]
+
+
+def test_an_operator_needs_access_to_the_queue_that_gets_the_row(open_shop):
+    shop = open_shop(token=SERVER_TOKEN)
+    shop.add()
+    shop.queue("orders-other").put()
+    letter = shop.letter("{")
+    operator = grant(Client(shop.server, token=SERVER_TOKEN), "operate", queues=["shop", "orders"])
+    operator.queue("shop").edit(letter, payload=json.dumps(FULL), topic="orders-other", expect=403)
+    assert operator.post("/redrives", {"queue": "shop", "all": True, "topic": "orders-other"}).status == 403
+    operator.queue("shop").edit(letter, payload=json.dumps(FULL))

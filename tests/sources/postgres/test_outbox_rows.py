@@ -1,0 +1,209 @@
+"""How rows become messages, and which rows wait."""
+import datetime
+import json
+import time
+
+import pytest
+
+from lib.alerting import Timeline, bodies, receiver
+from lib.false_clock import FalseClock
+from lib.observe import eventually, findings, metric
+from lib.webhooks import Endpoint
+
+
+def seconds_of(text):
+    return datetime.datetime.fromisoformat(text).replace(tzinfo=datetime.UTC).timestamp()
+
+
+@pytest.mark.parametrize("message", [
+    {"payload": "Größe \u0000 \"quoted\"", "headers": {"a": [1, 2.5]}, "key": "k", "priority": 3, "max_retries": 7},
+    {"payload_base64": "/wA=", "header_list": [{"name": "n", "type": "int32", "value": 4}], "properties": {"message_id": "m"}},
+    {"payload_null": True, "key": None}])
+def test_a_row_gives_the_same_message_as_a_request(shop, message):
+    shop.queue().batch([message])
+    shop.database.insert(message)
+    shop.database.wait_until_empty()
+    sent, read = ({name: value for name, value in m.items() if name != "id" and "_at" not in name} for m in shop.queue().all())
+    assert sent == read
+
+
+def test_a_column_of_type_jsonb_works_too(shop):
+    shop.database.execute("ALTER TABLE nixie_outbox ALTER message TYPE jsonb USING message::jsonb")
+    shop.database.insert_numbered(2)
+    shop.database.wait_until_empty()
+    assert shop.payloads() == ["0", "1"]
+
+
+def test_a_low_id_that_commits_late_is_read_and_a_rollback_is_not(shop):
+    with shop.database.connect() as slow, shop.database.connect() as failed:
+        for connection, payload in (slow, "slow"), (failed, "failed"):
+            connection.execute("INSERT INTO nixie_outbox (queue, message) VALUES ('orders', %s)", [json.dumps({"payload": payload})])
+        shop.database.insert({"payload": "quick"})
+        shop.database.wait_until_empty()
+        failed.rollback()
+    shop.database.wait_until_empty()
+    assert shop.payloads() == ["quick", "slow"]
+
+
+def test_the_idempotency_key_is_the_users(shop):
+    for payload, key in ("a", "k"), ("b", "k"), ("c", None), ("c", None):
+        shop.database.insert({"payload": payload, "idempotency_key": key})
+    shop.database.wait_until_empty()
+    assert shop.payloads() == ["a", "c", "c"]
+    assert shop.queue().enqueue("d", idempotency_key="k", expect=200)["payload"] == "a"
+
+
+def test_a_row_that_returns_is_recognized_by_its_uuid_even_after_the_source_was_removed(shop):
+    uuid = shop.database.insert({"payload": "once"})
+    shop.database.wait_until_empty()
+    shop.client.delete("/sources/shop")
+    shop.server.restart(kill=True)
+    shop.database.execute("""INSERT INTO nixie_outbox (uuid, queue, message) VALUES (%s, 'orders', '{"payload": "once"}')""", uuid)
+    shop.add()
+    shop.database.wait_until_empty()
+    assert shop.payloads() == ["once"]
+
+
+@pytest.mark.parametrize("clock_lead", [0, 7200, -7200])
+def test_a_delay_counts_from_created_at_even_if_the_clocks_differ(open_shop, tmp_path, clock_lead):
+    clock = FalseClock(tmp_path / "clock")
+    clock.shift(f"{clock_lead:+}")
+    shop = open_shop(env=clock.env)
+    shop.queue("orders-late").put(delay_seconds=3600)
+    shop.add()
+    shop.database.insert({"payload": "due", "delay_seconds": 3600}, age=3601)
+    shop.database.insert({"payload": "waits", "delay_seconds": 3600}, age=600)
+    shop.database.insert({"payload": "waits"}, "orders-late", age=600)
+    shop.database.wait_until_empty()
+    assert [m["payload"] for m in shop.queue().claim_many(2)] == ["due"]
+    for waiting in shop.queue().all()[1], shop.queue("orders-late").all()[0]:
+        assert seconds_of(waiting["available_at"]) - seconds_of(waiting["created_at"]) == pytest.approx(3000, abs=60)
+
+
+def test_odd_times_block_nothing(shop):
+    for created_at in "infinity", "-infinity", "0001-01-01", "200000-01-01":
+        shop.database.execute("""INSERT INTO nixie_outbox (created_at, queue, message) VALUES (%s, 'orders', '{"payload": ""}')""", created_at)
+    shop.database.wait_until_empty()
+    assert len(shop.queue().claim_many(10)) == 4
+
+
+def test_rows_for_full_queues_stay_in_order_while_other_queues_go_on(shop):
+    full = ["orders-a", "orders-it's \\ full"]
+    for name in full:
+        shop.queue(name).put(max_messages=400)
+        shop.database.insert_numbered(2000, name)
+    shop.database.insert_numbered(5)
+    shop.wait(state="full", lag=3200, warning=None)
+    assert len(shop.payloads()) == 5
+    for name in full:
+        queue, taken = shop.queue(name), []
+        while len(taken) < 2000:
+            if claimed := queue.claim_many(300, wait_seconds=5):
+                queue.settle([{"id": m["id"], "action": "succeed"} for m in claimed])
+            taken += [int(m["payload"]) for m in claimed]
+        assert taken == list(range(2000))
+    shop.wait(state="running", lag=0)
+
+
+def test_a_small_row_does_not_pass_a_large_one_that_waits(shop):
+    queue = shop.queue()
+    queue.put(max_bytes=100)
+    queue.enqueue("a" * 50)
+    shop.database.insert({"payload": "b" * 60})
+    shop.database.insert({"payload": "c"})
+    shop.wait(state="full", lag=2)
+    queue.succeed(queue.claim())
+    shop.database.wait_until_empty()
+    assert [m["payload"][0] for m in queue.claim_many(5)] == ["b", "c"]
+
+
+def test_a_queue_that_declares_its_overflow_gets_the_row(shop):
+    shop.queue().put(max_messages=1, overflow="dead")
+    shop.database.insert_numbered(3)
+    shop.database.wait_until_empty()
+    assert sorted(letter["payload"] for letter in shop.queue().letters("reason:max_length")) == ["1", "2"]
+
+
+def test_a_full_disk_leaves_the_rows_in_the_table(open_shop, mount_disk):
+    shop = open_shop(data=mount_disk(48) / "data", env={"NIXIE_SEGMENT_BYTES": "4M"})
+    shop.add()
+    shop.database.execute("INSERT INTO nixie_outbox (queue, message) SELECT 'orders', json_build_object('payload', lpad(n::text, 20000)) "
+                          "FROM generate_series(0, 2999) n")
+    assert shop.wait(state="full")["error"] is None and shop.database.count() > 0
+    queue, taken = shop.queue(), []
+    while len(taken) < 3000:
+        if claimed := queue.claim_many(100, wait_seconds=5):
+            queue.settle([{"id": m["id"], "action": "succeed"} for m in claimed])
+        taken += [int(m["payload"]) for m in claimed]
+    assert taken == list(range(3000))
+
+
+@pytest.mark.parametrize("queue, size", [("orders", 600_000), ("q" * 2000, 1)])
+def test_a_row_that_cannot_be_stored_whole_stays_and_is_reported(open_shop, queue, size):
+    shop = open_shop("--payload-max", "64K", env={"NIXIE_SEGMENT_BYTES": "1M"})
+    shop.add()
+    shop.database.insert({"payload": "x" * size}, queue, age=400)
+    shop.database.insert({"payload": "later"})
+    status = shop.wait(state="failing", lag=1, consumed=1, collected=0)
+    assert "the row with id 1 cannot be stored whole" in status["warning"] and status["warning"][:80] in status["error"]
+    assert shop.payloads() == ["later"]
+    shop.database.execute("DELETE FROM nixie_outbox")
+    shop.wait(state="running", warning=None)
+
+
+def test_rows_that_a_trigger_keeps_stop_the_source_without_repeats(shop):
+    shop.database.execute("CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';"
+                          "CREATE TRIGGER keep BEFORE DELETE ON nixie_outbox FOR EACH ROW EXECUTE FUNCTION keep()")
+    shop.database.insert_numbered(2)
+    assert "remove the trigger" in shop.wait(state="failing")["error"]
+    shop.database.execute("DROP TRIGGER keep ON nixie_outbox")
+    shop.database.wait_until_empty()
+    assert shop.payloads() == ["0", "1"]
+
+
+def test_waiting_rows_are_visible_and_page_after_five_minutes(open_shop):
+    with Endpoint(200) as endpoint:
+        shop = open_shop("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)]), test_clock=True)
+        line = Timeline(shop.server)
+        shop.queue().put(max_messages=1)
+        shop.add()
+        assert shop.wait(state="running", lag=0)["oldest_seconds"] == 0
+        for age in 0, 200, 100:
+            shop.database.insert({"payload": "x"}, age=age)
+        assert 200 <= shop.wait(state="full", lag=2)["oldest_seconds"] < 300
+        assert 200 <= metric(shop.client, 'nixie_source_oldest_seconds{source="shop",kind="postgres"}') < 300
+        assert metric(shop.client, 'nixie_source_lag{source="shop",kind="postgres"}') == 2
+        line.wait(10)
+        assert line.alerts() == []
+
+        shop.database.execute("UPDATE nixie_outbox SET created_at = created_at - interval '100 s'")
+        assert shop.wait(state="failing")["error"].endswith("for 5 minutes or more: the queue orders is full")
+        assert findings(shop.client)["D60"] == "critical"
+        line.wait(10)
+        line.await_delivery()
+        assert [(body["subject"], body["state"]) for body in bodies(endpoint)] == [("shop", "failing")]
+
+        shop.queue().put(max_messages=10)
+        shop.wait(state="running", lag=0)
+        line.wait(10, 60)
+        line.await_delivery()
+        assert bodies(endpoint)[-1]["state"] == "healthy"
+
+
+def test_an_old_row_that_leaves_at_once_is_no_failure(open_shop):
+    shop = open_shop()
+    shop.database.insert({"payload": "from before a downtime"}, age=86400)
+    shop.add()
+    states = set()
+    eventually(lambda: states.add((status := shop.status())["state"]) or (status["lag"], status["consumed"]) == (0, 1))
+    assert "failing" not in states
+
+
+def test_a_paused_source_takes_nothing_and_still_counts(shop):
+    shop.client.post("/sources/shop/pause")
+    shop.database.insert({"payload": "x"}, age=400)
+    eventually(lambda: (shop.status()["warning"] or "").endswith("the source is paused"))
+    time.sleep(0.3)
+    assert (shop.status()["state"], shop.status()["lag"], shop.database.count()) == ("paused", 1, 1)
+    shop.client.post("/sources/shop/resume")
+    shop.database.wait_until_empty()
