@@ -1,10 +1,13 @@
 """Stock Wagtail, a small connection pool and the outbox, on a real PostgreSQL. All are set up from the guide alone."""
 import json
+import re
 
 import pytest
 
-from lib import postgres, runbook
+from lib import outbox, postgres, runbook
 from lib.django_project import PAGE, TRANSACTION_TASKS, Project
+from lib.kafka import free_ports
+from lib.observe import eventually
 
 # Edits and publishes pages through the admin site. Each save pauses before its commit, so that a task that was sent early would run early.
 EDIT_PAGES = """
@@ -47,16 +50,30 @@ def healthy(number):
     with connection.cursor() as cursor:
         cursor.execute("INSERT INTO ledger VALUES (%s)", [number])
 '''
+ENQUEUE_DURING_OUTAGE = """
+from datetime import timedelta
+from asgiref.sync import async_to_sync
+from django.utils import timezone
+
+with transaction.atomic():
+    print(print_id.enqueue().id, async_to_sync(print_id.aenqueue)().id)
+    with transaction.atomic():
+        print_id.enqueue()
+        transaction.set_rollback(True)
+for minutes in 30, 120:
+    print(print_id.using(run_after=timezone.now() + timedelta(minutes=minutes)).enqueue().id)
+print(record.enqueue("x" * 1024 * 1024).id)
+"""
 
 
 @pytest.fixture
 def database():
-    with postgres.running() as server:
+    with postgres.running(free_ports(1)[0]) as server:
         yield server
 
 
 def settings_of(database, **more):
-    default = {"ENGINE": "django.db.backends.postgresql", "HOST": database.host, "PORT": 5432, "USER": "postgres", "NAME": "postgres"}
+    default = {"ENGINE": "django.db.backends.postgresql", "HOST": database.host, "PORT": database.port, "USER": "postgres", "NAME": "postgres"}
     return f"DATABASES = {{'default': {default | more}}}\n"
 
 
@@ -102,7 +119,9 @@ def test_two_hung_tasks_do_not_exhaust_a_pool_of_four_connections(tmp_path, site
 
 @pytest.fixture
 def outbox_project(tmp_path, site, start, database):
-    project = Project(tmp_path, site, start(test_clock=False), variant="-wagtail")
+    secrets = outbox.write_secrets(tmp_path / "secrets", **{"shop-db": outbox.PASSWORD})
+    server = start(*secrets, "--payload-max", "1M", test_clock=False)
+    project = Project(tmp_path, site, server, variant="-wagtail")
     project.append("mysite/settings.py", settings_of(database))
     project.append("store/tasks.py", TRANSACTION_TASKS)
     project.use_outbox()
@@ -111,3 +130,37 @@ def outbox_project(tmp_path, site, start, database):
 
 def test_the_outbox_under_the_fixture(outbox_project):
     assert " 48 passed" in outbox_project.run_cases("outbox_cases.py")
+
+
+def test_the_migration_creates_the_table_of_the_manual(outbox_project, database):
+    def schema(name):
+        done = database.run("pg_dump", "--schema-only", "--no-privileges", "--table", "nixie_outbox*", name)
+        assert "GENERATED ALWAYS" in done.stdout, done.stderr
+        return [line for line in done.stdout.splitlines() if not line.startswith("\\")]  # these have a random key
+
+    outbox_project.run("python manage.py migrate")
+    assert schema("postgres") == schema(outbox.Database(database).name)
+    outbox_project.run("python manage.py migrate nixie_outbox zero")
+    database.query(outbox.table_sql())
+    assert "FAKED" in outbox_project.run("python manage.py migrate --fake-initial")
+
+
+def test_the_outbox_keeps_the_committed_tasks_while_the_server_is_down(outbox_project, database):
+    project, server = outbox_project, outbox_project.server
+    database.query(f"CREATE ROLE nixie LOGIN PASSWORD $${outbox.PASSWORD}$$")
+    runbook.run("Outbox", project.env, project.folder, page=PAGE, replace={"db/shop": f"127.0.0.1:{database.port}/postgres"})
+    server.http = f"127.0.0.1:{server.port}"
+    server.kill()
+    ids = project.shell(ENQUEUE_DURING_OUTAGE).split()
+    assert database.query("SELECT count(*) FROM nixie_outbox") == "5"
+    database.query("UPDATE nixie_outbox SET created_at = created_at - interval '1 hour'")
+
+    server.start()
+    eventually(lambda: database.query("SELECT count(*) FROM nixie_outbox") == "0", 120)
+    project.queue.client.connect()
+    with project.worker() as worker:
+        output = project.wait(worker, succeeded=3, pending=1, processing=0)
+    assert re.findall(r"running (\S+)", output) == ids[:3]
+    assert "store.tasks.print_id" in project.run(f"nixie show default {ids[3]}")
+    [oversized] = project.queue.client.queue("shop").letters()
+    assert (oversized["error_class"], oversized["source"]["offset"]) == ("MessageTooLarge", ids[4])
