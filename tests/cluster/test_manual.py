@@ -15,7 +15,7 @@ import threading
 import pytest
 import requests
 
-from lib import guides, kafka
+from lib import kafka
 from lib.cluster import LONG_ELECTION_TIMEOUT, wait_until
 from lib.server import NIXIE, ROOT, Server, environment
 
@@ -264,6 +264,6 @@ def test_every_procedure_is_run():
 
 
 def test_test_brokers_use_the_recommended_timeouts():
-    [properties] = guides.samples("kafka-for-clusters.md#broker-timeouts", "properties", "docs/operations")
-    recommended = dict(line.split("=") for line in properties.splitlines())
+    section = (ROOT / "docs/operations/kafka-for-clusters.md").read_text().partition("## Broker timeouts")[2]
+    recommended = dict(line.split("=") for line in re.search(r"```properties\n(.*?)```", section, re.S)[1].splitlines())
     assert recommended == {name: str(kafka.SETTINGS[name]) for name in recommended}
