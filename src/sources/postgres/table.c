@@ -1,7 +1,9 @@
 #include "sources/postgres/table.h"
 
+#include "base/be.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/number.h"
 #include "sources/postgres/connection.h"
 
 #include <inttypes.h>
@@ -233,22 +235,57 @@ bool outbox_table_read(struct outbox_table *t, const struct full_queue *excluded
 
 /* -- deleting ---------------------------------------------------------------------------------- */
 
-/* The ids select through the index. The uuids protect the rows that a restarted sequence has given the same ids. */
-static void add_rows_of(struct outbox_table *t, const struct outbox_key *keys, size_t count) {
-    struct buf *sql = &t->sql;
-    buf_printf(sql, " FROM %.*s WHERE id = ANY ('{", (int)t->name.n, t->name.p);
+static void add_ids(struct buf *sql, const struct outbox_key *keys, size_t count) {
+    buf_add_str(sql, "'{");
     for (size_t i = 0; i < count; i++) {
         buf_add_str(sql, i > 0 ? "," : "");
         buf_add_i64(sql, keys[i].id);
     }
-    buf_add_str(sql, "}'::bigint[]) AND uuid::uuid = ANY ('{");
+    buf_add_str(sql, "}'::bigint[]");
+}
+
+/* In hexadecimal, without hyphens. */
+static void add_uuids(struct buf *sql, const struct outbox_key *keys, size_t count,
+                      const char *separator) {
     for (size_t i = 0; i < count; i++) {
-        char uuid[OUTBOX_UUID_SIZE];
-        outbox_uuid_format(keys[i].uuid, uuid);
-        buf_add_str(sql, i > 0 ? "," : "");
-        buf_add_str(sql, uuid);
+        char hex[2 * OUTBOX_UUID_BYTES];
+        number_put_hex(be_get64(keys[i].uuid), 16, hex);
+        number_put_hex(be_get64(keys[i].uuid + 8), 16, hex + 16);
+        buf_add_str(sql, i > 0 ? separator : "");
+        buf_add(sql, hex, sizeof hex);
     }
-    buf_add_str(sql, "}'::uuid[])");
+}
+
+static bool is_ascending(const struct outbox_key *keys, size_t count) {
+    for (size_t i = 1; i < count; i++)
+        if (keys[i].id <= keys[i - 1].id)
+            return false;
+    return count > 0;
+}
+
+/* The ids select through the index. The uuids protect the rows to which a restarted sequence has given the same ids.
+ *
+ * The keys of one batch are ascending. For them, a scan of the range costs PostgreSQL half as much as a lookup of each: width_bucket finds
+ * the position of a row's id among the keys, and so the uuid that the row must have. */
+static void add_rows_of(struct outbox_table *t, const struct outbox_key *keys, size_t count) {
+    struct buf *sql = &t->sql;
+    buf_printf(sql, " FROM %.*s WHERE ", (int)t->name.n, t->name.p);
+    if (is_ascending(keys, count)) {
+        buf_printf(sql,
+                   "id BETWEEN %" PRId64 " AND %" PRId64
+                   " AND uuid_send(uuid::uuid) = substr(decode('",
+                   keys[0].id, keys[count - 1].id);
+        add_uuids(sql, keys, count, "");
+        buf_add_str(sql, "', 'hex'), 16 * width_bucket(id::bigint, ");
+        add_ids(sql, keys, count);
+        buf_add_str(sql, ") - 15, 16)");
+    } else {
+        buf_add_str(sql, "id = ANY (");
+        add_ids(sql, keys, count);
+        buf_add_str(sql, ") AND uuid::uuid = ANY ('{");
+        add_uuids(sql, keys, count, ",");
+        buf_add_str(sql, "}'::uuid[])");
+    }
 }
 
 /* Fewer rows are deleted if some were gone already, but also if a trigger or a rule keeps them. */

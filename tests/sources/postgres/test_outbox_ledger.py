@@ -184,6 +184,22 @@ def test_undeleted_rows_are_not_repeated_behind_more_rows_than_there_are_receipt
     assert shop.payloads() == ["once"] and shop.queue("orders-large").counts()["pending"] == 70000
 
 
+@pytest.mark.parametrize("runs", [1, 2])
+def test_new_rows_with_the_ids_of_stored_ones_are_not_deleted_unread(open_shop, database, runs):
+    """With two runs of the sequence, the ids in the receipts are not ascending."""
+    shop = open_shop()
+    shop.add()
+    for run in range(runs + 1):
+        if run == runs:
+            shop.server.kill()
+        database.execute("ALTER TABLE nixie_outbox ALTER id RESTART")
+        database.insert_numbered(3, first=3 * run)
+        if run == runs:
+            shop.server.start()
+        database.wait_until_empty()
+    assert shop.payloads() == [str(n) for n in range(3 * runs + 3)]
+
+
 def test_a_row_is_not_deleted_before_it_is_durable(open_shop, database, tmp_path):
     disk = HungDisk(tmp_path)
     shop = open_shop(env=disk.env)

@@ -14,14 +14,7 @@ type Source = Schema['Source'] & Required<Pick<Schema['Source'], 'status'>>;
 
 export const loadSources = () => get('/sources') as Promise<{ sources: Source[] }>;
 
-const TONES = {
-  starting: 'info',
-  running: 'good',
-  paused: 'warn',
-  full: 'bad',
-  failing: 'bad',
-  disabled: 'neutral',
-} as const;
+const TONES = { starting: 'info', running: 'good', paused: 'warn', full: 'bad', failing: 'bad', disabled: 'neutral' } as const;
 
 export const SourceBadge = ({ status }: Source) => <Badge tone={TONES[status.state]}>{capitalize(status.state)}</Badge>;
 
@@ -134,33 +127,11 @@ const View = ({ sources }: { sources: Source[] }) => (
       actions={
         <Actions
           actions={[
-            {
-              name: 'add',
-              label: 'Add source',
-              role: 'admin',
-              primary: true,
-              dialog: <AddSourceDialog />,
-            },
-            {
-              name: 'pause',
-              role: 'admin',
-              dialog: <ChangeDialog verb="pause" />,
-            },
-            {
-              name: 'resume',
-              role: 'admin',
-              dialog: <ChangeDialog verb="resume" />,
-            },
-            {
-              name: 'withdraw',
-              role: 'admin',
-              dialog: <ChangeDialog verb="withdraw" />,
-            },
-            {
-              name: 'remove',
-              role: 'admin',
-              dialog: <ChangeDialog verb="remove" />,
-            },
+            { name: 'add', label: 'Add source', role: 'admin', primary: true, dialog: <AddSourceDialog /> },
+            { name: 'pause', role: 'admin', dialog: <ChangeDialog verb="pause" /> },
+            { name: 'resume', role: 'admin', dialog: <ChangeDialog verb="resume" /> },
+            { name: 'withdraw', role: 'admin', dialog: <ChangeDialog verb="withdraw" /> },
+            { name: 'remove', role: 'admin', dialog: <ChangeDialog verb="remove" /> },
           ]}
         />
       }
