@@ -36,6 +36,7 @@ QUICK_TESTS = {
 # Sources whose broker is a second Nixie, which are cheap enough to repeat under the sanitizers. They mostly wait.
 LIGHT_SOURCE_TESTS = ["-n", "3", "--dist", "loadfile", "-k", "not Elastic and not TestEmulator",
                       *(f"tests/sources/{name}" for name in ("sqs", "pubsub", "servicebus"))]
+OUTBOX_TESTS = ["-n", "2", "-k", "not failover", "tests/sources/postgres"]  # the failover needs Kafka
 SOURCE_PARTS = {"kafka": 3, "pulsar": 2, "rabbitmq": 2}
 OTHER_SYSTEMS = "tests/dist/test_other_systems.py"
 
@@ -308,6 +309,7 @@ def asan() -> Steps:
     yield from pytest(*test_files(cli=QUICK_TESTS["cli"]), name="cli", nixie=nixie)
     yield from pytest(*test_files(crash="cold_*"), name="cold log", nixie=nixie)
     yield from pytest(*LIGHT_SOURCE_TESTS, name="sources", nixie=nixie, load=ONE_PROCESS)
+    yield from pytest(*OUTBOX_TESTS, name="outbox", nixie=nixie, load=ONE_PROCESS)
 
 
 def tsan() -> Steps:
@@ -317,6 +319,7 @@ def tsan() -> Steps:
                       name="api", nixie=nixie, inputs=inputs)
     yield from pytest(*test_files(crash="cold_*"), name="cold log", nixie=nixie, inputs=inputs)
     yield from pytest(*LIGHT_SOURCE_TESTS, name="sources", nixie=nixie, inputs=inputs, load=ONE_PROCESS)
+    yield from pytest(*OUTBOX_TESTS, name="outbox", nixie=nixie, inputs=inputs, load=ONE_PROCESS)
 
 
 def without_amqp() -> Steps:

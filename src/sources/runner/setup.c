@@ -17,7 +17,8 @@ static void examine(struct dialect_proposal *p, const struct source_config *conf
                     const struct message_view *m) {
     struct source_record record;
     char *memory = stored_record_copy(m, true, &record);
-    if (record.origin.read_from.n > 0 && !record.origin.is_incomplete)
+    if (record.origin.read_from.n > 0 && !record.origin.is_incomplete &&
+        !record.origin.is_outbox_row)
         source_dialect_propose(config, &record, p);
     free(memory);
 }

@@ -126,6 +126,14 @@ def test_the_sources_queue_can_also_be_a_target(shop):
     assert_is_the_full_message(shop.queue("shop").claim(wait_seconds=20))
 
 
+def test_the_actions_for_a_brokers_letters_leave_rows_alone(shop):
+    letter = shop.letter({"payload": '{"error": "boom"}', "headers": {"x-exception-message": "boom", "x-original-topic": "t"}}, "payments")
+    assert [note for note in shop.add()["notes"] if "--option" in note["message"]] == []
+    for action in "remap", "withdraw":
+        assert (done := run("--server", f"127.0.0.1:{shop.server.port}", "source", action, "shop", "--yes")).returncode == 0, done
+    assert shop.queue("shop").letters() == [letter]
+
+
 def test_letters_can_be_redriven_after_the_source_is_removed(shop):
     letter = shop.letter("{")
     assert shop.client.post("/sources/shop/return", {"all": True}).status == 409
