@@ -95,7 +95,7 @@ BUILDERS = {"sql": build_sql, "python": build_python, "ts": build_typescript, "g
 
 @pytest.mark.parametrize("language", BUILDERS)
 def test_a_commit_sends_the_message_and_a_rollback_none(shop, database, tmp_path, language):
-    [sample] = guides.samples("outbox.md#inserts", language, "docs/sources")
+    [sample] = guides.samples("outbox.md#inserts", language, pathlib.PurePath("docs", "sources"))
     (folder := tmp_path / "program").mkdir()
     command = BUILDERS[language](sample, folder)
     user = f"{database.name}_application"
