@@ -6,7 +6,7 @@ from lib import machine, runbook, static_installation
 pytestmark = pytest.mark.heavy
 archive = static_installation.archive
 
-CHECKLIST, BACKUP = "docs/operations/production.md", "docs/operations/backup.md"
+INSTALLATION, CHECKLIST, BACKUP = "docs/operations/installation.md", "docs/operations/production.md", "docs/operations/backup.md"
 PREPARE = r"""
 useradd --create-home --shell /bin/bash ann
 echo 'ann ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ann
@@ -40,12 +40,13 @@ def as_cron_runs_it(table):
 
 
 def test_a_setting_changes_under_sudo_and_systemd(installed):
-    assert '"value":"20"' in installed(commands("docs/operations/installation.md", "Settings"))
+    assert '"value":"20"' in installed(commands(INSTALLATION, "Settings"))
     assert installed("sudo -u nixie nixie --version").startswith("nixie ")
 
 
 def test_the_cron_job_finds_the_program_without_the_link_and_its_backup_restores(installed):
-    installed("nixie enqueue welcome hello\n" + commands(CHECKLIST, "2. Require a token and TLS") + commands(BACKUP, "A cron job"))
+    installed("nixie enqueue welcome hello\n" + commands(CHECKLIST, "2. Require a token and TLS"))
+    installed(commands(INSTALLATION, "Backup by cron"))
     job = as_cron_runs_it(installed("sudo cat /etc/cron.d/nixie-backup"))
     installed(f"sudo mv /usr/bin/nixie link\n{job}\nsudo mv link /usr/bin/nixie")
     assert "queue welcome: 1 accepted" in installed(commands(BACKUP, "From a folder or an archive", "Start the server"))

@@ -78,6 +78,7 @@ def test_the_manual_is_true(package, older, booted):
     ann.run(runbook.blocks("2. Require a token and TLS", "docs/operations/production.md")[0] + CONFIGURE_CLIENT, "ann")
     assert ann.run("echo $(curl --silent --output /dev/null --write-out '%{http_code}' https://nixie.example.com:8072/queues)") == "401\n"
 
+    ann.follow("Backup by cron")
     ann.run("sudo nixie backup /var/backups/nixie --server https://nixie.example.com:8072 --token-file /etc/nixie/token", "ann")
     ann.run("nixie enqueue later hello", "ann")
     restore = [runbook.blocks(heading, "docs/operations/backup.md")[0] for heading in ("From a folder or an archive", "Start the server")]
