@@ -249,7 +249,9 @@ void health_note_undeliverable(struct engine *e, struct queue *q, const struct s
     if (s->is_resent)
         objectives_note_repeat(e, s, cause, now, now);
     else
-        note_final(e, q, now, (struct final_failure){.death = death_in(e, q, cause, now)});
+        note_final(e, q, now,
+                   (struct final_failure){.lacks_successes = queue_only_collects(e, q),
+                                          .death = death_in(e, q, cause, now)});
 }
 
 void health_note_parked(struct engine *e, struct queue *origin, const struct slot *original,

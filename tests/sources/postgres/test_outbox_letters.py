@@ -41,8 +41,9 @@ def test_a_bad_row_is_a_whole_dead_letter_and_blocks_nothing(shop, message, queu
     shop.queue("shop").client.check_conservation()
 
 
-def test_a_bad_row_misses_the_objective_of_the_sources_queue(shop):
-    shop.queue("shop").put(objectives={"dead_share": 0})
+@pytest.mark.parametrize("objectives", [{"dead_share": 0}, {"dead_share": 0.01, "dead_per_hour": 0}])
+def test_a_bad_row_misses_the_objective_of_the_sources_queue(shop, objectives):
+    shop.queue("shop").put(objectives=objectives)
     shop.letter("{")
     eventually(lambda: shop.queue("shop").info()["health"]["state"] == "failing")
 
