@@ -1,4 +1,4 @@
-// A worker's claims. If a response is lost, no new claim starts until a reclaim has fetched the messages of the lost one.
+// A worker's claims. If a response is lost, the claim lasts until a reclaim has fetched its messages.
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Connection, isTransient, type Limits, retry } from './connection.js';
@@ -19,9 +19,17 @@ export interface Claimed extends RawMessage {
   lease_expires_at: string;
 }
 
-export class Claimer {
-  #lostId: string | undefined;
+export interface SettleResponse {
+  results: unknown[];
+  messages?: Claimed[];
+}
 
+interface ClaimState {
+  /** The id of a request that may have claimed messages, and whose response has not arrived. */
+  lostId?: string | undefined;
+}
+
+export class Claimer {
   constructor(
     private readonly connection: Connection,
     private readonly queue: string,
@@ -30,28 +38,47 @@ export class Claimer {
     private readonly onRetry: (error: NixieError) => void,
   ) {}
 
-  /** Resolves to at most `count` messages. It retries until the shutdown, and then tries once more to reclaim on each node. */
-  async claim(count: number): Promise<Claimed[]> {
+  /** Resolves to at most `count` messages. */
+  claim(count: number): Promise<Claimed[]> {
+    const state: ClaimState = {};
+    return this.#reclaimOr(state, () => this.#poll(count, state));
+  }
+
+  /** Sends outcomes with a claim for their slots, which does not wait. If it is refused, the next poll meets the same error. */
+  claimInSettle(items: object[], limits: Limits): { response: Promise<SettleResponse>; messages: Promise<Claimed[]> } {
+    const id = randomUUID();
+    const body = { items, claim: { ...this.fields, count: items.length } };
+    const details = { expect: 'results', headers: { 'nixie-claim': id } };
+    const response = this.connection.post(this.queue, 'settle', body, limits, details) as Promise<SettleResponse>;
+    const messages = response.then(
+      (answer) => answer.messages ?? [],
+      (error: unknown) => (isTransient(error) ? this.#reclaimOr({ lostId: id }, () => []) : []),
+    );
+    return { response, messages };
+  }
+
+  /** Calls `next` if there is nothing to reclaim. It retries until the shutdown, and then tries once more to reclaim on each node. */
+  async #reclaimOr(state: ClaimState, next: () => Claimed[] | Promise<Claimed[]>): Promise<Claimed[]> {
     const limits = { timeoutMs: this.connection.timeoutMs, signal: this.stopping };
     let timeouts = 1; // the response may be too large for the timeout on a slow link, so each timeout extends the next
     const attempt = async (): Promise<Claimed[]> => {
       const timeoutMs = timeouts * limits.timeoutMs;
       const sentAt = performance.now();
-      const reclaimed = await this.#reclaim({ ...limits, timeoutMs }).finally(() => {
+      const reclaimed = await this.#reclaim(state, { ...limits, timeoutMs }).finally(() => {
         const hasTimedOut = performance.now() - sentAt >= timeoutMs * 0.99; // a timer can fire slightly early
         if (hasTimedOut) timeouts = Math.min(timeouts + 1, RECLAIM_TIMEOUTS_MAX);
       });
-      return reclaimed.length > 0 || this.stopping.aborted ? reclaimed : this.#poll(count);
+      return reclaimed.length > 0 || this.stopping.aborted ? reclaimed : next();
     };
     try {
-      return await retry(attempt, limits, this.onRetry);
+      if (!this.stopping.aborted) return await retry(attempt, limits, this.onRetry);
     } catch (error) {
-      if (this.#lostId === undefined) throw error;
-      return this.#reclaim({ timeoutMs: Math.min(limits.timeoutMs, LAST_RECLAIM_TIMEOUT_MS) }).catch(() => []);
+      if (state.lostId === undefined) throw error;
     }
+    return this.#reclaim(state, { timeoutMs: Math.min(limits.timeoutMs, LAST_RECLAIM_TIMEOUT_MS) }).catch(() => []);
   }
 
-  async #poll(count: number): Promise<Claimed[]> {
+  async #poll(count: number, state: ClaimState): Promise<Claimed[]> {
     const seconds = this.connection.hasAnswered ? WAIT_SECONDS : 0; // confirms the address at once
     const id = randomUUID();
     const poll = new AbortController();
@@ -66,7 +93,7 @@ export class Claimer {
       });
       return (response as { messages: Claimed[] }).messages;
     } catch (error) {
-      if (isTransient(error) || poll.signal.aborted) this.#lostId = id;
+      if (isTransient(error) || poll.signal.aborted) state.lostId = id;
       throw error;
     } finally {
       this.stopping.removeEventListener('abort', end);
@@ -90,17 +117,17 @@ export class Claimer {
     poll.abort();
   }
 
-  async #reclaim(limits: Limits): Promise<Claimed[]> {
-    if (this.#lostId === undefined) return [];
+  async #reclaim(state: ClaimState, limits: Limits): Promise<Claimed[]> {
+    if (state.lostId === undefined) return [];
     let messages: Claimed[] = [];
     try {
-      const details = { expect: 'results', headers: { 'nixie-reclaim': this.#lostId } };
+      const details = { expect: 'results', headers: { 'nixie-reclaim': state.lostId } };
       const response = await this.connection.post(this.queue, 'settle', { items: [] }, limits, details);
-      messages = (response as { messages?: Claimed[] }).messages ?? []; // an older server ignores the header
+      messages = (response as SettleResponse).messages ?? []; // an older server ignores the header
     } catch (error) {
       if (isTransient(error)) throw error; // otherwise the queue was deleted, or the next claim meets the same error
     }
-    this.#lostId = undefined;
+    state.lostId = undefined;
     return messages;
   }
 }

@@ -22,6 +22,8 @@ export class Settler {
   constructor(
     private readonly connection: Connection,
     private readonly queue: string,
+    /** Sends outcomes with a claim, or returns undefined if the worker does not want one. */
+    private readonly sendWithClaim: (items: object[], limits: Limits) => Promise<{ results: unknown[] }> | undefined,
   ) {}
 
   async send(items: object[], limits: Limits): Promise<Result[]> {
@@ -33,7 +35,13 @@ export class Settler {
     return (await this.send([item], limits))[0];
   }
 
-  /** If the batch is refused, for example for its size, the item is sent again alone. */
+  /** The first attempt to send outcomes also claims for the slots that they free. */
+  async sendFirst(items: object[], limits: Limits): Promise<Result[]> {
+    const response = this.sendWithClaim(items, limits);
+    return response ? ((await response).results as Result[]) : this.send(items, limits);
+  }
+
+  /** A first attempt. If the batch is refused, for example for its size, the item is sent again alone. */
   async sendInBatch(item: object, limits: Limits): Promise<Result | undefined> {
     const { items, results } = this.#batchFor(limits);
     const index = items.push(item) - 1;
@@ -54,7 +62,7 @@ export class Settler {
     const results = new Promise<Result[]>((resolve) => {
       process.nextTick(() => {
         this.#open = undefined;
-        resolve(this.send(items, limits));
+        resolve(this.sendFirst(items, limits));
       });
     });
     return (this.#open = { items, limits, results });

@@ -1,9 +1,10 @@
-// 1. The worker claims at most as many messages as it has free slots. A slot is free once its message is settled.
+// 1. The worker polls for at most as many messages as it has free slots. A slot is free once its message is settled. The first request
+//    with an outcome claims for that slot, which stays in use until the claim has ended.
 // 2. A lease is extended from the claim until the server has the outcome.
 // 3. Every request about a message carries its lease token, so it is safe to repeat.
 import { setMaxListeners } from 'node:events';
 import { checkOptions, checkQueue } from './arguments.js';
-import { type Claimed, Claimer } from './claimer.js';
+import { type Claimed, Claimer, type SettleResponse } from './claimer.js';
 import { Connection, type Limits, retry } from './connection.js';
 import { type ErrorClass, isPermanent, isPostpone, type NixieError } from './errors.js';
 import { describe } from './failure.js';
@@ -14,7 +15,7 @@ import { Presence } from './presence.js';
 import { checkHandler, type ErrorLogger, errorLoggerOf, identityOf, loggerOf, milliseconds } from './process.js';
 import { sendOrShorten } from './refusals.js';
 import { errorOf } from './response.js';
-import { Settler } from './settler.js';
+import { type Result, Settler } from './settler.js';
 import { listen } from './signals.js';
 
 const CLAIM_MAX = 1000;
@@ -106,7 +107,7 @@ class Worker {
   readonly #permanent: readonly ErrorClass[];
   readonly #stopping = new Latch();
   readonly #graceEnded = new Latch();
-  readonly #running = new Set<Promise<void>>();
+  #usedSlots = 0; // can exceed the concurrency, because an outcome and its claim both count
   #wake: (() => void) | undefined;
   #graceTimer: NodeJS.Timeout | undefined;
   #stoppedAt = Infinity;
@@ -134,9 +135,9 @@ class Worker {
     this.#graceMs = milliseconds('graceSeconds', graceSeconds);
     const fields = { lease_seconds: leaseSeconds, worker: name, worker_version: version };
     this.#claimer = new Claimer(this.#connection, queue, fields, this.#stopping.signal, this.#warnOfRetry);
-    this.#settler = new Settler(this.#connection, queue);
+    this.#settler = new Settler(this.#connection, queue, this.#sendWithClaim);
     this.#permanent = permanent;
-    setMaxListeners(0, this.#graceEnded.signal);
+    setMaxListeners(0, this.#stopping.signal, this.#graceEnded.signal);
   }
 
   /** The first signal starts the shutdown, and a later one ends its grace period. */
@@ -160,13 +161,13 @@ class Worker {
       this.#connection.prefetchAddresses();
       await presence.start();
       while (!this.#stopping.isSet) {
-        const free = this.#concurrency - this.#running.size;
-        if (free <= 0) await new Promise<void>((resolve) => (this.#wake = resolve));
+        const free = this.#concurrency - this.#usedSlots;
+        if (free <= 0) await this.#nextWake();
         else for (const claimed of await this.#claimer.claim(Math.min(free, CLAIM_MAX))) this.#start(claimed);
       }
     } finally {
       this.stop();
-      await Promise.all(this.#running);
+      while (this.#usedSlots > 0) await this.#nextWake();
       clearTimeout(this.#graceTimer);
       presence.end();
     }
@@ -189,15 +190,37 @@ class Worker {
     this.#warn(`${error.message}; retrying`);
   };
 
-  #start(claimed: Claimed): void {
-    const task = this.#process(claimed)
-      .catch(this.#fail)
-      .finally(() => {
-        this.#running.delete(task);
-        this.#wake?.();
-      });
-    this.#running.add(task);
+  #nextWake(): Promise<void> {
+    return new Promise((resolve) => (this.#wake = resolve));
   }
+
+  #useSlots(count: number, task: Promise<void>): void {
+    this.#usedSlots += count;
+    void task.catch(this.#fail).finally(() => {
+      this.#usedSlots -= count;
+      this.#wake?.();
+    });
+  }
+
+  #start(claimed: Claimed): void {
+    this.#useSlots(1, this.#process(claimed));
+  }
+
+  /** An older server has no reclaim, so a request that must time out early, within a short lease, carries no claim. */
+  readonly #sendWithClaim = (items: object[], limits: Limits): Promise<SettleResponse> | undefined => {
+    if (this.#stopping.isSet || limits.timeoutMs < this.#connection.timeoutMs) return undefined;
+    const { response, messages } = this.#claimer.claimInSettle(items, limits);
+    const start = async (): Promise<void> => {
+      const all = await messages;
+      // The outcomes are logged first, because a handler may block or crash the process.
+      await new Promise((resolve) => {
+        process.nextTick(resolve);
+      });
+      for (const claimed of all) this.#start(claimed);
+    };
+    this.#useSlots(items.length, start());
+    return response;
+  };
 
   async #process(claimed: Claimed): Promise<void> {
     const cancelled = new AbortController();
@@ -221,8 +244,10 @@ class Worker {
       let attempts = 0;
       const send = async (): Promise<string | undefined> => {
         const item = { id: claimed.id, lease: claimed.lease, ...action };
-        const isBatched = action.action === 'succeed' && attempts++ === 0;
-        const result = await (isBatched ? this.#settler.sendInBatch(item, limits) : this.#settler.sendAlone(item, limits));
+        let result: Result | undefined;
+        if (attempts++ > 0) result = await this.#settler.sendAlone(item, limits);
+        else if (action.action === 'succeed') result = await this.#settler.sendInBatch(item, limits);
+        else [result] = await this.#settler.sendFirst([item], limits);
         if (result?.error) throw errorOf(result.error);
         return result?.status;
       };

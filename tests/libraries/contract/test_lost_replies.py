@@ -7,9 +7,7 @@ import pytest
 from lib.client import at
 from lib.faulty_proxy import FaultyProxy
 
-SETTLE_CLAIMS = ["python", "django", "go", "java"]  # TypeScript claims only in polls
-each_route = pytest.mark.parametrize("language, route", [("typescript", "claim"),
-                                                         *((name, route) for name in SETTLE_CLAIMS for route in ("claim", "settle"))])
+each_route = pytest.mark.parametrize("route", ["claim", "settle"])
 FAULTS = {
     "closed": lambda _exchange, _reply: None,
     "truncated": lambda exchange, reply: exchange.reply(*reply, missing_bytes=10),
