@@ -328,6 +328,8 @@ static struct lexeme read_plain_word(const struct lexer *l, struct span s) {
         return value(l, "<unit>", s.n);
     if (is_upper(s.p[0]) && word_is(s, WORDS_CALENDAR))
         return value(l, "<time>", s.n);
+    if (l->ignores_names)
+        return lexeme(l, LEXEME_WORD, s.n);
     const bool is_name = l->quotes_are_names || is_field_name(s) || follows(l, WORDS_BEFORE_NAME) ||
                          follows(l, WORDS_BEFORE_SUBJECT) || follows(l, WORDS_BEFORE_REASON) ||
                          text_follows_name(rest);

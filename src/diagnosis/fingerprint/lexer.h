@@ -24,6 +24,7 @@ struct lexer {
     struct span text;
     size_t at;
     bool quotes_are_names;
+    bool ignores_names;     /* an unquoted name may be returned as a word, which is faster */
     struct lexeme previous; /* the last one that is no separator */
     struct span before;     /* the word before `previous` */
     size_t suffix_end;      /* the identifier after a prefix such as "cus_" ends here */

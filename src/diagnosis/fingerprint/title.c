@@ -179,6 +179,7 @@ struct lexemes {
 
 static void read_lexemes(const struct failure_cause *c, struct span text, struct lexemes *ret) {
     struct lexer l = lexer_begin(text, cause_quotes_names(c));
+    l.ignores_names = true;
     ret->count = 0;
     while (ret->count < FINGERPRINT_TITLE_MAX && lexer_next(&l, &ret->items[ret->count]))
         ret->count++;
