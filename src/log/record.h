@@ -543,6 +543,9 @@ enum err record_message_get(struct span meta, struct span data,
                             struct record_message *ret) MUST_CHECK;
 enum err record_state_get(struct span meta, struct span data, struct record_state *ret) MUST_CHECK;
 enum err record_run_get(struct span meta, struct span data, struct record_run *ret) MUST_CHECK;
+/* The same without checking each id, for an intact record that has been applied. */
+enum err record_run_get_event(struct span meta, struct span data,
+                              struct record_run *ret) MUST_CHECK;
 void run_id_put(uint8_t out[static RUN_ID_BYTES], uint64_t id);
 uint64_t run_id(const struct record_run *r, size_t i);
 /* The line of each message's story, and what it takes when it is written by itself. */

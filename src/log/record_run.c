@@ -21,7 +21,7 @@ size_t record_run_put(uint8_t meta[static RECORD_META_MAX], const struct record_
     return o.n + r->ids.n;
 }
 
-enum err record_run_get(struct span meta, struct span data, struct record_run *ret) {
+enum err record_run_get_event(struct span meta, struct span data, struct record_run *ret) {
     struct in in = {.left = meta};
     struct record_run r = {0};
     r.queue = get64(&in);
@@ -41,10 +41,15 @@ enum err record_run_get(struct span meta, struct span data, struct record_run *r
     if (in.bad || r.claim_id.n > LIMIT_FINGERPRINT || r.ids.n == 0 || r.ids.n % RUN_ID_BYTES != 0)
         return ERR_CORRUPT;
     *ret = r;
-    for (size_t i = 0; i < r.ids.n / RUN_ID_BYTES; i++)
-        if (run_id(&r, i) == 0 || run_id(&r, i) > LIMIT_ID)
-            return ERR_CORRUPT;
     return OK;
+}
+
+enum err record_run_get(struct span meta, struct span data, struct record_run *ret) {
+    const enum err e = record_run_get_event(meta, data, ret);
+    for (size_t i = 0; e == OK && i < ret->ids.n / RUN_ID_BYTES; i++)
+        if (run_id(ret, i) == 0 || run_id(ret, i) > LIMIT_ID)
+            return ERR_CORRUPT;
+    return e;
 }
 
 void run_id_put(uint8_t out[static RUN_ID_BYTES], uint64_t id) {

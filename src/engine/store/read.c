@@ -86,12 +86,15 @@ void read_message_to_rewrite(struct engine *e, const struct slot *s, struct buf 
         damage_suspect(e, s);
 }
 
-enum err event_of_record(const struct log_record *r, struct record_event *ret, size_t *ret_bytes) {
+typedef enum err run_decoder(struct span meta, struct span data, struct record_run *ret);
+
+static enum err decode_event(const struct log_record *r, run_decoder *decode_run,
+                             struct record_event *ret, size_t *ret_bytes) {
     struct record_state state;
     struct record_history line;
     struct record_run run;
     enum err e = r->type == RECORD_STATE ? record_state_get(r->meta, r->data, &state)
-                 : r->type == RECORD_RUN ? record_run_get(r->meta, r->data, &run)
+                 : r->type == RECORD_RUN ? decode_run(r->meta, r->data, &run)
                                          : record_history_get(r->meta, r->data, &line);
     if (e != OK)
         return e;
@@ -102,11 +105,15 @@ enum err event_of_record(const struct log_record *r, struct record_event *ret, s
     return OK;
 }
 
+enum err event_of_record(const struct log_record *r, struct record_event *ret, size_t *ret_bytes) {
+    return decode_event(r, record_run_get, ret, ret_bytes);
+}
+
 bool read_event(struct engine *e, uint64_t position, struct buf *into, struct record_event *ret,
                 size_t *ret_bytes) {
     struct log_record r = {.bytes = log_record_size(e->log, position)};
     r.type = log_record_read(e->log, position, r.bytes, into, &r.meta, &r.data);
-    if (r.type != 0 && event_of_record(&r, ret, ret_bytes) == OK)
+    if (r.type != 0 && decode_event(&r, record_run_get_event, ret, ret_bytes) == OK)
         return true;
     r.type = r.meta.p ? log_damaged_type(into) : 0;
     event_placeholder(&r, ret, ret_bytes);
