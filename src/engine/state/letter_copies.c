@@ -99,7 +99,21 @@ bool copies_contain(const struct engine_state *st, const struct letter *l) {
     return l->is_spare || first_copy(st, l) == l;
 }
 
+/* A new failure follows all others, so it needs no search. */
+static bool append_if_newest(struct engine_state *st, const struct letter *l) {
+    struct letter_copies *c = &st->copies;
+    const uint32_t last = treap_last(&copies, st, c->root);
+    if (!last || key_of(st, c->nodes[last].slot).dead_seq >= l->dead_seq)
+        return false;
+    treap_append(&copies, st, &c->root, node_new(c, l->slot), last);
+    return true;
+}
+
 struct letter *copies_add(struct engine_state *st, struct letter *l) {
+    if (append_if_newest(st, l)) {
+        l->is_spare = false;
+        return NULL;
+    }
     struct letter *first = first_copy(st, l);
     if (first && queue_at(st, slot_at(st, first->slot)->queue)->has_stale_copies) {
         first = copies_remove(st, first);
@@ -113,13 +127,20 @@ struct letter *copies_add(struct engine_state *st, struct letter *l) {
 
 struct letter *copies_remove(struct engine_state *st, struct letter *l) {
     struct letter_copies *c = &st->copies;
-    const struct copy_key key = key_of(st, l->slot), after = {key.dead_seq, key.rank, key.id + 1};
-    uint32_t node = treap_before(&copies, st, c->root, &after);
-    assert(node && c->nodes[node].slot == l->slot);
-    treap_remove(&copies, st, &c->root, node, &key);
+    uint32_t node = treap_last(&copies, st, c->root);
+    const bool is_last = c->nodes[node].slot == l->slot;
+    if (is_last) {
+        treap_remove_last(&copies, st, &c->root, node);
+    } else {
+        const struct copy_key key = key_of(st, l->slot),
+                              after = {key.dead_seq, key.rank, key.id + 1};
+        node = treap_before(&copies, st, c->root, &after);
+        assert(node && c->nodes[node].slot == l->slot);
+        treap_remove(&copies, st, &c->root, node, &key);
+    }
     c->nodes[node].left = c->free;
     c->free = node;
-    struct letter *heir = l->is_spare ? NULL : successor(st, l);
+    struct letter *heir = l->is_spare || is_last ? NULL : successor(st, l);
     l->is_spare = false;
     return heir;
 }

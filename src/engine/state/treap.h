@@ -113,6 +113,17 @@ INLINED bool treap_remove_first(const struct treap_kind *k, const struct engine_
     return true;
 }
 
+/* Removes `i`, which must be the last item. */
+INLINED void treap_remove_last(const struct treap_kind *k, const struct engine_state *st,
+                               uint32_t *root, uint32_t i) {
+    uint32_t *link = root;
+    while (*link != i) {
+        assert(*link != 0);
+        link = k->links(k->at(st, *link)).right;
+    }
+    *link = *k->links(k->at(st, i)).left;
+}
+
 INLINED uint32_t treap_first(const struct treap_kind *k, const struct engine_state *st,
                              uint32_t root) {
     uint32_t i = root;
