@@ -85,6 +85,7 @@ core_sources += files(
   'rabbitmq/delayed_retry.c',
   'rabbitmq/exchange.c',
   'rabbitmq/rabbitmq_policy.c',
+  'stacktrace/frame_cache.c',
   'stacktrace/frame_rules.c',
   'stacktrace/heading.c',
   'stacktrace/origin.c',

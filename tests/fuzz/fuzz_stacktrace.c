@@ -1,5 +1,5 @@
 /* Any bytes as a stack trace. A shortened one fits its limit, and stays UTF-8. */
-#include "model/stacktrace/trace.h"
+#include "unit/frame_cache_check.h"
 
 #include <assert.h>
 
@@ -29,6 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     }
     if (is_trace)
         check_blocks(&t, is_utf8);
+    assert(reads_alike_with_cache(text));
     const struct trace_frame *f = trace_culprit(&t);
     assert(f == NULL || !is_utf8 || (span_is_utf8(f->function) && span_is_utf8(f->file)));
     (void)trace_parse_legacy(text, NULL, &t);

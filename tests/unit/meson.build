@@ -55,6 +55,7 @@ unit_tests = [
   'logged_traces',
   'fingerprint',
   'fingerprint_v3',
+  'frame_cache',
   'format',
   'forwarded',
   'fronts',

@@ -2,10 +2,11 @@
 #pragma once
 
 #include "check.h"
-#include "model/stacktrace/trace.h"
+#include "frame_cache_check.h"
 
 /* "Type: message [application frames]" for each exception, from the root cause outwards. */
 static inline void describe(struct span text, struct buf *out) {
+    CHECK(reads_alike_with_cache(text));
     struct trace t;
     if (!trace_parse(text, &t))
         return;

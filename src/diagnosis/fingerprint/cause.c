@@ -184,19 +184,23 @@ static struct span task_label(struct span detail) {
     return span_of(detail.p + start, end < detail.n && detail.p[end] == '\n' ? end - start : 0);
 }
 
+static bool parse(const struct failure_facts *f, struct span text, bool is_legacy,
+                  struct trace *ret) {
+    return is_legacy ? trace_parse_legacy(text, f->frame_rules, ret)
+                     : trace_parse_cached(text, f->frame_rules, f->frame_cache, ret);
+}
+
 static void read_cause(const struct failure_facts *f, bool is_legacy, struct failure_cause *c) {
-    bool (*const parse)(struct span, const struct json *, struct trace *) =
-        is_legacy ? trace_parse_legacy : trace_parse_with;
     const bool is_explicit = f->fingerprint.n > 0;
     *c = (struct failure_cause){.type = f->error_class, .message = f->error};
     c->fallback_title = is_explicit ? f->fingerprint : span_str(reason_name(f->reason));
     struct trace t;
-    const bool is_parsed = parse(f->detail, f->frame_rules, &t);
+    const bool is_parsed = parse(f, f->detail, is_legacy, &t);
     const bool is_minified = is_parsed && !is_legacy && bundle_is_minified(&t);
     const uint64_t frames =
         is_parsed ? hash_frames(&t, is_legacy, &c->signature.lines) + hash_statement(&t) : 0;
     c->has_trace = frames != 0;
-    if (is_parsed && (f->masked_detail.n == 0 || parse(f->masked_detail, f->frame_rules, &t))) {
+    if (is_parsed && (f->masked_detail.n == 0 || parse(f, f->masked_detail, is_legacy, &t))) {
         if (trace_culprit(&t) != NULL)
             set_culprit(c, trace_culprit(&t));
         if (!is_explicit)

@@ -22,6 +22,7 @@
 #include "engine/store/report_index.h"
 #include "engine/store/shared_payloads.h"
 #include "engine/upkeep.h"
+#include "model/stacktrace/frame_cache.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -63,6 +64,7 @@ struct engine *engine_new(uint64_t seed) {
     e->succeeded_percent = 100;
     e->compaction_ratio = COMPACTION_RATIO_DEFAULT;
     e->reports.limits = REPORT_LIMITS_DEFAULT;
+    e->frame_cache = frame_cache_new(seed);
     e->ids = mem_alloc(RECORD_GONE_IDS * sizeof *e->ids);
     return e;
 }
@@ -96,6 +98,7 @@ void engine_free(struct engine *e) {
     damage_release(e);
     evacuation_release(e);
     free(e->copies);
+    free(e->frame_cache);
     buf_release(&e->scoped);
     reader_release(&e->reader);
     reader_release(&e->masked.cause);

@@ -65,6 +65,8 @@ struct engine {
     /* causes/group_quota.c */
     uint64_t emptied_seen;       /* st.emptied_groups when no group could be forgotten */
     uint32_t emptied_seen_share; /* for this share or a larger one */
+    /* causes/group_search.c */
+    struct frame_cache *frame_cache;
     /* causes/regroup.c */
     struct regroup_cursor {
         uint64_t key; /* of the cause in progress, or 0 */

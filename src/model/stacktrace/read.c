@@ -11,17 +11,21 @@ static bool may_be_wrapped(const struct trace *t) {
            t->language == TRACE_PHP || contains(t->text, "\033[");
 }
 
-bool trace_read_unwrapped(struct span text, const struct json *rules, struct buf *storage,
+bool trace_read_unwrapped(struct trace_scanner s, const struct json *rules, struct buf *storage,
                           struct trace *ret) {
-    const bool is_trace = trace_read_chain((struct trace_scanner){.rest = text}, rules, ret);
-    if (!may_be_wrapped(ret) || ends_with(text, TRACE_KILLED_NOTE) || !unwrap_log(text, storage))
+    const bool is_trace = trace_read_chain(s, rules, ret);
+    if (!may_be_wrapped(ret) || ends_with(s.rest, TRACE_KILLED_NOTE) ||
+        !unwrap_log(s.rest, storage))
         return is_trace;
-    return trace_read_chain((struct trace_scanner){.rest = buf_span(storage)}, rules, ret);
+    s.rest = buf_span(storage);
+    return trace_read_chain(s, rules, ret);
 }
 
-bool trace_parse_with(struct span text, const struct json *rules, struct trace *ret) {
+bool trace_parse_cached(struct span text, const struct json *rules, struct frame_cache *cache,
+                        struct trace *ret) {
+    const struct trace_scanner s = {.rest = text, .cache = cache};
     struct buf unwrapped = {.max = SIZE_MAX};
-    if (trace_read_unwrapped(text, rules, &unwrapped, ret) && unwrapped.n > 0) {
+    if (trace_read_unwrapped(s, rules, &unwrapped, ret) && unwrapped.n > 0) {
         struct buf kept = {
             .p = ret->storage, .cap = sizeof ret->storage, .max = sizeof ret->storage};
         trace_shorten_plain(buf_span(&unwrapped), kept.max, &kept);
@@ -29,6 +33,10 @@ bool trace_parse_with(struct span text, const struct json *rules, struct trace *
     }
     buf_release(&unwrapped);
     return ret->count > 0;
+}
+
+bool trace_parse_with(struct span text, const struct json *rules, struct trace *ret) {
+    return trace_parse_cached(text, rules, NULL, ret);
 }
 
 bool trace_parse(struct span text, struct trace *ret) {

@@ -2,6 +2,7 @@
 #include "model/stacktrace/scan.h"
 
 #include "base/ascii.h"
+#include "model/stacktrace/frame_cache.h"
 #include "model/stacktrace/heading.h"
 
 enum { LINE_DIGITS_MAX = 9, RUST_HASH_BYTES = 19 };
@@ -68,7 +69,7 @@ static bool is_unindented_statement(const struct trace_entry *e, struct span lin
 }
 
 /* File "/app/orders.py", line 17, in process */
-static enum trace_language read_python(struct trace_scanner *s, struct trace_entry *e) {
+static enum trace_language read_python(struct trace_entry *e) {
     const struct span body = skip_bytes(e->text, strlen("File \""));
     const struct span position = after_word(body, "\", line ");
     if (position.n == 0)
@@ -76,13 +77,18 @@ static enum trace_language read_python(struct trace_scanner *s, struct trace_ent
     e->frame = (struct trace_frame){.function = after_word(position, ", in "),
                                     .file = before_word(body, "\", line "),
                                     .line = leading_number(position)};
+    return TRACE_PYTHON;
+}
+
+/* Consumes the lines that belong to a Python frame. */
+static void read_statement(struct trace_scanner *s, struct trace_entry *e) {
     for (;;) {
         size_t indent;
         struct span rest, line = peek(s, &indent, &rest);
         const bool is_continued = indent > e->indent || span_starts_with(line, "[Previous line") ||
                                   (!s->is_legacy && is_unindented_statement(e, line));
         if (line.n == 0 || !is_continued || span_starts_with(line, "File \""))
-            return TRACE_PYTHON;
+            return;
         if (e->frame.statement.n == 0)
             e->frame.statement = line;
         s->rest = rest;
@@ -249,7 +255,7 @@ static enum trace_language read_frame(struct trace_scanner *s, struct trace_entr
     if (span_starts_with(e->text, "at "))
         return read_at(s, e);
     if (allows(s, TRACE_PYTHON) && span_starts_with(e->text, "File \""))
-        return read_python(s, e);
+        return read_python(e);
     if (allows(s, TRACE_PHP) && span_starts_with(e->text, "#"))
         return read_php(s, e);
     if (allows(s, TRACE_RUST) && s->in_rust_backtrace && leading_digits(e->text) > 0)
@@ -281,23 +287,47 @@ static void read_text(struct trace_scanner *s, struct trace_entry *e) {
     }
 }
 
+static bool parse_frame(struct trace_scanner *s, struct trace_entry *e) {
+    enum trace_language language = read_frame(s, e);
+    if (language == TRACE_NONE && !s->is_legacy && allows(s, TRACE_DOTNET))
+        language = read_dotnet_variant(e);
+    if (language == TRACE_NONE || !allows(s, language))
+        return false;
+    s->language = language;
+    e->frame.origin = frame_origin_of(language, &e->frame);
+    if (e->frame.origin == FRAME_APPLICATION && !s->is_legacy)
+        e->frame.origin = frame_origin_refine(language, &e->frame);
+    return true;
+}
+
+/* In these languages, parse_frame depends only on the line, and sets only the frame. */
+static bool is_cacheable(enum trace_language language) {
+    return language == TRACE_PYTHON || language == TRACE_JVM || language == TRACE_NODE ||
+           language == TRACE_DOTNET;
+}
+
+static bool parse_frame_cached(struct trace_scanner *s, struct trace_entry *e) {
+    if (s->cache == NULL || !is_cacheable(s->language))
+        return parse_frame(s, e);
+    const struct frame_line line = frame_line_of(s->cache, s->language, e->text, e->indent);
+    if (frame_cache_get(s->cache, line, &e->frame))
+        return true;
+    const bool is_frame = parse_frame(s, e);
+    if (is_frame)
+        frame_cache_put(s->cache, line, &e->frame);
+    return is_frame;
+}
+
 bool trace_scan(struct trace_scanner *s, struct trace_entry *ret) {
     if (s->rest.n == 0)
         return false;
     *ret = (struct trace_entry){.raw = s->rest};
     ret->text = trace_trim_line(take_line(&s->rest), &ret->indent);
-    enum trace_language language = read_frame(s, ret);
-    if (language == TRACE_NONE && !s->is_legacy && allows(s, TRACE_DOTNET))
-        language = read_dotnet_variant(ret);
-    ret->is_frame = language != TRACE_NONE && allows(s, language);
-    if (ret->is_frame) {
-        s->language = language;
-        ret->frame.origin = frame_origin_of(language, &ret->frame);
-        if (ret->frame.origin == FRAME_APPLICATION && !s->is_legacy)
-            ret->frame.origin = frame_origin_refine(language, &ret->frame);
-    } else {
+    ret->is_frame = parse_frame_cached(s, ret);
+    if (!ret->is_frame)
         read_text(s, ret);
-    }
+    else if (s->language == TRACE_PYTHON)
+        read_statement(s, ret);
     ret->raw.n -= s->rest.n;
     return true;
 }

@@ -17,11 +17,12 @@ struct trace_entry {
     struct span annex;
 };
 
-/* Initialize `rest` and `is_legacy` only. The first frame sets the language; frames of other languages are then text. A
+/* Initialize `rest`, and `is_legacy` or `cache`. The first frame sets the language; frames of other languages are then text. A
  * copy continues independently. */
 struct trace_scanner {
     struct span rest;
-    bool is_legacy; /* use only the rules of release 0.4 */
+    bool is_legacy;            /* use only the rules of release 0.4 */
+    struct frame_cache *cache; /* or NULL */
     enum trace_language language;
     bool in_rust_backtrace;
     struct span php_location; /* of the next frame's function, which PHP prints one line earlier */
@@ -40,8 +41,8 @@ bool frame_is_generated_class(const struct trace_frame *frame);
 
 /* Parses the scanner's text as it is. */
 bool trace_read_chain(struct trace_scanner s, const struct json *rules, struct trace *ret);
-/* Parses the text, or an unwrapped copy in `storage`, which must be empty. */
-bool trace_read_unwrapped(struct span text, const struct json *rules, struct buf *storage,
+/* Parses the scanner's text, or an unwrapped copy in `storage`, which must be empty. */
+bool trace_read_unwrapped(struct trace_scanner s, const struct json *rules, struct buf *storage,
                           struct trace *ret);
 /* trace_shorten for a text that is known to be an unwrapped trace. */
 void trace_shorten_plain(struct span text, size_t bytes_max, struct buf *out);

@@ -125,7 +125,8 @@ bool trace_shorten(struct span text, size_t bytes_max, struct buf *out) {
         text = buf_span(&examined);
     }
     struct trace trace;
-    const bool is_trace = trace_read_unwrapped(text, NULL, &unwrapped, &trace);
+    const bool is_trace =
+        trace_read_unwrapped((struct trace_scanner){.rest = text}, NULL, &unwrapped, &trace);
     if (is_trace)
         trace_shorten_plain(text.n > bytes_max ? trace.text : text, bytes_max, out);
     buf_release(&examined);

@@ -62,6 +62,10 @@ bool trace_parse(struct span text, struct trace *ret);
 /* The same with a queue's rules for the origin of frames (frame_rules.h). */
 struct json;
 bool trace_parse_with(struct span text, const struct json *rules, struct trace *ret);
+/* The same, but faster for frames that are in the cache (frame_cache.h), which may be NULL. */
+struct frame_cache;
+bool trace_parse_cached(struct span text, const struct json *rules, struct frame_cache *cache,
+                        struct trace *ret);
 /* The same as release 0.4 read it, to find the cause groups that it made. */
 bool trace_parse_legacy(struct span text, const struct json *rules, struct trace *ret);
 /* Reads only the types and messages of the first .NET exception in `text`, which needs no frames. The

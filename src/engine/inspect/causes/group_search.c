@@ -15,6 +15,7 @@ void group_read_cause(const struct engine *e, struct failure_facts facts,
                       struct failure_cause *ret) {
     if (facts.detail.n > 0)
         facts.frame_rules = engine_frame_rules(e, facts.queue);
+    facts.frame_cache = e->frame_cache;
     cause_read(&facts, ret);
 }
 
