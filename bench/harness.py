@@ -12,14 +12,17 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar
 
 PAYLOAD_BYTES = 256
 TICKS = os.sysconf("SC_CLK_TCK")
 MIB = 1024 * 1024
 START_SECONDS_MAX = 300
 IDLE_WAIT_SECONDS_MAX = 30
+
+Name = TypeVar("Name")
+Outcome = TypeVar("Outcome")
 
 
 class Trouble(Exception):
@@ -314,6 +317,15 @@ def pairs(settings, run_ours, run_peer):
         for run, results in [(run_ours, ours), (run_peer, peers)][:: 1 if i % 2 == 0 else -1]:
             results.append(run())
     return ours, peers
+
+
+def rounds(settings: Any, runs: Mapping[Name, Callable[[], Outcome]]) -> dict[Name, list[Outcome]]:
+    """Like `pairs`, for any number of runs."""
+    results: dict[Name, list[Outcome]] = {name: [] for name in runs}
+    for i in range(settings.pairs):
+        for name in list(runs)[::-1 if i % 2 else 1]:
+            results[name].append(runs[name]())
+    return results
 
 
 def warm_until_level(quick: bool, measure: Callable[[], float], seconds_min: float = 0) -> None:
