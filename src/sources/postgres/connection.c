@@ -288,15 +288,20 @@ static bool check_result(struct postgres *c, const PGresult *result) {
 }
 
 /* The statements travel as one message, so a connection that freezes cannot leave their transaction open. */
-PGresult *postgres_run(struct postgres *c, struct span statements) {
+bool postgres_send(struct postgres *c, struct span statements) {
     struct buf text = {.max = SIZE_MAX};
     buf_add_str(&text, transaction_settings);
     buf_add_span(&text, statements);
     buf_add_byte(&text, '\0');
     c->sqlstate[0] = '\0';
-    bool ok =
+    const bool ok =
         PQsendQuery(c->pg, (const char *)text.p) || fail_with(c->context, PQerrorMessage(c->pg));
     buf_release(&text);
+    return ok;
+}
+
+PGresult *postgres_receive(struct postgres *c) {
+    bool ok = true;
     PGresult *last = NULL;
     for (PGresult *next; ok && (ok = await_result(c)) && (next = PQgetResult(c->pg)) != NULL;) {
         PQclear(last);

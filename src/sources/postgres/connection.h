@@ -19,9 +19,10 @@ bool postgres_check(struct source_context *context);
 struct postgres *postgres_connect(struct source_context *context);
 void postgres_close(struct postgres *c);
 
-/* Runs statements in one transaction, with a time limit. Returns the result of the last, which the caller clears; NULL after
- * source_fail(). */
-PGresult *postgres_run(struct postgres *c, struct span statements);
+/* Begins statements that run in one transaction, with a time limit. After a success, call postgres_receive before the next. */
+bool postgres_send(struct postgres *c, struct span statements);
+/* Waits for the result of the last statement, which the caller clears; NULL after source_fail(). */
+PGresult *postgres_receive(struct postgres *c);
 
 /* Appends a quoted identifier. */
 void postgres_add_identifier(struct span name, struct buf *out);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 enum { IDENTIFIER_BYTES_MAX = 63, BATCH_BYTES = 1024 * 1024, CLOCK_TOLERANCE_MS = 1000 };
+enum { EXPLANATION_BYTES_MAX = 396 }; /* the HTTP API cuts a longer error text */
 
 #define COLUMNS                                                                                          \
     "id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, uuid uuid NOT NULL DEFAULT gen_random_uuid(), " \
@@ -23,6 +24,8 @@ struct outbox_table {
     int64_t clock_lead_ms; /* of this machine's clock over the database's */
     struct buf sql;
     PGresult *rows;
+    bool is_deleting;
+    struct buf deleting; /* the keys of that statement */
 };
 
 /* -- the name ---------------------------------------------------------------------------------- */
@@ -74,7 +77,10 @@ static void explain_error(const struct outbox_table *t) {
     if (strcmp(c->sqlstate, "42P01") == 0) { /* undefined_table */
         buf_printf(&text, "the table does not exist; run: CREATE TABLE %.*s (" COLUMNS "); ",
                    (int)t->name.n, t->name.p);
+        const size_t without_grant = text.n;
         add_grant(t, &text);
+        if (text.n > EXPLANATION_BYTES_MAX) /* the next attempt prints the grant */
+            text.n = without_grant;
     } else if (strcmp(c->sqlstate, "42703") == 0) { /* undefined_column */
         buf_printf(&text, "%s; the table needs these columns: " COLUMNS, c->context->error);
     } else if (strcmp(c->sqlstate, "42501") == 0) { /* insufficient_privilege */
@@ -90,10 +96,16 @@ static void explain_error(const struct outbox_table *t) {
     buf_release(&text);
 }
 
-/* Runs and empties t->sql. NULL unless the result has so many columns. */
-static PGresult *run(struct outbox_table *t, int columns) {
-    PGresult *result = postgres_run(t->connection, buf_span(&t->sql));
+/* Sends and empties t->sql. */
+static bool send_sql(struct outbox_table *t) {
+    const bool ok = postgres_send(t->connection, buf_span(&t->sql));
     buf_clear(&t->sql);
+    return ok;
+}
+
+/* NULL unless the result has so many columns. */
+static PGresult *receive(struct outbox_table *t, int columns) {
+    PGresult *result = postgres_receive(t->connection);
     if (result == NULL) {
         explain_error(t);
     } else if (PQnfields(result) != columns) {
@@ -102,6 +114,10 @@ static PGresult *run(struct outbox_table *t, int columns) {
         result = NULL;
     }
     return result;
+}
+
+static PGresult *run(struct outbox_table *t, int columns) {
+    return send_sql(t) ? receive(t, columns) : NULL;
 }
 
 static struct span text_at(const PGresult *result, int row, int column) {
@@ -128,7 +144,8 @@ struct outbox_table *outbox_table_open(struct source_context *context,
     if (connection == NULL)
         return NULL;
     struct outbox_table *t = mem_alloc(sizeof *t);
-    *t = (struct outbox_table){connection, limits, .name.max = SIZE_MAX, .sql.max = SIZE_MAX};
+    *t = (struct outbox_table){connection, limits, .name.max = SIZE_MAX, .sql.max = SIZE_MAX,
+                               .deleting.max = SIZE_MAX};
     const struct table_name name = split_name(context->config->outbox);
     if (name.schema.n > 0) {
         postgres_add_identifier(name.schema, &t->name);
@@ -157,83 +174,11 @@ void outbox_table_close(struct outbox_table *t) {
     postgres_close(t->connection);
     buf_release(&t->name);
     buf_release(&t->sql);
+    buf_release(&t->deleting);
     free(t);
 }
 
-/* -- reading ----------------------------------------------------------------------------------- */
-
-/* Without a conversion, the database knows a size without loading the text. */
-static void add_size(struct outbox_table *t, const char *column) {
-    if (t->is_converted)
-        buf_printf(&t->sql, "coalesce(octet_length(convert_to(%s::text, 'UTF8')), 0)", column);
-    else
-        buf_printf(&t->sql, "coalesce(octet_length(%s::text), 0)", column);
-}
-
-static void add_is_storable(struct outbox_table *t) {
-    buf_add_str(&t->sql, "(id IS NOT NULL AND uuid IS NOT NULL AND ");
-    add_size(t, "queue");
-    buf_printf(&t->sql, " <= %zu AND ", t->limits.queue_bytes);
-    add_size(t, "message");
-    buf_printf(&t->sql, " <= %zu)", t->limits.message_bytes);
-}
-
-/* The running sum ends the batch with the row that reaches BATCH_BYTES. */
-static void write_select(struct outbox_table *t, const struct full_queue *excluded,
-                         size_t excluded_count) {
-    struct buf *sql = &t->sql;
-    buf_add_str(
-        sql,
-        "SELECT id, uuid::uuid, date_part('epoch', coalesce(created_at, now())::timestamptz), queue::text, message::text "
-        "FROM (SELECT *, sum(bytes) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total "
-        "FROM (SELECT id, uuid, created_at, queue, message, ");
-    add_size(t, "message");
-    buf_printf(sql, " AS bytes FROM %.*s WHERE ", (int)t->name.n, t->name.p);
-    add_is_storable(t);
-    for (size_t i = 0; i < excluded_count; i++) {
-        buf_add_str(sql, i == 0 ? " AND coalesce(queue::text, '') NOT IN (" : ", ");
-        postgres_add_literal(span_str(excluded[i].name), sql);
-    }
-    buf_printf(
-        sql,
-        "%s ORDER BY id LIMIT %d) AS first_rows) AS summed WHERE total - bytes < %d ORDER BY id",
-        excluded_count > 0 ? ")" : "", OUTBOX_BATCH_ROWS, BATCH_BYTES);
-}
-
-void outbox_table_release_rows(struct outbox_table *t) {
-    PQclear(t->rows);
-    t->rows = NULL;
-}
-
-bool outbox_table_read(struct outbox_table *t, const struct full_queue *excluded,
-                       size_t excluded_count, struct outbox_batch *ret, bool *ret_has_more) {
-    enum { ID, UUID, CREATED_AT, QUEUE, MESSAGE, COLUMN_COUNT };
-    outbox_table_release_rows(t);
-    write_select(t, excluded, excluded_count);
-    if ((t->rows = run(t, COLUMN_COUNT)) == NULL)
-        return false;
-    int count = 0;
-    size_t bytes = 0;
-    for (; count < PQntuples(t->rows) && count < OUTBOX_BATCH_ROWS; count++) {
-        struct outbox_row *row = &ret->rows[count];
-        *row = (struct outbox_row){.key.id = integer_at(t->rows, count, ID),
-                                   .created_at =
-                                       time_at(t->rows, count, CREATED_AT) + t->clock_lead_ms,
-                                   .queue = text_at(t->rows, count, QUEUE),
-                                   .text = text_at(t->rows, count, MESSAGE)};
-        if (!outbox_uuid_parse(text_at(t->rows, count, UUID), row->key.uuid) ||
-            row->text.n > t->limits.message_bytes || row->queue.n > t->limits.queue_bytes)
-            return source_fail(t->connection->context, "the database returned an unexpected row");
-        ret->outcomes[count] = OUTBOX_UNDECIDED;
-        bytes += row->text.n;
-    }
-    ret->count = (size_t)count;
-    ret->done = 0;
-    *ret_has_more = count == OUTBOX_BATCH_ROWS || bytes >= BATCH_BYTES;
-    return true;
-}
-
-/* -- deleting ---------------------------------------------------------------------------------- */
+/* -- keys -------------------------------------------------------------------------------------- */
 
 static void add_ids(struct buf *sql, const struct outbox_key *keys, size_t count) {
     buf_add_str(sql, "'{");
@@ -267,9 +212,7 @@ static bool is_ascending(const struct outbox_key *keys, size_t count) {
  *
  * The keys of one batch are ascending. For them, a scan of the range costs PostgreSQL half as much as a lookup of each: width_bucket finds
  * the position of a row's id among the keys, and so the uuid that the row must have. */
-static void add_rows_of(struct outbox_table *t, const struct outbox_key *keys, size_t count) {
-    struct buf *sql = &t->sql;
-    buf_printf(sql, " FROM %.*s WHERE ", (int)t->name.n, t->name.p);
+static void add_is_among(struct buf *sql, const struct outbox_key *keys, size_t count) {
     if (is_ascending(keys, count)) {
         buf_printf(sql,
                    "id BETWEEN %" PRId64 " AND %" PRId64
@@ -288,10 +231,93 @@ static void add_rows_of(struct outbox_table *t, const struct outbox_key *keys, s
     }
 }
 
+/* -- reading ----------------------------------------------------------------------------------- */
+
+/* Without a conversion, the database knows a size without loading the text. */
+static void add_size(struct outbox_table *t, const char *column) {
+    if (t->is_converted)
+        buf_printf(&t->sql, "coalesce(octet_length(convert_to(%s::text, 'UTF8')), 0)", column);
+    else
+        buf_printf(&t->sql, "coalesce(octet_length(%s::text), 0)", column);
+}
+
+static void add_is_storable(struct outbox_table *t) {
+    buf_add_str(&t->sql, "(id IS NOT NULL AND uuid IS NOT NULL AND ");
+    add_size(t, "queue");
+    buf_printf(&t->sql, " <= %zu AND ", t->limits.queue_bytes);
+    add_size(t, "message");
+    buf_printf(&t->sql, " <= %zu)", t->limits.message_bytes);
+}
+
+/* The running sum ends the batch with the row that reaches BATCH_BYTES. */
+static void write_select(struct outbox_table *t, const struct outbox_exclusions *excluded) {
+    struct buf *sql = &t->sql;
+    buf_add_str(
+        sql,
+        "SELECT id, uuid::uuid, date_part('epoch', coalesce(created_at, now())::timestamptz), queue::text, message::text "
+        "FROM (SELECT *, sum(bytes) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total "
+        "FROM (SELECT id, uuid, created_at, queue, message, ");
+    add_size(t, "message");
+    buf_printf(sql, " AS bytes FROM %.*s WHERE ", (int)t->name.n, t->name.p);
+    add_is_storable(t);
+    if (excluded->row_count > 0) {
+        buf_add_str(sql, " AND NOT (");
+        add_is_among(sql, excluded->rows, excluded->row_count);
+        buf_add_byte(sql, ')');
+    }
+    for (size_t i = 0; i < excluded->queue_count; i++) {
+        buf_add_str(sql, i == 0 ? " AND coalesce(queue::text, '') NOT IN (" : ", ");
+        postgres_add_literal(span_str(excluded->queues[i].name), sql);
+    }
+    buf_printf(
+        sql,
+        "%s ORDER BY id LIMIT %d) AS first_rows) AS summed WHERE total - bytes < %d ORDER BY id",
+        excluded->queue_count > 0 ? ")" : "", OUTBOX_BATCH_ROWS, BATCH_BYTES);
+}
+
+void outbox_table_release_rows(struct outbox_table *t) {
+    PQclear(t->rows);
+    t->rows = NULL;
+}
+
+bool outbox_table_read(struct outbox_table *t, const struct outbox_exclusions *excluded,
+                       struct outbox_batch *ret, bool *ret_has_more) {
+    enum { ID, UUID, CREATED_AT, QUEUE, MESSAGE, COLUMN_COUNT };
+    outbox_table_release_rows(t);
+    write_select(t, excluded);
+    if ((t->rows = run(t, COLUMN_COUNT)) == NULL)
+        return false;
+    int count = 0;
+    size_t bytes = 0;
+    for (; count < PQntuples(t->rows) && count < OUTBOX_BATCH_ROWS; count++) {
+        struct outbox_row *row = &ret->rows[count];
+        *row = (struct outbox_row){.key.id = integer_at(t->rows, count, ID),
+                                   .created_at =
+                                       time_at(t->rows, count, CREATED_AT) + t->clock_lead_ms,
+                                   .queue = text_at(t->rows, count, QUEUE),
+                                   .text = text_at(t->rows, count, MESSAGE)};
+        if (!outbox_uuid_parse(text_at(t->rows, count, UUID), row->key.uuid) ||
+            row->text.n > t->limits.message_bytes || row->queue.n > t->limits.queue_bytes)
+            return source_fail(t->connection->context, "the database returned an unexpected row");
+        ret->outcomes[count] = OUTBOX_UNDECIDED;
+        bytes += row->text.n;
+    }
+    ret->count = (size_t)count;
+    ret->done = 0;
+    *ret_has_more = count == OUTBOX_BATCH_ROWS || bytes >= BATCH_BYTES;
+    return true;
+}
+
+/* -- deleting ---------------------------------------------------------------------------------- */
+
+static void write_on_deleted_rows(struct outbox_table *t, const char *command) {
+    buf_printf(&t->sql, "%s FROM %.*s WHERE ", command, (int)t->name.n, t->name.p);
+    add_is_among(&t->sql, (const void *)t->deleting.p, t->deleting.n / sizeof(struct outbox_key));
+}
+
 /* Fewer rows are deleted if some were gone already, but also if a trigger or a rule keeps them. */
-static bool check_gone(struct outbox_table *t, const struct outbox_key *keys, size_t count) {
-    buf_add_str(&t->sql, "SELECT count(*)");
-    add_rows_of(t, keys, count);
+static bool check_gone(struct outbox_table *t) {
+    write_on_deleted_rows(t, "SELECT count(*)");
     PGresult *result = run(t, 1);
     if (result == NULL)
         return false;
@@ -303,15 +329,29 @@ static bool check_gone(struct outbox_table *t, const struct outbox_key *keys, si
                "rows remain after their deletion; remove the trigger or rule that keeps them");
 }
 
-static bool delete_some(struct outbox_table *t, const struct outbox_key *keys, size_t count) {
-    buf_add_str(&t->sql, "DELETE");
-    add_rows_of(t, keys, count);
-    PGresult *result = run(t, 0);
+bool outbox_table_begin_delete(struct outbox_table *t, const struct outbox_key *keys,
+                               size_t count) {
+    buf_clear(&t->deleting);
+    buf_add(&t->deleting, keys, count * sizeof *keys);
+    write_on_deleted_rows(t, "DELETE");
+    t->is_deleting = send_sql(t);
+    return t->is_deleting;
+}
+
+bool outbox_table_await_delete(struct outbox_table *t) {
+    if (!t->is_deleting)
+        return true;
+    t->is_deleting = false;
+    PGresult *result = receive(t, 0);
     if (result == NULL)
         return false;
     const uint64_t deleted = strtoull(PQcmdTuples(result), NULL, 10);
     PQclear(result);
-    return deleted >= count || check_gone(t, keys, count);
+    return deleted >= t->deleting.n / sizeof(struct outbox_key) || check_gone(t);
+}
+
+static bool delete_some(struct outbox_table *t, const struct outbox_key *keys, size_t count) {
+    return outbox_table_begin_delete(t, keys, count) && outbox_table_await_delete(t);
 }
 
 bool outbox_table_delete(struct outbox_table *t, const struct outbox_key *keys, size_t count) {

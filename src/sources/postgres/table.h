@@ -21,13 +21,22 @@ bool outbox_table_check_name(struct source_context *context);
 struct outbox_table *outbox_table_open(struct source_context *context, struct outbox_limits limits);
 void outbox_table_close(struct outbox_table *t);
 
-/* Reads the first committed rows that are within the limits, except those for the `excluded` queues. The rows are not parsed, and their
- * texts are valid until the next read or outbox_table_release_rows. *ret_has_more is true if the batch is full. */
-bool outbox_table_read(struct outbox_table *t, const struct full_queue *excluded,
-                       size_t excluded_count, struct outbox_batch *ret, bool *ret_has_more);
+struct outbox_exclusions {
+    const struct full_queue *queues;
+    size_t queue_count;
+    const struct outbox_key *rows;
+    size_t row_count;
+};
+/* Reads the first committed rows that are within the limits, and not excluded. The rows are not parsed, and their texts are valid until the
+ * next read or outbox_table_release_rows. *ret_has_more is true if the batch is full. */
+bool outbox_table_read(struct outbox_table *t, const struct outbox_exclusions *excluded,
+                       struct outbox_batch *ret, bool *ret_has_more);
 void outbox_table_release_rows(struct outbox_table *t);
 /* Succeeds only if none of these rows remains. Without any, it still tests the permission. */
 bool outbox_table_delete(struct outbox_table *t, const struct outbox_key *keys, size_t count);
+/* The same in two steps, for at most one batch. No other statement may run between them. Without the first, the second does nothing. */
+bool outbox_table_begin_delete(struct outbox_table *t, const struct outbox_key *keys, size_t count);
+bool outbox_table_await_delete(struct outbox_table *t);
 
 struct outbox_backlog {
     int64_t rows;

@@ -3,8 +3,11 @@
  *
  *   thread: delete the last batch, read and parse the next -> loop: store it, and wait until it is durable -> thread ...
  *
+ * With a backlog, the thread reads first and only begins the deletion, which the database then runs beside the loop's turn.
+ *
  * O1 A row is deleted only when its message and its receipt are durable.
- * O2 No row is read while a stored one may be in the table. After a start or a failure, all rows that have a receipt are deleted first.
+ * O2 No stored row is read again: a read excludes the last batch, and all earlier ones are deleted. After a start or a failure, all rows
+ *    that have a receipt are deleted first.
  * O3 Every read begins at the lowest id, because a transaction can commit a low id at any time.
  * O4 Once a queue has refused a row, none of its later rows is stored before that one. */
 #include "sources/runner/runner.h"
@@ -32,9 +35,10 @@ struct source_outbox {
     struct outbox_receipts *receipts;
 
     struct outbox_batch batch;
-    struct buf stored;       /* the keys of the rows to delete */
-    bool needs_cleanup;      /* O2 */
-    atomic_bool is_deleting; /* `stored` has rows of this connection that are still in the table */
+    struct buf stored;  /* the keys of the rows to delete */
+    bool needs_cleanup; /* O2 */
+    atomic_bool
+        is_deleting; /* rows that this connection has read are stored, and still in the table */
     bool may_read, has_more;
     struct buf full_queues; /* struct full_queue */
 
@@ -48,6 +52,10 @@ struct source_outbox {
 
 static size_t full_count(const struct source_outbox *o) {
     return o->full_queues.n / sizeof(struct full_queue);
+}
+
+static size_t stored_count(const struct source_outbox *o) {
+    return o->stored.n / sizeof(struct outbox_key);
 }
 
 /* -- the thread ---------------------------------------------------------------------------------- */
@@ -70,37 +78,65 @@ static bool measure(struct source_outbox *o) {
     return o->has_measured;
 }
 
+static bool read_batch(struct source_outbox *o, size_t undeleted_count) {
+    const struct outbox_exclusions excluded = {.queues = (const void *)o->full_queues.p,
+                                               .queue_count = full_count(o),
+                                               .rows = (const void *)o->stored.p,
+                                               .row_count = undeleted_count};
+    return outbox_table_read(o->session.handle, &excluded, &o->batch, &o->has_more);
+}
+
+static void parse_batch(struct source_outbox *o) {
+    for (size_t i = 0; i < o->batch.count; i++)
+        outbox_row_parse(&o->batch.rows[i], o->payload_bytes_max);
+}
+
 /* Returns when it has rows, or when the loop has something to report or to decide. */
 static bool poll_table(struct source_outbox *o) {
-    struct source_session *s = &o->session;
     do {
         if (!o->has_more)
             (void)poll(NULL, 0, POLL_MS);
         o->has_more = false;
-        if (o->may_read && !outbox_table_read(s->handle, (const void *)o->full_queues.p,
-                                              full_count(o), &o->batch, &o->has_more))
+        if (o->may_read && !read_batch(o, 0))
             return false;
     } while (o->batch.count + full_count(o) == 0 && clock_awake_ms() < o->measure_at &&
-             !source_is_stopping(&s->context));
-    for (size_t i = 0; i < o->batch.count; i++)
-        outbox_row_parse(&o->batch.rows[i], o->payload_bytes_max);
+             !source_is_stopping(&o->session.context));
+    parse_batch(o);
     return true;
 }
 
+static bool read_ahead(struct source_outbox *o) {
+    struct outbox_table *table = o->session.handle;
+    const bool ok = outbox_table_await_delete(table) && read_batch(o, stored_count(o)) &&
+                    outbox_table_begin_delete(table, (const void *)o->stored.p, stored_count(o));
+    if (ok)
+        parse_batch(o);
+    else
+        o->batch.count = 0;
+    return ok;
+}
+
 static bool delete_stored(struct source_outbox *o) {
-    if (o->stored.n == 0 && !o->needs_cleanup)
-        return true;
-    outbox_table_release_rows(o->session.handle);
-    const bool ok = outbox_table_delete(o->session.handle, (const void *)o->stored.p,
-                                        o->stored.n / sizeof(struct outbox_key));
+    struct outbox_table *table = o->session.handle;
+    bool ok = outbox_table_await_delete(table);
+    if (ok && (o->stored.n > 0 || o->needs_cleanup)) {
+        outbox_table_release_rows(table);
+        ok = outbox_table_delete(table, (const void *)o->stored.p, stored_count(o));
+    }
     atomic_store(&o->is_deleting, false);
     return ok;
 }
 
+static bool use_table(struct source_outbox *o) {
+    const bool should_measure = clock_awake_ms() >= o->measure_at;
+    if (o->has_more && o->may_read && o->stored.n > 0 && !o->needs_cleanup && !should_measure)
+        return read_ahead(o);
+    return delete_stored(o) && (should_measure ? measure(o) : poll_table(o));
+}
+
 static bool run(struct source_session *s) {
-    struct source_outbox *o = (struct source_outbox *)s;
-    const bool ok = source_session_connect(s, open_table, close_table) && delete_stored(o) &&
-                    (clock_awake_ms() >= o->measure_at ? measure(o) : poll_table(o));
+    const bool ok =
+        source_session_connect(s, open_table, close_table) && use_table((struct source_outbox *)s);
     if (!ok)
         source_session_disconnect(s, close_table);
     return ok;
@@ -154,7 +190,8 @@ static void end_batch(struct source_outbox *o) {
     if (full_count(o) == were_full)
         readmit_queues(o);
     o->has_more &= o->batch.done == o->batch.count;
-    atomic_store(&o->is_deleting, o->stored.n > 0);
+    if (o->stored.n > 0)
+        atomic_store(&o->is_deleting, true);
     release_batch(o);
 }
 
@@ -223,10 +260,10 @@ static void end_run(struct source_outbox *o) {
     struct source_session *s = &o->session;
     struct runner *r = o->runner;
     buf_release(&o->stored);
-    atomic_store(&o->is_deleting, false);
     o->needs_cleanup = !s->is_ok;
     r->is_connected = s->is_ok;
     if (!s->is_ok) {
+        atomic_store(&o->is_deleting, false);
         source_session_fail(s, s->context.error);
         r->progress.lag = -1;
         r->oldest_row_at = 0;

@@ -211,3 +211,35 @@ def test_a_row_is_not_deleted_before_it_is_durable(open_shop, database, tmp_path
     assert database.count() == 1
     disk.recover()
     database.wait_until_empty()
+
+
+def test_a_backlog_is_stored_at_most_two_batches_ahead_of_its_deletion(open_shop, database):
+    """A lock holds up the second deletion. Meanwhile a low id commits, and then a later transaction."""
+    shop = open_shop()
+    with database.connect() as slow, database.connect() as locker:
+        slow.execute("""INSERT INTO nixie_outbox (queue, message) VALUES ('orders-late', '{"payload": "first"}')""")
+        database.insert_numbered(6000)
+        locker.execute("SELECT FROM nixie_outbox WHERE id = 1500 FOR UPDATE")
+        shop.add()
+        eventually(lambda: database.execute("SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"))
+        slow.commit()
+        database.insert({"payload": "second"}, queue="orders-late")
+        time.sleep(1)
+        assert 2000 <= shop.status()["consumed"] <= 3000
+    database.wait_until_empty()
+    assert shop.payloads("orders-late") == ["first", "second"]
+    assert shop.payloads() == [str(n) for n in range(6000)]
+
+
+def test_a_backlog_survives_kills_and_lost_connections(open_shop, database):
+    shop = open_shop()
+    database.insert_numbered(40_000)
+    shop.add()
+    for step, remaining in enumerate(range(35_000, 0, -10_000)):
+        eventually(lambda limit=remaining: database.count() <= limit)
+        if step % 2:
+            shop.server.restart(kill=True)
+        else:
+            database.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'nixie' AND datname = current_database()")
+    database.wait_until_empty()
+    assert shop.payloads() == [str(n) for n in range(40_000)]

@@ -53,13 +53,16 @@ def test_a_dry_run_changes_nothing(open_shop, database):
     assert database.count() == 3 and shop.client.get("/sources").json["count"] == 0
 
 
-@pytest.mark.parametrize("table", ["jobs", "Mixed Case", "order", 'app.x"; DROP TABLE nixie_outbox; --', "app.Größe"])
+@pytest.mark.parametrize("table", ["jobs", "Mixed Case", "order", 'app.x"; DROP TABLE nixie_outbox; --', "app.Größe", "app." + "x" * 63])
 def test_the_printed_sql_creates_a_table_that_works(open_shop, database, table):
     shop = open_shop()
     database.execute("CREATE SCHEMA app; GRANT USAGE ON SCHEMA app TO nixie")
     done = add_command(shop, table)
     assert done.returncode != 0 and "the table does not exist" in done.stderr, done
     database.execute(done.stderr.partition("run: ")[2])
+    if "GRANT" not in done.stderr:
+        assert len(table) > 30
+        database.execute(add_command(shop, table).stderr.partition("run: ")[2])
     assert add_command(shop, table).returncode == 0
     quoted = ".".join('"' + part.replace('"', '""') + '"' for part in table.split("."))
     database.execute(f"""INSERT INTO {quoted} (queue, message) VALUES ('orders', '{{"payload": "x"}}')""")
