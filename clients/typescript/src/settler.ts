@@ -22,8 +22,8 @@ export class Settler {
   constructor(
     private readonly connection: Connection,
     private readonly queue: string,
-    /** Sends outcomes with a claim, or returns undefined if the worker does not want one. */
-    private readonly sendWithClaim: (items: object[], limits: Limits) => Promise<{ results: unknown[] }> | undefined,
+    /** Sends outcomes with a claim, or resolves to undefined if the worker does not want one. */
+    private readonly sendWithClaim: (items: object[], limits: Limits) => Promise<{ results: unknown[] } | undefined>,
   ) {}
 
   async send(items: object[], limits: Limits): Promise<Result[]> {
@@ -37,8 +37,8 @@ export class Settler {
 
   /** The first attempt to send outcomes also claims for the slots that they free. */
   async sendFirst(items: object[], limits: Limits): Promise<Result[]> {
-    const response = this.sendWithClaim(items, limits);
-    return response ? ((await response).results as Result[]) : this.send(items, limits);
+    const response = await this.sendWithClaim(items, limits);
+    return response ? (response.results as Result[]) : this.send(items, limits);
   }
 
   /** A first attempt. If the batch is refused, for example for its size, the item is sent again alone. */

@@ -3,6 +3,7 @@
 // 2. A lease is extended from the claim until the server has the outcome.
 // 3. Every request about a message carries its lease token, so it is safe to repeat.
 import { setMaxListeners } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
 import { checkOptions, checkQueue } from './arguments.js';
 import { type Claimed, Claimer, type SettleResponse } from './claimer.js';
 import { Connection, type Limits, retry } from './connection.js';
@@ -207,7 +208,12 @@ class Worker {
   }
 
   /** An older server has no reclaim, so a request that must time out early, within a short lease, carries no claim. */
-  readonly #sendWithClaim = (items: object[], limits: Limits): Promise<SettleResponse> | undefined => {
+  readonly #sendWithClaim = async (items: object[], limits: Limits): Promise<SettleResponse | undefined> => {
+    if (items.length === this.#concurrency) {
+      // A signal that arrived while a handler blocked is delivered between these two. No other handler can delay the outcomes meanwhile.
+      await setImmediate();
+      await setImmediate();
+    }
     if (this.#stopping.isSet || limits.timeoutMs < this.#connection.timeoutMs) return undefined;
     const { response, messages } = this.#claimer.claimInSettle(items, limits);
     const start = async (): Promise<void> => {

@@ -10,9 +10,11 @@ WORKER = """
 const stop = new AbortController();
 const handle = (message) => {
   if (message.text() === 'stop') stop.abort();
+  if (message.text() === 'signal') process.kill(process.pid, 'SIGTERM');
   if (message.text() === 'exit') process.exit(3);
   if (message.text() === 'fail') throw new nixie.PermanentError('declined');
 };
+process.on('SIGTERM', () => stop.abort());
 const options = { signal: stop.signal, warn: () => {}, logError: console.log };
 await nixie.work('orders', handle, { ...options, ...JSON.parse(process.env.OPTIONS) });
 """
@@ -50,6 +52,13 @@ def test_a_job_takes_one_request_and_a_stopping_worker_claims_nothing(run: Run) 
     run.start("good", "fail", "stop", "good").finish()
     assert [request for request in run.requests if request[1]] == [("claim", True), ("settle", True), ("settle", True)]
     assert run.statuses() == ["succeeded", "dead", "succeeded", "pending"]
+
+
+@pytest.mark.parametrize("concurrency", [1, 4])
+def test_a_signal_during_a_synchronous_handler_prevents_the_claim(run: Run, concurrency: int) -> None:
+    run.start("signal", *["good"] * concurrency, concurrency=concurrency).finish()
+    assert [request for request in run.requests if request[1]] == [("claim", True)]
+    assert run.statuses() == ["succeeded"] * concurrency + ["pending"]
 
 
 def test_a_request_that_must_time_out_early_carries_no_claim(run: Run) -> None:
