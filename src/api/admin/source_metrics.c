@@ -63,7 +63,7 @@ static struct sample sample_of(const struct source_status *s, int64_t now) {
             [OLDEST] = s->is_outbox && s->lag >= 0 ? source_oldest_seconds(s, now) : -1,
             [FAILING] = s->state == SOURCE_FAILING,
             [WARNING] = s->warning[0] != '\0',
-            [PAUSED] = s->state == SOURCE_PAUSED || s->state == SOURCE_DISABLED,
+            [PAUSED] = s->is_paused,
             [FULL] = s->state == SOURCE_FULL,
             [UNSENT] = (int64_t)s->unsent,
             [STALLED] = (int64_t)stalled,

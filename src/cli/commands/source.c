@@ -360,7 +360,8 @@ static int act(struct remote *r, const struct action *action, const char *name) 
     if (action == &actions[SUB_REMOVE])
         cli_note(
             r->cli,
-            "a redrive no longer reaches the broker; add the source again to redrive its letters or, if collecting removed them from the broker, to put them back with nixie source return");
+            "a redrive no longer reaches the broker; add the source again to redrive its letters or, if collecting removed them from the broker, to put them back with nixie source return. "
+            "If it was an outbox, new rows now stay in its table, and no alert reports them");
     bool prints = r->reply != NULL && (action->result == NULL || r->cli->format != FORMAT_TABLE);
     return prints ? out_only(r->cli, r->reply) : CLI_DONE;
 }

@@ -49,11 +49,16 @@ void source_findings(const struct source_status *s, doctor_found *found, void *c
             s->error);
     else if (s->state == SOURCE_FAILING)
         add(&sink, "D60", SEVERITY_CRITICAL,
-            fix_for(s->error, "check the broker and the source's secrets; Nixie keeps retrying"),
+            s->is_outbox
+                ? "check the database and the source's definition; Nixie keeps retrying"
+                : fix_for(s->error,
+                          "check the broker and the source's secrets; Nixie keeps retrying"),
             "the source is failing: %s", s->error);
     else if (s->warning[0] != '\0')
         add(&sink, "D60", SEVERITY_WARN,
-            fix_for(s->warning, "correct the source's definition or the broker's configuration"),
+            s->is_outbox ? "save and delete that row"
+                         : fix_for(s->warning,
+                                   "correct the source's definition or the broker's configuration"),
             "the source has a warning: %s", s->warning);
     source_credential_findings(s, found, ctx);
     if (s->state == SOURCE_PAUSED || s->state == SOURCE_DISABLED)

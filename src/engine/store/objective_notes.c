@@ -1,6 +1,7 @@
 #include "engine/store/objective_notes.h"
 
 #include "engine/store/read.h"
+#include "engine/store/source_records.h"
 #include "model/policy/policy_removal.h"
 
 static struct death_limit limit_of(const struct queue *q) {
@@ -203,7 +204,12 @@ void objectives_note_message(struct engine *e, const struct record_message *r) {
     const uint32_t i = slot_find(&e->st, r->how == MESSAGE_COPIED ? r->parent_id : r->id);
     const struct letter *l = i != 0 ? slot_letter(&e->st, slot_at(&e->st, i)) : NULL;
     struct queue *q = note_owner(e, cause_of(e, l));
-    if (q != NULL && q->number != r->queue)
+    if (q == NULL || q->number == r->queue)
+        return;
+    /* A repaired row is a valid message of its queue, whose objectives apply from now on. */
+    if (letter_destination_of(e, slot_at(&e->st, i)).is_outbox_row)
+        incidents_note_removal(&q->objective_state.incidents, 0, 0);
+    else
         incidents_note_lost_letter(&q->objective_state.incidents,
                                    group_error(&e->st, cause_of(e, l)), l->died_at);
 }

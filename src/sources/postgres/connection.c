@@ -25,7 +25,7 @@ enum { SILENCE_MS = 20000, CONNECT_MS = 10000, WAIT_MS = 100 };
 
 /* libpq's messages have several lines. */
 static bool fail_with(struct source_context *context, const char *message) {
-    char text[SOURCE_TEXT_MAX];
+    char text[SOURCE_TEXT_MAX] = "";
     size_t n = 0;
     for (const char *c = message; *c != '\0' && n < sizeof text; c++)
         if ((uint8_t)*c > ' ')

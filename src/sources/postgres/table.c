@@ -7,6 +7,7 @@
 #include "sources/postgres/connection.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { IDENTIFIER_BYTES_MAX = 63, BATCH_BYTES = 1024 * 1024, CLOCK_TOLERANCE_MS = 1000 };
@@ -371,12 +372,15 @@ static void compare_clocks(struct outbox_table *t, int64_t sent_at, int64_t data
 }
 
 bool outbox_table_measure(struct outbox_table *t, struct outbox_backlog *ret) {
-    enum { ROWS, OLDEST, NOW, OVERSIZED, OVERSIZED_ID, COLUMN_COUNT };
+    enum { ROWS, OLDEST, NOW, OVERSIZED, OVERSIZED_ID, TABLE_ID, COLUMN_COUNT };
     buf_add_str(
         &t->sql,
         "SELECT count(*), date_part('epoch', coalesce(min(created_at)::timestamptz, now())), "
         "date_part('epoch', clock_timestamp()), count(*) FILTER (WHERE NOT is_storable), "
-        "min(id) FILTER (WHERE NOT is_storable) FROM (SELECT id, created_at, ");
+        "min(id) FILTER (WHERE NOT is_storable), concat_ws(' ', date_part('epoch', pg_postmaster_start_time()), "
+        "(SELECT oid FROM pg_database WHERE datname = current_database()), ");
+    postgres_add_literal(buf_span(&t->name), &t->sql);
+    buf_add_str(&t->sql, "::regclass::oid) FROM (SELECT id, created_at, ");
     add_is_storable(t);
     buf_printf(&t->sql, " AS is_storable FROM %.*s LIMIT %d) AS waiting", (int)t->name.n, t->name.p,
                OUTBOX_COUNT_MAX);
@@ -391,6 +395,8 @@ bool outbox_table_measure(struct outbox_table *t, struct outbox_backlog *ret) {
                                        age_ms > 0 && integer_at(result, 0, ROWS) > 0 ? age_ms : 0,
                                    .has_oversized = integer_at(result, 0, OVERSIZED) > 0,
                                    .oversized_id = integer_at(result, 0, OVERSIZED_ID)};
+    snprintf(ret->table_id, sizeof ret->table_id, "table %s",
+             PQntuples(result) > 0 ? PQgetvalue(result, 0, TABLE_ID) : "");
     PQclear(result);
     return true;
 }

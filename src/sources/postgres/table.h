@@ -8,6 +8,8 @@
 
 #define OUTBOX_COUNT_MAX 10000000 /* rows that outbox_table_measure looks at */
 
+#define OUTBOX_TABLE_ID_SIZE 64
+
 struct outbox_table;
 
 struct full_queue {
@@ -43,6 +45,8 @@ struct outbox_backlog {
     int64_t oldest_ms;    /* the age of the oldest row, by the database's clock */
     bool has_oversized;   /* a row exceeds the limits, or lacks its uuid */
     int64_t oversized_id; /* the first such row */
+    /* The same for every URL and name that lead to this table, until the database restarts. Never empty. */
+    char table_id[OUTBOX_TABLE_ID_SIZE];
 };
 /* Call it before the first read, which uses the difference of the clocks. */
 bool outbox_table_measure(struct outbox_table *t, struct outbox_backlog *ret);

@@ -9,7 +9,8 @@
  * O2 No stored row is read again: a read excludes the last batch, and all earlier ones are deleted. After a start or a failure, all rows
  *    that have a receipt are deleted first.
  * O3 Every read begins at the lowest id, because a transaction can commit a low id at any time.
- * O4 Once a queue has refused a row, none of its later rows is stored before that one. */
+ * O4 Once a queue has refused a row, none of its later rows is stored before that one.
+ * O5 Only one source of this server reads a table. Each connection begins with a measurement, which also identifies the table. */
 #include "sources/runner/runner.h"
 
 #include "base/clock.h"
@@ -256,6 +257,23 @@ static void report_backlog(struct source_outbox *o) {
 
 /* -- turns --------------------------------------------------------------------------------------- */
 
+/* O5. False if another source has the table. */
+static bool claim_table(struct source_outbox *o) {
+    struct runner *r = o->runner;
+    r->table_id[0] = '\0';
+    const struct runner *other = sources_find_reader(r->service->sources, o->backlog.table_id);
+    if (other == NULL) {
+        memcpy(r->table_id, o->backlog.table_id, sizeof r->table_id);
+        return true;
+    }
+    char error[SOURCE_TEXT_MAX];
+    snprintf(error, sizeof error, "the source %s already reads this table; remove one of the two",
+             other->definition->name);
+    source_session_fail(&o->session, error);
+    o->measure_at = 0; /* so that the next run does not read either */
+    return false;
+}
+
 static void end_run(struct source_outbox *o) {
     struct source_session *s = &o->session;
     struct runner *r = o->runner;
@@ -268,7 +286,8 @@ static void end_run(struct source_outbox *o) {
         r->progress.lag = -1;
         r->oldest_row_at = 0;
     } else if (o->has_measured) {
-        report_backlog(o);
+        if (claim_table(o))
+            report_backlog(o);
     } else {
         source_session_recover(s);
         o->lacks_room &= o->batch.count > 0;

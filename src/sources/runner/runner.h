@@ -1,6 +1,7 @@
 /* The parts of a running source: its reader, sender, watcher and schema fetcher. Internal to this folder. Loop thread. */
 #pragma once
 
+#include "sources/postgres/table.h"
 #include "sources/runner/session.h"
 #include "sources/runner/sources.h"
 
@@ -47,6 +48,7 @@ struct runner {
     bool is_connected, is_full;
     int64_t oldest_row_at;         /* as in struct source_status */
     char overdue[SOURCE_TEXT_MAX]; /* why that row waits, once it is overdue; otherwise empty */
+    char table_id[OUTBOX_TABLE_ID_SIZE]; /* of the outbox that it reads; otherwise empty */
 
     struct buf stalls;
     uint64_t stored_end; /* the log position after the last batch */
@@ -60,6 +62,9 @@ bool source_reader_is_taking(struct source_reader *reader);
 /* True while a stored batch has yet to be acknowledged. */
 bool source_reader_is_settling(struct source_reader *reader);
 void source_reader_free(struct source_reader *reader);
+
+/* The runner that has this table_id, or NULL. */
+const struct runner *sources_find_reader(const struct sources *all, const char *table_id);
 
 void source_outbox_new(struct runner *r);
 void source_outbox_turn(struct source_outbox *outbox);

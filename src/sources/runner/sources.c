@@ -50,6 +50,13 @@ static struct source *find(const struct sources *all, struct span name) {
     return s;
 }
 
+const struct runner *sources_find_reader(const struct sources *all, const char *table_id) {
+    for (const struct source *s = all->first; s != NULL; s = s->next)
+        if (strcmp(s->runner.table_id, table_id) == 0)
+            return &s->runner;
+    return NULL;
+}
+
 static struct source_budget budget_of(const struct sources *all) {
     struct source_budget budget = source_budget_read();
     for (const struct source *s = all->first; s != NULL; s = s->next)
@@ -229,6 +236,7 @@ static struct source_status status_of(const struct sources *all, const struct so
         .name = r->definition->name,
         .kind = r->definition->connector->name,
         .removes_records = r->definition->connector->removes_records,
+        .is_paused = all->is_disabled || is_paused,
         .is_stalled = r->progress.is_stalled,
         .lag = r->progress.lag,
         .is_outbox = r->outbox != NULL,
@@ -249,13 +257,11 @@ static struct source_status status_of(const struct sources *all, const struct so
             status.failing_since = r->sessions[i]->failing_since;
         }
     }
-    if (status.is_overdue && is_paused) {
-        status.warning = r->overdue;
-    } else if (status.is_overdue && status.error[0] == '\0') {
+    if (status.is_overdue && status.error[0] == '\0') {
         status.error = r->overdue;
         status.failing_since = r->oldest_row_at + OUTBOX_OVERDUE_MS;
     }
-    if (all->is_disabled || is_paused)
+    if (status.is_paused && !status.is_overdue)
         status.state = all->is_disabled ? SOURCE_DISABLED : SOURCE_PAUSED;
     else if (status.error[0] != '\0')
         status.state = SOURCE_FAILING;

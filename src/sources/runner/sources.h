@@ -34,6 +34,7 @@ struct source_totals {
 struct source_status {
     const char *name, *kind;
     enum source_state state;
+    bool is_paused; /* or disabled; an outbox with an overdue row is failing even so */
     bool removes_records;
     bool is_stalled; /* as in struct source_progress */
     int64_t lag;     /* -1: unknown */

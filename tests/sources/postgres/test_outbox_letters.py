@@ -5,6 +5,7 @@ import pytest
 
 from lib.access import SERVER_TOKEN, grant
 from lib.client import Client
+from lib.alert_delivery import advance
 from lib.observe import eventually
 from lib.server import run
 
@@ -46,6 +47,40 @@ def test_a_bad_row_misses_the_objective_of_the_sources_queue(shop, objectives):
     shop.queue("shop").put(objectives=objectives)
     shop.letter("{")
     eventually(lambda: shop.queue("shop").info()["health"]["state"] == "failing")
+
+
+@pytest.mark.parametrize("waits", [True, False])
+@pytest.mark.parametrize("repair", ["edit", "redrive"])
+def test_a_repaired_row_ends_its_incident(open_shop, repair, waits):
+    shop = open_shop(test_clock=True)
+    advance(shop.client, 0)
+    shop.add()
+    letters = shop.queue("shop")
+    letters.put(objectives={"dead_share": 0})
+    shop.queue().put()
+
+    def incidents():
+        return letters.info()["health"].get("incidents", [])
+
+    letter = shop.letter("{") if repair == "edit" else shop.letter({"payload": "x"}, queue="other")
+    if waits:
+        advance(shop.client, 90)
+        eventually(incidents)
+    if repair == "edit":
+        letters.edit(letter, payload='{"payload": "x"}')
+    else:
+        shop.redrive(topic="orders")
+    assert shop.payloads() == ["x"]
+    advance(shop.client, 180)
+    eventually(lambda: incidents() == [] and letters.info()["health"]["state"] != "failing")
+
+
+@pytest.mark.parametrize("dry_run", [True, False])
+def test_a_redrive_does_not_expect_workers_in_the_sources_queue(shop, dry_run):
+    shop.queue().put()
+    shop.letter({"payload": "x" * 2_000_000})
+    job = shop.client.post("/redrives", {"queue": "shop", "all": True, "dry_run": dry_run})
+    assert job.status < 300 and "no worker asked shop" not in json.dumps(job.json)
 
 
 @pytest.mark.parametrize("restarts, padding", [(False, 0), (True, 0), (True, 500_000)])

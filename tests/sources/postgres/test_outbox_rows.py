@@ -199,11 +199,12 @@ def test_an_old_row_that_leaves_at_once_is_no_failure(open_shop):
     assert "failing" not in states
 
 
-def test_a_paused_source_takes_nothing_and_still_counts(shop):
+def test_a_paused_source_takes_nothing_and_fails_with_an_overdue_row(shop):
     shop.client.post("/sources/shop/pause")
+    shop.wait(state="paused")
     shop.database.insert({"payload": "x"}, age=400)
-    eventually(lambda: (shop.status()["warning"] or "").endswith("the source is paused"))
+    eventually(lambda: (shop.status()["error"] or "").endswith("the source is paused"))
     time.sleep(0.3)
-    assert (shop.status()["state"], shop.status()["lag"], shop.database.count()) == ("paused", 1, 1)
+    assert (shop.status()["state"], shop.status()["lag"], shop.database.count()) == ("failing", 1, 1)
     shop.client.post("/sources/shop/resume")
     shop.database.wait_until_empty()

@@ -245,3 +245,32 @@ def test_a_hung_name_lookup_does_not_prevent_a_stop(open_shop, database, tmp_pat
     shop.add(query="?probe=false", url=database.url(host="hung.test"))
     eventually((tmp_path / "lookup").exists)
     shop.server.stop()
+
+
+@pytest.mark.parametrize("query, table", [("", "public.nixie_outbox"), ("?sslmode=prefer", "nixie_outbox")])
+def test_a_second_source_for_the_same_table_reads_nothing_until_the_first_is_removed(shop, database, query, table):
+    def second():
+        return shop.client.get("/sources/second").json["status"]
+
+    shop.wait(state="running", lag=0)
+    shop.add(name="second", url=database.url(query), outbox=table)
+    eventually(lambda: "the source shop already reads this table" in (second()["error"] or ""))
+    for n in range(20):
+        database.insert_numbered(1, first=n)
+        time.sleep(0.05)
+    database.wait_until_empty()
+    assert (second()["state"], second()["consumed"]) == ("failing", 0)
+    assert shop.client.delete("/sources/shop").status < 300
+    eventually(lambda: second()["state"] == "running", 60)
+    database.insert_numbered(1, first=20)
+    database.wait_until_empty()
+    assert shop.payloads() == [str(n) for n in range(21)]
+
+
+def test_tables_of_the_same_name_in_two_databases_are_both_read(shop, postgres):
+    other = Database(postgres)
+    shop.add(name="second", url=other.url())
+    for database in shop.database, other:
+        database.insert({"payload": "x"})
+        database.wait_until_empty()
+    assert shop.payloads() == ["x", "x"]

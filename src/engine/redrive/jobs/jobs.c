@@ -94,6 +94,12 @@ static const struct queue *receiver(const struct engine *e, const struct record_
                                               : NULL;
 }
 
+/* Its letters go to the queues that their rows name. */
+static bool is_outbox_queue(const struct engine *e, struct span name) {
+    const struct source_entry *source = source_definition(e, name);
+    return source != NULL && json_get(source->definition, "outbox") != NULL;
+}
+
 void view_job_warnings(const struct engine *e, int64_t now, const struct record_job *r,
                        const struct queue *q, struct job_view *v) {
     struct job_warnings *w = &v->warnings;
@@ -119,7 +125,7 @@ void view_job_warnings(const struct engine *e, int64_t now, const struct record_
     }
     bool skips_all = r->counts.selected > 0 && r->counts.selected == job_skipped(&r->counts);
     w->has_no_worker = !skips_all && !r->is_outbound && !r->is_return &&
-                       !queue_has_worker(q, now) &&
+                       !queue_has_worker(q, now) && !is_outbox_queue(e, w->queue) &&
                        engine_queue_role(e, w->queue).role != QUEUE_ROLE_DELAY;
 }
 
