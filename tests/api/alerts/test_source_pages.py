@@ -85,9 +85,11 @@ def test_letters_count_after_the_first_catch_up_whatever_their_age(start, broker
     source = add_source(line, broker)
     assert health_with(20) == "healthy"
     eventually(lambda: any(b"caught_up" in file.read_bytes() for file in line.server.data.glob("segment-*")))
+    source.call("POST", "/sources/orders/pause")  # until a request has set the test clock, which is 0 after a start
     line.server.stop()
     park(broker, 20, headers)
     line = Timeline(line.server.start())
+    source.call("POST", "/sources/orders/resume")
     assert health_with(40) == "failing"
 
 
