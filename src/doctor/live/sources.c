@@ -41,32 +41,37 @@ static const char *fix_for(const char *error, const char *broker_fix) {
                : broker_fix;
 }
 
+struct advice {
+    const char *for_error, *for_warning;
+    const char *effect_of_pause;
+};
+
+static struct advice advice_for(const struct source_status *s) {
+    if (s->is_outbox)
+        return (struct advice){
+            s->is_overdue ? "remove the cause; the rows stay in the table until then"
+                          : "check the database and the source's definition; Nixie keeps retrying",
+            "save and delete that row", "new rows wait in the table"};
+    return (struct advice){
+        fix_for(s->error, "check the broker and the source's secrets; Nixie keeps retrying"),
+        fix_for(s->warning, "correct the source's definition or the broker's configuration"),
+        "the broker's retention may remove unread records"};
+}
+
 void source_findings(const struct source_status *s, doctor_found *found, void *ctx) {
     const struct sink sink = {s->name, found, ctx, 0};
-    if (s->state == SOURCE_FAILING && s->is_overdue)
-        add(&(struct sink){s->name, found, ctx, s->oldest_row_at}, "D60", SEVERITY_CRITICAL,
-            "remove the cause; the rows stay in the table until then", "the source is failing: %s",
-            s->error);
-    else if (s->state == SOURCE_FAILING)
-        add(&sink, "D60", SEVERITY_CRITICAL,
-            s->is_outbox
-                ? "check the database and the source's definition; Nixie keeps retrying"
-                : fix_for(s->error,
-                          "check the broker and the source's secrets; Nixie keeps retrying"),
-            "the source is failing: %s", s->error);
+    const struct advice advice = advice_for(s);
+    if (s->state == SOURCE_FAILING)
+        add(&(struct sink){s->name, found, ctx, s->is_overdue ? s->oldest_row_at : 0}, "D60",
+            SEVERITY_CRITICAL, advice.for_error, "the source is failing: %s", s->error);
     else if (s->warning[0] != '\0')
-        add(&sink, "D60", SEVERITY_WARN,
-            s->is_outbox ? "save and delete that row"
-                         : fix_for(s->warning,
-                                   "correct the source's definition or the broker's configuration"),
-            "the source has a warning: %s", s->warning);
+        add(&sink, "D60", SEVERITY_WARN, advice.for_warning, "the source has a warning: %s",
+            s->warning);
     source_credential_findings(s, found, ctx);
     if (s->state == SOURCE_PAUSED || s->state == SOURCE_DISABLED)
         add(&sink, "D61", SEVERITY_WARN,
             s->state == SOURCE_PAUSED ? "run nixie source resume" : "set outbound = on and reload",
-            "the source is %s, and %s", source_state_name(s->state),
-            s->is_outbox ? "new rows wait in the table"
-                         : "the broker's retention may remove unread records");
+            "the source is %s, and %s", source_state_name(s->state), advice.effect_of_pause);
     if (s->lag >= ALERT_LAG_DEFAULT)
         add(&sink, "D62", SEVERITY_WARN,
             s->state == SOURCE_FULL ? "add workers, or free disk space or memory"

@@ -8,6 +8,10 @@ struct source_entry *source_definition(const struct engine *e, struct span name)
     return source_entry_at(&e->st.sources, SOURCE_ENTRY_DEFINITION, name, 0);
 }
 
+bool source_is_outbox(const struct json *definition) {
+    return json_get(definition, "outbox") != NULL;
+}
+
 size_t source_bytes(const struct record_source *r) {
     return log_record_bytes(RECORD_SOURCE_META_BYTES + r->source.n, r->name.n + r->value.n);
 }

@@ -10,6 +10,7 @@ struct letter_destination letter_destination_of(struct engine *e, const struct s
 bool letter_is_collected(struct engine *e, const struct slot *s);
 
 struct source_entry *source_definition(const struct engine *e, struct span name); /* or NULL */
+bool source_is_outbox(const struct json *definition);
 
 size_t source_bytes(const struct record_source *r);
 void append_source(struct engine *e, const struct record_source *r);

@@ -1,4 +1,4 @@
-/* Reads an outbox table, in place of the source's reader (docs/design/outbox.md#receipts). The session's thread and the loop take turns, so
+/* The reader of an outbox table (docs/design/outbox.md#receipts). The session's thread and the loop take turns, so
  * they need no lock:
  *
  *   thread: delete the last batch, read and parse the next -> loop: store it, and wait until it is durable -> thread ...
@@ -311,7 +311,8 @@ static void begin_run(struct source_outbox *o) {
     source_session_start(&o->session, run);
 }
 
-void source_outbox_turn(struct source_outbox *o) {
+static void outbox_turn(void *reader) {
+    struct source_outbox *o = reader;
     struct source_session *s = &o->session;
     const struct runner *r = o->runner;
     if (source_session_reap(s))
@@ -325,11 +326,13 @@ void source_outbox_turn(struct source_outbox *o) {
         begin_run(o);
 }
 
-bool source_outbox_is_settling(struct source_outbox *o) {
+/* From the reading of a batch until its rows are deleted. */
+static bool outbox_is_settling(void *reader) {
+    struct source_outbox *o = reader;
     return atomic_load(&o->is_deleting) || (!o->session.is_busy && o->batch.count > 0);
 }
 
-void source_outbox_new(struct runner *runner) {
+static void *outbox_new(struct runner *runner) {
     struct source_outbox *o = mem_alloc(sizeof *o);
     struct service *service = runner->service;
     source_session_init(&o->session, service, runner->definition);
@@ -339,11 +342,12 @@ void source_outbox_new(struct runner *runner) {
     o->receipts = engine_outbox_receipts(service->engine, runner->name);
     o->stored = o->full_queues = (struct buf){.max = SIZE_MAX};
     o->needs_cleanup = o->has_more = true;
-    runner->outbox = o;
     runner->sessions[PART_READER] = &o->session;
+    return o;
 }
 
-void source_outbox_free(struct source_outbox *o) {
+static void outbox_free(void *reader) {
+    struct source_outbox *o = reader;
     source_session_join(&o->session);
     release_batch(o);
     source_session_disconnect(&o->session, close_table);
@@ -352,3 +356,10 @@ void source_outbox_free(struct source_outbox *o) {
     buf_release(&o->full_queues);
     free(o);
 }
+
+const struct reader_type outbox_reader = {
+    .create = outbox_new,
+    .turn = outbox_turn,
+    .is_settling = outbox_is_settling,
+    .destroy = outbox_free,
+};

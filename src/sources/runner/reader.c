@@ -322,7 +322,8 @@ static void report_coverage(const struct source_reader *r, bool has_room) {
     engine_source_set_coverage(engine, runner->name, coverage);
 }
 
-void source_reader_turn(struct source_reader *r) {
+static void reader_turn(void *reader) {
+    struct source_reader *r = reader;
     struct runner *runner = r->runner;
     struct service *service = runner->service;
     struct source_session *s = &r->session;
@@ -352,7 +353,8 @@ void source_reader_turn(struct source_reader *r) {
     report_coverage(r, has_room);
 }
 
-bool source_reader_is_taking(struct source_reader *r) {
+static bool reader_is_taking(void *reader) {
+    struct source_reader *r = reader;
     pthread_mutex_lock(&r->lock);
     bool is_taking = r->session.is_busy &&
                      (r->control.is_open || r->activity.closings_seen < r->control.closings);
@@ -360,14 +362,15 @@ bool source_reader_is_taking(struct source_reader *r) {
     return is_taking;
 }
 
-bool source_reader_is_settling(struct source_reader *r) {
+static bool reader_is_settling(void *reader) {
+    struct source_reader *r = reader;
     pthread_mutex_lock(&r->lock);
     bool is_settling = r->session.is_busy && r->activity.acknowledged < r->stored;
     pthread_mutex_unlock(&r->lock);
     return is_settling;
 }
 
-void source_reader_new(struct runner *runner) {
+static void *reader_new(struct runner *runner) {
     struct source_reader *r = mem_alloc(sizeof *r);
     struct service *service = runner->service;
     source_session_init(&r->session, service, runner->definition);
@@ -382,11 +385,12 @@ void source_reader_new(struct runner *runner) {
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_cond_init(&r->changed, &attr);
     pthread_condattr_destroy(&attr);
-    runner->reader = r;
     runner->sessions[PART_READER] = &r->session;
+    return r;
 }
 
-void source_reader_free(struct source_reader *r) {
+static void reader_free(void *reader) {
+    struct source_reader *r = reader;
     source_session_join(&r->session);
     for (size_t i = 0; i < RING_BATCHES; i++)
         source_batch_release(&r->ring[i]);
@@ -394,3 +398,11 @@ void source_reader_free(struct source_reader *r) {
     pthread_cond_destroy(&r->changed);
     free(r);
 }
+
+const struct reader_type broker_reader = {
+    .create = reader_new,
+    .turn = reader_turn,
+    .is_taking = reader_is_taking,
+    .is_settling = reader_is_settling,
+    .destroy = reader_free,
+};

@@ -7,8 +7,6 @@
 
 struct schema_fetcher;
 struct source_observer;
-struct source_outbox;
-struct source_reader;
 struct source_sender;
 struct source_watcher;
 struct source_write_back;
@@ -24,16 +22,32 @@ enum source_part {
     PART_COUNT
 };
 
+struct runner;
+
+/* The PART_READER takes a source's records. Each function gets the result of `create`. */
+struct reader_type {
+    void *(*create)(struct runner *r);
+    void (*turn)(void *reader);
+    /* False once the connector has been told to take no more records. NULL if the sender cannot return any to it. */
+    bool (*is_taking)(void *reader);
+    /* True while stored records have yet to be acknowledged or deleted. */
+    bool (*is_settling)(void *reader);
+    /* Blocks until the reader's thread has ended. */
+    void (*destroy)(void *reader);
+};
+
+extern const struct reader_type broker_reader, outbox_reader;
+
 struct runner {
     struct service *service;
     struct source_definition *definition;
     struct span name;
     bool is_paused;
-    bool is_closing;              /* nothing new begins, and the parts close their handles */
-    atomic_bool is_memory_tight;  /* the reader keeps small buffers; also read by its thread */
-    atomic_bool has_batch;        /* set by that thread; stays set until all batches are stored */
-    struct source_reader *reader; /* it has either this or an outbox, as its PART_READER */
-    struct source_outbox *outbox;
+    bool is_closing;             /* nothing new begins, and the parts close their handles */
+    atomic_bool is_memory_tight; /* the reader keeps small buffers; also read by its thread */
+    atomic_bool has_batch;       /* set by that thread; stays set until all batches are stored */
+    const struct reader_type *reader_type;
+    void *reader;
     struct source_sender *sender;
     struct source_write_back *write_back;
     struct source_observer *observer;
@@ -54,23 +68,10 @@ struct runner {
     uint64_t stored_end; /* the log position after the last batch */
 };
 
-/* Each _new sets the part's members of the runner. Each _free blocks until the part's thread has ended. */
-void source_reader_new(struct runner *r);
-void source_reader_turn(struct source_reader *reader);
-/* False once the connector has been told to take no more records. */
-bool source_reader_is_taking(struct source_reader *reader);
-/* True while a stored batch has yet to be acknowledged. */
-bool source_reader_is_settling(struct source_reader *reader);
-void source_reader_free(struct source_reader *reader);
-
 /* The runner that has this table_id, or NULL. */
 const struct runner *sources_find_reader(const struct sources *all, const char *table_id);
 
-void source_outbox_new(struct runner *r);
-void source_outbox_turn(struct source_outbox *outbox);
-/* True from the reading of a batch until its rows are deleted. */
-bool source_outbox_is_settling(struct source_outbox *outbox);
-void source_outbox_free(struct source_outbox *outbox);
+/* Each _new sets the part's members of the runner. Each _free blocks until the part's thread has ended. */
 
 /* The sender also runs the write-back and the observer. */
 void source_sender_new(struct runner *r);

@@ -106,10 +106,8 @@ static void source_start(struct sources *all, const struct source_view *v) {
                                 .progress.lag = -1,
                                 .stalls.max = SIZE_MAX,
                                 .stored_end = service_position(all->service)};
-    if (d->connector->is_outbox)
-        source_outbox_new(&s->runner);
-    else
-        source_reader_new(&s->runner);
+    s->runner.reader_type = d->connector->is_outbox ? &outbox_reader : &broker_reader;
+    s->runner.reader = s->runner.reader_type->create(&s->runner);
     source_sender_new(&s->runner);
     source_watcher_new(&s->runner);
     schema_fetcher_new(&s->runner);
@@ -136,10 +134,7 @@ static void source_interrupt(struct source *s) {
 static void source_free(struct source *s, bool has_successor) {
     if (!has_successor || source_sender_is_settling(s->runner.sender))
         engine_lanes_forget(s->runner.service->engine, s->runner.name);
-    if (s->runner.outbox != NULL)
-        source_outbox_free(s->runner.outbox);
-    else
-        source_reader_free(s->runner.reader);
+    s->runner.reader_type->destroy(s->runner.reader);
     source_sender_free(s->runner.sender);
     source_watcher_free(s->runner.watcher);
     schema_fetcher_free(s->runner.fetcher);
@@ -169,9 +164,7 @@ void sources_refresh(struct sources *all) {
 }
 
 static bool is_settling(const struct runner *r) {
-    return (r->outbox != NULL ? source_outbox_is_settling(r->outbox)
-                              : source_reader_is_settling(r->reader)) ||
-           source_sender_is_settling(r->sender);
+    return r->reader_type->is_settling(r->reader) || source_sender_is_settling(r->sender);
 }
 
 /* Live topics and write-backs follow each change of their queue, so such a source is never idle. */
@@ -202,10 +195,7 @@ static bool source_turn(struct sources *all, struct source *s, bool is_tick) {
     if (s->is_idle && !is_tick && stays_idle(r))
         return false;
     source_sender_turn(r->sender);
-    if (r->outbox != NULL)
-        source_outbox_turn(r->outbox);
-    else
-        source_reader_turn(r->reader);
+    r->reader_type->turn(r->reader);
     source_watcher_turn(r->watcher);
     schema_fetcher_turn(r->fetcher);
     if (all->commit.link == NULL && !service_is_committed(r->service, r->stored_end))
@@ -239,7 +229,7 @@ static struct source_status status_of(const struct sources *all, const struct so
         .is_paused = all->is_disabled || is_paused,
         .is_stalled = r->progress.is_stalled,
         .lag = r->progress.lag,
-        .is_outbox = r->outbox != NULL,
+        .is_outbox = r->definition->connector->is_outbox,
         .is_overdue = r->overdue[0] != '\0' && r->oldest_row_at != 0,
         .oldest_row_at = r->oldest_row_at,
         .unsent = engine_outbound_count(r->service->engine, r->name),

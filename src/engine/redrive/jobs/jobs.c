@@ -97,7 +97,7 @@ static const struct queue *receiver(const struct engine *e, const struct record_
 /* Its letters go to the queues that their rows name. */
 static bool is_outbox_queue(const struct engine *e, struct span name) {
     const struct source_entry *source = source_definition(e, name);
-    return source != NULL && json_get(source->definition, "outbox") != NULL;
+    return source != NULL && source_is_outbox(source->definition);
 }
 
 void view_job_warnings(const struct engine *e, int64_t now, const struct record_job *r,

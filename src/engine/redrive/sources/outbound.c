@@ -27,7 +27,7 @@ static const char incomplete[] =
 static const struct source_entry *source_of(const struct engine *e, const struct slot *s) {
     const struct source_entry *source =
         source_definition(e, queue_name(queue_at(&e->st, s->queue)));
-    return source && json_get(source->definition, "outbox") == NULL ? source : NULL;
+    return source && !source_is_outbox(source->definition) ? source : NULL;
 }
 
 /* -- routing --------------------------------------------------------------------------------- */

@@ -168,7 +168,7 @@ static enum err put_source(struct engine *e, int64_t now, const struct source_pu
                            const struct json *definition, const struct act *act) {
     bool has_limits = json_get(definition, "copy") || json_get(definition, "max") ||
                       json_get(definition, "since_ms");
-    if (!log_allows_format(e->log, json_get(definition, "outbox") ? 9 : has_limits ? 4 : 3))
+    if (!log_allows_format(e->log, source_is_outbox(definition) ? 9 : has_limits ? 4 : 3))
         return ERR_OLD_NODE;
     const struct source_entry *old = source_definition(e, put->name);
     struct source_view last;
