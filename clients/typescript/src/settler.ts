@@ -35,7 +35,7 @@ export class Settler {
     return (await this.send([item], limits))[0];
   }
 
-  /** The first attempt to send outcomes also claims for the slots that they free. */
+  /** The first attempt to send outcomes may also claim for the slots that they free. */
   async sendFirst(items: object[], limits: Limits): Promise<Result[]> {
     const response = await this.sendWithClaim(items, limits);
     return response ? (response.results as Result[]) : this.send(items, limits);

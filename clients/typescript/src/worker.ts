@@ -1,5 +1,5 @@
-// 1. The worker polls for at most as many messages as it has free slots. A slot is free once its message is settled. The first request
-//    with an outcome claims for that slot, which stays in use until the claim has ended.
+// 1. The worker polls for at most as many messages as it has free slots. A slot is free once its message is settled. A request that
+//    frees all slots also claims for them, and they stay in use until that claim has ended.
 // 2. A lease is extended from the claim until the server has the outcome.
 // 3. Every request about a message carries its lease token, so it is safe to repeat.
 import { setMaxListeners } from 'node:events';
@@ -207,14 +207,16 @@ class Worker {
     this.#useSlots(1, this.#process(claimed));
   }
 
-  /** An older server has no reclaim, so a request that must time out early, within a short lease, carries no claim. */
+  /**
+   * A claim must first wait for pending signals, and another running handler could delay the outcomes meanwhile. An older server has no
+   * reclaim, so a request that must time out early, within a short lease, carries no claim either.
+   */
   readonly #sendWithClaim = async (items: object[], limits: Limits): Promise<SettleResponse | undefined> => {
-    if (items.length === this.#concurrency) {
-      // A signal that arrived while a handler blocked is delivered between these two. No other handler can delay the outcomes meanwhile.
-      await setImmediate();
-      await setImmediate();
-    }
-    if (this.#stopping.isSet || limits.timeoutMs < this.#connection.timeoutMs) return undefined;
+    if (items.length < this.#concurrency || limits.timeoutMs < this.#connection.timeoutMs) return undefined;
+    // A signal that arrived while a handler blocked is delivered between these two.
+    await setImmediate();
+    await setImmediate();
+    if (this.#stopping.isSet) return undefined;
     const { response, messages } = this.#claimer.claimInSettle(items, limits);
     const start = async (): Promise<void> => {
       const all = await messages;

@@ -98,7 +98,9 @@ def test_across_a_kill_of_the_server(work, connect, queue, proxy, route):
     assert_each_job_ran_once(worker, queue)
 
 
-@each_route
+@pytest.mark.parametrize("language, route", [
+    ("typescript", "claim"),  # its outcomes carry no claim beside a running job
+    *((name, route) for name in ("python", "django", "go", "java") for route in ("claim", "settle"))])
 def test_a_stopping_worker_releases_the_messages(work, connect, queue, proxy, route):
     """The extension of a running job shows that the shutdown has begun, and that a pending reclaim does not hold it up."""
     def is_stopping():

@@ -1,4 +1,4 @@
-"""The request with an outcome also claims the next message. contract/test_lost_replies.py covers the loss of its reply."""
+"""A request that frees all slots also claims for them. contract/test_lost_replies.py covers the loss of its reply."""
 import json
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -11,6 +11,7 @@ const stop = new AbortController();
 const handle = (message) => {
   if (message.text() === 'stop') stop.abort();
   if (message.text() === 'signal') process.kill(process.pid, 'SIGTERM');
+  if (message.text() === 'wait') return new Promise((resolve) => stop.signal.addEventListener('abort', resolve));
   if (message.text() === 'exit') process.exit(3);
   if (message.text() === 'fail') throw new nixie.PermanentError('declined');
 };
@@ -59,6 +60,12 @@ def test_a_signal_during_a_synchronous_handler_prevents_the_claim(run: Run, conc
     run.start("signal", *["good"] * concurrency, concurrency=concurrency).finish()
     assert [request for request in run.requests if request[1]] == [("claim", True)]
     assert run.statuses() == ["succeeded"] * concurrency + ["pending"]
+
+
+def test_an_outcome_beside_a_running_handler_carries_no_claim(run: Run) -> None:
+    run.start("wait", "signal", "good", concurrency=2).finish()
+    assert [request for request in run.requests if request[1]] == [("claim", True)]
+    assert run.statuses() == ["succeeded", "succeeded", "pending"]
 
 
 def test_a_request_that_must_time_out_early_carries_no_claim(run: Run) -> None:
