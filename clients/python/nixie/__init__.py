@@ -6,6 +6,6 @@ from ._message import Message
 from ._reporter import Reporter
 from ._worker import Worker
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
 __all__ = ["ApiError", "Client", "Duplicate", "Message", "MessageState", "NixieError", "PermanentError", "Postpone", "Reporter",
            "UnavailableError", "Worker", "hooks"]
