@@ -295,20 +295,22 @@ void alerts_note(struct alerts *a, struct span queue, int64_t now) {
 
 /* -- looking --------------------------------------------------------------------------------- */
 
-/* Enqueues a->body as alert i. After a failure, the next look tries again. `page` is that of ALERT_OBJECTIVE, or 0. */
-static bool post(struct alerts *a, struct watch *w, size_t i, uint64_t incident, uint64_t page,
-                 int64_t now) {
+/* Enqueues a->body as alert i, and returns its id; or 0, and the next look tries again. `page` is that of ALERT_OBJECTIVE, or 0. */
+static uint64_t post(struct alerts *a, struct watch *w, size_t i, uint64_t incident, uint64_t page,
+                     int64_t now) {
     const struct alert *alert = &w->alerts->items[i];
     const struct alert_route route = {.is_default = w->is_default,
                                       .incident = alert->format == ALERT_PAGERDUTY ? incident : 0,
                                       .problem = page};
     save(a, w); /* first, so that no trigger is durable without the incident that resolves it */
-    enum err err = alerts_post_put(a->post, now, watch_name(w), alert, &route, buf_span(&a->body));
+    uint64_t id = 0;
+    enum err err =
+        alerts_post_put(a->post, now, watch_name(w), alert, &route, buf_span(&a->body), &id);
     if (err != OK)
         log_warn("cannot raise an alert: %s", err_text(err));
     else if (digest_applies(alert))
         digest_note_sent(&a->digests, alert->kind, w->alerts->receivers[i], now);
-    return err == OK;
+    return id;
 }
 
 /* Prepares the watch and a->body for an alert. False if the queue is gone. */
@@ -391,9 +393,10 @@ static void check_objective(struct alerts *a, struct watch *w, size_t i, int64_t
     for (struct incident *part;
          (part = objective_next_due(w, i, e, now)) && begin_check(a, w, now, &q);) {
         objective_write_page(w, e, i, &q, part, now, &a->body);
-        if (!post(a, w, i, part->id, part->cause, now))
+        const uint64_t message_id = post(a, w, i, part->id, part->cause, now);
+        if (message_id == 0)
             return;
-        objective_note_sent(w, e, part, now);
+        objective_note_sent(w, e, part, message_id, now);
     }
 }
 

@@ -278,7 +278,7 @@ static enum err post_resolution(const struct watch *w, const struct alert *alert
     json_end(&json, '}');
     const struct alert_route route = {.incident = part->id, .resolves = true};
     const enum err err =
-        alerts_post_put(all.post, now, watch_name(w), alert, &route, buf_span(&body));
+        alerts_post_put(all.post, now, watch_name(w), alert, &route, buf_span(&body), NULL);
     if (err != OK)
         log_warn("cannot resolve the incident nixie-%016" PRIx64 ": %s", part->id, err_text(err));
     buf_release(&body);
@@ -304,7 +304,7 @@ static enum err post_recovery(struct watch *w, size_t i, const struct queue_view
     const struct alert_route route = {.is_default = w->is_default,
                                       .problem = is_page ? part->cause : 0};
     const enum err err =
-        alerts_post_put(all.post, now, watch_name(w), alert, &route, buf_span(&body));
+        alerts_post_put(all.post, now, watch_name(w), alert, &route, buf_span(&body), NULL);
     buf_release(&body);
     return err;
 }

@@ -51,16 +51,16 @@ static const struct objective_incident *next_on_page(struct incident_list list, 
 }
 
 /* PagerDuty adds a further error of the page to its open incident, which notifies nobody. In the other formats, it would be a page. */
-struct incident *objective_next_due(struct watch *w, size_t i, const struct engine *e,
-                                    int64_t now) {
+struct incident *objective_next_due(struct watch *w, size_t i, struct engine *e, int64_t now) {
     const struct alert *alert = &w->alerts->items[i];
     const struct incident_list list = engine_incidents(e, watch_name(w));
     for (struct incident *part = w->state.incidents; part < w->state.incidents + w->state.count;
          part++) {
         if (!incident_belongs_to(part, w, i))
             continue;
-        const bool is_due =
-            part->until == 0 || now < part->until || now >= part->until + alert->repeat_ms;
+        const bool is_due = part->until == 0 || now < part->until ||
+                            now >= part->until + alert->repeat_ms ||
+                            alerts_post_is_lost(e, part, now);
         const bool adds_errors =
             alert->format == ALERT_PAGERDUTY && part->objective_kind == INCIDENT_DYING;
         if ((is_due || adds_errors) &&
@@ -71,12 +71,13 @@ struct incident *objective_next_due(struct watch *w, size_t i, const struct engi
 }
 
 void objective_note_sent(struct watch *w, const struct engine *e, struct incident *part,
-                         int64_t now) {
+                         uint64_t message_id, int64_t now) {
     const struct incident_list list = engine_incidents(e, watch_name(w));
     for (const struct objective_incident *x;
          (x = next_on_page(list, part->cause, part->objective_id));)
         part->objective_id = x->id;
     part->until = now;
+    part->message_id = message_id;
     w->state.is_changed = true;
 }
 
@@ -160,7 +161,7 @@ struct ended_subject {
 
 static void match_error(void *ctx, const struct group_view *g) {
     struct ended_subject *s = ctx;
-    if (title_error_hash(g->title) != s->hash)
+    if (error_id_of(g->key, g->title).title_hash != s->hash)
         return;
     s->letters += g->count;
     if (s->name.n == 0)

@@ -29,7 +29,8 @@
 #define CALL_TIMEOUT_MS 10000
 #define BACKOFF_BASE_MS 5000
 #define BACKOFF_CAP_MS 900000
-#define RETRIES 10 /* together some 80 minutes */
+#define RETRIES 10             /* together some 80 minutes */
+#define RAISE_AGAIN_MS 3600000 /* an alert for a refused address dies at once */
 #define HEADERS_BYTES_MAX (16 * 1024)
 #define WINDOW 32768
 #define DIGEST_BYTES_MAX (2 * 1024 * 1024) /* of the combined documents */
@@ -91,7 +92,7 @@ static enum err need_queue(struct engine *e, int64_t now) {
 
 enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
                          const struct alert *alert, const struct alert_route *route,
-                         struct span body) {
+                         struct span body, uint64_t *ret_id) {
     struct engine *e = p->service->engine;
     enum err err = need_queue(e, now);
     if (err != OK)
@@ -128,9 +129,18 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
     if (err == OK) {
         alert_order_add(&p->order, alert_position_of(stored.id, item.headers, body));
         dispatch_wake(p->target);
+        if (ret_id != NULL)
+            *ret_id = stored.id;
     }
     buf_release(&headers);
     return err;
+}
+
+bool alerts_post_is_lost(struct engine *e, const struct incident *part, int64_t now) {
+    enum state state;
+    return part->message_id != 0 && now - part->until >= RAISE_AGAIN_MS &&
+           engine_message_state(e, span_str(ALERTS_QUEUE), part->message_id, &state) == OK &&
+           state == STATE_DEAD;
 }
 
 void alerts_post_retire(struct alerts_post *p, const struct alert *alert) {

@@ -36,10 +36,12 @@ void alerts_post_start(struct alerts_post *p);
 void alerts_post_set_rules(struct alerts_post *p, const struct address_rules *rules);
 void alerts_post_free(struct alerts_post *p);
 
-/* Enqueues; makes the queue when it is missing. */
+/* Enqueues; makes the queue when it is missing. `ret_id` may be NULL. */
 enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
                          const struct alert *alert, const struct alert_route *route,
-                         struct span body) MUST_CHECK;
+                         struct span body, uint64_t *ret_id) MUST_CHECK;
+/* True if the part's latest trigger has died undelivered, and it is time to raise another. */
+bool alerts_post_is_lost(struct engine *e, const struct incident *part, int64_t now);
 /* Remembers an alert that was removed, so that its incidents can still be resolved. Only the newest few are kept. */
 void alerts_post_retire(struct alerts_post *p, const struct alert *alert);
 /* Sends one alert directly, and resolves its incident at once. Returns false if the URL is invalid. */

@@ -277,20 +277,22 @@ static void write_document(const struct server_alerts *s, const struct problem *
     buf_release(&text);
 }
 
-static bool enqueue(struct server_alerts *s, const struct problem *p, const struct alert *alert,
-                    uint64_t incident, bool is_recovery) {
+/* Returns the id of the message, or 0. */
+static uint64_t enqueue(struct server_alerts *s, const struct problem *p, const struct alert *alert,
+                        uint64_t incident, bool is_recovery) {
     const struct alert_route route = {.is_default = true,
                                       .incident = alert->format == ALERT_PAGERDUTY ? incident : 0,
                                       .resolves = is_recovery,
                                       .problem = p->key};
     struct buf body = {.max = ALERT_BODY_MAX};
     write_document(s, p, is_recovery, &body);
+    uint64_t id = 0;
     const enum err err = alerts_post_put(s->post, service_now(s->service), span_str(""), alert,
-                                         &route, buf_span(&body));
+                                         &route, buf_span(&body), &id);
     if (err != OK)
         log_warn("cannot raise an alert about the server: %s", err_text(err));
     buf_release(&body);
-    return err == OK;
+    return id;
 }
 
 /* `receiver` 0 matches any. */
@@ -308,13 +310,15 @@ static void raise_problem(struct server_alerts *s, const struct problem *p) {
     const struct alert_list *list = s->watch->alerts;
     for (size_t i = 0; i < list->count; i++) {
         struct incident *incident = find_incident(s, p, list->receivers[i]);
-        if (incident != NULL && s->now - incident->until < list->items[i].repeat_ms)
+        if (incident != NULL && s->now - incident->until < list->items[i].repeat_ms &&
+            !alerts_post_is_lost(s->service->engine, incident, s->now))
             continue;
         const uint64_t seed[] = {(uint64_t)s->now, list->receivers[i], p->key};
         const uint64_t id =
             incident != NULL ? incident->id
                              : hash64(span_of(seed, sizeof seed), hash64(span_str(s->host), 0)) | 1;
-        if (!enqueue(s, p, &list->items[i], id, false))
+        const uint64_t message_id = enqueue(s, p, &list->items[i], id, false);
+        if (message_id == 0)
             continue;
         if (incident == NULL)
             incident =
@@ -323,6 +327,7 @@ static void raise_problem(struct server_alerts *s, const struct problem *p) {
                                                                     .kind = ALERT_UNHEALTHY,
                                                                     .cause = p->key});
         incident->until = s->now;
+        incident->message_id = message_id;
         s->watch->state.is_changed = true;
     }
 }

@@ -45,6 +45,7 @@ static void read_incident(const struct json *v, struct alert_state *s) {
                                          .objective_kind = (enum incident_kind)MAX(
                                              incident_kind_parse(member_text(v, "about")), 0),
                                          .is_recurrence = member_is_true(v, "recurrence"),
+                                         .message_id = alert_id_get(v, "message"),
                                          .restored_at = TIME_NEVER,
                                          .errors.hashes = {alert_id_get(v, "error")},
                                          .joinable_until = member_integer(v, "joinable_until", 0)});
@@ -158,6 +159,8 @@ static void write_incident(const struct incident *incident, struct json_writer *
         alert_id_put(w, "objective", incident->objective_id);
     if (incident->kind == ALERT_OBJECTIVE)
         member_put_text(w, "about", span_str(incident_kind_name(incident->objective_kind)));
+    if (incident->message_id != 0)
+        alert_id_put(w, "message", incident->message_id);
     if (incident->is_recurrence) {
         json_name(w, "recurrence");
         json_put_bool(w, true);

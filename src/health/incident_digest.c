@@ -17,6 +17,7 @@ static uint64_t digest_incident(uint64_t hash, const struct objective_incident *
                               incident->page,
                               incident->is_active,
                               incident->has_removal,
+                              incident->is_only_running,
                               harm->error.title_hash,
                               (uint64_t)harm->harmed_at / MINUTE_MS,
                               succeeded_at >= harm->harmed_at,

@@ -1,7 +1,9 @@
 #include "health/incidents.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "diagnosis/fingerprint/title.h"
+#include "model/content/mask.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -10,7 +12,8 @@
 
 enum {
     MINUTE_MS = 60 * 1000,
-    ACTIVE_ERRORS_MAX = 3, /* I2 */
+    ACTIVE_PAGES_MAX = 3, /* I2 */
+    ACTIVE_ERRORS_MAX = 12,
     PENDING_MAX = 24,
     /* How long a death with a placeholder waits for its error. During an incident, it is probably one more of the same. */
     ERROR_WAIT_MS = 15 * 1000,
@@ -23,8 +26,16 @@ static int64_t end_of_minute(int64_t at) {
     return at - at % MINUTE_MS + MINUTE_MS;
 }
 
+static bool has_masked_message(struct span title) {
+    const struct span end = span_str(": " MASK_PLACEHOLDER);
+    return span_equal_str(title, MASK_PLACEHOLDER) ||
+           (title.n >= end.n && span_equal(span_of(title.p + title.n - end.n, end.n), end));
+}
+
 struct error_id error_id_of(uint64_t cause, struct span title) {
-    return (struct error_id){cause, MAX(title_error_hash(title), ERROR_UNKNOWN.title_hash)};
+    const uint64_t hash =
+        has_masked_message(title) ? hash64(title, cause) : title_error_hash(title);
+    return (struct error_id){cause, MAX(hash, ERROR_UNKNOWN.title_hash)};
 }
 
 bool error_id_equal(struct error_id a, struct error_id b) {
@@ -230,12 +241,34 @@ static bool join_active(struct incident_state *s, const struct harm *deaths) {
     return true;
 }
 
+/* The incidents of a page are adjacent among the dying ones. */
+static unsigned count_active_dying_pages(const struct incident_state *s) {
+    unsigned count = 0;
+    uint64_t last_page = 0;
+    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
+        if (x->kind == INCIDENT_DYING && x->is_active && x->page != last_page) {
+            last_page = x->page;
+            count++;
+        }
+    }
+    return count;
+}
+
+/* I2. With a limit above 0, the errors of an outage open one after another, so naming more of them could take a second page. */
+static bool has_room_for_error(const struct incident_state *s, struct death_limit limit) {
+    const unsigned errors = count_active(s, INCIDENT_DYING);
+    if (limit.allowed > 0)
+        return errors < ACTIVE_PAGES_MAX;
+    return errors < ACTIVE_ERRORS_MAX && (count_active_dying_pages(s) < ACTIVE_PAGES_MAX ||
+                                          find_shared_page(s, s->minute_end) != 0);
+}
+
 /* With a limit of 0, each error gets an incident. Otherwise only the most frequent one does. */
 static void report_tolerated(struct incident_state *s, struct death_limit limit) {
     for (int index; (index = most_frequent(s)) >= 0;) {
         struct harm deaths = take_pending(s, (uint32_t)index);
         if (!join_active(s, &deaths)) {
-            if (count_active(s, INCIDENT_DYING) >= ACTIVE_ERRORS_MAX)
+            if (!has_room_for_error(s, limit))
                 deaths.error = MIXED_ERRORS;
             open_incident(s, INCIDENT_DYING, s->minute_end, deaths)->counts = s->unreported_counts;
         }
@@ -466,6 +499,22 @@ void incidents_note_removal(struct incident_state *s, int64_t due_at, int64_t di
 
 /* -- the review -------------------------------------------------------------------------------- */
 
+/* I1. A hung job does not explain messages that are not running, unless they follow it closely. */
+static void add_late_harm(struct incident_state *s, const struct incident_facts *f,
+                          const struct harm *harm) {
+    struct objective_incident *incident = find_active(s, INCIDENT_LATE, harm->error);
+    if (incident != NULL && incident->is_only_running && !f->is_newest_late_running &&
+        f->now - incident->harm.harmed_at > INCIDENT_SHARED_PAGE_MS)
+        incident->is_active = false;
+    if (incident == NULL || !incident->is_active) {
+        incident = open_incident(s, INCIDENT_LATE, f->now, *harm);
+        incident->is_only_running = true;
+    }
+    harm_add(&incident->harm, harm);
+    incident->is_only_running &= f->is_newest_late_running;
+    incident->has_removal = false;
+}
+
 static void review_late(struct incident_state *s, const struct incident_facts *f) {
     const int64_t finish_ms = f->objectives.finish_ms;
     const bool has_caught_up = f->oldest_due_at == 0 || f->now - f->oldest_due_at <= finish_ms / 2;
@@ -483,15 +532,11 @@ static void review_late(struct incident_state *s, const struct incident_facts *f
             (is_gone && incident->has_removal)) /* the first after a change of the objective */
             end_incident(s, i);
     }
-    if (f->newest_late_at > reported_until) { /* I1 */
+    if (f->newest_late_at > reported_until) {
         const struct harm harm = {.first_at = MAX(f->oldest_due_at, reported_until + 1),
                                   .last_at = f->newest_late_at,
                                   .harmed_at = f->now};
-        struct objective_incident *incident = find_active(s, INCIDENT_LATE, harm.error);
-        if (incident == NULL)
-            incident = open_incident(s, INCIDENT_LATE, f->now, harm);
-        harm_add(&incident->harm, &harm);
-        incident->has_removal = false;
+        add_late_harm(s, f, &harm);
     } else if (has_caught_up && s->succeeded_at >= harmed_at) { /* I4 */
         end_all(s, INCIDENT_LATE);
     }
@@ -582,6 +627,7 @@ static void review_silence(struct incident_state *s, const struct incident_facts
 
 static void check_invariants(const struct incident_state *s) {
     _Static_assert(INCIDENT_ACTIVE_MAX == 1 + 1 + ACTIVE_ERRORS_MAX + 1, "I2");
+    _Static_assert(ACTIVE_ERRORS_MAX + 1 <= INCIDENT_PAGES_MAX - 2, "I6");
     assert(count_active(s, INCIDENT_LATE) <= 1 && count_active(s, INCIDENT_SILENT) <= 1); /* I2 */
     assert(count_active(s, INCIDENT_DYING) <= ACTIVE_ERRORS_MAX + 1);
     for (uint32_t i = 0; i < s->open_count; i++) { /* I5 */

@@ -4,7 +4,8 @@
  * An incident is *active* while further harm of its kind and error belongs to it. It can stay open for much longer.
  *
  * I1 A message that becomes late belongs to an active incident. So does a death, unless the objective tolerates it.
- * I2 At most one late incident is active, and one for each error. The fourth active error stands for all further ones.
+ * I2 At most one late incident is active, and one for each error. The fourth active error stands for all further ones. Where no death
+ *    is tolerated, the errors of one page count as one, up to twelve in all.
  * I3 An incident that has become inactive never takes harm again, so it hides nothing.
  * I4 A death ends no incident. Where no death is tolerated, nothing ends one while a letter of it is stored.
  * I5 Ids grow, the list is in their order, and a page has the id of its first incident.
@@ -20,7 +21,7 @@ enum {
     INCIDENT_SHARED_PAGE_MS = 5 * 60 * 1000,
     INCIDENT_LOSS_MS = 24 * 3600 * 1000, /* for which a death without a letter keeps it open */
     INCIDENT_PAGES_MAX = 16,
-    INCIDENT_ACTIVE_MAX = 6, /* besides those about schedules */
+    INCIDENT_ACTIVE_MAX = 15, /* besides those about schedules */
 };
 
 /* Stored by number: append only. */
@@ -28,10 +29,10 @@ enum incident_kind { INCIDENT_LATE, INCIDENT_DYING, INCIDENT_SILENT, INCIDENT_SC
 #define INCIDENT_KIND_COUNT 4
 
 /* Two are the same error if either member agrees: an outage has many causes with one title, and a cause's title can change. Zeros stand
- * for several errors. */
+ * for several errors. A masked message says nothing about its error, so such a title agrees with no other cause. */
 struct error_id {
     uint64_t cause;      /* its key, or 0 */
-    uint64_t title_hash; /* title_error_hash */
+    uint64_t title_hash; /* never 0 for one error */
 };
 #define ERROR_UNKNOWN ((struct error_id){.title_hash = 1})
 
@@ -59,6 +60,7 @@ struct objective_incident {
     bool is_active;
     bool
         has_removal; /* late: an operator has removed one of its messages since the last harm or death */
+    bool is_only_running; /* late: all its messages were running when they became late */
     int64_t opened_at;
     struct harm harm;
     struct finish_counts counts; /* dying: of the whole queue, while it was active */
@@ -134,6 +136,7 @@ struct incident_facts {
     struct objectives objectives;
     /* The due times of the oldest unfinished message, and of the newest one that is late; or 0. */
     int64_t oldest_due_at, newest_late_at;
+    bool is_newest_late_running;
     const struct schedule_facts *schedules;
     size_t schedule_count;
     /* The unresolved letters of a dying incident. It may be too high, unless there are none. */

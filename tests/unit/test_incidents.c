@@ -85,7 +85,9 @@ static void take_step(struct world *w, long count, char step, char name) {
         while (count-- > 0)
             change_letter(w, step, name);
         break;
-    case 'L': /* a message becomes late */
+    case 'L': /* a message becomes late while it waits, */
+    case 'H': /* or while it runs */
+        f->is_newest_late_running = step == 'H';
         f->newest_late_at = f->now - f->objectives.finish_ms;
         f->oldest_due_at = f->oldest_due_at != 0 ? f->oldest_due_at : f->newest_late_at;
         break;
@@ -188,6 +190,8 @@ static const struct {
     {&finish, "L 1m s 29m L", "late"},
     {&finish, "L 1m s 30m L", "(late) late"}, /* I3 */
     {&finish, "L 1m s 30m L 1m 0O s", ""},
+    {&finish, "H 9m H 5m L 9m L 9m H 9m L", "late"},
+    {&finish, "H 6m L 9m H 9m L", "(late) late"},
 
     /* A share of 0 */
     {&zero, "dA", ""}, /* I7 */
@@ -205,6 +209,10 @@ static const struct {
     {&zero, "dA 6m dB 1m", "dying:A dying:B"},
     {&zero, "dA 3m dB 3m dC 1m", "dying:A dying:B+ dying:C"},
     {&zero, "dA 9m dB 9m dC 9m dD 9m dE 1m", "dying:A dying:B dying:C dying:*"}, /* I2 */
+    {&zero, "dA dB dC dD 20m dE 1m", "dying:A dying:B+ dying:C+ dying:D+ dying:E"},
+    {&zero, "dA 9m dB 9m dC dD 9m dE 1m", "dying:A dying:B dying:C dying:D+ dying:*"},
+    {&zero, "dA dB dC dD dE dF dG dH dI dJ dK dL dM dN 1m",
+     "dying:A dying:B+ dying:C+ dying:D+ dying:E+ dying:F+ dying:G+ dying:H+ dying:I+ dying:J+ dying:K+ dying:L+ dying:*+"},
     {&zero, "d! 1439m", "dying:!"},
     {&zero, "d! 1440m", ""},
     {&zero, "dA 1m lA 1438m", "dying:A"},
@@ -230,6 +238,7 @@ static const struct {
     {&tenth, "50dA 1m 50xA", ""},
     {&tenth, "999dA 10m 11dB 1m", "dying:A"},
     {&tenth, "999dA 10m 12dB 1m", "dying:A dying:B"},
+    {&tenth, "50dA 1m 50dB 1m 50dC 1m 50dD 1m", "dying:A dying:B+ dying:C+ dying:*+"},
     {&tenth, "dB dC dD dE dF dG dH dI dJ dK dL dM dN dO dP dQ dR dS dT dU dV dW dX dY dZ 3dA 1m",
      "dying:A"},
 

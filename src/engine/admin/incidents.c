@@ -36,7 +36,9 @@ static void add_due_times(const struct engine *e, const struct queue *q, struct 
     if (f->oldest_due_at == 0 || f->oldest_due_at > until)
         return;
     const struct oldest_due newest = newest_late(e, q, until);
-    f->newest_late_at = MAX(f->oldest_due_at, whole_second(newest.at[newest_stage(&newest)]));
+    const enum due_stage stage = newest_stage(&newest);
+    f->newest_late_at = MAX(f->oldest_due_at, whole_second(newest.at[stage]));
+    f->is_newest_late_running = stage == DUE_RUNNING;
 }
 
 struct letter_source {

@@ -42,6 +42,7 @@ static const struct stored_field INCIDENT_FIELDS[] = {
     FIELD(objective_incident, kind),
     FIELD(objective_incident, is_active),
     FIELD(objective_incident, has_removal),
+    FIELD(objective_incident, is_only_running),
     FIELD(objective_incident, opened_at),
     HARM_FIELDS(objective_incident),
     FIELD(objective_incident, counts.finished),

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from lib.alerting import ROUTING_KEY, SMALL_DISK, Timeline, bodies, receiver
-from lib.client import Client
+from lib.client import Client, at
 from lib.false_clock import FalseClock
 from lib.observe import eventually, findings, metric
 from lib.server import run
@@ -243,6 +243,16 @@ def test_each_follower_is_its_own_problem(serve, endpoint):
     line.wait(61, 60)
     line.await_delivery()
     assert [body["subject"] for body in bodies(endpoint)] == ["vault", "second"]
+
+
+def test_an_alert_that_died_undelivered_is_raised_again(start):
+    line = Timeline(start("--outbound", "off", "--alerts-server", json.dumps([{"url": "https://pager.example/"}])))
+    report_backup(line)
+    line.wait(61, 60)
+    alerts = line.client.queue("nixie.alerts")
+    alerts.fail(alerts.claim(), permanent=True, now=at(line.seconds))
+    line.wait(3600, 7200)
+    assert [m["status"] for m in line.alerts()] == ["dead", "pending"]
 
 
 def test_it_repeats_on_request_and_is_signed(serve, endpoint):

@@ -29,12 +29,14 @@ class Incident:
     harmed: int = 0
     is_active: bool = True
     has_removal: bool = False
+    is_only_running: bool = True
 
 
 class Model:
     def __init__(self, share):
         self.share = fractions.Fraction(str(share))
         self.open, self.due, self.letters = [], {}, {}  # the last has (error, time) by id
+        self.running = set()
         self.minute, self.tolerated = [], []  # of (error, time); a success has no error
         self.excess = self.unreported = self.succeeded = 0
         self.runs, self.run_succeeded, self.has_dead_run = {}, 0, set()  # the due times of unfinished runs, by id
@@ -83,7 +85,11 @@ class Model:
         self.end(lambda i: i.kind == "late" and i.has_removal and (has_caught_up or (not i.is_active and oldest > i.last)))
         newest = max((at for at in self.due.values() if now - at >= FINISH), default=0)
         if newest > max((i.last for i in late), default=0):
+            is_running = all(message in self.running for message, at in self.due.items() if at == newest)
+            if (hung := self.find("late")) and hung.is_only_running and not is_running and now - hung.harmed > 5 * MINUTE:
+                hung.is_active = False
             self.harm("late", "", newest, now)
+            self.find("late").is_only_running &= is_running
         elif has_caught_up and all(self.succeeded >= i.harmed for i in late):
             self.end(lambda i: i.kind == "late")
 
@@ -141,6 +147,7 @@ class Simulation:
         messages = site.claim(1000)
         if hangs and messages and messages[-1]["id"] not in self.scheduled:
             self.hung.append(messages.pop())
+            model.running.add(self.hung[-1]["id"])
         elif self.hung and self.dice.random() < 0.05:
             messages.append(self.hung.pop(0))
         errors = [error if self.dice.random() < 0.6 else None for _ in messages]

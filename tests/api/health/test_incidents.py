@@ -83,6 +83,17 @@ def test_a_hung_job_hides_no_later_backlog(start, options):
     assert "due for 52m20s" in first["summary"] and f"due for {11 - ('delay_seconds' in options)}m20s" in second["summary"]
 
 
+def test_a_hung_job_that_has_just_paged_hides_no_loss_of_the_workers(start):
+    site = Pager(start, *DURABLE, objectives=TEN_MINUTES)
+    site.send()
+    site.claim()
+    site.wait(600)
+    site.restart()
+    site.send(5)
+    site.wait(600)
+    assert site.at_pagerduty() == [True, True]
+
+
 @pytest.mark.parametrize("remove", [lambda site, message: site.client.delete(f"/queues/jobs/messages/{message}"),
                                     lambda site, message: site.queue.put(alerts=[WEBHOOK, PAGERDUTY])], ids=["message", "objective"])
 def test_lateness_ends_with_a_removal_but_not_with_an_expiry(start, remove):
@@ -128,6 +139,28 @@ def test_a_page_quotes_the_figure_and_its_own_error(start):
         "jobs has recovered from CardError: declined; 540 dead letters remain, 30 of them with that error",
         "jobs has recovered from KeyError: rate; 540 dead letters remain, 510 of them with that error"]
     assert [cause["error_class"] for cause in site.documents()[1]["causes"]] == ["CardError"]
+
+
+def test_an_outage_with_many_errors_hides_no_later_bug(start):
+    site = Pager(start, objectives=NO_DEATHS)
+    site.process([{**DIE, "error_class": f"{name}Error"} for name in ("Refused", "Closed", "Shutdown", "Startup", "Timeout")])
+    site.wait(20 * MINUTE)
+    site.process([CARD_ERROR])
+    site.wait(MINUTE)
+    assert site.at_pagerduty() == [True, True] and site.summaries()[1].startswith("CardError")
+
+
+def test_masked_errors_of_one_class_are_separate_incidents(start):
+    site = Pager(start, objectives=NO_DEATHS, mask=["error"])
+    letters = []
+    for function in "convert", "ship", "ship":
+        detail = f'Traceback (most recent call last):\n  File "/app/shop.py", line 9, in {function}\n    rates[name]\nKeyError: rate\n'
+        letters += site.process([{**DIE, "detail": detail}])
+        site.wait(10 * MINUTE)
+    site.queue.discard(letters[0])
+    site.wait(2)
+    assert site.at_pagerduty() == [False, True]
+    assert "recovered from KeyError: [masked]; 2 dead letters remain, 0 of them with that error" in site.summaries()[-1]
 
 
 @pytest.mark.parametrize("policy", [{}, {"dead_target": {"queue": "letters"}}], ids=["in place", "in a DLQ"])
@@ -406,6 +439,29 @@ def test_a_snooze_postpones_a_page_and_a_repetition_joins_it(start):
     site.wait(2)
     site.wait(HOUR)
     assert len(site.summaries()) == 2 and site.at_pagerduty() == [True]
+
+
+def test_a_page_that_died_undelivered_is_raised_again_while_its_incident_is_open(start):
+    def kill_pages():
+        alerts = site.client.queue("nixie.alerts")
+        for _ in range(2):
+            alerts.fail(alerts.claim(), permanent=True)
+
+    site = Pager(start, *DURABLE, objectives=NO_DEATHS)
+    [letter] = site.process([DIE])
+    site.wait(MINUTE)
+    site.wait(2 * HOUR)
+    assert len(site.raised()) == 2
+    site.restart()
+    kill_pages()
+    site.wait(2)
+    assert len(site.raised()) == 4 and site.at_pagerduty() == [True]
+    kill_pages()
+    site.wait(HOUR - 10)
+    assert len(site.raised()) == 4
+    site.queue.discard(letter)
+    site.wait(2)
+    assert [document["state"] for document in site.documents()] == ["failing", "failing", "healthy"]
 
 
 @pytest.mark.parametrize("shares, pages", [(False, 3), (True, 2)])
