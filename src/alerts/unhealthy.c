@@ -196,6 +196,23 @@ static bool take_part(struct news_search *s, const struct incident *wanted) {
     return false;
 }
 
+/* An incident about several errors, such as one from an excess of release 0.8, has no part of its own. Once it is over, it takes the
+ * parts about errors of its time, so that they do not stand for a later incident. */
+static void take_earlier_parts(struct news_search *s, const struct objective_incident *incident) {
+    if (incident->kind != INCIDENT_DYING || !error_id_is_mixed(incident->harm.error) ||
+        incident->is_active || s->now - incident->harm.harmed_at < INCIDENT_QUIET_MS)
+        return;
+    struct alert_state *state = &s->watch->state;
+    for (struct incident *part = state->incidents; part < state->incidents + state->count; part++) {
+        const bool is_about_error = part->cause == PART_UNEXPLAINED || part->cause > PART_LATENESS;
+        if (is_about_error && part->objective_id == 0 && part->until <= incident->harm.last_at &&
+            incident_belongs_to(part, s->watch, s->alert)) {
+            part->objective_id = incident->id;
+            state->is_changed = true;
+        }
+    }
+}
+
 /* An outage that has paged also kills or delays messages, and so does a run that has broken its schedule. */
 static bool is_consequence(const struct news_search *s, const struct health *h,
                            const struct incident_view *v) {
@@ -215,6 +232,7 @@ static void add_missed_objectives(struct news_search *s, const struct health *h)
     const struct span queue = watch_name(s->watch);
     const struct incident_list list = engine_incidents(s->all.engine, queue);
     for (const struct objective_incident *x = list.items; x < list.items + list.count; x++) {
+        take_earlier_parts(s, x);
         const struct incident_parts parts = incident_parts_of(s->watch, s->alert);
         const bool is_full =
             x->kind == INCIDENT_SCHEDULE && parts.count + s->count >= PARTS_PER_ALERT_MAX;

@@ -35,6 +35,23 @@ def test_an_excess_lasts_until_its_letter_is_resolved_in_either_release(release,
         assert state_at(server, 240)[1] == "healthy"
 
 
+@pytest.mark.parametrize("seconds, alerts", [(600, 1), (7200, 2)], ids=["continues", "returns"])
+def test_an_error_that_the_release_has_reported_is_news_only_if_it_returns(release, tmp_path, seconds, alerts):
+    data, flags = tmp_path / "data", ("--outbound", "off")
+    with Released(release / "build/nixie", data, *flags) as server:
+        queue = Client(server, now=at(0)).queue("payments")
+        queue.put(objectives={"dead_share": 0}, alerts=[{"kind": "unhealthy", "url": "https://chat.example/"}])
+        queue.dead()
+        for time in 60, 120:
+            state_at(server, time)
+    with Server(data, *flags) as server:
+        state_at(server, 180)
+        state_at(server, seconds)[0].dead()
+        for time in 60, 120:
+            queue, _ = state_at(server, seconds + time)
+        assert len(queue.client.queue("nixie.alerts").all()) == alerts
+
+
 def test_the_release_refuses_the_alert(release, tmp_path):
     with Server(tmp_path / "data") as server:
         Client(server, now=at(0)).queue("payments").put(alerts=[{"kind": "objective", "url": "https://example.org/"}])
