@@ -194,7 +194,8 @@ static void restore_incident(struct server_alerts *s, const struct json *v) {
                                                     .receiver = alert_id_get(v, "receiver"),
                                                     .kind = ALERT_UNHEALTHY,
                                                     .cause = p->key,
-                                                    .until = member_integer(v, "until", 0)});
+                                                    .until = member_integer(v, "until", 0),
+                                                    .message_id = alert_id_get(v, "message")});
     }
 }
 
@@ -231,6 +232,7 @@ static void save(struct server_alerts *s) {
         alert_id_put(&w, "receiver", incident->receiver);
         member_put_number(&w, "since", (uint64_t)p->since);
         member_put_number(&w, "until", (uint64_t)incident->until);
+        alert_id_put(&w, "message", incident->message_id);
         json_end(&w, '}');
     }
     json_end(&w, ']');

@@ -249,6 +249,7 @@ def test_an_alert_that_died_undelivered_is_raised_again(start):
     line = Timeline(start("--outbound", "off", "--alerts-server", json.dumps([{"url": "https://pager.example/"}])))
     report_backup(line)
     line.wait(61, 60)
+    line.restart()
     alerts = line.client.queue("nixie.alerts")
     alerts.fail(alerts.claim(), permanent=True, now=at(line.seconds))
     line.wait(3600, 7200)
