@@ -112,25 +112,32 @@ static void merge_schedules(struct incident_state *s) {
             s->open[i].page = pages[0];
 }
 
-/* I6. I2 leaves enough inactive ones. */
-static void merge_inactive(struct incident_state *s, enum incident_kind kind) {
-    uint32_t oldest[2] = {0};
-    unsigned count = 0, inactive = 0;
-    for (uint32_t i = 0; i < s->open_count; i++) {
-        count += s->open[i].kind == kind;
-        if (s->open[i].kind == kind && !s->open[i].is_active && inactive < 2)
-            oldest[inactive++] = i;
-    }
-    if (count < INCIDENT_PAGES_MAX)
-        return;
-    assert(inactive == 2);
-    struct objective_incident *first = &s->open[oldest[0]], *second = &s->open[oldest[1]];
+static void merge(struct incident_state *s, uint32_t first_index, uint32_t second_index) {
+    struct objective_incident *first = &s->open[first_index], *second = &s->open[second_index];
     if (!error_id_equal(first->harm.error, second->harm.error))
         first->harm.error = MIXED_ERRORS;
     harm_add(&first->harm, &second->harm);
     first->letters += second->letters;
     first->last_id = second->last_id;
-    end_incident(s, oldest[1]);
+    end_incident(s, second_index);
+}
+
+/* I6. Two incidents of one page come first, because merging them ends no page. False if the kind is below the limit. */
+static bool merge_inactive(struct incident_state *s, enum incident_kind kind) {
+    uint32_t inactive[INCIDENT_PAGES_MAX], count = 0;
+    for (uint32_t i = 0; i < s->open_count && count < INCIDENT_PAGES_MAX; i++)
+        if (s->open[i].kind == kind && !s->open[i].is_active)
+            inactive[count++] = i;
+    if (count < INCIDENT_PAGES_MAX)
+        return false;
+    for (uint32_t i = 1; i < count; i++) {
+        if (s->open[inactive[i - 1]].page == s->open[inactive[i]].page) {
+            merge(s, inactive[i - 1], inactive[i]);
+            return true;
+        }
+    }
+    merge(s, inactive[0], inactive[1]);
+    return true;
 }
 
 /* The page of an open dying incident that began less than five minutes before, or 0. */
@@ -150,7 +157,7 @@ static struct objective_incident *open_incident(struct incident_state *s, enum i
     if (kind == INCIDENT_SCHEDULE)
         merge_schedules(s);
     else
-        merge_inactive(s, kind);
+        while (merge_inactive(s, kind)) {}
     const uint64_t id = s->last_id = MAX(s->last_id + 1, (uint64_t)at); /* I5 */
     const uint64_t page = kind == INCIDENT_DYING ? find_shared_page(s, at) : 0;
     s->open = mem_grow(s->open, (s->open_count + 1) * sizeof *s->open);
@@ -627,7 +634,6 @@ static void review_silence(struct incident_state *s, const struct incident_facts
 
 static void check_invariants(const struct incident_state *s) {
     _Static_assert(INCIDENT_ACTIVE_MAX == 1 + 1 + ACTIVE_ERRORS_MAX + 1, "I2");
-    _Static_assert(ACTIVE_ERRORS_MAX + 1 <= INCIDENT_PAGES_MAX - 2, "I6");
     assert(count_active(s, INCIDENT_LATE) <= 1 && count_active(s, INCIDENT_SILENT) <= 1); /* I2 */
     assert(count_active(s, INCIDENT_DYING) <= ACTIVE_ERRORS_MAX + 1);
     for (uint32_t i = 0; i < s->open_count; i++) { /* I5 */

@@ -9,7 +9,8 @@
  * I3 An incident that has become inactive never takes harm again, so it hides nothing.
  * I4 A death ends no incident. Where no death is tolerated, nothing ends one while a letter of it is stored.
  * I5 Ids grow, the list is in their order, and a page has the id of its first incident.
- * I6 Each kind has at most INCIDENT_PAGES_MAX pages. A new incident makes the two oldest merge, and is never dropped.
+ * I6 A new incident is never dropped. Old ones merge instead, until its kind has fewer than INCIDENT_PAGES_MAX inactive incidents, or
+ *    pages about schedules.
  * I7 Deaths are judged at the end of their minute, however often the functions are called. */
 #pragma once
 

@@ -299,6 +299,19 @@ static void old_incidents_merge_and_keep_their_letters(void) {
     world_free(w);
 }
 
+static void outages_with_many_errors_end_no_older_page(void) {
+    struct world *w = world_new(&zero);
+    for (int i = 1; i <= INCIDENT_PAGES_MAX - 1; i++) {
+        play(w, "s 40m dA dB dC dD dE dF dG dH dI dJ dK dL dM 1m");
+        int pages = 0;
+        for (uint32_t k = 0; k < w->state.open_count; k++)
+            pages += w->state.open[k].page == w->state.open[k].id;
+        CHECK_EQ(pages, i);
+        CHECK(w->state.open_count <= 28);
+    }
+    world_free(w);
+}
+
 static void schedules_share_a_page_at_the_limit(void) {
     struct world *w = world_new(&none);
     for (char name = 'A'; name <= 'Z'; name++)
@@ -333,6 +346,7 @@ static void only_harm_is_worth_a_record(void) {
 int main(void) {
     RUN(each_script_leaves_its_incidents);
     RUN(old_incidents_merge_and_keep_their_letters);
+    RUN(outages_with_many_errors_end_no_older_page);
     RUN(schedules_share_a_page_at_the_limit);
     RUN(a_clock_that_is_set_back_delays_no_page);
     RUN(only_harm_is_worth_a_record);
