@@ -82,3 +82,14 @@ def report(context):
     message = send(project, "store.tasks.report", key="store.tasks.report", priority=7)
     with project.worker() as worker:
         assert f"running {message['id']} 20" in project.wait(worker, succeeded=1)
+
+
+def test_the_applications_own_id_in_a_payload_is_not_the_id_of_the_result(project):
+    project.append("store/tasks.py", """
+@task(takes_context=True)
+def report(context):
+    print("running", context.task_result.id, flush=True)
+""")
+    message = project.queue.enqueue(json.dumps({"task": "store.tasks.report", "id": "nightly"}))
+    with project.worker() as worker:
+        assert f"running {message['id']}\n" in project.wait(worker, succeeded=1)

@@ -14,6 +14,7 @@ from .._message import Message
 
 # The lowest of Django's priorities for each of the server's priorities 1 to 9.
 PRIORITY_THRESHOLDS = (-49, -9, 0, 1, 2, 5, 10, 50, 100)
+ID_MEMBER = "nixie_task_id"  # a payload that an application writes itself may use `id` for another purpose
 
 
 def server_priority(priority: int) -> int:
@@ -23,7 +24,7 @@ def server_priority(priority: int) -> int:
 def encode_call(result: TaskResult, task_id: str | None = None) -> str:
     """Without `task_id`, the task has the ID of its message."""
     task = result.task
-    optional = {"id": task_id, "priority": task.priority, "run_after": task.run_after and task.run_after.isoformat(),
+    optional = {ID_MEMBER: task_id, "priority": task.priority, "run_after": task.run_after and task.run_after.isoformat(),
                 "backend": task.backend != DEFAULT_TASK_BACKEND_ALIAS and task.backend}
     call = {"task": task.module_path, "args": result.args, "kwargs": result.kwargs}
     return json.dumps(call | {name: value for name, value in optional.items() if value}, allow_nan=False)
@@ -49,7 +50,7 @@ def read_call(message: Message) -> dict[str, Any]:
         call = {}
     if not (isinstance(call.get("task"), str) and isinstance(call["args"], list) and isinstance(call["kwargs"], dict)):
         raise PermanentError('the payload must be a JSON object with "task", and optionally the list "args" and the object "kwargs"')
-    return call if isinstance(call.get("id"), str) else call | {"id": str(message.id)}
+    return call | {"id": str(call.get(ID_MEMBER, message.id))}
 
 
 def as_enqueued(task: Task, call: dict[str, Any], message: Message) -> Task:

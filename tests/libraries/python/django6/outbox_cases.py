@@ -33,7 +33,7 @@ def test_an_enqueue_only_inserts_a_row(enqueue, monkeypatch, django_assert_num_q
         result = enqueue(1)
     row = Row.objects.get()
     assert (row.uuid, row.queue) == (uuid.UUID(result.id), "default")
-    payload = json.dumps({"task": "store.tasks.record", "args": [1], "kwargs": {}, "id": result.id})
+    payload = json.dumps({"task": "store.tasks.record", "args": [1], "kwargs": {}, "nixie_task_id": result.id})
     assert json.loads(row.message) == {"payload": payload, "key": "store.tasks.record", "priority": 3, "properties": {"message_id": result.id}}
     with pytest.raises(NotImplementedError):
         result.refresh()
