@@ -16,7 +16,7 @@ from lib.release_files import ARCHITECTURES, DEB, DIST, TOOLS, UID, VERSION, unp
 from lib.server import ROOT
 
 LIBRARIES = """cctz curl expat gcc-14 glibc librabbitmq librdkafka libuv1 libyaml libzstd lz4 ncurses nghttp2 node-react node-undici openssl
-    pcre2 protobuf-c snappy utf8proc xxhash zlib""".split()
+    pcre2 postgresql-17 protobuf-c snappy utf8proc xxhash zlib""".split()
 
 
 def library_versions(archive):
