@@ -43,7 +43,8 @@ SERVER = f"setsid sh -c 'trap \"\" INT TERM; {HANG}' & wait"
 class Project:
     def __init__(self, folder):
         self.folder, self.root = folder, folder / "first"
-        self.env = {**os.environ, "XDG_CACHE_HOME": str(folder / "cache")}
+        # Python reuses cached bytecode after an edit that keeps a file's size and falls within the same second.
+        self.env = {**os.environ, "XDG_CACHE_HOME": str(folder / "cache"), "PYTHONDONTWRITEBYTECODE": "1"}
         shutil.copytree(ROOT / "scripts", self.root / "scripts")
         (self.root / "scripts/testing/layers.py").write_text(LAYERS)
         self.plant(a="", b="", c="", build="")
