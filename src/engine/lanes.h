@@ -40,7 +40,7 @@ struct send_round {
     uint32_t job; /* 0: replays and edits */
     struct span topic;
     bool is_return;
-    bool is_sample;   /* its letters belong to the job's sample */
+    bool keeps_retry_counts; /* so that a failure returns at once */
     int64_t began_at; /* on the request's clock */
     int64_t death_ms; /* death_times_estimate_ms of its job; -1 without one, or after its sample */
     int64_t observe_ms; /* the setting of its job, or 0 */

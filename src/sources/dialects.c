@@ -262,13 +262,13 @@ static void pack_envelope(struct span stored, struct span properties, struct buf
 }
 
 const char *source_dialect_prepare(const struct source_config *config, struct source_record *r,
-                                   bool is_sample, struct buf *scratch) {
+                                   bool keeps_retry_count, struct buf *scratch) {
     /* A skipped record comes from its own topic, so it has no envelope or failure headers to remove. */
     if (r->origin.read_from.n + r->origin.dialect.n == 0 && broker_of(config) == DIALECT_KAFKA)
         return NULL;
     struct letter l;
     letter_init(&l, config, r);
-    l.view.is_for_sample = is_sample;
+    l.view.keeps_retry_count = keeps_retry_count;
     const struct dialect_message m = dialect_prepare(&l.view);
     struct buf envelope = {.max = SIZE_MAX};
     struct span *changed[4] = {&r->metadata.headers, &r->key};
@@ -292,7 +292,7 @@ const char *source_dialect_prepare(const struct source_config *config, struct so
 
 void source_dialect_inspect(const struct source_config *config, struct source_destination *d) {
     const char *obstacle = NULL, *note = NULL, *refusal = NULL;
-    bool may_have_copies = false;
+    bool may_have_copies = false, has_retry_count = false;
     struct buf options = {.max = SIZE_MAX};
     for (size_t i = 0; i < d->example_count; i++) {
         struct letter l;
@@ -303,6 +303,7 @@ void source_dialect_inspect(const struct source_config *config, struct source_de
         obstacle = m.obstacle != NULL ? m.obstacle : obstacle;
         refusal = m.refusal != NULL ? m.refusal : refusal;
         note = m.note != NULL ? m.note : note;
+        has_retry_count |= dialect_has_retry_count(&l.view);
         may_have_copies |= d->examples[i].reason == REASON_REJECTED &&
                            span_equal_str(d->examples[i].origin.dialect, "x-death") &&
                            span_equal_str(span_str(dialect_framework(&l.view)), "symfony");
@@ -325,6 +326,12 @@ void source_dialect_inspect(const struct source_config *config, struct source_de
         source_destination_report(
             d, FINDING_WARNING,
             "Symfony Messenger also rejects a message that it has sent to a retry or to its failure transport, so the letters for %.*s may repeat work.",
+            (int)d->topic.n, d->topic.p);
+    if (has_retry_count)
+        source_destination_report(
+            d, FINDING_NOTE,
+            "Some letters for %.*s have a retry counter. Those of a sample (the default one, --sample or --hold) keep it, so that a "
+            "failure returns at once. The others get all their retries again, and can fail after the job has ended.",
             (int)d->topic.n, d->topic.p);
     if (note != NULL)
         source_destination_report(d, FINDING_NOTE, "Some letters for %.*s are changed: %s.",

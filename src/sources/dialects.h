@@ -42,7 +42,7 @@ void source_dialect_apply_queues(const struct source_config *config, struct sour
  * value and in metadata.headers. It may replace the key and `envelope`. New spans point into the record or into `scratch`, which must be empty.
  * Returns NULL, or why the original cannot be restored (static); the letter must then stay dead. */
 const char *source_dialect_prepare(const struct source_config *config, struct source_record *record,
-                                   bool is_sample, struct buf *scratch);
+                                   bool keeps_retry_count, struct buf *scratch);
 /* Reports what is known to go wrong when the destination's examples are sent to their framework. */
 void source_dialect_inspect(const struct source_config *config, struct source_destination *d);
 /* A hash of the application's message that is the same for a letter and for its next death: it leaves out envelopes and

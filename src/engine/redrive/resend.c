@@ -236,8 +236,10 @@ static void plan_content(struct engine *e, struct resend_plan *p, const struct e
         keep_changed_texts(p);
         return;
     }
+    const struct record_job *job = p->request.job;
+    const bool is_sample = job && job->state == JOB_SAMPLING;
     const bool was_reset = error_queue_restore(e, s, to, next_redrive_count(e, s), m) ||
-                           remove_task_limit(e, s, to, m);
+                           remove_task_limit(e, s, to, is_sample, m);
     const bool was_cleared = p->request.clear_deaths && forget_deaths(e, m);
     p->is_rewritten = to || edit || was_reset || was_cleared;
     p->is_batchable = !p->is_rewritten && !p->to->deleted_at && !copy_next(&e->st, s);

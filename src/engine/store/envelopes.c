@@ -180,13 +180,13 @@ bool letter_may_have_task_limit(struct engine *e, const struct slot *s, const st
 }
 
 bool remove_task_limit(struct engine *e, const struct slot *s, const struct queue *to,
-                       struct record_message *m) {
+                       bool keeps_retry_count, struct record_message *m) {
     if (!may_remove_task_limit(e, s, to) || m->damaged_at != 0)
         return false;
     const struct span headers = message_headers(e, m);
     struct buf changed = {.max = SIZE_MAX};
     const enum task_part part =
-        task_limit_remove(TASK_ANY_LIMIT, headers, payload_if_read(m), &changed);
+        task_limit_remove(keeps_retry_count ? TASK_DEADLINE : TASK_ANY_LIMIT, headers, payload_if_read(m), &changed);
     if (part != TASK_PART_NONE) {
         buf_clear(&e->restored);
         buf_add_span(&e->restored, buf_span(&changed));

@@ -36,7 +36,7 @@ bool letter_may_have_task_limit(struct engine *e, const struct slot *s, const st
 /* Removes the deadline or retry count from `m`, which is the letter `s` or its edited copy, unless a source sends it. `to` is NULL if it is resent
  * where it is stored. False if nothing has changed. The new text is valid until the next call. */
 bool remove_task_limit(struct engine *e, const struct slot *s, const struct queue *to,
-                       struct record_message *m);
+                       bool keeps_retry_count, struct record_message *m);
 
 /* Removes the message's x-death history. False if it has none. */
 bool forget_deaths(struct engine *e, struct record_message *m);

@@ -68,7 +68,7 @@ struct dialect_view {
     struct dialect_headers headers;
     /* On Kafka, the dialect's headers are newer than the mapped ones. */
     bool is_mapping_stale;
-    bool is_for_sample; /* set by the caller of dialect_prepare: a failure must return at once */
+    bool keeps_retry_count; /* set by the caller of dialect_prepare: a failure must return at once */
 
     struct span body_text; /* the value, decoded if it is JSON in base64 */
     struct json *body;
@@ -106,6 +106,8 @@ struct dialect_message {
 };
 
 struct dialect_message dialect_prepare(struct dialect_view *view);
+/* True if the letter has used retries that `keeps_retry_count` would not give back. */
+bool dialect_has_retry_count(struct dialect_view *view);
 
 /* The refusal for a body in a local error queue. */
 const char *dialect_unwrap_refusal(const struct dialect_mapping *mapping, struct span body);

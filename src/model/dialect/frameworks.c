@@ -104,16 +104,11 @@ void celery_prepare(struct dialect_view *view, struct dialect_message *m) {
         m->note = "their expiry time is removed, because Celery discards an expired task";
 }
 
-/* Its retries take days, and a source cannot see them, so a broken worker would pass a sample that had them. */
 void dramatiq_prepare(struct dialect_view *view, struct dialect_message *m) {
     struct buf body = {.max = SIZE_MAX};
-    if (!view->is_for_sample && task_limit_remove(TASK_RETRY_COUNT, (struct span){0}, m->value,
-                                                  &body) == TASK_PART_PAYLOAD) {
+    if (!view->keeps_retry_count &&
+        task_limit_remove(TASK_RETRY_COUNT, (struct span){0}, m->value, &body) == TASK_PART_PAYLOAD)
         m->value = dialect_keep(view, buf_span(&body));
-        m->note =
-            "Dramatiq's retry count is reset, so a failure can return days after the job has ended. The letters of a sample "
-            "(--sample or --hold) keep the count, and return at once";
-    }
     buf_release(&body);
 }
 

@@ -47,8 +47,15 @@ static struct filter filter_of(struct dialect_view *view) {
     return filter;
 }
 
+static bool is_kept(const struct dialect_view *view, struct span name) {
+    return view->keeps_retry_count && view->dialect != NULL &&
+           dialect_names_match(view->dialect->retry_count, name);
+}
+
 static bool is_removed(const struct filter *filter, struct span name) {
     const struct dialect_view *view = filter->view;
+    if (is_kept(view, name))
+        return false;
     return (view->dialect != NULL && dialect_names_match(view->dialect->reset, name)) ||
            (filter->removes_plain && dialect_names_match(dialect_plain.reset, name)) ||
            dialect_is_failure_header(view->letter.broker, &filter->mapping,
@@ -57,7 +64,12 @@ static bool is_removed(const struct filter *filter, struct span name) {
 
 static bool is_counter(const struct filter *filter, struct span name) {
     const struct dialect *d = filter->view->dialect;
-    return d != NULL && dialect_names_match(d->counter, name);
+    return d != NULL && dialect_names_match(d->counter, name) && !is_kept(filter->view, name);
+}
+
+bool dialect_has_retry_count(struct dialect_view *view) {
+    return view->dialect != NULL &&
+           dialect_number(dialect_value(view, NULL, view->dialect->retry_count), INT32_MAX) > 0;
 }
 
 /* -- headers in JSON ------------------------------------------------------------------------- */

@@ -142,6 +142,7 @@ const struct dialect dialects[] = {
                    [DIALECT_TRACE] = "MT-Fault-StackTrace"},
         .read = masstransit_read,
         .reset = "MT-Reason|MT-Fault-*|MT-Redelivery-Count",
+        .retry_count = "MT-Redelivery-Count",
         .content = "message|messageType|conversationId", /* a redelivery changes messageId */
     },
     {
@@ -154,6 +155,7 @@ const struct dialect dialects[] = {
         .fields = {[DIALECT_TOPIC] = "rbs2-source-queue", [DIALECT_TRACE] = "rbs2-error-details"},
         .parse_error = exception_parse_dotnet,
         .reset = "rbs2-error-details|rbs2-source-queue|rbs2-delivery-count|rbs2-defer-count",
+        .retry_count = "rbs2-defer-count",
         .prepare = rebus_prepare,
         .content = "headers.rbs2-msg-id|body",
     },
@@ -270,6 +272,7 @@ const struct dialect dialects[] = {
         .fields = {[DIALECT_TASK] = "task"},
         .reset = "expires",
         .counter = "retries",
+        .retry_count = "retries",
         .prepare = celery_prepare,
         .content = "headers.id|body",
     },
@@ -290,6 +293,7 @@ const struct dialect dialects[] = {
         .marks = "",
         .signs = "$.actor_name",
         .body_text = "\"message_timestamp\"",
+        .retry_count = "$.options.retries",
         .prepare = dramatiq_prepare,
         .content = "message_id|actor_name|args|kwargs",
     },

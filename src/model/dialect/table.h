@@ -37,6 +37,9 @@ struct dialect {
 
     const char *reset;   /* headers that a redrive removes */
     const char *counter; /* a header that a redrive sets to 0 */
+    /* The location of a count of retries that a source cannot observe, which a job's sample therefore keeps. The framework
+     * must still run a message whose retries are used up. */
+    const char *retry_count;
     const char *unwrap;  /* the path of the original message in the body */
     bool wraps_json;     /* that message is a JSON value, so a string keeps its quotes */
     void (*prepare)(struct dialect_view *view, struct dialect_message *m);

@@ -6,6 +6,7 @@ import pytest
 
 from lib.client import Client, at
 from lib.jobs import Jobs, bury, counts, finish
+from lib.observe import eventually
 from lib.storage import SMALL, compact_past
 
 
@@ -226,6 +227,23 @@ def test_a_redrive_resets_dramatiqs_count(client, queue, argument_bytes):
     jobs = Jobs(client)
     jobs.read_sent(jobs.redrive(queue=queue.name))
     assert json.loads(queue.succeed(queue.claim())["payload"]) == task
+
+
+@pytest.mark.parametrize("count, members, kept", [(10, {}, 0), (11, {}, 10), (30, {}, 10), (101, {}, 10), (30, {"sample": 0}, 0),
+                                                  (2, {"sample": 1}, 1)])
+def test_a_sample_keeps_dramatiqs_count(client, queue, count, members, kept):
+    bury(queue, count, payload=json.dumps({"actor_name": "bill", "options": {"retries": 20}, "message_timestamp": 1}))
+    jobs, options = Jobs(client), []
+    assert jobs.plan(queue=queue.name, **members)["sample"] == kept
+    jobs.redrive(queue=queue.name, **members)
+
+    def work():
+        for message in queue.claim_many(count):
+            options.append(json.loads(message["payload"])["options"])
+            queue.succeed(message)
+        return len(options) == count
+    eventually(work)
+    assert options == [{"retries": 20}] * kept + [{}] * (count - kept)
 
 
 def forward_to_two(shop, **second):

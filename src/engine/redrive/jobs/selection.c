@@ -12,7 +12,13 @@
 #include "engine/redrive/sources/outbound.h"
 #include "engine/redrive/unwrap.h"
 #include "engine/store/append.h"
+#include "engine/store/envelopes.h"
+#include "engine/store/read.h"
+#include "engine/store/shared_payloads.h"
 #include "engine/store/transition.h"
+#include "model/dialect/dialect.h"
+#include "model/dialect/task_limit.h"
+#include "model/metadata/metadata.h"
 
 #include <stdio.h>
 #include <sys/param.h>
@@ -54,6 +60,33 @@ static bool has_unwatched_workers(const struct record_job *r, const struct recor
            (!r->to && g->source.n > 0 && !span_equal(g->source, r->queue_name));
 }
 
+/* A job that is too small for the default sample still gets it if it would reset a retry count. In a local queue, the job follows the
+ * retries, so the sample is only needed to hold back further letters. */
+static bool may_need_sample(const struct record_job *r, bool is_collected) {
+    return r->sample == SAMPLE_BY_DEFAULT && r->counts.remaining < LIMIT_SAMPLE_FROM &&
+           (is_collected || r->counts.remaining >= LIMIT_SAMPLE);
+}
+
+/* A large payload is not read, so any task counts. */
+static bool may_reset_retry_count(struct engine *e, const struct slot *s, bool is_outbound) {
+    struct record_message m;
+    read_message_but(e, s, DEADLINE_PAYLOAD_MAX, &e->message, &m);
+    const struct span payload = m.payload.p != NULL ? m.payload : (struct span){0};
+    if (!is_outbound)
+        return task_limit_is_set(TASK_RETRY_COUNT, (struct span){0}, payload);
+    struct dialect_view view;
+    dialect_view_init(&view, &(struct dialect_letter){.broker = DIALECT_OTHER_BROKER,
+                                                      .mapping = &(struct dialect_mapping){0},
+                                                      .headers = metadata_unpack(m.envelope).headers,
+                                                      .value = payload,
+                                                      .origin = &SOURCE_ORIGIN_UNKNOWN});
+    const bool has_count = dialect_has_retry_count(&view);
+    dialect_view_release(&view);
+    return has_count ||
+           (s->payload_bytes > DEADLINE_PAYLOAD_MAX && !m.damaged_at &&
+            task_limit_may_follow(read_payload_prefix(e, s, TASK_PREFIX_BYTES, &e->message)));
+}
+
 bool selection_add(struct selection *sel, const struct slot *s, const struct letter *l) {
     struct engine_state *st = &sel->engine->st;
     struct record_job *r = sel->job;
@@ -90,6 +123,9 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
         const struct record_group *g = &group_at(st, l->group)->image;
         if (!count_version(r, g, l) || has_unwatched_workers(r, g))
             r->lacks_versions = r->when_deployed;
+        if (may_need_sample(r, sel->route.is_outbound) &&
+            may_reset_retry_count(sel->engine, s, sel->route.is_outbound))
+            r->sample = LIMIT_SAMPLE;
     }
     r->counts.remaining++;
     return true;
@@ -114,10 +150,11 @@ struct taking {
 
 static enum prefetch_parts parts_read(void *ctx, const struct slot *s) {
     const struct selection *sel = &((const struct taking *)ctx)->selection;
+    const uint8_t destination = slot_extra(&sel->engine->st, s)->destination;
     const bool is_read =
-        sel->job->is_return ||
+        sel->job->is_return || may_need_sample(sel->job, destination != 0) ||
         error_queue_may_restore(sel->engine, s, queue_at(&sel->engine->st, s->queue)) ||
-        slot_extra(&sel->engine->st, s)->destination == DESTINATION_UNCACHED;
+        destination == DESTINATION_UNCACHED;
     return sel->job->kind == JOB_REDRIVE && is_read ? PREFETCH_RECORD : PREFETCH_NONE;
 }
 
