@@ -9,7 +9,8 @@
 #include "base/mem.h"
 #include "diagnosis/differences/mentions.h"
 #include "model/content/path.h"
-#include "model/dialect/dialect.h"
+#include "model/dialect/republished.h"
+#include "model/metadata/header_table.h"
 #include "model/metadata/metadata.h"
 #include "model/source_record.h"
 #include "model/stacktrace/trace.h"
@@ -30,6 +31,7 @@ enum {
     PARSED_BYTES_MAX = 8 * 1024 * 1024, /* likewise */
     ERRORS_MAX = 8,                     /* of each side, which are searched for names */
     ERROR_BYTES_MAX = 512,
+    FAILURE_SHARE_DIVISOR = 4, /* less retry state cannot make the sizes differ notably */
     ERROR_COPY_BYTES_MIN = 16, /* a shorter error may just quote a value */
 };
 
@@ -121,6 +123,8 @@ struct visit {
     bool is_collected;             /* from the dead-letter queue of another broker */
     struct span error, root_error; /* the reported message, and that of the innermost exception */
     struct span error_class, trace;
+    struct dialect_view *dialect;
+    size_t *failure_bytes; /* of the payload's members that skip_failure_field has found */
 };
 
 static void note_type(const struct visit *v, struct sampled_field *f, enum field_type type) {
@@ -231,9 +235,35 @@ static void add_children(const struct visit *v, struct sampled_field *f, const s
                  json_item(value, i));
 }
 
+static void add_path(const struct sampled_field *f, struct buf *out) {
+    if (f->depth > 1) {
+        add_path(f->parent, out);
+        buf_add_byte(out, '.');
+    }
+    buf_add_span(out, sampled_field_name(f));
+}
+
+/* True if the message's dialect keeps retry state in the field. It is then compared in no message. */
+static bool skip_failure_field(const struct visit *v, struct sampled_field *f,
+                               const struct json *value) {
+    if (f->depth == 0 || f->is_repeated)
+        return false;
+    struct buf *scratch = &v->d->scratch;
+    buf_clear(scratch);
+    add_path(f, scratch);
+    if (!dialect_is_failure_field(v->dialect, f->root == ROOT_PAYLOAD, buf_span(scratch)))
+        return false;
+    f->is_failure = f->parent->has_failure_member = true;
+    if (f->root == ROOT_PAYLOAD) {
+        json_dump_exact(value, scratch);
+        *v->failure_bytes += scratch->n;
+    }
+    return true;
+}
+
 /* `f` may be NULL. */
 static void add_json(const struct visit *v, struct sampled_field *f, const struct json *value) {
-    if (f == NULL || f->occurrences[v->message] >= OCCURRENCES_MAX)
+    if (f == NULL || f->occurrences[v->message] >= OCCURRENCES_MAX || skip_failure_field(v, f, value))
         return;
     switch (json_kind_of(value)) {
     case JSON_NULL:
@@ -400,7 +430,8 @@ static bool add_headers(const struct visit *v, const struct json *headers) {
 /* The same for all attempts of a message. */
 static uint64_t content_hash(const struct message_view *m, const struct message_reader *reader) {
     const struct span id = metadata_unpack(m->envelope).properties[STANDARD_CORRELATION_ID];
-    return hash64(reader->source, hash64(m->key, hash64(id, 0)));
+    const struct message_new content = {.payload = reader->source};
+    return hash64(m->key, hash64(id, republished_digest(&content)));
 }
 
 /* True for an earlier attempt of a letter, which was acknowledged but did not succeed, and for a redriven record. */
@@ -464,23 +495,60 @@ static void add_consumer(const struct visit *v, enum field_root root, struct spa
         observe(v, begin_root(v, root), o, string_json(v, shown));
 }
 
+/* A failure can also replace a letter's key, or make up much of its size. */
+static void exclude_changed_roots(const struct visit *v, struct message_reader *reader) {
+    const struct dialect_letter *letter = &v->dialect->letter;
+    const struct dialect_message restored = dialect_prepare(v->dialect);
+    const size_t text_bytes = content_last(reader_content(reader))->text.n;
+    const size_t removed = letter->value.n - MIN(letter->value.n, restored.value.n);
+    v->d->roots[ROOT_KEY]->is_failure |= !span_equal(restored.key, letter->key);
+    v->d->roots[ROOT_SIZE]->is_failure |= *v->failure_bytes > text_bytes / FAILURE_SHARE_DIVISOR ||
+                                          removed > letter->value.n / FAILURE_SHARE_DIVISOR;
+}
+
+static void add_payload_and_headers(struct visit v, const struct message_view *m,
+                                    const struct source_origin *origin,
+                                    struct message_reader *reader) {
+    struct buf list = {.max = SIZE_MAX};
+    const struct dialect_letter letter = {
+        .broker = v.is_collected ? DIALECT_KAFKA | DIALECT_RABBITMQ | DIALECT_SQS : DIALECT_RABBITMQ,
+        .mapping = &v.d->mapping,
+        .headers = json_is(reader_headers(reader), JSON_OBJECT)
+                       ? header_list_from_json(m->headers, &list)
+                       : (struct span){0},
+        .key = m->key,
+        .value = reader->source,
+        .origin = origin};
+    struct dialect_view view;
+    size_t failure_bytes = 0;
+    dialect_view_init(&view, &letter);
+    v.dialect = &view;
+    v.failure_bytes = &failure_bytes;
+    add_payload(&v, m, reader);
+    v.d->parsed_bytes[sample_side_of(v.message)] += m->headers.n;
+    const bool is_retry = add_headers(&v, reader_headers(reader)) || dialect_has_retry_count(&view);
+    if (sample_side_of(v.message) == SAMPLE_LETTERS) {
+        exclude_changed_roots(&v, reader);
+        if (is_retry)
+            v.d->retried[v.d->retried_count++] = content_hash(m, reader);
+    }
+    dialect_view_release(&view);
+    buf_release(&list);
+}
+
 static void add_content(const struct visit *v, const struct message_view *m,
-                        struct message_reader *reader) {
-    add_payload(v, m, reader);
-    v->d->parsed_bytes[sample_side_of(v->message)] += m->headers.n;
-    if (add_headers(v, reader_headers(reader)) && sample_side_of(v->message) == SAMPLE_LETTERS)
-        v->d->retried[v->d->retried_count++] = content_hash(m, reader);
+                        const struct source_origin *origin, struct message_reader *reader) {
+    add_payload_and_headers(*v, m, origin, reader);
     add_optional(v, ROOT_KEY, m->key);
     add_optional(v, ROOT_CONTENT_TYPE,
                  metadata_unpack(m->envelope).properties[STANDARD_CONTENT_TYPE]);
-    struct source_origin origin;
     /* The other baselines are chosen by their origin. */
-    if (v->d->baseline != BASELINE_SUCCEEDED || !source_origin_unpack(m->provenance, &origin))
+    if (v->d->baseline != BASELINE_SUCCEEDED)
         return;
-    if (origin.topic.n > 0)
-        add_string(v, begin_root(v, ROOT_TOPIC), origin.topic, false);
-    if (origin.partition >= 0)
-        add_integer(v, begin_root(v, ROOT_PARTITION), origin.partition);
+    if (origin->topic.n > 0)
+        add_string(v, begin_root(v, ROOT_TOPIC), origin->topic, false);
+    if (origin->partition >= 0)
+        add_integer(v, begin_root(v, ROOT_PARTITION), origin->partition);
 }
 
 bool differences_wants_content(const struct differences *d, enum sample_side side) {
@@ -526,8 +594,12 @@ void differences_add(struct differences *d, enum sample_side side, const struct 
     if (reader != NULL && differences_wants_content(d, side)) {
         struct trace trace;
         add_error(&v, m, &trace);
-        add_content(&v, m, reader);
+        add_content(&v, m, &origin, reader);
     }
+}
+
+void differences_set_mapping(struct differences *d, const struct dialect_mapping *mapping) {
+    d->mapping = *mapping;
 }
 
 void differences_set_baseline(struct differences *d, enum baseline baseline) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "model/content/reader.h"
+#include "model/dialect/dialect.h"
 
 #define DIFFERENCES_LETTERS_MAX 200
 #define DIFFERENCES_SUCCESSES_MAX 400
@@ -73,6 +74,8 @@ struct differences;
 struct differences *differences_new(void);
 void differences_free(struct differences *d); /* NULL is fine */
 
+/* The user's own dialect, whose texts must outlive the calls of differences_add. */
+void differences_set_mapping(struct differences *d, const struct dialect_mapping *mapping);
 /* Adds a message that `reader` has opened with its mask. Without a reader, or once the limit on parsing is reached, only
  * its id, stored size, worker and version are used. Add the letters first. Ids give the order of arrival. */
 void differences_add(struct differences *d, enum sample_side side, const struct message_view *m,

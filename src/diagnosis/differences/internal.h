@@ -77,6 +77,7 @@ struct sampled_field {
     bool is_repeated; /* it or an ancestor is an item */
     bool is_masked;   /* in any message */
     bool is_failure;  /* it was added, with its members, because a message failed */
+    bool has_failure_member; /* so its presence, size and value as a whole say nothing */
     bool is_on_side[SAMPLE_SIDES];
     struct message_set quoted; /* the messages whose error contains the field's value */
     struct message_set plain;  /* the messages in which it is a string without embedded JSON */
@@ -90,6 +91,7 @@ struct sampled_field {
 struct differences {
     struct sampled_field *roots[ROOT_COUNT], *first, *last;
     enum baseline baseline;
+    struct dialect_mapping mapping;
     size_t field_count, observation_count[SAMPLE_SIDES], parsed_bytes[SAMPLE_SIDES];
     size_t sample_sizes[SAMPLE_SIDES];
     /* Ids give the order of arrival within a stream. Only neighbors have several streams: their partitions. */

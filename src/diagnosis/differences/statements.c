@@ -425,6 +425,10 @@ static void test_shapes(struct tester *t, const struct sampled_field *f) {
 }
 
 static void test_field(struct tester *t, const struct sampled_field *f) {
+    if (f->has_failure_member) {
+        test_types(t, f);
+        return;
+    }
     if ((f->parent != NULL && !f->is_item) || f->root == ROOT_KEY || f->root == ROOT_CONTENT_TYPE)
         test_presence(t, f);
     if (f->is_masked || !f->is_on_side[SAMPLE_LETTERS])

@@ -122,5 +122,9 @@ uint64_t dialect_digest(const struct dialect_letter *letter);
 bool dialect_is_failure_header(enum dialect_broker broker, const struct dialect_mapping *mapping,
                                struct span dialect, struct span name);
 
+/* True if a redrive of this message resets the field, or if the framework's retries write it. `path` is the name of a header or of a
+ * member of the JSON body, with dots between nested names. */
+bool dialect_is_failure_field(struct dialect_view *view, bool is_in_body, struct span path);
+
 /* Takes the next item of a list such as "a, b", without spaces around it. False at the end. */
 bool dialect_list_next(struct span *list, char separator, struct span *ret_item);

@@ -72,6 +72,37 @@ bool dialect_has_retry_count(struct dialect_view *view) {
            dialect_number(dialect_value(view, NULL, view->dialect->retry_count), INT32_MAX) > 0;
 }
 
+/* The part of `path` below `parent`, which may be NULL. Empty if the path is elsewhere. */
+static struct span path_below(struct span path, const char *parent) {
+    const struct span prefix = span_str(parent);
+    return prefix.n > 0 && path.n > prefix.n && path.p[prefix.n] == '.' &&
+                   text_starts_with(path, prefix)
+               ? text_skip(path, prefix.n + 1)
+               : (struct span){0};
+}
+
+static bool is_body_location(const char *location, struct span path) {
+    return path.n > 0 && span_equal(path_below(span_str(location), "$"), path);
+}
+
+static bool is_reset_header(struct dialect_view *view, struct span name) {
+    const struct filter filter = filter_of(view);
+    return name.n > 0 && (is_removed(&filter, name) || is_counter(&filter, name));
+}
+
+bool dialect_is_failure_field(struct dialect_view *view, bool is_in_body, struct span path) {
+    const struct dialect *d = view->dialect;
+    if (!is_in_body)
+        return is_reset_header(view, path) ||
+               (d != NULL && is_reset_header(view, path_below(path, d->json_header)));
+    if (path.n > 0 && span_equal(path, view->letter.mapping->paths[DIALECT_ATTEMPTS]))
+        return true;
+    return d != NULL && (is_body_location(d->retry_count, path) ||
+                         is_body_location(d->fields[DIALECT_ATTEMPTS], path) ||
+                         dialect_names_match(d->body_state, path) ||
+                         is_reset_header(view, path_below(path, d->body_headers)));
+}
+
 /* -- headers in JSON ------------------------------------------------------------------------- */
 
 /* The object without failure and retry state; empty if it has none. */

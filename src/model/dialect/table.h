@@ -40,6 +40,8 @@ struct dialect {
     /* The location of a count of retries that a source cannot observe, which a job's sample therefore keeps. The framework
      * must still run a message whose retries are used up. */
     const char *retry_count;
+    /* Further members of the body that `prepare` resets, or that a retry writes. Paths without "$.". */
+    const char *body_state;
     const char *unwrap;  /* the path of the original message in the body */
     bool wraps_json;     /* that message is a JSON value, so a string keeps its quotes */
     void (*prepare)(struct dialect_view *view, struct dialect_message *m);

@@ -1,7 +1,9 @@
 #include "engine/comparison.h"
 #include "base/hash.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "engine/inspect/causes/retry_views.h"
+#include "engine/inspect/handlers.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/masking.h"
 #include "engine/inspect/schemas.h"
@@ -13,6 +15,7 @@
 #include "engine/store/envelopes.h"
 #include "engine/store/read.h"
 #include "log/log_fetch.h"
+#include "model/dialect/mapping.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -73,6 +76,7 @@ struct comparison {
     struct neighbors *neighbors;
     struct span schema; /* the last one that was copied; most messages of a queue share it */
     int64_t first_death, last_death; /* of the items that want their worker */
+    struct json *mapping; /* a copy of that of a letter's source or error queue, or NULL */
     struct log_fetch *fetch;
     struct comparison_basis basis;
 };
@@ -326,6 +330,7 @@ void comparison_free(struct comparison *c) {
     }
     buf_release(&c->failures);
     buf_release(&c->basis.queues);
+    json_free(c->mapping);
     neighbors_free(c->neighbors);
     log_fetch_free(c->fetch);
     free(c);
@@ -504,6 +509,18 @@ void comparison_add_neighbors(struct comparison *c, struct engine *e, struct spa
     free(ids);
 }
 
+static void copy_mapping(struct comparison *c, const struct engine *e, const struct slot *s,
+                         const struct item *item) {
+    const struct json *mapping = handler_mapping(e, queue_at(&e->st, s->queue),
+                                                 provenance_is_collected(item->stored.provenance));
+    if (mapping == NULL)
+        return;
+    struct buf text = {.max = SIZE_MAX};
+    json_dump_exact(mapping, &text);
+    c->mapping = json_parse_stored(buf_span(&text));
+    buf_release(&text);
+}
+
 static void prepare_sample(struct comparison *c, struct engine *e, struct sample *sample) {
     for (struct item *item = sample->items; item < sample->items + sample->count; item++) {
         const uint32_t i = slot_find(&e->st, item->id);
@@ -515,6 +532,8 @@ static void prepare_sample(struct comparison *c, struct engine *e, struct sample
         } else if (item->has_content) {
             const struct message_view m = mask_view_of(e, s, &item->stored);
             set_mask_and_codec(c, e, item, &m);
+            if (c->mapping == NULL)
+                copy_mapping(c, e, s, item);
         }
     }
 }
@@ -592,6 +611,8 @@ static uint64_t commonest_origin(const struct sample *letters) {
 void comparison_parse(struct comparison *c, struct differences *d) {
     struct parser p = {.headers.max = SIZE_MAX};
     const uint64_t origin = commonest_origin(&c->sides[SAMPLE_LETTERS]);
+    const struct dialect_mapping mapping = dialect_mapping_read(c->mapping);
+    differences_set_mapping(d, &mapping);
     differences_set_baseline(d, c->baseline);
     for (enum sample_side side = 0; side < SAMPLE_SIDES; side++)
         for (size_t i = 0; i < c->sides[side].count; i++)

@@ -86,6 +86,50 @@ def test_headers_that_a_failure_added_are_no_trigger(queue, added):
     assert first_row(queue, [({"n": i}, sent if i % 4 else sent | added, i % 4 == 0) for i in range(120)], "boom") is None
 
 
+def dramatiq(n, is_retried):
+    options = {"retries": 2, "traceback": "Traceback " * 50, "requeue_timestamp": 5} if is_retried else {}
+    return {"actor_name": "bill", "args": [], "options": options, "message_id": f"{n * 37 % 120}", "message_timestamp": 1}, {}
+
+
+RETRY_STATES = {
+    "dramatiq": dramatiq,
+    "laravel": lambda _, is_retried: ({"displayName": "Bill", "maxTries": 3, "attempts": 3 * is_retried, "retryUntil": 9 * is_retried}, {}),
+    "laravel's header": lambda _, is_retried: ({"displayName": "Bill", "maxTries": 3}, {"laravel": {"attempts": 3}} if is_retried else {}),
+    "masstransit": lambda _, is_retried: ({"messageType": ["urn:message:Bill"], "headers": {"MT-Redelivery-Count": 2} if is_retried else {}}, {}),
+    "nservicebus": lambda _, is_retried: ({"Headers": {"NServiceBus.MessageId": "1", "NServiceBus.Retries": str(3 * is_retried)}}, {}),
+    "nservicebus's header": lambda _, is_retried: (1, {"NServiceBus.AmazonSQS.Headers": json.dumps(
+        {"NServiceBus.MessageId": "1", **({"NServiceBus.Retries": "3"} if is_retried else {})})}),
+    "rebus": lambda _, is_retried: ({"headers": {"rbs2-msg-id": "1", "rbs2-defer-count": str(2 * is_retried)}}, {}),
+    "celery": lambda _, is_retried: ({"body": "e30=", "headers": {"task": "bill", "argsrepr": "()", "retries": 3 * is_retried}}, {}),
+    "rascal": lambda _, is_retried: (1, {"rascal": {"originalQueue": "a", **({"recovery": {"a": {"republished": 3}}} if is_retried else {})}}),
+}
+
+
+@pytest.mark.parametrize("dialect", RETRY_STATES)
+def test_the_retry_state_of_a_dialect_is_no_trigger(queue, dialect):
+    assert first_row(queue, [(*RETRY_STATES[dialect](n, n % 4 == 0), n % 4 == 0) for n in range(120)], "boom") is None
+
+
+def test_the_acknowledged_attempts_of_a_dramatiq_task_hide_no_trigger(queue):
+    def attempt(n, currency, is_last):
+        return {**dramatiq(n, is_last)[0], "kwargs": {"currency": currency}}, {}, is_last
+
+    traffic = [item for n in range(0, 120, 2) for item in (attempt(n, "EUR", False), attempt(n + 1, "JPY", False), attempt(n + 1, "JPY", True))]
+    row = first_row(queue, traffic, "boom")
+    assert (row["field"], row["succeeded"]["matching"]) == ("payload.kwargs.currency", 0)
+
+
+def test_a_field_with_the_name_of_a_counter_can_be_the_trigger(queue):
+    traffic = [({"options": {"retries": 2 * (n % 4 == 0)}}, {}, n % 4 == 0) for n in range(120)]
+    assert first_row(queue, traffic, "boom")["field"] == "payload.options.retries"
+
+
+@pytest.mark.parametrize("option", ["reset-headers=round", "header-attempts=round"])
+def test_a_header_that_a_mapping_resets_is_no_trigger(collect, option):
+    letters = [item for _ in range(20) for item in (letter("a", "A", "wrong round", {}, round="3"), letter("a", "B", "oops", {}, round="1"))]
+    assert collect(letters, [*MAPPING, option]) == {"A": None, "B": None}
+
+
 def test_a_new_type_is_a_trigger_even_if_the_error_sounds_like_an_outage(queue):
     traffic = [({"price": str(i * 7 % 50) if i >= 90 else i * 7 % 50}, {}, i >= 90) for i in range(120)]
     row = first_row(queue, traffic, "500 Server Error")
