@@ -41,7 +41,7 @@ struct send_round {
     struct span topic;
     bool is_return;
     bool keeps_retry_counts; /* so that a failure returns at once */
-    int64_t began_at; /* on the request's clock */
+    int64_t began_at;        /* on the request's clock */
     int64_t death_ms; /* death_times_estimate_ms of its job; -1 without one, or after its sample */
     int64_t observe_ms; /* the setting of its job, or 0 */
     struct round_letter *letters;

@@ -81,7 +81,8 @@ static const struct option_spec options[] = {
      .value = "N",
      .number = &given.sample,
      .max = JOB_SAMPLE_MAX,
-     .help = "send N first and wait for their outcomes (default 10 if more than 100 match, or if a retry count would be reset)"},
+     .help =
+         "send N first and wait for their outcomes (default 10 if more than 100 match, or if a retry count would be reset)"},
     {.name = "adaptive",
      .flag = &given.adaptive,
      .is_whole = true,

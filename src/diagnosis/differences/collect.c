@@ -263,7 +263,8 @@ static bool skip_failure_field(const struct visit *v, struct sampled_field *f,
 
 /* `f` may be NULL. */
 static void add_json(const struct visit *v, struct sampled_field *f, const struct json *value) {
-    if (f == NULL || f->occurrences[v->message] >= OCCURRENCES_MAX || skip_failure_field(v, f, value))
+    if (f == NULL || f->occurrences[v->message] >= OCCURRENCES_MAX ||
+        skip_failure_field(v, f, value))
         return;
     switch (json_kind_of(value)) {
     case JSON_NULL:
@@ -511,7 +512,8 @@ static void add_payload_and_headers(struct visit v, const struct message_view *m
                                     struct message_reader *reader) {
     struct buf list = {.max = SIZE_MAX};
     const struct dialect_letter letter = {
-        .broker = v.is_collected ? DIALECT_KAFKA | DIALECT_RABBITMQ | DIALECT_SQS : DIALECT_RABBITMQ,
+        .broker =
+            v.is_collected ? DIALECT_KAFKA | DIALECT_RABBITMQ | DIALECT_SQS : DIALECT_RABBITMQ,
         .mapping = &v.d->mapping,
         .headers = json_is(reader_headers(reader), JSON_OBJECT)
                        ? header_list_from_json(m->headers, &list)

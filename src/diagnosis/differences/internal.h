@@ -73,10 +73,10 @@ struct sampled_field {
     struct sampled_field *next; /* of all fields */
     enum field_root root;
     unsigned depth, child_count;
-    bool is_item;     /* it stands for every item of its parent, an array */
-    bool is_repeated; /* it or an ancestor is an item */
-    bool is_masked;   /* in any message */
-    bool is_failure;  /* it was added, with its members, because a message failed */
+    bool is_item;            /* it stands for every item of its parent, an array */
+    bool is_repeated;        /* it or an ancestor is an item */
+    bool is_masked;          /* in any message */
+    bool is_failure;         /* it was added, with its members, because a message failed */
     bool has_failure_member; /* so its presence, size and value as a whole say nothing */
     bool is_on_side[SAMPLE_SIDES];
     struct message_set quoted; /* the messages whose error contains the field's value */

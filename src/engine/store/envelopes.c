@@ -185,8 +185,8 @@ bool remove_task_limit(struct engine *e, const struct slot *s, const struct queu
         return false;
     const struct span headers = message_headers(e, m);
     struct buf changed = {.max = SIZE_MAX};
-    const enum task_part part =
-        task_limit_remove(keeps_retry_count ? TASK_DEADLINE : TASK_ANY_LIMIT, headers, payload_if_read(m), &changed);
+    const enum task_part part = task_limit_remove(
+        keeps_retry_count ? TASK_DEADLINE : TASK_ANY_LIMIT, headers, payload_if_read(m), &changed);
     if (part != TASK_PART_NONE) {
         buf_clear(&e->restored);
         buf_add_span(&e->restored, buf_span(&changed));

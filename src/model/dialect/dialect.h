@@ -68,7 +68,8 @@ struct dialect_view {
     struct dialect_headers headers;
     /* On Kafka, the dialect's headers are newer than the mapped ones. */
     bool is_mapping_stale;
-    bool keeps_retry_count; /* set by the caller of dialect_prepare: a failure must return at once */
+    bool
+        keeps_retry_count; /* set by the caller of dialect_prepare: a failure must return at once */
 
     struct span body_text; /* the value, decoded if it is JSON in base64 */
     struct json *body;

@@ -42,8 +42,8 @@ struct dialect {
     const char *retry_count;
     /* Further members of the body that `prepare` resets, or that a retry writes. Paths without "$.". */
     const char *body_state;
-    const char *unwrap;  /* the path of the original message in the body */
-    bool wraps_json;     /* that message is a JSON value, so a string keeps its quotes */
+    const char *unwrap; /* the path of the original message in the body */
+    bool wraps_json;    /* that message is a JSON value, so a string keeps its quotes */
     void (*prepare)(struct dialect_view *view, struct dialect_message *m);
 
     /* The paths that identify a message whose body also holds retry state. The first must exist. */

@@ -60,8 +60,8 @@ static size_t prepare(struct send_worker *w) {
         d->may_be_repeat = letter->may_be_repeat;
         d->is_return = w->round.is_return || source_origin_returns_to(&d->record.origin, d->topic);
         if (!d->is_return)
-            memory[i].refusal =
-                source_dialect_prepare(config, &d->record, w->round.keeps_retry_counts, &memory[i].prepared);
+            memory[i].refusal = source_dialect_prepare(
+                config, &d->record, w->round.keeps_retry_counts, &memory[i].prepared);
         if (memory[i].refusal != NULL)
             continue;
         if (count++ < i)

@@ -75,11 +75,12 @@ static bool may_reset_retry_count(struct engine *e, const struct slot *s, bool i
     if (!is_outbound)
         return task_limit_is_set(TASK_RETRY_COUNT, (struct span){0}, payload);
     struct dialect_view view;
-    dialect_view_init(&view, &(struct dialect_letter){.broker = DIALECT_OTHER_BROKER,
-                                                      .mapping = &(struct dialect_mapping){0},
-                                                      .headers = metadata_unpack(m.envelope).headers,
-                                                      .value = payload,
-                                                      .origin = &SOURCE_ORIGIN_UNKNOWN});
+    dialect_view_init(&view,
+                      &(struct dialect_letter){.broker = DIALECT_OTHER_BROKER,
+                                               .mapping = &(struct dialect_mapping){0},
+                                               .headers = metadata_unpack(m.envelope).headers,
+                                               .value = payload,
+                                               .origin = &SOURCE_ORIGIN_UNKNOWN});
     const bool has_count = dialect_has_retry_count(&view);
     dialect_view_release(&view);
     return has_count ||
