@@ -125,7 +125,7 @@ enum settle_action {
     SETTLE_DEFER,  /* pending without a TTL, until engine_claim_deferred or engine_hurry */
 };
 
-/* How a message came back (SETTLE_RETURN). */
+/* How a message came back (SETTLE_RETURN). A release is WAS_BUFFERED if its worker declares that no handler started. */
 enum tried {
     WAS_TRIED = 0, /* its receiver gave it back, or ended with nothing else in hand */
     WAS_BUFFERED, /* its receiver ended in order and held others, or we ended: nobody began with it */

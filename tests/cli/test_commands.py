@@ -292,6 +292,15 @@ def test_release_and_extend(cli):
     assert cli.run("claim", cli.queue).returncode == 4
 
 
+def test_an_unstarted_release_uses_no_delivery(cli):
+    cli.policy(max_deliveries=1)
+    [id] = cli.put("a")
+    for flags in ["--unstarted"], []:
+        cli.ok("claim", cli.queue)
+        cli.ok("release", cli.queue, id, *flags)
+    assert cli.run("claim", cli.queue).returncode == 4 and cli.status(id) == "dead"
+
+
 def test_replay(cli):
     ids = cli.put("a", "b", max_retries=1)
     cli.ok("claim", cli.queue, "-n", "2")

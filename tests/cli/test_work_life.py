@@ -2,6 +2,7 @@
 import os
 import signal
 import subprocess
+import threading
 import time
 
 import pytest
@@ -261,6 +262,47 @@ def test_a_server_that_cannot_be_told_of_a_stop(fake):
     assert worker.stop() == 0
     assert [item.get("stopping") for item in said if item["action"] == "extend"][:2] == [True, None]
     assert said[-1]["action"] == "succeed" and "1 succeeded" in worker.stderr()
+
+
+def test_a_command_that_never_started_uses_no_delivery(cli, script):
+    cli.policy(max_deliveries=1)
+    [id] = cli.put("a")
+    for _ in range(2):
+        assert "1 released" in cli.work_all("--", script("", "/no/such/interpreter")).stderr()
+    cli.work_all("--", "true")
+    assert cli.status(id) == "succeeded"
+
+
+def test_a_command_that_a_stop_has_terminated_uses_a_delivery(cli):
+    cli.policy(max_deliveries=1)
+    [id] = cli.put("a")
+    worker = cli.work("--grace", "1", "--", "sh", "-c", "echo; exec sleep 300")
+    wait_until(worker.stdout)
+    assert worker.stop() == 0
+    cli.work_all("--", "true")
+    assert cli.status(id) == "dead"
+
+
+@pytest.mark.parametrize("is_old_server", [False, True])
+def test_a_message_that_arrives_after_the_stop_is_released_as_unstarted(fake, is_old_server):
+    """The reply to the last claim comes only when the worker asks for it again."""
+    has_polled, releases = threading.Event(), []
+
+    def reply(method, path, body):
+        releases.extend(body["items"])
+        if is_old_server and any("unstarted" in item for item in body["items"]):
+            return 422, {"title": "invalid fields", "status": 422}
+        results = [{"id": item["id"], "status": "pending"} for item in body["items"]]
+        if "claim" in body:
+            has_polled.set()
+            wait_until(lambda: "stopping" in worker.stderr())
+        messages = [] if body["items"] else [{"id": 1, "lease": "1-1", "payload": "", "attempt": 1}]
+        return 200, {"results": results, "messages": messages}
+    worker = fake(reply).cli.work("--", "echo", "ran")
+    wait_until(has_polled.is_set)
+    assert worker.stop() == 0
+    assert [(item["action"], item.get("unstarted")) for item in releases] == [("release", True)] + [("release", None)] * is_old_server
+    assert worker.stdout() == "" and "1 released" in worker.stderr()
 
 
 def test_a_hangup_beside_the_first_signal_ends_nothing(cli, tmp_path):

@@ -1,4 +1,5 @@
-"""Deliveries that use no attempt of max_retries still count against a delivery limit, and a queue without a limit gets none."""
+"""Deliveries that use no attempt of max_retries still count against a delivery limit, unless they never started. A queue without a limit
+gets none."""
 import collections
 import contextlib
 import itertools
@@ -54,6 +55,59 @@ def test_a_release_counts_whether_by_a_worker_or_a_rule(node, queue, declare, ac
     for _ in range(3):
         settle(node, queue, claim(node, queue)[0], action)
     assert claim(node, queue) == [] and dead(node, queue) == ["a"]
+
+
+def release_unstarted(message):
+    return {"id": message["id"], "lease": message["lease"], "action": "release", "unstarted": True}
+
+
+@pytest.mark.parametrize("declare", [max_deliveries, x_delivery_limit, max_receive_count, max_delivery_attempts])
+def test_an_unstarted_delivery_counts_against_no_limit(node, queue, declare):
+    declare(node, queue, 2)
+    send(node, queue, "a")
+    for _ in range(2):
+        for _ in range(3):
+            [message] = claim(node, queue)
+            node.call("POST", f"/queues/{queue}/messages/{message['id']}/release", {"lease": message["lease"], "unstarted": True})
+            node.call("POST", f"/queues/{queue}/settle", {"items": [release_unstarted(claim(node, queue)[0])]})
+        [message] = claim(node, queue)
+        node.call("POST", f"/queues/{queue}/messages/{message['id']}/release", {"lease": message["lease"], "unstarted": False})
+    assert claim(node, queue) == [] and dead(node, queue) == ["a"]
+
+
+def test_an_unstarted_release_keeps_its_delay_and_survives_a_restart(node, queue):
+    max_deliveries(node, queue, 1)
+    send(node, queue, "a")
+    node.call("POST", f"/queues/{queue}/settle", {"items": [release_unstarted(claim(node, queue)[0]) | {"delay_seconds": 30}]})
+    node.restart()
+    assert claim(node, queue) == []
+    node.advance(30)
+    assert [message["payload"] for message in claim(node, queue)] == ["a"]
+
+
+def test_a_repeated_unstarted_release_adds_no_delivery(node, queue):
+    max_deliveries(node, queue, 1)
+    send(node, queue, "a")
+    item = release_unstarted(claim(node, queue)[0])
+    results = node.call("POST", f"/queues/{queue}/settle", {"items": [item, item]})["results"]
+    assert ["error" in result for result in results] == [False, True]
+    settle(node, queue, claim(node, queue)[0], "release")
+    assert claim(node, queue) == [] and dead(node, queue) == ["a"]
+
+
+@pytest.mark.parametrize("first_action", ["release", "fail"])
+def test_a_rewind_does_not_count_the_unstarted_messages_of_its_request(node, queue, first_action):
+    node.call("PUT", f"/queues/{queue}", {"max_deliveries": 3, "order": "batch", "rewind": True, "backoff": NO_BACKOFF})
+    node.call("POST", f"/queues/{queue}/messages", [{"payload": payload, "key": "k"} for payload in "abc"])
+    first, *rest = claim(node, queue)
+    items = [{"id": first["id"], "lease": first["lease"], "action": first_action}, *map(release_unstarted, rest)]
+    results = node.call("POST", f"/queues/{queue}/settle", {"items": items})["results"]
+    assert [result.get("status") for result in results] == ["pending"] * 3
+    runs = collections.Counter()
+    while batch := claim(node, queue, count=1):
+        runs[batch[0]["payload"]] += 1
+        settle(node, queue, batch[0], "release")
+    assert runs == {"a": 2, "b": 3, "c": 3}
 
 
 def test_a_closed_breaker_adds_no_delivery(node, queue):

@@ -324,6 +324,7 @@ static void settle_as(struct broker_run *r, struct broker_queue *q, struct broke
     if (!broker_frame(r))
         return;
     if (item->action == SETTLE_RELEASE) {
+        x->untried += item->tried == WAS_BUFFERED;
         release(r, x, item->delay_ms);
     } else if (item->action == SETTLE_EXTEND) {
         x->next_at = r->op->now + (item->lease_ms ? item->lease_ms : q->native.policy.lease_ms);

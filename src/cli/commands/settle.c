@@ -8,7 +8,7 @@
 static struct {
     const char *lease; /* for all ids; NULL: what was read with the id, if anything */
     const char *error, *error_class, *detail;
-    bool is_permanent;
+    bool is_permanent, is_unstarted;
     int64_t retry_after_s, delay_s, lease_s;
 } given = {
     .retry_after_s = OPTION_NOT_GIVEN, .delay_s = OPTION_NOT_GIVEN, .lease_s = OPTION_NOT_GIVEN};
@@ -39,6 +39,7 @@ static void write_settle(struct remote *r, const struct input_id *id) {
     put_repaired(&w, "error_class", given.error_class);
     put_repaired(&w, "detail", given.detail);
     body_put_flag(&w, "permanent", given.is_permanent);
+    body_put_flag(&w, "unstarted", given.is_unstarted);
     body_put_number(&w, "retry_after_seconds", given.retry_after_s);
     body_put_number(&w, "delay_seconds", given.delay_s);
     body_put_number(&w, "lease_seconds", given.lease_s);
@@ -126,6 +127,9 @@ static const struct option_spec release_options[] = {
      .seconds = &given.delay_s,
      .max = LIMIT_DELAY_SECONDS,
      .help = "delay delivery by S seconds"},
+    {.name = "unstarted",
+     .flag = &given.is_unstarted,
+     .help = "processing never began, so the delivery counts against no limit"},
     OPTION_LEASE,
     OPTION_END,
 };

@@ -65,6 +65,7 @@ static void put_result(struct json_writer *w, const struct task *task) {
         [OUTCOME_FAIL] = "fail",
         [OUTCOME_FAIL_PERMANENT] = "fail",
         [OUTCOME_RELEASE] = "release",
+        [OUTCOME_UNSTARTED] = "release",
     };
     assert(task->outcome != OUTCOME_LOST);
     json_name(w, "action");
@@ -94,8 +95,8 @@ static void put_result(struct json_writer *w, const struct task *task) {
     }
 }
 
-static void put_item(struct json_writer *writer, const struct work *w, const struct task *task,
-                     bool is_renewal, bool tells_stop) {
+static void put_item(struct json_writer *writer, const struct work *w, struct talk *x,
+                     const struct task *task, bool is_renewal) {
     json_begin(writer, '{');
     json_name(writer, "id");
     json_put_u64(writer, task->id);
@@ -105,12 +106,15 @@ static void put_item(struct json_writer *writer, const struct work *w, const str
         json_name(writer, "action");
         json_put_str(writer, "extend");
         body_put_number(writer, "lease_seconds", w->lease_s);
-        if (tells_stop) {
+        if (x->tells_stop) {
             json_name(writer, "stopping");
             json_put_bool(writer, true);
         }
     } else {
+        const bool tells_unstarted = task->outcome == OUTCOME_UNSTARTED && !w->is_unstarted_unknown;
         put_result(writer, task);
+        body_put_flag(writer, "unstarted", tells_unstarted);
+        x->tells_unstarted |= tells_unstarted;
     }
     json_end(writer, '}');
 }
@@ -143,6 +147,7 @@ static void start_talk(struct work *w, struct talk *x, unsigned count, int64_t w
                        int64_t now_ms) {
     struct json_writer writer;
     x->tells_stop = w->stops > 0 && !w->is_stop_unknown;
+    x->tells_unstarted = false;
     remote_begin_queue(&x->remote, w->queue);
     buf_add_str(&x->remote.path, "/settle");
     remote_header(&x->remote, "Nixie-Process: ", w->process_id);
@@ -153,7 +158,7 @@ static void start_talk(struct work *w, struct talk *x, unsigned count, int64_t w
     json_name(&writer, "items");
     json_begin(&writer, '[');
     for (unsigned i = 0; i < x->item_count; i++)
-        put_item(&writer, w, x->items[i].task, x->items[i].is_renewal, x->tells_stop);
+        put_item(&writer, w, x, x->items[i].task, x->items[i].is_renewal);
     json_end(&writer, ']');
     if (count > 0 &&
         !work_is_stopping(w)) /* an older server would take a reclaim for a new claim */
@@ -310,7 +315,7 @@ static void take_result(struct work *w, struct task *task, const struct json *re
         w->lost++;
     } else if (task->outcome == OUTCOME_SUCCEED) {
         w->succeeded++;
-    } else if (task->outcome == OUTCOME_RELEASE) {
+    } else if (task->outcome == OUTCOME_RELEASE || task->outcome == OUTCOME_UNSTARTED) {
         w->released++;
     } else if (json_get(result, "counted") != NULL) {
         note_failure(w, task, "released, not counted");
@@ -363,8 +368,12 @@ static void is_back(struct work *w) {
 /* The whole request was refused, and would be again. */
 static void refused(struct work *w, struct talk *x, int64_t now_ms) {
     const struct json *problem = x->remote.reply;
-    if (x->tells_stop && x->remote.status == 422) {
-        w->is_stop_unknown = true;
+    if ((x->tells_unstarted || x->tells_stop) && x->remote.status == 422) {
+        /* The request is repeated without the newest member that an older server may have refused. */
+        if (x->tells_unstarted)
+            w->is_unstarted_unknown = true;
+        else
+            w->is_stop_unknown = true;
         take_back(x, now_ms);
         return;
     }

@@ -291,7 +291,7 @@ bool task_start(struct work *w, struct task *task, const struct json *message, i
     task->max_attempt_s = MIN(reply_number(message, "max_attempt_seconds", 0), INT32_MAX);
     task->deadline_ms = task->max_attempt_s > 0 ? now_ms + task->max_attempt_s * 1000 : TIME_NEVER;
     task->state = TASK_DONE;
-    task->outcome = OUTCOME_RELEASE;
+    task->outcome = OUTCOME_UNSTARTED;
     if (work_is_stopping(w))
         return true;
     build_environment(w, task, message);

@@ -225,6 +225,10 @@ static const struct span *recorded_detail(const struct engine *e, const struct s
                : NULL;
 }
 
+static bool is_unstarted(const struct settle *item) {
+    return item->action == SETTLE_RELEASE && item->tried == WAS_BUFFERED;
+}
+
 static void settle_delivery(struct engine *e, struct slot *s, int64_t now,
                             const struct settle *item) {
     const struct settle lost_retry = {
@@ -245,7 +249,7 @@ static void settle_delivery(struct engine *e, struct slot *s, int64_t now,
             fail(e, s, now, item);
         break;
     case SETTLE_RELEASE:
-        release_message(e, s, now, item->delay_ms, false);
+        release_message(e, s, now, item->delay_ms, is_unstarted(item));
         break;
     case SETTLE_EXTEND:
         extend(e, s, now, item);
@@ -312,7 +316,15 @@ enum err engine_settle(struct engine *e, int64_t now, struct span queue, const s
         return ERR_NO_QUEUE;
     if (!has_room_to_settle(e, items, n))
         return ERR_DISK_FULL;
+    /* A rewind counts a delivery for the later messages of a key, so the unstarted ones leave before it, the last one first. */
+    const bool rewinds = q->effective.rewinds;
+    for (size_t i = n; rewinds && i-- > 0;) {
+        if (is_unstarted(&items[i]))
+            ret_results[i] = settle_one(e, now, q, &items[i]);
+    }
     for (size_t i = 0; i < n; i++) {
+        if (rewinds && is_unstarted(&items[i]))
+            continue;
         if (i == 0 || items[i].action != items[i - 1].action ||
             items[i].lease_ms != items[i - 1].lease_ms)
             e->run = 0;
