@@ -28,6 +28,11 @@ static inline bool span_starts_with(struct span s, const char *prefix) {
     return s.n >= n && memcmp(s.p, prefix, n) == 0;
 }
 
+static inline bool span_ends_with(struct span s, const char *suffix) {
+    const size_t n = strlen(suffix);
+    return s.n >= n && memcmp(s.p + s.n - n, suffix, n) == 0;
+}
+
 bool span_starts_with_nocase(struct span s, const char *prefix);
 bool span_equal(struct span a, struct span b);
 bool span_equal_str(struct span a, const char *s);

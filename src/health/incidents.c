@@ -27,9 +27,7 @@ static int64_t end_of_minute(int64_t at) {
 }
 
 static bool has_masked_message(struct span title) {
-    const struct span end = span_str(": " MASK_PLACEHOLDER);
-    return span_equal_str(title, MASK_PLACEHOLDER) ||
-           (title.n >= end.n && span_equal(span_of(title.p + title.n - end.n, end.n), end));
+    return span_equal_str(title, MASK_PLACEHOLDER) || span_ends_with(title, ": " MASK_PLACEHOLDER);
 }
 
 struct error_id error_id_of(uint64_t cause, struct span title) {

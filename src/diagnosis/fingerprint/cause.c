@@ -20,10 +20,6 @@ enum {
 
 /* -- frames ------------------------------------------------------------------------------------ */
 
-static bool has_suffix(struct span s, struct span suffix) {
-    return s.n >= suffix.n && span_equal(span_of(s.p + s.n - suffix.n, suffix.n), suffix);
-}
-
 static struct span base_name(struct span path) {
     size_t i = path.n;
     while (i > 0 && path.p[i - 1] != '/' && path.p[i - 1] != '\\')
@@ -40,13 +36,12 @@ static uint64_t hash_function(struct span name, enum trace_language language, ui
         language == TRACE_JVM || language == TRACE_DOTNET || language == TRACE_GO;
     for (size_t i = 0; i < name.n && n < sizeof kept; i++) {
         const struct span before = span_of(kept, n);
-        if (language == TRACE_PHP && (has_suffix(before, span_str("{closure")) ||
-                                      has_suffix(before, span_str("@anonymous"))))
+        if (language == TRACE_PHP &&
+            (span_ends_with(before, "{closure") || span_ends_with(before, "@anonymous")))
             break;
         if (!(numbers_closures && is_digit(name.p[i]) && n > 0 &&
-              (!is_word(kept[n - 1]) || has_suffix(before, span_str(".func")) ||
-               has_suffix(before, span_str("Accessor")) ||
-               has_suffix(before, span_str("DisplayClass")))))
+              (!is_word(kept[n - 1]) || span_ends_with(before, ".func") ||
+               span_ends_with(before, "Accessor") || span_ends_with(before, "DisplayClass"))))
             kept[n++] = name.p[i];
     }
     return hash64(span_of(kept, n), seed);
@@ -133,7 +128,11 @@ static void set_culprit(struct failure_cause *c, const struct trace_frame *f) {
 
 /* True if `type` is `name`, or `name` with a package. */
 static bool is_named(struct span type, struct span name) {
-    return has_suffix(type, name) && (type.n == name.n || !is_word(type.p[type.n - name.n - 1]));
+    if (type.n < name.n)
+        return false;
+    const size_t start = type.n - name.n;
+    return span_equal(span_of(type.p + start, name.n), name) &&
+           (start == 0 || !is_word(type.p[start - 1]));
 }
 
 /* The reported class and message take precedence if they are those of the root cause. */
@@ -143,7 +142,7 @@ static void set_root(struct failure_cause *c, const struct trace *t) {
     if (lacks_message && t->language == TRACE_RUBY && root->message.n > 0)
         c->message = root->message; /* its loggers may leave out the class */
     const bool is_vague = t->language == TRACE_NODE && span_equal_str(root->type, "error");
-    if (root->type.n == 0 || (is_vague && t->count == 1 && has_suffix(c->type, span_str("Error"))))
+    if (root->type.n == 0 || (is_vague && t->count == 1 && span_ends_with(c->type, "Error")))
         return;
     const bool is_reported =
         c->type.n > 0 && (is_named(root->type, c->type) || is_named(c->type, root->type));
@@ -154,7 +153,7 @@ static void set_root(struct failure_cause *c, const struct trace *t) {
 }
 
 bool cause_quotes_names(const struct failure_cause *c) {
-    return has_suffix(c->type, span_str("KeyError")) || span_starts_with(c->message, "KeyError: ");
+    return span_ends_with(c->type, "KeyError") || span_starts_with(c->message, "KeyError: ");
 }
 
 static uint64_t hash_number(uint64_t number, uint64_t seed) {

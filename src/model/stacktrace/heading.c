@@ -22,8 +22,8 @@ static struct span leading_name(struct span s) {
 struct span heading_type(struct span line) {
     const size_t n = leading_name(line).n;
     const struct span rest = skip_bytes(line, n), code = before_word(rest, ":");
-    const bool has_code = (span_starts_with(code, " [") && ends_with(code, "]")) ||
-                          (span_starts_with(code, " (") && ends_with(code, ")"));
+    const bool has_code = (span_starts_with(code, " [") && span_ends_with(code, "]")) ||
+                          (span_starts_with(code, " (") && span_ends_with(code, ")"));
     const bool is_heading = n > 0 && !is_digit(line.p[0]) &&
                             (rest.n == 0 || span_equal_str(rest, ":") || has_code ||
                              span_starts_with(rest, ": ") || span_starts_with(rest, " in /"));
@@ -31,7 +31,7 @@ struct span heading_type(struct span line) {
 }
 
 bool heading_names_exception(struct span type) {
-    return ends_with(type, "Exception") || ends_with(type, "Error");
+    return span_ends_with(type, "Exception") || span_ends_with(type, "Error");
 }
 
 static bool begins_with_exception(struct span s) {
@@ -93,7 +93,7 @@ static struct span ruby_class(struct span s) {
 }
 
 bool heading_read_ruby(struct span line, struct span *ret_type, struct span *ret_message) {
-    const uint8_t *open = ends_with(line, ")") ? memrchr(line.p, '(', line.n) : NULL;
+    const uint8_t *open = span_ends_with(line, ")") ? memrchr(line.p, '(', line.n) : NULL;
     const size_t message_bytes = open != NULL ? (size_t)(open - line.p) : line.n;
     const struct span last = ruby_class(skip_bytes(line, message_bytes + 1));
     if (last.n > 0 && message_bytes + last.n + 2 == line.n &&
@@ -104,13 +104,13 @@ bool heading_read_ruby(struct span line, struct span *ret_type, struct span *ret
     }
     for (; line.n > 0; line = after_word(line, " ")) {
         if (remove_prefix(&line, "#<")) /* Exception#inspect */
-            line.n -= ends_with(line, ">");
+            line.n -= span_ends_with(line, ">");
         const struct span type = ruby_class(line);
         struct span message = skip_bytes(line, type.n);
         if (!is_ruby_exception(type) || span_equal_str(type, "Error"))
             continue;
         if (remove_prefix(&message, " ("))
-            message.n -= ends_with(message, "):") ? 2 : 0;
+            message.n -= span_ends_with(message, "):") ? 2 : 0;
         else if (!remove_prefix(&message, ": ") && !remove_prefix(&message, " - "))
             continue;
         *ret_type = type;

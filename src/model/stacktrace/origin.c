@@ -211,7 +211,7 @@ static bool is_bundled_python(struct span path) {
             ((depth == 0 || is_installation) && span_is_one_of(folder, python_packages)))
             return true;
         is_installation = span_is_one_of(folder, python_installation_folders) ||
-                          ends_with(folder, ".zip") ||
+                          span_ends_with(folder, ".zip") ||
                           (depth == 1 && span_equal_str(folder, "app"));
     }
     return false;
@@ -244,8 +244,8 @@ enum frame_origin frame_origin_refine(enum trace_language language, const struct
     switch (language) {
     case TRACE_PYTHON:
         is_library = is_bundled_python(file) || is_generated_python(f) || is_windows_python(file) ||
-                     ends_with(file, ".pyx") || ends_with(file, ".pxi") ||
-                     (ends_with(file, "requests/models.py") &&
+                     span_ends_with(file, ".pyx") || span_ends_with(file, ".pxi") ||
+                     (span_ends_with(file, "requests/models.py") &&
                       span_is_one_of(f->function, requests_methods));
         break;
     case TRACE_JVM:
@@ -258,8 +258,8 @@ enum frame_origin frame_origin_refine(enum trace_language language, const struct
         is_library = HAS_PREFIX(f->function, more_dotnet_libraries);
         break;
     case TRACE_RUBY:
-        is_library = is_abbreviated_gem(file) || ends_with(file, "bin/bundle") ||
-                     ends_with(file, "bin/rails") || ends_with(file, "bin/sidekiq");
+        is_library = is_abbreviated_gem(file) || span_ends_with(file, "bin/bundle") ||
+                     span_ends_with(file, "bin/rails") || span_ends_with(file, "bin/sidekiq");
         break;
     case TRACE_PHP:
         is_library = contains(file, "\\vendor\\") || span_starts_with(file, "vendor/");

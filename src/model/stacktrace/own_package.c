@@ -4,8 +4,8 @@
 
 /* The folders of Maven, Gradle, and Spring Boot's JAR before and since 3.2. Other folders may hold a launcher. */
 static bool ends_with_own_folder(struct span text) {
-    return ends_with(text, "[classes") || ends_with(text, "[main") ||
-           ends_with(text, "[classes!") || ends_with(text, "[!");
+    return span_ends_with(text, "[classes") || span_ends_with(text, "[main") ||
+           span_ends_with(text, "[classes!") || span_ends_with(text, "[!");
 }
 
 static bool is_own_class(const struct trace_frame *f) {

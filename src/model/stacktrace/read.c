@@ -14,7 +14,7 @@ static bool may_be_wrapped(const struct trace *t) {
 bool trace_read_unwrapped(struct trace_scanner s, const struct json *rules, struct buf *storage,
                           struct trace *ret) {
     const bool is_trace = trace_read_chain(s, rules, ret);
-    if (!may_be_wrapped(ret) || ends_with(s.rest, TRACE_KILLED_NOTE) ||
+    if (!may_be_wrapped(ret) || span_ends_with(s.rest, TRACE_KILLED_NOTE) ||
         !unwrap_log(s.rest, storage))
         return is_trace;
     s.rest = buf_span(storage);

@@ -34,7 +34,7 @@ static uint32_t leading_number(struct span s) {
 
 /* Reads FILE, FILE:LINE, FILE:LINE:COLUMN or FILE(LINE). Returns false if there is no line. */
 static bool read_location(struct span s, struct trace_frame *f) {
-    const bool is_parenthesized = ends_with(s, ")");
+    const bool is_parenthesized = span_ends_with(s, ")");
     bool has_line = false;
     f->file = s;
     s.n -= is_parenthesized;
@@ -118,7 +118,7 @@ static enum trace_language read_method(const struct trace_scanner *s, struct spa
     const bool has_line = read_location(inside, f);
     if (s->language == TRACE_JVM ||
         (s->language == TRACE_NONE &&
-         (has_line || ends_with(inside, ".java") || span_equal_str(inside, "Native Method") ||
+         (has_line || span_ends_with(inside, ".java") || span_equal_str(inside, "Native Method") ||
           span_equal_str(inside, "Unknown Source") || span_equal_str(inside, "<generated>")))) {
         for (size_t slash; (slash = offset_of(function, "/")) < function.n &&
                            !contains(span_of(function.p, slash), "$");)
@@ -137,14 +137,16 @@ static enum trace_language read_method(const struct trace_scanner *s, struct spa
 
 static enum trace_language read_at(const struct trace_scanner *s, struct trace_entry *e) {
     struct span body = skip_bytes(e->text, strlen("at "));
-    body.n -= ends_with(body, " {") ? 2 : ends_with(body, ",") ? 1 : 0; /* Node.js lists members */
+    body.n -= span_ends_with(body, " {")  ? 2
+              : span_ends_with(body, ",") ? 1
+                                          : 0; /* Node.js lists members */
     const size_t open = offset_of(body, "(");
     if (open == body.n)
         return read_node(span_of(body.p, 0), body, &e->frame);
     struct span rest = skip_bytes(body, open + 1);
     if (open == 0 || body.p[open - 1] != ' ')
         return read_method(s, span_of(body.p, open), rest, &e->frame);
-    if (!ends_with(rest, ")"))
+    if (!span_ends_with(rest, ")"))
         return TRACE_NONE;
     rest.n--;
     return read_node(span_of(body.p, open - 1), rest, &e->frame);
@@ -160,7 +162,7 @@ static enum trace_language read_dotnet_variant(struct trace_entry *e) {
         return TRACE_NONE;
     const struct span function = before_word(after_last_word(before_word(e->text, "("), " "), " ");
     if (!contains(function, ".") || !is_upper(function.p[0]) || !contains(e->text, ")") ||
-        (ends_with(before_word(e->text, "("), " ") && !contains(e->text, ") [0x")))
+        (span_ends_with(before_word(e->text, "("), " ") && !contains(e->text, ") [0x")))
         return TRACE_NONE;
     const struct span tail = after_word(e->text, contains(e->text, ") [0x") ? "] in" : ") ");
     const struct span location = after_word(tail, " "), line = after_last_word(location, ":");
@@ -217,7 +219,7 @@ static enum trace_language read_go(struct trace_scanner *s, struct trace_entry *
     struct span rest, next = peek(s, &indent, &rest), name = e->text;
     if (indent <= e->indent || !(contains(next, ".go:") || contains(next, ".s:")))
         return TRACE_NONE;
-    const uint8_t *open = ends_with(name, ")") ? memrchr(name.p, '(', name.n) : NULL;
+    const uint8_t *open = span_ends_with(name, ")") ? memrchr(name.p, '(', name.n) : NULL;
     name.n = open != NULL ? (size_t)(open - name.p) : name.n;
     if (remove_prefix(&name, "created by "))
         name = before_word(name, " in goroutine");
@@ -273,7 +275,7 @@ static void read_text(struct trace_scanner *s, struct trace_entry *e) {
         struct span location = after_word(e->text, " panicked at ");
         if (span_starts_with(location, "'")) /* before Rust 1.73 */
             location = after_word(location, "', ");
-        location.n -= ends_with(location, ":");
+        location.n -= span_ends_with(location, ":");
         if (read_location(location, &e->frame)) {
             s->language = TRACE_RUST;
             e->frame.origin = frame_origin_of(TRACE_RUST, &e->frame);

@@ -100,11 +100,6 @@ static inline size_t leading_bytes(struct span s, const char *set) {
     return n;
 }
 
-static inline bool ends_with(struct span s, const char *suffix) {
-    const size_t n = strlen(suffix);
-    return s.n >= n && memcmp(s.p + s.n - n, suffix, n) == 0;
-}
-
 static inline bool remove_prefix(struct span *s, const char *prefix) {
     const bool has_prefix = span_starts_with(*s, prefix);
     if (has_prefix)

@@ -136,7 +136,7 @@ static int rate_heading(struct span *line) {
     const struct span type = heading_type(*line);
     if (heading_names_exception(type))
         return 2;
-    return type.n > 1 && (contains(type, ".") ? type.n < line->n || !ends_with(type, ".")
+    return type.n > 1 && (contains(type, ".") ? type.n < line->n || !span_ends_with(type, ".")
                                               : is_upper(type.p[0]) && type.n + 1 < line->n);
 }
 
@@ -155,7 +155,7 @@ static struct span without_brackets(struct span line) {
     const uint8_t *close = span_starts_with(line, "[") ? memrchr(line.p, ']', line.n) : NULL;
     const struct span inside =
         close != NULL ? span_of(line.p + 1, (size_t)(close - line.p) - 1) : line;
-    return ends_with(heading_type(inside), "Error") ? inside : line;
+    return span_ends_with(heading_type(inside), "Error") ? inside : line;
 }
 
 /* .NET Framework prints the whole chain on one line. */
@@ -285,7 +285,7 @@ static void read_node_uncaught(struct parser *p, struct span block) {
     struct trace_exception *x = begin_trace(p);
     struct span properties = value;
     read_heading(x, without_brackets(take_line(&properties)));
-    if (ends_with(x->type, "Error"))
+    if (span_ends_with(x->type, "Error"))
         read_exceptions(p, properties, false);
     else
         *x = (struct trace_exception){.type = span_str("uncaught"), .message = value};
@@ -297,7 +297,7 @@ static void remove_php_locations(struct trace *t) {
         const struct span last = after_last_word(x->message, " in ");
         if (contains(last, ".php:"))
             x->message.n -= last.n + strlen(" in ");
-        if (ends_with(x->message, " and defined"))
+        if (span_ends_with(x->message, " and defined"))
             x->message = before_word(x->message, ", called in ");
     }
 }
@@ -451,7 +451,7 @@ static void read_rust(struct parser *p, struct span block) {
 /* Reads "message (Type)". A cause directly follows the frames of its wrapper. */
 static void read_ruby(struct parser *p, struct span heading, bool follows_frame) {
     struct trace_exception *x = follows_frame ? add_cause(p) : begin_trace(p);
-    const uint8_t *open = ends_with(heading, ")") ? memrchr(heading.p, '(', heading.n) : NULL;
+    const uint8_t *open = span_ends_with(heading, ")") ? memrchr(heading.p, '(', heading.n) : NULL;
     x->message = heading;
     if (open != NULL) {
         x->message = encoding_trim(span_of(heading.p, (size_t)(open - heading.p)));
@@ -496,7 +496,7 @@ static void read_block(struct parser *p, struct span block, bool has_frames) {
         read_exceptions(p, block, has_frames);
         break;
     case TRACE_RUBY: /* other continuations are hints, such as "Did you mean?" */
-        if (has_frames && p->frame_count == 1 && ends_with(current(p)->message, ":"))
+        if (has_frames && p->frame_count == 1 && span_ends_with(current(p)->message, ":"))
             extend_message(current(p), block.p + block.n);
         else if (has_frames && !p->is_legacy && !p->is_in_message)
             read_ruby_log(p, block);
@@ -548,7 +548,7 @@ static void read_own_frame(struct parser *p, struct trace_frame f) {
 static bool is_omission(struct span block) {
     size_t indent;
     const struct span line = trace_trim_line(take_line(&block), &indent);
-    return block.n == 0 && span_starts_with(line, "... ") && ends_with(line, " omitted");
+    return block.n == 0 && span_starts_with(line, "... ") && span_ends_with(line, " omitted");
 }
 
 bool trace_read_chain(struct trace_scanner s, const struct json *rules, struct trace *ret) {
@@ -558,7 +558,7 @@ bool trace_read_chain(struct trace_scanner s, const struct json *rules, struct t
     ret->count = 0;
     ret->language = TRACE_NONE;
     ret->own_package.n = 0;
-    if (ends_with(text, TRACE_KILLED_NOTE))
+    if (span_ends_with(text, TRACE_KILLED_NOTE))
         s.rest.n = 0;
     for (struct trace_entry e; trace_scan(&s, &e);) {
         if (!e.is_frame) {

@@ -65,7 +65,7 @@ static bool unwrap_literals(struct span text, struct buf *out) {
         if (!is_continued && !contains(literal, "\\n"))
             continue;
         (void)replace_all(literal, escapes, out);
-        is_continued = ends_with(literal, "\\n");
+        is_continued = span_ends_with(literal, "\\n");
         buf_add_str(out, is_continued ? "" : "\n\n");
     }
     return trace_has_frames(buf_span(out));
@@ -113,7 +113,7 @@ static bool unwrap_monolog(struct span text, struct buf *out) {
         if (location.n == 0)
             break;
         (void)replace_all(before, escapes, out);
-        buf_add_str(out, ends_with(before, "[previous exception] ") ? "" : "\nUncaught ");
+        buf_add_str(out, span_ends_with(before, "[previous exception] ") ? "" : "\nUncaught ");
         (void)replace_all(before_word(heading, "("), escapes, out);
         buf_add_str(out, ": ");
         (void)replace_all(span_of(message.p, message.n - location.n - strlen("at ")), escapes, out);

@@ -40,7 +40,7 @@ static void add_lines(const struct json *value, const char *prefix, struct buf *
             continue;
         buf_add_str(out, prefix);
         buf_add_span(out, json_string(item));
-        buf_add_str(out, ends_with(json_string(item), "\n") ? "" : "\n");
+        buf_add_str(out, span_ends_with(json_string(item), "\n") ? "" : "\n");
     }
 }
 

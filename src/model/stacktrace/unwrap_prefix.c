@@ -31,7 +31,7 @@ static size_t frame_offset(struct span line) {
             return i;
         if (!continues_phrase &&
             (span_starts_with(rest, "at ") || span_starts_with(rest, "from ") ||
-             (!contains(word, "\t") && (ends_with(word, ":in") || contains(word, ".go:")))))
+             (!contains(word, "\t") && (span_ends_with(word, ":in") || contains(word, ".go:")))))
             return i;
     }
     return line.n;
