@@ -188,14 +188,11 @@ static void restore_incident(struct server_alerts *s, const struct json *v) {
             continue;
         const struct problem *p =
             need_problem(s, kind, member_text(v, "subject"), member_integer(v, "since", 0));
-        if (p != NULL)
-            (void)alert_state_add(&s->watch->state,
-                                  (struct incident){.id = alert_id_get(v, "id"),
-                                                    .receiver = alert_id_get(v, "receiver"),
-                                                    .kind = ALERT_UNHEALTHY,
-                                                    .cause = p->key,
-                                                    .until = member_integer(v, "until", 0),
-                                                    .message_id = alert_id_get(v, "message")});
+        if (p == NULL)
+            continue;
+        struct incident *incident = alert_state_add(&s->watch->state, incident_read_common(v));
+        incident->kind = ALERT_UNHEALTHY;
+        incident->cause = p->key;
     }
 }
 
@@ -228,11 +225,8 @@ static void save(struct server_alerts *s) {
         assert(p != NULL); /* it outlives its incidents */
         json_begin(&w, '{');
         put_problem(&w, p);
-        alert_id_put(&w, "id", incident->id);
-        alert_id_put(&w, "receiver", incident->receiver);
+        incident_write_common(incident, &w);
         member_put_number(&w, "since", (uint64_t)p->since);
-        member_put_number(&w, "until", (uint64_t)incident->until);
-        alert_id_put(&w, "message", incident->message_id);
         json_end(&w, '}');
     }
     json_end(&w, ']');

@@ -30,25 +30,37 @@ uint64_t alert_id_get(const struct json *object, const char *name) {
     return strtoull(text, NULL, 16);
 }
 
+struct incident incident_read_common(const struct json *object) {
+    return (struct incident){.id = alert_id_get(object, "id"),
+                             .receiver = alert_id_get(object, "receiver"),
+                             .until = member_integer(object, "until", 0),
+                             .message_id = alert_id_get(object, "message")};
+}
+
+void incident_write_common(const struct incident *incident, struct json_writer *w) {
+    alert_id_put(w, "id", incident->id);
+    alert_id_put(w, "receiver", incident->receiver);
+    member_put_number(w, "until", (uint64_t)incident->until);
+    if (incident->message_id != 0)
+        alert_id_put(w, "message", incident->message_id);
+}
+
 static void read_incident(const struct json *v, struct alert_state *s) {
     const int kind = alert_kind_parse(member_text(v, "kind"));
     if (kind < 0)
         return;
-    alert_state_add(s, (struct incident){.id = alert_id_get(v, "id"),
-                                         .receiver = alert_id_get(v, "receiver"),
-                                         .kind = (enum alert_kind)kind,
-                                         .is_approval = member_is_true(v, "approval"),
-                                         .since = member_integer(v, "since", 0),
-                                         .until = member_integer(v, "until", 0),
-                                         .cause = alert_id_get(v, "cause"),
-                                         .objective_id = alert_id_get(v, "objective"),
-                                         .objective_kind = (enum incident_kind)MAX(
-                                             incident_kind_parse(member_text(v, "about")), 0),
-                                         .is_recurrence = member_is_true(v, "recurrence"),
-                                         .message_id = alert_id_get(v, "message"),
-                                         .restored_at = TIME_NEVER,
-                                         .errors.hashes = {alert_id_get(v, "error")},
-                                         .joinable_until = member_integer(v, "joinable_until", 0)});
+    struct incident *incident = alert_state_add(s, incident_read_common(v));
+    incident->kind = (enum alert_kind)kind;
+    incident->is_approval = member_is_true(v, "approval");
+    incident->since = member_integer(v, "since", 0);
+    incident->cause = alert_id_get(v, "cause");
+    incident->objective_id = alert_id_get(v, "objective");
+    incident->objective_kind =
+        (enum incident_kind)MAX(incident_kind_parse(member_text(v, "about")), 0);
+    incident->is_recurrence = member_is_true(v, "recurrence");
+    incident->restored_at = TIME_NEVER;
+    incident->errors.hashes[0] = alert_id_get(v, "error");
+    incident->joinable_until = member_integer(v, "joinable_until", 0);
 }
 
 void alert_state_read(struct span json, struct alert_state *ret) {
@@ -141,11 +153,9 @@ static size_t write_cursors(const struct alert_state *s, struct json_writer *w) 
 
 static void write_incident(const struct incident *incident, struct json_writer *w) {
     json_begin(w, '{');
-    alert_id_put(w, "id", incident->id);
-    alert_id_put(w, "receiver", incident->receiver);
+    incident_write_common(incident, w);
     member_put_text(w, "kind", span_str(alert_kind_name(incident->kind)));
     member_put_number(w, "since", (uint64_t)incident->since);
-    member_put_number(w, "until", (uint64_t)incident->until);
     if (incident->is_approval) {
         json_name(w, "approval");
         json_put_bool(w, true);
@@ -159,8 +169,6 @@ static void write_incident(const struct incident *incident, struct json_writer *
         alert_id_put(w, "objective", incident->objective_id);
     if (incident->kind == ALERT_OBJECTIVE)
         member_put_text(w, "about", span_str(incident_kind_name(incident->objective_kind)));
-    if (incident->message_id != 0)
-        alert_id_put(w, "message", incident->message_id);
     if (incident->is_recurrence) {
         json_name(w, "recurrence");
         json_put_bool(w, true);

@@ -76,6 +76,10 @@ struct incident *alert_state_add(struct alert_state *s, struct incident incident
 void alert_state_remove(struct alert_state *s, size_t index);
 const struct incident *alert_state_find(const struct alert_state *s, uint64_t id); /* or NULL */
 
+/* The JSON members that a queue's incidents and the server's both store. The other fields of the result are zero. */
+struct incident incident_read_common(const struct json *object);
+void incident_write_common(const struct incident *incident, struct json_writer *w);
+
 /* The id of an incident or a receiver as a JSON member of 16 hexadecimal digits. A missing one reads as 0. */
 void alert_id_put(struct json_writer *w, const char *name, uint64_t id);
 uint64_t alert_id_get(const struct json *object, const char *name);
