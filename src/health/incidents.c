@@ -12,8 +12,10 @@
 
 enum {
     MINUTE_MS = 60 * 1000,
-    ACTIVE_PAGES_MAX = 3, /* I2 */
+    /* I2. The first two apply where no death is tolerated. */
+    ACTIVE_PAGES_MAX = 3,
     ACTIVE_ERRORS_MAX = 12,
+    ACTIVE_ERRORS_WITH_TOLERANCE_MAX = 3,
     PENDING_MAX = 24,
     /* How long a death with a placeholder waits for its error. During an incident, it is probably one more of the same. */
     ERROR_WAIT_MS = 15 * 1000,
@@ -105,7 +107,7 @@ static void merge_schedules(struct incident_state *s) {
             pages[count] = last_page;
         count++;
     }
-    for (uint32_t i = 0; count >= INCIDENT_PAGES_MAX && i < s->open_count; i++)
+    for (uint32_t i = 0; count >= INCIDENT_SCHEDULE_PAGES_MAX && i < s->open_count; i++)
         if (s->open[i].page == pages[1])
             s->open[i].page = pages[0];
 }
@@ -122,11 +124,11 @@ static void merge(struct incident_state *s, uint32_t first_index, uint32_t secon
 
 /* I6. Two incidents of one page come first, because merging them ends no page. False if the kind is below the limit. */
 static bool merge_inactive(struct incident_state *s, enum incident_kind kind) {
-    uint32_t inactive[INCIDENT_PAGES_MAX], count = 0;
-    for (uint32_t i = 0; i < s->open_count && count < INCIDENT_PAGES_MAX; i++)
+    uint32_t inactive[INCIDENT_INACTIVE_MAX], count = 0;
+    for (uint32_t i = 0; i < s->open_count && count < INCIDENT_INACTIVE_MAX; i++)
         if (s->open[i].kind == kind && !s->open[i].is_active)
             inactive[count++] = i;
-    if (count < INCIDENT_PAGES_MAX)
+    if (count < INCIDENT_INACTIVE_MAX)
         return false;
     for (uint32_t i = 1; i < count; i++) {
         if (s->open[inactive[i - 1]].page == s->open[inactive[i]].page) {
@@ -263,7 +265,7 @@ static unsigned count_active_dying_pages(const struct incident_state *s) {
 static bool has_room_for_error(const struct incident_state *s, struct death_limit limit) {
     const unsigned errors = count_active(s, INCIDENT_DYING);
     if (limit.allowed > 0)
-        return errors < ACTIVE_PAGES_MAX;
+        return errors < ACTIVE_ERRORS_WITH_TOLERANCE_MAX;
     return errors < ACTIVE_ERRORS_MAX && (count_active_dying_pages(s) < ACTIVE_PAGES_MAX ||
                                           find_shared_page(s, s->minute_end) != 0);
 }

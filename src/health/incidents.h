@@ -9,8 +9,8 @@
  * I3 An incident that has become inactive never takes harm again, so it hides nothing.
  * I4 A death ends no incident. Where no death is tolerated, nothing ends one while a letter of it is stored.
  * I5 Ids grow, the list is in their order, and a page has the id of its first incident.
- * I6 A new incident is never dropped. Old ones merge instead, until its kind has fewer than INCIDENT_PAGES_MAX inactive incidents, or
- *    pages about schedules.
+ * I6 A new incident is never dropped. Old ones merge instead, until its kind has fewer than INCIDENT_INACTIVE_MAX inactive incidents, or
+ *    INCIDENT_SCHEDULE_PAGES_MAX pages about schedules.
  * I7 Deaths are judged at the end of their minute, however often the functions are called. */
 #pragma once
 
@@ -21,7 +21,8 @@ enum {
     INCIDENT_QUIET_MS = 30 * 60 * 1000,
     INCIDENT_SHARED_PAGE_MS = 5 * 60 * 1000,
     INCIDENT_LOSS_MS = 24 * 3600 * 1000, /* for which a death without a letter keeps it open */
-    INCIDENT_PAGES_MAX = 16,
+    INCIDENT_INACTIVE_MAX = 16,          /* of one kind */
+    INCIDENT_SCHEDULE_PAGES_MAX = 16,
     INCIDENT_ACTIVE_MAX = 15, /* besides those about schedules */
 };
 

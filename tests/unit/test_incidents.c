@@ -288,12 +288,12 @@ static void each_script_leaves_its_incidents(void) {
 /* I6 */
 static void old_incidents_merge_and_keep_their_letters(void) {
     struct world *w = world_new(&zero);
-    for (int i = 0; i < 3 * INCIDENT_PAGES_MAX; i++) {
+    for (int i = 0; i < 3 * INCIDENT_INACTIVE_MAX; i++) {
         play(w, i % 2 == 0 ? "s 40m dA 1m" : "s 40m dB 1m");
         const struct objective_incident *newest = &w->state.open[w->state.open_count - 1];
         CHECK(newest->opened_at == w->facts.now && newest->page == newest->id);
     }
-    CHECK_EQ(w->state.open_count, INCIDENT_PAGES_MAX);
+    CHECK_EQ(w->state.open_count, INCIDENT_INACTIVE_MAX);
     play(w, "24xA 23xB");
     CHECK_EQ(w->state.open_count, 1);
     world_free(w);
@@ -301,7 +301,7 @@ static void old_incidents_merge_and_keep_their_letters(void) {
 
 static void outages_with_many_errors_end_no_older_page(void) {
     struct world *w = world_new(&zero);
-    for (int i = 1; i <= INCIDENT_PAGES_MAX - 1; i++) {
+    for (int i = 1; i <= INCIDENT_INACTIVE_MAX - 1; i++) {
         play(w, "s 40m dA dB dC dD dE dF dG dH dI dJ dK dL dM 1m");
         int pages = 0;
         for (uint32_t k = 0; k < w->state.open_count; k++)
@@ -320,7 +320,7 @@ static void schedules_share_a_page_at_the_limit(void) {
     for (uint32_t i = 0; i < w->state.open_count; i++)
         pages += w->state.open[i].page == w->state.open[i].id;
     CHECK_EQ(w->state.open_count, 26);
-    CHECK_EQ(pages, INCIDENT_PAGES_MAX);
+    CHECK_EQ(pages, INCIDENT_SCHEDULE_PAGES_MAX);
     CHECK(w->state.open[25].page == w->state.open[25].id);
     world_free(w);
 }
