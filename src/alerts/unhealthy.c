@@ -199,9 +199,12 @@ static bool take_part(struct news_search *s, const struct incident *wanted) {
 /* An incident about several errors, such as one from an excess of release 0.8, has no part of its own. Once it is over, it takes the
  * parts about errors of its time, so that they do not stand for a later incident. */
 static void take_earlier_parts(struct news_search *s, const struct objective_incident *incident) {
-    if (incident->kind != INCIDENT_DYING || !error_id_is_mixed(incident->harm.error) ||
-        incident->is_active || s->now - incident->harm.harmed_at < INCIDENT_QUIET_MS)
+    struct alert_told *told = &s->watch->told[s->alert];
+    if (incident->id <= told->mixed_id || incident->kind != INCIDENT_DYING ||
+        !error_id_is_mixed(incident->harm.error) || incident->is_active ||
+        s->now - incident->harm.harmed_at < INCIDENT_QUIET_MS)
         return;
+    told->mixed_id = incident->id;
     struct alert_state *state = &s->watch->state;
     for (struct incident *part = state->incidents; part < state->incidents + state->count; part++) {
         const bool is_about_error = part->cause == PART_UNEXPLAINED || part->cause > PART_LATENESS;

@@ -18,6 +18,8 @@ struct alert_told {
     uint64_t opened;   /* the breaker, by then */
     uint64_t lost;     /* the source's total, by then */
     int64_t met_since; /* of a source's condition; 0 = not met */
+    uint64_t
+        mixed_id; /* of `unhealthy`: the last incident about several errors that has taken its parts */
     struct backlog_trend backlog;
     /* Requests for approval have their own schedule, so that they never delay an alert about a failure. */
     int64_t approval_at; /* 0 = never */
