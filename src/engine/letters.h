@@ -218,7 +218,7 @@ struct group_view {
     struct span stored_in; /* the dead-letter queue with most of them; empty = none */
     struct span title;
     struct span error_class, culprit; /* of its first letter */
-    enum reason reason;               /* the same */
+    enum reason reason;               /* the same; the others may have exhausted another limit */
     bool is_explicit;                 /* its letters may differ in class and reason */
     uint64_t count;                   /* dead now */
     uint64_t open;                    /* sent again, outcome unknown */

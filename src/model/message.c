@@ -105,6 +105,11 @@ int discard_reason_parse(struct span name) {
     return parse(name, discard_names, 1, DISCARD_COUNT);
 }
 
+bool reason_may_be_limit(enum reason r) {
+    return r == REASON_MAX_RETRIES || r == REASON_DELIVERY_LIMIT || r == REASON_LEASE_EXPIRED ||
+           r == REASON_REJECTED;
+}
+
 enum decider reason_decider(enum reason r) {
     switch (r) {
     case REASON_PERMANENT:

@@ -189,6 +189,29 @@ static bool parse(const struct failure_facts *f, struct span text, bool is_legac
                      : trace_parse_cached(text, f->frame_rules, f->frame_cache, ret);
 }
 
+/* The hashes in a site that do not depend on the reason. */
+struct site_parts {
+    uint64_t message, frames, handler;
+};
+
+static uint64_t hash_site(const struct failure_facts *f, struct span type, struct site_parts parts,
+                          enum reason reason) {
+    uint64_t site = hash_number(parts.frames, hash_number(reason, parts.message)) + parts.handler;
+    site = hash64(f->queue, hash64(f->error_class, hash64(type, site))) & ~CAUSE_SITE_LEGACY;
+    return site != 0 ? site : CAUSE_SITE_LEGACY;
+}
+
+/* Without an error, the reason is all that is known of the failure. */
+static void set_limit_sites(const struct failure_facts *f, struct site_parts parts,
+                            struct failure_cause *c) {
+    if (!reason_may_be_limit(f->reason) || (c->type.n + c->message.n == 0 && !c->has_trace))
+        return;
+    for (enum reason r = 0; r < REASON_COUNT; r++) {
+        if (reason_may_be_limit(r))
+            c->limit_sites[r] = r == f->reason ? c->signature.site : hash_site(f, c->type, parts, r);
+    }
+}
+
 static void read_cause(const struct failure_facts *f, bool is_legacy, struct failure_cause *c) {
     const bool is_explicit = f->fingerprint.n > 0;
     *c = (struct failure_cause){.type = f->error_class, .message = f->error};
@@ -216,14 +239,18 @@ static void read_cause(const struct failure_facts *f, bool is_legacy, struct fai
         is_minified ? bundle_stable_message(c->message, stable) : c->message;
     struct buf pattern = {
         .p = c->pattern_bytes, .cap = PATTERN_BYTES_MAX, .max = PATTERN_BYTES_MAX};
-    uint64_t site = pattern_write(message, cause_quotes_names(c), &pattern);
-    site += is_legacy ? 0 : validation_hash_field(message);
-    site = hash_number(frames, hash_number(f->reason, site));
     const struct span handler = f->handler.n > 0 ? f->handler : task_label(f->detail);
-    site += f->candidates + (handler.n > 0 ? hash64(handler, 0) : 0);
+    const struct site_parts parts = {
+        .message = pattern_write(message, cause_quotes_names(c), &pattern) +
+                   (is_legacy ? 0 : validation_hash_field(message)),
+        .frames = frames,
+        .handler = f->candidates + (handler.n > 0 ? hash64(handler, 0) : 0)};
     c->handler = keep_text(handler, c->handler_bytes, sizeof c->handler_bytes);
-    site = hash64(f->queue, hash64(f->error_class, hash64(c->type, site))) & ~CAUSE_SITE_LEGACY;
-    c->signature.site = is_legacy || site == 0 ? site | CAUSE_SITE_LEGACY : site;
+    c->signature.site = hash_site(f, c->type, parts, f->reason);
+    if (is_legacy)
+        c->signature.site |= CAUSE_SITE_LEGACY;
+    else
+        set_limit_sites(f, parts, c);
     c->signature.pattern = buf_span(&pattern);
     c->type = keep_text(c->type, c->type_bytes, sizeof c->type_bytes);
     set_key(c);
@@ -235,6 +262,11 @@ void cause_read(const struct failure_facts *f, struct failure_cause *ret) {
 
 void cause_read_legacy(const struct failure_facts *f, struct failure_cause *ret) {
     read_cause(f, true, ret);
+}
+
+void cause_set_site(struct failure_cause *c, uint64_t site) {
+    c->signature.site = site;
+    set_key(c);
 }
 
 uint64_t failure_hash(const struct failure_facts *f) {

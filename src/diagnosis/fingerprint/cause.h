@@ -27,6 +27,8 @@ static inline bool cause_is_same_site(const struct cause_signature *a,
 struct failure_cause {
     uint64_t key;
     struct cause_signature signature;
+    /* If the failure names an error and its reason may be an exhausted limit: its site with each such reason. Otherwise 0. */
+    uint64_t limit_sites[REASON_COUNT];
     bool has_trace;
     struct span type, message; /* of the root cause */
     struct span culprit;       /* "function (file)" of the innermost application frame, or empty */
@@ -42,6 +44,9 @@ struct failure_cause {
 void cause_read(const struct failure_facts *f, struct failure_cause *ret);
 /* The same by the rules of release 0.4. The key differs only for failures that it misread. */
 void cause_read_legacy(const struct failure_facts *f, struct failure_cause *ret);
+
+/* Replaces the site with one of `limit_sites`, and updates the key. */
+void cause_set_site(struct failure_cause *c, uint64_t site);
 
 /* A hash of the exact facts. Failures with the same hash have the same cause and title. */
 uint64_t failure_hash(const struct failure_facts *f);

@@ -1,6 +1,7 @@
 #include "engine/inspect/causes/failing.h"
 
 #include "engine/inspect/causes/retry_views.h"
+#include "engine/inspect/causes/group_search.h"
 #include "engine/inspect/causes/steady_deaths.h"
 #include "engine/inspect/objective_facts.h"
 #include "engine/letters.h"
@@ -248,12 +249,6 @@ static bool may_have_steady_deaths(const struct queue *q, int64_t now) {
            now - q->guard->health.died_at < STEADY_SILENCE_MAX_MS;
 }
 
-static bool uses_up_attempts(const struct queue *q, enum reason reason) {
-    return reason == REASON_MAX_RETRIES || reason == REASON_DELIVERY_LIMIT ||
-           reason == REASON_LEASE_EXPIRED ||
-           (reason == REASON_REJECTED && q->effective.retries_rejected);
-}
-
 static struct cause_health judge_involvement(const struct cause *c, const struct queue_failures *f,
                                              int64_t now) {
     if (f->rule == HEALTH_RULE_NONE || !cause_is_significant(c->counts, f->rule, f->top_weight))
@@ -268,7 +263,7 @@ static struct cause_health judge_cause(const struct queue *q, const struct cause
                                        const struct queue_failures *f, int64_t now) {
     struct cause_health h = judge_involvement(c, f, now);
     if (!c->owns_letters || !may_have_steady_deaths(q, now) ||
-        !uses_up_attempts(q, c->group->image.reason))
+        !reason_is_limit_of(q, c->group->image.reason))
         return h;
     const struct steady_deaths deaths = steady_deaths_of(&c->group->image, now);
     h.is_steady = deaths.is_steady;

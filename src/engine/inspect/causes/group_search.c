@@ -105,6 +105,54 @@ static bool has_legacy_group(const struct engine_state *st, int64_t now, const s
            (cause_primary(st, legacy.key)->image.site & CAUSE_SITE_LEGACY) != 0;
 }
 
+bool reason_is_limit_of(const struct queue *q, enum reason reason) {
+    return reason == REASON_REJECTED ? q->effective.retries_rejected : reason_may_be_limit(reason);
+}
+
+/* The reason with which the failure has that site, as a bit; or 0. */
+static unsigned reason_bit_of_site(const struct failure_cause *cause, uint64_t site) {
+    for (enum reason r = 0; site != 0 && r < REASON_COUNT; r++) {
+        if (cause->limit_sites[r] == site)
+            return 1U << r;
+    }
+    return 0;
+}
+
+/* The reasons with which the queue has a cause at the failure's site, as bits. */
+static unsigned find_reasons_in_use(const struct engine_state *st, const struct queue *q,
+                                    const struct failure_cause *cause) {
+    unsigned reasons = 0;
+    uint32_t place = q->first_group;
+    for (size_t n = 0; place != 0 && n < GROUPS_COMPARED_MAX; n++) {
+        reasons |= reason_bit_of_site(cause, group_at(st, place)->image.site);
+        place = group_at(st, place)->next_of_queue;
+    }
+    for (const struct retry_cause *c = NULL; (c = retry_cause_next(st, q, c));)
+        reasons |= reason_bit_of_site(cause, c->image.site);
+    return reasons;
+}
+
+/* The reason is part of a site, but one bug can exhaust several limits. The failure therefore takes the site of another limit that has
+ * its key, and the result is true. Otherwise it takes a site with which it can be compared, and prefers its own. */
+static bool share_site_of_limit(const struct engine_state *st, const struct queue *q,
+                                enum reason own, struct failure_cause *cause) {
+    if (cause->limit_sites[own] == 0 || !reason_is_limit_of(q, own))
+        return false;
+    const unsigned in_use = find_reasons_in_use(st, q, cause);
+    enum reason chosen = own;
+    for (enum reason r = 0; r < REASON_COUNT; r++) {
+        if (r == own || !reason_is_limit_of(q, r))
+            continue;
+        cause_set_site(cause, cause->limit_sites[r]);
+        if (is_known(st, cause))
+            return true;
+        if (in_use & 1U << r && !(in_use & 1U << chosen))
+            chosen = r;
+    }
+    cause_set_site(cause, cause->limit_sites[chosen]);
+    return false;
+}
+
 struct group_search_result group_search(const struct engine *e, int64_t now, const struct queue *q,
                                         const struct failure_facts *facts,
                                         struct failure_cause *cause) {
@@ -127,6 +175,8 @@ struct group_search_result group_search(const struct engine *e, int64_t now, con
         if (cause_primary(&e->st, cause->key) != NULL)
             return (struct group_search_result){0};
     }
+    if (share_site_of_limit(&e->st, owner, facts->reason, cause))
+        return (struct group_search_result){0};
     return search_similar(&e->st, now, owner, cause);
 }
 

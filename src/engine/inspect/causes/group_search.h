@@ -8,6 +8,9 @@
 void group_read_cause(const struct engine *e, struct failure_facts facts,
                       struct failure_cause *ret);
 
+/* True if a letter of the queue with this reason has exhausted a limit on its attempts or deliveries. */
+bool reason_is_limit_of(const struct queue *q, enum reason reason);
+
 struct group_search_result {
     bool has_variable;     /* the failure may differ from the group's other letters in some words */
     bool replaces_pattern; /* the group takes the pattern of the cause */

@@ -236,6 +236,20 @@ static bool matches_error(const struct candidate *c, const struct filter_term *t
             source_entry_at(&c->st->sources, SOURCE_ENTRY_DEFINITION, c->view->source, 0) != NULL);
 }
 
+/* That of its first letter, or of any that it has now. */
+static bool matches_reason(const struct candidate *c, const struct filter_term *t) {
+    if (term_matches_text(t, span_str(reason_name(c->view->reason))))
+        return true;
+    for (const struct group *g = NULL; (g = cause_next_in(c->st, c->view->key, NULL, g));) {
+        for (enum reason r = 0; r < REASON_COUNT; r++) {
+            if (g->count_by[r] > 0 && (c->part == NULL || g == c->part) &&
+                term_matches_text(t, span_str(reason_name(r))))
+                return true;
+        }
+    }
+    return false;
+}
+
 static enum verdict ask_group(void *ctx, const struct filter_term *t) {
     const struct candidate *candidate = ctx;
     const struct group_view *v = candidate->view;
@@ -244,7 +258,7 @@ static enum verdict ask_group(void *ctx, const struct filter_term *t) {
     case WORD_QUEUE:
         return known(matches_queue(candidate, t));
     case WORD_REASON:
-        return known(term_matches_text(t, span_str(reason_name(v->reason))));
+        return known(matches_reason(candidate, t));
     case WORD_ERROR:
         return known(matches_error(candidate, t));
     case WORD_GROUP:

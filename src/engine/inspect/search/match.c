@@ -73,6 +73,18 @@ static bool may_have_later_error(const struct look *k) {
            (!k->slot || slot_extra(k->st, k->slot)->error);
 }
 
+static enum verdict ask_reason(const struct look *k, const struct filter_term *t) {
+    if (k->slot)
+        return known(term_matches_text(
+            t, span_str(reason_name((enum reason)slot_extra(k->st, k->slot)->reason))));
+    uint64_t matches = 0;
+    for (enum reason r = 0; r < REASON_COUNT; r++) {
+        if (k->group->count_by[r] > 0 && term_matches_text(t, span_str(reason_name(r))))
+            matches += k->group->count_by[r];
+    }
+    return matches == 0 ? VERDICT_NO : matches == k->group->count ? VERDICT_YES : VERDICT_MAYBE;
+}
+
 /* What all letters of a group have in common, unless a worker's own fingerprint made it. */
 static enum verdict ask_group(const struct look *k, const struct filter_term *t) {
     const struct record_group *r = &k->group->image;
@@ -85,13 +97,8 @@ static enum verdict ask_group(const struct look *k, const struct filter_term *t)
         group_key_write(r->key, key);
         return known(term_matches_text(t, span_str(key)));
     }
-    if (t->word == WORD_REASON) {
-        if (k->slot)
-            return known(term_matches_text(
-                t, span_str(reason_name((enum reason)slot_extra(k->st, k->slot)->reason))));
-        return r->is_explicit ? VERDICT_MAYBE
-                              : known(term_matches_text(t, span_str(reason_name(r->reason))));
-    }
+    if (t->word == WORD_REASON)
+        return ask_reason(k, t);
     if (!r->is_explicit && !may_have_later_error(k))
         return ask_error(k, t, r->error_class);
     return k->view ? ask_error(k, t, k->view->error_class) : VERDICT_MAYBE;
