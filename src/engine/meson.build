@@ -116,6 +116,7 @@ core_sources += files(
   'delivery/pushback.c',
   'delivery/recovery.c',
   'delivery/rejection.c',
+  'delivery/repeated_returns.c',
   'delivery/reports/acked_failures.c',
   'delivery/reports/error_report.c',
   'delivery/reports/late_error.c',

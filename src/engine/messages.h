@@ -133,6 +133,7 @@ enum tried {
     /* As WAS_TRIED and MAY_BE_POISON, after the death of a receiver that asked for the crash limit: */
     CRASHED_ALONE,
     CRASHED_WITH_OTHERS,
+    OLDEST_AT_CLOSE, /* as WAS_BUFFERED, but its receiver would have begun with it, and may have closed because of it */
 };
 
 /* Replaces the JSON headers and the envelope of a message. */

@@ -23,6 +23,7 @@ struct tracked_delivery {
     /* Of the message: */
     bool has_failed : 1, was_lost : 1, was_suspended : 1;
     bool had_second_worker : 1, had_second_host : 1, had_second_version : 1;
+    uint32_t returns : 3; /* engine/delivery/repeated_returns.h */
     /* Of its latest failure: */
     bool is_lost : 1;
     bool has_retry_route : 1;

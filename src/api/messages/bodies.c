@@ -123,7 +123,8 @@ static const char *const *names_of(enum settle_action action, bool is_item) {
                                        "error",       "error_class", "detail",
                                        "fingerprint", "permanent",   "retry_after_seconds",
                                        NULL};
-    static const char *const release[] = {"id", "action", "lease", "delay_seconds", "unstarted", NULL};
+    static const char *const release[] = {"id",        "action", "lease", "delay_seconds",
+                                          "unstarted", NULL};
     static const char *const extend[] = {"id",       "action", "lease", "lease_seconds",
                                          "stopping", NULL};
     size_t skipped = is_item ? 0 : 2;

@@ -61,10 +61,8 @@ static bool has_failed(const struct task *task) {
 
 static void put_result(struct json_writer *w, const struct task *task) {
     static const char *const actions[] = {
-        [OUTCOME_SUCCEED] = "succeed",
-        [OUTCOME_FAIL] = "fail",
-        [OUTCOME_FAIL_PERMANENT] = "fail",
-        [OUTCOME_RELEASE] = "release",
+        [OUTCOME_SUCCEED] = "succeed",     [OUTCOME_FAIL] = "fail",
+        [OUTCOME_FAIL_PERMANENT] = "fail", [OUTCOME_RELEASE] = "release",
         [OUTCOME_UNSTARTED] = "release",
     };
     assert(task->outcome != OUTCOME_LOST);

@@ -208,7 +208,8 @@ static void set_limit_sites(const struct failure_facts *f, struct site_parts par
         return;
     for (enum reason r = 0; r < REASON_COUNT; r++) {
         if (reason_may_be_limit(r))
-            c->limit_sites[r] = r == f->reason ? c->signature.site : hash_site(f, c->type, parts, r);
+            c->limit_sites[r] =
+                r == f->reason ? c->signature.site : hash_site(f, c->type, parts, r);
     }
 }
 

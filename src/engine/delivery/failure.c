@@ -8,6 +8,7 @@
 #include "engine/delivery/health_notes.h"
 #include "engine/delivery/outcome.h"
 #include "engine/delivery/pushback.h"
+#include "engine/delivery/repeated_returns.h"
 #include "engine/delivery/reports/error_report.h"
 #include "engine/delivery/retrying.h"
 #include "engine/inspect/letter_facts.h"
@@ -161,6 +162,16 @@ static enum failure_kind failure_kind_of(const struct failure *f, const struct d
     return f->is_rejection ? FAILURE_REJECTION : FAILURE_COUNTED;
 }
 
+/* A failure that a worker reports with its error concerns only that message. */
+static bool is_isolated_by_returns(struct engine *e, const struct slot *s, int64_t now,
+                                   const struct failure *f) {
+    const bool is_expiry = f->event == EVENT_LEASE_EXPIRED;
+    if (!is_expiry && !f->is_rejection)
+        return false;
+    const bool is_in_group = is_expiry && (f->had_neighbors || slot_extra(&e->st, s)->in_company);
+    return returns_note(e, s, now, is_in_group ? RETURN_IN_GROUP : RETURN_FAILED).is_isolated;
+}
+
 static void count_failure(struct engine *e, struct slot *s, int64_t now, const struct failure *f) {
     struct queue *q = queue_at(&e->st, s->queue);
     struct rule found;
@@ -214,6 +225,7 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     } else {
         r.image.next_at = now + retry_delay_ms(e, q, f, rule, &d, is_probe);
         r.image.is_retry = true;
+        r.image.is_alone |= is_isolated_by_returns(e, s, now, f);
         emit_retry(e, &r, attempt.judgement, d.excuse);
         r.event.error = error_for_cause(f);
         retrying_note_failure(e, s, &r.event, reason);
@@ -326,13 +338,18 @@ static bool blame_lost_worker(struct engine *e, const struct slot *s, struct rec
     return true;
 }
 
+/* When a Celery task is due, or 0. */
+static int64_t read_eta(struct engine *e, const struct slot *s) {
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    return celery_eta(message_headers(e, &m));
+}
+
 /* Celery holds a scheduled task until it is due. Such a task has not caused a crash, and would keep the next worker from becoming idle
  * for an isolated message, so it waits in the queue unless it would expire there. False if it is due. */
 static bool postpone_if_scheduled(struct engine *e, const struct slot *s, int64_t now,
                                   int64_t *ret_due_at) {
-    struct record_message m;
-    read_message_head(e, s, &e->message, &m);
-    const int64_t eta = celery_eta(message_headers(e, &m));
+    const int64_t eta = read_eta(e, s);
     const int64_t expires_at = slot_extra(&e->st, s)->expires_at;
     if (eta > now && (expires_at == 0 || expires_at > eta))
         *ret_due_at = MIN(eta, now + INT64_C(1000) * LIMIT_DELAY_SECONDS);
@@ -342,12 +359,30 @@ static bool postpone_if_scheduled(struct engine *e, const struct slot *s, int64_
 static struct attempt returned_attempt(struct engine *e, const struct slot *s, int64_t now,
                                        enum tried tried, int64_t *ret_due_at) {
     const bool is_crash = tried == CRASHED_ALONE || tried == CRASHED_WITH_OTHERS;
-    if (tried == WAS_BUFFERED || (is_crash && postpone_if_scheduled(e, s, now, ret_due_at)))
+    if (tried == WAS_BUFFERED || tried == OLDEST_AT_CLOSE ||
+        (is_crash && postpone_if_scheduled(e, s, now, ret_due_at)))
         return (struct attempt){.outcome = OUTCOME_NEVER_ATTEMPTED};
     const bool had_others = tried == MAY_BE_POISON || tried == CRASHED_WITH_OTHERS;
     return (struct attempt){.outcome = had_others ? OUTCOME_CONSUMER_LOST : OUTCOME_RETURNED,
                             .is_worker_lost = holder_flags(&e->st, s) & HOLDER_IS_LOST,
                             .is_crash = is_crash};
+}
+
+/* Applies repeated_returns.h to the retry `r`. A task that is not due yet has not run, and so cannot be the reason for its return. */
+static void note_return(struct engine *e, const struct slot *s, enum tried tried,
+                        struct record_state *r) {
+    const int64_t now = r->event.at;
+    const bool is_alone = tried == WAS_TRIED || tried == CRASHED_ALONE;
+    const bool is_plain_requeue =
+        is_alone && !slot_extra(&e->st, s)->is_alone && !(holder_flags(&e->st, s) & HOLDER_IS_LOST);
+    if (tried == WAS_BUFFERED || is_plain_requeue || !returns_are_counted(e, s) ||
+        read_eta(e, s) > now)
+        return;
+    const struct return_verdict v =
+        returns_note(e, s, now, is_alone ? RETURN_ALONE : RETURN_IN_GROUP);
+    r->image.is_alone |= v.is_isolated;
+    if (v.wait_ms > 0 && deliveries_left(&e->st, s, true) > 0)
+        r->image.next_at = MAX(r->image.next_at, now + v.wait_ms);
 }
 
 /* One lost connection is routine, for example in a deployment. */
@@ -404,6 +439,7 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
         const int64_t wait_ms = requeue_wait_ms(e, s, item);
         if (wait_ms > 0 && (d.is_exempt || deliveries_left(&e->st, s, false) > 0))
             r.image.next_at = MAX(r.image.next_at, now + wait_ms);
+        note_return(e, s, item->tried, &r);
         emit_retry(e, &r, attempt.judgement, d.excuse);
         if (is_failure)
             retrying_note_failure(e, s, &r.event, d.reason);

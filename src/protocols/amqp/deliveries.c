@@ -47,12 +47,12 @@ void delivery_settle(struct channel *c, const struct delivery *d, struct settlem
 
 struct to_settle {
     struct channel *channel;
-    struct settlement outcome;
+    struct settlement *outcome;
 };
 
 static void settle_taken(void *ctx, const struct delivery *d) {
     const struct to_settle *to = ctx;
-    delivery_settle(to->channel, d, to->outcome);
+    delivery_settle(to->channel, d, settlement_take(to->outcome));
 }
 
 static void after_settling(struct channel *c, enum settle_action action) {
@@ -81,7 +81,7 @@ static bool settle_some(struct channel *c) {
     uint32_t most = LIMIT_AMQP_SETTLE;
     if (c->settlement.action == SETTLE_REJECT)
         most /= REJECT_SETTLES;
-    struct to_settle to = {.channel = c, .outcome = c->settlement};
+    struct to_settle to = {.channel = c, .outcome = &c->settlement};
     bool has_more = unsettled_take_through(&c->unacked, c->settle_to, most, settle_taken, &to);
     after_settling(c, c->settlement.action);
     return has_more;
@@ -108,7 +108,7 @@ static void unlink_unsettled(struct channel *c) {
 }
 
 bool deliveries_settle(struct channel *c, uint64_t tag, bool multiple, struct settlement outcome) {
-    struct to_settle to = {.channel = c, .outcome = outcome};
+    struct to_settle to = {.channel = c, .outcome = &outcome};
     c->session->window.has_ack = true;
     if (!multiple) {
         if (!is_cached(c, tag, tag, outcome.action)) {
@@ -172,10 +172,10 @@ static enum tried tried_at_end(const struct channel *c) {
     if (!s->is_wound_up && !unsettled_has_several(&c->unacked, UINT64_MAX))
         return WAS_TRIED;
     if (!s->is_wound_up)
-        return c->has_failed ? MAY_BE_POISON : WAS_BUFFERED;
+        return c->has_failed ? MAY_BE_POISON : OLDEST_AT_CLOSE;
     if (s->was_dropped && s->has_crash_limit)
         return s->had_several ? CRASHED_WITH_OTHERS : CRASHED_ALONE;
-    return !s->had_several ? WAS_TRIED : s->was_closed ? WAS_BUFFERED : MAY_BE_POISON;
+    return !s->had_several ? WAS_TRIED : s->was_closed ? OLDEST_AT_CLOSE : MAY_BE_POISON;
 }
 
 /* What is left of a method that settles is given back, too, when its channel ends meanwhile. */

@@ -311,7 +311,7 @@ static bool on_attach(struct sb_link *l, const struct amqp1_attach *attach,
 static enum tried tried_at_end(const struct sb_link *l, bool is_broken) {
     struct sb_connection *c = l->connection;
     if (!is_broken && !l->is_overdue)
-        return WAS_BUFFERED;
+        return OLDEST_AT_CLOSE;
     c->has_lost_several |= is_broken && c->group.in_flight > 1;
     return c->has_lost_several || unsettled_has_several(&l->unsettled, UINT64_MAX) ? MAY_BE_POISON
                                                                                    : WAS_TRIED;
@@ -327,8 +327,8 @@ static void on_release(struct sb_link *l) {
         const enum tried tried = tried_at_end(l, is_broken);
         const struct settlement outcome = {.action = SETTLE_RETURN,
                                            .tried = tried,
-                                           .requeue =
-                                               tried == WAS_BUFFERED ? REQUEUE_NONE : REQUEUE_LOST};
+                                           .requeue = tried == OLDEST_AT_CLOSE ? REQUEUE_NONE
+                                                                               : REQUEUE_LOST};
         settler_abandon(l->sb->service->settler, &l->unsettled, outcome, NULL, NULL);
     }
     unsettled_release(&l->unsettled);

@@ -140,7 +140,7 @@ static void drop_delivery(void *ctx, const struct delivery *d) {
 
 static void return_delivery(void *ctx, const struct delivery *d) {
     struct settler *t = ctx;
-    settler_add(t, d->source, d->id, d->lease, t->abandoned->outcome);
+    settler_add(t, d->source, d->id, d->lease, settlement_take(&t->abandoned->outcome));
     drop_delivery(t, d);
 }
 

@@ -13,6 +13,14 @@ struct settlement {
     enum requeue requeue;
 };
 
+/* The settlement of the next delivery of a group, which is taken oldest first. */
+static inline struct settlement settlement_take(struct settlement *group) {
+    const struct settlement next = *group;
+    if (group->tried == OLDEST_AT_CLOSE)
+        group->tried = WAS_BUFFERED;
+    return next;
+}
+
 /* A reference to a queue by name, for deliveries that have no attached consumer. */
 struct delivery_source *delivery_source_ref(struct consumers *all, struct span queue);
 void delivery_source_unref(struct delivery_source *source);

@@ -1,7 +1,7 @@
 #include "engine/inspect/causes/failing.h"
 
-#include "engine/inspect/causes/retry_views.h"
 #include "engine/inspect/causes/group_search.h"
+#include "engine/inspect/causes/retry_views.h"
 #include "engine/inspect/causes/steady_deaths.h"
 #include "engine/inspect/objective_facts.h"
 #include "engine/letters.h"
