@@ -348,7 +348,7 @@ def release_steps(marker: str, parts: int) -> Steps:
     programs, libraries, drill = test_files(release="programs libraries crash_drill")
     yield from pytest(*options, *other_test_files("tests/release", programs, libraries, drill), name="data", parts=2)
     yield from pytest(*options, programs, name="programs", parts=parts, inputs=[*RERUN_HELPERS, *RERUN_SUITES])
-    yield from pytest(*options, libraries, name="libraries", parts=parts, inputs=[*RERUN_HELPERS, "tests/libraries"])
+    yield from pytest(*options, libraries, name="libraries", parts=2 * parts, inputs=[*RERUN_HELPERS, "tests/libraries"])
     yield from pytest(*options, drill, name="drill", inputs=[*RERUN_HELPERS, "tests/incidents/*.py"])
 
 
