@@ -191,6 +191,7 @@ core_sources += files(
   'redrive/letter_actions.c',
   'redrive/resend.c',
   'redrive/sources/cohorts.c',
+  'redrive/sources/duplicate_links.c',
   'redrive/sources/identities.c',
   'redrive/sources/intake.c',
   'redrive/sources/kept.c',

@@ -318,6 +318,46 @@ static void deliver_round(struct world *w, struct sender *sender) {
     sender->state = SENDER_ANSWERED;
 }
 
+/* -- duplicates -------------------------------------------------------------------------------- */
+
+static bool is_confirmed(const struct source_world *s, struct redrive_mark mark) {
+    return mark.id != 0 && s->letters[mark.id].confirmed_count == mark.redrive_count;
+}
+
+static void note_confirmation(struct source_world *s, uint32_t job, const struct round_letter *r,
+                              const struct broker_record *record) {
+    struct ledger_message *m = &s->messages[record->tag];
+    if (!r->is_duplicate) {
+        m->sent = r->mark;
+        m->sent_job = job;
+        m->sent_edit = record->edit;
+    } else if (m->sent_job == job && m->sent_edit == record->edit && is_confirmed(s, m->sent) &&
+               s->letters[m->sent.id].offset == record->offset) {
+        s->duplicates[s->duplicate_count++ % DUPLICATES_MAX] =
+            (struct ledger_duplicate){r->mark, m->sent};
+    }
+}
+
+/* The duplicates that have closed although their sent letter has not, as bits. */
+static uint32_t find_false_closings(struct world *w) {
+    uint32_t found = 0;
+    for (unsigned i = 0; i < DUPLICATES_MAX; i++) {
+        const struct ledger_duplicate *d = &w->sources->duplicates[i];
+        const struct engine_state *st = &w->engine->st;
+        const uint32_t own = is_confirmed(w->sources, d->mark) ? slot_find(st, d->mark.id) : 0;
+        const uint32_t sent = is_confirmed(w->sources, d->sent) ? slot_find(st, d->sent.id) : 0;
+        if (own && sent && slot_at(st, own)->is_kept_copy && !slot_at(st, sent)->is_kept_copy)
+            found |= UINT32_C(1) << i;
+    }
+    return found;
+}
+
+/* A recall of the sent letter has the same effect, so only new ones count. */
+static void check_duplicates(struct world *w, uint32_t before) {
+    if (find_false_closings(w) & ~before)
+        world_fail(w, "P11: a duplicate has closed without the letter that was sent");
+}
+
 /* -- ending a round ---------------------------------------------------------------------------- */
 
 static bool has_status(struct world *w, struct redrive_mark mark, const char *status) {
@@ -340,7 +380,8 @@ static void check_refusal(struct world *w, struct redrive_mark mark, const struc
 static void end_round(struct world *w, struct sender *sender) {
     static struct round_letter letters[LETTERS_HELD_MAX];
     static bool was_unsent[LETTERS_HELD_MAX];
-    struct ledger_job *job = &w->sources->jobs[sender->round.job];
+    const uint32_t job_number = sender->round.job;
+    struct ledger_job *job = &w->sources->jobs[job_number];
     memcpy(letters, sender->round.letters, sender->count * sizeof *letters);
     for (size_t i = 0; i < sender->count; i++)
         was_unsent[i] = i >= sender->round.recorded && has_status(w, letters[i].mark, "sending");
@@ -366,6 +407,7 @@ static void end_round(struct world *w, struct sender *sender) {
             world_fail(w, "P1: letter %" PRIu64 " counts as sent without a confirmation", mark.id);
         w->sources->letters[mark.id].confirmed_count = mark.redrive_count;
         w->sources->letters[mark.id].confirmed_end = log_end(w->log);
+        note_confirmation(w->sources, job_number, &letters[i], &sender->deliveries[i].record);
         if (sender->state == SENDER_IDLE)
             job->outcomes_end[sender->topic] = log_end(w->log);
     }
@@ -487,7 +529,9 @@ void step_observe(struct world *w) {
     }
     const size_t unread = count_unread(w);
     const uint64_t retried = count_retried(w);
+    const uint32_t false_closings = find_false_closings(w);
     (void)engine_cohorts_close(w->engine, w->now, w->now, SOURCE_NAME);
+    check_duplicates(w, false_closings);
     if (count_retried(w) < retried)
         world_fail(w, "P10: a letter counts as proven while it waits for a retry");
     if (count_unread(w) < unread)
@@ -502,12 +546,14 @@ void step_pass_time(struct world *w) {
     engine_source_set_coverage(w->engine, SOURCE_NAME,
                                is_current ? COVERAGE_CURRENT : COVERAGE_BEHIND);
     const size_t unread = count_unread(w);
+    const uint32_t false_closings = find_false_closings(w);
     if (w->is_cold)
         cold_start(w->log);
     for (int turns = 0; cold_tick(w->engine, w->log, w->now); turns++)
         if (turns == 1000)
             world_fail(w, "P8: the engine is always due");
     log_prefetch_stop(w->log);
+    check_duplicates(w, false_closings);
     if (is_reading(w) && count_unread(w) < unread)
         world_fail(w, "P9: a timer has closed a letter that its consumer has not reached");
 }

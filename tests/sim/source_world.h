@@ -15,7 +15,8 @@
  * P8 Once the faults end, every message is processed, and no letter or job stays open.
  * P9 A letter that follows a sample stays open until the consumer takes it, unless the operator overrides that, cancels
  *    the job or removes the source.
- * P10 If a job's letters show how long they took to die, none counts as proven while it waits for the consumer's own retry. */
+ * P10 If a job's letters show how long they took to die, none counts as proven while it waits for the consumer's own retry.
+ * P11 A duplicate counts as not returned only if the letter that its job sent for the record does. */
 #pragma once
 
 #include "engine/lanes.h"
@@ -32,6 +33,7 @@ enum {
     BROKER_RECORDS_MAX = 1024,
     SENDERS = 4,
     SAMPLE_MAX = 4,
+    DUPLICATES_MAX = 32, /* the newest are checked */
     OBSERVE_MS = 3000,
     RETRY_MAX_MS = 600000,
     KEEP_SENT_SECONDS = 300,
@@ -72,6 +74,9 @@ struct ledger_message {
     bool is_in_broker, is_held; /* during a check */
     int64_t sent_at;            /* when the broker last accepted it from the engine */
     uint64_t attended_step;     /* when the consumer last took it, or the engine collected it */
+    /* Its latest confirmed send. */
+    struct redrive_mark sent;
+    uint32_t sent_job, sent_edit;
 };
 
 /* A letter that has been in a round. */
@@ -133,6 +138,10 @@ struct source_world {
     struct ledger_message messages[LEDGER_MESSAGES];
     struct ledger_letter letters[LEDGER_LETTERS];
     struct ledger_job jobs[LEDGER_JOBS]; /* by number; 0: replays and edits */
+    struct ledger_duplicate {
+        struct redrive_mark mark, sent;
+    } duplicates[DUPLICATES_MAX];
+    size_t duplicate_count;
 
     struct sender senders[SENDERS];
     bool is_closing; /* its source was removed */

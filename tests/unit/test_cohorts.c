@@ -260,7 +260,123 @@ static void headers_reveal_delayed_retries(void) {
         CHECK_EQ(retry_ms(cases[i].headers), cases[i].ms);
 }
 
+/* Letter 1 is sent, and the others are its duplicates. */
+static uint32_t send_duplicates(unsigned letters, struct job_new options) {
+    begin();
+    store(keyed("a", 7), letters);
+    const uint32_t number = redrive(options);
+    CHECK(send_all() > 0);
+    return number;
+}
+
+static void fail_in_log(uint64_t id) {
+    struct source_record r = keyed("a", 8);
+    r.error_class = span_str("Refused");
+    r.sent_id = span_str("orders/0/8");
+    store_marked(r, id);
+}
+
+static void duplicates_die_with_the_letter_that_was_sent(void) {
+    enum { LETTERS = 40, BEFORE = 1, AFTER = 2, CANCELLED = 3 };
+    for (int event = 0; event <= CANCELLED; event++) {
+        const uint32_t number = send_duplicates(LETTERS, (struct job_new){0});
+        if (event == BEFORE)
+            restart();
+        if (event == CANCELLED)
+            change(number, JOB_CANCELLED);
+        fail_in_log(1);
+        if (event == AFTER)
+            restart();
+        observe(EVIDENCE_BEHIND, 1);
+        CHECK(job(number).counts.died_again == LETTERS && job(number).counts.open == 0);
+        CHECK_EQ(job(number).state, event == CANCELLED ? JOB_CANCELLED : JOB_DONE);
+        CHECK(view(LETTERS).group_key == view(1).group_key &&
+              span_equal_str(view(LETTERS).error_class, "Refused"));
+        end();
+    }
+}
+
+static void duplicates_close_with_the_letter_that_was_sent(void) {
+    for (unsigned i = 0; i < 4; i++) {
+        const bool is_proven = i % 2;
+        const uint32_t number = send_duplicates(3, (struct job_new){0});
+        observe(EVIDENCE_BEHIND, 2 * PERIOD_S);
+        if (i / 2)
+            restart();
+        (void)engine_cohorts_close(rig.engine, rig.now, rig.now,
+                                   NAME); /* the observer's first turn */
+        CHECK_EQ(job(number).counts.open, 3);
+        observe(is_proven ? EVIDENCE_PROVEN : EVIDENCE_ACTIVE, PERIOD_S + 2);
+        CHECK(job(number).state == JOB_DONE && job(number).counts.succeeded == 3);
+        CHECK_EQ(job(number).counts.unverified, is_proven ? 0 : 3);
+        fail_in_log(1);
+        CHECK(job(number).counts.died_again == 3 && job(number).counts.succeeded == 0);
+        end();
+    }
+}
+
+static void a_duplicate_behind_the_sample_takes_an_earlier_outcome(void) {
+    for (unsigned fails = 0; fails < 2; fails++) {
+        const uint32_t number =
+            send_duplicates(2, (struct job_new){.sample = 1, .stop_if_ppm = STOP_NEVER});
+        if (fails)
+            fail_in_log(1);
+        observe(EVIDENCE_PROVEN, PERIOD_S + 2);
+        const struct job_view v = job(number);
+        CHECK(v.state == JOB_DONE && v.counts.died_again == 2 * fails && v.counts.unverified == 0);
+        end();
+    }
+}
+
+static void a_duplicate_is_sent_if_the_first_letter_is_refused(void) {
+    begin();
+    store(keyed("a", 7), 2);
+    (void)redrive((struct job_new){0});
+    struct send_round round = take_round();
+    finish(&round, ROUND_REFUSED);
+    round = take_round();
+    CHECK(has_ids(&round, (uint64_t[]){2}, 1) && !round.letters[0].is_duplicate);
+    finish(&round, ROUND_SENT);
+    end();
+}
+
+static void a_dead_duplicate_stands_for_one_repeated_failure(void) {
+    const uint32_t number = send_duplicates(2, (struct job_new){0});
+    struct message_view m;
+    fail_in_log(1);
+    pass(0);
+    CHECK_EQ(job(number).counts.died_again, 2);
+    restart();
+    fail_in_log(1);
+    CHECK(engine_letter(rig.engine, 3, &m) != OK);
+    fail_in_log(1);
+    CHECK(has_status(3, "dead") && job(number).counts.died_again == 2);
+    end();
+}
+
+static void each_consumer_of_a_record_has_its_own_outcome(void) {
+    begin();
+    struct source_record r = keyed("a", 7);
+    for (unsigned i = 0; i < 2; i++) {
+        r.origin.consumer = span_str(i ? "fraud" : "billing");
+        store(r, 2);
+    }
+    (void)redrive((struct job_new){0});
+    CHECK_EQ(send_all(), 4);
+    store_marked(r, 1);
+    pass(0);
+    CHECK(has_status(1, "sent") && has_status(2, "sent") && has_status(3, "dead") &&
+          has_status(4, "dead"));
+    end();
+}
+
 int main(void) {
+    RUN(duplicates_die_with_the_letter_that_was_sent);
+    RUN(duplicates_close_with_the_letter_that_was_sent);
+    RUN(a_duplicate_behind_the_sample_takes_an_earlier_outcome);
+    RUN(a_duplicate_is_sent_if_the_first_letter_is_refused);
+    RUN(a_dead_duplicate_stands_for_one_repeated_failure);
+    RUN(each_consumer_of_a_record_has_its_own_outcome);
     RUN(a_job_waits_for_its_consumer_and_continues_after_the_proof);
     RUN(by_default_the_wait_ends_once_the_consumer_has_stalled);
     RUN(without_proof_the_window_at_most_doubles_per_period);

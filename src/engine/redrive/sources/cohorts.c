@@ -7,6 +7,7 @@
 #include "engine/redrive/jobs/destinations.h"
 #include "engine/redrive/jobs/pacing.h"
 #include "engine/redrive/jobs/phase.h"
+#include "engine/redrive/sources/duplicate_links.h"
 #include "engine/redrive/sources/lanes.h"
 #include "engine/redrive/sources/outbound.h"
 #include "engine/redrive/sources/return_time.h"
@@ -151,9 +152,11 @@ static void restore(struct engine *e, struct job *j, int64_t clock_ms) {
     if (q == NULL || j->image.counts.open == 0)
         return;
     for (uint32_t i = set_first(st, q, SET_PROCESSING); i;
-         i = set_after(st, q, SET_PROCESSING, 0, slot_arrival(st, slot_at(st, i))))
-        if (slot_is_outbound(st, slot_at(st, i)) && outbound_job(e, slot_at(st, i)) == j)
-            (void)join(e, j, slot_at(st, i), clock_ms);
+         i = set_after(st, q, SET_PROCESSING, 0, slot_arrival(st, slot_at(st, i)))) {
+        const struct slot *s = slot_at(st, i), *sent;
+        if (slot_is_outbound(st, s) && outbound_job(e, s) == j && !duplicate_find_sent(e, s, &sent))
+            (void)join(e, j, s, clock_ms);
+    }
     for (struct cohort *c = j->sending.cohorts; c; c = c->older)
         j->sending.ignores_timers = c->is_sealed = c->is_restored = true;
 }

@@ -3,6 +3,7 @@
 #include "base/glob.h"
 #include "engine/inspect/message_views.h"
 #include "engine/publish/topic_keys.h"
+#include "engine/redrive/sources/duplicate_links.h"
 #include "engine/redrive/sources/outbound.h"
 #include "engine/sources.h"
 #include "engine/store/key_hashes.h"
@@ -238,7 +239,9 @@ bool record_was_sent(struct engine *e, uint64_t id, struct hash128 record, bool 
     if (other && (!message_prefetch(e, other, PREFETCH_RECORD) ||
                   (is_log && are_different_members(e, s, other))))
         return false;
-    if (other && slot_letter(&e->st, other)->job == j->number &&
+    /* A letter of a failed sample that the job has selected again awaits another send. */
+    if (other && slot_letter(&e->st, other)->job == j->number && slot_set(other) != SET_UNSENT &&
+        slot_letter(&e->st, other)->job_part != JOB_PART_REMAINING &&
         key->image.until - RECORD_IDENTITY_MS >= j->image.created_at)
         return true;
     /* Another send counts only if it is not known to have failed, and this letter cannot be its failure: the letter is
@@ -459,7 +462,8 @@ static const struct slot *find_sibling(struct engine *e, const struct queue *q,
     const struct comparison f = compare(e, first, in, item);
     for (uint64_t i = 0; f.position != 0 && i < EQUAL_CONTENTS_MAX; i++) {
         const struct slot *s = recall(e, q, content_hash(q, item->digest, i));
-        if (!is_observed(e, s) || slot_letter(&e->st, s)->job != slot_letter(&e->st, first)->job)
+        if (!s || !(is_observed(e, s) || duplicate_awaits_return(e, s, first)) ||
+            slot_letter(&e->st, s)->job != slot_letter(&e->st, first)->job)
             continue;
         const struct comparison c = compare(e, s, in, item);
         if (c.is_same_topic && c.is_same_consumer && c.is_same_content && c.position == f.position)
@@ -550,6 +554,15 @@ bool engine_source_prefetch(struct engine *e, struct span name, struct source_in
     return true;
 }
 
+/* The failure of a duplicate's record belongs to the letter that was sent, if that has no failure yet. `s` may be NULL. */
+static const struct slot *sent_letter_of(const struct engine *e, const struct slot *s) {
+    const struct slot *sent = NULL;
+    return s && duplicate_find_sent(e, s, &sent) &&
+                   (s->is_kept_copy ? may_return_late(e, sent) : is_observed(e, sent))
+               ? sent
+               : s;
+}
+
 static struct lineage find_sender(struct engine *e, const struct queue *q,
                                   const struct source_intake *in, const struct source_item *item) {
     const struct slot *by_id =
@@ -579,11 +592,12 @@ static struct lineage find_sender(struct engine *e, const struct queue *q,
     /* A repeat of a record that has returned already must not be taken for another letter with its content. */
     const struct slot *equal = NULL;
     if (s ? !c.is_same_consumer : item->mark.id == 0)
-        equal = find_by_content(e, q, in, item, s ? &c : NULL);
+        equal = sent_letter_of(e, find_by_content(e, q, in, item, s ? &c : NULL));
     else if (found.same_record && s->state == STATE_DEAD &&
              slot_letter(&e->st, s)->redrive_count == found.redrive_count)
         equal = find_sibling(e, q, in, item, s);
     found.is_by_content = equal != NULL;
+    found.is_repeat = equal != NULL && equal->state == STATE_DEAD;
     return with_returned(found, equal);
 }
 

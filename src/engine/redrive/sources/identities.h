@@ -46,6 +46,7 @@ struct span identity_lost_origin(struct engine *e, const struct queue *q,
 struct lineage {
     const struct slot *letter; /* it is this letter's second death; or NULL */
     bool is_by_content;        /* another letter with the same content would do as well */
+    bool is_repeat; /* that letter is a duplicate that has already died of this failure */
     /* For a new letter: */
     uint64_t parent_id;
     const struct slot

@@ -12,6 +12,7 @@
 #include "engine/inspect/schemas.h"
 #include "engine/memory.h"
 #include "engine/prefetch.h"
+#include "engine/redrive/sources/duplicate_links.h"
 #include "engine/redrive/sources/identities.h"
 #include "engine/redrive/sources/outbound.h"
 #include "engine/redrive/sources/return_time.h"
@@ -177,8 +178,8 @@ static size_t plan_item(struct frame *f, const struct source_item *item, struct 
     }
     size_t history = plan_link(f, item, p);
     if (p->lineage.kept_copy)
-        bytes += LATE_RETURN_BYTES;
-    if (p->lineage.suspect)
+        bytes += (1 + duplicates_of(f->engine, p->lineage.kept_copy).count) * LATE_RETURN_BYTES;
+    if (p->lineage.suspect || p->lineage.is_repeat)
         bytes += topic_key_bytes();
     if (p->lineage.same_record)
         bytes += 2 * SOURCE_ORIGIN_TEXT_MAX; /* for take_first_position */
@@ -336,6 +337,7 @@ static uint64_t append_second_death(const struct frame *f, const struct source_i
                                     const struct plan *p) {
     struct engine *e = f->engine;
     const struct slot *s = p->lineage.letter;
+    outbound_wake_duplicates(e, s, f->now);
     if (!item->is_incomplete) {
         struct record_message m;
         read_message_but(e, s, 0, &e->message, &m);
@@ -388,6 +390,16 @@ static void append_suspicion(const struct frame *f, const struct source_item *it
     job_add_suspect(&e->st, j, "a new dead letter has the content or the mark of a sent letter");
 }
 
+static void append_late_return(const struct frame *f, const struct source_item *item,
+                               const struct slot *kept) {
+    const struct duplicate_list duplicates = duplicates_of(f->engine, kept);
+    late_returns_add(f->engine, kept, f->now, item->died_at);
+    outbound_append_late_return(f->engine, kept);
+    for (size_t i = 0; i < duplicates.count; i++)
+        if (duplicates.slots[i]->is_kept_copy)
+            outbound_append_late_return(f->engine, duplicates.slots[i]);
+}
+
 /* False for a duplicate, which is dropped. */
 static bool append_item(const struct frame *f, struct source_item item, const struct plan *p) {
     struct engine *e = f->engine;
@@ -400,6 +412,11 @@ static bool append_item(const struct frame *f, struct source_item item, const st
         return false;
     if (item.copy_key != 0 && !f->intake->is_copy && trial_copy_replace(e, f->now, f->queue, &item))
         return false;
+    if (p->lineage.letter && p->lineage.is_repeat) {
+        duplicate_append_return(e, f->now, p->lineage.letter);
+        identity_append(e, f->now, f->queue, &item, p->lineage.letter->id);
+        return true;
+    }
     bool has_returned = p->lineage.letter && slot_is_outbound(&e->st, p->lineage.letter);
     if (p->lineage.same_record && !has_returned) {
         item.provenance = take_first_position(e, p->lineage.same_record, item.provenance);
@@ -415,10 +432,8 @@ static bool append_item(const struct frame *f, struct source_item item, const st
         const struct span lost = identity_lost_origin(e, f->queue, &item);
         item.provenance = lost.n > 0 ? lost : item.provenance;
     }
-    if (p->lineage.kept_copy) {
-        late_returns_add(e, p->lineage.kept_copy, f->now, item.died_at);
-        outbound_append_late_return(e, p->lineage.kept_copy);
-    }
+    if (p->lineage.kept_copy)
+        append_late_return(f, &item, p->lineage.kept_copy);
     if (p->lineage.suspect)
         append_suspicion(f, &item, &p->lineage);
     uint64_t id = item.reason == REASON_NONE ? append_live(f, &item)

@@ -5,6 +5,7 @@
 #include "engine/inspect/search/letter_search.h"
 #include "engine/redrive/jobs/destinations.h"
 #include "engine/redrive/sources/cohorts.h"
+#include "engine/redrive/sources/duplicate_links.h"
 #include "engine/redrive/sources/identities.h"
 #include "engine/redrive/sources/outbox_letter.h"
 #include "engine/redrive/sources/return_time.h"
@@ -272,6 +273,21 @@ enum err outbound_withdraw(struct engine *e, const struct slot *s, int64_t now, 
     return err;
 }
 
+static void emit_closing(struct engine *e, const struct slot *s, int64_t now, bool is_proven) {
+    struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
+    message_transition(e, &r, is_proven ? ON_NOT_RETURNED : ON_UNVERIFIED);
+    emit_state(e, &r);
+}
+
+/* The proof for another job's letter is evidence for the duplicate's own sample too. */
+static void close_duplicate(struct engine *e, const struct slot *s, int64_t now, bool is_proven) {
+    struct job *j = outbound_job(e, s);
+    is_proven &= !identity_is_suspected(e, s);
+    if (j)
+        j->sending.has_evidence |= is_proven;
+    emit_closing(e, s, now, is_proven);
+}
+
 static void emit_not_returned(struct engine *e, const struct slot *s, int64_t now, bool is_proven) {
     const struct source_entry *source = source_of(e, s);
     struct job *j = outbound_job(e, s);
@@ -284,9 +300,12 @@ static void emit_not_returned(struct engine *e, const struct slot *s, int64_t no
     const bool has_suspects = j && (j->sending.suspected_failure || j->sending.equal_contents > 0);
     is_proven &= source && source->coverage == COVERAGE_CURRENT &&
                  !(has_suspects && identity_is_suspected(e, s));
-    struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
-    message_transition(e, &r, is_proven ? ON_NOT_RETURNED : ON_UNVERIFIED);
-    emit_state(e, &r);
+    const struct duplicate_list duplicates = duplicates_of(e, s);
+    emit_closing(e, s, now, is_proven);
+    for (size_t i = 0; i < duplicates.count && log_has_room(e->log, LOG_USE_SETTLE, LOG_STATE_ROOM);
+         i++)
+        if (slot_is_observed(&e->st, duplicates.slots[i]))
+            close_duplicate(e, duplicates.slots[i], now, is_proven);
 }
 
 enum err outbound_end_observation(struct engine *e, const struct slot *s, int64_t now,
@@ -323,10 +342,13 @@ enum err outbound_confirm(struct engine *e, const struct slot *s, int64_t now, i
     const bool is_return = j && j->image.is_return; /* no consumer is expected to take it */
     struct record_state r = change_of(e, s, now, is_return ? EVENT_SUCCEEDED : EVENT_NONE);
     message_transition(e, &r, is_return ? ON_NOT_RETURNED : ON_CONFIRM);
+    const size_t keys = SENT_IDENTITIES + (sent->is_duplicate ? DUPLICATE_LINK_KEYS : 0);
+    log_frame_begin(e->log, state_bytes(&r) + keys * topic_key_bytes());
+    const bool is_linked = sent->is_duplicate && duplicate_append_link(e, now, s, sent->record);
     if (!is_return)
-        r.image.next_at = now + sent->observe_ms;
-    cohort_add(e, s, clock_ms, sent->text);
-    log_frame_begin(e->log, state_bytes(&r) + SENT_IDENTITIES * topic_key_bytes());
+        r.image.next_at = now + (is_linked ? 0 : sent->observe_ms);
+    if (!is_linked)
+        cohort_add(e, s, clock_ms, sent->text);
     append_state(e, &r);
     if (is_return)
         identity_append_returned(e, now, s, sent->text);
@@ -365,10 +387,62 @@ static bool stays_open(struct engine *e, const struct slot *s, int64_t now) {
            (source && j && (cohorts_override_timers(j) || is_too_young(e, j, s, now)));
 }
 
+/* -- duplicates (duplicate_links.h) ---------------------------------------------------------- */
+
+void outbound_wake_duplicates(struct engine *e, const struct slot *sent, int64_t now) {
+    const struct duplicate_list duplicates = duplicates_of(e, sent);
+    for (size_t i = 0; i < duplicates.count; i++)
+        if (slot_is_observed(&e->st, duplicates.slots[i]))
+            timers_set(&e->st.timers, slot_find(&e->st, duplicates.slots[i]->id), now);
+}
+
+/* A kept copy does not record its proof, so only a job without unverified letters shows it. */
+static bool was_proven(const struct engine *e, const struct slot *kept) {
+    const struct job *j = job_by_number(&e->st, slot_letter(&e->st, kept)->job);
+    return j && j->image.counts.unverified == 0;
+}
+
+/* False if it has to wait for the disk. */
+static bool die_with(struct engine *e, const struct slot *s, const struct slot *sent, int64_t now) {
+    if (!last_death_prefetch(e, sent))
+        return false;
+    const struct last_death d = last_death_of(e, sent);
+    struct record_state r =
+        outbound_death(e, s, now,
+                       &(struct failure_facts){.reason = d.reason,
+                                               .error_class = d.failure.error_class,
+                                               .error = d.failure.error,
+                                               .detail = d.failure.detail,
+                                               .fingerprint = d.failure.fingerprint});
+    r.image.letter.group = group_at(&e->st, slot_letter(&e->st, sent)->group)->image.group;
+    const size_t bytes = state_bytes(&r) + topic_key_bytes();
+    if (!log_has_room(e->log, LOG_USE_SETTLE, bytes))
+        return false;
+    log_frame_begin(e->log, bytes);
+    append_state(e, &r);
+    duplicate_append_death(e, now, s, sent);
+    log_frame_end(e->log);
+    return true;
+}
+
+/* False while the sent letter has no outcome. One that was confirmed after its duplicate has died in between. */
+static bool take_outcome(struct engine *e, const struct slot *s, const struct slot *sent,
+                         int64_t now) {
+    if (sent && slot_is_observed(&e->st, sent) && sent->updated_at <= s->updated_at)
+        return false;
+    if (sent && slot_letter(&e->st, sent)->group != 0)
+        return die_with(e, s, sent, now);
+    close_duplicate(e, s, now, sent && sent->is_kept_copy && was_proven(e, sent));
+    return true;
+}
+
 void outbound_due(struct engine *e, uint32_t slot, int64_t now) {
-    const struct slot *s = slot_at(&e->st, slot);
-    if (stays_open(e, s, now)) {
-        int64_t wait_ms = RECHECK_MIN_MS + (now - slot_extra(&e->st, s)->next_at) / 4;
+    const struct slot *s = slot_at(&e->st, slot), *sent = NULL;
+    const bool is_duplicate = duplicate_find_sent(e, s, &sent);
+    if (is_duplicate && take_outcome(e, s, sent, now))
+        return;
+    if (is_duplicate || stays_open(e, s, now)) {
+        int64_t wait_ms = RECHECK_MIN_MS + MAX(now - slot_extra(&e->st, s)->next_at, 0) / 4;
         timers_set(&e->st.timers, slot,
                    now + (wait_ms < RECHECK_MAX_MS ? wait_ms : RECHECK_MAX_MS));
         return;

@@ -56,5 +56,7 @@ enum err outbound_end_observation(struct engine *e, const struct slot *s, int64_
 /* Appends, in LATE_RETURN_BYTES, that a kept copy's record has failed. Its job counts that once. */
 #define LATE_RETURN_BYTES (2 * log_record_bytes(STATE_RECORD_BYTES, 0))
 void outbound_append_late_return(struct engine *e, const struct slot *s);
+/* Call before an observed letter dies again. Its duplicates follow when their timers fire. */
+void outbound_wake_duplicates(struct engine *e, const struct slot *sent, int64_t now);
 /* The timer of a sent letter has fired. The caller has checked the room. */
 void outbound_due(struct engine *e, uint32_t slot, int64_t now);
