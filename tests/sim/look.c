@@ -33,6 +33,11 @@ bool look_was_delayed(struct engine *e, uint64_t id, uint64_t *ret_home) {
     return was_delayed;
 }
 
+bool look_has_group(struct engine *e, int queue, uint64_t key) {
+    const struct queue *q = queue_by_name(&e->st, model_queue_name(queue));
+    return q != NULL && group_by_key(&e->st, key, q->place) != NULL;
+}
+
 int64_t look_regressed_at(struct engine *e, int queue, uint64_t key) {
     const struct queue *q = queue_by_name(&e->st, model_queue_name(queue));
     const struct group *g = q != NULL ? group_by_key(&e->st, key, q->place) : NULL;

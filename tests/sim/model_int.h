@@ -60,6 +60,7 @@ struct looked {
 };
 /* Of the cause's group in this queue, or 0. The engine's view shows only the primary group. */
 int64_t look_regressed_at(struct engine *e, int queue, uint64_t key);
+bool look_has_group(struct engine *e, int queue, uint64_t key);
 /* Zeros when there is no such message. */
 struct looked look_inside(struct engine *e, uint64_t id, uint32_t attempt, enum event failure);
 

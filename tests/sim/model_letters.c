@@ -50,10 +50,30 @@ static struct failure_facts facts_of(const struct model_death *d) {
     return f;
 }
 
-static uint64_t key_of(const struct failure_facts *facts) {
+static uint64_t key_with_reason(struct failure_facts facts, enum reason reason) {
     struct failure_cause cause;
-    cause_read(facts, &cause);
+    facts.reason = reason;
+    cause_read(&facts, &cause);
     return cause.key;
+}
+
+/* An error has one cause for all limits. The engine says which limit a new one is named after, because it may have expected another. */
+static uint64_t key_of(struct run *r, const struct model_death *d) {
+    const struct failure_facts facts = facts_of(d);
+    const enum reason reasons[] = {d->reason, REASON_MAX_RETRIES, REASON_DELIVERY_LIMIT,
+                                   REASON_LEASE_EXPIRED};
+    uint64_t keys[4] = {key_with_reason(facts, d->reason)}, chosen = 0;
+    if (!d->has_error ||
+        (d->reason != reasons[1] && d->reason != reasons[2] && d->reason != reasons[3]))
+        return keys[0];
+    for (size_t i = 0; i < 4; i++) {
+        keys[i] = key_with_reason(facts, reasons[i]);
+        if (model_primary(r->m, keys[i]) < r->m->group_count)
+            return keys[i];
+    }
+    for (size_t i = 0; i < 4 && r->look && !chosen; i++)
+        chosen = look_has_group(r->look, d->queue, keys[i]) ? keys[i] : 0;
+    return remember(r, chosen ? chosen : keys[0]);
 }
 
 static size_t group_find(const struct model *m, int queue, uint64_t key) {
@@ -137,7 +157,7 @@ static void count_version(struct model_group *g, uint8_t version, unsigned death
 void group_join(struct run *r, const struct model_death *d) {
     struct model *m = r->m;
     struct failure_facts facts = facts_of(d);
-    uint64_t key = d->kept_group ? m->groups[d->kept_group - 1].key : key_of(&facts);
+    uint64_t key = d->kept_group ? m->groups[d->kept_group - 1].key : key_of(r, d);
     size_t i = group_find(m, d->queue, key);
     if (i == m->group_count) {
         i = group_make(r, d, key);
@@ -428,7 +448,7 @@ void join_taken_back(struct run *r, struct model_message *x) {
                                   .has_error = x->has_error,
                                   .error_tag = x->error_tag};
     const struct failure_facts facts = facts_of(&d);
-    uint64_t key = key_of(&facts);
+    uint64_t key = key_of(r, &d);
     size_t i = group_find(r->m, x->queue, key);
     if (i == r->m->group_count) {
         i = group_make(r, &d, key);
