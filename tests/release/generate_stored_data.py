@@ -1,4 +1,5 @@
-"""Writes a release's archive in stored/ with the released program. Needs the Git history and, from 0.3 on, Java for Kafka.
+"""Writes a release's archive in stored/ with the released program. Needs the Git history and, from 0.3 on, Java for Kafka. From 0.9
+on, it also needs PostgreSQL.
 
 usage, in tests/: /usr/bin/python3 -m release.generate_stored_data COMMIT...
 """
@@ -26,8 +27,8 @@ from .conftest import Released, build
 from .protocol_data import fill_over_pubsub, fill_over_servicebus, fill_tokens
 from .sqs_data import SOURCES, fill_over_sqs
 from .storage import ERROR, Plain, fill_over_amqp, fill_over_http
-from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6, SINCE_0_7, SINCE_0_8, archive,
-                          history_answers, queue_answers, source_answers)
+from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6, SINCE_0_7, SINCE_0_8, SINCE_0_9, archive,
+                          history_answers, outbox_answers, queue_answers, source_answers)
 
 
 def fan_out(client, topic, window_seconds):
@@ -246,6 +247,14 @@ def fill_with_format_8(client):
     client.ask("POST", "/queues/poison/messages", {"payload": "x", "headers": {"handler_poisoned": "billing", "reason_poisoned": "boom"}})
 
 
+def fill_with_format_9(client):
+    """The alert `objective` with an open incident, and a schedule that a command has paused."""
+    client.ask("PUT", "/queues/paged", {"objectives": {"dead_share": 0}, "alerts": [{"kind": "objective", "url": "https://alerts.example/hook"}]})
+    client.kill("paged", "x")
+    client.ask("PUT", "/queues/resting", {"schedules": [{"name": "hourly", "cron": "@hourly"}]})
+    client.ask("POST", "/queues/resting/schedules/hourly/pause", {"reason": "maintenance"})
+
+
 def fill(commit, server, client):
     """Uses the features of a release, and no later ones. Returns what is needed to read the data."""
     answers = {"project": None}
@@ -280,6 +289,8 @@ def fill(commit, server, client):
         fill_with_format_7(server, client)
     if commit in SINCE_0_8:
         fill_with_format_8(client)
+    if commit in SINCE_0_9:
+        fill_with_format_9(client)
     client.now = NOW
     client.ask("GET", "/queues")
     return answers
@@ -318,13 +329,23 @@ def write_source(program, folder):
         return {"source arguments": arguments, "source": source_answers(frozen, **arguments)}
 
 
+def write_outbox(program, folder):
+    from . import outbox_data  # the gate imports this module without psycopg
+
+    now = outbox_data.write(program, folder)
+    with Released(program, shutil.copytree(folder / "outbox", folder / "outbox copy"), *OFFLINE) as frozen:
+        return {"outbox time": now, "outbox": outbox_answers(frozen, now)}
+
+
 def write_archive(commit, folder):
     program = build(commit) / "build/nixie"
     answers = write_queues(commit, program, folder)
     if commit in SINCE_0_3:
         answers |= write_source(program, folder)
+    if commit in SINCE_0_9:
+        answers |= write_outbox(program, folder)
     (folder / "answers.json").write_text(json.dumps(answers, indent=1))
-    members = [name for name in ("answers.json", "data", "backup", "source") if (folder / name).exists()]
+    members = [name for name in ("answers.json", "data", "backup", "source", "outbox") if (folder / name).exists()]
     subprocess.run(["tar", "-cJf", archive(commit), "--sort=name", "--numeric-owner", *members], cwd=folder, check=True)
 
 

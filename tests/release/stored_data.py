@@ -3,6 +3,7 @@
     data/          a data directory after a crash, with the history file from 0.2 on and a checkpoint from 0.3 on
     backup/        from 0.2 on, a backup of it
     source/        from 0.3 on, the data directory of a server with a Kafka source
+    outbox/        from 0.9 on, that of a server with an outbox
     answers.json   the results of the functions below, and their arguments
 """
 from lib.client import at, encode
@@ -16,7 +17,7 @@ from .conftest import releases_since
 from .storage import Plain, picture
 
 SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6 = map(releases_since, ["5a42c74", "d9e4408e", "22a81d51", "2b1f3a20", "21e1b961"])
-SINCE_0_7, SINCE_0_8 = map(releases_since, ["0160b8b8", "fc12afc5"])
+SINCE_0_7, SINCE_0_8, SINCE_0_9 = map(releases_since, ["0160b8b8", "fc12afc5", "651b0673"])
 NOW = at(120)
 # The data names a webhook and a broker, which must not be contacted.
 OFFLINE = (*SMALL_SEGMENTS, "--outbound", "off")
@@ -51,3 +52,10 @@ def history_answers(server):
 def source_answers(server, now, ids):
     groups = Plain(server, now=now).ask("GET", "/groups?all=yes")  # also sets the clock
     return source_data.snapshot(SourceClient(server), ids) | {"groups": groups}
+
+
+def outbox_answers(server, now):
+    client = Plain(server, now=now)
+    paths = "/queues/orders/messages", "/dead?attempts=yes", "/groups?all=yes"
+    definition = {name: value for name, value in client.ask("GET", "/sources/shop").items() if name != "status"}
+    return {path: client.ask("GET", path) for path in paths} | {"definition": definition}

@@ -17,7 +17,8 @@ from .checkpoints import checked_server
 from .conftest import RELEASES
 from .generate_stored_data import fill
 from .storage import ERROR, Plain, differences
-from .stored_data import NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, archive, history_answers, queue_answers, source_answers
+from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_9, archive, history_answers, outbox_answers, queue_answers,
+                          source_answers)
 
 
 @pytest.fixture
@@ -110,3 +111,12 @@ def test_source(commit, start_from, answers, tmp_path):
     assert [message["status"] for message in expected["messages"]] == source_data.STATUSES
     with opened(tmp_path / "source", start_from) as server:
         assert list(differences(expected, source_answers(server, **answers["source arguments"]))) == []
+
+
+@pytest.mark.parametrize("start_from", ["log", "checkpoint"])
+@pytest.mark.parametrize("commit", SINCE_0_9)
+def test_outbox(start_from, answers, tmp_path):
+    expected = answers["outbox"]
+    assert (len(expected["/queues/orders/messages"]["messages"]), len(expected["/dead?attempts=yes"]["letters"])) == (2, 2)
+    with opened(tmp_path / "outbox", start_from) as server:
+        assert list(differences(expected, outbox_answers(server, answers["outbox time"]))) == []
