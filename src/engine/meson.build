@@ -239,6 +239,7 @@ core_sources += files(
   'state/report_table.c',
   'state/retention_start.c',
   'state/retry_causes.c',
+  'state/schedule_pauses.c',
   'state/schedule_table.c',
   'state/seen.c',
   'state/send_order.c',

@@ -17,7 +17,8 @@ void engine_set_time_zones(struct engine *e, const struct time_zone *(*find)(con
 /* Valid until the next operation. */
 struct schedule_view {
     struct span queue;
-    struct schedule_definition definition;
+    struct schedule_definition definition; /* `is_paused` covers both kinds of pause */
+    bool is_paused_by_command;
     const struct time_zone *zone; /* NULL if it is missing */
     int64_t next[SCHEDULE_NEXT_TIMES];
     size_t next_count;
@@ -39,7 +40,7 @@ void engine_schedule_faults(const struct engine *e, int64_t now, struct span que
 
 enum err engine_schedule(const struct engine *e, int64_t now, struct span queue, struct span name,
                          struct schedule_view *ret) MUST_CHECK;
-/* Sets `paused` in the policy. ERR_TOO_LARGE, ERR_DISK_FULL. */
+/* A pause outlasts changes of the policy. Resuming also removes the policy's own `paused`. ERR_TOO_LARGE, ERR_DISK_FULL. */
 enum err engine_schedule_pause(struct engine *e, int64_t now, struct span queue, struct span name,
                                bool is_paused, const struct act *act) MUST_CHECK;
 /* Enqueues an additional run, also during a pause. ERR_WRONG_STATE if `skip_if_unfinished` forbids it; ERR_QUEUE_FULL, ERR_DISK_FULL,

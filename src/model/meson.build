@@ -25,6 +25,7 @@ core_sources += files(
   'schedule/cursor.c',
   'schedule/definition.c',
   'schedule/hiding.c',
+  'schedule/pauses.c',
   'schedule/runs.c',
   'source_record.c',
   'topic.c',

@@ -1,4 +1,6 @@
 """nixie apply --keep-omitted leaves the settings that other commands have made."""
+import re
+
 import pytest
 import yaml
 from clitools import Cli
@@ -98,6 +100,24 @@ def test_a_source_keeps_its_pause_and_its_omitted_members(start, tmp_path):
     assert deploy(cli, {"sources": {"s": {**given, "dead": ["other"]}}}) == ["dead"]
     assert client.get("/sources/s").json["paused"]
     assert set(deploy(cli, {"sources": {"s": {**given, "url": "kafka://127.0.0.1:2"}}})) == {"url", "dead", "allow", "observe_seconds"}
+
+
+def test_members_that_are_kept_inside_a_mapping_are_named(start, tmp_path):
+    server = start("--outbound", "off")
+    cli = Cli(f"http://{server.host}:{server.port}", tmp_path)
+
+    def kept(source, **policy):
+        document = {"queues": {"a": policy}, "sources": {"s": {"url": "kafka://127.0.0.1:1", "dead": ["dlt"], **source}}}
+        done = cli.run("apply", "-", "--keep-omitted", "--yes", stdin=yaml.safe_dump(document).encode())
+        assert done.returncode == 0, done.stderr
+        return re.findall(r"(\w+): --keep-omitted keeps (.*), which", done.stderr)
+
+    tags = {"sqs": {"tags": {"team": "a", "cost": "b"}}}
+    assert kept({"max": 100}, owner="ann", retention={"dead_seconds": 60, "succeeded_seconds": 60}, protocols=tags) == []
+    assert kept({}, backoff={"base_seconds": 5}, retention={"succeeded_seconds": 60}, protocols={"sqs": {"tags": {"team": "a"}}}) == [
+        ("a", "protocols.sqs.tags.cost, retention.dead_seconds"), ("s", "max")]
+    assert Client(server).get("/sources/s").json["max"] == 100
+    assert kept({"max": None}) == kept({}) == [] and "max" not in Client(server).get("/sources/s").json
 
 
 def test_stored_headers_do_not_move_to_another_host(cli):

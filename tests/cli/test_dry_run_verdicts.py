@@ -89,9 +89,35 @@ def test_apply(site, stored, wanted, refusal):
 
 
 def test_apply_with_a_token(site):
-    for role, queues, refusal in [("monitor", {"own1": {}}, "403"), ("admin", {"own2": target("other")}, "403"),
-                                  ("admin", {"own3": target("own4")}, None)]:
+    for role, queues, refusal in [("admin", {"own2": target("other")}, "403"), ("admin", {"own3": target("own4")}, None)]:
         site.check(refusal, "apply", "--yes", site.write(yaml.safe_dump({"queues": queues})), role=role, queues=["own*"])
+
+
+@pytest.mark.parametrize("flags", [(), ("--keep-omitted",)])
+@pytest.mark.parametrize("role, scope", [("read", {}), ("monitor", {}), ("operate", {"queues": ["own*"]})])
+def test_a_reader_previews_a_policy_file(site, role, scope, flags):
+    hidden = {"push": {"url": "https://hooks.invalid/path", "headers": {"X-Key": "k"}}, **schedule(payload="p"),
+              "alerts": [{"kind": "dead_letter", "url": "https://alerts.invalid/path", "secret": "s"}]}
+    site.admin.queue("own-changed").put(max_retries=4, **hidden)
+    site.admin.queue("own-same").put()
+    file = site.write(yaml.safe_dump({"queues": {"own-changed": {"max_retries": 5}, "own-new": {}, "own-same": {}}}))
+    before = site.admin.get("/queues").json
+    dry, real = site.both("apply", "--yes", file, "--quiet", "-o", "json", *flags, role=role, **scope)
+    assert dry.returncode == 0 and "has not validated the changes to 2 queues" in dry.stderr, dry
+    changed, new = json.loads(dry.stdout)
+    assert (changed["validated"], new["validated"], new["action"]) == (False, False, "create")
+    assert {"member": "max_retries", "old": 4, "new": 5} in changed["members"] and (not flags or len(changed["members"]) == 1)
+    assert real.returncode != 0 and "admin" in real.stderr and "validated" not in real.stdout
+    assert [q["etag"] for q in site.admin.get("/queues").json["queues"]] == [q["etag"] for q in before["queues"]]
+    assert "validated" not in site.cli.run("apply", "--dry-run", file, *flags).stdout
+
+
+def test_a_reader_previews_a_servicebus_import(site):
+    file = site.write(json.dumps({"UserConfig": {"Namespaces": [{"Queues": [{"Name": "d"}]}]}}))
+    dry, real = site.both("import-servicebus", "--strict", file, role="monitor")
+    report = json.loads(dry.stdout)
+    assert (dry.returncode, report["validated"], report["queues"]["made"]) == (0, False, 1) and "not validated" in dry.stderr
+    assert real.returncode != 0 and "401" in real.stderr and site.admin.get("/queues/d").status == 404
 
 
 def rules(sql):
@@ -140,14 +166,13 @@ def test_import_servicebus(site):
         return {"Name": name, "Subscriptions": [{"Name": "s", "Rules": [{"Name": "r1", **rule}, {"Name": "r2", **rule}]}]}
 
     site.admin.queue("closed").put(allow_from=["x"])
-    for entities, role, refusal in [
-        ({"Queues": [{"Name": "a", "Properties": {"ForwardTo": "t"}}], "Topics": [topic("t")]}, None, None),
-        ({"Topics": [topic("amq.t")]}, None, "reserved"),
-        ({"Queues": [{"Name": "b", "Properties": {"ForwardTo": "a", "RequiresSession": True}}]}, None, "sessions"),
-        ({"Queues": [{"Name": "c", "Properties": {"ForwardDeadLetteredMessagesTo": "closed"}}]}, None, "refuses"),
-        ({"Queues": [{"Name": "d"}]}, "monitor", "401"),
+    for entities, refusal in [
+        ({"Queues": [{"Name": "a", "Properties": {"ForwardTo": "t"}}], "Topics": [topic("t")]}, None),
+        ({"Topics": [topic("amq.t")]}, "reserved"),
+        ({"Queues": [{"Name": "b", "Properties": {"ForwardTo": "a", "RequiresSession": True}}]}, "sessions"),
+        ({"Queues": [{"Name": "c", "Properties": {"ForwardDeadLetteredMessagesTo": "closed"}}]}, "refuses"),
     ]:
-        site.check(refusal, "import-servicebus", "--strict", site.write(json.dumps({"UserConfig": {"Namespaces": [entities]}})), role=role)
+        site.check(refusal, "import-servicebus", "--strict", site.write(json.dumps({"UserConfig": {"Namespaces": [entities]}})))
 
 
 def test_import_of_letters(site):

@@ -114,6 +114,7 @@ static void put_schedule(struct json_writer *w, const struct schedule_view *v) {
     view_text(w, "cron", d->expression);
     view_text(w, "time_zone", d->zone);
     view_flag(w, "paused", d->is_paused);
+    view_flag(w, "paused_by_command", v->is_paused_by_command);
     view_flag(w, "broken", v->fault.kind != SCHEDULE_WORKS);
     put_problem(w, v);
     put_next_times(w, v);

@@ -4,12 +4,14 @@
 #include "cli/input.h"
 #include "cli/options.h"
 #include "cli/out.h"
+#include "cli/policy/comparison.h"
 #include "cli/policy/keep_omitted.h"
 #include "cli/policy/masked_values.h"
 #include "cli/policy/planned_targets.h"
 #include "cli/policy/policy_file.h"
 #include "cli/policy/queue_tables.h"
 #include "cli/policy/removals.h"
+#include "cli/policy/schedule_pauses.h"
 #include "cli/policy/topology.h"
 #include "cli/remote.h"
 #include "cli/shared/sources.h"
@@ -18,9 +20,6 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "model/policy/alert.h"
-#include "model/policy/fields.h"
-#include "model/policy/protocol_settings.h"
-#include "model/rabbitmq/exchange.h"
 #include "model/schedule/hiding.h"
 #include "model/source_record.h"
 
@@ -42,143 +41,11 @@ struct apply {
     bool was_confirmed;           /* a person reviewed the differences */
     bool keeps_omitted, is_dry_run;
     size_t created, changed;
+    size_t unvalidated; /* of those, in a dry run */
     size_t sources_changed, topology_changed;
     struct out out;
     const char *reason;
 };
-
-/* -- what differs ---------------------------------------------------------------------------- */
-
-static void dump_or_null(const struct json *v, struct buf *out) {
-    if (v != NULL)
-        json_dump(v, out);
-    else
-        buf_add_str(out, "null");
-}
-
-static bool is_same(const struct json *a, const struct json *b) {
-    struct buf x, y;
-    buf_init(&x, TEXT_BYTES_MAX);
-    buf_init(&y, TEXT_BYTES_MAX);
-    dump_or_null(a, &x);
-    dump_or_null(b, &y);
-    bool same = span_equal(buf_span(&x), buf_span(&y));
-    buf_release(&x);
-    buf_release(&y);
-    return same;
-}
-
-/* Members of two objects, compared one by one. */
-struct comparison {
-    const struct json *old, *new;
-    const char *outer; /* the member that both are, or NULL at the top */
-    bool is_new;       /* the queue is not there: `old` are the defaults */
-    struct json_writer *w;
-    size_t differences;
-};
-
-static void put_value(struct json_writer *w, const char *name, const struct json *v) {
-    struct buf text;
-    buf_init(&text, TEXT_BYTES_MAX);
-    dump_or_null(v, &text);
-    json_name(w, name);
-    json_put_raw(w, buf_span(&text));
-    buf_release(&text);
-}
-
-static void put_difference(struct comparison *c, const char *name) {
-    struct buf path;
-    buf_init(&path, TEXT_BYTES_MAX);
-    if (c->outer != NULL)
-        buf_printf(&path, "%s.", c->outer);
-    buf_add_str(&path, name);
-    json_begin(c->w, '{');
-    json_name(c->w, "member");
-    json_put_string(c->w, buf_span(&path));
-    if (!c->is_new)
-        put_value(c->w, "old", json_get(c->old, name));
-    put_value(c->w, "new", json_get(c->new, name));
-    json_end(c->w, '}');
-    buf_release(&path);
-    c->differences++;
-}
-
-static bool compare_member(void *ctx, const char *name, const struct json *value);
-
-/* What only the old one has. */
-static bool compare_old_member(void *ctx, const char *name, const struct json *value) {
-    struct comparison *c = ctx;
-    if (json_get(c->new, name) == NULL && !json_is(value, JSON_NULL))
-        put_difference(c, name);
-    return true;
-}
-
-static void compare(struct comparison *c) {
-    (void)json_each(c->new, compare_member, c);
-    /* At the top those would be members that this program does not know. */
-    if (c->outer != NULL && !c->is_new && json_is(c->old, JSON_OBJECT))
-        (void)json_each(c->old, compare_old_member, c);
-}
-
-static bool compare_member(void *ctx, const char *name, const struct json *value) {
-    struct comparison *c = ctx;
-    const struct json *old = json_get(c->old, name);
-    if (is_same(old, value))
-        return true;
-    if (c->outer == NULL && json_is(old, JSON_OBJECT) && json_is(value, JSON_OBJECT)) {
-        struct comparison inner = {
-            .old = old, .new = value, .outer = name, .is_new = c->is_new, .w = c->w};
-        compare(&inner);
-        c->differences += inner.differences;
-    } else {
-        put_difference(c, name);
-    }
-    return true;
-}
-
-/* Optional members are absent from a policy that does not set them. */
-static void compare_removed_extensions(struct comparison *c) {
-    for (const struct policy_field *f = policy_fields; f->name != NULL; f++) {
-        if (f->storage == POLICY_AS_EXTENSION && json_get(c->old, f->name) != NULL &&
-            json_get(c->new, f->name) == NULL)
-            put_difference(c, f->name);
-    }
-}
-
-static bool is_declared_alike(const struct policy_entry *e, const struct json *amqp) {
-    struct buf arguments;
-    char name[64];
-    if (!json_is(json_get(amqp, "arguments"), JSON_OBJECT))
-        return false;
-    buf_init(&arguments, TEXT_BYTES_MAX);
-    json_dump(json_get(amqp, "arguments"), &arguments);
-    bool is_alike = !arguments_difference(buf_span(&arguments), buf_span(&e->amqp_arguments), name);
-    buf_release(&arguments);
-    return is_alike;
-}
-
-static void compare_protocols(struct comparison *policy, const struct policy_entry *e,
-                              const struct json *present) {
-    const struct json *amqp = json_get(e->protocols, "amqp");
-    if (!json_is(amqp, JSON_OBJECT) || is_declared_alike(e, json_get(present, "amqp")))
-        amqp = json_get(present, "amqp"); /* an existing declaration stays */
-    struct buf text;
-    buf_init(&text, TEXT_BYTES_MAX);
-    buf_add_str(&text, "{\"amqp\":");
-    dump_or_null(amqp, &text);
-    protocol_settings_export(buf_span(&e->stored_protocols), &text);
-    buf_add_byte(&text, '}');
-    struct json *wanted = json_parse(buf_span(&text), &(struct json_error){0});
-    struct comparison c = {.old = present,
-                           .new = wanted,
-                           .outer = "protocols",
-                           .is_new = policy->is_new,
-                           .w = policy->w};
-    compare(&c);
-    policy->differences += c.differences;
-    json_free(wanted);
-    buf_release(&text);
-}
 
 /* -- as shown -------------------------------------------------------------------------------- */
 
@@ -201,7 +68,7 @@ static void print_page(const struct json *item) {
             json_dump(old, &line);
             buf_add_str(&line, " -> ");
         }
-        dump_or_null(json_get(m, "new"), &line);
+        json_dump_or_null(json_get(m, "new"), &line);
         out_line(buf_span(&line));
     }
     buf_release(&line);
@@ -276,9 +143,23 @@ static void put_secret_difference(struct comparison *c, const char *member) {
     c->differences++;
 }
 
+/* An empty document needs no other permission, whereas the real change can be forbidden for its content. */
+static bool may_configure(const struct cli *cli, const char *queue, bool exists) {
+    struct remote r;
+    remote_init(&r, cli);
+    r.repeats_writes = true;
+    remote_begin_queue(&r, queue);
+    remote_query(&r, "dry_run", "true");
+    buf_add_str(&r.body, "{}");
+    remote_run(&r, exists ? "PATCH" : "PUT", 0);
+    const bool may = r.status != 403;
+    remote_release(&r);
+    return may;
+}
+
 /* Compares and shows; `present` is NULL when the queue is not there. other_secrets: all the same, a
  * put would change the policy. */
-static enum stand show(struct apply *a, const struct policy_entry *e, const struct json *present,
+static enum stand show(struct apply *a, struct policy_entry *e, const struct json *present,
                        bool other_secrets) {
     const struct policy defaults = policy_default();
     const struct policy_texts no_texts = {0};
@@ -299,17 +180,23 @@ static enum stand show(struct apply *a, const struct policy_entry *e, const stru
                            .new = wanted,
                            .is_new = present == NULL,
                            .w = &w};
-    compare(&c);
-    compare_removed_extensions(&c);
+    comparison_run(&c);
+    comparison_add_removed_extensions(&c);
     if (e->protocols != NULL)
-        compare_protocols(&c, e, json_get(present, "protocols"));
+        comparison_add_protocols(&c, e, json_get(present, "protocols"));
     if (other_secrets && c.differences == 0)
         put_secret_difference(&c, has_masked_schedules(e) ? "masked values"
                                   : has_push(e)           ? "secrets"
                                                           : "alerts.secret");
     json_end(&w, ']');
-    json_end(&w, '}');
     enum stand stand = present == NULL ? STAND_NEW : c.differences == 0 ? STAND_SAME : STAND_OTHER;
+    e->is_unvalidated =
+        a->is_dry_run && stand != STAND_SAME && !may_configure(a->cli, e->queue, present != NULL);
+    if (e->is_unvalidated) {
+        json_name(&w, "validated");
+        json_put_bool(&w, false);
+    }
+    json_end(&w, '}');
     if (stand != STAND_SAME)
         print_item(a, &text);
     buf_release(&text);
@@ -333,7 +220,7 @@ static void show_source(struct apply *a, const char *name, const struct json *gi
     json_begin(&w, '[');
     struct comparison c = {.old = present, .new = wanted, .is_new = present == NULL, .w = &w};
     for (const char *const *member = source_members; *member != NULL; member++)
-        (void)compare_member(&c, *member, json_get(wanted, *member));
+        comparison_add_member(&c, *member);
     json_end(&w, ']');
     json_end(&w, '}');
     if (c.differences > 0)
@@ -395,11 +282,16 @@ static int get_source(struct remote *r, const char *name) {
 static int merge_source(struct apply *a, size_t i) {
     struct remote *r = a->remote;
     const struct json *given = json_member_at(a->file.sources, i), *url = json_get(given, "url");
-    const int code = get_source(r, (const char *)json_name_at(a->file.sources, i).p);
-    if (code >= 0 || url == NULL || !is_same(url, json_get(r->reply, "url")))
+    const char *name = (const char *)json_name_at(a->file.sources, i).p;
+    const int code = get_source(r, name);
+    if (code >= 0 || url == NULL || !json_is_same(url, json_get(r->reply, "url")))
         return code;
     struct json *stored = source_definition_of(r->reply);
     a->merged_sources[i] = keep_omitted(given, stored);
+    struct buf members = {.max = SIZE_MAX};
+    keep_omitted_list("", given, NULL, a->merged_sources[i], &members);
+    policy_file_note_kept(a->cli, name, &members);
+    buf_release(&members);
     json_free(stored);
     return -1;
 }
@@ -444,18 +336,21 @@ static int compare_all(struct apply *a) {
     size_t errors = 0;
     struct remote *r = a->remote;
     for (size_t i = 0; i < a->file.count; i++) {
-        const struct policy_entry *e = &a->file.entries[i];
+        struct policy_entry *e = &a->file.entries[i];
         remote_begin_queue(r, e->queue);
         remote_run(r, "GET", 0);
         int code = r->status == 404 ? -1 : remote_check(r, e->queue);
         if (code >= 0)
             return code;
         bool is_there = r->status != 404;
+        if (is_there && a->is_dry_run && a->keeps_omitted)
+            masked_push_url_replace(&r->reply);
         const struct json *present = is_there ? json_get(r->reply, "policy") : NULL;
         errors += masked_values_check(a->cli, &a->file, e, present);
+        if ((code = schedule_pauses_check(a->cli, e, present, a->keeps_omitted)) >= 0)
+            return code;
         if (a->keeps_omitted)
-            errors += policy_file_keep_omitted(a->cli, &a->file, &a->file.entries[i],
-                                               is_there ? r->reply : NULL);
+            errors += policy_file_keep_omitted(a->cli, &a->file, e, is_there ? r->reply : NULL);
         else if (json_get(present, "push") != NULL && json_get(e->given, "push") == NULL)
             cli_note(
                 a->cli,
@@ -464,14 +359,15 @@ static int compare_all(struct apply *a) {
                              (has_secret(&e->texts) || has_push(e) || has_masked_schedules(e)) &&
                              would_change(a, e);
         a->stands[i] = show(a, e, is_there ? r->reply : NULL, other_secrets);
-        a->file.entries[i].will_be_created =
+        e->will_be_created =
             !is_there || (reply_text(r->reply, "deleted_at").n > 0 && a->stands[i] != STAND_SAME);
         struct span etag = reply_text(r->reply, "etag");
         if (etag.n > 0)
             snprintf(a->etags[i], ETAG_MAX, "\"%.*s\"", (int)etag.n, (const char *)etag.p);
         a->created += a->stands[i] == STAND_NEW;
         a->changed += a->stands[i] == STAND_OTHER;
-        if (a->stands[i] == STAND_OTHER) {
+        a->unvalidated += e->is_unvalidated;
+        if (a->stands[i] == STAND_OTHER && !e->is_unvalidated) {
             begin_put(a, r, e);
             (void)removals_preview_queue(r, "PUT");
         }
@@ -489,6 +385,12 @@ static int report_conflict(const struct apply *a, const struct policy_entry *e, 
     return CLI_CONFLICT;
 }
 
+static bool is_accepted(struct apply *a, const struct policy_entry *e, enum err *ret_conflict) {
+    put(a, a->remote, e, a->is_dry_run);
+    return a->is_dry_run ? planned_targets_accept(a->remote, &a->file, e, ret_conflict)
+                         : remote_is_success(a->remote);
+}
+
 /* One pass over what is left; *ret_done of them went through. What is in conflict may fit once
  * others are done: a target that must allow it first, a circle that is turned round. So it is said
  * only when is_last. */
@@ -499,10 +401,8 @@ static int pass(struct apply *a, bool is_last, size_t *ret_done) {
         if (a->stands[i] == STAND_SAME)
             continue;
         struct policy_entry *e = &a->file.entries[i];
-        put(a, a->remote, e, a->is_dry_run);
         enum err conflict = OK;
-        if (a->is_dry_run ? planned_targets_accept(a->remote, &a->file, e, &conflict)
-                          : remote_is_success(a->remote)) {
+        if (e->is_unvalidated || is_accepted(a, e, &conflict)) {
             a->stands[i] = STAND_SAME;
             e->is_accepted = true;
             ++*ret_done;
@@ -569,6 +469,11 @@ static int ask(const struct apply *a) {
 
 /* The comparison has already validated the topology and the sources. */
 static int check_all(struct apply *a) {
+    if (a->unvalidated > 0)
+        cli_error(
+            a->cli,
+            "warning: the server has not validated the changes to %zu queue%s, which this token may not configure",
+            a->unvalidated, a->unvalidated == 1 ? "" : "s");
     size_t done;
     const int code = put_queues(a, &done);
     return code < 0 ? CLI_DONE : code;
@@ -607,7 +512,7 @@ static const struct option_spec options[] = {
      .help = "show and validate the changes without applying them"},
     {.name = "keep-omitted",
      .flag = &keeps_omitted,
-     .help = "keep settings that the file omits, such as a schedule's pause"},
+     .help = "keep settings that the file omits, such as a push endpoint"},
     OPTION_YES(&is_sure),
     OPTION_REASON(&reason),
     OPTION_END,

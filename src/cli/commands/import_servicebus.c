@@ -79,6 +79,13 @@ static int report(struct import *im, bool is_strict) {
     for (size_t i = 0; sections[i] != NULL; i++)
         import_report_section(&im->report, sections[i], im->counts[i][CREATED],
                               im->counts[i][EXISTING]);
+    if (im->admin.is_unvalidated) {
+        cli_error(
+            im->cli,
+            "warning: the server has not validated the entities that this credential may not create");
+        json_name(&im->report.writer, "validated");
+        json_put_bool(&im->report.writer, false);
+    }
     struct buf warnings;
     struct json_writer w;
     buf_init(&warnings, TEXT_BYTES_MAX);

@@ -169,7 +169,7 @@ const struct command schedules_command = {
     .usage = "[QUEUE [SCHEDULE]] [options]",
     .help =
         "Schedules are part of a queue's policy, which nixie apply sets. The next times are in each\n"
-        "schedule's own time zone. A pause changes the policy, so applying a file without it ends it.\n",
+        "schedule's own time zone. A pause lasts until --resume, also across nixie apply.\n",
     .examples = "  nixie schedules\n"
                 "  nixie schedules reports nightly --run\n"
                 "  nixie schedules reports nightly --pause --reason 'ticket 812'\n",

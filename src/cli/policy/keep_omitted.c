@@ -2,6 +2,7 @@
 
 #include "base/json_member.h"
 #include "base/json_merge.h"
+#include "cli/policy/comparison.h"
 #include "model/policy/fields.h"
 #include "model/policy/policy.h"
 #include "model/policy/push_policy.h"
@@ -10,24 +11,6 @@
 static void add_member(const char *name, const struct json *value, struct buf *out) {
     json_add_name(span_str(name), out);
     json_dump_exact(value, out);
-}
-
-/* `paused` goes last, as with schedules_write_paused, so an unchanged list equals the stored one. */
-static void add_schedules(const struct json *given, const struct json *stored, struct buf *out) {
-    buf_add_byte(out, '[');
-    for (size_t i = 0; i < json_count(given); i++) {
-        const struct json *entry = json_at(given, i);
-        const struct json *paused =
-            json_get(schedules_find(stored, member_text(entry, "name")), "paused");
-        buf_add_str(out, i > 0 ? "," : "");
-        json_dump_exact(entry, out);
-        if (paused != NULL && json_get(entry, "paused") == NULL) {
-            out->n--; /* reopens the object */
-            add_member("paused", paused, out);
-            buf_add_byte(out, '}');
-        }
-    }
-    buf_add_byte(out, ']');
 }
 
 static bool applies_to(const struct policy_field *f, enum backoff_kind kind) {
@@ -94,11 +77,7 @@ static void add_push(const struct json *given, const struct json *stored, struct
 
 static void add_value(struct span name, const struct json *given, const struct json *stored,
                       struct buf *out) {
-    if (span_equal_str(name, "schedules") && json_is(given, JSON_ARRAY) &&
-        json_is(stored, JSON_ARRAY))
-        add_schedules(given, stored, out);
-    else if (!json_is(given, JSON_OBJECT) || !json_is(stored, JSON_OBJECT) ||
-             is_replaced(name, given))
+    if (!json_is(given, JSON_OBJECT) || !json_is(stored, JSON_OBJECT) || is_replaced(name, given))
         json_dump_exact(given != NULL ? given : stored, out);
     else if (span_equal_str(name, "backoff"))
         add_backoff(given, stored, out);
@@ -130,4 +109,51 @@ struct json *keep_omitted(const struct json *given, const struct json *stored) {
     struct json *merged = json_parse_stored(buf_span(&text));
     buf_release(&text);
     return merged;
+}
+
+/* `paused` goes last, as the server puts it, so an unchanged list equals the stored one. */
+static void add_schedules(const struct json *given, const struct json *stored, struct buf *out) {
+    buf_add_byte(out, '[');
+    for (size_t i = 0; i < json_count(given); i++) {
+        const struct json *entry = json_at(given, i);
+        const struct json *paused =
+            json_get(schedules_find(stored, member_text(entry, "name")), "paused");
+        buf_add_str(out, i > 0 ? "," : "");
+        json_dump_exact(entry, out);
+        if (paused != NULL && json_get(entry, "paused") == NULL) {
+            out->n--; /* reopens the object */
+            add_member("paused", paused, out);
+            buf_add_byte(out, '}');
+        }
+    }
+    buf_add_byte(out, ']');
+}
+
+struct json *keep_omitted_pauses(const struct json *policy, const struct json *stored) {
+    struct buf text = {.max = SIZE_MAX};
+    buf_add_byte(&text, '{');
+    json_add_members_except(policy, "schedules", &text);
+    json_add_name(span_str("schedules"), &text);
+    add_schedules(json_get(policy, "schedules"), json_get(stored, "schedules"), &text);
+    buf_add_byte(&text, '}');
+    struct json *merged = json_parse_stored(buf_span(&text));
+    buf_release(&text);
+    return merged;
+}
+
+void keep_omitted_list(const char *path, const struct json *given, const struct json *reset,
+                       const struct json *merged, struct buf *out) {
+    if (!json_is(given, JSON_OBJECT) || !json_is(merged, JSON_OBJECT))
+        return;
+    for (size_t i = 0; i < json_count(merged); i++) {
+        const char *name = (const char *)json_name_at(merged, i).p;
+        const struct json *value = json_member_at(merged, i), *fallback = json_get(reset, name);
+        struct buf inner = {.max = SIZE_MAX};
+        buf_printf(&inner, "%s%s%s%c", path, path[0] != '\0' ? "." : "", name, '\0');
+        if (json_get(given, name) != NULL)
+            keep_omitted_list((const char *)inner.p, json_get(given, name), fallback, value, out);
+        else if (!json_is_same(fallback, value))
+            buf_printf(out, "%s%s", out->n > 0 ? ", " : "", (const char *)inner.p);
+        buf_release(&inner);
+    }
 }

@@ -1,8 +1,10 @@
 #include "cli/policy/masked_values.h"
 
 #include "base/json_member.h"
+#include "base/json_merge.h"
 #include "base/limits.h"
 #include "model/policy/alert.h"
+#include "model/policy/push_policy.h"
 #include "model/schedule/definition.h"
 #include "model/schedule/hiding.h"
 
@@ -59,4 +61,24 @@ size_t masked_values_check(const struct cli *cli, const struct policy_file *f,
         errors += report_mask(cli, f, e, field, json_member_at(headers, i));
     }
     return errors + check_schedule_masks(cli, f, e, present);
+}
+
+void masked_push_url_replace(struct json **queue) {
+    const struct span url = member_text(json_get(json_get(*queue, "policy"), "push"), "url");
+    if (url.n == 0 || push_url_error(url) == NULL)
+        return;
+    struct buf placeholder = {.max = SIZE_MAX}, text = {.max = SIZE_MAX};
+    buf_add_span(&placeholder, push_url_origin(url));
+    buf_add_str(&placeholder, "/(hidden)");
+    buf_add_str(&text, "{\"policy\":{\"push\":{");
+    json_add_string(span_str("url"), buf_span(&placeholder), &text);
+    buf_add_str(&text, "}}}");
+    struct json *patch = json_parse_stored(buf_span(&text));
+    buf_clear(&text);
+    json_merge(*queue, patch, &text);
+    json_free(patch);
+    json_free(*queue);
+    *queue = json_parse_stored(buf_span(&text));
+    buf_release(&placeholder);
+    buf_release(&text);
 }

@@ -1,6 +1,7 @@
 #include "cli/policy/policy_file.h"
 
 #include "base/glob.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "cli/input.h"
 #include "cli/policy/keep_omitted.h"
@@ -204,9 +205,49 @@ const struct policy_entry *policy_file_find(const struct policy_file *f, struct 
     return NULL;
 }
 
+void policy_file_note_kept(const struct cli *cli, const char *name, const struct buf *members) {
+    if (members->n > 0)
+        cli_note(cli, "%s: --keep-omitted keeps %.*s, which the file omits", name, (int)members->n,
+                 (const char *)members->p);
+}
+
+/* The compiled entry, with its defaults and without its secrets. */
+static struct json *settings_of(const struct policy_entry *e) {
+    struct buf text = {.max = SIZE_MAX};
+    struct json_writer w;
+    json_writer_init(&w, &text);
+    policy_to_masked_json(&e->policy, &e->texts, &w);
+    text.n--; /* reopens the object */
+    buf_add_str(&text, ",\"protocols\":{");
+    protocol_settings_export(buf_span(&e->stored_protocols), &text);
+    buf_add_str(&text, "}}");
+    struct json *settings = json_parse_stored(buf_span(&text));
+    buf_release(&text);
+    return settings;
+}
+
+/* A member that is missing from a mapping may have been deleted in order to reset it. */
+static void note_kept(const struct cli *cli, const struct policy_entry *e,
+                      const struct json *reset) {
+    struct json *merged = settings_of(e);
+    struct buf members = {.max = SIZE_MAX};
+    for (size_t i = 0; i < json_count(e->given); i++) {
+        const char *name = (const char *)json_name_at(e->given, i).p;
+        keep_omitted_list(name, json_member_at(e->given, i), json_get(reset, name),
+                          json_get(merged, name), &members);
+    }
+    policy_file_note_kept(cli, e->queue, &members);
+    buf_release(&members);
+    json_free(merged);
+}
+
 size_t policy_file_keep_omitted(const struct cli *cli, const struct policy_file *f,
                                 struct policy_entry *e, const struct json *queue) {
-    e->merged = keep_omitted(e->given, json_get(queue, "policy"));
+    const struct json *stored = json_get(queue, "policy");
+    struct json *reset = settings_of(e);
+    struct json *paused = e->keeps_stored_pauses ? keep_omitted_pauses(e->given, stored) : NULL;
+    e->merged = keep_omitted(paused != NULL ? paused : e->given, stored);
+    json_free(paused);
     if (json_is(e->protocols, JSON_OBJECT))
         e->protocols = e->merged_protocols =
             keep_omitted(e->protocols, json_get(queue, "protocols"));
@@ -214,5 +255,8 @@ size_t policy_file_keep_omitted(const struct cli *cli, const struct policy_file 
     compile_entry(e, e->merged, &errors);
     for (unsigned i = 0; i < errors.count; i++)
         policy_file_error(cli, f, e->queue, errors.items[i].field, errors.items[i].message);
+    if (errors.count == 0)
+        note_kept(cli, e, reset);
+    json_free(reset);
     return errors.count;
 }

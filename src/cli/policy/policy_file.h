@@ -25,7 +25,10 @@ struct policy_entry {
     struct buf stored_protocols, amqp_arguments;
     struct buf memory;    /* of the texts */
     bool will_be_created; /* set by apply */
-    bool is_accepted;     /* by the server, possibly in a dry run; set by apply */
+    bool
+        keeps_stored_pauses; /* for a server up to release 0.9, which cannot tell who paused a schedule */
+    bool is_unvalidated; /* a dry run's token may not configure the queue; set by apply */
+    bool is_accepted;    /* by the server, possibly in a dry run, or is_unvalidated; set by apply */
 };
 
 struct policy_file {
@@ -46,9 +49,12 @@ void policy_file_release(struct policy_file *f);
 const struct policy_entry *policy_file_find(const struct policy_file *f, struct span queue);
 
 /* Completes an entry with the settings that it omits, where masked secrets stay masked. `queue` is the server's view, or NULL.
- * Reports errors, and returns their number. */
+ * Notes what it keeps inside the entry's mappings. Reports errors, and returns their number. */
 size_t policy_file_keep_omitted(const struct cli *cli, const struct policy_file *f,
                                 struct policy_entry *e, const struct json *queue);
+
+/* Notes the members of a queue or source that keep_omitted_list has found, if any. */
+void policy_file_note_kept(const struct cli *cli, const char *name, const struct buf *members);
 
 /* Prints an error about a field of a queue's policy, with its line. */
 void policy_file_error(const struct cli *cli, const struct policy_file *f, const char *queue,

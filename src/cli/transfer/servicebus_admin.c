@@ -81,8 +81,13 @@ static void wrap_in_entry(struct buf *body) {
     buf_release(&description);
 }
 
+static bool is_forbidden_dry_run(const struct admin_remote *a) {
+    return a->is_dry_run && a->remote.body.n > 0 && a->remote.status == 401;
+}
+
 bool admin_remote_is_success(const struct admin_remote *a) {
-    return remote_is_success(&a->remote) || (a->is_dry_run && a->remote.status == 405);
+    return remote_is_success(&a->remote) || (a->is_dry_run && a->remote.status == 405) ||
+           is_forbidden_dry_run(a);
 }
 
 int admin_remote_run(struct admin_remote *a) {
@@ -93,6 +98,7 @@ int admin_remote_run(struct admin_remote *a) {
     if (r->body.n > 0 && a->is_dry_run)
         remote_header(r, "Nixie-Dry-Run: ", "yes");
     remote_run(r, r->body.n == 0 ? "GET" : a->is_dry_run ? "POST" : "PUT", 0);
+    a->is_unvalidated |= is_forbidden_dry_run(a);
     arena_release(&a->arena);
     a->reply = xml_parse(buf_span(&r->received), &a->arena, &ignored);
     if (a->reply == NULL) {

@@ -9,7 +9,8 @@ struct admin_remote {
     struct buf signature;    /* NUL-terminated, or empty */
     const struct xml *reply; /* of the last request, or NULL */
     struct arena arena;
-    bool is_dry_run; /* set by the owner: the server only validates each PUT */
+    bool is_dry_run;     /* set by the owner: the server only validates each PUT */
+    bool is_unvalidated; /* the credential did not permit one of those validations */
 };
 
 /* Without a token, it signs with the key in SERVICEBUS_CONNECTION_STRING, if there is one. */
@@ -21,5 +22,6 @@ void admin_remote_begin(struct admin_remote *a, struct span path, struct span ru
 /* Sends a PUT if there is a description, else a GET. Returns -1 after success, and also if the server refused only this
  * entity. Otherwise prints the error and returns the exit code. */
 int admin_remote_run(struct admin_remote *a);
-/* After that result. A server up to release 0.8 has no dry run, and counts as accepting one. */
+/* After that result. A server up to release 0.8 has no dry run, and counts as accepting one, as does a server
+ * that does not permit it. */
 bool admin_remote_is_success(const struct admin_remote *a);

@@ -4,6 +4,7 @@
 #include "engine/queues.h"
 #include "engine/state/queue_json.h"
 #include "engine/state/retention_start.h"
+#include "engine/state/schedule_pauses.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
 #include "engine/store/context.h"
@@ -69,7 +70,8 @@ enum err engine_set_server_incidents(struct engine *e, struct span queue, struct
 
 enum err engine_queue_set_alert_state(struct engine *e, struct span queue, struct span state) {
     static const char *const of_others[] = {RETENTION_START_MEMBER, RETENTION_CUT_MEMBER,
-                                            OBJECTIVE_STATE_MEMBER, SERVER_INCIDENTS_MEMBER, NULL};
+                                            OBJECTIVE_STATE_MEMBER, SERVER_INCIDENTS_MEMBER,
+                                            SCHEDULE_PAUSES_MEMBER, NULL};
     const struct queue *q = queue_by_name(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;

@@ -7,6 +7,7 @@
 #include "engine/delivery/pushback.h"
 #include "engine/publish/need_queue.h"
 #include "engine/queues.h"
+#include "engine/state/schedule_pauses.h"
 
 #include <assert.h>
 #include <string.h>
@@ -152,7 +153,7 @@ static void view_brief(const struct queue *q, struct queue_view *v) {
         .paused_by = span_of(q->pause_texts, q->paused_by_bytes),
         .pause_reason = span_of(q->pause_texts + q->paused_by_bytes, q->pause_reason_bytes),
         .claimed_at = q->claimed_at,
-        .texts = &q->effective.texts,
+        .texts = queue_declared_texts(q),
         .held = q->held - q->parked,
         .parked_keys = q->parked_keys,
         .keys_parked_by_hand = queue_keys_parked(q),

@@ -1,5 +1,6 @@
 #include "engine/admin/queues.h"
 
+#include "base/json_member.h"
 #include "base/json_merge.h"
 #include "base/number.h"
 #include "engine/admin/backlog.h"
@@ -15,6 +16,7 @@
 #include "engine/queues.h"
 #include "engine/sources.h"
 #include "engine/state/retention_start.h"
+#include "engine/state/schedule_pauses.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
 #include "engine/store/queue_records.h"
@@ -54,7 +56,7 @@ static bool closes_breaker(const struct queue *q, const struct record_queue *r) 
 static const char *describe_policy(struct engine *e, const struct queue *q,
                                    const struct record_queue *r) {
     buf_clear(&e->result);
-    policy_describe_change(&q->effective.base, &q->effective.texts, &r->policy, &r->texts,
+    policy_describe_change(&q->effective.base, queue_declared_texts(q), &r->policy, &r->texts,
                            &e->result);
     buf_add_str(&e->result, closes_breaker(q, r) ? ", circuit breaker closed" : "");
     buf_add_byte(&e->result, 0);
@@ -79,7 +81,8 @@ enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
 struct update {
     struct queue *queue; /* NULL if it is new */
     struct record_queue image;
-    struct buf extensions, alert_state, retention_cut; /* storage for the image */
+    struct buf extensions, alert_state, retention_cut, with_origins; /* storage for the image */
+    struct stored_pauses pauses;                                     /* the same */
     struct policy_removals removals;
     enum queue_change change;
     bool changes_policy;
@@ -136,7 +139,7 @@ static enum err plan_policy(struct engine *e, const struct queue_config *config,
             r, retention_covers_all(e, policy) ? RETENTION_COVERS_ALL : (struct letter_place){0},
             &u->alert_state);
     u->changes_policy = !policy_equal(policy, &q->effective.base) ||
-                        !policy_texts_equal(&r->texts, &q->effective.texts);
+                        !policy_texts_equal(&r->texts, queue_declared_texts(q));
     if (u->changes_policy) {
         if (policy->breaker.is_on)
             r->breaker_until = MIN(r->breaker_until, r->breaker_at + policy->breaker.open_ms);
@@ -145,6 +148,22 @@ static enum err plan_policy(struct engine *e, const struct queue_config *config,
         u->audit_result = "retention applied to all stored letters";
     }
     return OK;
+}
+
+/* Turns the declared schedules of the image into their stored form. */
+static enum err plan_pauses(struct update *u) {
+    const struct queue *q = u->queue;
+    const struct json *origins = q ? queue_pause_origins(q) : NULL;
+    struct json *declared = json_parse_stored(u->image.texts.extensions);
+    const bool has_schedules = policy_extension(declared, "schedules") != NULL;
+    if (has_schedules)
+        pauses_follow_policy(declared, q ? queue_schedules(q) : NULL, origins, &u->pauses);
+    else
+        buf_add_span(&u->pauses.extensions, u->image.texts.extensions);
+    json_free(declared);
+    return has_schedules || origins != NULL
+               ? schedule_pauses_set(&u->image, &u->pauses, &u->with_origins)
+               : OK;
 }
 
 /* A discarded letter counts, because it may be restored. */
@@ -175,6 +194,9 @@ static void update_release(struct update *u) {
     buf_release(&u->retention_cut);
     buf_release(&u->extensions);
     buf_release(&u->alert_state);
+    buf_release(&u->with_origins);
+    buf_release(&u->pauses.extensions);
+    buf_release(&u->pauses.origins);
 }
 
 /* Writes nothing. The caller releases `u`, also after an error. */
@@ -185,6 +207,8 @@ static enum err plan_update(struct engine *e, int64_t now, struct span name,
                          .extensions.max = SIZE_MAX,
                          .alert_state.max = SIZE_MAX,
                          .retention_cut.max = SIZE_MAX,
+                         .with_origins.max = SIZE_MAX,
+                         .pauses = {.extensions.max = SIZE_MAX, .origins.max = SIZE_MAX},
                          .result.max = SIZE_MAX};
     enum err err = check_config(e, q, name, config);
     if (err != OK)
@@ -197,6 +221,8 @@ static enum err plan_update(struct engine *e, int64_t now, struct span name,
     else if (config->is_always_audited || !protocol_settings_equal(u->image.extras, q->extras))
         u->audit_result = "protocol settings";
     if (q && config->policy && (err = plan_policy(e, config, u)) != OK)
+        return err;
+    if (config->policy && (err = plan_pauses(u)) != OK)
         return err;
     if (q && u->audit_result)
         plan_removals(e, now, config, u);

@@ -4,6 +4,7 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "engine/state/retention_start.h"
+#include "engine/state/schedule_pauses.h"
 #include "engine/state/state.h"
 #include "model/policy/policy_extensions.h"
 #include "protection/protection.h"
@@ -143,6 +144,7 @@ void queue_take_texts(struct queue *q, const struct record_queue *r) {
         if (q->schedules != NULL || json_get(q->extensions, "schedules") != NULL)
             q->schedules_due_at = INT64_MIN;
     }
+    schedule_pauses_update(q);
     q->moved_trim_at =
         policy_expires_moved(q->extensions) && r->policy.keep_dead_ms ? INT64_MIN : 0;
     if (!has_new_rules)
@@ -172,6 +174,7 @@ static void queue_destroy(struct queue *q) {
     }
     free(q->guard);
     objective_state_release(&q->objective_state);
+    schedule_pauses_release(q);
     json_free(q->extensions);
     json_free(q->allow_from);
     queue_release_declaration(q);

@@ -324,8 +324,9 @@ struct queue {
     struct span extras, alert_state, breaker_cause; /* in texts_memory, like effective.texts */
     char *texts_memory;
     struct rules *rules;
-    struct json *extensions; /* texts.extensions, parsed; or NULL */
-    struct json *allow_from; /* texts.allow_from, parsed; or NULL */
+    struct json *extensions;                 /* texts.extensions, parsed; or NULL */
+    struct json *allow_from;                 /* texts.allow_from, parsed; or NULL */
+    struct schedule_pauses *schedule_pauses; /* state/schedule_pauses.h; or NULL */
     unsigned watchers;
     bool on_woken_list;
     struct queue *next_woken;

@@ -139,21 +139,26 @@ const struct json *schedules_find(const struct json *list, struct span name) {
     return NULL;
 }
 
-void schedules_write_paused(const struct json *list, struct span name, bool is_paused,
-                            struct buf *out) {
-    const struct json *changed = schedules_find(list, name);
-    buf_add_byte(out, '[');
-    for (size_t i = 0; i < json_count(list); i++) {
-        buf_add_str(out, i > 0 ? "," : "");
-        if (json_at(list, i) != changed) {
-            json_dump(json_at(list, i), out);
+struct span schedules_rewrite(const struct json *extensions, schedule_writer *write, void *ctx,
+                              struct buf *out) {
+    buf_add_byte(out, '{');
+    for (size_t i = 0; i < json_count(extensions); i++) {
+        const struct json *value = json_member_at(extensions, i);
+        json_add_name(json_name_at(extensions, i), out);
+        if (!span_equal_str(json_name_at(extensions, i), "schedules")) {
+            json_dump(value, out);
             continue;
         }
-        buf_add_byte(out, '{');
-        json_add_members_except(changed, "paused", out);
-        buf_add_str(out, is_paused ? ",\"paused\":true}" : "}");
+        buf_add_byte(out, '[');
+        for (size_t k = 0; k < json_count(value); k++) {
+            buf_add_str(out, k > 0 ? ",{" : "{");
+            write(ctx, k, json_at(value, k), out);
+            buf_add_byte(out, '}');
+        }
+        buf_add_byte(out, ']');
     }
-    buf_add_byte(out, ']');
+    buf_add_byte(out, '}');
+    return buf_span(out);
 }
 
 uint64_t schedule_timing_hash(const struct schedule_definition *d) {

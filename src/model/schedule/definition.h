@@ -29,9 +29,13 @@ void schedules_check(const struct json *list, struct field_errors *errors);
 struct schedule_definition schedule_read(const struct json *entry);
 /* The entry of that name, or NULL. */
 const struct json *schedules_find(const struct json *list, struct span name);
-/* Appends the list, with one entry paused or resumed. */
-void schedules_write_paused(const struct json *list, struct span name, bool is_paused,
-                            struct buf *out);
+
+/* Appends the members of an entry to an open object. */
+typedef void schedule_writer(void *ctx, size_t index, const struct json *entry, struct buf *out);
+/* Returns a policy's extensions with rewritten entries, in the empty `out`. It keeps the order of all members, so that equal policies
+ * have equal texts. */
+struct span schedules_rewrite(const struct json *extensions, schedule_writer *write, void *ctx,
+                              struct buf *out);
 
 /* Changes with the due times, but not with their spelling. It is stored. */
 uint64_t schedule_timing_hash(const struct schedule_definition *d);

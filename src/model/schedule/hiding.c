@@ -18,31 +18,6 @@ static struct json *parse_if_scheduled(struct span extensions) {
     return json_parse_stored(extensions);
 }
 
-typedef void write_entry(void *ctx, size_t index, const struct json *entry, struct buf *out);
-
-/* Keeps the order of all members, so that equal policies have equal texts. */
-static struct span rewrite(const struct json *root, write_entry *write, void *ctx,
-                           struct buf *out) {
-    buf_add_byte(out, '{');
-    for (size_t i = 0; i < json_count(root); i++) {
-        const struct json *value = json_member_at(root, i);
-        json_add_name(json_name_at(root, i), out);
-        if (!span_equal_str(json_name_at(root, i), "schedules")) {
-            json_dump(value, out);
-            continue;
-        }
-        buf_add_byte(out, '[');
-        for (size_t k = 0; k < json_count(value); k++) {
-            buf_add_str(out, k > 0 ? ",{" : "{");
-            write(ctx, k, json_at(value, k), out);
-            buf_add_byte(out, '}');
-        }
-        buf_add_byte(out, ']');
-    }
-    buf_add_byte(out, '}');
-    return buf_span(out);
-}
-
 /* -- hiding ------------------------------------------------------------------------------------ */
 
 struct hidden_members {
@@ -91,9 +66,9 @@ struct span schedules_hide(struct span extensions, enum schedule_hiding hiding,
     struct mask mask = {0};
     mask_add(&mask, json_get(root, "mask"));
     if (hiding == HIDE_ALL_CONTENT)
-        extensions = rewrite(root, write_hidden, NULL, storage);
+        extensions = schedules_rewrite(root, write_hidden, NULL, storage);
     else if (!mask_is_empty(&mask))
-        extensions = rewrite(root, write_hidden, &mask, storage);
+        extensions = schedules_rewrite(root, write_hidden, &mask, storage);
     mask_release(&mask);
     json_free(root);
     return extensions;
@@ -132,8 +107,9 @@ struct span schedules_restore(struct span extensions, struct span current, struc
     if (root == NULL)
         return extensions;
     struct json *stored = parse_if_scheduled(current);
-    extensions = rewrite(root, write_restored,
-                         &(struct restoration){json_get(stored, "schedules"), errors}, storage);
+    extensions =
+        schedules_rewrite(root, write_restored,
+                          &(struct restoration){json_get(stored, "schedules"), errors}, storage);
     if (extensions.n > LIMIT_POLICY_TEXT)
         field_error_add(errors, "", "schedules", "too_long", "must be less than %d bytes as JSON",
                         LIMIT_POLICY_TEXT);

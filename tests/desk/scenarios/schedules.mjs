@@ -17,5 +17,5 @@ export async function aBrokenScheduleIsRunAndPaused(ui, api, { setClock }) {
   await ui.sees(/Current run Pending/);
   await api.work('reports', 1);
   await ui.sees(/Last outcome Succeeded/);
-  assert.equal((await api.get('/queues/reports')).policy.schedules[0].paused, true);
+  assert.equal((await api.get('/queues/reports/schedules')).schedules[0].paused, true);
 }

@@ -26,7 +26,7 @@ export function PauseScheduleDialog({ queue, name, paused }: Schema['Schedule'])
       <p>
         {resumes
           ? 'The schedule continues with its next time. The times during the pause do not run.'
-          : "No further run is enqueued. The pause is part of the queue's policy, so applying a policy file without it resumes the schedule."}
+          : 'No further run is enqueued until the schedule is resumed. Applying a policy file again does not end the pause.'}
       </p>
       <AuditFields />
     </Dialog>

@@ -1,9 +1,9 @@
 /* The views of schedules, and the actions of operators. */
 #include "base/json_member.h"
-#include "base/json_merge.h"
 #include "engine/admin/schedules/faults.h"
 #include "engine/admin/schedules/scheduler.h"
 #include "engine/schedules.h"
+#include "engine/state/schedule_pauses.h"
 #include "engine/store/audit.h"
 #include "engine/store/queue_records.h"
 
@@ -14,7 +14,9 @@
 static struct schedule_view view_of(const struct engine *e, const struct queue *q,
                                     const struct json *entry, int64_t now) {
     struct schedule_view v = {.queue = span_of(q->name, q->name_bytes),
-                              .definition = schedule_read(entry)};
+                              .definition = schedule_read(entry),
+                              .is_paused_by_command =
+                                  schedule_is_paused_by_command(entry, queue_pause_origins(q))};
     const struct schedule *s = schedule_by_name(q, v.definition.name);
     if (s == NULL) { /* its first record has not been written */
         v.refusal = ERR_DISK_FULL;
@@ -73,41 +75,32 @@ enum err engine_schedule(const struct engine *e, int64_t now, struct span queue,
 
 /* -- actions ----------------------------------------------------------------------------------- */
 
-/* Keeps the order of the members, so that equal policies have equal texts. */
-static void write_extensions(const struct queue *q, struct span name, bool is_paused,
-                             struct buf *out) {
-    buf_add_byte(out, '{');
-    for (size_t i = 0; i < json_count(q->extensions); i++) {
-        const struct json *value = json_member_at(q->extensions, i);
-        json_add_name(json_name_at(q->extensions, i), out);
-        if (value == queue_schedules(q))
-            schedules_write_paused(value, name, is_paused, out);
-        else
-            json_dump(value, out);
-    }
-    buf_add_byte(out, '}');
-}
-
 enum err engine_schedule_pause(struct engine *e, int64_t now, struct span queue, struct span name,
                                bool is_paused, const struct act *act) {
     struct queue *q;
     const struct json *entry;
     enum err err = find(e, queue, name, &q, &entry);
-    if (err != OK || member_is_true(entry, "paused") == is_paused)
+    if (err != OK)
         return err;
-    struct buf extensions = {.max = SIZE_MAX};
-    write_extensions(q, name, is_paused, &extensions);
+    const struct json *origins = queue_pause_origins(q);
+    if (is_paused ? schedule_is_paused_by_command(entry, origins)
+                  : !member_is_true(entry, "paused"))
+        return OK;
+    struct stored_pauses pauses = {.extensions.max = SIZE_MAX, .origins.max = SIZE_MAX};
+    struct buf alert_state = {.max = SIZE_MAX};
+    pauses_follow_command(q->extensions, origins, name, is_paused, &pauses);
     struct record_queue r = queue_image(q);
-    r.texts.extensions = buf_span(&extensions);
     char result[SCHEDULE_NAME_MAX + 32];
     snprintf(result, sizeof result, "schedule %.*s %s", (int)name.n, (const char *)name.p,
              is_paused ? "paused" : "resumed");
-    err = extensions.n > LIMIT_POLICY_TEXT
-              ? ERR_TOO_LARGE
-              : emit_queue_audited(e, &r, now, AUDIT_QUEUE_CHANGED, act, result);
+    err = schedule_pauses_set(&r, &pauses, &alert_state);
+    if (err == OK)
+        err = emit_queue_audited(e, &r, now, AUDIT_QUEUE_CHANGED, act, result);
     if (err == OK)
         (void)schedules_follow_policy(e, q, now);
-    buf_release(&extensions);
+    buf_release(&alert_state);
+    buf_release(&pauses.extensions);
+    buf_release(&pauses.origins);
     return err;
 }
 
