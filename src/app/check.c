@@ -38,7 +38,7 @@ static void print_help(void) {
         "examples:\n"
         "  nixie log check /var/lib/nixie\n"
         "  nixie log repair /var/lib/nixie /backup/nixie\n"
-        "  nixie log salvage /var/lib/nixie.damaged /var/lib/nixie\n");
+        "  nixie log salvage /var/lib/nixie /var/lib/nixie/salvaged\n");
 }
 
 struct balance {
@@ -174,6 +174,9 @@ int check_log(const struct checked *c) {
 static int check(const char *path) {
     struct log_dir *dir;
     struct checked c = {.command = "log check", .path = path, .io = bounded_io()};
+    const char *mixture = staging_explain_mixture(path);
+    if (mixture != NULL)
+        return cannot_check(&c, mixture);
     int open = log_dir_look(path, &dir);
     if (open < 0)
         return cannot_check(&c, strerror(-open));

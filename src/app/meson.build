@@ -22,6 +22,7 @@ core_sources += files(
   'repair_files.c',
   'resources.c',
   'restore.c',
+  'restore_copy.c',
   'salvage.c',
   'salvage_report.c',
   'scrubber.c',
@@ -29,4 +30,5 @@ core_sources += files(
   'serve_settings.c',
   'shared_settings.c',
   'staging.c',
+  'switchover.c',
 )

@@ -1,5 +1,6 @@
-/* `nixie restore BACKUP [DIR]`: verifies a backup and creates a data directory from it. */
+/* `nixie restore [--replace] BACKUP [DIR]`: verifies a backup and creates a data directory from it. */
 #include "app/check.h"
+#include "app/restore_copy.h"
 #include "app/serve.h"
 #include "app/staging.h"
 #include "backup/files.h"
@@ -12,7 +13,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static bool fail(const char *path, const char *reason) {
@@ -119,7 +122,9 @@ static bool read_backup(const char *from, struct staging *to) {
     struct backup b;
     bool is_ok;
     int e = backup_manifest_hold(dir, &b);
-    if (e == -ENOENT || e == -EBADMSG)
+    if (e == -ENOENT && to != NULL && to->source_id != NULL && is_data_directory(dir))
+        is_ok = restore_copy(dir, from, to);
+    else if (e == -ENOENT || e == -EBADMSG)
         is_ok = fail(from, "is not a finished backup: it has no valid " BACKUP_FILE);
     else if (e < 0)
         is_ok = fail(from, strerror(-e));
@@ -140,31 +145,69 @@ static bool run(const char *from, const char *to) {
     return is_ok;
 }
 
+static bool is_at(const struct stat *file, const char *path) {
+    struct stat st;
+    return stat(path, &st) == 0 && st.st_dev == file->st_dev && st.st_ino == file->st_ino;
+}
+
+static bool run_replacing(const char *from, const char *to) {
+    char source_id[STAGING_SOURCE_ID_BYTES] = "", work[PATH_MAX + sizeof STAGING_DIRECTORY];
+    snprintf(work, sizeof work, "%s/" STAGING_DIRECTORY, to);
+    struct stat source;
+    if (stat(from, &source) == 0) {
+        if (is_at(&source, to) || is_at(&source, work))
+            return fail(from, "would be overwritten: move the backup to another folder");
+        snprintf(source_id, sizeof source_id, "%llu %lld.%ld", (unsigned long long)source.st_ino,
+                 (long long)source.st_ctim.tv_sec, source.st_ctim.tv_nsec);
+    }
+    struct staging staging;
+    bool is_done;
+    const bool is_ok = staging_begin_replacing(&staging, "restore", to, source_id, &is_done) &&
+                       (is_done || read_backup(from, &staging));
+    staging_release(&staging);
+    return is_ok;
+}
+
 static void print_help(void) {
     help_printf(
-        "usage: nixie restore BACKUP [DIR]\n\n"
+        "usage: nixie restore BACKUP [DIR]\n"
+        "       nixie restore --replace BACKUP DIR\n\n"
         "Verifies a folder written by nixie backup, prints its contents and its time, and creates the\n"
         "data directory DIR from it. DIR must be missing or empty. Without DIR it only verifies.\n"
         "The restored server does not reuse message ids, job numbers or lease tokens issued after the\n"
         "backup. When root restores, the files belong to the owner of DIR. After a failure, a server\n"
         "refuses to start on DIR until the command has been repeated successfully.\n\n"
-        "exit status: 0 success; 1 the backup is damaged or incomplete, or DIR cannot be written; 2 wrong\n"
-        "usage\n\n"
+        "With --replace, DIR may hold the data of a stopped server, and needs space for both. That data\n"
+        "stays in place until the copy is verified, and then moves to DIR/replaced-TIME. BACKUP may then\n"
+        "also be a copy of a data directory, which is restored unchanged, so its ids are issued again.\n\n"
+        "exit status: 0 success; 1 the backup is damaged or incomplete, or DIR is in use or cannot be\n"
+        "written; 2 wrong usage\n\n"
         "examples:\n"
         "  nixie restore /backup/nixie\n"
-        "  nixie restore /backup/nixie /var/lib/nixie\n"
+        "  nixie restore --replace /backup/nixie /var/lib/nixie\n"
         "  mkdir copy && tar -xf nixie.tar -C copy && nixie restore copy data\n");
 }
 
 int restore_main(int argc, char **argv) {
-    for (int i = 1; i < argc; i++)
+    const char *paths[2] = {NULL, NULL};
+    size_t count = 0;
+    bool replaces = false, is_valid = true;
+    for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
             print_help();
             return 0;
         }
-    bool has_option = (argc > 1 && argv[1][0] == '-') || (argc > 2 && argv[2][0] == '-');
-    if (argc >= 2 && argc <= 3 && !has_option)
-        return run(argv[1], argc == 3 ? argv[2] : NULL) ? 0 : 1;
-    fprintf(stderr, "usage: nixie restore BACKUP [DIR] (see nixie restore --help)\n");
+        if (strcmp(argv[i], "--replace") == 0)
+            replaces = true;
+        else if (argv[i][0] == '-' || count == 2)
+            is_valid = false;
+        else
+            paths[count++] = argv[i];
+    }
+    if (is_valid && count >= (replaces ? 2 : 1))
+        return (replaces ? run_replacing : run)(paths[0], paths[1]) ? 0 : 1;
+    fprintf(
+        stderr,
+        "usage: nixie restore BACKUP [DIR] | --replace BACKUP DIR (see nixie restore --help)\n");
     return 2;
 }

@@ -158,6 +158,9 @@ static bool salvage_directory(struct salvage_command *c) {
 }
 
 static bool salvage_source(struct salvage_command *c) {
+    const char *mixture = staging_explain_mixture(c->path);
+    if (mixture != NULL)
+        return fail(c->path, mixture);
     c->dir = open(c->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (c->dir < 0)
         return fail(c->path, strerror(errno));

@@ -300,9 +300,10 @@ static void fit_payloads(struct service_limits *l, const struct log *log) {
 
 /* An empty engine, and what its log is to be opened with. */
 static bool prepare(struct serve *v, uint64_t *ret_seed, struct log_config *ret) {
+    const char *mixture = staging_explain_mixture(v->config->data);
     int e = log_dir_open(v->config->data, &v->dir);
-    if (e < 0) {
-        log_error("data directory %s: %s", v->config->data, strerror(-e));
+    if (e < 0 || mixture != NULL) {
+        log_error("data directory %s: %s", v->config->data, e < 0 ? strerror(-e) : mixture);
         return false;
     }
     if (getrandom(ret_seed, sizeof *ret_seed, 0) != sizeof *ret_seed)

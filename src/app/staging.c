@@ -1,6 +1,7 @@
 #include "app/staging.h"
 
 #include "app/recover.h"
+#include "app/switchover.h"
 #include "backup/bounded_io.h"
 #include "backup/files.h"
 #include "base/clock.h"
@@ -20,7 +21,7 @@
 
 #define WRITEBACK_BYTES (4 * 1024 * 1024)
 #define IDLE_MS 60000
-#define WORK_DIRECTORY "incomplete"
+#define SOURCE_ID_FILE "source" /* in the subdirectory, once its copy is verified */
 /* Every release refuses a directory that has a spare but no segment. */
 #define MARKER "spare-0000000000000001"
 
@@ -42,8 +43,8 @@ struct survey {
 static void survey_entry(void *ctx, const char *name) {
     struct survey *v = ctx;
     v->is_occupied |=
-        !v->is_marked || (strcmp(name, MARKER) != 0 && strcmp(name, WORK_DIRECTORY) != 0 &&
-                          strcmp(name, "lock") != 0);
+        !v->is_marked || (strcmp(name, MARKER) != 0 && strcmp(name, STAGING_DIRECTORY) != 0 &&
+                          strcmp(name, DATA_LOCK_FILE) != 0);
 }
 
 static bool is_marked(int dir) {
@@ -65,17 +66,21 @@ const char *staging_explain(const char *path) {
     return text;
 }
 
-static bool claim_target(const struct staging *s) {
-    bool is_busy = flock(s->target, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-    struct survey v = {.is_marked = is_marked(s->target)};
-    if (!check(s, directory_visit(s->target, survey_entry, &v)))
-        return false;
-    if (v.is_occupied)
-        return fail(s, "is not empty: existing data is never overwritten");
-    if (is_busy)
-        return fail(s, "another restore or salvage is writing to it");
-    if (v.is_marked)
-        return check(s, directory_remove(s->target, WORK_DIRECTORY));
+const char *staging_explain_mixture(const char *path) {
+    const int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0)
+        return NULL;
+    const bool is_pending = switchover_is_pending(dir);
+    close(dir);
+    return is_pending ? "`nixie restore --replace` has not finished in it: repeat that command"
+                      : NULL;
+}
+
+static bool is_locked(int fd) {
+    return flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+}
+
+static bool mark_target(const struct staging *s) {
     int marker = file_create(s->target, MARKER);
     if (marker < 0)
         return check(s, marker);
@@ -83,15 +88,48 @@ static bool claim_target(const struct staging *s) {
     return fsync(s->target) == 0 || check(s, -errno);
 }
 
-bool staging_begin(struct staging *s, const char *command, const char *path) {
-    *s = (struct staging){.command = command, .path = path, .work = -1};
-    s->target = directory_ensure(path);
-    if (!check(s, s->target) || !claim_target(s))
+static bool claim_target(const struct staging *s) {
+    bool is_busy = is_locked(s->target);
+    struct survey v = {.is_marked = is_marked(s->target)};
+    if (!check(s, directory_visit(s->target, survey_entry, &v)))
         return false;
-    char work[PATH_MAX + sizeof WORK_DIRECTORY];
-    snprintf(work, sizeof work, "%s/" WORK_DIRECTORY, path);
+    if (v.is_occupied)
+        return fail(
+            s,
+            "is not empty: existing data is never overwritten, but `nixie restore --replace` can move it aside");
+    if (is_busy)
+        return fail(s, "another restore or salvage is writing to it");
+    return v.is_marked ? check(s, directory_remove(s->target, STAGING_DIRECTORY)) : mark_target(s);
+}
+
+static bool open_target(struct staging *s, const char *command, const char *path) {
+    *s = (struct staging){.command = command, .path = path, .work = -1, .lock = -1};
+    s->target = directory_ensure(path);
+    struct stat st;
+    if (!check(s, s->target))
+        return false;
+    if (fstat(s->target, &st) != 0)
+        return check(s, -errno);
+    s->uid = st.st_uid;
+    s->gid = st.st_gid;
+    return true;
+}
+
+static bool open_work(struct staging *s) {
+    char work[PATH_MAX + sizeof STAGING_DIRECTORY];
+    snprintf(work, sizeof work, "%s/" STAGING_DIRECTORY, s->path);
     s->work = directory_ensure(work);
     return check(s, s->work) && check(s, log_dir_open(work, &s->dir));
+}
+
+bool staging_begin(struct staging *s, const char *command, const char *path) {
+    return open_target(s, command, path) && claim_target(s) && open_work(s);
+}
+
+/* Somebody may have deleted the copy of an interrupted commit, to free space. */
+static bool can_resume(const struct staging *s) {
+    return switchover_is_pending(s->target) &&
+           faccessat(s->target, STAGING_DIRECTORY "/" SOURCE_ID_FILE, F_OK, 0) == 0;
 }
 
 void staging_release(struct staging *s) {
@@ -100,10 +138,95 @@ void staging_release(struct staging *s) {
     log_dir_free(s->dir);
     if (s->work >= 0) {
         close(s->work);
-        (void)directory_remove(s->target, WORK_DIRECTORY);
+        if (!can_resume(s))
+            (void)directory_remove(s->target, STAGING_DIRECTORY);
     }
+    if (s->lock >= 0)
+        close(s->lock);
     if (s->target >= 0)
         close(s->target);
+}
+
+/* -- replacing --------------------------------------------------------------------------------- */
+
+#define IN_USE "is in use: stop the server first, or wait for the other restore"
+
+static bool finish_switchover(const struct staging *s, int work) {
+    char kept[SWITCHOVER_NAME_BYTES];
+    const int e = switchover_finish(s->target, work, kept);
+    if (kept[0] != '\0')
+        printf("the old data is in %s/%s: delete it once you have checked the result\n", s->path,
+               kept);
+    return check(s, e) ||
+           fail(s, "a server refuses to start on it until the command has been repeated");
+}
+
+static bool resume_switchover(const struct staging *s, bool *ret_is_done) {
+    const int work =
+        openat(s->target, STAGING_DIRECTORY, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (work < 0)
+        return check(s, -errno);
+    char earlier[STAGING_SOURCE_ID_BYTES] = "";
+    const int file = openat(work, SOURCE_ID_FILE, O_RDONLY | O_CLOEXEC);
+    *ret_is_done = file >= 0 && read(file, earlier, sizeof earlier - 1) > 0 &&
+                   strcmp(earlier, s->source_id) == 0;
+    if (file >= 0)
+        close(file);
+    const bool is_finished = finish_switchover(s, work);
+    close(work);
+    if (is_finished)
+        printf("completed the interrupted restore to %s\n", s->path);
+    return is_finished;
+}
+
+/* Earlier releases lock only the file. Its owner is the server's user, whereas a volume's directory often belongs to another. */
+static bool lock_target(struct staging *s) {
+    s->lock = openat(s->target, DATA_LOCK_FILE, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    struct stat st;
+    if (s->lock < 0 || fstat(s->lock, &st) != 0)
+        return check(s, -errno);
+    if (is_locked(s->lock))
+        return fail(s, IN_USE);
+    if (st.st_uid == 0)
+        return geteuid() != 0 || fchown(s->lock, s->uid, s->gid) == 0 || check(s, -errno);
+    s->uid = st.st_uid;
+    s->gid = st.st_gid;
+    return true;
+}
+
+static bool write_source_id(const struct staging *s) {
+    int file = file_create(s->work, SOURCE_ID_FILE);
+    if (file < 0)
+        return check(s, file);
+    const int e = file_write(&file, span_str(s->source_id));
+    close(file);
+    return check(s, e);
+}
+
+bool staging_begin_replacing(struct staging *s, const char *command, const char *path,
+                             const char *source_id, bool *ret_is_done) {
+    *ret_is_done = false;
+    if (!open_target(s, command, path))
+        return false;
+    if (faccessat(s->target, BACKUP_FILE, F_OK, 0) == 0)
+        return fail(s, "is a backup, not a data directory");
+    if (is_locked(s->target))
+        return fail(s, IN_USE);
+    s->source_id = source_id;
+    if (can_resume(s) && !resume_switchover(s, ret_is_done))
+        return false;
+    if ((!switchover_is_pending(s->target) && !lock_target(s)) ||
+        !check(s, directory_remove(s->target, STAGING_DIRECTORY)))
+        return false;
+    if (*ret_is_done)
+        return true;
+    const int has_data = directory_has_data(s->target);
+    return check(s, has_data) && (has_data > 0 || mark_target(s)) && open_work(s);
+}
+
+bool staging_replace(struct staging *s) {
+    return check(s, switchover_prepare(s->target, s->work, s->uid, s->gid)) && write_source_id(s) &&
+           check(s, switchover_begin(s->target, s->work)) && finish_switchover(s, s->work);
 }
 
 /* -- files ------------------------------------------------------------------------------------- */
@@ -222,9 +345,7 @@ static void write_checkpoint(const struct staging *s) {
 
 /* Files that root creates are given to the directory's owner, who runs the server. 0 or -errno. */
 static int publish(const struct staging *s, const char *name) {
-    struct stat st;
-    if (geteuid() == 0 && (fstat(s->target, &st) != 0 ||
-                           fchownat(s->work, name, st.st_uid, st.st_gid, AT_SYMLINK_NOFOLLOW) != 0))
+    if (geteuid() == 0 && fchownat(s->work, name, s->uid, s->gid, AT_SYMLINK_NOFOLLOW) != 0)
         return -errno;
     return renameat(s->work, name, s->target, name) != 0 ? -errno : 0;
 }
@@ -244,6 +365,8 @@ bool staging_commit(struct staging *s) {
         return false;
     if (s->verified_end == 0 && !engine_verify(s->engine, error, sizeof error))
         return fail(s, error);
+    if (s->source_id != NULL)
+        return staging_replace(s);
     /* Newest first: a server refuses to start until the oldest segment is there. */
     for (uint64_t number = s->findings.last_segment; number >= s->findings.first_segment;
          number--) {
@@ -254,6 +377,7 @@ bool staging_commit(struct staging *s) {
     }
     (void)publish(s, HISTORY_FILE); /* optional, like the checkpoint */
     (void)publish(s, CHECKPOINT_FILE);
+    (void)publish(s, DATA_LOCK_FILE); /* app/restore_copy.h recognizes a data directory by it */
     if (fsync(s->target) != 0)
         return check(s, -errno);
     (void)unlinkat(s->target, MARKER, 0);

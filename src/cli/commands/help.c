@@ -93,7 +93,7 @@ const struct command log_command = {
 const struct command restore_command = {
     .name = "restore",
     .summary = "Verify a backup and restore it to a data directory",
-    .usage = "BACKUP [DIR]",
+    .usage = "BACKUP [DIR] | --replace BACKUP DIR",
 };
 
 /* -- version --------------------------------------------------------------------------------- */
