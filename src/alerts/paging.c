@@ -105,6 +105,7 @@ static const struct {
     {"D176", NO_PAGE},
     {"D177", PROBLEM_RESTORE},
     {"D180", NO_PAGE},
+    {"D181", NO_PAGE},
 };
 
 enum problem_kind problem_kind_of(const char *code) {

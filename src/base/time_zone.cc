@@ -7,6 +7,7 @@
 #include <fstream>
 #include <map>
 #include <mutex>
+#include <set>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -84,6 +85,19 @@ bool follows_rule(const cctz::time_zone &rules, const std::string &rule) {
            has_offset_after(rules, &rule[end + 1], standard);
 }
 
+/* tzdata.zi has a line "Z NAME ..." for each zone, and "L TARGET NAME" for each link. */
+std::set<std::string> read_names() {
+    std::set<std::string> names;
+    std::ifstream file(path_of("tzdata.zi"));
+    for (std::string line; std::getline(file, line);) {
+        if (line.rfind("Z ", 0) == 0)
+            names.insert(line.substr(2, line.find(' ', 2) - 2));
+        else if (line.rfind("L ", 0) == 0)
+            names.insert(line.substr(line.rfind(' ') + 1));
+    }
+    return names;
+}
+
 } // namespace
 
 bool time_zone_has_file(const char *name) {
@@ -91,6 +105,13 @@ bool time_zone_has_file(const char *name) {
     struct stat status;
     return is_zone_name(name) && stat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode) &&
            access(path.c_str(), R_OK) == 0;
+}
+
+bool time_zone_is_unknown(const char *name) {
+    if (std::strcmp(name, "UTC") == 0 || time_zone_has_file(name) || !time_zone_has_file("Etc/UTC"))
+        return false;
+    static const std::set<std::string> names = read_names();
+    return names.count(name) == 0;
 }
 
 const time_zone *time_zone_load(const char *name) {

@@ -17,6 +17,8 @@ struct time_zone;
 const struct time_zone *time_zone_load(const char *name);
 /* Distinguishes those two failures. */
 bool time_zone_has_file(const char *name);
+/* True if this machine has zone data that does not list the name. An old name whose file is in a separate package counts as listed. */
+bool time_zone_is_unknown(const char *name);
 
 /* -- Pure functions: */
 

@@ -141,6 +141,9 @@ void doctor_put_argument(struct buf *out, struct span name);
 int64_t doctor_horizon_ms(const struct policy *p);
 
 void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void *ctx);
+/* For a policy file. A server refuses an unknown zone by itself. */
+void doctor_check_time_zones(const struct doctor_queue *q, bool (*is_unknown)(const char *zone),
+                             doctor_found *found, void *ctx);
 
 struct doctor_server {
     bool is_disk_full;

@@ -17,5 +17,6 @@ core_sources += files(
   'slowdown.c',
   'subscription.c',
   'targets.c',
+  'time_zones.c',
   'workers.c',
 )

@@ -122,6 +122,29 @@ def test_what_the_policies_say_together(policies):
     assert "of its own" in findings[0]["fact"] and "allow_from" in findings[2]["fact"]
 
 
+def test_a_file_with_an_unknown_time_zone(policies, tmp_path):
+    def findings(zone, **env):
+        path = policies("queues:\n  a:\n" + GOOD + f"    schedules: [{{name: s, cron: '@daily', time_zone: {zone}}}]\n")
+        done = run("doctor", "-f", path, env=env)
+        return done.returncode, "D181" in done.stdout
+
+    assert (findings("Europe/Berln"), findings("Europe/Berlin"), findings("UTC")) == ((10, True), (0, False), (0, False))
+    zones = tmp_path / "zones"
+    assert findings("Europe/Berln", TZDIR=str(zones)) == (0, False)  # without data, nothing is known
+    (zones / "Etc").mkdir(parents=True)
+    (zones / "Etc/UTC").touch()
+    (zones / "tzdata.zi").write_text("Z America/New_York -5 u E%sT\nL America/New_York US/Eastern\n")
+    assert [findings(zone, TZDIR=str(zones))[1] for zone in ("America/New_York", "US/Eastern", "US/Easter")] == [False, False, True]
+
+
+def test_each_queue_names_the_first_sharer_of_its_target(policies):
+    queues = {"a": ("t", "ann"), "b": ("u", "bob"), "c": ("t", "ann"), "d": ("t", "bob"), "e": ("t", "eve"), "f": ("u", "bob")}
+    _, findings = of_file(policies("queues:\n" + "".join(
+        f"  queue-{name}: {{owner: {owner}, dead_target: {{queue: {target}}}}}\n" for name, (target, owner) in queues.items())))
+    sharers = {f["queue"][-1]: f["fact"].split("queue-")[1][0] for f in findings if f["code"] == "D22"}
+    assert sharers == {"a": "d", "c": "d", "d": "a", "e": "a"}
+
+
 def test_a_file_with_a_mistake(policies):
     done = run("doctor", "-f", policies("queues:\n  a:\n    max_retries: 0\n"))
     assert done.returncode == 1 and ":3: a: max_retries must be a whole number from 1 to 250" in done.stderr

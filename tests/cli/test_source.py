@@ -7,8 +7,9 @@ import pytest
 from clitools import Cli
 
 from lib.observe import eventually
-from lib.server import NIXIE
+from lib.server import NIXIE, run
 from lib.sqs_source import SqsSource
+from lib.storage import server_env
 
 
 @pytest.fixture
@@ -202,3 +203,15 @@ def test_unknown_attempts_and_the_effect_of_a_removal_are_shown(nixie):
     header, row = (line.split() for line in nixie.cli.table("dead", "orders"))
     assert row[header.index("ATTEMPTS")] == "-"
     assert "nixie source return" in nixie.cli.run("source", "remove", "orders").stderr
+
+
+def test_a_list_of_names_in_one_option_is_noticed(start):
+    server = start("--outbound", "off")
+
+    def add(url, *options):
+        return run("source", "add", "s", url, *options, "--dry-run", env=server_env(server))
+
+    refused = add("kafka://127.0.0.1:1", "--dead", "a-dlt,b-dlt")
+    assert refused.returncode == 2 and "repeat --dead" in refused.stderr
+    outbox = add("postgres://nixie@127.0.0.1:1/shop", "--outbox", "outbox", "--allow", "default,mail")
+    assert outbox.returncode != 2 and "default,mail is one name" in outbox.stderr

@@ -4,6 +4,7 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "base/time_zone.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
@@ -261,15 +262,33 @@ static enum doctor_target target_of(const struct policy_file *file, const struct
     return target->texts.target.n > 0 ? TARGET_MOVES_ON : TARGET_FINE;
 }
 
-static const struct policy_entry *sharer_of(const struct policy_file *file,
-                                            const struct policy_entry *e) {
-    for (size_t i = 0; e->texts.target.n > 0 && e->texts.owner.n > 0 && i < file->count; i++) {
-        const struct policy_entry *other = &file->entries[i];
-        if (other->texts.owner.n > 0 && span_equal(other->texts.target, e->texts.target) &&
-            !span_equal(other->texts.owner, e->texts.owner))
-            return other;
+static int compare_targets(const void *left, const void *right) {
+    const struct policy_entry *const *a = left, *const *b = right;
+    const int order = span_compare((*a)->texts.target, (*b)->texts.target);
+    return order != 0 ? order : (*a > *b) - (*a < *b);
+}
+
+/* For each entry, the first one with the same target and another owner, or NULL. The caller frees the array. */
+static const struct policy_entry **find_sharers(const struct policy_file *file) {
+    const struct policy_entry **sharers = mem_alloc((file->count + 1) * sizeof(void *));
+    const struct policy_entry **owned = mem_alloc((file->count + 1) * sizeof(void *));
+    size_t count = 0;
+    for (const struct policy_entry *e = file->entries; e < file->entries + file->count; e++)
+        if (e->texts.target.n > 0 && e->texts.owner.n > 0)
+            owned[count++] = e;
+    qsort(owned, count, sizeof(void *), compare_targets);
+    for (size_t begin = 0, end; begin < count; begin = end) {
+        const struct policy_entry *first = owned[begin], *other = NULL;
+        for (end = begin; end < count && span_equal(owned[end]->texts.target, first->texts.target);
+             end++)
+            if (other == NULL && !span_equal(owned[end]->texts.owner, first->texts.owner))
+                other = owned[end];
+        for (size_t i = begin; i < end; i++)
+            sharers[owned[i] - file->entries] =
+                span_equal(owned[i]->texts.owner, first->texts.owner) ? other : first;
     }
-    return NULL;
+    free(owned);
+    return sharers;
 }
 
 static int check_file(const struct cli *cli, const char *path, const char *queue) {
@@ -280,8 +299,9 @@ static int check_file(const struct cli *cli, const char *path, const char *queue
     struct report p;
     report_begin(&p, cli);
     bool is_found = queue == NULL;
+    const struct policy_entry **sharers = find_sharers(&file);
     for (size_t i = 0; i < file.count; i++) {
-        const struct policy_entry *e = &file.entries[i], *sharer = sharer_of(&file, e);
+        const struct policy_entry *e = &file.entries[i], *sharer = sharers[i];
         if (queue != NULL && strcmp(queue, e->queue) != 0)
             continue;
         is_found = true;
@@ -295,7 +315,9 @@ static int check_file(const struct cli *cli, const char *path, const char *queue
             .sharer_owner = sharer != NULL ? sharer->texts.owner : span_str(""),
         };
         doctor_check_queue(&facts, add_finding, &p);
+        doctor_check_time_zones(&facts, time_zone_is_unknown, add_finding, &p);
     }
+    free(sharers);
     policy_file_release(&file);
     if (!is_found) {
         cli_error(cli, "%s: no such queue in %s", queue, path);

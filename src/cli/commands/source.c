@@ -1,5 +1,6 @@
 /* nixie source: attaches queues to other brokers. */
 #include "base/clock.h"
+#include "base/glob.h"
 #include "base/json_member.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/source_letters.h"
@@ -261,11 +262,33 @@ static void print_findings(const struct json *reply) {
     print_effect(reply);
 }
 
+/* A name with a comma is valid for the other brokers, and for the queues of an outbox. */
+static int check_commas(const struct cli *cli, const char *url, const char *option,
+                        const struct option_list *names) {
+    static const char *const without_commas[] = {"kafka*", "sqs*", "pubsub*", "servicebus*", NULL};
+    bool is_impossible = false;
+    for (const char *const *scheme = without_commas; *scheme != NULL; scheme++)
+        is_impossible |= glob_match(span_str(*scheme), span_str(url));
+    for (size_t i = 0; i < names->n; i++) {
+        if (strchr(names->items[i], ',') == NULL)
+            continue;
+        if (is_impossible)
+            return cli_usage_error(
+                cli, "--%s %s: this broker's names have no commas; repeat --%s for each name",
+                option, names->items[i], option);
+        cli_error(cli, "warning: --%s %s is one name; for several, repeat --%s", option,
+                  names->items[i], option);
+    }
+    return -1;
+}
+
 static int add_source(struct remote *r, const char *name, const char *url) {
     if (url == NULL)
         return cli_usage_error(r->cli, "add needs the broker's URL, such as kafka://host:9092");
     int code = input_check_text(r->cli, "the URL", url, TEXT_MAX);
-    if (code >= 0)
+    if (code >= 0 || (code = check_commas(r->cli, url, "allow", &given.allow)) >= 0 ||
+        (code = check_commas(r->cli, url, "dead", &given.dead)) >= 0 ||
+        (code = check_commas(r->cli, url, "live", &given.live)) >= 0)
         return code;
     remote_begin_source(r, name);
     remote_query(r, "dry_run", given.is_dry_run ? "true" : NULL);

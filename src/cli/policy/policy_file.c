@@ -148,6 +148,24 @@ static bool check_top(void *ctx, const char *name, const struct json *v) {
     return true;
 }
 
+static int compare_to_entry(const void *queue, const void *entry) {
+    const struct policy_entry *const *e = entry;
+    return span_compare(*(const struct span *)queue, span_str((*e)->queue));
+}
+
+static int compare_entries(const void *left, const void *right) {
+    const struct policy_entry *const *e = left;
+    const struct span queue = span_str((*e)->queue);
+    return compare_to_entry(&queue, right);
+}
+
+static void index_entries(struct policy_file *f) {
+    f->by_name = mem_alloc((f->count + 1) * sizeof(void *));
+    for (size_t i = 0; i < f->count; i++)
+        f->by_name[i] = &f->entries[i];
+    qsort(f->by_name, f->count, sizeof(void *), compare_entries);
+}
+
 static void read_all(struct reading *r) {
     const struct json *root = r->file->yaml.root, *queues = json_get(root, "queues");
     if (json_is(root, JSON_OBJECT))
@@ -181,6 +199,8 @@ int policy_file_read(const struct cli *cli, const char *path, struct policy_file
         code = CLI_FAILED;
     if (code >= 0)
         policy_file_release(ret);
+    else
+        index_entries(ret);
     return code;
 }
 
@@ -193,16 +213,15 @@ void policy_file_release(struct policy_file *f) {
         buf_release(&f->entries[i].amqp_arguments);
     }
     free(f->entries);
+    free(f->by_name);
     yaml_release(&f->yaml);
     *f = (struct policy_file){0};
 }
 
 const struct policy_entry *policy_file_find(const struct policy_file *f, struct span queue) {
-    for (size_t i = 0; i < f->count; i++) {
-        if (span_equal_str(queue, f->entries[i].queue))
-            return &f->entries[i];
-    }
-    return NULL;
+    const struct policy_entry *const *found =
+        bsearch(&queue, f->by_name, f->count, sizeof(void *), compare_to_entry);
+    return found != NULL ? *found : NULL;
 }
 
 void policy_file_note_kept(const struct cli *cli, const char *name, const struct buf *members) {

@@ -35,6 +35,7 @@ struct policy_file {
     const char *name; /* for error messages */
     struct yaml yaml;
     struct policy_entry *entries; /* in the order of the file */
+    const struct policy_entry **by_name;
     size_t count;
     const struct json *sources;  /* an object of definitions, which the server validates; or NULL */
     const struct json *topology; /* cli/policy/topology.h; or NULL */

@@ -203,9 +203,9 @@ static struct span name_of(const struct yaml *y, size_t node) {
 }
 
 /* Returns the offset of the copy. */
-static size_t keep_text(struct yaml *y, struct span text) {
+static uint32_t keep_text(struct yaml *y, struct span text) {
     buf_add_span(&y->texts, text);
-    return y->texts.n - text.n;
+    return (uint32_t)(y->texts.n - text.n);
 }
 
 static size_t add_node(struct yaml *y, size_t line) {
@@ -213,7 +213,8 @@ static size_t add_node(struct yaml *y, size_t line) {
         y->room = y->room > 0 ? 2 * y->room : 64;
         y->nodes = mem_grow(y->nodes, y->room * sizeof *y->nodes);
     }
-    y->nodes[y->count] = (struct yaml_node){.line = (unsigned)line + 1, .target = y->count};
+    y->nodes[y->count] =
+        (struct yaml_node){.line = (unsigned)line + 1, .target = (uint32_t)y->count};
     return y->count++;
 }
 
@@ -254,7 +255,7 @@ static bool read_alias(struct reader *r, const yaml_event_t *e, size_t node) {
             return fail_at(r, e->start_mark.line, "an alias (*) is inside its own anchor (&)");
         y->nodes[a.node].is_aliased = true;
         y->nodes[node].kind = YAML_ALIAS;
-        y->nodes[node].target = a.node;
+        y->nodes[node].target = (uint32_t)a.node;
         return true;
     }
     return fail_at(r, e->start_mark.line,
@@ -273,7 +274,7 @@ static bool read_member(struct reader *r, const yaml_event_t *key, size_t node, 
         return fail_at(r, key->start_mark.line, "a name is empty or contains a NUL");
     struct yaml_node *n = &r->y->nodes[node];
     n->name_at = keep_text(r->y, name);
-    n->name_bytes = name.n;
+    n->name_bytes = (uint32_t)name.n;
     n->is_merge = key->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && span_equal_str(name, "<<");
     yaml_event_t e;
     if (!next(r, &e))
@@ -309,12 +310,12 @@ static bool read_value(struct reader *r, const yaml_event_t *e, size_t node, uns
     } else if (e->type == YAML_SCALAR_EVENT) {
         n->is_plain = e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
         n->text_at = keep_text(r->y, scalar_text(e));
-        n->text_bytes = e->data.scalar.length;
+        n->text_bytes = (uint32_t)e->data.scalar.length;
     } else {
         n->kind = e->type == YAML_MAPPING_START_EVENT ? YAML_MAPPING : YAML_SEQUENCE;
         is_good = read_children(r, n->kind == YAML_MAPPING, depth);
     }
-    r->y->nodes[node].end = r->y->count;
+    r->y->nodes[node].end = (uint32_t)r->y->count;
     return is_good;
 }
 

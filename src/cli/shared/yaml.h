@@ -15,17 +15,18 @@ struct yaml_error {
 
 enum yaml_kind { YAML_SCALAR, YAML_SEQUENCE, YAML_MAPPING, YAML_ALIAS };
 
-/* A value as it was written. Nodes are in document order, so a node's children follow it. */
+/* A value as it was written. Nodes are in document order, so a node's children follow it. A document can have a
+ * node for every two bytes, so the fields are narrow. */
 struct yaml_node {
-    enum yaml_kind kind;
     unsigned line; /* of the member's name, or of the value */
+    uint8_t kind;  /* enum yaml_kind */
     bool is_plain; /* a scalar without quotes */
     bool is_merge; /* the value of a merge key */
     bool is_aliased;
-    size_t name_at, name_bytes; /* of a mapping's member, in `texts` */
-    size_t text_at, text_bytes; /* of a scalar, in `texts` */
-    size_t target;              /* the node that an alias refers to; otherwise the node itself */
-    size_t end;                 /* the first node that is not below it; 0 while it is being read */
+    uint32_t name_at, name_bytes; /* of a mapping's member, in `texts` */
+    uint32_t text_at, text_bytes; /* of a scalar, in `texts` */
+    uint32_t target;              /* the node that an alias refers to; otherwise the node itself */
+    uint32_t end; /* the first node that is not below it; 0 while it is being read */
 };
 
 struct yaml {
