@@ -425,7 +425,8 @@ static bool die_with(struct engine *e, const struct slot *s, const struct slot *
     return true;
 }
 
-/* False while the sent letter has no outcome. One that was confirmed after its duplicate has died in between. */
+/* False while the sent letter has no outcome. One that was confirmed after its duplicate has died in between, and only one that has not
+ * succeeded has a cause. */
 static bool take_outcome(struct engine *e, const struct slot *s, const struct slot *sent,
                          int64_t now) {
     if (sent && slot_is_observed(&e->st, sent) && sent->updated_at <= s->updated_at)
