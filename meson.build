@@ -249,6 +249,7 @@ sim_sources = files(
   'tests/sim/model_fail.c',
   'tests/sim/model_job_tick.c',
   'tests/sim/model_jobs.c',
+  'tests/sim/model_groups.c',
   'tests/sim/model_letters.c',
   'tests/sim/model_limits.c',
   'tests/sim/model_order.c',
