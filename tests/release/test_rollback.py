@@ -39,7 +39,7 @@ def test_newer_dead_letters_survive_a_rollback(release, tmp_path):
     program, data = release / "build/nixie", tmp_path / "nixie"
     with Released(program, data, test_clock=False) as old:
         Client(old).raw("POST", "/queues/welcome/messages", b'{"payload": "old"}', {"Content-Type": "application/json"})
-    shutil.copytree(data, tmp_path / "nixie.before")
+    shutil.copytree(data, tmp_path / "backups/nixie-before")
 
     with Server(data, test_clock=False, amqp="127.0.0.1:0") as new:
         Client(new).queue("welcome").claim(lease_seconds=3600)
@@ -48,7 +48,8 @@ def test_newer_dead_letters_survive_a_rollback(release, tmp_path):
         output = runbook.run("Roll back", page=PAGE, env=server_env(new), cwd=tmp_path, replace=option)
         assert ("cannot store: 1" in output) == (release.name in ("0d395d0", "5a42c74"))
     # tests/package runs this block with systemd and apt.
-    runbook.run("Roll back", page=PAGE, block=1, replace={"sudo systemctl": ":", "sudo apt": ":", "sudo mv": "mv", "/var/lib": tmp_path})
+    runbook.run("Roll back", page=PAGE, block=1,
+                replace={"sudo systemctl": ":", "sudo apt": ":", "sudo nixie": "nixie", "/var/lib": tmp_path, "/var/backups": tmp_path / "backups"})
     with Released(program, data, test_clock=False) as old:
         runbook.run("Roll back", page=PAGE, block=2, env=server_env(old), cwd=tmp_path, replace={"nixie import": f"{program} import"})
         letters = {m["payload"]: m for m in json.loads(Client(old).raw("GET", "/dead?queue=welcome").body)["letters"]}
