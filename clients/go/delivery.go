@@ -18,6 +18,7 @@ type action struct {
 	failure
 	Permanent    bool  `json:"permanent,omitempty"`
 	DelaySeconds int64 `json:"delay_seconds,omitempty"`
+	Unstarted    bool  `json:"unstarted,omitempty"` // the handler was never called, so the delivery counts against no limit
 	LeaseSeconds int64 `json:"lease_seconds,omitempty"`
 	Stopping     bool  `json:"stopping,omitempty"`
 
@@ -66,7 +67,7 @@ type delivery struct {
 
 func (w *worker) process(message *claimed) {
 	d := &delivery{worker: w, message: message, lease: message.leaseDuration(), claimedAt: time.Now()}
-	outcome := release
+	outcome := action{Action: "release", Unstarted: true}
 	if w.stopping.Err() == nil {
 		outcome = d.supervise()
 	}

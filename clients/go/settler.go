@@ -34,6 +34,16 @@ func countSlots(batch []item) int {
 	return slots
 }
 
+// removeUnstarted reports whether any item had the flag.
+func removeUnstarted(batch []item) bool {
+	found := false
+	for i := range batch {
+		found = found || batch[i].action.Unstarted
+		batch[i].action.Unstarted = false
+	}
+	return found
+}
+
 type result struct {
 	Status            string
 	Error             *APIError
@@ -108,6 +118,10 @@ func (s *settler) settle(batch []item) {
 	}
 	reply, sentAt, err := s.send(batch)
 	status := statusOf(err)
+	if status == http.StatusUnprocessableEntity && removeUnstarted(batch) { // a server up to 0.9 refuses it
+		s.settle(batch)
+		return
+	}
 	isBodyRefused := status == http.StatusRequestEntityTooLarge || errors.Is(err, errBodyRefused)
 	if isBodyRefused && len(batch) > 1 {
 		s.settle(batch[:len(batch)/2])

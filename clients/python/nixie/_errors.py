@@ -50,6 +50,10 @@ class Postpone(Exception):
         super().__init__(self.delay_seconds)
 
 
+class PostponeUnstarted(Postpone):
+    """A task framework has not started the message's job, so the delivery counts against no limit."""
+
+
 def truncate(text: str, bytes_max: int) -> str:
     """Returns the start of the text, without unpaired surrogates."""
     return text[:bytes_max].encode(errors="replace")[:bytes_max].decode(errors="ignore")

@@ -58,6 +58,7 @@ class Message:
     _retires_thread = False  # no further job may see the thread's local variables
     _around_death_log: Callable[[BaseException | None], AbstractContextManager[None]] | None = None
 
+    _has_started = False  # its handler has been called; the session's lock guards it
     _is_drained = False  # a test runs it, and skips all waits
 
     def __init__(self, raw: dict[str, Any]) -> None:

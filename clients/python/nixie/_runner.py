@@ -19,7 +19,7 @@ from queue import SimpleQueue
 from typing import Any
 
 from . import _django, _stacks
-from ._errors import NixieError, PermanentError, Postpone, describe
+from ._errors import NixieError, PermanentError, Postpone, PostponeUnstarted, describe
 from ._message import Message
 from ._middleware import is_async
 from ._session import RELEASE, SUCCEED, Outcome, Session
@@ -117,6 +117,8 @@ class Runner:
                 self._inbox.put(message)
 
     def _failure(self, message: Message, error: BaseException) -> Outcome:
+        if isinstance(error, PostponeUnstarted):
+            return RELEASE | {"delay_seconds": error.delay_seconds, "unstarted": True}
         if isinstance(error, Postpone):
             return RELEASE | {"delay_seconds": error.delay_seconds}
         if error.__traceback__ is not None:
@@ -174,6 +176,9 @@ class Runner:
         task.get_loop().call_soon_threadsafe(cancel, task)
 
     def _report_hang(self, message: Message, stack: _stacks.Stack) -> None:
+        if not message._has_started:  # the check of Django's connections hangs
+            self._session.abandon(message, RELEASE)
+            return
         fields = with_task_name(message, _stacks.describe_timeout(message._lease.limit_seconds, stack))
         log.warning("%r timed out\n%s", message, fields["detail"])
         self._session.abandon(message, {"action": "fail", "exception": TimeoutError(fields["detail"]), **fields})
@@ -201,7 +206,7 @@ class Runner:
         self._threads[message] = threading.current_thread()
         try:
             _django.before_function()
-            result, outcome = self._handler(message), SUCCEED
+            result, outcome = (self._handler(message), SUCCEED) if self._session.begin(message) else (None, RELEASE)
             if result is not None and self._loop is None and inspect.isawaitable(result):
                 result, outcome = None, asyncio.run(self._await_alone(message, result))
         except BaseException as error:
@@ -262,8 +267,9 @@ class Runner:
         outcome = RELEASE
         try:
             await _django.before_coroutine(message)
-            await complete(self._handler(message) if awaitable is None else awaitable)
-            outcome = SUCCEED
+            if awaitable is not None or self._session.begin(message):
+                await complete(self._handler(message) if awaitable is None else awaitable)
+                outcome = SUCCEED
         except BaseException as error:
             if not message._lease.has_ended:
                 if is_cancelled := isinstance(error, asyncio.CancelledError):

@@ -10,9 +10,11 @@
 5. An unexpected error in any thread stops the worker. The messages that this thread had are dropped, or the shutdown would wait for them.
 6. Under `max_jobs`, slots are retired so that no claim exceeds the remaining jobs. Only workers that share their limits can claim a surplus,
    which they release.
+7. A handler is called only after `begin`. The release of any other message is `unstarted`, so that its delivery counts against no limit.
 """
 import contextlib
 import itertools
+import json
 import logging
 import math
 import threading
@@ -56,8 +58,15 @@ def make_item(message: Message, fields: dict[str, Any]) -> Item:
     if fields is SUCCEED:  # several times faster than encoding a dict
         return Item(message, b'{"id":%d,"lease":%b,"action":"succeed"}' % (lease.message_id, encode(lease.token)))
     members = {"id": lease.message_id, "lease": lease.token, **fields}
+    if fields is RELEASE and not message._has_started:
+        members["unstarted"] = True
     exception = members.pop("exception", None)
     return Item(message, encode(members), exception)
+
+
+def without_unstarted(item: Item) -> Item:
+    members = json.loads(item.body)
+    return item._replace(body=encode(members)) if members.pop("unstarted", False) else item
 
 
 class Session:
@@ -103,6 +112,13 @@ class Session:
         finally:
             self._presence.end()
             self._failure_log.close()
+
+    def begin(self, message: Message) -> bool:
+        """Returns False if the handler must not be called any more, or its coroutine not be awaited."""
+        with self._lock:
+            may_run = message in self._running and not message._lease.has_ended and (message._has_started or not self.is_stopping)
+            message._has_started |= may_run
+            return may_run
 
     def finish(self, message: Message, outcome: Outcome) -> None:
         item = make_item(message, outcome)
@@ -156,7 +172,7 @@ class Session:
         return lambda: add(1)
 
     def abandon(self, message: Message, outcome: Outcome) -> None:
-        """Settles a message whose handler has not returned."""
+        """Settles a message whose handler has not returned. The caller holds the lock, so the handler cannot begin meanwhile."""
         self.has_abandoned = True
         self.finish(message, outcome)
         message._lease.has_ended = True
@@ -439,6 +455,8 @@ class Session:
         try:
             reply = self._transport.attempt("POST", self._settle_path, body, timeout, "results", {"Nixie-Claim": claim_id} if claim_id else {}).json
         except ApiError as error:
+            if error.status == 422 and (plain := list(map(without_unstarted, outcomes))) != outcomes:  # a server up to 0.9 refuses it
+                return self._settle(plain, extensions, claim_id, count, timeout)
             if error.status != 404:
                 raise
             reply = {"results": [{"error": {"status": 404, "title": error.title}}] * len(items)}  # the queue was deleted

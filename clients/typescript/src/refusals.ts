@@ -1,6 +1,6 @@
 // Tells a proxy that refuses one request body from an outage. The rule is in docs/design/delivery.md, under "Refused outcomes".
 import { isTransient } from './connection.js';
-import { isProxyRefusal } from './response.js';
+import { isProxyRefusal, isRefusal } from './response.js';
 
 const CHECK_ROUNDS = 3;
 const REFUSED_TEXT = 'a proxy refused the text of this error';
@@ -23,7 +23,10 @@ function shorten(action: Record<string, unknown>): void {
   action.error = REFUSED_TEXT;
 }
 
-/** Calls `send`, which must send `action`. While a proxy refuses that body, it shortens the action in place and sends it again. */
+/**
+ * Calls `send`, which must send `action`. While a proxy or an older server refuses that body, it shortens the action in place and sends it
+ * again.
+ */
 export async function sendOrShorten<T>(
   action: Record<string, unknown>,
   send: () => Promise<T>,
@@ -35,6 +38,10 @@ export async function sendOrShorten<T>(
     try {
       return await send();
     } catch (error) {
+      if (action.unstarted && isRefusal(error, 422)) {
+        delete action.unstarted; // a server up to 0.9 refuses it
+        continue;
+      }
       if (!isProxyRefusal(error) || action.error_class === undefined) throw error;
       refusals++;
       if (error.status === 413 || refusals > CHECK_ROUNDS) {

@@ -55,6 +55,9 @@ interface Outcome {
   [field: string]: unknown;
 }
 
+/** The release of a message whose handler was never called. Its delivery counts against no limit. */
+const UNSTARTED: Outcome = { action: 'release', unstarted: true };
+
 /** The queue's `max_attempt_seconds`, which can change while a handler runs. */
 class TimeLimit {
   readonly #startedAt = performance.now();
@@ -238,7 +241,7 @@ class Worker {
     const extending = this.#keepLease(claimed, timeLimit, settled, () => {
       if (!handled) cancelled.abort(new Error('the lease was lost'));
     }).catch(this.#fail);
-    const outcome: Outcome = this.#stopping.isSet ? { action: 'release' } : await this.#handle(claimed, timeLimit, cancelled);
+    const outcome = this.#stopping.isSet ? UNSTARTED : await this.#handle(claimed, timeLimit, cancelled);
     handled = true;
     await this.#sendOutcome(claimed, outcome);
     settled.set();

@@ -57,6 +57,7 @@ def test_the_wait_begins_with_the_first_delivery_and_ends_after_deploy_seconds(t
 
     project, now, delays = Project(tmp_path, site, start()), 7200, []
     project.queue.client.now = at(0)
+    project.queue.put(max_deliveries=3, backoff={"kind": "fixed", "base_seconds": 0})  # the waits use none
     message = send(project, "store.tasks.missing", delay_seconds=3600)
     project.queue.client.now = at(now)
     project.queue.counts()

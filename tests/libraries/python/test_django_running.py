@@ -208,6 +208,7 @@ def test_the_limits_apply_to_the_sum_of_the_queues(project):
     project.append("mysite/settings.py", 'TASKS["default"]["QUEUES"] = ["default", "other", "idle"]\n')
     queues = [project.queue, project.queue.client.queue("other")]
     for queue in queues:
+        queue.put(max_deliveries=1)  # the surplus of a claim uses none
         send(queue, *["behind_a_decorator"] * 10)
     assert project.run("python manage.py nixie_worker --concurrency 4 --max-jobs 13").count("said") == 13
     assert sorted((m["status"], m["retry_count"]) for queue in queues for m in queue.all()) == [("pending", 0)] * 7 + [("succeeded", 0)] * 13

@@ -34,6 +34,25 @@ async def blocking(message):
 
 nixie.Worker(os.environ["QUEUE"], globals()[os.environ["HANDLER"]], concurrency=int(os.environ["SLOTS"])).run()
 """
+SLOW_CHECK = """
+import os, time, nixie
+
+def check():
+    while not os.path.exists("finish"):
+        time.sleep(0.02)
+
+async def check_in_loop(_):
+    check()
+
+def function(message):
+    print("started", flush=True)
+
+async def coroutine(message):
+    function(message)
+
+nixie._django.before_function, nixie._django.before_coroutine = check, check_in_loop
+nixie.Worker(os.environ["QUEUE"], globals()[os.environ["HANDLER"]]).run()
+"""
 
 
 @pytest.fixture
@@ -43,6 +62,10 @@ def work(program, server, queue):
         queue.batch([{"payload": payload} for payload in payloads])
         return program(WORKER, server, QUEUE=queue.name, HANDLER=handler, SLOTS=str(slots))
     return work
+
+
+def was_released(message):
+    return message.get("deliveries", 0) > (1 if message["status"] == "processing" else 0)
 
 
 def cause(function):
@@ -66,6 +89,26 @@ def test_a_blocked_loop_costs_no_other_message(work, queue):
     assert python_library.causes(queue) == [cause("blocking")]
     (worker.output.parent / "finish").touch()
     worker.until(lambda: queue.counts()["succeeded"] == 4, queue.counts)
+
+
+def test_only_a_message_that_has_not_started_behind_a_blocked_loop_keeps_its_delivery(work, queue):
+    worker = work("blocking", "waiting", "hang", "not started", slots=3, max_attempt_seconds=2, max_deliveries=1)
+    worker.until(lambda: queue.counts()["dead"] and not queue.counts()["processing"], queue.counts)
+    (worker.output.parent / "finish").touch()
+    worker.until(lambda: queue.counts()["succeeded"] + queue.counts()["dead"] == 3, queue.counts)
+    assert [message.get("reason") for message in queue.all()] == ["delivery_limit", "max_retries", None]
+
+
+@pytest.mark.parametrize("handler", ["function", "coroutine"])
+def test_a_handler_does_not_start_after_its_release(program, server, queue, handler):
+    """The check of Django's connections precedes the handler, and outlasts the time limit."""
+    queue.put(max_retries=1, max_deliveries=1, max_attempt_seconds=1)
+    message = queue.enqueue()
+    worker = program(SLOW_CHECK, server, QUEUE=queue.name, HANDLER=handler)
+    worker.until(lambda: was_released(queue.read(message)), queue.counts)
+    (worker.output.parent / "finish").touch()
+    worker.until(lambda: queue.read(message)["status"] == "succeeded", queue.counts)
+    assert worker.output.read_text().count("started") == 1
 
 
 def test_too_many_abandoned_threads_end_the_worker(work, queue):

@@ -18,7 +18,7 @@ from django.tasks.base import TaskError
 from django.tasks.signals import task_finished, task_started
 from django.utils import timezone
 
-from .._errors import PermanentError, Postpone
+from .._errors import PermanentError, Postpone, PostponeUnstarted
 from .._identity import worker_name
 from .._message import Message
 from .._runner import complete
@@ -59,7 +59,7 @@ def find_or_postpone(name: str, message: Message, backend: str) -> Task:
         if not (delay := remaining_wait(message, deploy_seconds)):
             raise
     log.warning("%r waits for a worker that has the task %s", message, name)
-    raise Postpone(delay)
+    raise PostponeUnstarted(delay)
 
 
 async def await_interruptibly(awaitable: Awaitable[Any], message: Message) -> Any:

@@ -31,6 +31,7 @@ final class Delivery {
     private boolean isStopAnnounced;
     private boolean isCancelled;
     private boolean isHung;
+    private boolean hasStarted;
     private boolean hasOutcome;
     private boolean hasReturned;
 
@@ -52,6 +53,11 @@ final class Delivery {
 
     private ObjectNode action(String name) {
         return Json.object().put("id", id).put("lease", claimed.path("lease").asText()).put("action", name);
+    }
+
+    /** If the handler was never called, the delivery counts against no limit. */
+    private ObjectNode release() {
+        return hasStarted ? action("release") : action("release").put("unstarted", true);
     }
 
     /** Calls the handler in this thread. */
@@ -99,6 +105,7 @@ final class Delivery {
             return false;
         }
         thread = Thread.currentThread();
+        hasStarted = true;
         return true;
     }
 
@@ -158,7 +165,7 @@ final class Delivery {
 
     /** Returns the message to the queue without waiting for its handler. */
     synchronized void abandon() {
-        finish(action("release"));
+        finish(release());
         cancel();
     }
 
@@ -167,7 +174,7 @@ final class Delivery {
         long now = System.nanoTime();
         boolean isStopping = session.isStopping();
         if (hasOutcome || hasReturned) {
-            finish(action("release"));
+            finish(release());
             return;
         }
         if (limitSeconds > 0 && now - claimedAt >= SECONDS.toNanos(limitSeconds)) {

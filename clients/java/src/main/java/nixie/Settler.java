@@ -105,6 +105,15 @@ final class Settler {
         return slots;
     }
 
+    /** Returns true if any item had the flag. */
+    private static boolean removeUnstarted(List<Item> batch) {
+        boolean found = false;
+        for (Item item : batch) {
+            found |= item.action.remove("unstarted") != null;
+        }
+        return found;
+    }
+
     private void settle(List<Item> batch) throws InterruptedException {
         JsonNode messages = Json.API.missingNode(); // a refused claim is left to the poller, which meets the same error
         try {
@@ -116,6 +125,10 @@ final class Settler {
             messages = reply.path("messages");
         } catch (NixieException e) {
             int status = e instanceof ApiException refusal ? refusal.status() : 0;
+            if (status == 422 && removeUnstarted(batch)) { // a server up to 0.9 refuses it
+                settle(batch);
+                return;
+            }
             boolean isRefusedByProxy = e instanceof ApiException refusal && !refusal.isFromNixie;
             if ((status == 413 || isRefusedByProxy) && batch.size() > 1) {
                 settle(batch.subList(0, batch.size() / 2));
