@@ -1,5 +1,4 @@
 """A claimed message and its lease."""
-import asyncio
 import base64
 import functools
 import json
@@ -8,9 +7,13 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
 from datetime import datetime
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ._arguments import Payload, message_fields
+
+if TYPE_CHECKING:
+    from ._runner import Runner
+    from ._shared_loop import LoopJob
 
 
 @functools.lru_cache(maxsize=16)  # the messages of one claim have the same times
@@ -54,10 +57,11 @@ class Message:
 
     # The handler of a task framework sets these.
     _task_name: str | None = None
-    _asyncio_task: asyncio.Task[Any] | None = None  # the handler's thread waits for it, so cancelling it interrupts the handler
+    _loop_job: "LoopJob | None" = None  # the handler's thread waits for it, so cancelling it interrupts the handler
     _retires_thread = False  # no further job may see the thread's local variables
     _around_death_log: Callable[[BaseException | None], AbstractContextManager[None]] | None = None
 
+    _runner: "Runner | None" = None  # set if one of its threads calls the handler
     _has_started = False  # its handler has been called; the session's lock guards it
     _is_drained = False  # a test runs it, and skips all waits
 

@@ -5,7 +5,8 @@
 3. A handler that reaches the time limit is interrupted: its task is cancelled, or its thread is abandoned and replaced. A thread that
    finds its message missing from `_threads` has been abandoned.
 4. The loop times out its own tasks, unless it is blocked. If a handler blocks it, only that attempt fails, and the others are released.
-5. A Django task runs its coroutine on a loop of its own, which is cancelled too. After each task, a new thread takes over the slot.
+5. The thread of a Django task waits for its coroutine on the shared loop, to which rule 4 applies too. After each task, a new thread takes
+   over the slot.
 """
 import asyncio
 import contextlib
@@ -16,13 +17,16 @@ import threading
 import time
 from collections.abc import Awaitable, Callable
 from queue import SimpleQueue
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from . import _django, _stacks
 from ._errors import NixieError, PermanentError, Postpone, PostponeUnstarted, describe
 from ._message import Message
 from ._middleware import is_async
 from ._session import RELEASE, SUCCEED, Outcome, Session
+
+if TYPE_CHECKING:
+    from ._shared_loop import LoopJob
 
 log = logging.getLogger("nixie")
 
@@ -47,11 +51,6 @@ async def complete(awaitable: Awaitable[Any]) -> Any:
     while inspect.iscoroutine(result) and inspect.getcoroutinestate(result) == inspect.CORO_CREATED:
         result = await result
     return result
-
-
-def cancel_in_its_loop(task: asyncio.Task[Any]) -> None:
-    with contextlib.suppress(RuntimeError):  # the loop has just been closed
-        task.get_loop().call_soon_threadsafe(cancel, task)
 
 
 def discard(result: object) -> None:
@@ -92,22 +91,12 @@ class Runner:
             self._session.fail(error)
         for _ in range(threads):
             self._inbox.put(None)
-        self._cancel_own_loops()
+        self._cancel_jobs()
 
     async def cancel_tasks(self) -> None:
         for task in self._tasks.values():
             cancel(task)
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)
-
-    def _cancel_own_loops(self) -> None:
-        """After the grace period, gives the coroutines of rule 5 the same time to clean up as those on the worker's loop."""
-        deadline, threads = time.monotonic() + CLEANUP_SECONDS, []
-        for message, thread in self._threads.copy().items():
-            if (task := message._asyncio_task) is not None:
-                cancel_in_its_loop(task)
-                threads.append(thread)
-        for thread in threads:
-            thread.join(max(0, deadline - time.monotonic()))
 
     def _dispatch(self, messages: list[Message]) -> None:
         if self._loop is not None and self.is_async:
@@ -131,14 +120,16 @@ class Runner:
     # The time limit
 
     def _time_out(self, message: Message) -> None:
-        if (thread := self._threads.pop(message, None)) is not None:
+        if (job := message._loop_job) is not None and message in self._threads:
+            if message._lease.overtime:
+                self._time_out_job(job)
+            else:
+                message._lease.add_overtime(BLOCKED_LOOP_SECONDS)
+                job.shared.loop.call_soon_threadsafe(self._session.if_running, message, lambda _: self._time_out_job(job))
+        elif (thread := self._threads.pop(message, None)) is not None:
             if message in self._tasks:
                 with contextlib.suppress(RuntimeError):  # the thread has just closed its loop
                     self._time_out_task(message)
-                self._count_after_cleanup(thread)
-            elif (task := message._asyncio_task) is not None:
-                self._report_hang(message, _stacks.of_coroutine(task.get_coro()) or [])
-                cancel_in_its_loop(task)
                 self._count_after_cleanup(thread)
             else:
                 self._report_hang(message, _stacks.of_thread(thread, below=Runner._work.__code__))
@@ -203,7 +194,7 @@ class Runner:
         if self._session.is_stopping or message._lease.has_ended:
             self._session.finish(message, RELEASE)
             return True
-        self._threads[message] = threading.current_thread()
+        self._threads[message], message._runner = threading.current_thread(), self
         try:
             _django.before_function()
             result, outcome = (self._handler(message), SUCCEED) if self._session.begin(message) else (None, RELEASE)
@@ -238,6 +229,47 @@ class Runner:
                 self._count_abandoned(thread)
 
         threading.Thread(target=count_if_alive, name="nixie-cleanup", daemon=True).start()
+
+    # Jobs on the shared loop
+
+    def begin(self, message: Message) -> bool:
+        return self._session.begin(message)
+
+    def release_job(self, job: "LoopJob") -> None:
+        self._session.if_running(job.message, lambda _: self._interrupt_job(job, is_bystander=True))
+
+    def _time_out_job(self, job: "LoopJob") -> None:
+        self._interrupt_job(job, is_bystander=job.shared.running_job() not in (None, job))
+
+    def _interrupt_job(self, job: "LoopJob", *, is_bystander: bool) -> None:
+        def watch(thread: threading.Thread, free_slot: Callable[[], None]) -> None:
+            if job.shared.wait_until_responsive(CLEANUP_SECONDS + 1):
+                self._count_after_cleanup(thread)
+            elif not self._session.is_stopping:
+                self._count_abandoned(thread)
+            free_slot()
+
+        message, task = job.message, job.task
+        if message._loop_job is not job or (thread := self._threads.pop(message, None)) is None:  # it has just ended
+            return
+        if is_bystander or task is None:
+            self._session.abandon(message, RELEASE)
+        else:
+            self._report_hang(message, _stacks.of_coroutine(task.get_coro()) or [])
+        job.cancel()
+        free_slot = self._session.hold_slot()  # a blocked loop could not start another job
+        threading.Thread(target=watch, args=(thread, free_slot), name="nixie-cleanup", daemon=True).start()
+        self._start_thread(thread.name)
+
+    def _cancel_jobs(self) -> None:
+        """After the grace period, gives them the same time to clean up as the tasks on the worker's loop."""
+        deadline, threads = time.monotonic() + CLEANUP_SECONDS, []
+        for message, thread in self._threads.copy().items():
+            if (job := message._loop_job) is not None:
+                job.cancel()
+                threads.append(thread)
+        for thread in threads:
+            thread.join(max(0, deadline - time.monotonic()))
 
     # Tasks
 

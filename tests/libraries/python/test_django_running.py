@@ -93,6 +93,11 @@ async def hangs_in_a_query():
     await sync_to_async(wait_for_lock)()
 
 
+@task
+async def hangs_in_a_thread():
+    await asyncio.to_thread(wait_for_lock)
+
+
 @task(takes_context=True, priority=7, max_retries=5)
 def describe(context):
     task, message = context.task_result.task, current_message()
@@ -188,14 +193,14 @@ def test_the_time_limit_cancels_an_async_task_which_then_is_not_abandoned(projec
 
 
 def test_the_grace_period_cancels_async_tasks_and_ends_the_process(project):
-    send(project.queue, "waits", "hangs", "hangs_in_an_executor", "blocks_its_loop", "hangs_in_a_query")
+    send(project.queue, "waits", "hangs", "hangs_in_an_executor", "hangs_in_a_thread", "hangs_in_a_query")
     with project.worker("python manage.py nixie_worker --concurrency 5 --grace-seconds 0.1") as worker:
         worker.until(lambda: len(said(worker)) == 5, lambda: said(worker))
     assert said(worker)[5:] == ["cancelled"]
     assert [(message["status"], message["retry_count"]) for message in project.queue.all()] == [("pending", 0)] * 5
 
 
-@pytest.mark.parametrize("name", ["hangs", "hangs_in_an_executor", "blocks_its_loop", "hangs_in_a_query"])
+@pytest.mark.parametrize("name", ["hangs", "hangs_in_an_executor", "blocks_its_loop", "hangs_in_a_query", "hangs_in_a_thread"])
 def test_a_hung_task_ends_the_process_with_an_error(project, name):
     project.queue.put(max_retries=1, max_attempt_seconds=2)
     send(project.queue, name)

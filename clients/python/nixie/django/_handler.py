@@ -1,16 +1,17 @@
 """Runs the task that a message names."""
-import asyncio
 import contextlib
 import contextvars
 import dataclasses
+import functools
 import inspect
 import logging
+import os
 import traceback
-from collections.abc import Awaitable
+from collections.abc import Callable
 from datetime import datetime
 from typing import Any
 
-from asgiref.sync import async_to_sync
+from asgiref.sync import SyncToAsync, async_to_sync
 from django.conf import settings
 from django.core.cache import caches
 from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, Task, TaskContext, TaskResult, TaskResultStatus, task_backends
@@ -22,6 +23,7 @@ from .._errors import PermanentError, Postpone, PostponeUnstarted
 from .._identity import worker_name
 from .._message import Message
 from .._runner import complete
+from .._shared_loop import SharedLoop
 from . import _sentry
 from ._backend import NixieBackend
 from ._names import UnknownTask, find_task, remaining_wait
@@ -62,21 +64,28 @@ def find_or_postpone(name: str, message: Message, backend: str) -> Task:
     raise PostponeUnstarted(delay)
 
 
-async def await_interruptibly(awaitable: Awaitable[Any], message: Message) -> Any:
-    message._asyncio_task = asyncio.current_task()
-    try:
-        return await complete(awaitable)
-    finally:
-        message._asyncio_task = None
+def run_on_loop(start: Callable[[], Any], message: Message, *, has_started: bool) -> object:
+    """Awaits `start()` on the shared loop. Its queries run in this thread, so that it shares no connection with another task."""
+    target = SyncToAsync.threadlocal  # asgiref has no public way to choose the loop of `async_to_sync`
+    previous = getattr(target, "main_event_loop", None)
+    if previous is not None and previous.is_running():  # the caller has its own, and came through `sync_to_async`
+        return async_to_sync(complete)(start())
+    message._has_started = has_started  # otherwise the task starts when the loop gets to it
+    with SharedLoop.job_for(message) as job:
+        target.main_event_loop, target.main_event_loop_pid = job.shared.loop, os.getpid()
+        try:
+            return async_to_sync(job.run)(start)
+        finally:
+            target.main_event_loop = target.task_context = None
 
 
 def call_task(result: TaskResult, message: Message) -> object:
-    """A coroutine gets its own event loop. Its queries run in this thread, so that it shares no connection with another task."""
     task = result.task
-    call = task.acall if inspect.iscoroutinefunction(task.func) else task.call
-    value = call(*([TaskContext(task_result=result)] if task.takes_context else []), *result.args, **result.kwargs)
-    if inspect.isawaitable(value):
-        value = async_to_sync(await_interruptibly)(value, message)
+    args = [*([TaskContext(task_result=result)] if task.takes_context else []), *result.args]
+    if inspect.iscoroutinefunction(task.func):
+        value = run_on_loop(functools.partial(task.acall, *args, **result.kwargs), message, has_started=False)
+    elif inspect.isawaitable(value := task.call(*args, **result.kwargs)):
+        value = run_on_loop(lambda: value, message, has_started=True)
     if inspect.isgenerator(value) or inspect.isasyncgen(value):
         raise PermanentError("the task returned a generator, whose code would never run")
     return value
