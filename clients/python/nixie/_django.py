@@ -27,16 +27,25 @@ def after_function() -> None:
         _close_connections(old=True, broken=False)
 
 
+def keep_only_persistent_connections() -> None:
+    """Follows `after_function`. A connection that was closed within an `atomic` block would refuse every later query."""
+    databases = sys.modules["django.db"].connections
+    for connection in databases.all(initialized_only=True):
+        if connection.connection is None or connection.in_atomic_block:
+            del databases[connection.alias]
+        else:
+            connection.queries_log.clear()
+
+
 def hand_over_connections() -> Callable[[], None]:
     """For a thread that is about to end. Its successor calls the result to adopt the persistent database connections and the caches."""
     databases, caches = sys.modules["django.db"].connections, sys.modules["django.core.cache"].caches
     kept = [(caches, alias, caches[alias]) for alias in caches if hasattr(caches._connections, alias)]
+    keep_only_persistent_connections()
     for connection in databases.all(initialized_only=True):
-        if connection.connection is not None and not connection.in_atomic_block:
-            connection.queries_log.clear()
-            if not connection.allow_thread_sharing:
-                connection.inc_thread_sharing()
-            kept.append((databases, connection.alias, connection))
+        if not connection.allow_thread_sharing:
+            connection.inc_thread_sharing()
+        kept.append((databases, connection.alias, connection))
 
     def adopt() -> None:
         for handler, alias, connection in kept:

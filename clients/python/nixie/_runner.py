@@ -5,8 +5,8 @@
 3. A handler that reaches the time limit is interrupted: its task is cancelled, or its thread is abandoned and replaced. A thread that
    finds its message missing from `_threads` has been abandoned.
 4. The loop times out its own tasks, unless it is blocked. If a handler blocks it, only that attempt fails, and the others are released.
-5. The thread of a Django task waits for its coroutine on the shared loop, to which rule 4 applies too. After each task, a new thread takes
-   over the slot.
+5. The thread of a Django task waits for its coroutine on the shared loop, to which rule 4 applies too. After a task that retires its
+   thread, a new one takes over the slot.
 """
 import asyncio
 import contextlib

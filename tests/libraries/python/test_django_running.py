@@ -6,11 +6,12 @@ import pytest
 from lib import guides, python_library
 from lib.django_project import Project
 
+REUSING = "python manage.py nixie_worker --reuse-threads"
 TASKS = '''
 import asyncio, concurrent.futures, contextvars, functools, os, threading, time
 from asgiref.sync import sync_to_async
 from django.core.cache import caches
-from django.db import connection
+from django.db import connection, transaction
 from django.utils import timezone, translation
 from nixie.django import current_message
 
@@ -121,6 +122,28 @@ def leaves_state(fails):
 @task
 async def leaves_state_async():
     await sync_to_async(look_and_change)()
+
+
+@task
+def counts_thread_uses():
+    local.uses = getattr(local, "uses", 0) + 1
+    say(local.uses)
+
+
+@task
+def outlasts_the_limit():
+    counts_thread_uses.call()
+    while not os.path.exists("finish"):
+        time.sleep(0.02)
+
+
+@task
+def leaves_a_transaction_open():
+    cursor = connection.cursor()
+    cursor.execute("CREATE TABLE IF NOT EXISTS rows (n)")
+    say(connection.in_atomic_block, cursor.execute("SELECT count(*) FROM rows").fetchone()[0])
+    transaction.atomic().__enter__()
+    cursor.execute("INSERT INTO rows VALUES (1)")
 
 
 @task
@@ -246,6 +269,47 @@ except Exception as error:
     assert f"('nixie-due', '{project.queue.all()[-1]['headers']['nixie-due']}')" in scheduled
 
 
+def test_reused_threads_keep_only_their_local_values(project):
+    for fails in False, True:
+        send(project.queue, "leaves_state", args=[fails], max_retries=1)
+        send(project.queue, "leaves_state_async", "leaves_state_async")
+    with project.worker(REUSING) as worker:
+        project.wait(worker, succeeded=5, dead=1)
+    assert said(worker) == ["en-us UTC None None"] + ["en-us UTC None left"] * 5
+
+
+def test_an_abandoned_thread_is_not_reused(project):
+    project.queue.put(max_retries=1, max_attempt_seconds=2)
+    send(project.queue, "outlasts_the_limit")
+    with project.worker(REUSING) as worker:
+        project.wait(worker, dead=1)
+        (project.folder / "finish").touch()
+        worker.until(lambda: "state=SUCCESSFUL" in worker.output.read_text(), lambda: said(worker))
+        for count in 1, 2, 3:
+            send(project.queue, "counts_thread_uses")
+            project.wait(worker, succeeded=count)
+    assert said(worker) == ["1", "1", "2", "3"]
+
+
+@pytest.mark.parametrize("command", ["python manage.py nixie_worker", REUSING])
+@pytest.mark.parametrize("max_age", [0, 600])
+def test_a_transaction_that_a_task_leaves_open_is_rolled_back(project, command, max_age):
+    project.append("mysite/settings.py", f'DATABASES["default"]["CONN_MAX_AGE"] = {max_age}\n')
+    send(project.queue, *["leaves_a_transaction_open"] * 3, max_retries=1)
+    with project.worker(command) as worker:
+        project.wait(worker, pending=0, processing=0)
+    assert said(worker) == ["False 0"] * 3
+
+
+@pytest.mark.parametrize("max_age, expected", [(0, ["1 1", "1 2", "1 3"]), (600, ["1 1", "2 2", "3 3"])])
+def test_reused_threads_close_old_connections(project, max_age, expected):
+    project.append("mysite/settings.py", f'DATABASES["default"]["CONN_MAX_AGE"] = {max_age}\n')
+    send(project.queue, *["counts_reuses"] * 3)
+    with project.worker(REUSING) as worker:
+        project.wait(worker, succeeded=3)
+    assert said(worker) == expected
+
+
 def test_nothing_carries_over(project):
     for fails in False, True:
         send(project.queue, "leaves_state", args=[fails], max_retries=1)
@@ -264,8 +328,9 @@ def test_persistent_connections_and_caches_are_reused(project, max_age, expected
     assert said(worker) == expected
 
 
+@pytest.mark.parametrize("command", ["python manage.py nixie_worker", REUSING])
 @pytest.mark.parametrize("version", [2, 3])
-def test_a_dead_task_is_one_event_in_sentry(tmp_path, site, start, version, refusing):
+def test_a_dead_task_is_one_event_in_sentry(tmp_path, site, start, version, command, refusing):
     def summary(event):
         breadcrumbs = [crumb["message"] for crumb in event.get("breadcrumbs", {}).get("values", ()) if crumb["category"] == "task"]
         return event["exception"]["values"][-1]["type"], (event.get("user") or {}).get("id"), breadcrumbs, event["tags"]["site"]
@@ -278,7 +343,7 @@ def test_a_dead_task_is_one_event_in_sentry(tmp_path, site, start, version, refu
         send(project.queue, "signs_in", args=[user, failures])
     send(project.queue, "anonymous", "missing")
     send(project.queue, "waits", "hangs", max_retries=1)
-    with project.worker() as worker:
+    with project.worker(command) as worker:
         project.wait(worker, succeeded=2, dead=5)
     project.env["NIXIE_SERVER"] = refusing
     project.shell("from django.db import transaction\nwith transaction.atomic():\n    anonymous.enqueue()")

@@ -19,6 +19,7 @@ from django.tasks.base import TaskError
 from django.tasks.signals import task_finished, task_started
 from django.utils import timezone
 
+from .. import _django
 from .._errors import PermanentError, Postpone, PostponeUnstarted
 from .._identity import worker_name
 from .._message import Message
@@ -136,3 +137,13 @@ def run_task(message: Message, *, backend: str = DEFAULT_TASK_BACKEND_ALIAS) -> 
     message._retires_thread = True
     open_caches()
     contextvars.copy_context().run(run)
+
+
+def run_task_and_keep_thread(message: Message, *, backend: str) -> None:
+    """The next task sees this one's thread-local values. The active language, the time zone and Sentry's scopes are context variables."""
+    try:
+        run_task(message, backend=backend)
+    finally:
+        message._retires_thread = False
+        _django.after_function()
+        _django.keep_only_persistent_connections()

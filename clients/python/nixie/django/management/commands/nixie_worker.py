@@ -9,6 +9,7 @@ from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, task_backends
 from nixie import NixieError, Worker
 from nixie._worker import run_together
 from nixie.django import NixieBackend, run_task
+from nixie.django._handler import run_task_and_keep_thread
 
 
 class Command(BaseCommand):
@@ -18,6 +19,8 @@ class Command(BaseCommand):
         parser.add_argument("queues", nargs="*", metavar="QUEUE", help="default: the backend's QUEUES")
         parser.add_argument("--backend", default=DEFAULT_TASK_BACKEND_ALIAS, help="the entry in TASKS")
         parser.add_argument("--concurrency", type=int, default=1, metavar="N", help="tasks of each queue that run at once (default: 1)")
+        parser.add_argument("--reuse-threads", action="store_true",
+                            help="keep thread-local values, such as storage clients, instead of starting a thread for each task")
         parser.add_argument("--grace-seconds", type=float, metavar="S", help="the longest wait for running tasks in a shutdown")
         parser.add_argument("--max-abandoned", type=int, metavar="N",
                             help="exit with an error when more than N threads still run after their time limit")
@@ -35,8 +38,9 @@ class Command(BaseCommand):
             raise CommandError(f"the queue {unknown[0]!r} is not among the QUEUES of TASKS[{alias!r}]")
         try:
             arguments: dict[str, Any] = {name: options.get(name) for name in ("grace_seconds", "max_abandoned", "max_jobs")}
-            workers = [Worker(queue, functools.partial(run_task, backend=alias), client=backend.worker_client(),
-                              concurrency=options["concurrency"], **arguments) for queue in queues]
+            handler = functools.partial(run_task_and_keep_thread if options.get("reuse_threads") else run_task, backend=alias)
+            workers = [Worker(queue, handler, client=backend.worker_client(), concurrency=options["concurrency"], **arguments)
+                       for queue in queues]
             self.stdout.write(f"Running the tasks of: {', '.join(queues)}")
             self.stdout.flush()
             asyncio.run(run_together(workers))
