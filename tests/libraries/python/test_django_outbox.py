@@ -9,6 +9,10 @@ try:
 except Exception as error:
     print(type(error).__name__, error)
 """
+KEEP_A_MAIL = """
+from django.core.mail.backends.locmem import EmailBackend
+EmailBackend()
+"""
 ROUTER = """
 class Router:
     def allow_migrate(self, db, app_label, **hints):
@@ -39,7 +43,8 @@ def test_only_its_application_has_a_migration(project):
 def test_sqlite_is_refused_outside_tests(project):
     project.use_outbox()
     project.run("python manage.py migrate")
-    assert "ImproperlyConfigured the server reads an outbox only from PostgreSQL" in project.shell(ENQUEUE)
+    for earlier in "", KEEP_A_MAIL, f"import django.test\n{KEEP_A_MAIL}":
+        assert "ImproperlyConfigured the server reads an outbox only from PostgreSQL" in project.shell(earlier + ENQUEUE)
 
 
 def test_a_missing_application_is_named(project):

@@ -1,5 +1,6 @@
 """Writes tasks to the table that an outbox source reads, and stands in for that source in tests."""
 import json
+import sys
 import uuid
 from typing import Any
 
@@ -24,8 +25,9 @@ PAYLOAD_BYTES_MAX = 128 * 1024 * 1024
 
 
 def is_testing() -> bool:
-    """Django's test runner and pytest-django create this list of emails."""
-    return hasattr(mail, "outbox")
+    """Django's test runner and pytest-django create both attributes. The email backend `locmem` also creates the first in production."""
+    state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
+    return hasattr(mail, "outbox") and hasattr(state, "saved_data")
 
 
 def check(database: str) -> list[checks.Error]:
