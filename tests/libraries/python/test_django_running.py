@@ -1,10 +1,12 @@
 """A Django task is a handler like any other, and leaves nothing behind. The contract suite also runs through `nixie_worker`."""
 import json
+import threading
 
 import pytest
 
 from lib import guides, python_library
 from lib.django_project import Project
+from lib.faulty_proxy import FaultyProxy
 
 REUSING = "python manage.py nixie_worker --reuse-threads"
 TASKS = '''
@@ -236,7 +238,6 @@ def test_the_limits_apply_to_the_sum_of_the_queues(project):
     project.append("mysite/settings.py", 'TASKS["default"]["QUEUES"] = ["default", "other", "idle"]\n')
     queues = [project.queue, project.queue.client.queue("other")]
     for queue in queues:
-        queue.put(max_deliveries=1)  # the surplus of a claim uses none
         send(queue, *["behind_a_decorator"] * 10)
     assert project.run("python manage.py nixie_worker --concurrency 4 --max-jobs 13").count("said") == 13
     assert sorted((m["status"], m["retry_count"]) for queue in queues for m in queue.all()) == [("pending", 0)] * 7 + [("succeeded", 0)] * 13
@@ -244,6 +245,24 @@ def test_the_limits_apply_to_the_sum_of_the_queues(project):
         queue.put(max_retries=1, max_attempt_seconds=2)
         send(queue, "hangs")
     assert "2 handler threads are hung" in project.run("! python manage.py nixie_worker --max-abandoned 1")
+
+
+def test_the_surplus_of_a_claim_uses_no_delivery(project):
+    def answer_both_claims_together(exchange):
+        reply = exchange.forward()
+        if exchange.path.endswith("/claim") and b'"lease"' in reply[1]:
+            both.wait(60)
+        exchange.reply(*reply)
+
+    project.append("mysite/settings.py", 'TASKS["default"]["QUEUES"] = ["default", "other"]\n')
+    queues, both = [project.queue, project.queue.client.queue("other")], threading.Barrier(2)
+    for queue in queues:
+        queue.put(max_deliveries=1)
+        send(queue, "behind_a_decorator")
+    with FaultyProxy(project.server.port) as proxy:
+        proxy.intercept = answer_both_claims_together
+        project.run(f"NIXIE_SERVER={proxy.address} python manage.py nixie_worker --max-jobs 1")
+    assert [message["attempt"] for queue in queues for message in queue.claim_many(1)] == [2]
 
 
 def test_a_task_sees_its_message_and_its_settings(project):
