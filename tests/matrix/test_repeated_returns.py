@@ -123,6 +123,21 @@ def test_a_message_is_isolated_from_its_second_return_in_a_group(node):
         assert scene.next_claim() == expected
 
 
+def test_a_batch_whose_leases_expire_twice_is_isolated_long_before_its_limit(node):
+    """Other messages succeed meanwhile, so it is no outage."""
+    scene, batches = Scene(node, ["bad", "1", "2"], max_retries=8, backoff={"kind": "fixed", "base_seconds": 0}), []
+    while len(batches) < 3:
+        claimed = node.call("POST", f"/queues/{scene.queue}/claim", {"count": 100})["messages"]
+        if lost := [message["payload"] for message in claimed if message["payload"] != "healthy"]:
+            batches.append(lost)
+        for message in claimed:
+            if message["payload"] == "healthy":
+                node.call("POST", f"/queues/{scene.queue}/messages/{message['id']}/succeed")
+        node.call("POST", f"/queues/{scene.queue}/messages", [{"payload": "healthy"}] * 2)
+        node.advance(1)
+    assert [len(batch) for batch in batches] == [3, 3, 1]
+
+
 def test_without_protect_the_group_is_delivered_as_before(node):
     scene = Scene(node, ["bad", "1", "2"], protect=False)
     scene.run(workers.Amqp091, nack_all, restarts=6)

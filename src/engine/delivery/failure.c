@@ -162,13 +162,15 @@ static enum failure_kind failure_kind_of(const struct failure *f, const struct d
     return f->is_rejection ? FAILURE_REJECTION : FAILURE_COUNTED;
 }
 
-/* A failure that a worker reports with its error concerns only that message. */
+/* A failure that a worker reports with its error concerns only that message. In an outage, the retries become single probes anyway, and
+ * isolating them all would slow the recovery. */
 static bool is_isolated_by_returns(struct engine *e, const struct slot *s, int64_t now,
-                                   const struct failure *f) {
+                                   const struct failure *f, enum excuse excuse) {
     const bool is_expiry = f->event == EVENT_LEASE_EXPIRED;
     if (!is_expiry && !f->is_rejection)
         return false;
-    const bool is_in_group = is_expiry && (f->had_neighbors || slot_extra(&e->st, s)->in_company);
+    const bool had_others = f->had_neighbors || slot_extra(&e->st, s)->in_company;
+    const bool is_in_group = is_expiry && had_others && excuse != EXCUSE_OUTAGE;
     return returns_note(e, s, now, is_in_group ? RETURN_IN_GROUP : RETURN_FAILED).is_isolated;
 }
 
@@ -225,7 +227,7 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     } else {
         r.image.next_at = now + retry_delay_ms(e, q, f, rule, &d, is_probe);
         r.image.is_retry = true;
-        r.image.is_alone |= is_isolated_by_returns(e, s, now, f);
+        r.image.is_alone |= is_isolated_by_returns(e, s, now, f, d.excuse);
         emit_retry(e, &r, attempt.judgement, d.excuse);
         r.event.error = error_for_cause(f);
         retrying_note_failure(e, s, &r.event, reason);

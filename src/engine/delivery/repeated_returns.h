@@ -10,7 +10,7 @@
 enum return_kind {
     RETURN_IN_GROUP, /* with other messages, any of which may be the reason */
     RETURN_ALONE,    /* without a failure, so that no backoff delays it */
-    RETURN_FAILED, /* alone, by a rejection or an expired lease; it has a backoff, and adds no return */
+    RETURN_FAILED, /* by a rejection or an expired lease that implicates no group; it has a backoff, and adds no return */
 };
 
 struct return_verdict {
