@@ -114,6 +114,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D175: ['Origin missing from allow_from'],
   D176: ['Alert without objectives'],
   D180: ['Compaction copies often'],
+  D181: ['Unknown time zone'],
 };
 
 async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {
