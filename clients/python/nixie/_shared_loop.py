@@ -3,6 +3,7 @@
 1. The loop starts on demand in a thread of its own, and lasts until the process exits.
 2. Each job has its own executor, for which its thread waits. A hung call therefore counts as a hung handler, and delays no other job.
 3. If the loop stays blocked by anything but a job within its time limit, a new loop replaces it, and its other jobs are released.
+4. The time limit counts from the claim. A job that has spent a tenth of it waiting for the loop is released, and starts anew with all of it.
 """
 import asyncio
 import atexit
@@ -10,6 +11,7 @@ import contextlib
 import contextvars
 import os
 import threading
+import time
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
@@ -28,12 +30,18 @@ class LoopJob:
         self.message, self.shared = message, shared
         self.executor = ThreadPoolExecutor(thread_name_prefix="asyncio")
         self.task: asyncio.Task[Any] | None = None  # from its start to its end
+        self._created_at = time.monotonic()
+
+    def _may_start(self) -> bool:
+        message = self.message
+        is_late = time.monotonic() - self._created_at > max(message._lease.limit_seconds / 10, BLOCKED_LOOP_SECONDS)
+        return message._runner is None or ((message._has_started or not is_late) and message._runner.begin(message))
 
     async def run(self, start: Callable[[], Awaitable[Any]]) -> Any:
         self.task = asyncio.current_task()
         _current_job.set(self)
         try:
-            if self.message._runner is not None and not self.message._runner.begin(self.message):
+            if not self._may_start():
                 raise PostponeUnstarted(0)
             return await complete(start())
         finally:

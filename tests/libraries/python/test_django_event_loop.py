@@ -216,6 +216,16 @@ def test_a_task_within_its_time_limit_may_block_the_loop(project):
     assert (other.read(blocker)["status"], other.read(blocker)["deliveries"], len(said(worker, "healthy"))) == ("succeeded", 1, 1)
 
 
+def test_the_wait_for_a_blocked_loop_is_not_taken_from_a_tasks_time_limit(project):
+    """Each task is well within the limit, but all together are not."""
+    project.append("store/tasks.py", '@task\nasync def blocks_briefly():\n    time.sleep(1.5)\n    say("done")\n')
+    project.queue.put(max_retries=1, max_deliveries=1, max_attempt_seconds=8)
+    send(project.queue, *["blocks_briefly"] * 8)
+    with project.worker("python manage.py nixie_worker --concurrency 8") as worker:
+        worker.until(lambda: (counts := project.queue.counts())["succeeded"] + counts["dead"] == 8, project.queue.counts)
+    assert project.queue.counts()["succeeded"] == 8 and said(worker) == ["done"] * 8
+
+
 def test_the_grace_period_ends_a_worker_whose_loop_is_blocked(project):
     project.queue.put(max_deliveries=1)
     with project.worker("python manage.py nixie_worker --concurrency 2 --grace-seconds 0.1") as worker:
