@@ -14,8 +14,9 @@ struct tracked_delivery {
     uint32_t worker, host, key; /* hashes; 0 = unknown or none */
     /* The queue's totals of new messages at its first failure, modulo 2^32. */
     uint32_t events_before, failures_before;
-    uint32_t free_failures : 12; /* that the protection has granted */
-    uint32_t version : 4;        /* 1 to VERSIONS_MAX, or 0 */
+    uint32_t
+        free_failures : 11; /* that the protection has granted; enough for OUTAGE_SECONDS_MAX */
+    uint32_t version : 4;   /* 1 to VERSIONS_MAX, or 0 */
     /* Of the delivery: */
     bool is_known : 1;     /* its claim was tracked */
     bool keeps_order : 1;  /* its consumer was promised the queue's order */
@@ -23,7 +24,7 @@ struct tracked_delivery {
     /* Of the message: */
     bool has_failed : 1, was_lost : 1, was_suspended : 1;
     bool had_second_worker : 1, had_second_host : 1, had_second_version : 1;
-    uint32_t returns : 3; /* engine/delivery/repeated_returns.h */
+    uint32_t returns : 4; /* engine/delivery/repeated_returns.h */
     /* Of its latest failure: */
     bool is_lost : 1;
     bool has_retry_route : 1;

@@ -163,14 +163,23 @@ def test_a_redriven_message_is_isolated_too(node):
     assert sorted(scene.done) == sorted(HEALTHY) and scene.dead() == ["bad"]
 
 
-def test_no_limit_is_invented_for_a_message_that_crashes_its_consumer(node):
+def test_a_message_that_crashes_its_consumer_waits_ever_longer_and_gets_no_limit(node):
     scene = Scene(node)
-    scene.run(workers.Amqp091, crash, restarts=20)
+    for _ in range(20):
+        node.call("POST", f"/queues/{scene.queue}/messages", {"payload": "later"})
+        scene.run(workers.Amqp091, crash, restarts=1)
     runs = scene.runs["bad"]
-    assert runs < 12 and scene.dead() == []
+    assert runs < 12 and scene.dead() == [] and scene.done.count("later") == 20
     node.advance(400)
     scene.run(workers.Amqp091, crash, restarts=1)
     assert scene.runs["bad"] == runs + 1
+
+
+def test_a_message_does_not_wait_while_no_other_is_ready(node):
+    """It may be healthy, and would then be late after the outage."""
+    scene = Scene(node, ["bad"])
+    scene.run(workers.Amqp091, crash, restarts=20)
+    assert scene.runs["bad"] == 20 and scene.next_claim() == ["bad"]
 
 
 def test_a_delivery_limit_stays_exact(node):
@@ -180,10 +189,9 @@ def test_a_delivery_limit_stays_exact(node):
 
 
 def test_a_wait_ends_before_the_time_to_live(node):
-    scene = Scene(node, ["bad"], ttl_seconds=85)
-    scene.run(workers.Amqp091, crash, restarts=7)
-    node.advance(5)
-    assert scene.next_claim() == ["bad"]
+    scene = Scene(node, ["bad", "1"], ttl_seconds=75)
+    scene.run(OneAtATime, crash, restarts=7)
+    assert scene.next_claim() == ["bad", "1"]
 
 
 def test_clean_restarts_cost_prefetched_messages_no_delivery(node):

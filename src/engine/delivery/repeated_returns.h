@@ -2,7 +2,7 @@
  * changes when and beside which others the message runs, and no limit. The count is not durable. Internal to src/engine/.
  *
  * G1 From its second return in a group, a message is isolated, until it succeeds, dies or fails with a reported error.
- * G2 From its fifth return, it waits before each delivery, as a probe does. */
+ * G2 From its fifth return, it waits as a probe does, if a message that has returned less often is ready. */
 #pragma once
 
 #include "engine/store/context.h"
