@@ -1,5 +1,6 @@
 #include "app/config.h"
 
+#include "app/alert_settings.h"
 #include "app/preflight.h"
 #include "base/limits.h"
 #include "base/mem.h"
@@ -29,9 +30,6 @@ enum {
     SET_INSECURE,
     SET_PROTECT,
     SET_OBJECTIVES_DEFAULT,
-    SET_ALERTS_DEFAULT,
-    SET_ALERTS_SERVER,
-    SET_ALERTS_PRIVATE,
     SET_OUTBOUND,
     SET_SECRETS_DIR,
     SET_LOG_LEVEL,
@@ -118,22 +116,6 @@ static const struct setting own_rows[] = {
      .traits = SETTING_LIVE,
      .otherwise = "none",
      .help = "objectives for the queues that have none of their own"},
-    {.name = "alerts-default",
-     .value = "JSON",
-     .id = SET_ALERTS_DEFAULT,
-     .traits = SETTING_LIVE | SETTING_SECRET,
-     .otherwise = "none",
-     .help = "array of alerts for the queues that have none of their own"},
-    {.name = "alerts-server",
-     .value = "JSON",
-     .id = SET_ALERTS_SERVER,
-     .traits = SETTING_LIVE | SETTING_SECRET,
-     .otherwise = "none",
-     .help = "array of receivers for alerts about the server's own problems"},
-    {.name = "alerts-private",
-     .id = SET_ALERTS_PRIVATE,
-     .traits = SETTING_LIVE,
-     .help = "allow webhooks to private, loopback and link-local addresses"},
     {.name = "outbound",
      .value = "on|off",
      .id = SET_OUTBOUND,
@@ -419,23 +401,6 @@ static bool value_objectives(const char *text, struct objectives *ret, struct tr
     return true;
 }
 
-static bool set_alerting(struct config *c, int id, const char *text, struct trouble *t) {
-    switch (id) {
-    case SET_ALERTS_SERVER:
-        c->alerts.server = span_str(text);
-        return true;
-    case SET_ALERTS_DEFAULT:
-        c->alerts.defaults = span_str(text);
-        return true;
-    case SET_OBJECTIVES_DEFAULT:
-        return value_objectives(text, &c->objectives, t);
-    case SET_ALERTS_PRIVATE:
-        return value_switch(text, &c->alerts.allows_private, t);
-    default:
-        return set_storage(c, id, text, t);
-    }
-}
-
 static bool set_own(struct config *c, int id, const char *text, struct trouble *t) {
     switch (id) {
     case SET_DATA:
@@ -459,6 +424,8 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
         return value_switch(text, &c->insecure, t);
     case SET_PROTECT:
         return value_switch(text, &c->protects, t);
+    case SET_OBJECTIVES_DEFAULT:
+        return value_objectives(text, &c->objectives, t);
     case SET_OUTBOUND:
         return value_switch(text, &c->outbound, t);
     case SET_SECRETS_DIR:
@@ -494,7 +461,7 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
         c->clock_grace_ms = 0;
         return strcmp(text, "0") == 0 || value_seconds(text, 30 * 86400, &c->clock_grace_ms, t);
     default:
-        return set_alerting(c, id, text, t);
+        return set_storage(c, id, text, t);
     }
 }
 
@@ -526,11 +493,8 @@ static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t
     set_payload_limits(c);
     if (!c->tls_cert != !c->tls_key)
         return trouble_say(t, "--tls-cert and --tls-key must be set together");
-    struct field_errors errors = {0};
-    const char *faulty = alerts_check_settings(&c->alerts, &errors);
-    if (faulty != NULL)
-        return trouble_say(t, "--%s: %s %s", faulty, errors.items[0].field,
-                           errors.items[0].message);
+    if (!alert_settings_check(&c->alerts, t))
+        return false;
     const struct common_settings common = {
         .has_tls = c->tls_cert != NULL,
         .is_insecure = c->insecure,
@@ -549,7 +513,8 @@ static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t
 
 /* -- all of them ----------------------------------------------------------------------------- */
 
-enum { OWN = FRONTS_MAX, PROXY, CLUSTER }; /* who adds a row; else the front end of that number */
+/* who adds a row; else the front end of that number */
+enum { OWN = FRONTS_MAX, ALERTS, PROXY, CLUSTER };
 
 struct taker {
     struct config *config;
@@ -560,6 +525,8 @@ static bool set(void *ctx, const struct settings_row *row, const char *text, str
     const struct taker *k = ctx;
     if (row->owner == OWN)
         return set_own(k->config, row->setting->id, text, t);
+    if (row->owner == ALERTS)
+        return alert_settings_set(&k->config->alerts, row->setting->id, text, t);
     if (row->owner == PROXY)
         return proxy_settings_set(&k->config->proxy, row->setting->id, text, t);
     if (row->owner == CLUSTER)
@@ -610,6 +577,7 @@ static struct config *config_new(struct fronts *fronts) {
     for (unsigned i = 0; i < fronts->count; i++)
         settings_add(c->settings, fronts->all[i].front->rows, i);
     settings_add(c->settings, own_rows, OWN);
+    settings_add(c->settings, alert_rows, ALERTS);
     settings_add(c->settings, proxy_rows, PROXY);
     settings_add(c->settings, cluster_rows, CLUSTER);
     return c;

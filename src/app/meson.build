@@ -5,6 +5,7 @@ hot_sources += files(
 )
 
 core_sources += files(
+  'alert_settings.c',
   'check.c',
   'checkpoints.c',
   'clock_watch.c',

@@ -1,0 +1,10 @@
+/* The settings that name the receivers of the server's alerts (alerts/alerts.h). */
+#pragma once
+
+#include "alerts/alerts.h"
+#include "service/setting.h"
+
+extern const struct setting alert_rows[];
+bool alert_settings_set(struct alerts_settings *s, int id, const char *text, struct trouble *t);
+/* Validates them together, once all are set. */
+bool alert_settings_check(const struct alerts_settings *s, struct trouble *t);
