@@ -20,6 +20,7 @@
 
 enum {
     SET_DATA,
+    SET_REQUIRE_DATA,
     SET_CONFIG,
     SET_DURABILITY,
     SET_TOKEN,
@@ -64,6 +65,9 @@ static const struct setting own_rows[] = {
      .id = SET_DATA,
      .otherwise = "./data",
      .help = "data directory; created if missing"},
+    {.name = "require-data",
+     .id = SET_REQUIRE_DATA,
+     .help = "refuse to start if the data directory is missing or empty"},
     {.name = "config",
      .value = "FILE",
      .id = SET_CONFIG,
@@ -406,6 +410,8 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
     case SET_DATA:
         c->data = text;
         return *text || trouble_say(t, "must be a directory");
+    case SET_REQUIRE_DATA:
+        return value_switch(text, &c->requires_data, t);
     case SET_DURABILITY:
         return set_durability(c, text, t);
     case SET_TOKEN:

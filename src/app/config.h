@@ -18,7 +18,7 @@
 
 struct config {
     const char *data;
-    bool durability_none;
+    bool requires_data, durability_none;
     char *token; /* NULL: none */
     const char *token_name;
     const char *tls_cert, *tls_key;

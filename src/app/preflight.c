@@ -1,5 +1,7 @@
 #include "app/preflight.h"
 
+#include "app/staging.h"
+#include "app/switchover.h"
 #include "base/mem.h"
 #include "base/system_memory.h"
 #include "log/format.h"
@@ -9,6 +11,7 @@
 #include "replica/files.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <stdlib.h>
@@ -126,7 +129,35 @@ bool preflight_payload(const struct config *c, size_t frame_bytes_max, struct tr
                c->data, c->limits.payload_bytes_max, frame_bytes_max - LIMIT_AROUND_PAYLOAD);
 }
 
+/* A lock file proves nothing: offline commands leave one in an empty directory. */
+bool preflight_required_data(const struct config *c, struct trouble *t) {
+    if (!c->requires_data)
+        return true;
+    const int dir = open(c->data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0 && errno != ENOENT)
+        return trouble_say(t, "data directory %s: %s", c->data, strerror(errno));
+    if (dir >= 0) {
+        const bool is_ready =
+            directory_has_data(dir) != 0 || faccessat(dir, DATA_INITIALIZED_FILE, F_OK, 0) == 0;
+        close(dir);
+        if (is_ready)
+            return true;
+    }
+    const char *reason = staging_explain(c->data);
+    if (reason != NULL)
+        return trouble_say(t, "data directory %s: %s", c->data, reason);
+    return trouble_say(t,
+                       "data directory %s %s, and require-data is set: mount its volume, or %s "
+                       "create the empty file `" DATA_INITIALIZED_FILE "` in it",
+                       c->data, dir < 0 ? "is missing" : "holds no data",
+                       c->cluster.brokers != NULL
+                           ? "to let this node copy the cluster's log,"
+                           : "restore a backup with `nixie restore`; to start without any data,");
+}
+
 static bool check_directory(const struct config *c, struct trouble *t) {
+    if (!preflight_required_data(c, t))
+        return false;
     const struct directory d = inspect(c->data);
     if (d.error != 0)
         return trouble_say(t, "data directory %s: %s", c->data, strerror(d.error));

@@ -14,6 +14,8 @@ bool preflight_certificate(const struct config *c, const struct tls_context *tls
 /* data-max-bytes is large enough, if the log is still to be created. An existing log is always opened, so
  * that its messages can be consumed. */
 bool preflight_new_log(const struct config *c, struct trouble *t);
+/* With require-data, the data directory holds data or was initialized. */
+bool preflight_required_data(const struct config *c, struct trouble *t);
 /* payload-max fits into the log's largest frame. */
 bool preflight_payload(const struct config *c, size_t frame_bytes_max, struct trouble *t);
 

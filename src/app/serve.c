@@ -45,6 +45,7 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/random.h>
@@ -276,6 +277,20 @@ static void on_signal(void *ctx, int number) {
 }
 
 /* -- starting -------------------------------------------------------------------------------- */
+
+static bool has_required_data(const struct serve *v) {
+    struct trouble t;
+    bool ok = preflight_required_data(v->config, &t);
+    if (!ok)
+        log_error("%s", t.text);
+    return ok;
+}
+
+static void report_data_directory(const struct serve *v) {
+    char *absolute = realpath(v->config->data, NULL);
+    log_info("using the data directory %s", absolute != NULL ? absolute : v->config->data);
+    free(absolute);
+}
 
 static void report_findings(const struct log_findings *f, const struct engine *e, int64_t us) {
     struct engine_stats s = engine_stats(e);
@@ -593,9 +608,11 @@ static bool run(struct serve *v, bool is_first) {
                         .leadership = v->leadership};
     init(v);
     bool is_node = v->config->cluster.brokers != NULL;
-    bool ok = (!is_first || open_tls(v)) && (is_node ? stand_by(v) : begin_standalone(v));
+    bool ok = (!is_first || (has_required_data(v) && open_tls(v))) &&
+              (is_node ? stand_by(v) : begin_standalone(v));
     v->has_failed = !ok;
     if (ok && is_first) {
+        report_data_directory(v);
         loop_on_signal(v->service.loop, SIGTERM, on_signal, v);
         loop_on_signal(v->service.loop, SIGINT, on_signal, v);
         loop_on_signal(v->service.loop, SIGHUP, serve_on_hangup, v);

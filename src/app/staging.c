@@ -42,6 +42,8 @@ struct survey {
 /* A server that refused to start has left its lock file. */
 static void survey_entry(void *ctx, const char *name) {
     struct survey *v = ctx;
+    if (strcmp(name, DATA_INITIALIZED_FILE) == 0)
+        return;
     v->is_occupied |=
         !v->is_marked || (strcmp(name, MARKER) != 0 && strcmp(name, STAGING_DIRECTORY) != 0 &&
                           strcmp(name, DATA_LOCK_FILE) != 0);

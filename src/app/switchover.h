@@ -11,6 +11,8 @@
 #include <sys/types.h>
 
 #define DATA_LOCK_FILE "lock"
+/* An empty file that lets a server with require-data create its log in the directory. */
+#define DATA_INITIALIZED_FILE "initialized"
 #define SWITCHOVER_NAME_BYTES 64
 
 /* True for the names of the files that hold a server's data, which excludes its lock and its spare segments. */
