@@ -13,12 +13,10 @@
 #include "engine/alert_state.h"
 #include "engine/memory.h"
 #include "engine/sources.h"
-#include "outbound/url.h"
 #include "service/service.h"
 #include "sources/runner/sources.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -28,7 +26,7 @@
 
 struct alerts {
     struct service *service;
-    struct address_rules rules;
+    struct alert_routing routing;
     struct alerts_post *post;
     struct server_alerts *server;
     struct server_checks server_checks;
@@ -45,7 +43,7 @@ struct alerts {
     uint64_t cause_events;  /* engine_cause_event_count at `scanned_at` */
     int64_t scanned_at;
     struct digest_schedule digests;
-    struct buf body;
+    struct buf body, effective;
     struct source_status source; /* of the queue being checked */
 };
 
@@ -70,10 +68,11 @@ static struct watch *add(struct alerts *a, const struct queue_view *q) {
     return w;
 }
 
-static size_t watch_bytes(const struct watch *w) {
+static size_t watch_bytes(const struct alerts *a, const struct watch *w) {
     const struct alert_list *l = w->alerts;
     const size_t list_bytes = sizeof *l + l->count * sizeof *l->items + l->text.n;
-    return sizeof *w + w->state.count * sizeof(struct incident) + (w->is_default ? 0 : list_bytes);
+    return sizeof *w + w->state.count * sizeof(struct incident) +
+           (l == a->defaults ? 0 : list_bytes);
 }
 
 static void set_charge(struct alerts *a, struct watch *w, size_t bytes) {
@@ -90,9 +89,21 @@ static void drop(struct alerts *a, size_t i) {
 }
 
 /* An alert about undeliverable alerts would go to the same failing receiver, so their queue is exempt. */
+static bool may_inherit(const struct queue_view *q) {
+    return !span_equal_str(q->name, ALERTS_QUEUE);
+}
+
+/* True if the queue has exactly the server's alerts. */
 static bool has_default(const struct alerts *a, const struct queue_view *q) {
-    return a->defaults->count > 0 && q->texts->alerts.n == 0 &&
-           !span_equal_str(q->name, ALERTS_QUEUE);
+    return a->defaults->count > 0 && q->texts->alerts.n == 0 && may_inherit(q);
+}
+
+/* Appends the alerts that apply to the queue, and returns the inherited kinds. */
+static uint32_t add_effective(const struct alerts *a, const struct queue_view *q, struct buf *out) {
+    if (a != NULL && may_inherit(q))
+        return alert_routing_effective(&a->routing, q->texts->alerts, out);
+    buf_add_span(out, q->texts->alerts);
+    return 0;
 }
 
 static struct incident_context incident_context_of(const struct alerts *a) {
@@ -107,7 +118,7 @@ static void sample_deaths(const struct alerts *a, struct watch *w, const struct 
 }
 
 static void save(struct alerts *a, struct watch *w) {
-    set_charge(a, w, watch_bytes(w));
+    set_charge(a, w, watch_bytes(a, w));
     alert_state_save(&w->state, a->service->engine, service_now(a->service), watch_name(w));
 }
 
@@ -116,10 +127,12 @@ static void update(struct alerts *a, struct watch *w, int64_t now) {
     struct queue_view q = {0};
     const bool exists = engine_queue_brief(a->service->engine, watch_name(w), &q) == OK;
     const bool is_default = exists && has_default(a, &q);
-    const struct span text = is_default ? buf_span(&a->defaults->text)
-                             : exists   ? q.texts->alerts
-                                        : span_of(NULL, 0);
-    w->is_default = is_default;
+    buf_clear(&a->effective);
+    if (is_default)
+        w->inherited_kinds = UINT32_MAX;
+    else
+        w->inherited_kinds = exists ? add_effective(a, &q, &a->effective) : 0;
+    const struct span text = buf_span(is_default ? &a->defaults->text : &a->effective);
     if (w->alerts != a->none && span_equal(text, buf_span(&w->alerts->text)))
         return;
     struct alert_list *own = is_default ? NULL : alert_list_new(text);
@@ -133,7 +146,7 @@ static void update(struct alerts *a, struct watch *w, int64_t now) {
 /* Starts to watch a queue in which nothing had failed at the previous sweep, so that all its failures are news. */
 static struct watch *add_with_default(struct alerts *a, const struct queue_view *q, int64_t now) {
     struct watch *w = add(a, q);
-    w->is_default = true;
+    w->inherited_kinds = UINT32_MAX;
     if (a->defaults_since != 0) {
         watch_set_alerts(w, a->defaults, a->defaults_since, 0);
         watch_look(w, (struct deaths_sample){.at = now});
@@ -229,20 +242,16 @@ static bool add_if_alerted(void *ctx, const struct queue_view *q) {
     return true;
 }
 
-static struct address_rules rules_of(const struct alerts_settings *settings) {
-    return (struct address_rules){.level = settings->allows_private ? ADDRESSES_ANY
-                                                                    : ADDRESSES_NOT_PRIVATE};
-}
-
 struct alerts *alerts_new(struct service *service, const struct alerts_settings *settings) {
     struct alerts *a = mem_alloc(sizeof *a);
     a->service = service;
-    a->rules = rules_of(settings);
-    a->post = alerts_post_new(service, &a->rules, (struct alerts_lookup){find_for_post, a});
-    a->server = server_alerts_new(service, a->post, settings->server);
-    a->defaults = alert_list_new(settings->defaults);
+    alert_routing_init(&a->routing, settings);
+    a->post = alerts_post_new(service, &a->routing, (struct alerts_lookup){find_for_post, a});
+    a->server = server_alerts_new(service, a->post, buf_span(&a->routing.server));
+    a->defaults = alert_list_new(buf_span(&a->routing.queues));
     a->none = alert_list_new(span_of(NULL, 0));
     buf_init(&a->body, ALERT_BODY_MAX);
+    buf_init(&a->effective, SIZE_MAX);
     buf_init(&a->swept_to, LIMIT_QUEUE_NAME);
     enum err e = engine_queues(service->engine, span_of(NULL, 0), add_if_alerted, a);
     assert(e == OK);
@@ -250,13 +259,17 @@ struct alerts *alerts_new(struct service *service, const struct alerts_settings 
 }
 
 void alerts_configure(struct alerts *a, const struct alerts_settings *settings) {
-    a->rules = rules_of(settings);
-    alerts_post_set_rules(a->post, &a->rules);
-    server_alerts_configure(a->server, settings->server);
-    if (span_equal(settings->defaults, buf_span(&a->defaults->text)))
+    const bool was_replaceable = a->routing.is_replaceable;
+    alert_routing_release(&a->routing);
+    alert_routing_init(&a->routing, settings);
+    alerts_post_configure(a->post, &a->routing);
+    server_alerts_configure(a->server, buf_span(&a->routing.server));
+    const struct span defaults = buf_span(&a->routing.queues);
+    if (span_equal(defaults, buf_span(&a->defaults->text)) &&
+        was_replaceable == a->routing.is_replaceable)
         return;
     alert_list_unref(a->defaults);
-    a->defaults = alert_list_new(settings->defaults);
+    a->defaults = alert_list_new(defaults);
     a->defaults_since = a->look_at = 0;
 }
 
@@ -274,6 +287,8 @@ void alerts_free(struct alerts *a) {
     digest_schedule_release(&a->digests);
     buf_release(&a->swept_to);
     buf_release(&a->body);
+    buf_release(&a->effective);
+    alert_routing_release(&a->routing);
     free(a);
 }
 
@@ -299,7 +314,7 @@ void alerts_note(struct alerts *a, struct span queue, int64_t now) {
 static uint64_t post(struct alerts *a, struct watch *w, size_t i, uint64_t incident, uint64_t page,
                      int64_t now) {
     const struct alert *alert = &w->alerts->items[i];
-    const struct alert_route route = {.is_default = w->is_default,
+    const struct alert_route route = {.is_default = watch_inherits(w, alert->kind),
                                       .incident = alert->format == ALERT_PAGERDUTY ? incident : 0,
                                       .problem = page};
     save(a, w); /* first, so that no trigger is durable without the incident that resolves it */
@@ -531,57 +546,9 @@ void alerts_drain(struct alerts *a) {
 
 /* -- for the front end ----------------------------------------------------------------------- */
 
-static void check_urls(const struct address_rules *rules, struct span text,
-                       struct field_errors *errors) {
-    struct alert *alerts = mem_alloc(ALERTS_MAX * sizeof *alerts);
-    size_t n = alerts_read(text, alerts, ALERTS_MAX);
-    for (size_t i = 0; i < n; i++) {
-        char field[48];
-        snprintf(field, sizeof field, "alerts[%zu].url", i);
-        struct url_origin origin;
-        if (!url_origin_parse(alerts[i].url, &origin))
-            field_error_add(errors, "", field, "out_of_range", "must be a URL with a host");
-        else if (origin.is_literal &&
-                 address_check(rules, &origin.address, origin.is_tls) != ADDRESS_ALLOWED)
-            field_error_add(errors, "", field, "not_allowed",
-                            "must not be a private address, unless the server is started with "
-                            "--alerts-private");
-    }
-    free(alerts);
-}
-
 void alerts_check_urls(const struct alerts *a, struct span text, struct field_errors *errors) {
     if (a != NULL && text.n > 0)
-        check_urls(&a->rules, text, errors);
-}
-
-static void check_setting(const struct address_rules *rules, struct span text,
-                          struct field_errors *errors) {
-    if (text.n == 0)
-        return;
-    struct json_error ignored;
-    struct json *alerts = json_parse(text, &ignored);
-    alerts_check(alerts, errors);
-    json_free(alerts);
-    if (errors->count > 0)
-        return;
-    struct buf unused = {.max = SIZE_MAX};
-    alerts_unmask(text, span_of(NULL, 0), &unused, errors); /* refuses masks */
-    check_urls(rules, text, errors);
-    buf_release(&unused);
-}
-
-const char *alerts_check_settings(const struct alerts_settings *settings,
-                                  struct field_errors *errors) {
-    const struct address_rules rules = rules_of(settings);
-    check_setting(&rules, settings->defaults, errors);
-    if (errors->count > 0)
-        return "alerts-default";
-    struct buf server = {.max = SIZE_MAX};
-    server_alerts_expand(settings->server, &server, errors);
-    check_setting(&rules, buf_span(&server), errors);
-    buf_release(&server);
-    return errors->count > 0 ? "alerts-server" : NULL;
+        alert_routing_check_urls(&a->routing, text, errors);
 }
 
 void alerts_set_server_checks(struct alerts *a, struct server_checks checks) {
@@ -589,8 +556,17 @@ void alerts_set_server_checks(struct alerts *a, struct server_checks checks) {
         a->server_checks = checks;
 }
 
-struct span alerts_default_of(const struct alerts *a, const struct queue_view *q) {
-    return a != NULL && has_default(a, q) ? buf_span(&a->defaults->text) : span_of(NULL, 0);
+void alerts_inherited_by(const struct alerts *a, const struct queue_view *q, struct buf *out) {
+    if (a != NULL && may_inherit(q))
+        (void)alert_routing_inherited(&a->routing, q->texts->alerts, out);
+}
+
+void alerts_applying_to(const struct alerts *a, const struct queue_view *q, struct buf *out) {
+    (void)add_effective(a, q, out);
+}
+
+bool alerts_default_is_replaceable(const struct alerts *a) {
+    return a != NULL && a->routing.is_replaceable;
 }
 
 bool alerts_snooze(struct alerts *a, struct span queue, int64_t now, int64_t until) {

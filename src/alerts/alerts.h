@@ -7,10 +7,11 @@
  * becomes a message in the queue ALERTS_QUEUE. The dispatcher delivers that queue,
  * with the retries and the dead letters of any queue.
  *
- * A queue whose policy has no `alerts` has the server's default. Snoozes, open incidents and the progress
+ * A queue also inherits alerts from the server (routing.h). Snoozes, open incidents and the progress
  * of announcements are durable (state.h). The time of the last alert is not, so a restart repeats the conditions that still hold. */
 #pragma once
 
+#include "alerts/routing.h"
 #include "base/bytes.h"
 #include "model/fields.h"
 #include "model/policy/alert.h"
@@ -23,12 +24,6 @@ struct queue_view;
 struct service;
 struct alerts;
 
-struct alerts_settings {
-    bool allows_private;  /* any address may be called */
-    struct span defaults; /* a JSON array of alerts, or empty */
-    struct span server;   /* the receivers of the server's own problems, in the same form */
-};
-
 /* The doctor's checks of the server. With a margin, they count disk and memory as that much smaller. */
 struct server_checks {
     void (*run)(void *ctx, unsigned margin_percent,
@@ -36,9 +31,6 @@ struct server_checks {
     void *ctx;
 };
 
-/* Returns the name of the first faulty setting and adds its errors, or returns NULL. Any thread. */
-const char *alerts_check_settings(const struct alerts_settings *settings,
-                                  struct field_errors *errors);
 /* Of a server whose engine is ready; looks once at all queues. The settings are checked, and are copied. */
 struct alerts *alerts_new(struct service *service, const struct alerts_settings *settings);
 void alerts_configure(struct alerts *a, const struct alerts_settings *settings);
@@ -59,8 +51,11 @@ void alerts_set_server_checks(struct alerts *a, struct server_checks checks);
 /* Adds an error for each alert (a policy's text, checked) whose URL is none that this server may
  * call, as far as the URL itself tells. */
 void alerts_check_urls(const struct alerts *a, struct span text, struct field_errors *errors);
-/* The server's default if it covers the queue, with its secrets; otherwise empty. */
-struct span alerts_default_of(const struct alerts *a, const struct queue_view *q);
+/* These append a JSON array with its secrets, or nothing: the alerts that the queue inherits from the server, and all that apply to it. */
+void alerts_inherited_by(const struct alerts *a, const struct queue_view *q, struct buf *out);
+void alerts_applying_to(const struct alerts *a, const struct queue_view *q, struct buf *out);
+/* True if the inherited alerts are those of `alerts-default`, all of which a queue loses with its first own alert. */
+bool alerts_default_is_replaceable(const struct alerts *a);
 /* The queue got a policy. */
 void alerts_note(struct alerts *a, struct span queue, int64_t now);
 /* Tells nothing of the queue until then (0: at once again). False: it has no alerts. */

@@ -219,7 +219,8 @@ static bool is_selected(const struct selection *s, const struct group_view *g) {
     if (!alert_is_about_causes(c->kind))
         return has_letters(g);
     /* The default covers a dead-letter queue too, but only the letters' owner announces them. */
-    return is_announced(c, g) && !(s->watch->is_default && has_other_owner(s->engine, g));
+    return is_announced(c, g) &&
+           !(watch_inherits(s->watch, c->kind) && has_other_owner(s->engine, g));
 }
 
 static void offer(void *ctx, const struct group_view *g) {

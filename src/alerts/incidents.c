@@ -301,7 +301,7 @@ static enum err post_recovery(struct watch *w, size_t i, const struct queue_view
         objective_write_recovery(w, all.engine, i, q, part, now, &body);
     else
         watch_write_incident(w, all.engine, i, q, part->id, now, &body);
-    const struct alert_route route = {.is_default = w->is_default,
+    const struct alert_route route = {.is_default = watch_inherits(w, alert->kind),
                                       .problem = is_page ? part->cause : 0};
     const enum err err =
         alerts_post_put(all.post, now, watch_name(w), alert, &route, buf_span(&body), NULL);
@@ -364,6 +364,15 @@ struct shared_view {
     struct queue_view queue;
 };
 
+/* After a restart with other settings, the receiver of an incident may remain with another kind of alert. */
+static const struct alert *find_receiver(const struct watch *w, uint64_t receiver) {
+    for (size_t i = 0; i < w->alerts->count; i++) {
+        if (w->alerts->receivers[i] == receiver)
+            return &w->alerts->items[i];
+    }
+    return NULL;
+}
+
 /* Returns true if the incident has ended. */
 static bool review(struct watch *w, struct incident *incident, struct incident_context all,
                    struct stopped_jobs *stopped, struct shared_view *view, int64_t now) {
@@ -374,6 +383,9 @@ static bool review(struct watch *w, struct incident *incident, struct incident_c
         return false;
     if (!view->is_current)
         view->is_current = engine_queue(all.engine, watch_name(w), &view->queue) == OK;
+    const struct alert *successor = i < 0 ? find_receiver(w, incident->receiver) : NULL;
+    if (successor != NULL)
+        return post_resolution(w, successor, incident, all, now) == OK;
     if (i < 0 || !view->is_current) {
         log_warn("the alert of the incident nixie-%016" PRIx64
                  " is gone: if it is open in PagerDuty, resolve it there",

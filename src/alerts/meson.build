@@ -9,6 +9,7 @@ core_sources += files(
   'order.c',
   'paging.c',
   'post.c',
+  'routing.c',
   'server.c',
   'sign.c',
   'source_alerts.c',

@@ -19,5 +19,5 @@ enum problem_kind {
     PROBLEM_KINDS
 };
 
-/* The problem that `alerts-server` reports for a check, or PROBLEM_KINDS if it reports none. */
+/* The problem that the server reports for a check, or PROBLEM_KINDS if it reports none. */
 enum problem_kind problem_kind_of(const char *code);

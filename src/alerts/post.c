@@ -42,6 +42,7 @@
 #define WAVE_POLL_MS 50
 #define ERROR_SIZE 600
 #define RETIRED_MAX 64
+#define DISTRUSTED_MAX 8
 #define REFUSAL "the address is private: only a server with --alerts-private calls it"
 
 /* A destination that has claimed alerts, or that has asked for a pause. */
@@ -68,6 +69,9 @@ struct alerts_post {
     struct alert_order order;
     struct alert *retired; /* a ring of RETIRED_MAX, or NULL */
     size_t retired_count;
+    struct trusted_origins trusted;
+    struct url_origin distrusted[DISTRUSTED_MAX]; /* a ring of those that reloads have removed */
+    size_t distrusted_count;
 };
 
 /* -- in -------------------------------------------------------------------------------------- */
@@ -226,6 +230,16 @@ static void add_headers(struct service *s, struct webhook_call *call, const stru
     }
 }
 
+/* A pager that a reload has replaced still gets the resolutions of its incidents. */
+static bool is_trusted(const struct alerts_post *p, const struct url_origin *origin,
+                       bool resolves) {
+    for (size_t i = 0; resolves && i < MIN(p->distrusted_count, DISTRUSTED_MAX); i++) {
+        if (url_origin_equal(&p->distrusted[i], origin))
+            return true;
+    }
+    return trusted_origins_contain(&p->trusted, origin);
+}
+
 /* The caller flushes the client. Returns false if the URL is invalid. */
 static bool add_call(struct alerts_post *p, struct webhook_call *call,
                      void (*done)(struct webhook_call *), const struct alert_event *event,
@@ -236,6 +250,7 @@ static bool add_call(struct alerts_post *p, struct webhook_call *call,
     webhook_call_init(call, event->alert->url, &origin);
     call->timeout_ms = CALL_TIMEOUT_MS;
     call->done = done;
+    call->is_trusted = is_trusted(p, &origin, event->resolves);
     alert_event_write(event, p->service->desk_url, &call->body);
     add_headers(p->service, call, event->alert, message_id);
     webhook_client_add(p->client, call);
@@ -607,7 +622,7 @@ bool alerts_post_test(struct alerts_post *p, const struct alert *alert, uint64_t
 
 /* -- life cycle ------------------------------------------------------------------------------ */
 
-struct alerts_post *alerts_post_new(struct service *service, const struct address_rules *rules,
+struct alerts_post *alerts_post_new(struct service *service, const struct alert_routing *routing,
                                     struct alerts_lookup lookup) {
     struct alerts_post *p = mem_alloc(sizeof *p);
     const struct dispatch_config config = {.queue = span_str(ALERTS_QUEUE),
@@ -621,7 +636,7 @@ struct alerts_post *alerts_post_new(struct service *service, const struct addres
     alert_order_init(&p->order, service->engine);
     p->client = webhook_client_new(service->loop);
     p->target = dispatch_open(service->dispatcher, &config);
-    alerts_post_set_rules(p, rules);
+    alerts_post_configure(p, routing);
     return p;
 }
 
@@ -629,8 +644,15 @@ void alerts_post_start(struct alerts_post *p) {
     dispatch_set_window(p->target, (struct dispatch_window){WINDOW, SIZE_MAX});
 }
 
-void alerts_post_set_rules(struct alerts_post *p, const struct address_rules *rules) {
-    webhook_client_configure(p->client, rules, NULL);
+void alerts_post_configure(struct alerts_post *p, const struct alert_routing *routing) {
+    for (size_t i = 0; i < p->trusted.count; i++) {
+        if (!trusted_origins_contain(&routing->trusted, &p->trusted.items[i]))
+            p->distrusted[p->distrusted_count++ % DISTRUSTED_MAX] = p->trusted.items[i];
+    }
+    p->trusted = routing->trusted;
+    const struct address_rules rules = {.level = routing->allows_private ? ADDRESSES_ANY
+                                                                         : ADDRESSES_NOT_PRIVATE};
+    webhook_client_configure(p->client, &rules, NULL);
 }
 
 void alerts_post_free(struct alerts_post *p) {

@@ -11,7 +11,6 @@
 #include "alerts/alerts.h"
 #include "alerts/watch.h"
 
-struct address_rules;
 struct service;
 struct alerts_post;
 
@@ -29,11 +28,11 @@ struct alert_route {
         problem; /* the `cause` of an incident of the server itself, or of ALERT_OBJECTIVE; otherwise 0 */
 };
 
-struct alerts_post *alerts_post_new(struct service *service, const struct address_rules *rules,
+struct alerts_post *alerts_post_new(struct service *service, const struct alert_routing *routing,
                                     struct alerts_lookup lookup);
 /* Starts delivery. Until the lookup knows all alerts, stored messages would count as withdrawn. */
 void alerts_post_start(struct alerts_post *p);
-void alerts_post_set_rules(struct alerts_post *p, const struct address_rules *rules);
+void alerts_post_configure(struct alerts_post *p, const struct alert_routing *routing);
 void alerts_post_free(struct alerts_post *p);
 
 /* Enqueues; makes the queue when it is missing. `ret_id` may be NULL. */

@@ -372,46 +372,6 @@ void server_alerts_check(struct server_alerts *s, struct server_checks checks, i
 
 /* -- the setting ----------------------------------------------------------------------------- */
 
-static void expand_alert(const struct json *alert, size_t index, struct json_writer *w,
-                         struct field_errors *errors) {
-    char prefix[32];
-    snprintf(prefix, sizeof prefix, "alerts[%zu].", index);
-    for (const char *const *name = (const char *const[]){"values", "share_incidents", NULL};
-         *name != NULL; name++) {
-        if (json_get(alert, *name) != NULL)
-            field_error_add(errors, prefix, *name, "not_allowed", "applies only to queues");
-    }
-    json_begin(w, '{');
-    if (json_get(alert, "kind") == NULL)
-        member_put_text(w, "kind", span_str("unhealthy"));
-    else if (!span_equal_str(member_text(alert, "kind"), "unhealthy"))
-        field_error_add(errors, prefix, "kind", "out_of_range", "must be unhealthy, or be omitted");
-    for (size_t i = 0; i < json_count(alert); i++) {
-        member_put_name(w, json_name_at(alert, i));
-        json_put_value(w, json_member_at(alert, i));
-    }
-    json_end(w, '}');
-}
-
-void server_alerts_expand(struct span setting, struct buf *out, struct field_errors *errors) {
-    struct json *alerts = json_parse_stored(setting);
-    if (json_is(alerts, JSON_ARRAY)) {
-        struct json_writer w;
-        json_writer_init(&w, out);
-        json_begin(&w, '[');
-        for (size_t i = 0; i < json_count(alerts); i++) {
-            if (json_is(json_at(alerts, i), JSON_OBJECT))
-                expand_alert(json_at(alerts, i), i, &w, errors);
-            else
-                json_put_value(&w, json_at(alerts, i));
-        }
-        json_end(&w, ']');
-    } else {
-        buf_add_span(out, setting);
-    }
-    json_free(alerts);
-}
-
 /* Ends the incidents of the receivers that a reload removes. Only PagerDuty is told, because nothing has recovered. */
 static void retire_receivers(struct server_alerts *s, const struct alert_list *next) {
     struct watch *w = s->watch;
@@ -429,25 +389,22 @@ static void retire_receivers(struct server_alerts *s, const struct alert_list *n
     }
 }
 
-void server_alerts_configure(struct server_alerts *s, struct span setting) {
-    struct buf text = {.max = SIZE_MAX};
-    server_alerts_expand(setting, &text, &(struct field_errors){0});
-    struct alert_list *next = alert_list_new(buf_span(&text));
+void server_alerts_configure(struct server_alerts *s, struct span receivers) {
+    struct alert_list *next = alert_list_new(receivers);
     retire_receivers(s, next);
     alert_list_unref(s->watch->alerts);
     s->watch->alerts = next;
-    buf_release(&text);
 }
 
 struct server_alerts *server_alerts_new(struct service *service, struct alerts_post *post,
-                                        struct span setting) {
+                                        struct span receivers) {
     struct server_alerts *s = mem_alloc(sizeof *s);
     s->service = service;
     s->post = post;
     s->watch = watch_new(&(struct queue_view){.name = span_str("")});
     if (gethostname(s->host, sizeof s->host - 1) != 0 || !span_is_utf8(span_str(s->host)))
         snprintf(s->host, sizeof s->host, "unknown");
-    server_alerts_configure(s, setting);
+    server_alerts_configure(s, receivers);
     restore(s);
     return s;
 }

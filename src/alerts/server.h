@@ -1,4 +1,4 @@
-/* Reports the server's own problems to the receivers of `alerts-server` (docs/design/outbound.md#server-alerts). The doctor's checks
+/* Reports the server's own problems to its receivers (docs/design/outbound.md#server-alerts). The doctor's checks
  * decide what is a problem. Internal to src/alerts/. Loop thread. */
 #pragma once
 
@@ -6,14 +6,10 @@
 
 struct server_alerts;
 
-/* Appends the setting as a list of alerts, in which each has the kind `unhealthy`. Adds errors for the members that do not apply, and
- * leaves all other checks to the caller. Any thread. */
-void server_alerts_expand(struct span setting, struct buf *out, struct field_errors *errors);
-
-/* Restores the open incidents. The setting has been checked. */
+/* Restores the open incidents. `receivers` is the `server` of struct alert_routing. */
 struct server_alerts *server_alerts_new(struct service *service, struct alerts_post *post,
-                                        struct span setting);
-void server_alerts_configure(struct server_alerts *s, struct span setting);
+                                        struct span receivers);
+void server_alerts_configure(struct server_alerts *s, struct span receivers);
 void server_alerts_free(struct server_alerts *s);
 
 /* The receivers and open incidents, as those of a queue with an empty name. */

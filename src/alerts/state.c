@@ -70,7 +70,7 @@ void alert_state_read(struct span json, struct alert_state *ret) {
     for (size_t i = 0; i < json_count(incidents); i++)
         read_incident(json_at(incidents, i), ret);
     const struct json *cursors = member_array(state, "cursors");
-    for (size_t i = 0; i < json_count(cursors) && i < ALERTS_MAX; i++) {
+    for (size_t i = 0; i < json_count(cursors) && i < ALERTS_EFFECTIVE_MAX; i++) {
         const struct json *v = json_at(cursors, i);
         const int kind = alert_kind_parse(member_text(v, "kind"));
         if (kind >= 0)
@@ -137,7 +137,7 @@ static size_t write_cursors(const struct alert_state *s, struct json_writer *w) 
     size_t count = 0;
     json_name(w, "cursors");
     json_begin(w, '[');
-    for (const struct alert_cursor *c = s->cursors; c < s->cursors + ALERTS_MAX; c++) {
+    for (const struct alert_cursor *c = s->cursors; c < s->cursors + ALERTS_EFFECTIVE_MAX; c++) {
         if (c->since == 0)
             continue;
         count++;

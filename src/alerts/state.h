@@ -53,8 +53,8 @@ struct alert_state {
     int64_t snoozed_until; /* 0: no snooze */
     struct incident *incidents;
     size_t count;
-    struct alert_cursor cursors[ALERTS_MAX]; /* by the index of the alert */
-    bool is_changed;                         /* since it was last saved */
+    struct alert_cursor cursors[ALERTS_EFFECTIVE_MAX]; /* by the index of the alert */
+    bool is_changed;                                   /* since it was last saved */
     /* Of the queue's health (engine/health_snapshot.h): */
     int64_t snapshot_at;
     uint64_t verdict; /* a hash of the one that was last saved */

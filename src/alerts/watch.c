@@ -24,9 +24,9 @@
 
 struct alert_list *alert_list_new(struct span text) {
     struct alert_list *list = mem_alloc(sizeof *list);
-    struct alert *all = mem_alloc(ALERTS_MAX * sizeof *all);
+    struct alert *all = mem_alloc(ALERTS_EFFECTIVE_MAX * sizeof *all);
     list->references = 1;
-    list->count = alerts_read(text, all, ALERTS_MAX);
+    list->count = alerts_read(text, all, ALERTS_EFFECTIVE_MAX);
     list->items = mem_grow(all, MAX(list->count, 1) * sizeof *all);
     for (size_t i = 0; i < list->count; i++)
         list->receivers[i] = alert_receiver_id(&list->items[i]);
@@ -73,7 +73,7 @@ struct span watch_name(const struct watch *w) {
 /* The stored cursor of alert i, or else one that starts at `since`. */
 static struct alert_cursor cursor_of(const struct alert_state *s, const struct alert_list *list,
                                      size_t i, int64_t since) {
-    for (const struct alert_cursor *c = s->cursors; c < s->cursors + ALERTS_MAX; c++) {
+    for (const struct alert_cursor *c = s->cursors; c < s->cursors + ALERTS_EFFECTIVE_MAX; c++) {
         if (c->kind == list->items[i].kind && c->receiver == list->receivers[i])
             return *c;
     }
@@ -81,8 +81,8 @@ static struct alert_cursor cursor_of(const struct alert_state *s, const struct a
 }
 
 void watch_set_alerts(struct watch *w, struct alert_list *list, int64_t since, uint64_t opened) {
-    struct alert_told told[ALERTS_MAX] = {0};
-    struct alert_cursor cursors[ALERTS_MAX] = {0};
+    struct alert_told told[ALERTS_EFFECTIVE_MAX] = {0};
+    struct alert_cursor cursors[ALERTS_EFFECTIVE_MAX] = {0};
     for (size_t i = 0; i < list->count; i++) {
         int before = alert_list_find(w->alerts, list->items[i].kind, list->receivers[i]);
         told[i] = before >= 0 ? w->told[before] : (struct alert_told){.opened = opened};
@@ -212,7 +212,7 @@ static bool is_holding_back(const struct queue_view *q) {
 /* The default covers both a queue and its dead-letter queue, but only the letters' owner reports them. */
 static bool has_old_letter(const struct watch *w, const struct engine *e, const struct alert *a,
                            const struct queue_view *q, int64_t now) {
-    if (w->is_default && q->owned_letters == 0)
+    if (watch_inherits(w, a->kind) && q->owned_letters == 0)
         return false;
     const int64_t oldest = engine_oldest_unmuted_death(e, q->name);
     return oldest != 0 && now - oldest >= a->after_ms;

@@ -40,7 +40,7 @@ struct source_status;
 struct alert_list {
     struct buf text;
     struct alert *items;
-    uint64_t receivers[ALERTS_MAX]; /* alert_receiver_id of each */
+    uint64_t receivers[ALERTS_EFFECTIVE_MAX]; /* alert_receiver_id of each */
     size_t count;
     unsigned references;
 };
@@ -56,10 +56,9 @@ struct watch {
     struct span desk_url;               /* for links; empty: there are none */
     uint8_t name[LIMIT_QUEUE_NAME];
     size_t name_bytes;
-    struct alert_list
-        *alerts; /* of the policy, or the server's default; NULL before watch_set_alerts */
-    bool is_default;
-    struct alert_told told[ALERTS_MAX];
+    struct alert_list *alerts; /* its own and the inherited ones; NULL before watch_set_alerts */
+    uint32_t inherited_kinds;  /* a bit for each kind whose alerts are the server's */
+    struct alert_told told[ALERTS_EFFECTIVE_MAX];
     struct alert_state state;
     struct deaths_sample samples[WATCH_SAMPLES]; /* a ring */
     size_t sample_count, sample_next;
@@ -78,6 +77,9 @@ struct stopped_jobs {
 struct watch *watch_new(const struct queue_view *q);
 void watch_free(struct watch *w);
 struct span watch_name(const struct watch *w);
+static inline bool watch_inherits(const struct watch *w, enum alert_kind kind) {
+    return (w->inherited_kinds >> kind & 1) != 0;
+}
 
 /* Replaces the alerts, and takes a reference. One that stays keeps its history. A new one reports the causes that appear
  * from `since`, and the openings of the circuit breaker after the first `opened`. */

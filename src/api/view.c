@@ -531,6 +531,13 @@ static void put_objectives(struct json_writer *w, const struct objective_view *v
     json_end(w, '}');
 }
 
+static void put_warnings(struct json_writer *w, struct span warnings) {
+    if (warnings.n == 0)
+        return;
+    json_name(w, "warnings");
+    json_put_raw(w, warnings);
+}
+
 void view_queue(const struct queue_view *q, const struct queue_more *more, struct json_writer *w) {
     json_begin(w, '{');
     view_text(w, "queue", q->name);
@@ -582,7 +589,8 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
         view_flag(w, "protected", true);
     put_slowdown(w, &q->slowdown);
     view_time_or_null(w, "alerts_snoozed_until", more->snoozed_until);
-    view_default_alerts(more->default_alerts, w);
+    view_inherited_alerts(more->inherited_alerts, more->are_alerts_replaceable, w);
+    put_warnings(w, more->warnings);
     if (more->role.reason != NULL) {
         view_str(w, "role", QUEUE_ROLE_NAMES[more->role.role]);
         view_str(w, "role_reason", more->role.reason);

@@ -100,6 +100,7 @@ core_sources += files(
   'policy/masked_values.c',
   'policy/planned_targets.c',
   'policy/policy_file.c',
+  'policy/policy_warnings.c',
   'policy/queue_tables.c',
   'policy/removals.c',
   'policy/setting_names.c',

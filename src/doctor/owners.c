@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 bool doctor_has_alert(const struct doctor_queue *q, enum alert_kind kind) {
-    struct alert *alerts = mem_alloc(ALERTS_MAX * sizeof *alerts);
-    const size_t count = alerts_read(q->texts->alerts, alerts, ALERTS_MAX);
+    struct alert *alerts = mem_alloc(ALERTS_EFFECTIVE_MAX * sizeof *alerts);
+    const size_t count = alerts_read(q->texts->alerts, alerts, ALERTS_EFFECTIVE_MAX);
     bool is_found = false;
     for (size_t i = 0; i < count; i++)
         is_found |= alerts[i].kind == kind;

@@ -31,7 +31,7 @@ struct pooled_connection {
     struct address_list addresses; /* the allowed ones, or the proxy's */
     unsigned addresses_tried;
     struct client_socket socket;
-    bool is_reused, is_proxied;
+    bool is_reused, is_proxied, is_trusted;
 
     struct webhook_call *call;
     struct buf head;
@@ -241,10 +241,17 @@ static struct pooled_connection *connection_new(struct connection_pool *p,
     c->pool = p;
     c->call = call;
     c->origin = call->origin;
+    c->is_trusted = call->is_trusted;
     c->socket.fd = -1;
     buf_init(&c->head, SIZE_MAX);
     LIST_INSERT_HEAD(&p->connections, c, link);
     return c;
+}
+
+static const struct address_rules *rules_for(const struct connection_pool *p,
+                                             const struct webhook_call *call) {
+    static const struct address_rules none = {.level = ADDRESSES_ANY};
+    return call->is_trusted ? &none : p->rules;
 }
 
 void connection_pool_open(struct connection_pool *p, struct webhook_call *call,
@@ -254,7 +261,7 @@ void connection_pool_open(struct connection_pool *p, struct webhook_call *call,
     for (unsigned i = 0; i < addresses->count; i++) {
         struct ip_address a = addresses->items[i];
         a.port = c->origin.address.port;
-        refusal = address_check(p->rules, &a, c->origin.is_tls);
+        refusal = address_check(rules_for(p, call), &a, c->origin.is_tls);
         if (refusal == ADDRESS_ALLOWED)
             c->addresses.items[c->addresses.count++] = a;
     }
@@ -268,15 +275,17 @@ void connection_pool_open(struct connection_pool *p, struct webhook_call *call,
     }
 }
 
-bool connection_pool_may_delegate(const struct connection_pool *p, const struct url_origin *o) {
+bool connection_pool_may_delegate(const struct connection_pool *p,
+                                  const struct webhook_call *call) {
+    const struct url_origin *o = &call->origin;
+    const enum address_level level = rules_for(p, call)->level;
     static const char *const internal[] = {"localhost", "localdomain", "local",
                                            "internal",  "svc",         "home.arpa"};
     const char *dot = strchr(o->host, '.');
     bool is_public = dot != NULL && dot[1] != '\0';
     for (size_t i = 0; i < sizeof internal / sizeof *internal; i++)
         is_public &= !url_host_is_in(o, internal[i]);
-    return p->rules->level == ADDRESSES_ANY ||
-           (is_public && (o->is_tls || p->rules->level != ADDRESSES_STRICT));
+    return level == ADDRESSES_ANY || (is_public && (o->is_tls || level != ADDRESSES_STRICT));
 }
 
 /* The proxy may choose any address of the target, so all of them must be allowed. */
@@ -291,11 +300,11 @@ void connection_pool_open_proxied(struct connection_pool *p, struct webhook_call
     for (unsigned i = 0; i < targets->count && call->result.refusal == ADDRESS_ALLOWED; i++) {
         struct ip_address a = targets->items[i];
         a.port = c->origin.address.port;
-        call->result.refusal = address_check(p->rules, &a, c->origin.is_tls);
+        call->result.refusal = address_check(rules_for(p, call), &a, c->origin.is_tls);
     }
     if (call->result.refusal != ADDRESS_ALLOWED)
         fail(c, "AddressRefused", "the address is not allowed");
-    else if (targets->count == 0 && !connection_pool_may_delegate(p, &c->origin))
+    else if (targets->count == 0 && !connection_pool_may_delegate(p, call))
         fail(c, "Resolve",
              "the host name could not be resolved, so the address rules cannot be checked");
     else if (proxies->count == 0)
@@ -368,7 +377,8 @@ bool connection_pool_reuse(struct connection_pool *p, struct webhook_call *call,
                            const struct address_list *addresses) {
     struct hash_link *l =
         call->needs_new_connection ? NULL : hash_table_first(&p->idle, hash_origin(&call->origin));
-    while (l != NULL && !can_carry((struct pooled_connection *)l, &call->origin, addresses))
+    while (l != NULL && (((struct pooled_connection *)l)->is_trusted != call->is_trusted ||
+                         !can_carry((struct pooled_connection *)l, &call->origin, addresses)))
         l = hash_table_next(l);
     if (l == NULL)
         return false;

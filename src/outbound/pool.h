@@ -33,7 +33,7 @@ void connection_pool_open_proxied(struct connection_pool *p, struct webhook_call
                                   const struct address_list *proxies,
                                   const struct address_list *targets);
 /* True if a name that this machine cannot resolve may be passed to the proxy unchecked. */
-bool connection_pool_may_delegate(const struct connection_pool *p, const struct url_origin *o);
+bool connection_pool_may_delegate(const struct connection_pool *p, const struct webhook_call *call);
 void connection_pool_handle(struct pooled_connection *c, uint32_t epoll_events);
 /* Enforces the timeouts. Must not run between epoll_wait and the handling of its events. */
 void connection_pool_expire(struct connection_pool *p);

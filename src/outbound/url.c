@@ -35,6 +35,11 @@ bool url_origin_parse(const char *url, struct url_origin *ret) {
     return ok;
 }
 
+bool url_origin_equal(const struct url_origin *a, const struct url_origin *b) {
+    return a->is_tls == b->is_tls && a->address.port == b->address.port && a->zone == b->zone &&
+           strcasecmp(a->host, b->host) == 0;
+}
+
 bool url_host_is_in(const struct url_origin *o, const char *domain) {
     size_t n = strlen(o->host), suffix = strlen(domain);
     n -= n > 0 && o->host[n - 1] == '.';

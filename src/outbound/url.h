@@ -15,6 +15,8 @@ struct url_origin {
 
 /* Returns false unless the URL is a valid http or https URL. */
 bool url_origin_parse(const char *url, struct url_origin *ret);
+/* Compares the scheme, the host and the port. */
+bool url_origin_equal(const struct url_origin *a, const struct url_origin *b);
 /* True if the host is the domain or one of its subdomains, ignoring case and a final dot. */
 bool url_host_is_in(const struct url_origin *o, const char *domain);
 /* Appends HOST:PORT. The scheme's default port is omitted unless `needs_port` is set. */

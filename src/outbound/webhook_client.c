@@ -115,7 +115,7 @@ static bool try_start(struct connection_pool *pool, struct resolver *resolver,
         return true;
     }
     int64_t deadline = call->deadline;
-    if (connection_pool_may_delegate(pool, &call->origin))
+    if (connection_pool_may_delegate(pool, call))
         deadline -= call->timeout_ms - MIN(call->timeout_ms / 2, PROXIED_LOOKUP_MS);
     if (!resolve(resolver, &call->origin, pool->now, deadline, &targets))
         return false;

@@ -37,6 +37,7 @@ struct webhook_call {
     bool
         is_sent_once; /* it fails, instead of being repeated, if a reused connection closes without a response */
     bool needs_new_connection;
+    bool is_trusted; /* the address rules do not apply */
     void (*done)(struct webhook_call *call);
     struct webhook_result result;
 

@@ -182,7 +182,7 @@ def check_queue(q):
             "expired_total", "deaths_total", "deaths_by_hour", "consumers", "breaker", "parked_keys", "alone_claims", "paused", "alerts_snoozed_until", "bytes",
             "dead_letters", "amqp", "conservation", "fence"} == set(q) - {"deleted_at", "no_worker_since", "keys_parked_by_hand", "etag", "protocols",
             "attention", "dead_letters_by_reason", "dead_letters_in_flight",
-            "throttled", "default_alerts", "protected", "slowdown",
+            "throttled", "default_alerts", "server_receivers", "warnings", "protected", "slowdown",
             "role", "role_reason", "retrying", "scheduled", "suspended", "failing_causes", "health", "objectives"} | {"policy"}, q
     check_amqp(q["amqp"])
     c, n = q["conservation"], q["counts"]

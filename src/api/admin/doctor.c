@@ -112,7 +112,7 @@ void handle_doctor(struct call *c) {
         .work = {.api = c->api, .principal = c->principal},
         .with_server = values[0].n == 0 && values[2].n == 0 && call_queues(c).n == 0,
         .round = {.service = c->service,
-                  .default_alerts = alerts_default_of,
+                  .add_alerts = alerts_applying_to,
                   .engine = call_engine(c),
                   .now = c->now,
                   .started_at = c->api->started_at,

@@ -3,12 +3,35 @@
 #include "alerts/alerts.h"
 #include "api/front.h"
 #include "api/view.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "model/policy/alert.h"
 
 #include <stdlib.h>
 
-void view_default_alerts(struct span alerts, struct json_writer *w) {
+static void put_receiver(const char *setting, const struct json *alerts, int role,
+                         struct json_writer *w) {
+    uint32_t kinds = 0;
+    for (size_t i = 0; i < json_count(alerts); i++) {
+        const int kind = alert_kind_parse(member_text(json_at(alerts, i), "kind"));
+        if (role < 0 || (int)receiver_role_of((enum alert_kind)kind) == role)
+            kinds |= UINT32_C(1) << kind;
+    }
+    if (kinds == 0)
+        return;
+    json_begin(w, '{');
+    view_str(w, "setting", setting);
+    json_name(w, "kinds");
+    json_begin(w, '[');
+    for (enum alert_kind kind = 0; kind < ALERT_KIND_COUNT; kind++) {
+        if (kinds >> kind & 1)
+            json_put_str(w, alert_kind_name(kind));
+    }
+    json_end(w, ']');
+    json_end(w, '}');
+}
+
+void view_inherited_alerts(struct span alerts, bool is_replaceable, struct json_writer *w) {
     if (alerts.n == 0)
         return;
     struct buf masked = {.max = SIZE_MAX};
@@ -16,6 +39,15 @@ void view_default_alerts(struct span alerts, struct json_writer *w) {
     json_name(w, "default_alerts");
     json_put_raw(w, buf_span(&masked));
     buf_release(&masked);
+    struct json *parsed = json_parse_stored(alerts);
+    json_name(w, "server_receivers");
+    json_begin(w, '[');
+    if (is_replaceable)
+        put_receiver("alerts-default", parsed, -1, w);
+    for (enum receiver_role role = 0; !is_replaceable && role < RECEIVER_ROLES; role++)
+        put_receiver(receiver_role_name(role), parsed, (int)role, w);
+    json_end(w, ']');
+    json_free(parsed);
 }
 
 struct pending_test {
@@ -52,8 +84,7 @@ static void read_alerts(struct call *c, const struct queue_view *q, const struct
                         struct buf *out) {
     struct field_errors *errors = &c->api->errors;
     if (given == NULL) {
-        buf_add_span(out, q->texts->alerts);
-        buf_add_span(out, alerts_default_of(c->service->alerts, q));
+        alerts_applying_to(c->service->alerts, q, out);
         return;
     }
     alerts_check(given, errors);
@@ -86,7 +117,7 @@ void handle_alerts_test(struct call *c) {
     if (!call_body(c, false, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
-    const size_t index = (size_t)field_int(&f, "index", 0, ALERTS_MAX - 1, 0);
+    const size_t index = (size_t)field_int(&f, "index", 0, ALERTS_EFFECTIVE_MAX - 1, 0);
     fields_known(&f, names);
     if (json != NULL && !json_is(json, JSON_OBJECT))
         field_error_add(f.errors, "", "body", "wrong_type", "must be an object");

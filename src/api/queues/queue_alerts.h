@@ -3,5 +3,5 @@
 
 #include "base/json.h"
 
-/* Writes the member `default_alerts`, without URLs or secrets; nothing if `alerts` is empty. */
-void view_default_alerts(struct span alerts, struct json_writer *w);
+/* Writes the members `default_alerts` and `server_receivers`, without URLs or secrets; nothing if `alerts` is empty. */
+void view_inherited_alerts(struct span alerts, bool is_replaceable, struct json_writer *w);

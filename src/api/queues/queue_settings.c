@@ -180,9 +180,37 @@ static enum err declare(struct call *c, const struct update *u) {
     return err == OK ? engine_queue_declare(e, c->now, &u->declaration, &is_created) : err;
 }
 
+static void add_warning(struct json_writer *w, const char *code, const char *message) {
+    json_begin(w, '{');
+    view_str(w, "code", code);
+    view_str(w, "message", message);
+    json_end(w, '}');
+}
+
+/* Appends a JSON array of warnings about the change, or nothing. Call it before the change. */
+static void write_warnings(struct call *c, const struct update *u, struct buf *out) {
+    const struct current q = current_of(c);
+    struct json_writer w;
+    json_writer_init(&w, out);
+    json_begin(&w, '[');
+    const size_t empty_bytes = out->n;
+    if (alerts_default_is_replaceable(c->service->alerts) &&
+        !span_equal_str(c->queue, ALERTS_QUEUE) && (!q.exists || q.view.texts->alerts.n == 0) &&
+        u->texts.alerts.n > strlen("[]"))
+        add_warning(&w, "default_alerts_dropped",
+                    "its own alerts replace all of the server's default alerts (alerts-default); "
+                    "with the settings pager and chat, they would add to them");
+    if (out->n == empty_bytes)
+        buf_clear(out);
+    else
+        json_end(&w, ']');
+}
+
 static enum err write_update(struct call *c, const struct update *u,
                              const struct queue_config *config) {
     bool is_created = false;
+    struct buf warnings = {.max = SIZE_MAX};
+    write_warnings(c, u, &warnings);
     enum err e =
         engine_queue_configure(call_engine(c), c->now, c->queue, config, &u->act, &is_created);
     if (e == OK)
@@ -192,7 +220,9 @@ static enum err write_update(struct call *c, const struct update *u,
     if (e == OK && u->declares)
         e = declare(c, u);
     if (e == OK)
-        reply_queue(c, is_created ? 201 : 200);
+        reply_queue_with(c, is_created ? 201 : 200,
+                         (struct queue_options){.warnings = buf_span(&warnings)});
+    buf_release(&warnings);
     return e;
 }
 

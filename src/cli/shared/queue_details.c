@@ -40,15 +40,34 @@ static void print_snooze(struct span until) {
     buf_release(&line);
 }
 
+static void print_receiver(const struct json *receiver) {
+    const struct json *kinds = member_array(receiver, "kinds");
+    struct buf line = {.max = SIZE_MAX};
+    buf_add_span(&line, reply_text(receiver, "setting"));
+    for (size_t i = 0; i < json_count(kinds); i++) {
+        buf_add_str(&line, i == 0 ? ": " : ", ");
+        if (json_is(json_at(kinds, i), JSON_STRING))
+            buf_add_span(&line, json_string(json_at(kinds, i)));
+    }
+    out_fact("server receiver", buf_span(&line));
+    buf_release(&line);
+}
+
 int queue_details_print(const struct cli *cli, const struct json *queue) {
-    const struct json *incidents = member_array(json_get(queue, "health"), "incidents");
-    if (cli->format != FORMAT_TABLE || json_count(incidents) == 0)
+    if (cli->format != FORMAT_TABLE)
         return out_only(cli, queue);
-    out_object_without(queue, (const char *const[]){"health.incidents", NULL});
+    const struct json *incidents = member_array(json_get(queue, "health"), "incidents");
+    const struct json *receivers = member_array(queue, "server_receivers");
+    const bool has_incidents = json_count(incidents) > 0;
+    out_object_without(queue,
+                       (const char *const[]){"server_receivers", "warnings",
+                                             has_incidents ? "health.incidents" : NULL, NULL});
+    for (size_t i = 0; i < json_count(receivers); i++)
+        print_receiver(json_at(receivers, i));
     for (size_t i = 0; i < json_count(incidents); i++)
         print_incident(json_at(incidents, i));
     const struct span snoozed_until = reply_text(queue, "alerts_snoozed_until");
-    if (snoozed_until.n > 0)
+    if (has_incidents && snoozed_until.n > 0)
         print_snooze(snoozed_until);
     return out_check(cli, CLI_DONE);
 }

@@ -210,8 +210,9 @@ void round_check_patient(struct doctor_round *d, const struct patient *p) {
     s.newest_at = newest_of(&q);
     const struct policy_sources sources = {q.policy, q.texts, q.effective, q.protocols};
     struct policy_texts texts = *q.texts;
-    if (texts.alerts.n == 0)
-        texts.alerts = d->default_alerts(d->service->alerts, &q);
+    struct buf alerts = {.max = SIZE_MAX};
+    d->add_alerts(d->service->alerts, &q, &alerts);
+    texts.alerts = buf_span(&alerts);
     const struct doctor_queue facts = {.name = q.name,
                                        .policy = q.policy,
                                        .texts = &texts,
@@ -222,6 +223,7 @@ void round_check_patient(struct doctor_round *d, const struct patient *p) {
                                        .state = &s};
     doctor_check_queue(&facts, d->found, d->ctx);
     round_check_settings(d, &facts);
+    buf_release(&alerts);
     if (s.use == USE_WORK && q.protocols.n == 0) /* other protocols have their own setting */
         round_check_unordered_keys(d, name);
     round_check_parked_messages(d, name, role);

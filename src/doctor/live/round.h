@@ -29,7 +29,7 @@ struct doctor_round {
     int64_t now, started_at;
     size_t limit;
     struct span permitted; /* a token's queue patterns; borrowed, so set again before each step */
-    struct span (*default_alerts)(const struct alerts *a, const struct queue_view *q);
+    void (*add_alerts)(const struct alerts *a, const struct queue_view *q, struct buf *out);
     doctor_found *found;
     void *ctx;
 

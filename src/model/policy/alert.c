@@ -54,6 +54,18 @@ int alert_kind_parse(struct span name) {
     return -1;
 }
 
+const char *alert_format_name(enum alert_format format) {
+    return format_names[format];
+}
+
+int alert_format_parse(struct span name) {
+    for (int format = 0; format_names[format] != NULL; format++) {
+        if (span_equal_str(name, format_names[format]))
+            return format;
+    }
+    return -1;
+}
+
 /* -- one alert ------------------------------------------------------------------------------- */
 
 /* The rest of a text behind `start`; empty when it does not begin so. */

@@ -10,6 +10,8 @@
 
 #define ALERTS_QUEUE "nixie.alerts"
 #define ALERTS_MAX 16
+#define ALERTS_INHERITED_MAX 4 /* from the settings `pager` and `chat`, besides a queue's own */
+#define ALERTS_EFFECTIVE_MAX (ALERTS_MAX + ALERTS_INHERITED_MAX)
 #define ALERT_URL_MAX 1024
 #define ALERT_SECRET_MAX 255
 #define ALERT_ROUTING_KEY_BYTES 32
@@ -60,6 +62,8 @@ enum alert_format { ALERT_JSON, ALERT_SLACK, ALERT_TEAMS, ALERT_PAGERDUTY };
 
 const char *alert_kind_name(enum alert_kind k);
 int alert_kind_parse(struct span name); /* -1 when it is none */
+const char *alert_format_name(enum alert_format format);
+int alert_format_parse(struct span name); /* -1 if it is unknown */
 
 /* Stands for a secret where alerts are shown, and for the secret that is there where they are set. */
 #define ALERT_SECRET_MASK "***"

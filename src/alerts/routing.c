@@ -1,0 +1,349 @@
+#include "alerts/routing.h"
+
+#include "base/json_member.h"
+#include "base/mem.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PAGERDUTY_URL "https://events.pagerduty.com/v2/enqueue"
+#define FIRST_ALERT "alerts[0]."
+
+/* A receiver's first kind is the one that reports a recovery. */
+static const struct {
+    enum alert_kind kind;
+    enum receiver_role role;
+} routes[ALERTS_INHERITED_MAX] = {
+    {ALERT_OBJECTIVE, RECEIVER_PAGER},
+    {ALERT_UNHEALTHY, RECEIVER_CHAT},
+    {ALERT_NEW_GROUP, RECEIVER_CHAT},
+    {ALERT_REGRESSED_GROUP, RECEIVER_CHAT},
+};
+
+const char *receiver_role_name(enum receiver_role role) {
+    return role == RECEIVER_PAGER ? "pager" : "chat";
+}
+
+enum receiver_role receiver_role_of(enum alert_kind kind) {
+    return kind == ALERT_OBJECTIVE ? RECEIVER_PAGER : RECEIVER_CHAT;
+}
+
+bool trusted_origins_contain(const struct trusted_origins *trusted, const struct url_origin *o) {
+    for (size_t i = 0; i < trusted->count; i++) {
+        if (url_origin_equal(&trusted->items[i], o))
+            return true;
+    }
+    return false;
+}
+
+static struct json *parse_setting(struct span text, struct field_errors *errors) {
+    struct json_error error;
+    struct json *value = json_parse(text, &error);
+    if (value == NULL)
+        field_error_add(errors, "", "", "bad_encoding", "invalid JSON at line %d, column %d: %s",
+                        error.line, error.column, error.text);
+    return value;
+}
+
+/* -- pager and chat -------------------------------------------------------------------------- */
+
+/* Returns the receiver as a JSON object whose members are not checked yet, or NULL with an error. */
+static struct json *parse_receiver(struct span text, struct field_errors *errors) {
+    if (span_starts_with(text, "{"))
+        return parse_setting(text, errors);
+    const uint8_t *colon = text.n > 0 ? memchr(text.p, ':', text.n) : NULL;
+    const struct span format = span_of(text.p, colon != NULL ? (size_t)(colon - text.p) : 0);
+    const int choice = alert_format_parse(format);
+    if (choice < 0 || !span_is_utf8(text)) {
+        field_error_add(errors, "", "", "wrong_type",
+                        "must be pagerduty:KEY, slack:URL, teams:URL, json:URL or a JSON object");
+        return NULL;
+    }
+    struct buf object = {.max = SIZE_MAX};
+    struct json_writer w;
+    json_writer_init(&w, &object);
+    json_begin(&w, '{');
+    member_put_text(&w, "format", format);
+    member_put_text(&w, choice == ALERT_PAGERDUTY ? "routing_key" : "url",
+                    span_of(colon + 1, text.n - format.n - 1));
+    json_end(&w, '}');
+    struct json *receiver = parse_setting(buf_span(&object), errors);
+    buf_release(&object);
+    return receiver;
+}
+
+static bool applies_only_to_queues(struct span member) {
+    return span_equal_str(member, "values") || span_equal_str(member, "share_incidents");
+}
+
+/* Writes the receiver's alert of one kind. */
+static void put_alert(const struct json *receiver, enum alert_kind kind, bool is_for_server,
+                      struct json_writer *w) {
+    json_begin(w, '{');
+    member_put_text(w, "kind", span_str(alert_kind_name(kind)));
+    for (size_t i = 0; i < json_count(receiver); i++) {
+        const struct span name = json_name_at(receiver, i);
+        /* For causes, that interval would delay the next one instead of repeating the last. */
+        if (span_equal_str(name, "kind") || (is_for_server && applies_only_to_queues(name)) ||
+            (alert_is_about_causes(kind) && span_equal_str(name, "repeat_seconds")))
+            continue;
+        member_put_name(w, name);
+        json_put_value(w, json_member_at(receiver, i));
+    }
+    const bool is_pagerduty = span_equal_str(member_text(receiver, "format"), "pagerduty");
+    if (is_pagerduty && json_get(receiver, "url") == NULL)
+        member_put_text(w, "url", span_str(PAGERDUTY_URL));
+    if (is_pagerduty && kind == ALERT_OBJECTIVE && json_get(receiver, "share_incidents") == NULL) {
+        json_name(w, "share_incidents");
+        json_put_bool(w, true);
+    }
+    json_end(w, '}');
+}
+
+/* Appends an array with that one alert. */
+static void add_single_alert(const struct json *receiver, enum alert_kind kind, struct buf *out) {
+    struct json_writer w;
+    json_writer_init(&w, out);
+    json_begin(&w, '[');
+    put_alert(receiver, kind, false, &w);
+    json_end(&w, ']');
+}
+
+static struct alert alert_of(const struct json *receiver) {
+    struct buf text = {.max = SIZE_MAX};
+    struct alert alert;
+    add_single_alert(receiver, ALERT_UNHEALTHY, &text);
+    (void)alerts_read(buf_span(&text), &alert, 1);
+    buf_release(&text);
+    return alert;
+}
+
+static void translate_receivers(struct alert_routing *r, const struct span *texts) {
+    struct json *receivers[RECEIVER_ROLES] = {0};
+    struct json_writer w;
+    uint64_t previous_id = 0;
+    json_writer_init(&w, &r->server);
+    json_begin(&w, '[');
+    for (enum receiver_role role = 0; role < RECEIVER_ROLES; role++) {
+        if (texts[role].n == 0)
+            continue;
+        receivers[role] = parse_receiver(texts[role], &(struct field_errors){0});
+        const struct alert alert = alert_of(receivers[role]);
+        r->trusted.count += url_origin_parse(alert.url, &r->trusted.items[r->trusted.count]);
+        if (alert_receiver_id(&alert) != previous_id)
+            put_alert(receivers[role], ALERT_UNHEALTHY, true, &w);
+        previous_id = alert_receiver_id(&alert);
+    }
+    json_end(&w, ']');
+    json_writer_init(&w, &r->queues);
+    json_begin(&w, '[');
+    for (size_t i = 0; i < ALERTS_INHERITED_MAX; i++) {
+        if (receivers[routes[i].role] != NULL)
+            put_alert(receivers[routes[i].role], routes[i].kind, false, &w);
+    }
+    json_end(&w, ']');
+    for (enum receiver_role role = 0; role < RECEIVER_ROLES; role++)
+        json_free(receivers[role]);
+}
+
+/* -- alerts-server --------------------------------------------------------------------------- */
+
+static void put_server_alert(const struct json *alert, size_t index, struct json_writer *w,
+                             struct field_errors *errors) {
+    char prefix[32];
+    snprintf(prefix, sizeof prefix, "alerts[%zu].", index);
+    json_begin(w, '{');
+    if (json_get(alert, "kind") == NULL)
+        member_put_text(w, "kind", span_str("unhealthy"));
+    else if (!span_equal_str(member_text(alert, "kind"), "unhealthy"))
+        field_error_add(errors, prefix, "kind", "out_of_range", "must be unhealthy, or be omitted");
+    for (size_t i = 0; i < json_count(alert); i++) {
+        const struct span name = json_name_at(alert, i);
+        if (applies_only_to_queues(name))
+            field_error_add(errors, prefix, (const char *)name.p, "not_allowed",
+                            "applies only to queues");
+        member_put_name(w, name);
+        json_put_value(w, json_member_at(alert, i));
+    }
+    json_end(w, '}');
+}
+
+/* Gives each alert its kind. Anything that is not an alert is copied, for check_alerts to refuse. */
+static void translate_server_alerts(struct span setting, struct buf *out,
+                                    struct field_errors *errors) {
+    struct json *alerts = json_parse_stored(setting);
+    if (json_is(alerts, JSON_ARRAY)) {
+        struct json_writer w;
+        json_writer_init(&w, out);
+        json_begin(&w, '[');
+        for (size_t i = 0; i < json_count(alerts); i++) {
+            if (json_is(json_at(alerts, i), JSON_OBJECT))
+                put_server_alert(json_at(alerts, i), i, &w, errors);
+            else
+                json_put_value(&w, json_at(alerts, i));
+        }
+        json_end(&w, ']');
+    } else {
+        buf_add_span(out, setting);
+    }
+    json_free(alerts);
+}
+
+void alert_routing_init(struct alert_routing *r, const struct alerts_settings *settings) {
+    *r = (struct alert_routing){
+        .queues.max = SIZE_MAX, .server.max = SIZE_MAX, .allows_private = settings->allows_private};
+    if (settings->receivers[RECEIVER_PAGER].n + settings->receivers[RECEIVER_CHAT].n > 0) {
+        translate_receivers(r, settings->receivers);
+        return;
+    }
+    struct json *defaults = json_parse_stored(settings->defaults);
+    r->is_replaceable = json_count(defaults) > 0;
+    if (r->is_replaceable)
+        buf_add_span(&r->queues, settings->defaults);
+    json_free(defaults);
+    translate_server_alerts(settings->server, &r->server, &(struct field_errors){0});
+}
+
+void alert_routing_release(struct alert_routing *r) {
+    buf_release(&r->queues);
+    buf_release(&r->server);
+}
+
+/* -- a queue's alerts ------------------------------------------------------------------------ */
+
+static uint32_t kind_bit(const struct json *alert) {
+    const int kind = alert_kind_parse(member_text(alert, "kind"));
+    assert(kind >= 0);
+    return UINT32_C(1) << kind;
+}
+
+static uint32_t kinds_of(const struct json *alerts) {
+    uint32_t kinds = 0;
+    for (size_t i = 0; i < json_count(alerts); i++)
+        kinds |= kind_bit(json_at(alerts, i));
+    return kinds;
+}
+
+static void put_kinds(const struct json *alerts, uint32_t kinds, struct json_writer *w) {
+    for (size_t i = 0; i < json_count(alerts); i++) {
+        if (kind_bit(json_at(alerts, i)) & kinds)
+            json_put_value(w, json_at(alerts, i));
+    }
+}
+
+/* Appends nothing if the queue inherits nothing. */
+static uint32_t merge(const struct alert_routing *r, struct span own_text, bool includes_own,
+                      struct buf *out) {
+    if (r->queues.n == 0 || (own_text.n > 0 && r->is_replaceable))
+        return 0;
+    struct json *own = json_parse_stored(own_text),
+                *server = json_parse_stored(buf_span(&r->queues));
+    const bool is_exempt = own != NULL && json_count(own) == 0;
+    const uint32_t inherited = is_exempt ? 0 : kinds_of(server) & ~kinds_of(own);
+    if (own == NULL) {
+        buf_add_span(out, buf_span(&r->queues));
+    } else if (inherited != 0) {
+        struct json_writer w;
+        json_writer_init(&w, out);
+        json_begin(&w, '[');
+        put_kinds(own, includes_own ? UINT32_MAX : 0, &w);
+        put_kinds(server, inherited, &w);
+        json_end(&w, ']');
+    }
+    json_free(server);
+    json_free(own);
+    return inherited;
+}
+
+uint32_t alert_routing_inherited(const struct alert_routing *r, struct span own, struct buf *out) {
+    return merge(r, own, false, out);
+}
+
+uint32_t alert_routing_effective(const struct alert_routing *r, struct span own, struct buf *out) {
+    const uint32_t inherited = merge(r, own, true, out);
+    if (inherited == 0)
+        buf_add_span(out, own);
+    return inherited;
+}
+
+/* -- validation ------------------------------------------------------------------------------ */
+
+void alert_routing_check_urls(const struct alert_routing *r, struct span text,
+                              struct field_errors *errors) {
+    const struct address_rules rules = {.level = ADDRESSES_NOT_PRIVATE};
+    struct alert *alerts = mem_alloc(ALERTS_MAX * sizeof *alerts);
+    const size_t count = alerts_read(text, alerts, ALERTS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        char field[48];
+        snprintf(field, sizeof field, "alerts[%zu].url", i);
+        struct url_origin origin;
+        if (!url_origin_parse(alerts[i].url, &origin))
+            field_error_add(errors, "", field, "out_of_range", "must be a URL with a host");
+        else if (origin.is_literal && !r->allows_private &&
+                 !trusted_origins_contain(&r->trusted, &origin) &&
+                 address_check(&rules, &origin.address, origin.is_tls) != ADDRESS_ALLOWED)
+            field_error_add(errors, "", field, "not_allowed",
+                            "must not be a private address, unless the server is started with "
+                            "--alerts-private");
+    }
+    free(alerts);
+}
+
+static void check_alerts(struct span text, bool allows_private, struct field_errors *errors) {
+    if (text.n == 0)
+        return;
+    const bool may_be_array = memchr(text.p, ']', text.n) != NULL;
+    struct json *alerts = may_be_array ? parse_setting(text, errors) : NULL;
+    if (errors->count == 0)
+        alerts_check(alerts, errors);
+    json_free(alerts);
+    if (errors->count > 0)
+        return;
+    struct buf unused = {.max = SIZE_MAX};
+    alerts_unmask(text, span_of(NULL, 0), &unused, errors); /* refuses masks */
+    buf_release(&unused);
+    alert_routing_check_urls(&(struct alert_routing){.allows_private = allows_private}, text,
+                             errors);
+}
+
+void receiver_check(enum receiver_role role, struct span text, struct field_errors *errors) {
+    struct json *receiver = parse_receiver(text, errors);
+    if (receiver == NULL)
+        return;
+    /* An object may come from one of the older settings, with the kind that it had there. */
+    const enum alert_kind kind = role == RECEIVER_PAGER ? ALERT_OBJECTIVE : ALERT_UNHEALTHY;
+    if (json_get(receiver, "kind") != NULL &&
+        !span_equal_str(member_text(receiver, "kind"), alert_kind_name(kind)))
+        field_error_add(errors, "", "kind", "out_of_range", "must be %s, or be omitted",
+                        alert_kind_name(kind));
+    struct buf alerts = {.max = SIZE_MAX};
+    add_single_alert(receiver, kind, &alerts);
+    check_alerts(buf_span(&alerts), true, errors);
+    buf_release(&alerts);
+    json_free(receiver);
+    for (struct field_error *e = errors->items; e < errors->items + errors->count; e++) {
+        if (span_starts_with(span_str(e->field), FIRST_ALERT))
+            memmove(e->field, e->field + strlen(FIRST_ALERT),
+                    sizeof e->field - strlen(FIRST_ALERT));
+    }
+}
+
+const char *alerts_check_settings(const struct alerts_settings *settings,
+                                  struct field_errors *errors) {
+    for (enum receiver_role role = 0; role < RECEIVER_ROLES; role++) {
+        if (settings->receivers[role].n > 0)
+            receiver_check(role, settings->receivers[role], errors);
+        if (errors->count > 0)
+            return receiver_role_name(role);
+    }
+    check_alerts(settings->defaults, settings->allows_private, errors);
+    if (errors->count > 0)
+        return "alerts-default";
+    struct buf server = {.max = SIZE_MAX};
+    translate_server_alerts(settings->server, &server, errors);
+    check_alerts(buf_span(&server), settings->allows_private, errors);
+    buf_release(&server);
+    return errors->count > 0 ? "alerts-server" : NULL;
+}

@@ -1,0 +1,59 @@
+/* Translates the settings that name the server's receivers into two lists of alerts: those that queues inherit, and those for the
+ * server's own problems (docs/design/outbound.md#pager-and-chat). Pure; any thread. */
+#pragma once
+
+#include "model/fields.h"
+#include "model/policy/alert.h"
+#include "outbound/url.h"
+
+enum receiver_role { RECEIVER_PAGER, RECEIVER_CHAT };
+#define RECEIVER_ROLES 2
+
+/* The name of its setting. */
+const char *receiver_role_name(enum receiver_role role);
+/* The role that receives a kind, for the kinds that queues inherit from `pager` and `chat`. */
+enum receiver_role receiver_role_of(enum alert_kind kind);
+
+/* Each text is empty if it is not set. */
+struct alerts_settings {
+    bool allows_private;                   /* any address may be called */
+    struct span receivers[RECEIVER_ROLES]; /* FORMAT:TARGET, or a JSON object */
+    struct span defaults;                  /* `alerts-default`: a JSON array of alerts */
+    struct span server;                    /* `alerts-server`, in the same form */
+    int64_t backup_interval_ms;            /* 0: no backup is expected */
+};
+
+/* The origins of `pager` and `chat`, which alerts may reach at any address. */
+struct trusted_origins {
+    struct url_origin items[RECEIVER_ROLES];
+    size_t count;
+};
+bool trusted_origins_contain(const struct trusted_origins *trusted, const struct url_origin *o);
+
+/* Both lists are JSON arrays of alerts, or empty. */
+struct alert_routing {
+    struct buf queues;
+    struct buf server; /* all have the kind `unhealthy` */
+    bool
+        is_replaceable; /* any alert of a queue replaces all of `queues`, and not only its own kind */
+    bool allows_private;
+    struct trusted_origins trusted;
+};
+
+/* Both add errors that contain no secret. The second returns the name of the first invalid setting, or NULL. */
+void receiver_check(enum receiver_role role, struct span text, struct field_errors *errors);
+const char *alerts_check_settings(const struct alerts_settings *settings,
+                                  struct field_errors *errors);
+
+/* The settings must be valid. */
+void alert_routing_init(struct alert_routing *r, const struct alerts_settings *settings);
+void alert_routing_release(struct alert_routing *r);
+
+/* `own` is the checked `alerts` of a queue's policy, or empty. These append a JSON array, or nothing: the alerts that the queue inherits,
+ * and all that apply to it. The result has a bit for each inherited kind. */
+uint32_t alert_routing_inherited(const struct alert_routing *r, struct span own, struct buf *out);
+uint32_t alert_routing_effective(const struct alert_routing *r, struct span own, struct buf *out);
+
+/* Adds an error for each checked alert whose URL is invalid, or is an address that the server may not call. */
+void alert_routing_check_urls(const struct alert_routing *r, struct span alerts,
+                              struct field_errors *errors);
