@@ -9,6 +9,7 @@ install_man(files(
 
 # These have a page that is made of their help.
 commands = [
+  'alerts',
   'apply', 'attempts', 'audit', 'backup', 'balance', 'bench', 'cancel', 'claim', 'classify', 'clock', 'cluster', 'completion', 'config', 'dead', 'diff',
   'discard', 'doctor', 'dump', 'edit', 'enqueue', 'export', 'extend', 'fail', 'find', 'group', 'groups', 'guard', 'help', 'hurry', 'import',
   'import-rabbitmq', 'import-servicebus', 'import-sqs', 'jobs', 'ls', 'park', 'pause', 'plan', 'policies', 'policy', 'purge',

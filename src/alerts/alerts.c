@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "doctor/doctor.h"
 #include "engine/alert_state.h"
 #include "engine/memory.h"
 #include "engine/sources.h"
@@ -17,12 +18,14 @@
 #include "sources/runner/sources.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 #define LOOK_MS 2000
 #define QUEUES_A_LOOK 32  /* the others at the next ones, in turn */
 #define SWEEP_QUEUES 1024 /* examined in each look for the first sign of a failure */
+#define CANNOT_SEND "the server sends no alerts: outbound is off, or it is stopping"
 
 struct alerts {
     struct service *service;
@@ -30,6 +33,7 @@ struct alerts {
     struct alerts_post *post;
     struct server_alerts *server;
     struct server_checks server_checks;
+    struct delivery_test *test;
     /* Of the queues with alerts, in no order. Under the default, a queue gets one only once something fails in it. */
     struct watch **watches;
     struct hash_table by_name;
@@ -166,6 +170,29 @@ static const struct watch *find_for_post(void *ctx, struct span queue) {
     return w;
 }
 
+/* A resolution outlives its test, so that no retry or restart leaves an incident open. */
+static const struct alert *find_for_test(void *ctx, uint64_t message_id, uint64_t receiver,
+                                         bool resolves) {
+    const struct alerts *a = ctx;
+    bool may_send;
+    const struct alert *alert = delivery_test_find(a->test, message_id, &may_send);
+    if (alert != NULL)
+        return may_send ? alert : NULL;
+    const struct alert_list *const lists[] = {a->defaults, server_alerts_watch(a->server)->alerts};
+    for (size_t k = 0; resolves && k < sizeof lists / sizeof *lists; k++) {
+        for (size_t i = 0; i < lists[k]->count; i++) {
+            if (lists[k]->receivers[i] == receiver && lists[k]->items[i].format == ALERT_PAGERDUTY)
+                return &lists[k]->items[i];
+        }
+    }
+    return NULL;
+}
+
+static void record_for_test(void *ctx, uint64_t message_id, const char *error_class,
+                            const char *error) {
+    delivery_test_record(((struct alerts *)ctx)->test, message_id, error_class, error);
+}
+
 struct sweep {
     struct alerts *alerts;
     int64_t now;
@@ -246,8 +273,12 @@ struct alerts *alerts_new(struct service *service, const struct alerts_settings 
     struct alerts *a = mem_alloc(sizeof *a);
     a->service = service;
     alert_routing_init(&a->routing, settings);
-    a->post = alerts_post_new(service, &a->routing, (struct alerts_lookup){find_for_post, a});
+    a->post =
+        alerts_post_new(service, &a->routing,
+                        (struct alerts_lookup){find_for_post, find_for_test, record_for_test, a});
+    a->test = delivery_test_new(service, a->post);
     a->server = server_alerts_new(service, a->post, buf_span(&a->routing.server));
+    server_alerts_set_backup_interval(a->server, settings->backup_interval_ms);
     a->defaults = alert_list_new(buf_span(&a->routing.queues));
     a->none = alert_list_new(span_of(NULL, 0));
     buf_init(&a->body, ALERT_BODY_MAX);
@@ -264,6 +295,7 @@ void alerts_configure(struct alerts *a, const struct alerts_settings *settings) 
     alert_routing_init(&a->routing, settings);
     alerts_post_configure(a->post, &a->routing);
     server_alerts_configure(a->server, buf_span(&a->routing.server));
+    server_alerts_set_backup_interval(a->server, settings->backup_interval_ms);
     const struct span defaults = buf_span(&a->routing.queues);
     if (span_equal(defaults, buf_span(&a->defaults->text)) &&
         was_replaceable == a->routing.is_replaceable)
@@ -277,6 +309,7 @@ void alerts_free(struct alerts *a) {
     if (a == NULL)
         return;
     alerts_post_free(a->post);
+    delivery_test_free(a->test);
     server_alerts_free(a->server);
     for (size_t i = 0; i < a->count; i++)
         watch_free(a->watches[i]);
@@ -542,6 +575,7 @@ void alerts_turn(struct alerts *a, int64_t now) {
 
 void alerts_drain(struct alerts *a) {
     alerts_post_cancel(a->post);
+    delivery_test_abort(a->test, "Cancelled", "the server stopped");
 }
 
 /* -- for the front end ----------------------------------------------------------------------- */
@@ -569,6 +603,15 @@ bool alerts_default_is_replaceable(const struct alerts *a) {
     return a != NULL && a->routing.is_replaceable;
 }
 
+struct server_alerting alerts_describe(const struct alerts *a) {
+    struct server_alerting facts = {0};
+    if (a != NULL) {
+        facts.covers_queues = a->defaults->count > 0;
+        facts.backups = server_alerts_backup_expectation(a->server);
+    }
+    return facts;
+}
+
 bool alerts_snooze(struct alerts *a, struct span queue, int64_t now, int64_t until) {
     struct queue_view q;
     if (a == NULL || engine_queue_brief(a->service->engine, queue, &q) != OK)
@@ -591,10 +634,14 @@ int64_t alerts_snoozed_until(const struct alerts *a, struct span queue, int64_t 
     return w != NULL && w->state.snoozed_until > now ? w->state.snoozed_until : 0;
 }
 
+static bool can_send(const struct alerts *a) {
+    return a != NULL && !a->service->is_outbound_off && !a->service->draining;
+}
+
 const char *alerts_test(struct alerts *a, struct span queue, struct span alerts, size_t index,
                         alerts_tested *done, void *ctx) {
-    if (a == NULL || a->service->is_outbound_off || a->service->draining)
-        return "the server sends no alerts: outbound is off, or it is stopping";
+    if (!can_send(a))
+        return CANNOT_SEND;
     struct alert_list *list = alert_list_new(alerts);
     const char *refusal = index < list->count ? NULL : "the queue has no such alert";
     if (refusal == NULL) {
@@ -607,4 +654,27 @@ const char *alerts_test(struct alerts *a, struct span queue, struct span alerts,
     }
     alert_list_unref(list);
     return refusal;
+}
+
+/* `setting` is NULL for the alerts of `pager` and `chat`. */
+static void add_to_test(struct alerts *a, const struct alert_list *list, const char *setting) {
+    for (size_t i = 0; i < list->count; i++) {
+        char name[32];
+        if (setting != NULL)
+            snprintf(name, sizeof name, "%s[%u]", setting, (unsigned)i);
+        delivery_test_add(
+            a->test,
+            setting != NULL ? name : receiver_role_name(receiver_role_of(list->items[i].kind)),
+            &list->items[i]);
+    }
+}
+
+const char *alerts_test_receivers(struct alerts *a, delivery_test_done *done, void *ctx) {
+    if (!can_send(a))
+        return CANNOT_SEND;
+    if (delivery_test_is_running(a->test))
+        return "another test is running";
+    add_to_test(a, a->defaults, a->routing.is_replaceable ? "alerts-default" : NULL);
+    add_to_test(a, server_alerts_watch(a->server)->alerts, "alerts-server");
+    return delivery_test_start(a->test, server_alerts_host(a->server), done, ctx);
 }

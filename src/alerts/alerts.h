@@ -11,6 +11,7 @@
  * of announcements are durable (state.h). The time of the last alert is not, so a restart repeats the conditions that still hold. */
 #pragma once
 
+#include "alerts/delivery_test.h"
 #include "alerts/routing.h"
 #include "base/bytes.h"
 #include "model/fields.h"
@@ -21,6 +22,7 @@
 
 struct finding;
 struct queue_view;
+struct server_alerting;
 struct service;
 struct alerts;
 
@@ -56,6 +58,7 @@ void alerts_inherited_by(const struct alerts *a, const struct queue_view *q, str
 void alerts_applying_to(const struct alerts *a, const struct queue_view *q, struct buf *out);
 /* True if the inherited alerts are those of `alerts-default`, all of which a queue loses with its first own alert. */
 bool alerts_default_is_replaceable(const struct alerts *a);
+struct server_alerting alerts_describe(const struct alerts *a); /* for the doctor */
 /* The queue got a policy. */
 void alerts_note(struct alerts *a, struct span queue, int64_t now);
 /* Tells nothing of the queue until then (0: at once again). False: it has no alerts. */
@@ -68,3 +71,5 @@ typedef void alerts_tested(void *ctx, int status, struct span error_class, struc
  * reason why it cannot. */
 const char *alerts_test(struct alerts *a, struct span queue, struct span alerts, size_t index,
                         alerts_tested *done, void *ctx);
+/* Sends a page and its recovery to each of the server's receivers, in the same way. */
+const char *alerts_test_receivers(struct alerts *a, delivery_test_done *done, void *ctx);

@@ -13,6 +13,7 @@ struct claimed_alert {
     struct dispatch *dispatch;
     struct alert_position position;
     enum alert_wave wave;
+    bool is_test;
     int64_t raised_at;  /* by the server's time */
     int64_t claimed_at; /* by loop_now */
 };

@@ -1,7 +1,9 @@
 core_sources += files(
   'alerts.c',
   'backlog.c',
+  'call.c',
   'causes.c',
+  'delivery_test.c',
   'digest.c',
   'formats.c',
   'incidents.c',

@@ -1,14 +1,13 @@
 #include "alerts/post.h"
 
 #include "alerts/backlog.h"
+#include "alerts/call.h"
 #include "alerts/digest.h"
 #include "alerts/formats.h"
-#include "alerts/sign.h"
 #include "alerts/triggers.h"
 #include "base/json_member.h"
 #include "base/logging.h"
 #include "base/mem.h"
-#include "base/redact.h"
 #include "engine/alert_state.h"
 #include "engine/messages.h"
 #include "engine/prefetch.h"
@@ -40,10 +39,10 @@
 #define DIAGNOSIS_POLL_MS 10
 #define DIAGNOSED_PER_DIGEST 5
 #define WAVE_POLL_MS 50
-#define ERROR_SIZE 600
 #define RETIRED_MAX 64
 #define DISTRUSTED_MAX 8
-#define REFUSAL "the address is private: only a server with --alerts-private calls it"
+#define TEST_KIND "test"
+#define CANCELLATION "the server stopped or reloaded its settings"
 
 /* A destination that has claimed alerts, or that has asked for a pause. */
 struct receiver {
@@ -55,6 +54,7 @@ struct receiver {
     unsigned eligible;     /* alerts that the next call may combine; 0: not decided yet */
     int64_t waiting_since; /* for their diagnoses; by loop_now */
     unsigned sending;      /* alerts in the current call, from the first */
+    bool is_resolving;     /* that call resolves an incident of PagerDuty */
     int64_t retry_ms;      /* if that call fails; 0 leaves the delay to the policy */
     int64_t paused_at, pause_ms;
 };
@@ -84,7 +84,7 @@ static const struct alert *find_retired(const struct alerts_post *p, uint64_t re
     return NULL;
 }
 
-static enum err need_queue(struct engine *e, int64_t now) {
+enum err alerts_queue_create(struct engine *e, int64_t now) {
     struct policy policy = policy_default();
     policy.max_retries = RETRIES;
     policy.backoff.base_ms = BACKOFF_BASE_MS;
@@ -98,7 +98,7 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
                          const struct alert *alert, const struct alert_route *route,
                          struct span body, uint64_t *ret_id) {
     struct engine *e = p->service->engine;
-    enum err err = need_queue(e, now);
+    enum err err = alerts_queue_create(e, now);
     if (err != OK)
         return err;
     struct buf headers;
@@ -117,7 +117,7 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
     if (route->problem != 0)
         alert_id_put(&w, "problem", route->problem);
     json_name(&w, "kind");
-    json_put_str(&w, alert_kind_name(alert->kind));
+    json_put_str(&w, route->is_test ? TEST_KIND : alert_kind_name(alert->kind));
     json_name(&w, "queue");
     json_put_string(&w, queue);
     json_end(&w, '}');
@@ -163,22 +163,6 @@ static int64_t pause_left_ms(const struct receiver *r) {
     return elapsed_ms >= 0 && elapsed_ms < r->pause_ms ? r->pause_ms - elapsed_ms : 0;
 }
 
-/* The error of a failed call, with the receiver's own text. */
-static void describe_failure(const struct webhook_call *call, char ret[static ERROR_SIZE]) {
-    const struct webhook_result *r = &call->result;
-    struct json_error unused;
-    struct json *reply = json_parse_lossy(buf_span(&r->body), &unused),
-                *request = json_parse(buf_span(&call->body), &unused);
-    snprintf(ret, ERROR_SIZE, "%s%s", r->refusal != ADDRESS_ALLOWED ? REFUSAL : r->error,
-             answer_quote(reply, buf_span(&r->body)).text);
-    struct redactor secrets = {0};
-    redactor_add(&secrets, member_text(request, "routing_key"));
-    redactor_overwrite(&secrets, (uint8_t *)ret, strlen(ret));
-    redactor_release(&secrets);
-    json_free(request);
-    json_free(reply);
-}
-
 static void fail(struct dispatch *d, enum dispatch_result result, const char *error_class,
                  const char *error, int64_t delay_ms) {
     log_warn("alert %" PRIu64 " was not delivered: %s: %s", dispatch_message_id(d), error_class,
@@ -188,6 +172,10 @@ static void fail(struct dispatch *d, enum dispatch_result result, const char *er
                                              .error_class = span_str(error_class),
                                              .error = span_str(error)};
     dispatch_complete(d, &outcome);
+}
+
+static bool is_test(const struct json *headers) {
+    return span_equal_str(member_text(headers, "kind"), TEST_KIND);
 }
 
 static bool is_addressed(const struct watch *w, size_t i, const struct json *headers) {
@@ -207,27 +195,6 @@ static const struct alert *find_alert(const struct alerts_post *p, const struct 
             return &w->alerts->items[i];
     }
     return resolves ? find_retired(p, alert_id_get(headers, "receiver")) : NULL;
-}
-
-static void add_headers(struct service *s, struct webhook_call *call, const struct alert *alert,
-                        uint64_t message_id) {
-    char text[ALERT_SIGNATURE_SIZE];
-    snprintf(text, sizeof text, "%" PRIu64, message_id);
-    struct buf authorization;
-    buf_init(&authorization, SIZE_MAX);
-    url_add_authorization(alert->url, &authorization);
-    if (authorization.n > 0)
-        webhook_call_add_header(call, span_str("Authorization"), buf_span(&authorization));
-    buf_release(&authorization);
-    call->secret_header_bytes = call->headers.n;
-    webhook_call_add_header(call, span_str("Content-Type"), span_str("application/json"));
-    webhook_call_add_header(call, span_str("Nixie-Message"), span_str(text));
-    if (alert->secret_bytes > 0) {
-        int64_t wall_seconds = service_system_time(s) / 1000;
-        alert_sign(span_of(alert->secret, alert->secret_bytes), wall_seconds, buf_span(&call->body),
-                   text);
-        webhook_call_add_header(call, span_str("Nixie-Signature"), span_str(text));
-    }
 }
 
 /* A pager that a reload has replaced still gets the resolutions of its incidents. */
@@ -252,7 +219,7 @@ static bool add_call(struct alerts_post *p, struct webhook_call *call,
     call->done = done;
     call->is_trusted = is_trusted(p, &origin, event->resolves);
     alert_event_write(event, p->service->desk_url, &call->body);
-    add_headers(p->service, call, event->alert, message_id);
+    alert_call_add_headers(p->service, call, event->alert, message_id);
     webhook_client_add(p->client, call);
     return true;
 }
@@ -297,7 +264,10 @@ static struct queued_alert read_alert(const struct alerts_post *p, const struct 
                                 .incident = alert_id_get(headers, "incident"),
                                 .resolves =
                                     span_equal_str(member_text(headers, "action"), "resolve")};
-    event.alert = find_alert(p, w, headers, event.resolves);
+    event.alert = is_test(headers)
+                      ? p->lookup.find_test(p->lookup.ctx, dispatch_message_id(d),
+                                            alert_id_get(headers, "receiver"), event.resolves)
+                      : find_alert(p, w, headers, event.resolves);
     const bool is_open = has_incident(w, headers);
     json_free(headers);
     const struct span queue = w != NULL ? watch_name(w) : span_of(NULL, 0);
@@ -363,6 +333,7 @@ static bool send_first(struct receiver *r, struct queued_alert first) {
     const bool is_added = add_call(r->post, &r->call, on_call_done, &first.event,
                                    dispatch_message_id(backlog_at(r, 0)));
     r->sending = is_added ? count : 0;
+    r->is_resolving = first.event.resolves;
     /* The longest backoff, because jitter would scatter a digest into single messages. */
     r->retry_ms =
         count > 1 ? MIN(BACKOFF_BASE_MS << MIN(first.failures + 1, RETRIES), BACKOFF_CAP_MS) : 0;
@@ -370,11 +341,24 @@ static bool send_first(struct receiver *r, struct queued_alert first) {
     return is_added;
 }
 
+/* A test message never becomes a dead letter, which a redrive could turn into a page. */
+static void end_test_message(struct alerts_post *p, struct dispatch *d, const char *detail) {
+    const uint64_t id = dispatch_message_id(d);
+    dispatch_complete(
+        d, &(struct dispatch_outcome){.result = DISPATCH_SUCCEEDED, .detail = span_str(detail)});
+    p->lookup.record_test(p->lookup.ctx, id, NULL, NULL);
+}
+
 /* Returns false if it completed the dispatch instead. */
 static bool start_call(struct receiver *r, struct dispatch *d) {
     struct alerts_post *p = r->post;
     struct service *s = p->service;
     const int64_t pause_ms = pause_left_ms(r);
+    const bool is_test_message = r->backlog.items[0].is_test;
+    if (is_test_message && read_alert(p, d).event.alert == NULL) {
+        end_test_message(p, d, "not sent: the test no longer needs it");
+        return false;
+    }
     if (s->draining || s->is_outbound_off || pause_ms > 0) {
         dispatch_complete(
             d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED, .delay_ms = pause_ms});
@@ -384,7 +368,7 @@ static bool start_call(struct receiver *r, struct dispatch *d) {
     const struct alert_event event = first.event;
     if (event.alert == NULL)
         fail(d, DISPATCH_REJECTED, "Withdrawn", "the queue's policy has no such alert any more", 0);
-    else if (event.alert->format == ALERT_PAGERDUTY && !event.resolves &&
+    else if (event.alert->format == ALERT_PAGERDUTY && !event.resolves && !is_test_message &&
              alert_state_find(&first.watch->state, event.incident) == NULL)
         /* A retry that followed the resolution would open an incident that nothing resolves. */
         dispatch_complete(d, &(struct dispatch_outcome){
@@ -485,23 +469,40 @@ static void fail_call(struct receiver *r) {
     r->pause_ms = 1000 * result->retry_after_seconds;
     if (r->pause_ms == 0 && answer_is_throttling(result->status, false))
         r->pause_ms = BACKOFF_BASE_MS;
-    char error[ERROR_SIZE];
-    describe_failure(&r->call, error);
+    char error[ALERT_ERROR_SIZE];
+    alert_call_describe_failure(&r->call, error);
     for (unsigned i = 0; i < r->sending; i++)
         fail(backlog_at(r, i),
              result->refusal != ADDRESS_ALLOWED ? DISPATCH_REJECTED : DISPATCH_FAILED,
              result->error_class, error, r->retry_ms);
 }
 
+/* Returns true if it has completed the message. After a failure, only the resolution of an incident is tried again. */
+static bool finish_test_call(struct receiver *r) {
+    struct alerts_post *p = r->post;
+    struct dispatch *d = backlog_at(r, 0);
+    const struct webhook_result *result = &r->call.result;
+    const char *error_class = result->is_cancelled ? "Cancelled" : result->error_class;
+    char error[ALERT_ERROR_SIZE] = CANCELLATION;
+    if (!result->is_cancelled)
+        alert_call_describe_failure(&r->call, error);
+    p->lookup.record_test(p->lookup.ctx, dispatch_message_id(d), error_class, error);
+    if (error_class[0] == '\0' || r->is_resolving)
+        return false;
+    end_test_message(p, d, "not delivered: a test is not repeated");
+    return true;
+}
+
 static void on_call_done(struct webhook_call *call) {
     struct receiver *r = (struct receiver *)call;
+    const bool is_completed = r->backlog.items[0].is_test && finish_test_call(r);
     const struct webhook_result *result = &call->result;
     const bool has_failed = !result->is_cancelled && result->error_class[0] != '\0';
     const struct dispatch_outcome outcome = {.result = result->is_cancelled ? DISPATCH_RELEASED
                                                                             : DISPATCH_SUCCEEDED};
-    if (has_failed)
+    if (has_failed && !is_completed)
         fail_call(r);
-    for (unsigned i = 0; !has_failed && i < r->sending; i++) {
+    for (unsigned i = 0; !has_failed && !is_completed && i < r->sending; i++) {
         if (!result->is_cancelled)
             alert_order_remove(&r->post->order, r->backlog.items[i].position);
         dispatch_complete(backlog_at(r, i), &outcome);
@@ -555,6 +556,7 @@ static void send_alert(void *ctx, int64_t now, struct dispatch *d, const struct 
             (struct claimed_alert){.dispatch = d,
                                    .position = position,
                                    .wave = wave_of(p, headers, position),
+                                   .is_test = is_test(headers),
                                    .raised_at = m->created_at,
                                    .claimed_at = loop_now(p->service->loop)};
     json_free(headers);
@@ -597,9 +599,9 @@ static void on_test_done(struct webhook_call *call) {
         assert(is_added); /* the URL is the same */
         return;
     }
-    char error[ERROR_SIZE] = "the server stopped or reloaded its settings";
+    char error[ALERT_ERROR_SIZE] = CANCELLATION;
     if (!r->is_cancelled)
-        describe_failure(call, error);
+        alert_call_describe_failure(call, error);
     t->done(t->ctx, r->status, span_str(r->is_cancelled ? "Cancelled" : r->error_class),
             span_str(has_failed ? error : ""));
     webhook_call_release(call);

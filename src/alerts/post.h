@@ -17,6 +17,11 @@ struct alerts_post;
 struct alerts_lookup {
     /* NULL if the queue has no alerts. Does not invalidate what the engine has returned. */
     const struct watch *(*find)(void *ctx, struct span queue);
+    /* The receiver of a delivery test's message, or NULL if it must not be sent. `resolves` is that of struct alert_event. */
+    const struct alert *(*find_test)(void *ctx, uint64_t message_id, uint64_t receiver,
+                                     bool resolves);
+    /* As delivery_test_record. */
+    void (*record_test)(void *ctx, uint64_t message_id, const char *error_class, const char *error);
     void *ctx;
 };
 
@@ -24,6 +29,7 @@ struct alert_route {
     bool is_default;   /* of the server, whose URLs are secret */
     uint64_t incident; /* PagerDuty's; otherwise 0 */
     bool resolves;
+    bool is_test; /* its header `kind` is "test" (delivery_test.h) */
     uint64_t
         problem; /* the `cause` of an incident of the server itself, or of ALERT_OBJECTIVE; otherwise 0 */
 };
@@ -35,6 +41,8 @@ void alerts_post_start(struct alerts_post *p);
 void alerts_post_configure(struct alerts_post *p, const struct alert_routing *routing);
 void alerts_post_free(struct alerts_post *p);
 
+/* Creates ALERTS_QUEUE unless it exists. */
+enum err alerts_queue_create(struct engine *e, int64_t now) MUST_CHECK;
 /* Enqueues; makes the queue when it is missing. `ret_id` may be NULL. */
 enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
                          const struct alert *alert, const struct alert_route *route,

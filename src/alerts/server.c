@@ -26,6 +26,8 @@
 #define SUBJECTS_MAX 16 /* of one kind, so that many failing sources cannot hide a full disk */
 #define SUBJECT_SIZE (LIMIT_QUEUE_NAME + 1)
 #define TEXT_SIZE 320
+#define EXPECTED_SINCE_MEMBER                                                                      \
+    "backup_expected_since" /* of an element beside the stored incidents */
 
 /* The names are stored, and scripts/reference derives them from those of the constants. */
 static const struct {
@@ -37,6 +39,8 @@ static const struct {
     [PROBLEM_DISK] = {"disk", 0, NULL, "the disk has room again"},
     [PROBLEM_MEMORY] = {"memory", 0, NULL, "memory is no longer near its limit"},
     [PROBLEM_BACKUP] = {"backup", MINUTE_MS, "backup", "has caught up or was retired"},
+    [PROBLEM_BACKUP_OVERDUE] = {"backup_overdue", MINUTE_MS, NULL,
+                                "a backup has succeeded, or none is expected any more"},
     [PROBLEM_RESTORE] = {"restore", 15 * MINUTE_MS, NULL,
                          "a following backup has reported, or none is expected any more"},
     [PROBLEM_CERTIFICATE] = {"certificate", 0, NULL, "the TLS certificate was replaced"},
@@ -62,6 +66,7 @@ struct problem {
     /* Not durable: */
     int64_t clear_since; /* 0 while it lasts */
     bool is_found;       /* by the current check */
+    bool is_certain;     /* as its latest finding */
     const char *code;    /* of its latest finding; NULL if it has had none since the start */
     char fact[TEXT_SIZE], fix[TEXT_SIZE];
 };
@@ -73,6 +78,7 @@ struct server_alerts {
     struct problem problems[PROBLEM_KINDS * SUBJECTS_MAX];
     size_t count;
     char host[256];
+    struct backup_expectation backups;
     /* Of the current check: */
     int64_t now;
     bool lacks_nodes;
@@ -134,6 +140,7 @@ static void note_finding(void *ctx, const struct finding *f) {
     if (f->since != 0)
         p->since = MIN(p->since, f->since);
     p->is_found = true;
+    p->is_certain = f->is_certain;
     p->code = f->code;
     copy_text(f->fact, sizeof p->fact, p->fact);
     copy_text(f->fix, sizeof p->fix, p->fix);
@@ -202,8 +209,11 @@ static void restore(struct server_alerts *s) {
         return;
     struct json *state = json_parse_stored(q.alert_state);
     const struct json *incidents = member_array(state, SERVER_INCIDENTS_MEMBER);
-    for (size_t i = 0; i < json_count(incidents); i++)
+    for (size_t i = 0; i < json_count(incidents); i++) {
         restore_incident(s, json_at(incidents, i));
+        s->backups.since =
+            member_integer(json_at(incidents, i), EXPECTED_SINCE_MEMBER, s->backups.since);
+    }
     json_free(state);
 }
 
@@ -229,10 +239,16 @@ static void save(struct server_alerts *s) {
         member_put_number(&w, "since", (uint64_t)p->since);
         json_end(&w, '}');
     }
+    if (s->backups.since != 0) {
+        json_begin(&w, '{');
+        member_put_number(&w, EXPECTED_SINCE_MEMBER, (uint64_t)s->backups.since);
+        json_end(&w, '}');
+    }
     json_end(&w, ']');
-    if (state->count == 0)
+    if (state->count == 0 && s->backups.since == 0)
         buf_clear(&text);
-    state->is_changed = engine_set_server_incidents(s->service->engine, span_str(ALERTS_QUEUE),
+    state->is_changed = (text.n > 0 && alerts_queue_create(s->service->engine, s->now) != OK) ||
+                        engine_set_server_incidents(s->service->engine, span_str(ALERTS_QUEUE),
                                                     buf_span(&text)) != OK;
     buf_release(&text);
 }
@@ -341,18 +357,29 @@ static void resolve_problem(struct server_alerts *s, const struct problem *p) {
 /* Returns false if the problem has ended. */
 static bool review(struct server_alerts *s, struct problem *p) {
     p->since = MIN(p->since, s->now); /* the clock may have been reset */
-    if (p->is_found && s->now - p->since >= kinds[p->kind].confirm_ms)
+    if (p->is_found && (p->is_certain || s->now - p->since >= kinds[p->kind].confirm_ms))
         raise_problem(s, p);
     if (p->is_found || is_unexamined(s, p))
         p->clear_since = 0;
-    if (p->clear_since != 0 && s->now - p->clear_since >= CLEAR_MS)
+    const int64_t clear_ms = p->kind == PROBLEM_BACKUP_OVERDUE ? 0 : CLEAR_MS; /* it cannot flap */
+    if (p->clear_since != 0 && s->now - p->clear_since >= clear_ms)
         resolve_problem(s, p);
     return p->is_found || find_incident(s, p, 0) != NULL;
+}
+
+/* The start is durable, so that restarts do not postpone the page about a first backup that never comes. */
+static void update_backup_expectation(struct server_alerts *s) {
+    const int64_t since = s->backups.interval_ms == 0 ? 0
+                          : s->backups.since == 0     ? s->now
+                                                      : MIN(s->backups.since, s->now);
+    s->watch->state.is_changed |= since != s->backups.since;
+    s->backups.since = since;
 }
 
 void server_alerts_check(struct server_alerts *s, struct server_checks checks, int64_t now) {
     s->now = now;
     s->lacks_nodes = false;
+    update_backup_expectation(s);
     for (struct problem *p = s->problems; p < s->problems + s->count; p++) {
         p->is_found = false;
         if (p->clear_since == 0 || p->clear_since > now)
@@ -416,4 +443,16 @@ void server_alerts_free(struct server_alerts *s) {
 
 const struct watch *server_alerts_watch(const struct server_alerts *s) {
     return s->watch;
+}
+
+const char *server_alerts_host(const struct server_alerts *s) {
+    return s->host;
+}
+
+void server_alerts_set_backup_interval(struct server_alerts *s, int64_t interval_ms) {
+    s->backups.interval_ms = interval_ms;
+}
+
+struct backup_expectation server_alerts_backup_expectation(const struct server_alerts *s) {
+    return s->backups;
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "alerts/post.h"
+#include "doctor/doctor.h"
 
 struct server_alerts;
 
@@ -10,9 +11,12 @@ struct server_alerts;
 struct server_alerts *server_alerts_new(struct service *service, struct alerts_post *post,
                                         struct span receivers);
 void server_alerts_configure(struct server_alerts *s, struct span receivers);
+void server_alerts_set_backup_interval(struct server_alerts *s, int64_t interval_ms);
 void server_alerts_free(struct server_alerts *s);
 
 /* The receivers and open incidents, as those of a queue with an empty name. */
 const struct watch *server_alerts_watch(const struct server_alerts *s);
+const char *server_alerts_host(const struct server_alerts *s);
+struct backup_expectation server_alerts_backup_expectation(const struct server_alerts *s);
 /* Runs the checks, and raises the alerts and recoveries that are due. */
 void server_alerts_check(struct server_alerts *s, struct server_checks checks, int64_t now);

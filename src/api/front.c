@@ -49,7 +49,8 @@ static void run_server_checks(void *ctx, unsigned margin_percent, doctor_found *
                               void *found_ctx) {
     struct api *api = ctx;
     const struct log_identity identity = backup_current_followers(api, service_now(api->service));
-    server_alert_findings(api->service, &identity, margin_percent, found, found_ctx);
+    server_alert_findings(api->service, &identity, alerts_describe(api->service->alerts),
+                          margin_percent, found, found_ctx);
 }
 
 struct api *api_new(struct service *s) {

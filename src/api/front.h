@@ -236,6 +236,9 @@ void handle_events(struct call *c);
 void handle_doctor(struct call *c);
 void handle_config(struct call *c);
 
+/* alerts.c */
+void handle_receivers_test(struct call *c);
+
 /* clock.c */
 void handle_clock(struct call *c);
 void handle_clock_release(struct call *c);

@@ -21,6 +21,7 @@ core_sources += files(
   'reading.c',
   'sign_on.c',
   'work.c',
+  'admin/alerts.c',
   'admin/audit.c',
   'admin/backup.c',
   'admin/backup_pins.c',

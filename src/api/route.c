@@ -143,6 +143,7 @@ static const struct route routes[] = {
     {METHOD_GET, "/workers", handle_workers, ACCESS_WORK, ACTION_MONITOR, ON_RESOLVED},
     {METHOD_GET, "/audit", handle_audit, ACCESS_WORK, ACTION_READ, ON_RESOLVED},
     {METHOD_GET, "/doctor", handle_doctor, ACCESS_WORK, ACTION_MONITOR, ON_RESOLVED},
+    {METHOD_POST, "/alerts/test", handle_receivers_test, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
     {METHOD_GET, "/clock", handle_clock, ACCESS_WORK, ACTION_MONITOR, ON_SERVER},
     {METHOD_POST, "/clock/release", handle_clock_release, ACCESS_WORK, ACTION_ADMINISTER,
      ON_SERVER},

@@ -23,6 +23,7 @@ struct finding {
     struct span fact;    /* a sentence, with the numbers */
     struct span fix;     /* a command, or a change of the policy */
     bool is_advisory;    /* it does not affect the command's exit status */
+    bool is_certain;     /* it pages without waiting for a confirmation */
     struct span subject; /* the node of D25, the follower of D151, or the token of D152 */
     int64_t since;       /* when the problem began, if the check knows that; otherwise 0 */
 };
@@ -152,6 +153,17 @@ struct doctor_server {
     uint64_t audit_entries;  /* kept, of LIMIT_AUDIT */
 };
 void doctor_check_server(const struct doctor_server *s, doctor_found *found, void *ctx);
+
+struct backup_expectation {
+    int64_t interval_ms; /* 0: no backup is expected */
+    int64_t since;       /* when the setting was turned on; 0: it has not taken effect yet */
+};
+
+/* The server's settings for alerts. */
+struct server_alerting {
+    bool covers_queues; /* it has a receiver whose alerts the queues inherit */
+    struct backup_expectation backups;
+};
 
 /* Of a cluster; the nodes that were heard of. */
 struct doctor_node {

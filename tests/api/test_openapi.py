@@ -5,11 +5,12 @@ import socket
 
 import pytest
 
-from lib.client import at
+from lib.client import Client, at
 from lib.on_call import DIE
 from lib.pager import Pager
 from lib.routes import operations, resolve
 from lib.server import ROOT
+from lib.webhooks import Endpoint
 
 
 @pytest.fixture
@@ -121,6 +122,7 @@ def provoke(client, queue):
     yield one("get", "/server")
     yield one("get", "/session")
     yield one("get", "/clock")
+    yield one("post", "/alerts/test")
     for path in ("/clock/release", "/clock/reset"):
         yield one("post", path, {"reason": "a test"})
         yield one("post", path, {"colour": 1})
@@ -296,6 +298,12 @@ def provoke_breaker(client, queue):
         _, reply = result = one("post", "/queues/{queue}/" + route, body)
         assert reply.json["breaker"]["state"] == "open"
         yield result
+
+
+def provoke_receivers(start):
+    with Endpoint(200) as pager, Endpoint(500) as chat:
+        client = Client(start("--pager", f"json:{pager.url}", "--chat", f"json:{chat.url}"))
+        yield ("post", "/alerts/test", "200"), client.post("/alerts/test")
 
 
 def provoke_seek(client, queue):
@@ -583,7 +591,7 @@ def test_null_is_allowed_where_it_says_so(api):
     assert not list(problems(api, message["retry_after"], None)) and list(problems(api, message["created_at"], None))
 
 
-def test_every_status_it_names_really_happens(api, client, queue):
+def test_every_status_it_names_really_happens(api, client, queue, start):
     """And none happens that it does not name; and what is replied is what it describes."""
     strict = closed(api)
     named = {}
@@ -597,7 +605,7 @@ def test_every_status_it_names_really_happens(api, client, queue):
                                                              provoke_sources(client, client.queue(queue.name + "-sources")),
                                                              provoke_scans(client, client.queue(queue.name + "-scans")),
                                                              provoke_seek(client, client.queue(queue.name + "-seek")),
-                                                             provoke_breaker(client, client.queue(queue.name + "-breaker"))):
+                                                             provoke_breaker(client, client.queue(queue.name + "-breaker")), provoke_receivers(start)):
         happened.setdefault((method, plain(template)), set()).add(status)
         assert status in named[method, plain(template)], (method, template, status, reply)
         check_reply(strict, method, template, reply)

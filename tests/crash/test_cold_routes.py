@@ -92,6 +92,7 @@ REQUESTS = [
     (200, "POST /definitions", {"queues": []}),
     (200, "POST /backup", {"log_id": "$log_id", "backup_id": "1" * 16, "at_ms": 0}),
     (200, "POST /repair", {"log_id": "$log_id", "record": "$record"}),
+    (409, "POST /alerts/test", {}),
     (200, "POST /clock/release", {}),
     (200, "POST /clock/reset", {}),
 

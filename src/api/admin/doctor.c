@@ -36,7 +36,8 @@ static void begin_findings(struct doctor_work *d) {
     json_begin(w, '[');
     if (d->with_server) {
         const struct log_identity identity = backup_current_followers(d->work.api, d->round.now);
-        server_all_findings(d->round.service, &identity, d->round.now, put_finding, d);
+        server_all_findings(d->round.service, &identity, alerts_describe(d->round.service->alerts),
+                            d->round.now, put_finding, d);
     }
     round_find_redrives(&d->round);
     d->has_begun = true;

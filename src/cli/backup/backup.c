@@ -31,11 +31,14 @@ static void print_summary(const struct source *s, const char *target) {
     buf_release(&text);
 }
 
-static int backup_to_folder(struct source *source, const char *path, size_t keep_count) {
+static int backup_to_folder(struct source *source, const char *path, size_t keep_count,
+                            const char *command) {
     struct folder f;
     int code = folder_open(&f, source, path, keep_count);
     if (code == -1)
         code = folder_copy(&f);
+    if (code == -1 && command != NULL) /* the folder stays locked, so no other run changes it */
+        code = backup_run_command(source->cli, command, path);
     if (code == -1)
         code = folder_record(&f);
     source->log = f.previous; /* for the summary */
@@ -45,7 +48,7 @@ static int backup_to_folder(struct source *source, const char *path, size_t keep
 
 static int64_t keep;
 static bool is_list, follows, lists_followers;
-static const char *retired;
+static const char *retired, *then_command;
 
 static const struct option_spec options[] = {
     {.name = "keep",
@@ -54,6 +57,12 @@ static const struct option_spec options[] = {
      .min = 1,
      .max = KEEP_MAX,
      .help = "keep the newest N backups as generations, and delete older ones"},
+    {.name = "then",
+     .value = "COMMAND",
+     .text = &then_command,
+     .is_whole = true,
+     .help =
+         "run this shell command after the copy, with the folder in $BACKUP_DIR; the backup succeeds only if it does"},
     {.name = "follow",
      .flag = &follows,
      .help =
@@ -76,7 +85,8 @@ static const struct option_spec options[] = {
 
 static int run(struct cli *cli, char **args) {
     const int alone = lists_followers + (retired != NULL);
-    if (alone > 0 && (alone > 1 || args[0] != NULL || keep > 0 || is_list || follows))
+    if (alone > 0 &&
+        (alone > 1 || args[0] != NULL || keep > 0 || is_list || follows || then_command != NULL))
         return cli_usage_error(cli, "--followers and --retire take no folder and no other option");
     if (alone > 0)
         return lists_followers ? backup_list_followers(cli) : backup_retire_follower(cli, retired);
@@ -87,6 +97,10 @@ static int run(struct cli *cli, char **args) {
         return cli_usage_error(cli, "--keep and --list need a folder");
     if (follows && (is_stream || is_list))
         return cli_usage_error(cli, "--follow needs a folder, and takes no --list");
+    if (then_command != NULL && (is_stream || is_list || follows))
+        return cli_usage_error(cli, "--then needs a folder, and takes no --list or --follow");
+    if (then_command != NULL && then_command[strspn(then_command, " \t\n")] == '\0')
+        return cli_usage_error(cli, "--then: the command is empty");
     if (is_list)
         return keep > 0 ? cli_usage_error(cli, "--list takes no --keep")
                         : backup_list(cli, args[0]);
@@ -94,7 +108,7 @@ static int run(struct cli *cli, char **args) {
     source_init(&source, cli);
     int code = is_stream ? backup_to_tar(&source)
                : follows ? backup_follow(&source, args[0], (size_t)keep)
-                         : backup_to_folder(&source, args[0], (size_t)keep);
+                         : backup_to_folder(&source, args[0], (size_t)keep, then_command);
     if (code < 0)
         print_summary(&source, is_stream ? "standard output" : args[0]);
     source_release(&source);
@@ -113,6 +127,7 @@ const struct command backup_command = {
         "--follow waits out outages and a full disk. It stops if its first copy fails, it is refused, or it finds another log.\n"
         "nixie restore creates a data directory from a backup, and nixie export --from extracts one queue.\n",
     .examples = "  nixie backup /backup/nixie --keep 48\n"
+                "  nixie backup /backup/nixie --then 'restic backup \"$BACKUP_DIR\"'\n"
                 "  nixie backup /backup/nixie --follow --keep 48\n"
                 "  nixie backup /backup/nixie --list\n"
                 "  nixie backup --followers\n"

@@ -68,6 +68,7 @@
     X(top)                                                                                         \
     X(stats)                                                                                       \
     X(workers)                                                                                     \
+    X(alerts)                                                                                      \
     X(snooze)                                                                                      \
     X(doctor)                                                                                      \
     X(balance)                                                                                     \

@@ -1,13 +1,16 @@
 #include "doctor/live/backup.h"
 
+#include "base/duration.h"
 #include "engine/queues.h"
 #include "service/service.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define LAGGING_MS INT64_C(60000) /* as in dist/alerts.yml */
+#define OVERDUE_INTERVALS 3
 
 static void report_missing_follower(doctor_found *found, void *ctx) {
     const struct finding f = {
@@ -21,8 +24,41 @@ static void report_missing_follower(doctor_found *found, void *ctx) {
     found(ctx, &f);
 }
 
-void backup_findings(const struct service *s, const struct log_identity *identity, int64_t now,
-                     doctor_found *found, void *ctx) {
+static void check_overdue(const struct log_identity *identity, struct backup_expectation expected,
+                          int64_t now, doctor_found *found, void *ctx) {
+    int64_t succeeded_at = identity->backup_at;
+    for (size_t i = 0; i < identity->follower_count; i++) {
+        if (identity->followers[i].has_backup)
+            succeeded_at = MAX(succeeded_at, identity->followers[i].at);
+    }
+    const int64_t elapsed_ms = now - MAX(succeeded_at, expected.since);
+    if (expected.interval_ms == 0 || expected.since == 0 ||
+        elapsed_ms < OVERDUE_INTERVALS * expected.interval_ms)
+        return;
+    struct buf fact = {.max = SIZE_MAX};
+    buf_add_str(&fact, succeeded_at == 0
+                           ? "no backup has ever succeeded, although one was due every "
+                           : "a backup is due every ");
+    text_add_duration(expected.interval_ms, &fact);
+    buf_add_str(&fact, succeeded_at == 0 ? " for " : ", but none has succeeded for ");
+    text_add_duration(succeeded_at == 0 ? elapsed_ms : now - succeeded_at, &fact);
+    const struct finding f = {
+        .code = "D153",
+        .severity = SEVERITY_WARN,
+        .is_certain =
+            identity->follower_count == 0, /* a restart forgets the followers' latest reports */
+        .fact = buf_span(&fact),
+        .fix = span_str(
+            "read the log of the backup's timer or service, correct the failure, and run the "
+            "backup; see docs/runbook.md#a-backup-is-overdue")};
+    found(ctx, &f);
+    buf_release(&fact);
+}
+
+void backup_findings(const struct service *s, const struct log_identity *identity,
+                     struct backup_expectation expected, int64_t now, doctor_found *found,
+                     void *ctx) {
+    check_overdue(identity, expected, now, found, ctx);
     char fact[FOLLOWER_NAME_MAX + 128];
     struct finding f = {.is_advisory = true};
     for (size_t i = 0; i < identity->follower_count; i++) {

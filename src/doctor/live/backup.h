@@ -7,5 +7,6 @@
 struct service;
 
 /* `identity` has the latest reports of the backup followers. */
-void backup_findings(const struct service *s, const struct log_identity *identity, int64_t now,
-                     doctor_found *found, void *ctx);
+void backup_findings(const struct service *s, const struct log_identity *identity,
+                     struct backup_expectation expected, int64_t now, doctor_found *found,
+                     void *ctx);

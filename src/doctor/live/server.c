@@ -19,6 +19,7 @@
 #include "engine/topology.h"
 #include "engine/upkeep.h"
 #include "log/log_damage.h"
+#include "model/policy/alert.h"
 #include "service/cluster.h"
 #include "service/identity.h"
 #include "service/service.h"
@@ -75,6 +76,30 @@ static void check_guest(const struct service *s, doctor_found *found, void *ctx)
     found(ctx, &f);
 }
 
+static bool find_queue_without_alerts(void *ret_is_found, const struct queue_view *q) {
+    const bool lacks_alerts = q->texts->alerts.n == 0 && !span_equal_str(q->name, ALERTS_QUEUE);
+    *(bool *)ret_is_found = lacks_alerts;
+    return !lacks_alerts;
+}
+
+static void check_receivers(const struct service *s, struct server_alerting alerting,
+                            doctor_found *found, void *ctx) {
+    bool is_found = false;
+    if (!alerting.covers_queues && !s->test_clock) /* which is not for production */
+        engine_queues_in(s->engine, &(struct queue_range){0}, find_queue_without_alerts, &is_found);
+    if (!is_found)
+        return;
+    const struct finding f = {
+        .code = "D32",
+        .severity = SEVERITY_INFO,
+        .is_advisory = true,
+        .fact = span_str("the server has no receiver for the alerts of its queues: those without "
+                         "alerts of their own notify nobody"),
+        .fix = span_str(
+            "add the settings pager and chat, as nixie init does, and run nixie alerts test")};
+    found(ctx, &f);
+}
+
 static void check_cluster(const struct service *s, doctor_found *found, void *ctx) {
     struct cluster_view view;
     s->cluster->look(s, &view);
@@ -82,15 +107,17 @@ static void check_cluster(const struct service *s, doctor_found *found, void *ct
     cluster_credential_finding(found, ctx);
 }
 
-void server_all_findings(struct service *s, const struct log_identity *identity, int64_t now,
-                         doctor_found *found, void *ctx) {
+void server_all_findings(struct service *s, const struct log_identity *identity,
+                         struct server_alerting alerting, int64_t now, doctor_found *found,
+                         void *ctx) {
     server_findings(s, now, found, ctx);
     check_guest(s, found, ctx);
+    check_receivers(s, alerting, found, ctx);
     clock_findings(s, found, ctx);
     resource_findings(s, 0, found, ctx);
     scrub_findings(&s->scrub, found, ctx);
     compaction_findings(s->engine, found, ctx);
-    backup_findings(s, identity, now, found, ctx);
+    backup_findings(s, identity, alerting.backups, now, found, ctx);
     error_reports_findings(s->engine, s->now, found, ctx);
     doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), found, ctx);
     token_expiry_findings(s->engine, service_system_time(s), found, ctx);
@@ -102,10 +129,11 @@ void server_all_findings(struct service *s, const struct log_identity *identity,
 }
 
 void server_alert_findings(struct service *s, const struct log_identity *identity,
-                           unsigned margin_percent, doctor_found *found, void *ctx) {
+                           struct server_alerting alerting, unsigned margin_percent,
+                           doctor_found *found, void *ctx) {
     server_findings(s, service_now(s), found, ctx);
     resource_findings(s, margin_percent, found, ctx);
-    backup_findings(s, identity, service_now(s), found, ctx);
+    backup_findings(s, identity, alerting.backups, service_now(s), found, ctx);
     doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), found, ctx);
     clock_findings(s, found, ctx);
     token_alert_findings(s->engine, service_system_time(s), found, ctx);

@@ -1,0 +1,51 @@
+#include "alerts/call.h"
+
+#include "alerts/sign.h"
+#include "base/json_member.h"
+#include "base/redact.h"
+#include "outbound/answer.h"
+#include "outbound/webhook_client.h"
+#include "service/service.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define REFUSAL "the address is private: only a server with --alerts-private calls it"
+
+void alert_call_add_headers(struct service *s, struct webhook_call *call, const struct alert *alert,
+                            uint64_t message_id) {
+    char text[ALERT_SIGNATURE_SIZE];
+    snprintf(text, sizeof text, "%" PRIu64, message_id);
+    struct buf authorization;
+    buf_init(&authorization, SIZE_MAX);
+    url_add_authorization(alert->url, &authorization);
+    if (authorization.n > 0)
+        webhook_call_add_header(call, span_str("Authorization"), buf_span(&authorization));
+    buf_release(&authorization);
+    call->secret_header_bytes = call->headers.n;
+    webhook_call_add_header(call, span_str("Content-Type"), span_str("application/json"));
+    webhook_call_add_header(call, span_str("Nixie-Message"), span_str(text));
+    if (alert->secret_bytes > 0) {
+        int64_t wall_seconds = service_system_time(s) / 1000;
+        alert_sign(span_of(alert->secret, alert->secret_bytes), wall_seconds, buf_span(&call->body),
+                   text);
+        webhook_call_add_header(call, span_str("Nixie-Signature"), span_str(text));
+    }
+}
+
+void alert_call_describe_failure(const struct webhook_call *call,
+                                 char ret[static ALERT_ERROR_SIZE]) {
+    const struct webhook_result *r = &call->result;
+    struct json_error unused;
+    struct json *reply = json_parse_lossy(buf_span(&r->body), &unused),
+                *request = json_parse(buf_span(&call->body), &unused);
+    snprintf(ret, ALERT_ERROR_SIZE, "%s%s", r->refusal != ADDRESS_ALLOWED ? REFUSAL : r->error,
+             answer_quote(reply, buf_span(&r->body)).text);
+    struct redactor secrets = {0};
+    redactor_add(&secrets, member_text(request, "routing_key"));
+    redactor_overwrite(&secrets, (uint8_t *)ret, strlen(ret));
+    redactor_release(&secrets);
+    json_free(request);
+    json_free(reply);
+}

@@ -1,0 +1,16 @@
+/* The headers and the errors of the HTTP call that delivers an alert. Internal to src/alerts/. Loop thread. */
+#pragma once
+
+#include "model/policy/alert.h"
+
+#define ALERT_ERROR_SIZE 600
+
+struct service;
+struct webhook_call;
+
+/* Signs the call's body, which must be complete. */
+void alert_call_add_headers(struct service *s, struct webhook_call *call, const struct alert *alert,
+                            uint64_t message_id);
+/* The error of a failed call, with the receiver's own text. */
+void alert_call_describe_failure(const struct webhook_call *call,
+                                 char ret[static ALERT_ERROR_SIZE]);

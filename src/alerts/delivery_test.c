@@ -1,0 +1,191 @@
+#include "alerts/delivery_test.h"
+
+#include "alerts/causes.h"
+#include "alerts/post.h"
+#include "base/hash.h"
+#include "base/json_member.h"
+#include "base/mem.h"
+#include "net/loop.h"
+#include "service/service.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct delivery_test {
+    struct loop_timer deadline; /* first */
+    struct service *service;
+    struct alerts_post *post;
+    struct tested_receiver *receivers; /* DELIVERY_TEST_RECEIVERS_MAX, or NULL between tests */
+    size_t count;
+    delivery_test_done *done; /* NULL unless it is running */
+    void *ctx;
+};
+
+static void reset(struct delivery_test *t) {
+    loop_timer_stop(&t->deadline);
+    free(t->receivers);
+    t->receivers = NULL;
+    t->count = 0;
+    t->done = NULL;
+}
+
+static void finish_if_complete(struct delivery_test *t) {
+    for (size_t i = 0; i < t->count; i++) {
+        if (t->receivers[i].page.state == STEP_PENDING ||
+            t->receivers[i].recovery.state == STEP_PENDING)
+            return;
+    }
+    t->done(t->ctx, t->receivers, t->count);
+    reset(t);
+}
+
+static void set_result(struct delivery_step *step, const char *error_class, const char *error) {
+    if (step->state != STEP_PENDING)
+        return;
+    step->state = error_class == NULL      ? STEP_SKIPPED
+                  : error_class[0] == '\0' ? STEP_ACCEPTED
+                                           : STEP_FAILED;
+    if (step->state == STEP_FAILED) {
+        snprintf(step->error_class, sizeof step->error_class, "%s", error_class);
+        snprintf(step->error, sizeof step->error, "%s", error);
+    }
+}
+
+void delivery_test_abort(struct delivery_test *t, const char *error_class, const char *error) {
+    if (t->done == NULL)
+        return;
+    for (size_t i = 0; i < t->count; i++) {
+        set_result(&t->receivers[i].page, error_class, error);
+        set_result(&t->receivers[i].recovery, error_class, error);
+    }
+    finish_if_complete(t);
+}
+
+static void on_deadline(struct loop_timer *timer) {
+    delivery_test_abort((struct delivery_test *)timer, "Delayed",
+                        "it was not sent in time: the queue " ALERTS_QUEUE
+                        " may be paused, or earlier alerts wait for this receiver");
+}
+
+struct delivery_test *delivery_test_new(struct service *service, struct alerts_post *post) {
+    struct delivery_test *t = mem_alloc(sizeof *t);
+    t->service = service;
+    t->post = post;
+    loop_timer_init(service->loop, &t->deadline, on_deadline);
+    return t;
+}
+
+void delivery_test_free(struct delivery_test *t) {
+    delivery_test_abort(t, "Cancelled", "the server stopped");
+    loop_timer_close(&t->deadline);
+    free(t);
+}
+
+bool delivery_test_is_running(const struct delivery_test *t) {
+    return t->done != NULL;
+}
+
+void delivery_test_add(struct delivery_test *t, const char *setting, const struct alert *alert) {
+    for (size_t i = 0; i < t->count; i++) {
+        if (alert_receiver_id(&t->receivers[i].alert) == alert_receiver_id(alert))
+            return;
+    }
+    if (t->receivers == NULL)
+        t->receivers = mem_alloc(DELIVERY_TEST_RECEIVERS_MAX * sizeof *t->receivers);
+    assert(t->count < DELIVERY_TEST_RECEIVERS_MAX);
+    struct tested_receiver *r = &t->receivers[t->count++];
+    snprintf(r->setting, sizeof r->setting, "%s", setting);
+    r->alert = *alert;
+    r->alert.kind = ALERT_UNHEALTHY; /* that of the server's problems, which form no digest */
+}
+
+/* The document has the form of a server's problem, so that the receiver treats it as a real page. */
+static enum err enqueue(struct delivery_test *t, struct tested_receiver *r, const char *host,
+                        uint64_t incident, bool is_recovery) {
+    const int64_t now = service_now(t->service);
+    struct buf summary = {.max = SIZE_MAX}, body = {.max = ALERT_BODY_MAX};
+    buf_printf(&summary, "Nixie on %s%s", host,
+               is_recovery ? " has recovered: the test has ended"
+                           : ": this is a test from nixie alerts test, and needs no action");
+    struct json_writer w;
+    json_writer_init(&w, &body);
+    json_begin(&w, '{');
+    member_put_text(&w, "kind", span_str("server"));
+    member_put_text(&w, "server", span_str(host));
+    member_put_text(&w, "problem", span_str("test"));
+    member_put_text(&w, "state", span_str(is_recovery ? "healthy" : "failing"));
+    alert_put_time(&w, "at", now);
+    member_put_text(&w, "summary", buf_span(&summary));
+    json_end(&w, '}');
+    const struct alert_route route = {.is_default = true,
+                                      .is_test = true,
+                                      .incident = r->alert.format == ALERT_PAGERDUTY ? incident : 0,
+                                      .resolves = is_recovery};
+    const enum err err =
+        alerts_post_put(t->post, now, span_str(""), &r->alert, &route, buf_span(&body),
+                        &(is_recovery ? &r->recovery : &r->page)->message_id);
+    buf_release(&body);
+    buf_release(&summary);
+    return err;
+}
+
+/* Both messages are stored at once, so that no crash separates a page from its recovery. */
+const char *delivery_test_start(struct delivery_test *t, const char *host, delivery_test_done *done,
+                                void *ctx) {
+    if (t->count == 0)
+        return "the server has no receiver: set pager and chat, or run nixie init";
+    const int64_t seed[] = {service_now(t->service), loop_now(t->service->loop)};
+    const uint64_t incident = hash64(span_of(seed, sizeof seed), hash64(span_str(host), 0)) | 1;
+    for (size_t i = 0; i < t->count; i++) {
+        enum err err = enqueue(t, &t->receivers[i], host, incident, false);
+        if (err == OK)
+            err = enqueue(t, &t->receivers[i], host, incident, true);
+        if (err != OK) {
+            reset(t);
+            return err_text(err);
+        }
+    }
+    t->done = done;
+    t->ctx = ctx;
+    loop_timer_start(&t->deadline, 1000 * DELIVERY_TEST_SECONDS);
+    return NULL;
+}
+
+static struct tested_receiver *receiver_of(const struct delivery_test *t, uint64_t message_id) {
+    for (size_t i = 0; i < t->count; i++) {
+        if (t->receivers[i].page.message_id == message_id ||
+            t->receivers[i].recovery.message_id == message_id)
+            return &t->receivers[i];
+    }
+    return NULL;
+}
+
+/* After these failures, PagerDuty may have opened the incident nevertheless. */
+static bool may_have_arrived(const struct delivery_step *page) {
+    return strcmp(page->error_class, "Timeout") == 0 ||
+           strcmp(page->error_class, "Transfer") == 0 ||
+           strcmp(page->error_class, "Cancelled") == 0;
+}
+
+const struct alert *delivery_test_find(const struct delivery_test *t, uint64_t message_id,
+                                       bool *ret_may_send) {
+    const struct tested_receiver *r = receiver_of(t, message_id);
+    if (r == NULL)
+        return NULL;
+    *ret_may_send = message_id == r->page.message_id
+                        ? r->page.state == STEP_PENDING && r->recovery.state == STEP_PENDING
+                        : r->page.state == STEP_ACCEPTED ||
+                              (r->alert.format == ALERT_PAGERDUTY && may_have_arrived(&r->page));
+    return &r->alert;
+}
+
+void delivery_test_record(struct delivery_test *t, uint64_t message_id, const char *error_class,
+                          const char *error) {
+    struct tested_receiver *r = receiver_of(t, message_id);
+    if (r == NULL)
+        return;
+    set_result(message_id == r->page.message_id ? &r->page : &r->recovery, error_class, error);
+    finish_if_complete(t);
+}

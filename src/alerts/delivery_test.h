@@ -1,0 +1,48 @@
+/* `nixie alerts test`: sends a page and its recovery to each of the server's receivers, as messages of ALERTS_QUEUE
+ * (docs/design/outbound.md#delivery-tests). One test runs at a time. Loop thread. */
+#pragma once
+
+#include "alerts/call.h"
+
+#define DELIVERY_TEST_SECONDS 30
+#define DELIVERY_TEST_RECEIVERS_MAX (2 * ALERTS_MAX)
+
+struct alerts_post;
+struct service;
+struct delivery_test;
+
+struct delivery_step {
+    enum { STEP_PENDING, STEP_ACCEPTED, STEP_FAILED, STEP_SKIPPED } state;
+    uint64_t message_id;
+    char error_class[16], error[ALERT_ERROR_SIZE]; /* of STEP_FAILED; without secrets */
+};
+
+struct tested_receiver {
+    char setting[32]; /* "pager", or "alerts-server[1]" */
+    struct alert alert;
+    struct delivery_step page, recovery;
+};
+
+typedef void delivery_test_done(void *ctx, const struct tested_receiver *receivers, size_t count);
+
+/* The rest is internal to src/alerts/. */
+
+struct delivery_test *delivery_test_new(struct service *service, struct alerts_post *post);
+void delivery_test_free(struct delivery_test *t);
+bool delivery_test_is_running(const struct delivery_test *t);
+
+/* Adds a receiver to the next test, unless it has that one. */
+void delivery_test_add(struct delivery_test *t, const char *setting, const struct alert *alert);
+/* Returns NULL and calls `done` in a later turn, or returns the reason why it cannot start. */
+const char *delivery_test_start(struct delivery_test *t, const char *host, delivery_test_done *done,
+                                void *ctx);
+/* Fails the pending steps of a running test. */
+void delivery_test_abort(struct delivery_test *t, const char *error_class, const char *error);
+
+/* The receiver of a message of the running test, or NULL if it has no such message. `ret_may_send` is false if the test no longer
+ * needs it. */
+const struct alert *delivery_test_find(const struct delivery_test *t, uint64_t message_id,
+                                       bool *ret_may_send);
+/* Records the result of a message. `error_class` is empty after a success, and NULL if the message was not sent. */
+void delivery_test_record(struct delivery_test *t, uint64_t message_id, const char *error_class,
+                          const char *error);

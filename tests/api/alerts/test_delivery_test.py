@@ -1,0 +1,141 @@
+"""nixie alerts test."""
+import concurrent.futures
+import hashlib
+import hmac
+import json
+
+import pytest
+
+from lib.alerting import ROUTING_KEY, Timeline, bodies, receiver
+from lib.observe import eventually
+from lib.server import run
+from lib.storage import server_env
+from lib.webhooks import Endpoint
+
+
+@pytest.fixture
+def pager():
+    with Endpoint(202) as mock:
+        yield mock
+
+
+@pytest.fixture
+def chat():
+    with Endpoint(200) as mock:
+        yield mock
+
+
+@pytest.fixture
+def line(start, pager, chat):
+    return Timeline(start("--pager", json.dumps(receiver(pager, "pagerduty")), "--chat", json.dumps(receiver(chat, secret="s3"))))
+
+
+@pytest.fixture
+def background():
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        yield lambda line: pool.submit(command, line)
+
+
+def command(line, *flags):
+    return run("alerts", "test", *flags, env=server_env(line.server), timeout=60)
+
+
+def results(done):
+    rows = map(json.loads, done.stdout.splitlines())
+    return {row["setting"]: (row["page"]["result"], row["recovery"]["result"]) for row in rows}
+
+
+def actions(pager):
+    return [body["event_action"] for body in bodies(pager)]
+
+
+def settle(line):
+    """Waits until no message of the test is left, however long its backoff is."""
+    eventually(lambda: line.wait(900) or all(m["status"] == "succeeded" for m in line.alerts()))
+
+
+def test_each_receiver_gets_a_page_and_its_recovery(line, pager, chat):
+    done = command(line, "-o", "table")
+    assert done.returncode == 0, done.stderr
+    assert [row.split() for row in done.stdout.splitlines()[1:]] == [
+        ["pager", "pagerduty", "accepted", "accepted"], ["chat", "json", "accepted", "accepted"]]
+    trigger, resolve = bodies(pager)
+    assert actions(pager) == ["trigger", "resolve"] and trigger["dedup_key"] == resolve["dedup_key"]
+    assert (trigger["routing_key"], trigger["payload"]["severity"]) == (ROUTING_KEY, "error")
+    assert [(body["problem"], body["state"]) for body in bodies(chat)] == [("test", "failing"), ("test", "healthy")]
+    for request in chat.received:
+        signature = dict(part.split("=") for part in request.headers["Nixie-Signature"].split(","))
+        assert signature["v1"] == hmac.new(b"s3", signature["t"].encode() + b"." + request.body, hashlib.sha256).hexdigest()
+    settle(line)
+    assert sorted(int(request.headers["Nixie-Message"]) for request in pager.received + chat.received) == [m["id"] for m in line.alerts()]
+
+
+def test_the_receivers_of_the_older_settings_are_tested_once_each(start, pager, chat):
+    default = [receiver(chat, "slack", kind=kind) for kind in ("new_group", "unhealthy")]
+    line = Timeline(start("--alerts-private", "--alerts-default", json.dumps(default),
+                          "--alerts-server", json.dumps([receiver(chat, "slack"), receiver(pager, "teams")])))
+    done = command(line)
+    assert (done.returncode, list(results(done))) == (0, ["alerts-default[0]", "alerts-server[1]"])
+    assert len(chat.received) == len(pager.received) == 2
+
+
+@pytest.mark.parametrize("status", [400, 429, 503])
+def test_a_refused_page_fails_and_is_never_repeated(line, pager, status):
+    pager.status = status
+    done = command(line)
+    assert (done.returncode, results(done)) == (1, {"pager": ("failed", "skipped"), "chat": ("accepted", "accepted")})
+    assert f"pager: the page failed: Http{status}" in done.stderr and ROUTING_KEY not in done.stdout + done.stderr
+    pager.status = 202
+    settle(line)
+    assert actions(pager) == ["trigger"]
+
+
+def test_an_unreachable_receiver_fails(start):
+    with Endpoint() as closed:
+        pass
+    done = command(Timeline(start("--chat", f"slack:{closed.url}")))
+    assert done.returncode == 1 and "chat: the page failed: Connect" in done.stderr and closed.url not in done.stdout + done.stderr
+
+
+def test_the_address_rules_apply(start, chat):
+    done = command(Timeline(start("--alerts-server", json.dumps([{"url": chat.url.replace("127.0.0.1", "localhost")}]))))
+    assert done.returncode == 1 and "AddressRefused" in done.stderr and chat.received == []
+
+
+def test_a_server_that_can_alert_nobody_fails(start, chat):
+    for flags, error in ([], "has no receiver"), (["--chat", f"json:{chat.url}", "--outbound", "off"], "outbound is off"):
+        done = command(Timeline(start(*flags)))
+        assert done.returncode != 0 and error in done.stderr
+
+
+def test_a_refused_resolution_fails_and_is_retried(line, pager, background):
+    pager.status = None
+    running = background(line)
+    page = pager.take()
+    assert "another test is running" in command(line).stderr
+    page.respond(202)
+    pager.take().respond(503)
+    assert (running.result().returncode, results(running.result())["pager"]) == (1, ("accepted", "failed"))
+    pager.status = 202
+    settle(line)
+    assert actions(pager) == ["trigger", "resolve", "resolve"]
+
+
+def test_a_page_without_an_answer_is_resolved(line, pager, background):
+    pager.status = None
+    running = background(line)
+    pager.take().disconnect()
+    pager.take().respond(202)
+    assert results(running.result())["pager"] == ("failed", "accepted")
+    assert actions(pager) == ["trigger", "resolve"]
+
+
+def test_after_a_crash_the_incident_is_resolved_and_nobody_is_paged(line, pager, background):
+    pager.status = None
+    running = background(line)
+    pager.take()
+    pager.status = 202
+    line.restart()
+    assert running.result().returncode != 0
+    settle(line)
+    assert actions(pager) == ["trigger", "resolve"]
