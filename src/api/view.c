@@ -13,6 +13,7 @@
 #include "model/content/content.h"
 #include "model/metadata/metadata_json.h"
 #include "model/metadata/trace.h"
+#include "model/policy/defaults.h"
 #include "model/schema/payload.h"
 
 #include <assert.h>
@@ -498,7 +499,23 @@ static void put_double_or_null(struct json_writer *w, const char *name, bool is_
         json_put_null(w);
 }
 
-static void put_objectives(struct json_writer *w, const struct objective_view *v) {
+static void put_inherited_objectives(struct json_writer *w, const struct objectives *o) {
+    const unsigned inherited = objectives_set(o) & o->inherited;
+    json_name(w, "inherited");
+    json_begin(w, '[');
+    if (inherited & OBJECTIVE_FINISH)
+        json_put_str(w, "finish_seconds");
+    if (inherited & OBJECTIVE_DEAD_SHARE)
+        json_put_str(w, "dead_share");
+    if (inherited & OBJECTIVE_DEAD_PER_HOUR)
+        json_put_str(w, "dead_per_hour");
+    if (inherited & OBJECTIVE_SUCCESS)
+        json_put_str(w, "success_seconds");
+    json_end(w, ']');
+}
+
+static void put_objectives(struct json_writer *w, const struct objective_view *v,
+                           const struct objectives *defaults) {
     const struct objectives *declared = &v->declared;
     const struct finish_counts hour = v->last_hour;
     json_name(w, "objectives");
@@ -527,7 +544,11 @@ static void put_objectives(struct json_writer *w, const struct objective_view *v
     if (v->misses_success_time)
         json_put_str(w, "success_seconds");
     json_end(w, ']');
-    view_flag(w, "default", declared->is_default && objectives_are_set(declared));
+    view_flag(w, "default",
+              objectives_are_set(declared) &&
+                  (objectives_set(declared) & ~(unsigned)declared->inherited) == 0);
+    if (objectives_are_set(defaults) && !defaults->is_legacy_default)
+        put_inherited_objectives(w, declared);
     json_end(w, '}');
 }
 
@@ -554,7 +575,7 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
     if (more->health != NULL)
         put_health(w, more);
     if (more->objectives != NULL)
-        put_objectives(w, more->objectives);
+        put_objectives(w, more->objectives, &q->effective->defaults->objectives);
     put_counts(w, q);
     if (q->retrying > 0)
         view_number(w, "retrying", q->retrying);

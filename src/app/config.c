@@ -1,6 +1,8 @@
 #include "app/config.h"
 
 #include "app/alert_settings.h"
+#include "app/config_help.h"
+#include "app/default_settings.h"
 #include "app/preflight.h"
 #include "base/limits.h"
 #include "base/mem.h"
@@ -9,7 +11,6 @@
 #include "engine/upkeep.h"
 #include "log/log.h"
 #include "log/log_health.h"
-#include "model/policy/units.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -29,8 +30,6 @@ enum {
     SET_TLS_CERT,
     SET_TLS_KEY,
     SET_INSECURE,
-    SET_PROTECT,
-    SET_OBJECTIVES_DEFAULT,
     SET_OUTBOUND,
     SET_SECRETS_DIR,
     SET_LOG_LEVEL,
@@ -110,16 +109,6 @@ static const struct setting own_rows[] = {
      .id = SET_INSECURE,
      .traits = SETTING_LIVE,
      .help = "allow a non-loopback HTTP address without a token"},
-    {.name = "protect",
-     .id = SET_PROTECT,
-     .traits = SETTING_LIVE,
-     .help = "protect all queues whose policy does not set protect"},
-    {.name = "objectives-default",
-     .value = "JSON",
-     .id = SET_OBJECTIVES_DEFAULT,
-     .traits = SETTING_LIVE,
-     .otherwise = "none",
-     .help = "objectives for the queues that have none of their own"},
     {.name = "outbound",
      .value = "on|off",
      .id = SET_OUTBOUND,
@@ -253,30 +242,6 @@ static const struct setting own_rows[] = {
     {0},
 };
 
-static void print_help(const struct settings *settings) {
-    printf(
-        "usage: nixie serve [options]\n\n"
-        "Runs the server until SIGTERM. When ready, prints \"listening PROTOCOL ADDR:PORT\" for each\n"
-        "listener. Options can also be set as environment variables (NIXIE_HTTP, NIXIE_DATA_MAX_BYTES)\n"
-        "or in the --config file (http = 127.0.0.1:8072), where switches take true or false. Sizes accept\n"
-        "K, M, G and T. Defaults are in parentheses. Settings marked * are reloaded on SIGHUP.\n\n");
-    for (size_t i = 0; i < settings->row_count; i++) {
-        const struct setting *row = settings->rows[i].setting;
-        char left[48];
-        snprintf(left, sizeof left, "--%s %s", row->name, row->value ? row->value : "");
-        printf("  %-28s %s%s%s%s%s\n", left, row->help, row->otherwise ? " (" : "",
-               row->otherwise ? row->otherwise : "", row->otherwise ? ")" : "",
-               row->traits & SETTING_LIVE ? " *" : "");
-    }
-    printf("\nexamples:\n"
-           "  nixie serve --data /var/lib/nixie\n"
-           "  nixie serve --http 0.0.0.0:8072 --token-file /etc/nixie/token \\\n"
-           "      --tls-cert cert.pem --tls-key key.pem\n"
-           "  nixie serve --config /etc/nixie/nixie.conf --check\n\n"
-           "exit status: 0 clean shutdown; 1 startup or runtime error; 2 invalid configuration;\n"
-           "70 disk failure or corrupt data while serving\n");
-}
-
 static bool set_token(struct config *c, struct span text, struct trouble *t) {
     struct span token;
     const char *trouble = setting_token(text, &token);
@@ -390,21 +355,6 @@ static bool set_storage(struct config *c, int id, const char *text, struct troub
     }
 }
 
-static bool value_objectives(const char *text, struct objectives *ret, struct trouble *t) {
-    struct json_error ignored;
-    struct json *given = json_parse(span_str(text), &ignored);
-    struct json *value = json_is(given, JSON_OBJECT) ? members_to_numbers(given) : NULL;
-    json_free(given);
-    struct field_errors errors = {0};
-    objectives_check(value, &errors);
-    if (errors.count == 0)
-        *ret = objectives_read(value);
-    json_free(value);
-    if (errors.count > 0)
-        return trouble_say(t, "%s %s", errors.items[0].field, errors.items[0].message);
-    return true;
-}
-
 static bool set_own(struct config *c, int id, const char *text, struct trouble *t) {
     switch (id) {
     case SET_DATA:
@@ -428,10 +378,6 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
         return true;
     case SET_INSECURE:
         return value_switch(text, &c->insecure, t);
-    case SET_PROTECT:
-        return value_switch(text, &c->protects, t);
-    case SET_OBJECTIVES_DEFAULT:
-        return value_objectives(text, &c->objectives, t);
     case SET_OUTBOUND:
         return value_switch(text, &c->outbound, t);
     case SET_SECRETS_DIR:
@@ -499,7 +445,8 @@ static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t
     set_payload_limits(c);
     if (!c->tls_cert != !c->tls_key)
         return trouble_say(t, "--tls-cert and --tls-key must be set together");
-    if (!alert_settings_check(&c->alerts, t))
+    if (!default_settings_finish(&c->defaults, c->settings, t) ||
+        !alert_settings_check(&c->alerts, t))
         return false;
     const struct common_settings common = {
         .has_tls = c->tls_cert != NULL,
@@ -520,7 +467,7 @@ static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t
 /* -- all of them ----------------------------------------------------------------------------- */
 
 /* who adds a row; else the front end of that number */
-enum { OWN = FRONTS_MAX, ALERTS, PROXY, CLUSTER };
+enum { OWN = FRONTS_MAX, DEFAULTS, ALERTS, PROXY, CLUSTER };
 
 struct taker {
     struct config *config;
@@ -531,6 +478,8 @@ static bool set(void *ctx, const struct settings_row *row, const char *text, str
     const struct taker *k = ctx;
     if (row->owner == OWN)
         return set_own(k->config, row->setting->id, text, t);
+    if (row->owner == DEFAULTS)
+        return default_settings_set(&k->config->defaults, row->setting, text, t);
     if (row->owner == ALERTS)
         return alert_settings_set(&k->config->alerts, row->setting->id, text, t);
     if (row->owner == PROXY)
@@ -583,6 +532,7 @@ static struct config *config_new(struct fronts *fronts) {
     for (unsigned i = 0; i < fronts->count; i++)
         settings_add(c->settings, fronts->all[i].front->rows, i);
     settings_add(c->settings, own_rows, OWN);
+    settings_add(c->settings, default_rows, DEFAULTS);
     settings_add(c->settings, alert_rows, ALERTS);
     settings_add(c->settings, proxy_rows, PROXY);
     settings_add(c->settings, cluster_rows, CLUSTER);
@@ -605,7 +555,7 @@ struct config *config_read(struct fronts *fronts, int argc, char **argv, struct 
     settings_tell_unknown(c->settings);
     bool ok = settings_read(c->settings, argc, argv, t);
     if (ok && c->settings->asks_for_help)
-        print_help(c->settings);
+        config_print_help(c->settings);
     else if (ok)
         ok = fill(c, fronts, t) && preflight_new_log(c, t);
     if (ok)

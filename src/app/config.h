@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "base/logging.h"
 #include "engine/reports.h"
-#include "model/policy/objectives.h"
+#include "model/policy/defaults.h"
 #include "service/identity.h"
 #include "service/service.h"
 #include "service/settings.h"
@@ -24,9 +24,9 @@ struct config {
     const char *tls_cert, *tls_key;
     const char *secrets_dir;
     struct alerts_settings alerts;
-    struct objectives objectives;
+    struct policy_defaults defaults;
     struct proxy proxy;
-    bool insecure, outbound, protects, test_clock, is_check;
+    bool insecure, outbound, test_clock, is_check;
     enum log_level log_level;
     enum log_format log_format;
     struct service_limits limits;

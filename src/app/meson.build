@@ -15,6 +15,8 @@ core_sources += files(
   'cluster_repair.c',
   'cluster_settings.c',
   'config.c',
+  'config_help.c',
+  'default_settings.c',
   'leadership.c',
   'preflight.c',
   'proxy_settings.c',

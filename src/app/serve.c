@@ -405,6 +405,7 @@ static void start_prefetch(struct service *s) {
 /* All that is there was read: this server goes on with it. */
 static bool begin_serving(struct serve *v) {
     engine_attach(v->service.engine, v->service.log);
+    engine_set_policy_defaults(v->service.engine, &v->config->defaults);
     start_prefetch(&v->service);
     workers_init(&v->service.workers, v->service.engine);
     if (!has_large_segments(v))
@@ -414,8 +415,6 @@ static bool begin_serving(struct serve *v) {
     engine_came_back(v->service.engine, service_now(&v->service), 0);
     engine_keep_succeeded(v->service.engine, v->config->succeeded_percent);
     engine_set_compaction_ratio(v->service.engine, v->config->compaction_ratio);
-    engine_protect_by_default(v->service.engine, v->config->protects);
-    engine_set_default_objectives(v->service.engine, v->config->objectives);
     engine_set_time_zones(v->service.engine, time_zone_load);
     engine_limit_reports(v->service.engine, v->config->reports);
     resources_limit_memory(&v->service, v->config->memory_bytes_max);

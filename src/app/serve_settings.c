@@ -70,8 +70,7 @@ void serve_on_reloaded(struct reload *r) {
     if (v->is_serving) {
         engine_keep_succeeded(v->service.engine, v->config->succeeded_percent);
         engine_set_compaction_ratio(v->service.engine, v->config->compaction_ratio);
-        engine_protect_by_default(v->service.engine, v->config->protects);
-        engine_set_default_objectives(v->service.engine, v->config->objectives);
+        engine_set_policy_defaults(v->service.engine, &v->config->defaults);
         engine_limit_reports(v->service.engine, v->config->reports);
         resources_limit_memory(&v->service, v->config->memory_bytes_max);
         alerts_configure(v->service.alerts, &v->config->alerts);

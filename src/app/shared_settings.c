@@ -1,6 +1,7 @@
 #include "app/shared_settings.h"
 
 #include "app/config.h"
+#include "app/default_settings.h"
 #include "base/hash.h"
 #include "base/le.h"
 #include "net/tls.h"
@@ -60,7 +61,15 @@ static uint64_t hash_alerts_private(const struct config *c) {
 }
 
 static uint64_t hash_protect(const struct config *c) {
-    return c->protects;
+    return c->defaults.protects;
+}
+
+static uint64_t hash_defaults(const struct config *c) {
+    uint64_t hash = 0;
+    for (const struct setting *row = default_rows; row->name != NULL; row++)
+        if (strncmp(row->name, DEFAULT_SETTING_PREFIX, strlen(DEFAULT_SETTING_PREFIX)) == 0)
+            hash = hash64(span_str(row->name), hash + hash_text(c, row->name));
+    return hash;
 }
 
 static uint64_t hash_outbound(const struct config *c) {
@@ -118,6 +127,10 @@ static const struct {
     {"protect", hash_protect},
     {"objectives-default", NULL},
     {"alerts-server", NULL},
+    {"default.*", hash_defaults},
+    {"pager", NULL},
+    {"chat", NULL},
+    {"backup-interval", NULL},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

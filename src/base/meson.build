@@ -21,6 +21,7 @@ core_sources += files(
   'encoding.c',
   'err.c',
   'glob.c',
+  'guess.c',
   'gzip.c',
   'help_text.c',
   'hmac.c',

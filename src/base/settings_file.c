@@ -101,11 +101,11 @@ static bool take_name(struct settings_file *f, struct span name, struct settings
         return fail(f, "has a name that is too long");
     for (size_t i = 0; i < name.n; i++) {
         char c = (char)(name.p[i] >= 'A' && name.p[i] <= 'Z' ? name.p[i] + ('a' - 'A') : name.p[i]);
-        if (c == '_')
+        if (c == '_' && memchr(name.p, '.', i) == NULL) /* the path of a queue setting keeps them */
             c = '-';
         if (space_bytes(span_of(name.p + i, name.n - i)) > 0)
             return fail(f, "must be: name = value");
-        if (!(c >= 'a' && c <= 'z') && !(c >= '0' && c <= '9') && c != '-')
+        if (!(c >= 'a' && c <= 'z') && !(c >= '0' && c <= '9') && c != '-' && c != '.' && c != '_')
             return fail(f, "has a name with characters other than letters, digits and -");
         ret->name[i] = c;
     }

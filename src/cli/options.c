@@ -1,8 +1,8 @@
 #include "cli/options.h"
 
+#include "base/guess.h"
 #include "base/help_text.h"
 #include "base/limits.h"
-#include "cli/guess.h"
 #include "cli/input.h"
 #include "cli/settings.h"
 #include "cli/text.h"
@@ -114,6 +114,8 @@ void options_print_help(const struct command *c) {
     help_printf("Usage: nixie %s %s\n\n%s.\n", c->name, c->usage, c->summary);
     if (c->help != NULL)
         help_printf("\n%s", c->help);
+    for (const char *const *section = c->sections; section != NULL && *section != NULL; section++)
+        help_printf("\n%s", *section);
     if (c->options != NULL) {
         (void)puts("\nOptions:");
         print_specs(c->options);

@@ -1,7 +1,7 @@
 #include "cli/remote.h"
 
 #include "base/clock.h"
-#include "cli/guess.h"
+#include "base/guess.h"
 #include "cli/options.h"
 #include "cli/servers.h"
 #include "cli/settings.h"

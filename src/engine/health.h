@@ -44,8 +44,6 @@ static inline bool objective_view_counts_deaths(const struct objective_view *v) 
 
 /* Zeros for a missing or deleted queue. */
 struct objective_view engine_objectives(const struct engine *e, int64_t now, struct span queue);
-/* For the queues whose policy has no `objectives`. Not durable. */
-void engine_set_default_objectives(struct engine *e, struct objectives objectives);
 
 /* Call it in every loop iteration. Does a bounded amount of work, and returns true when it should be called again at once. */
 bool engine_review_health(struct engine *e, int64_t now);

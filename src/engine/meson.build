@@ -30,6 +30,7 @@ hot_sources += files(
   'publish/publish.c',
   'publish/publish_write.c',
   'state/declaration.c',
+  'state/declared_members.c',
   'state/due_times.c',
   'state/evictable.c',
   'state/footprint.c',

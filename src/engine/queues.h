@@ -57,8 +57,8 @@ enum err engine_queue_set_alert_state(struct engine *e, struct span queue,
                                       struct span state) MUST_CHECK;
 /* Ends throttling (model/pushback.h) and the slowdowns of `protect`, for example because the queue has another endpoint. */
 void engine_queue_unthrottle(struct engine *e, int64_t now, struct span queue);
-/* Sets the default of the policy member `protect`. Not durable. */
-void engine_protect_by_default(struct engine *e, bool is_on);
+/* The server's defaults (model/policy/defaults.h), which apply to all queues at once. Not durable. */
+void engine_set_policy_defaults(struct engine *e, const struct policy_defaults *defaults);
 
 /* While a key is parked nobody gets its messages, whenever they came; all others go on. Parking it again gives it the new
  * actor and reason. What is in work already is not taken back. ERR_NO_QUEUE, ERR_TOO_MANY_KEYS, ERR_DISK_FULL. */

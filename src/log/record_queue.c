@@ -1,6 +1,7 @@
 /* The encoding of engine and queue records. */
 #include "log/record_codec.h"
 #include "model/policy/alert.h"
+#include "model/policy/defaults.h"
 
 static void code_ledger(struct codec *c, struct ledger *l) {
     CODE(c, l->accepted, 8);
@@ -170,7 +171,12 @@ void queue_fields(struct codec *c, struct any_record *r) {
     code_data(c, &q->amqp.arguments, 4);
     code_data(c, &q->amqp.settings.dlx, 4);
     code_data(c, &q->amqp.settings.dlrk, 4);
-    code_policy(c, &q->policy);
+    if (c->out && q->policy.inherited != 0) { /* server defaults are not stored */
+        struct policy own = policy_own(&q->policy);
+        code_policy(c, &own);
+    } else {
+        code_policy(c, &q->policy);
+    }
     CODE_BYTE(c, q->has_amqp, true);
     if (q->has_amqp)
         code_amqp(c, &q->amqp);

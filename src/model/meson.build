@@ -58,6 +58,7 @@ core_sources += files(
   'policy/alert.c',
   'policy/archive_policy.c',
   'policy/dead_target.c',
+  'policy/defaults.c',
   'policy/effective_policy.c',
   'policy/fields.c',
   'policy/group_by.c',

@@ -1,6 +1,7 @@
 #include "service/settings.h"
 
 #include "base/encoding.h"
+#include "base/guess.h"
 #include "base/mem.h"
 #include "base/settings_file.h"
 
@@ -40,12 +41,51 @@ static void give(struct settings *s, const struct given *g) {
     s->given[s->given_count++] = *g;
 }
 
+static char fold_separator(char c) {
+    return c == '_' || c == '.' ? '-' : c;
+}
+
+static bool is_same_name(const char *a, const char *b) {
+    for (; *a != '\0' && fold_separator(*a) == fold_separator(*b); a++)
+        b++;
+    return *a == '\0' && *b == '\0';
+}
+
 const struct settings_row *settings_find(const struct settings *s, const char *name) {
     for (size_t i = 0; i < s->row_count; i++) {
-        if (strcmp(s->rows[i].setting->name, name) == 0)
+        if (is_same_name(s->rows[i].setting->name, name))
             return &s->rows[i];
     }
     return NULL;
+}
+
+/* The setting that was probably meant by an unknown name, or NULL. It may be a queue setting that lacks its prefix. */
+static const struct setting *nearest_setting(const struct settings *s, struct span name) {
+    char typed[SETTINGS_FILE_NAME], prefixed[sizeof DEFAULT_SETTING_PREFIX + sizeof typed];
+    snprintf(typed, sizeof typed, "%.*s", (int)name.n, (const char *)name.p);
+    for (char *c = typed; *c != '\0'; c++)
+        *c = fold_separator((char)tolower((unsigned char)*c));
+    snprintf(prefixed, sizeof prefixed, DEFAULT_SETTING_PREFIX "%s", typed);
+    const struct settings_row *row = settings_find(s, prefixed);
+    char(*names)[SETTINGS_FILE_NAME] = mem_alloc(s->row_count * sizeof *names);
+    struct guess guess;
+    guess_begin(&guess, typed);
+    for (size_t i = 0; i < s->row_count; i++) {
+        for (size_t k = 0; s->rows[i].setting->name[k] != '\0'; k++)
+            names[i][k] = fold_separator(s->rows[i].setting->name[k]);
+        guess_add(&guess, names[i]);
+    }
+    if (row == NULL && guess_best(&guess) != NULL)
+        row = settings_find(s, guess_best(&guess));
+    free(names);
+    return row != NULL ? row->setting : NULL;
+}
+
+/* Appends a suggestion to an error. Returns false. */
+static bool add_suggestion(struct trouble *t, const char *prefix, const char *name) {
+    const size_t n = strlen(t->text);
+    snprintf(t->text + n, sizeof t->text - n, " (did you mean %s%s?)", prefix, name);
+    return false;
 }
 
 /* -- places ---------------------------------------------------------------------------------- */
@@ -54,7 +94,7 @@ const struct settings_row *settings_find(const struct settings *s, const char *n
 static void name_in_environment(const struct setting *setting, char *out, size_t bytes) {
     size_t n = (size_t)snprintf(out, bytes, "NIXIE_%s", setting->name);
     for (size_t i = 0; i < n; i++)
-        out[i] = (char)(out[i] == '-' ? '_' : toupper((unsigned char)out[i]));
+        out[i] = (char)(fold_separator(out[i]) == '-' ? '_' : toupper((unsigned char)out[i]));
 }
 
 void given_show(const struct given *g, struct buf *out) {
@@ -79,7 +119,7 @@ void given_show_place(const struct settings *s, const struct given *g, struct bu
 }
 
 /* "--http x: must be ..."; a secret is not shown, not even when it is wrong. */
-static bool place_trouble(const struct settings *s, const struct given *g, struct trouble *t) {
+bool settings_place_error(const struct settings *s, const struct given *g, struct trouble *t) {
     const struct setting *setting = g->row->setting;
     struct buf said;
     buf_init(&said, SIZE_MAX);
@@ -116,6 +156,21 @@ static bool is_for_others(const char *name) {
     return false;
 }
 
+static void warn_of_unknown_variable(const struct settings *s, struct span variable) {
+    const size_t prefix = strlen("NIXIE_");
+    const struct setting *nearest =
+        nearest_setting(s, span_of(variable.p + prefix, variable.n - prefix));
+    struct trouble t;
+    (void)trouble_say(&t, "%.*s in the environment is not a setting; see --help", (int)variable.n,
+                      (const char *)variable.p);
+    if (nearest != NULL) {
+        char name[SETTINGS_FILE_NAME + 8];
+        name_in_environment(nearest, name, sizeof name);
+        (void)add_suggestion(&t, "", name);
+    }
+    fprintf(stderr, "nixie serve: %s\n", t.text);
+}
+
 void settings_tell_unknown(const struct settings *s) {
     for (char **at = environ; *at != NULL; at++) {
         size_t n = strcspn(*at, "=");
@@ -126,8 +181,7 @@ void settings_tell_unknown(const struct settings *s) {
             is_known = strlen(name) == n && memcmp(name, *at, n) == 0;
         }
         if (!is_known)
-            fprintf(stderr, "nixie serve: %.*s in the environment is not a setting; see --help\n",
-                    (int)n, *at);
+            warn_of_unknown_variable(s, span_of(*at, n));
     }
 }
 
@@ -153,6 +207,15 @@ static bool read_environment(struct settings *s, struct trouble *t) {
 
 /* -- options --------------------------------------------------------------------------------- */
 
+static bool refuse_option(const struct settings *s, const char *argument, struct trouble *t) {
+    const char *start = argument + strspn(argument, "-");
+    const struct span name = span_of(start, strcspn(start, "="));
+    const struct setting *nearest = nearest_setting(s, name);
+    (void)trouble_say(t, "%s: unknown option or missing value; see --help", argument);
+    return nearest != NULL && !span_equal_str(name, nearest->name) &&
+           add_suggestion(t, "--", nearest->name);
+}
+
 static bool read_options(struct settings *s, int argc, char **argv, struct trouble *t) {
     enum { FIRST = 256 }; /* beyond the letters */
     struct option options[SETTINGS_MAX + 1] = {0};
@@ -166,8 +229,7 @@ static bool read_options(struct settings *s, int argc, char **argv, struct troub
     opterr = 0;
     for (int found; (found = getopt_long(argc, argv, "h", options, NULL)) != -1;) {
         if (found == '?')
-            return trouble_say(t, "%s: unknown option or missing value; see --help",
-                               argv[optind - 1]);
+            return refuse_option(s, argv[optind - 1], t);
         const struct settings_row *row = found == 'h' ? NULL : &s->rows[found - FIRST];
         if (row == NULL || strcmp(row->setting->name, "help") == 0) {
             s->asks_for_help = true;
@@ -225,17 +287,21 @@ static bool take_line(struct settings *s, const struct settings_line *l, struct 
         return trouble_say(t, "%s:%u: [%.*s]: a server's file has no sections", s->file, l->line,
                            (int)(l->section.n < 64 ? l->section.n : 64),
                            (const char *)l->section.p);
-    if (row == NULL)
-        return trouble_say(t, "%s:%u: %s is not a setting; see nixie serve --help", s->file,
-                           l->line, l->name);
+    if (row == NULL) {
+        const struct setting *nearest = nearest_setting(s, span_str(l->name));
+        (void)trouble_say(t, "%s:%u: %s is not a setting; see nixie serve --help", s->file, l->line,
+                          l->name);
+        return nearest != NULL && add_suggestion(t, "", nearest->name);
+    }
+    const char *name = row->setting->name;
     if (row->setting->traits & (SETTING_OPTION_ONLY | SETTING_NOT_IN_FILE))
-        return trouble_say(t, "%s:%u: %s cannot be set in a file", s->file, l->line, l->name);
+        return trouble_say(t, "%s:%u: %s cannot be set in a file", s->file, l->line, name);
     if (!l->has_value && row->setting->value != NULL)
-        return trouble_say(t, "%s:%u: %s has no value: write %s = %s", s->file, l->line, l->name,
-                           l->name, row->setting->value);
+        return trouble_say(t, "%s:%u: %s has no value: write %s = %s", s->file, l->line, name, name,
+                           row->setting->value);
     unsigned before = line_before(s, row);
     if (before > 0)
-        return trouble_say(t, "%s:%u: %s is already set on line %u", s->file, l->line, l->name,
+        return trouble_say(t, "%s:%u: %s is already set on line %u", s->file, l->line, name,
                            before);
     struct given g = {
         .row = row, .source = SOURCE_FILE, .line = l->line, .is_ambiguous = l->is_ambiguous};
@@ -326,7 +392,7 @@ bool settings_apply(const struct settings *s, const struct settings_taker *taker
     for (unsigned source = 0; source < SOURCES; source++) {
         for (; i < s->given_count && s->given[i].source == source; i++) {
             if (!taker->set(taker->ctx, s->given[i].row, s->given[i].text, t))
-                return place_trouble(s, &s->given[i], t);
+                return settings_place_error(s, &s->given[i], t);
         }
         taker->source_is_read(taker->ctx);
     }

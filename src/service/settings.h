@@ -8,7 +8,8 @@
 #include <stddef.h>
 #include <sys/stat.h>
 
-#define SETTINGS_MAX 96
+#define SETTINGS_MAX 128
+#define DEFAULT_SETTING_PREFIX "default." /* before the name of a queue setting */
 
 /* In the order in which one goes before the other. */
 enum setting_source { SOURCE_FILE, SOURCE_ENVIRONMENT, SOURCE_OPTION, SOURCES };
@@ -65,7 +66,10 @@ bool settings_apply(const struct settings *s, const struct settings_taker *taker
  * remembers which that were (`is_waiting`). Both have the same rows. */
 void settings_keep(struct settings *s, const struct settings *running);
 
-/* Returns NULL if there is no setting of that name. */
+/* Puts the setting and its place before the error in `t`. Returns false. */
+bool settings_place_error(const struct settings *s, const struct given *g, struct trouble *t);
+
+/* Returns NULL if there is no setting of that name. The characters -, _ and . count as the same. */
 const struct settings_row *settings_find(const struct settings *s, const char *name);
 /* What holds of a row: NULL before the first; returns NULL behind the last. */
 const struct given *settings_next(const struct settings *s, const struct settings_row *row,

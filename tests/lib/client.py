@@ -183,7 +183,8 @@ def check_queue(q):
             "dead_letters", "amqp", "conservation", "fence"} == set(q) - {"deleted_at", "no_worker_since", "keys_parked_by_hand", "etag", "protocols",
             "attention", "dead_letters_by_reason", "dead_letters_in_flight",
             "throttled", "default_alerts", "server_receivers", "warnings", "protected", "slowdown",
-            "role", "role_reason", "retrying", "scheduled", "suspended", "failing_causes", "health", "objectives"} | {"policy"}, q
+            "role", "role_reason", "retrying", "scheduled", "suspended", "failing_causes", "health", "objectives", "declared",
+            "server_defaults"} | {"policy"}, q
     check_amqp(q["amqp"])
     c, n = q["conservation"], q["counts"]
     assert set(n) - {"not_returned"} == {"pending", "ready", "held", "processing", "parked", "dead", "succeeded", "discarded"}, q

@@ -3,6 +3,7 @@
 #include "api/view.h"
 #include "base/hash.h"
 #include "base/json_merge.h"
+#include "model/policy/defaults.h"
 #include "model/policy/protocol_settings.h"
 #include "model/policy/push_policy.h"
 
@@ -52,6 +53,14 @@ void view_queue_settings(const struct queue_view *q, const struct queue_amqp_vie
     struct span protocols = span_of(text.p + n, text.n - n);
     json_name(w, "policy");
     json_put_raw(w, span_of(text.p, n));
+    if (q->policy->declared != 0 || q->effective->defaults->policy.declared != 0) {
+        json_name(w, "declared");
+        policy_members_write(q->policy->declared, w);
+    }
+    if (q->effective->defaults->policy.declared != 0) {
+        json_name(w, "server_defaults");
+        policy_defaults_write(&q->effective->defaults->policy, w);
+    }
     if (!span_equal_str(protocols, "{}")) {
         json_name(w, "protocols");
         json_put_raw(w, protocols);
@@ -83,7 +92,7 @@ static void add_patch_base(const struct policy *p, struct policy_texts texts, st
 
 struct json *queue_document_patch(const struct queue_view *q, const struct json *patch) {
     /* A new backoff kind keeps only the members that apply to it. */
-    struct policy policy = *q->policy;
+    struct policy policy = policy_own(q->policy);
     const struct json *backoff = json_get(patch, "backoff");
     if (json_get(backoff, "kind") != NULL) {
         struct backoff given = policy.backoff;

@@ -11,6 +11,7 @@
 #include "api/queues/schedules.h"
 #include "engine/topology_checks.h"
 #include "model/policy/alert.h"
+#include "model/policy/defaults.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/protocol_settings.h"
 #include "model/policy/push_policy.h"
@@ -266,8 +267,13 @@ static void put_document(struct call *c, const struct current *q, const struct j
     buf_init(&u.schedules, SIZE_MAX);
     buf_init(&u.protocols, SIZE_MAX);
     buf_init(&u.arguments, SIZE_MAX);
-    if (precondition_holds(c, q) && read_update(c, q, document, &u) && is_permitted(c, q, &u))
+    if (precondition_holds(c, q) && read_update(c, q, document, &u) && is_permitted(c, q, &u)) {
+        /* The document of a patch has every member. */
+        if (patch != NULL && !json_is(json_get(document, "push"), JSON_OBJECT))
+            u.policy.declared =
+                (uint8_t)policy_members_after_patch(q->view.policy->declared, patch);
         apply_update(c, &u);
+    }
     buf_release(&u.alerts);
     buf_release(&u.extensions);
     buf_release(&u.schedules);

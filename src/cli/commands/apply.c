@@ -20,6 +20,7 @@
 
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "cli/policy/declared.h"
 #include "model/policy/alert.h"
 #include "model/schedule/hiding.h"
 #include "model/source_record.h"
@@ -165,7 +166,8 @@ static enum stand show(struct apply *a, struct policy_entry *e, const struct jso
     const struct policy defaults = policy_default();
     const struct policy_texts no_texts = {0};
     struct json *fallback = policy_json(&defaults, &no_texts);
-    struct json *wanted = policy_json(&e->policy, &e->texts);
+    const struct policy inherited = policy_on_server_of(&e->policy, present);
+    struct json *wanted = policy_json(&inherited, &e->texts);
     struct buf text;
     struct json_writer w;
     buf_init(&text, TEXT_BYTES_MAX);
@@ -239,6 +241,12 @@ static void begin_put(struct apply *a, struct remote *r, const struct policy_ent
     remote_query(r, "reason", a->reason);
     json_writer_init(&w, &r->body);
     policy_to_json(&e->policy, &e->texts, &w);
+    struct json *whole = json_parse_stored(buf_span(&r->body));
+    struct json *own = policy_document_without(whole, ~(unsigned)policy_own(&e->policy).declared);
+    buf_clear(&r->body);
+    json_dump_exact(own, &r->body);
+    json_free(own);
+    json_free(whole);
     if (e->protocols != NULL) {
         r->body.n--; /* reopens the object */
         buf_add_str(&r->body, ",\"protocols\":");
@@ -252,7 +260,7 @@ static void put(struct apply *a, struct remote *r, const struct policy_entry *e,
     if (is_dry_run)
         remote_query(r, "dry_run", "true");
     const char *etag = a->etags[e - a->file.entries];
-    if ((a->was_confirmed || a->keeps_omitted) && etag[0] != '\0')
+    if ((a->was_confirmed || a->keeps_omitted || e->only_declares) && etag[0] != '\0')
         remote_header(r, "If-Match: ", etag);
     remote_run(r, "PUT", 0);
 }
@@ -362,6 +370,9 @@ static int compare_all(struct apply *a) {
         a->stands[i] = show(a, e, is_there ? r->reply : NULL, other_secrets);
         e->will_be_created =
             !is_there || (reply_text(r->reply, "deleted_at").n > 0 && a->stands[i] != STAND_SAME);
+        e->only_declares = a->stands[i] == STAND_SAME &&
+                           reply_text(r->reply, "deleted_at").n == 0 &&
+                           declares_other_members(&e->policy, r->reply);
         struct span etag = reply_text(r->reply, "etag");
         if (etag.n > 0)
             snprintf(a->etags[i], ETAG_MAX, "\"%.*s\"", (int)etag.n, (const char *)etag.p);
@@ -461,6 +472,20 @@ static int put_all(struct apply *a) {
     return done > 0 ? CLI_PARTLY : code;
 }
 
+/* A value that the file states must stay when the server's default changes, and one that it omits must follow. Nothing changes now, so a
+ * refusal is no failure. */
+static void store_declarations(struct apply *a) {
+    for (const struct policy_entry *e = a->file.entries; e < a->file.entries + a->file.count; e++) {
+        if (!e->only_declares)
+            continue;
+        put(a, a->remote, e, false);
+        if (!remote_is_success(a->remote))
+            cli_note(a->cli,
+                     "%s: the server did not store which settings the file declares (status %ld)",
+                     e->queue, (long)a->remote->status);
+    }
+}
+
 static int ask(const struct apply *a) {
     char question[128];
     (void)snprintf(question, sizeof question, "Create %zu queues, change %zu%s%s?", a->created,
@@ -491,13 +516,14 @@ static int run(struct apply *a, bool is_sure) {
     if (a->file.sources != NULL)
         cli_note(a->cli, "sources: %zu to create or change, %zu unchanged", a->sources_changed,
                  json_count(a->file.sources) - a->sources_changed);
-    if (a->created + a->changed + a->sources_changed + a->topology_changed == 0)
-        return CLI_DONE;
+    const bool has_changes = a->created + a->changed + a->sources_changed + a->topology_changed > 0;
     if (a->is_dry_run)
-        return check_all(a);
+        return has_changes ? check_all(a) : CLI_DONE;
     a->was_confirmed = !is_sure;
-    code = is_sure ? -1 : ask(a);
-    return code < 0 ? put_all(a) : code;
+    if (has_changes && !is_sure && (code = ask(a)) >= 0)
+        return code;
+    store_declarations(a);
+    return has_changes ? put_all(a) : CLI_DONE;
 }
 
 static const char *file, *reason;

@@ -4,6 +4,7 @@
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
+#include "cli/policy/declared.h"
 #include "cli/policy/topology.h"
 #include "cli/remote.h"
 #include "cli/shared/queue_walk.h"
@@ -32,9 +33,13 @@ static bool print(void *ctx, const struct json *queue) {
     buf_add_str(&text, "  ");
     yaml_add_text(reply_text(queue, "queue"), &text);
     buf_add_str(&text, ":\n");
-    const struct json *policy = json_get(queue, "policy");
+    /* A file that listed the server's defaults would make them the queue's own. */
+    struct json *declared =
+        json_get(queue, "server_defaults") != NULL ? declared_policy_of(queue) : NULL;
+    const struct json *policy = declared != NULL ? declared : json_get(queue, "policy");
     if (json_is(policy, JSON_OBJECT))
         yaml_add_object(policy, 4, &text);
+    json_free(declared);
     const struct json *protocols = json_get(queue, "protocols");
     if (json_is(protocols, JSON_OBJECT)) {
         buf_add_str(&text, "    protocols:\n");

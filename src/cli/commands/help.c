@@ -1,7 +1,7 @@
 /* nixie help and nixie version; and what stands in the overview for commands that main() runs itself. */
 #include "base/commit.h"
+#include "base/guess.h"
 #include "cli/commands/commands.h"
-#include "cli/guess.h"
 #include "cli/options.h"
 #include "cli/out.h"
 

@@ -9,6 +9,7 @@
 #include "cli/text.h"
 
 #include "base/json.h"
+#include "cli/policy/policy_help.h"
 
 #include <string.h>
 
@@ -209,6 +210,7 @@ const struct command policy_command = {
     .help =
         "The policy applies immediately to all queues and exchanges whose names match the regular\n"
         "expression PATTERN.\n",
+    .sections = policy_settings_help,
     .examples =
         "  nixie policy put dlx '^orders\\.' '{\"dead-letter-exchange\": \"dead\"}' --apply-to queues\n"
         "  nixie policy delete dlx\n",

@@ -4,6 +4,7 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "cli/input.h"
+#include "cli/policy/declared.h"
 #include "cli/policy/keep_omitted.h"
 #include "cli/policy/topology.h"
 #include "cli/text.h"
@@ -262,11 +263,11 @@ static void note_kept(const struct cli *cli, const struct policy_entry *e,
 
 size_t policy_file_keep_omitted(const struct cli *cli, const struct policy_file *f,
                                 struct policy_entry *e, const struct json *queue) {
-    const struct json *stored = json_get(queue, "policy");
-    struct json *reset = settings_of(e);
+    struct json *stored = declared_policy_of(queue), *reset = settings_of(e);
     struct json *paused = e->keeps_stored_pauses ? keep_omitted_pauses(e->given, stored) : NULL;
     e->merged = keep_omitted(paused != NULL ? paused : e->given, stored);
     json_free(paused);
+    json_free(stored);
     if (json_is(e->protocols, JSON_OBJECT))
         e->protocols = e->merged_protocols =
             keep_omitted(e->protocols, json_get(queue, "protocols"));

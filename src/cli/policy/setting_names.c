@@ -1,6 +1,6 @@
 #include "cli/policy/setting_names.h"
 
-#include "cli/guess.h"
+#include "base/guess.h"
 #include "model/policy/fields.h"
 
 #include <stdio.h>

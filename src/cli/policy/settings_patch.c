@@ -51,26 +51,33 @@ static void combine(const struct json *earlier, const struct json *later, struct
     buf_add_byte(out, '}');
 }
 
-static int add_item(const struct cli *cli, const char *item, struct buf *patch) {
-    struct span path, value;
-    if (!assignment_of_path(item, &path, &value) || path.n == 0 || value.n == 0)
-        return cli_usage_error(cli, "--set %s: expected NAME=VALUE, or NAME=null for the default",
-                               item);
+bool settings_patch_add(struct span path, struct span value, struct buf *patch,
+                        struct yaml_error *ret_error) {
     struct buf text;
     struct yaml yaml;
-    struct yaml_error error;
     buf_init(&text, SIZE_MAX);
     add_document(path, value, &text);
-    bool is_valid = yaml_read(buf_span(&text), policy_value_type, &yaml, &error);
+    bool is_valid = yaml_read(buf_span(&text), policy_value_type, &yaml, ret_error);
     buf_release(&text);
     if (!is_valid)
-        return cli_usage_error(cli, "--set %s: %s", item, error.text);
+        return false;
     struct json *earlier = json_parse(buf_span(patch), &(struct json_error){0});
     buf_clear(patch);
     combine(earlier, yaml.root, patch);
     json_free(earlier);
     yaml_release(&yaml);
-    return -1;
+    return true;
+}
+
+static int add_item(const struct cli *cli, const char *item, struct buf *patch) {
+    struct span path, value;
+    if (!assignment_of_path(item, &path, &value) || path.n == 0 || value.n == 0)
+        return cli_usage_error(cli, "--set %s: expected NAME=VALUE, or NAME=null for the default",
+                               item);
+    struct yaml_error error;
+    return settings_patch_add(path, value, patch, &error)
+               ? -1
+               : cli_usage_error(cli, "--set %s: %s", item, error.text);
 }
 
 int settings_patch_build(const struct cli *cli, const struct option_list *items, struct buf *out) {

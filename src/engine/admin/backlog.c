@@ -124,6 +124,8 @@ enum err backlog_resume(struct engine *e, struct queue *q, int64_t now,
         policy.ttl_ms = q->backlog_change.ttl_ms;
         policy.max_retries = q->backlog_change.max_retries;
     }
+    if (policy.max_retries != q->effective.base.max_retries)
+        policy_declare(&policy, MEMBER_MAX_RETRIES);
     enum err err = update_some(e, q, &policy, &q->backlog_update, budget);
     if (err == OK && q->backlog_update.is_done)
         err = store_policy(e, q, now, &policy);

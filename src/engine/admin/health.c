@@ -14,15 +14,17 @@
 #include <sys/param.h>
 
 void health_add_backlog(const struct engine *e, const struct queue *q, struct health_facts *f) {
-    const bool has_objective = queue_objectives(e, q).finish_ms != 0;
-    if (q->ready == 0 || (has_objective && f->objectives.late_since == 0))
+    const struct objectives objectives = queue_objectives(e, q);
+    const bool has_rules = !objective_replaces_rules(&objectives, OBJECTIVE_FINISH);
+    const bool is_late = f->objectives.late_since != 0;
+    if (q->ready == 0 || !(has_rules || is_late))
         return;
     const int64_t oldest = queue_oldest_ready_at(e, q);
-    if (!has_objective) {
-        if (f->now - oldest < HEALTH_STALL_MS || !role_needs_workers(queue_role_of(&e->st, q)))
-            return;
+    if (has_rules && f->now - oldest >= HEALTH_STALL_MS &&
+        role_needs_workers(queue_role_of(&e->st, q)))
         f->waiting_since = oldest;
-    }
+    else if (!is_late)
+        return;
     const struct effective_policy *p = &q->effective;
     const struct queue_view view = {.name = span_of(q->name, q->name_bytes),
                                     .created_at = q->created_at,
@@ -115,12 +117,4 @@ struct objective_view engine_objectives(const struct engine *e, int64_t now, str
     if (q->guard != NULL)
         view.last_hour = finish_window_sum(&q->guard->finishes, now);
     return view;
-}
-
-void engine_set_default_objectives(struct engine *e, struct objectives objectives) {
-    struct engine_state *st = &e->st;
-    st->default_objectives = objectives;
-    st->default_objectives.is_default = true;
-    for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
-        queue_compile_objectives(st, queue_at(st, i));
 }

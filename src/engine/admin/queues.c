@@ -15,6 +15,7 @@
 #include "engine/publish/vacate.h"
 #include "engine/queues.h"
 #include "engine/sources.h"
+#include "engine/state/declared_members.h"
 #include "engine/state/retention_start.h"
 #include "engine/state/schedule_pauses.h"
 #include "engine/store/append.h"
@@ -77,12 +78,20 @@ enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
     return engine_queue_configure(e, now, queue, &config, act, ret_created);
 }
 
+void engine_set_policy_defaults(struct engine *e, const struct policy_defaults *defaults) {
+    struct engine_state *st = &e->st;
+    st->defaults = *defaults;
+    for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
+        queue_compile_policy(st, queue_at(st, i), queue_pattern(st, queue_at(st, i)));
+}
+
 /* A change of a queue's settings that is decided, but not written. */
 struct update {
     struct queue *queue; /* NULL if it is new */
     struct record_queue image;
-    struct buf extensions, alert_state, retention_cut, with_origins; /* storage for the image */
-    struct stored_pauses pauses;                                     /* the same */
+    struct buf extensions, alert_state, retention_cut, with_origins,
+        with_declared;           /* storage for the image */
+    struct stored_pauses pauses; /* the same */
     struct policy_removals removals;
     enum queue_change change;
     bool changes_policy;
@@ -124,9 +133,8 @@ static enum err check_config(const struct engine *e, const struct queue *q, stru
 
 static enum err plan_policy(struct engine *e, const struct queue_config *config, struct update *u) {
     const struct queue *q = u->queue;
-    const struct policy *policy = config->policy;
     struct record_queue *r = &u->image;
-    r->policy = *policy;
+    const struct policy *policy = &r->policy;
     r->texts = *config->texts;
     if (q->deleted_at && !config->is_patch) {
         r->texts.extensions =
@@ -139,6 +147,7 @@ static enum err plan_policy(struct engine *e, const struct queue_config *config,
             r, retention_covers_all(e, policy) ? RETENTION_COVERS_ALL : (struct letter_place){0},
             &u->alert_state);
     u->changes_policy = !policy_equal(policy, &q->effective.base) ||
+                        policy->inherited != q->effective.base.inherited ||
                         !policy_texts_equal(&r->texts, queue_declared_texts(q));
     if (u->changes_policy) {
         if (policy->breaker.is_on)
@@ -195,8 +204,15 @@ static void update_release(struct update *u) {
     buf_release(&u->extensions);
     buf_release(&u->alert_state);
     buf_release(&u->with_origins);
+    buf_release(&u->with_declared);
     buf_release(&u->pauses.extensions);
     buf_release(&u->pauses.origins);
+}
+
+/* Neither a protocol's modification time nor declaring a built-in value has an effect now. */
+static bool changes_without_audit(const struct queue *q, const struct record_queue *r) {
+    return !span_equal(r->extras, q->extras) ||
+           declared_policy_get(r).declared != q->effective.base.declared;
 }
 
 /* Writes nothing. The caller releases `u`, also after an error. */
@@ -208,12 +224,16 @@ static enum err plan_update(struct engine *e, int64_t now, struct span name,
                          .alert_state.max = SIZE_MAX,
                          .retention_cut.max = SIZE_MAX,
                          .with_origins.max = SIZE_MAX,
+                         .with_declared.max = SIZE_MAX,
                          .pauses = {.extensions.max = SIZE_MAX, .origins.max = SIZE_MAX},
                          .result.max = SIZE_MAX};
     enum err err = check_config(e, q, name, config);
     if (err != OK)
         return err;
     u->image = q ? queue_image(q) : new_queue(e, now, name, config->policy, config->texts);
+    if (config->policy)
+        u->image.policy =
+            policy_inherit(config->policy, &queue_policy_defaults(&e->st, name)->policy);
     if (config->protocols)
         u->image.extras = *config->protocols;
     if (!q)
@@ -224,12 +244,14 @@ static enum err plan_update(struct engine *e, int64_t now, struct span name,
         return err;
     if (config->policy && (err = plan_pauses(u)) != OK)
         return err;
+    if (log_allows_format(e->log, 4))
+        declared_members_set(&u->image, &u->with_declared);
     if (q && u->audit_result)
         plan_removals(e, now, config, u);
     u->change = !q || q->deleted_at ? QUEUE_CREATED
                 : u->audit_result   ? QUEUE_CHANGED
                                     : QUEUE_UNCHANGED;
-    const bool writes = u->audit_result || !span_equal(u->image.extras, q->extras);
+    const bool writes = u->audit_result || changes_without_audit(q, &u->image);
     if (writes && !log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(&u->image)))
         return ERR_DISK_FULL;
     /* Last, because the dry run of a file may know that an earlier change removes the conflict. */
@@ -251,7 +273,7 @@ static enum err write_update(struct engine *e, int64_t now, struct update *u,
         err = emit_closing_breaker(e, r, now, AUDIT_QUEUE_CHANGED, act, u->audit_result);
     else if (u->audit_result)
         err = emit_queue_audited(e, r, now, AUDIT_QUEUE_CHANGED, act, u->audit_result);
-    else if (!span_equal(r->extras, q->extras))
+    else if (changes_without_audit(q, r))
         emit_queue(e, r);
     if (err == OK && u->changes_policy)
         jobs_wake_for_room(&e->st, q);

@@ -195,13 +195,6 @@ void engine_queue_unthrottle(struct engine *e, int64_t now, struct span queue) {
         queue_wake(&e->st, q);
 }
 
-void engine_protect_by_default(struct engine *e, bool is_on) {
-    struct engine_state *st = &e->st;
-    st->protects_by_default = is_on;
-    for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
-        queue_compile_protection(st, queue_at(st, i));
-}
-
 /* -- workers ---------------------------------------------------------------------------------- */
 
 bool tracking_keeps_order(const struct engine *e, const struct slot *s) {

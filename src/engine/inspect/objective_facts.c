@@ -16,11 +16,13 @@ struct objectives queue_objectives(const struct engine *e, const struct queue *q
         return (struct objectives){0};
     struct objectives o = q->effective.objectives;
     /* Messages are meant to stay in a dead-letter queue, a delay queue or an archive. */
-    if (o.is_default && (o.finish_ms != 0 || o.success_ms != 0) &&
-        queue_role_of(&e->st, q).role != QUEUE_ROLE_WORK)
-        o.finish_ms = o.success_ms = 0;
+    if (o.inherited & (OBJECTIVE_FINISH | OBJECTIVE_SUCCESS) &&
+        queue_role_of(&e->st, q).role != QUEUE_ROLE_WORK) {
+        o.finish_ms = o.inherited & OBJECTIVE_FINISH ? 0 : o.finish_ms;
+        o.success_ms = o.inherited & OBJECTIVE_SUCCESS ? 0 : o.success_ms;
+    }
     /* These two are meant to be silent. */
-    if (o.is_default && o.success_ms != 0 &&
+    if (o.inherited & OBJECTIVE_SUCCESS &&
         (queue_only_collects(e, q) || span_equal_str(queue_name(q), ALERTS_QUEUE)))
         o.success_ms = 0;
     return o;

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/state/state.h"
+#include "model/policy/alert.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/pubsub_settings.h"
 #include "model/policy/push_policy.h"
@@ -83,8 +84,15 @@ void queue_release_declaration(struct queue *q) {
     q->amqp = NULL;
 }
 
-void queue_compile_protection(struct engine_state *st, struct queue *q) {
-    policy_protect_compile(q->extensions, st->protects_by_default, &q->effective);
+/* The queue of alerts has the retries and time limits that their delivery needs. */
+const struct policy_defaults *queue_policy_defaults(const struct engine_state *st,
+                                                    struct span name) {
+    static const struct policy_defaults none;
+    return span_equal_str(name, ALERTS_QUEUE) ? &none : &st->defaults;
+}
+
+static void compile_protection(struct engine_state *st, struct queue *q) {
+    policy_protect_compile(q->extensions, &st->defaults, &q->effective);
     if (q->suspended > 0) { /* the new policy may resume them */
         q->guard->review_at = REVIEW_AT_ONCE;
         queue_plan_upkeep(st, q);
@@ -140,6 +148,10 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
     int64_t idle_expiry_ms = q->effective.idle_expiry_ms;
     int64_t keep_sent_ms = q->effective.keep_sent_ms;
     const struct ready_limit limit = q->effective.ready;
+    const struct policy_defaults *defaults =
+        queue_policy_defaults(st, span_of(q->name, q->name_bytes));
+    q->effective.defaults = defaults;
+    q->effective.base = policy_inherit(&q->effective.base, &defaults->policy);
     effective_policy_reset(&q->effective);
     if (pattern || q->amqp) {
         struct queue_amqp *a = need_amqp(q);
@@ -148,7 +160,8 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
         a->merged = compile_amqp(&a->image, pattern, &q->effective);
     }
     compile_settings(q->extensions, q->extras, &q->effective);
-    queue_compile_protection(st, q);
+    policy_inherit_time_limit(defaults, &q->effective);
+    compile_protection(st, q);
     queue_compile_objectives(st, q);
     st->topology.has_had_archives |= q->effective.archive.is_set;
     st->topology.has_had_error_queues |= q->effective.is_error_queue;

@@ -36,7 +36,8 @@ struct effective_policy queue_preview_policy(const struct record_queue *r,
 /* For display: that pattern policy, and its settings merged with the declaration's. */
 const struct pattern *queue_pattern(const struct engine_state *st, const struct queue *q);
 struct queue_settings queue_merged_settings(const struct queue *q);
-/* The part of queue_compile_policy that depends on the server's default for `protect`. */
-void queue_compile_protection(struct engine_state *st, struct queue *q);
+/* The server's defaults for the retries, lease and time limit of the queue with this name. */
+const struct policy_defaults *queue_policy_defaults(const struct engine_state *st,
+                                                    struct span name);
 /* The number of its pattern policy, or 0. */
 uint32_t queue_pattern_number(const struct queue *q);

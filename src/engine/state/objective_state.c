@@ -225,9 +225,10 @@ void queue_apply_objective_state(struct queue *q, const struct record_queue *r) 
 
 void queue_compile_objectives(struct engine_state *st, struct queue *q) {
     const struct json *own = policy_extension(q->extensions, "objectives");
-    q->effective.objectives = own != NULL ? objectives_read(own) : st->default_objectives;
+    q->effective.objectives = objectives_inherit(own, &st->defaults.objectives);
     st->has_had_objectives |= objectives_are_set(&q->effective.objectives);
-    if (q->effective.objectives.has_dead_share && q->guard != NULL)
+    if (objective_replaces_rules(&q->effective.objectives, OBJECTIVE_DEAD_SHARE) &&
+        q->guard != NULL)
         evidence_declare_dead_share(&q->guard->health);
     /* An objective may have been removed, or may count from now. */
     if (q->objective_state.digest != 0 || q->effective.objectives.success_ms != 0)

@@ -44,7 +44,7 @@ void objective_state_write(const struct queue *q, struct record_queue *r, struct
 void objective_state_mark_stored(struct queue *q, const struct record_queue *r);
 /* Takes the state of a record. A record that only repeats the stored state keeps the counts since then. */
 void queue_apply_objective_state(struct queue *q, const struct record_queue *r);
-/* Compiles the queue's own objectives, or else the server's default. */
+/* Compiles the queue's own objectives and the server's defaults. */
 void queue_compile_objectives(struct engine_state *st, struct queue *q);
 
 /* ERROR_UNKNOWN for NULL. */

@@ -85,6 +85,7 @@ struct queue *queue_new(struct engine_state *st, uint64_t number) {
     st->queues[q->place] = q;
     q->number = number;
     q->effective.base = policy_default();
+    q->effective.defaults = &st->defaults;
     effective_policy_reset(&q->effective);
     q->trim_at = q->trim_next_at = q->dead_trim_at = q->schedules_due_at = TIME_NEVER;
     hash_index_add(&st->queues_by_number, q->place);

@@ -1,6 +1,7 @@
 #include "engine/state/state.h"
 
 #include "base/mem.h"
+#include "engine/state/declared_members.h"
 #include "engine/state/retention_start.h"
 #include "model/policy/policy_removal.h"
 
@@ -312,7 +313,7 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
                           q->effective.base.rate_milli != r->policy.rate_milli;
     st->topology.has_new_routes |= may_open_routes(q, r);
     bool orders_anew = q->effective.base.order != r->policy.order;
-    q->effective.base = r->policy;
+    q->effective.base = declared_policy_get(r); /* queue_take_settings adds the server's defaults */
     q->backlog_change = r->backlog_change;
     if (r->deleted_at)
         q->backlog_change = (struct backlog_change){0};

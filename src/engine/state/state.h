@@ -72,6 +72,7 @@
 #include "engine/state/topology_table.h"
 #include "log/log.h"
 #include "log/record.h"
+#include "model/policy/defaults.h"
 #include "model/policy/rules.h"
 #include "model/triage.h"
 
@@ -581,9 +582,8 @@ struct engine_state {
     struct timers timers;
     struct holders holders;
     uint64_t hash_seed;
-    bool protects_by_default;             /* not durable */
-    struct objectives default_objectives; /* the same */
-    bool has_had_objectives;              /* in any queue */
+    struct policy_defaults defaults; /* not durable */
+    bool has_had_objectives;         /* in any queue */
     struct due_seconds due_seconds;
     struct queue_numbers changed_health; /* see queue_note_health */
     struct footprint footprint;

@@ -3,6 +3,7 @@
 void effective_policy_reset(struct effective_policy *p) {
     *p = (struct effective_policy){.base = p->base,
                                    .texts = p->texts,
+                                   .defaults = p->defaults,
                                    .is_push = p->is_push,
                                    .ready = {.messages = UNLIMITED, .bytes = UNLIMITED},
                                    .ttl_max_ms = -1,

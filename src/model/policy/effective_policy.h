@@ -14,6 +14,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct policy_defaults;
+
 #define UNLIMITED UINT64_MAX
 #define ATTEMPT_GRACE_MS 2000 /* after the time limit, for the worker's own report */
 #define OUTAGE_SECONDS_DEFAULT 3600
@@ -59,7 +61,8 @@ enum policy_origin {
     POLICY_FROM_SQS,
     POLICY_FROM_PUBSUB,
     POLICY_FROM_AMQP,
-    POLICY_FROM_PATTERN
+    POLICY_FROM_PATTERN,
+    POLICY_FROM_SERVER
 };
 
 enum compiled_setting {
@@ -81,11 +84,12 @@ enum compiled_setting {
 };
 
 struct effective_policy {
-    /* The queue's own policy, as stored. The other members constrain it further. */
+    /* The queue's own policy, with the server's defaults. The other members constrain it further. */
     struct policy base;
     struct policy_texts texts;
-    bool is_push; /* the texts have the extension `push` */
-    bool rewinds; /* they have `rewind`, and the order is ORDER_BATCH */
+    const struct policy_defaults *defaults; /* the server's, for display; NULL in a preview */
+    bool is_push;                           /* the texts have the extension `push` */
+    bool rewinds;                           /* they have `rewind`, and the order is ORDER_BATCH */
 
     struct ready_limit ready;
     int64_t ttl_max_ms;     /* upper bound on the TTL of every message; -1 = none */

@@ -8,12 +8,22 @@
 #define DEAD_PER_HOUR_DEFAULT 1
 #define OBJECTIVES_FORMAT 8 /* of records */
 
+enum objective {
+    OBJECTIVE_FINISH = 1,
+    OBJECTIVE_SUCCESS = 2,
+    OBJECTIVE_DEAD_SHARE = 4,
+    OBJECTIVE_DEAD_PER_HOUR = 8,
+};
+
 /* Zeros declare nothing. */
 struct objectives {
     int64_t finish_ms, success_ms; /* 0 = none */
     double dead_share, dead_per_hour;
     bool has_dead_share, has_dead_per_hour;
-    bool is_default; /* from the setting `objectives-default` */
+    uint8_t declined,
+        inherited; /* bits of enum objective: those that are `off`, and those from the server's defaults */
+    /* They come from `objectives-default`. A queue inherits all of those or none, and they count as its own for its health. */
+    bool is_legacy_default;
 };
 
 static inline bool objectives_limit_deaths(const struct objectives *o) {
@@ -24,6 +34,21 @@ static inline bool objectives_are_set(const struct objectives *o) {
     return o->finish_ms != 0 || o->success_ms != 0 || objectives_limit_deaths(o);
 }
 
+/* The bits of those that are set. */
+static inline unsigned objectives_set(const struct objectives *o) {
+    return (o->finish_ms != 0 ? OBJECTIVE_FINISH : 0U) |
+           (o->success_ms != 0 ? OBJECTIVE_SUCCESS : 0U) |
+           (o->has_dead_share ? OBJECTIVE_DEAD_SHARE : 0U) |
+           (o->has_dead_per_hour ? OBJECTIVE_DEAD_PER_HOUR : 0U);
+}
+
+/* Whether an objective replaces the inferred health rules on its subject. A server default only adds to them. */
+static inline bool objective_replaces_rules(const struct objectives *o, enum objective objective) {
+    return objectives_set(o) & objective && (o->is_legacy_default || !(o->inherited & objective));
+}
+
 void objectives_check(const struct json *value, struct field_errors *errors);
 /* `value` has passed that check, or is NULL. */
 struct objectives objectives_read(const struct json *value);
+/* The objectives of a queue whose member `objectives` is `own`, as for objectives_read. */
+struct objectives objectives_inherit(const struct json *own, const struct objectives *defaults);

@@ -42,6 +42,8 @@ struct breaker_policy {
 };
 
 struct policy {
+    /* Bits of enum policy_member (defaults.h): the members that were set explicitly, and those that hold a server default. */
+    uint8_t declared, inherited;
     uint8_t max_retries;
     struct backoff backoff;
     int64_t lease_ms;

@@ -2,6 +2,7 @@
 
 #include "base/json_member.h"
 #include "base/limits.h"
+#include "model/policy/defaults.h"
 #include "model/policy/effective_policy.h"
 #include "model/policy/fields.h"
 
@@ -60,16 +61,33 @@ static uint32_t share_of_breaker(const struct effective_policy *p) {
     return (uint32_t)MAX(1e6 * share / (attempts * (1 - share) + share) + 0.5, 1000);
 }
 
-void policy_protect_compile(const struct json *members, bool by_default,
+void policy_protect_compile(const struct json *members, const struct policy_defaults *defaults,
                             struct effective_policy *p) {
-    p->protects = flag_of(members, "protect", by_default && !effective_is_dlq(p));
-    p->retries_rejected = flag_of(members, "retry_rejected", p->protects);
-    p->outage_ms = member_integer(members, "outage_seconds", OUTAGE_SECONDS_DEFAULT) * 1000;
+    const bool is_dlq = effective_is_dlq(p);
+    p->protects = flag_of(members, "protect", defaults->protects && !is_dlq);
+    p->retries_rejected =
+        flag_of(members, "retry_rejected",
+                defaults->has_retry_rejected && !is_dlq ? defaults->retries_rejected : p->protects);
+    const int64_t outage_s =
+        defaults->outage_ms != 0 ? defaults->outage_ms / 1000 : OUTAGE_SECONDS_DEFAULT;
+    p->outage_ms = member_integer(members, "outage_seconds", outage_s) * 1000;
     const struct json *share = policy_extension(members, "outage_share");
-    const bool follows_breaker = p->base.breaker.is_on && !p->protects;
-    p->outage_share_ppm = share != NULL     ? (uint32_t)(json_number(share) * 1e6 + 0.5)
-                          : follows_breaker ? share_of_breaker(p)
-                                            : OUTAGE_SHARE_PPM_DEFAULT;
+    if (share != NULL)
+        p->outage_share_ppm = (uint32_t)(json_number(share) * 1e6 + 0.5);
+    else if (p->base.breaker.is_on && !p->protects)
+        p->outage_share_ppm = share_of_breaker(p);
+    else if (defaults->outage_share_ppm != 0)
+        p->outage_share_ppm = defaults->outage_share_ppm;
+    else
+        p->outage_share_ppm = OUTAGE_SHARE_PPM_DEFAULT;
+}
+
+void policy_inherit_time_limit(const struct policy_defaults *defaults, struct effective_policy *p) {
+    if (defaults->attempt_max_ms == 0 || p->attempt_max_ms != 0 || p->ack_timeout_ms != 0 ||
+        p->is_push)
+        return;
+    const int64_t own_lease_ms = p->base.declared & MEMBER_LEASE ? p->base.lease_ms : 0;
+    p->attempt_max_ms = MAX(defaults->attempt_max_ms, own_lease_ms);
 }
 
 /* The first extension at or after `f`, or NULL. */

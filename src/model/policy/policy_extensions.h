@@ -6,6 +6,7 @@
 #include "model/fields.h"
 
 struct effective_policy;
+struct policy_defaults;
 
 /* Validates the extensions of a policy object and appends their stored form, if any is set. */
 void policy_extensions_read(const struct fields *policy, struct buf *out);
@@ -30,8 +31,11 @@ struct span policy_forward_to(const struct json *members);
 /* Applies `dead_letter_topic`, `forward_to`, `keep_sent_seconds` and `rewind`, which take precedence over other sources. */
 void policy_extensions_compile(const struct json *members, struct effective_policy *p);
 /* Applies `protect`, and `retry_rejected`, whose default it sets. */
-void policy_protect_compile(const struct json *members, bool by_default,
+void policy_protect_compile(const struct json *members, const struct policy_defaults *defaults,
                             struct effective_policy *p);
+/* Applies the default of `max_attempt_seconds`, after all other sources. A consumer timeout or a webhook's own timeout comes first, and a
+ * declared lease is never cut short. */
+void policy_inherit_time_limit(const struct policy_defaults *defaults, struct effective_policy *p);
 
 /* True for members that a cluster node of release 0.6 would ignore. */
 bool policy_extensions_need_format_7(struct span stored);

@@ -1,6 +1,7 @@
 /* Reads and writes the JSON form of a policy, as the table in fields.c describes it. */
 #include "model/message.h"
 #include "model/policy/alert.h"
+#include "model/policy/defaults.h"
 #include "model/policy/fields.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/push_policy.h"
@@ -222,6 +223,7 @@ struct policy policy_from_json(const struct json *v, struct field_errors *errors
         read_fields(&in, policy_fields, "protocols", &values);
         if (errors->count == 0) /* an invalid value may be of any size */
             store_arrays(&in, memory, &values);
+        policy_declare(&values.policy, policy_members_in(v));
         push_policy_apply_defaults(v, &values.policy);
     } else if (v != NULL) {
         field_error_add(errors, "", "body", "wrong_type", "must be an object");

@@ -1,9 +1,11 @@
 #include "model/policy/policy_report.h"
 
+#include "model/policy/defaults.h"
 #include "model/policy/pubsub_settings.h"
 #include "model/policy/sqs_settings.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static const struct {
@@ -15,6 +17,7 @@ static const struct {
     [POLICY_FROM_PUBSUB] = {"pubsub", "Pub/Sub"},
     [POLICY_FROM_AMQP] = {"amqp", "AMQP"},
     [POLICY_FROM_PATTERN] = {"pattern", "the pattern policy"},
+    [POLICY_FROM_SERVER] = {"server", "the server setting"},
 };
 
 const char *policy_origin_name(enum policy_origin origin) {
@@ -58,19 +61,47 @@ static void emit(struct report *r, struct reported_setting s) {
     buf_clear(&r->value);
 }
 
+/* Reports r->value as `name`, with the server's default for `path` as its origin. */
+static void report_inherited(struct report *r, const char *name, const char *path) {
+    char setting[64];
+    snprintf(setting, sizeof setting, "default.%s", path);
+    emit(r, (struct reported_setting){
+                .name = name, .origin = POLICY_FROM_SERVER, .source = span_str(setting)});
+}
+
 /* Reports a field of the queue's own policy as `name`. */
 static void report_field(struct report *r, const char *name, const char *field) {
     const struct json *v = json_get(r->own, field), *fallback = json_get(r->defaults, field);
+    const struct policy *p = r->from->policy;
+    const unsigned members = policy_members_of(field);
+    json_dump(v, &r->value);
+    if (members & p->inherited && !(members & p->declared)) {
+        report_inherited(r, name, field);
+        return;
+    }
     struct reported_setting s = {.name = name};
-    if (fallback == NULL || !argument_is_same(v, fallback)) {
+    if (fallback == NULL || members & p->declared || !argument_is_same(v, fallback)) {
         const char *attribute = r->is_sqs ? sqs_attribute_of(field, r->from->policy) : NULL;
         s.origin = attribute ? POLICY_FROM_SQS : POLICY_FROM_QUEUE;
         if (!attribute && r->is_pubsub && (attribute = pubsub_field_of(field, r->from->policy)))
             s.origin = POLICY_FROM_PUBSUB;
         s.source = span_str(attribute ? attribute : field);
     }
-    json_dump(v, &r->value);
     emit(r, s);
+}
+
+/* The row `backoff` names the queue as its origin as soon as the queue declares one member. */
+static void report_inherited_backoff(struct report *r) {
+    const struct json *backoff = json_get(r->own, "backoff");
+    for (size_t i = 0; r->from->policy->declared & MEMBERS_BACKOFF && i < json_count(backoff);
+         i++) {
+        char path[48];
+        snprintf(path, sizeof path, "backoff.%s", (const char *)json_name_at(backoff, i).p);
+        if (policy_members_of(path) & r->from->policy->inherited) {
+            json_dump(json_member_at(backoff, i), &r->value);
+            report_inherited(r, path, path);
+        }
+    }
 }
 
 static void report_attempts(struct report *r) {
@@ -136,32 +167,54 @@ static void report_flag(struct report *r, const char *name, enum compiled_settin
     report_compiled(r, name, setting);
 }
 
-/* Reports a member that the server setting `protect`, or the policy's, turns on. */
-static void report_implied(struct report *r, const char *name, bool is_on) {
-    if (!is_on || json_get(r->own, name) != NULL)
-        return;
-    buf_add_str(&r->value, "true");
-    emit(r, (struct reported_setting){.name = name});
-}
-
-static void report_default(struct report *r, const char *name, double value) {
+/* Reports r->value for a member that the queue's own policy may omit. */
+static void report_omitted(struct report *r, const char *name, bool is_inherited) {
     if (json_get(r->own, name) != NULL)
-        return;
-    buf_printf(&r->value, "%.9g", value);
-    emit(r, (struct reported_setting){.name = name});
+        buf_clear(&r->value);
+    else if (is_inherited)
+        report_inherited(r, name, name);
+    else
+        emit(r, (struct reported_setting){.name = name});
 }
 
-static void report_default_objectives(struct report *r, const struct objectives *o) {
-    if (!o->is_default)
+static void report_omitted_flag(struct report *r, const char *name, bool is_on, bool is_inherited) {
+    if (!is_on && !is_inherited)
         return;
-    if (o->finish_ms != 0)
-        report_default(r, "objectives.finish_seconds", (double)o->finish_ms / 1000);
-    if (o->success_ms != 0)
-        report_default(r, "objectives.success_seconds", (double)o->success_ms / 1000);
-    if (o->has_dead_share)
-        report_default(r, "objectives.dead_share", o->dead_share);
-    if (o->has_dead_per_hour)
-        report_default(r, "objectives.dead_per_hour", o->dead_per_hour);
+    buf_add_str(&r->value, is_on ? "true" : "false");
+    report_omitted(r, name, is_inherited);
+}
+
+static void report_omitted_number(struct report *r, const char *name, double value,
+                                  bool is_inherited) {
+    buf_printf(&r->value, "%.9g", value);
+    report_omitted(r, name, is_inherited);
+}
+
+static void report_protection(struct report *r, const struct policy_defaults *d) {
+    const struct effective_policy *e = r->from->effective;
+    const bool inherits = !effective_is_dlq(e);
+    report_omitted_flag(r, "protect", e->protects, inherits && d->has_protect);
+    report_omitted_flag(r, "retry_rejected", e->retries_rejected,
+                        inherits && d->has_retry_rejected);
+    if (e->protects || (e->base.breaker.is_on && !e->has_webhook_breaker)) {
+        report_omitted_number(r, "outage_share", e->outage_share_ppm / 1e6,
+                              e->protects && d->outage_share_ppm != 0);
+        report_omitted_number(r, "outage_seconds", (double)e->outage_ms / 1000, d->outage_ms != 0);
+    }
+}
+
+static void report_inherited_objectives(struct report *r, const struct objectives *o) {
+    const bool is_named = !o->is_legacy_default;
+    if (o->inherited & OBJECTIVE_FINISH)
+        report_omitted_number(r, "objectives.finish_seconds", (double)o->finish_ms / 1000,
+                              is_named);
+    if (o->inherited & OBJECTIVE_SUCCESS)
+        report_omitted_number(r, "objectives.success_seconds", (double)o->success_ms / 1000,
+                              is_named);
+    if (o->inherited & OBJECTIVE_DEAD_SHARE)
+        report_omitted_number(r, "objectives.dead_share", o->dead_share, is_named);
+    if (o->inherited & OBJECTIVE_DEAD_PER_HOUR)
+        report_omitted_number(r, "objectives.dead_per_hour", o->dead_per_hour, is_named);
 }
 
 static void report_all_compiled(struct report *r) {
@@ -223,13 +276,11 @@ void policy_report(const struct policy_sources *from,
         else
             report_field(&r, name, name);
     }
-    report_implied(&r, "protect", e->protects);
-    report_implied(&r, "retry_rejected", e->retries_rejected);
-    if (e->protects || (e->base.breaker.is_on && !e->has_webhook_breaker)) {
-        report_default(&r, "outage_share", e->outage_share_ppm / 1e6);
-        report_default(&r, "outage_seconds", (double)e->outage_ms / 1000);
-    }
-    report_default_objectives(&r, &e->objectives);
+    report_inherited_backoff(&r);
+    if (e->attempt_max_ms != 0)
+        report_omitted_number(&r, "max_attempt_seconds", (double)e->attempt_max_ms / 1000, true);
+    report_protection(&r, e->defaults != NULL ? e->defaults : &(struct policy_defaults){0});
+    report_inherited_objectives(&r, &e->objectives);
     report_all_compiled(&r);
     buf_release(&r.value);
     json_free(r.own);

@@ -3,6 +3,7 @@
 #include "base/json_member.h"
 #include "base/json_merge.h"
 #include "base/secrets.h"
+#include "model/policy/defaults.h"
 #include "model/policy/effective_policy.h"
 
 #include <ctype.h>
@@ -251,6 +252,7 @@ void push_policy_apply_defaults(const struct json *document, struct policy *p) {
     if (json_get(document, "breaker") == NULL && !p->breaker.is_on &&
         !member_is_true(document, "protect"))
         p->breaker = breaker_policy_default();
+    policy_declare(p, MEMBERS_ALL);
 }
 
 void push_policy_compile(struct effective_policy *p) {

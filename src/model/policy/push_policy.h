@@ -37,7 +37,8 @@ bool push_has_credentials(const struct json *push);
 /* Parses the extensions, or returns NULL if they have no member `push`. The caller frees the result. */
 struct json *push_policy_parse(struct span extensions);
 
-/* If `document` sets `push`, gives webhook defaults to the members that it omits and that have their general default. */
+/* If `document` sets `push`, gives webhook defaults to the members that it omits and that have their general default. No server
+ * default applies then. */
 void push_policy_apply_defaults(const struct json *document, struct policy *p);
 struct effective_policy;
 /* Recognizes those defaults by their values, because a policy is stored and read back with all its members. */

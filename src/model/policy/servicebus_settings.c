@@ -2,6 +2,7 @@
 
 #include "base/json_member.h"
 #include "base/json_merge.h"
+#include "model/policy/defaults.h"
 #include "model/topic.h"
 
 #include <string.h>
@@ -208,6 +209,7 @@ void servicebus_settings_compile(struct span protocols, struct effective_policy 
 struct policy servicebus_policy_default(void) {
     struct policy p = policy_default();
     p.backoff = (struct backoff){.kind = BACKOFF_FIXED};
+    policy_declare(&p, MEMBERS_ALL);
     return p;
 }
 
@@ -279,6 +281,7 @@ void servicebus_settings_write(const struct servicebus_settings *s, struct polic
                                struct span protocols, struct buf *out) {
     p->lease_ms = 1000 * seconds_of(s->lock_ms);
     p->max_retries = LIMIT_POLICY_RETRIES; /* at this value, deliveries_max decides */
+    policy_declare(p, MEMBER_LEASE | MEMBER_MAX_RETRIES);
     p->deliveries_max = s->max_delivery_count < POLICY_DELIVERIES_MAX
                             ? (uint32_t)s->max_delivery_count
                             : POLICY_DELIVERIES_MAX;

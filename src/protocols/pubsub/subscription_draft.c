@@ -3,6 +3,7 @@
 #include "alerts/alerts.h"
 #include "base/json_member.h"
 #include "base/json_merge.h"
+#include "model/policy/defaults.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/pubsub_settings.h"
 #include "model/policy/push_policy.h"
@@ -67,6 +68,7 @@ void draft_init(struct subscription_draft *d, struct rpc *c, struct span queue,
     d->policy = current != NULL ? *current->policy : policy_default();
     if (current == NULL) {
         d->policy.max_retries = LIMIT_POLICY_RETRIES;
+        policy_declare(&d->policy, MEMBERS_ALL);
         return;
     }
     d->texts = *current->texts;
@@ -135,6 +137,7 @@ static bool set_ack_deadline(struct subscription_draft *d, const Ps__Subscriptio
         seconds = has_member(&d->settings, "exactly_once") ? ACK_DEADLINE_SECONDS_EXACTLY_ONCE
                                                            : ACK_DEADLINE_SECONDS_DEFAULT;
     d->policy.lease_ms = 1000 * seconds;
+    policy_declare(&d->policy, MEMBER_LEASE);
     sync_push_timeout(d);
     return true;
 }
@@ -154,6 +157,7 @@ static bool set_retry_policy(struct subscription_draft *d, const Ps__Subscriptio
                               "minimum must not exceed the maximum.");
     }
     d->policy.backoff = p != NULL ? pubsub_backoff(min_ms, max_ms) : pubsub_default_backoff();
+    policy_declare(&d->policy, MEMBERS_BACKOFF);
     store_number(d, "min_backoff_ms", min_ms);
     store_number(d, "max_backoff_ms", max_ms);
     return true;
@@ -162,8 +166,10 @@ static bool set_retry_policy(struct subscription_draft *d, const Ps__Subscriptio
 static bool set_dead_letter_policy(struct subscription_draft *d, const Ps__Subscription *s) {
     const Ps__DeadLetterPolicy *p = s->dead_letter_policy;
     if (p == NULL || (p->dead_letter_topic.len == 0 && p->max_delivery_attempts == 0)) {
-        if (has_member(&d->extensions, "dead_letter_topic"))
+        if (has_member(&d->extensions, "dead_letter_topic")) {
             d->policy.max_retries = LIMIT_POLICY_RETRIES;
+            policy_declare(&d->policy, MEMBER_MAX_RETRIES);
+        }
         store(d, &d->extensions, "dead_letter_topic");
         store_flag(&d->settings, "default_attempts", false);
         return true;
@@ -176,6 +182,7 @@ static bool set_dead_letter_policy(struct subscription_draft *d, const Ps__Subsc
         return false;
     d->policy.max_retries = (uint8_t)(p->max_delivery_attempts > 0 ? p->max_delivery_attempts
                                                                    : PUBSUB_ATTEMPTS_DEFAULT);
+    policy_declare(&d->policy, MEMBER_MAX_RETRIES);
     d->policy.deliveries_max = 0;
     store_flag(&d->settings, "default_attempts", p->max_delivery_attempts == 0);
     store_text(d, &d->extensions, "dead_letter_topic", topic.name);

@@ -2,6 +2,7 @@
 
 #include "base/json_member.h"
 #include "base/json_merge.h"
+#include "model/policy/defaults.h"
 #include "protocols/sqs/fifo.h"
 #include "protocols/sqs/redrive.h"
 #include "protocols/sqs/settings.h"
@@ -22,6 +23,7 @@ void profile_begin(struct profile *p) {
     p->policy.max_retries = LIMIT_POLICY_RETRIES;
     p->policy.backoff = (struct backoff){.kind = BACKOFF_FIXED};
     p->policy.is_fair = true;
+    policy_declare(&p->policy, MEMBERS_ALL);
     buf_init(&p->allowed, SIZE_MAX);
     buf_init(&p->tag_texts, SIZE_MAX);
 }
@@ -131,6 +133,7 @@ static void set_number(struct profile *p, enum attribute a, int64_t n) {
     case VISIBILITY_TIMEOUT:
         p->is_never_hidden = n == 0;
         p->policy.lease_ms = (n == 0 ? 30 : n) * SECOND;
+        policy_declare(&p->policy, MEMBER_LEASE);
         break;
     case KMS_REUSE:
         p->kms_reuse_s = n;

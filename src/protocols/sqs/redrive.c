@@ -1,6 +1,7 @@
 #include "protocols/sqs/redrive.h"
 
 #include "base/json_member.h"
+#include "model/policy/defaults.h"
 #include "protocols/sqs/access.h"
 
 #include <assert.h>
@@ -132,6 +133,7 @@ bool redrive_policy_set(struct call *c, struct profile *p, struct span text) {
     p->policy.deliveries_max = (uint32_t)receives;
     if (p->policy.max_retries < receives) /* a queue created through another protocol */
         p->policy.max_retries = LIMIT_POLICY_RETRIES;
+    policy_declare(&p->policy, MEMBER_MAX_RETRIES);
     p->policy.target_reasons = REASONS_MOVED;
     return true;
 }

@@ -9,7 +9,8 @@ def told(**env):
 
 
 def test_what_nobody_reads_is_told():
-    assert told(NIXIE_TOKENFILE="/run/token") == ["nixie serve: NIXIE_TOKENFILE in the environment is not a setting; see --help"]
+    assert told(NIXIE_TOKENFILE="/run/token") == [
+        "nixie serve: NIXIE_TOKENFILE in the environment is not a setting; see --help (did you mean NIXIE_TOKEN_FILE?)"]
 
 
 def test_what_others_read_is_not():

@@ -66,7 +66,7 @@ def test_files_as_people_save_them(conf, text):
 
 
 @pytest.mark.parametrize("text, said", [
-    ("\nhtpp = 127.0.0.1:1", ":2: htpp is not a setting; see nixie serve --help"),
+    ("\nhtpp = 127.0.0.1:1", ":2: htpp is not a setting; see nixie serve --help (did you mean http?)"),
     ("http = nonsense", ":1: http nonsense: must be ADDR:PORT"),
     ("http", ":1: http has no value: write http = ADDR:PORT"),
     ("http 127.0.0.1:1", ":1: the line must be: name = value"),

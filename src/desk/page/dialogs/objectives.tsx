@@ -4,25 +4,33 @@ import { Input } from '../components/forms';
 import { share } from '../components/objectives';
 import { duration } from '../lib/format';
 
-export type Objectives = Required<NonNullable<Schema['Policy']['objectives']>>;
+type Name = keyof NonNullable<Schema['Policy']['objectives']>;
+export type Objectives = Record<Name, number | null>;
 
-/** Those in effect. A queue's own replace all of the server's default, so the form starts with that. */
+/** Those in effect: the queue's own, and those that it inherits from the server. */
 export function objectivesOf({ objectives, policy }: Queue): Objectives {
-  const declared = policy.objectives ?? objectives;
+  const inEffect = (name: Name) => {
+    const isInherited = objectives?.inherited?.includes(name) ?? policy.objectives == null;
+    const value = isInherited ? objectives?.[name] : policy.objectives?.[name];
+    return typeof value === 'number' ? value : null;
+  };
   return {
-    finish_seconds: declared?.finish_seconds ?? null,
-    dead_share: declared?.dead_share ?? null,
-    success_seconds: declared?.success_seconds ?? null,
-    dead_per_hour: declared?.dead_per_hour ?? null,
+    finish_seconds: inEffect('finish_seconds'),
+    dead_share: inEffect('dead_share'),
+    success_seconds: inEffect('success_seconds'),
+    dead_per_hour: inEffect('dead_per_hour'),
   };
 }
 
 export const hasNoObjectives = (draft: Objectives) => Object.values(draft).every((value) => value == null);
 
-/** The member of a merge patch; `undefined` changes nothing. Clearing the default stores `{}`, which exempts the queue from it. */
-export function objectivesPatch(queue: Queue, draft: Objectives) {
+/** The member of a merge patch; `undefined` changes nothing. */
+export function objectivesPatch(queue: Queue, draft: Objectives): Schema['Policy']['objectives'] {
   const before = objectivesOf(queue);
-  if (Object.entries(before).every(([name, value]) => draft[name as keyof Objectives] === value)) return undefined;
+  const changed = Object.entries(draft).filter(([name, value]) => before[name as Name] !== value);
+  if (changed.length === 0) return undefined;
+  if (queue.objectives?.inherited) return Object.fromEntries(changed.map(([name, value]) => [name, value ?? 'off']));
+  // A queue's own objectives replace all of `objectives-default`, and `{}` exempts the queue from it.
   return hasNoObjectives(draft) && !queue.objectives?.default ? null : draft;
 }
 

@@ -5,6 +5,7 @@
 #include "engine/publish/need_queue.h"
 #include "engine/publish/vacate.h"
 #include "engine/state/binding_order.h"
+#include "engine/state/declared_members.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
 #include "engine/store/context.h"
@@ -284,8 +285,11 @@ enum err engine_subscription_create(struct engine *e, int64_t now,
     r.texts.extensions =
         policy_extensions_inherit_mask(r.texts.extensions, old ? old->extensions : NULL, &storage);
     r.extras = *config->protocols;
+    struct buf with_declared = {.max = SIZE_MAX};
+    declared_members_set(&r, &with_declared);
     err = r.texts.extensions.n > LIMIT_POLICY_TEXT ? ERR_TOO_LARGE
                                                    : emit_subscription(e, now, &r, binding, act);
+    buf_release(&with_declared);
     buf_release(&storage);
     return err;
 }

@@ -1,4 +1,4 @@
-#include "cli/guess.h"
+#include "base/guess.h"
 
 #include <ctype.h>
 #include <limits.h>
@@ -48,13 +48,15 @@ void guess_add(struct guess *g, const char *word) {
     size_t typed_n = strlen(g->typed), word_n = strlen(word);
     if (typed_n == 0 || typed_n > WORD_BYTES_MAX || word_n > WORD_BYTES_MAX)
         return;
-    unsigned d = distance(g->typed, typed_n, word, word_n);
+    const unsigned edits = distance(g->typed, typed_n, word, word_n);
+    unsigned d = edits;
     /* The beginning of a word, or a word that goes on, is nearer than its length says. */
     size_t shared = typed_n < word_n ? typed_n : word_n;
     if (shared >= 3 && strncasecmp(g->typed, word, shared) == 0)
         d = least(d, 1);
-    if (d < g->distance) {
+    if (d < g->distance || (d == g->distance && edits == d && g->edits > d)) {
         g->distance = d;
+        g->edits = edits;
         g->best = word;
     }
 }

@@ -6,6 +6,7 @@ struct guess {
     const char *typed;
     const char *best; /* NULL: none yet */
     unsigned distance;
+    unsigned edits; /* the distance without the allowance for a common beginning; it breaks ties */
 };
 
 void guess_begin(struct guess *g, const char *typed);

@@ -1,0 +1,61 @@
+/* The server's defaults for queue settings (docs/design/delivery.md#server-defaults). A default replaces a built-in value and nothing else,
+ * so a policy knows which of its values were declared. Pure functions; any thread. */
+#pragma once
+
+#include "model/policy/objectives.h"
+#include "model/policy/policy.h"
+
+/* The members of struct policy that can have a default, as bits of its `declared` and `inherited`. */
+enum policy_member {
+    MEMBER_MAX_RETRIES = 1,
+    MEMBER_BACKOFF_KIND = 2,
+    MEMBER_BACKOFF_LIST = 4,
+    MEMBER_BACKOFF_BASE = 8,
+    MEMBER_BACKOFF_FACTOR = 16,
+    MEMBER_BACKOFF_CAP = 32,
+    MEMBER_BACKOFF_JITTER = 64,
+    MEMBER_LEASE = 128,
+    MEMBERS_BACKOFF = 126,
+    MEMBERS_ALL = 255,
+};
+
+/* Zeros are a server without defaults. */
+struct policy_defaults {
+    struct policy policy;       /* its `declared` members are the defaults */
+    bool has_protect, protects; /* the older setting `protect` sets only the second */
+    bool has_retry_rejected, retries_rejected;
+    uint32_t outage_share_ppm;         /* 0 = none */
+    int64_t outage_ms, attempt_max_ms; /* the same */
+    struct objectives objectives;
+};
+
+/* Reads a policy document, and adds its errors. Members that cannot have a default are ignored. */
+struct policy_defaults policy_defaults_from_json(const struct json *document,
+                                                 struct field_errors *errors);
+
+/* Makes the current values of these members the queue's own. Call it after changing a member of a queue's policy. */
+static inline void policy_declare(struct policy *p, unsigned members) {
+    p->declared |= (uint8_t)members;
+    p->inherited &= (uint8_t)~members;
+}
+
+/* The policy with the built-in values in place of inherited ones. Its `declared` is complete: it includes each member that differs from
+ * the built-in value, and no member of another kind of backoff. */
+struct policy policy_own(const struct policy *p);
+/* The queue's own policy, with the declared members of `defaults` in place of those that it does not declare. */
+struct policy policy_inherit(const struct policy *p, const struct policy *defaults);
+
+/* The members at or below a path, such as "backoff"; 0 for any other setting. */
+unsigned policy_members_of(const char *path);
+/* The members that a policy document sets. */
+unsigned policy_members_in(const struct json *document);
+/* The members that are declared after a merge patch. */
+unsigned policy_members_after_patch(unsigned declared, const struct json *patch);
+/* A copy of a policy document without these members. The caller frees it. */
+struct json *policy_document_without(const struct json *document, unsigned members);
+
+/* An array of paths, such as "backoff.kind". */
+void policy_members_write(unsigned members, struct json_writer *w);
+unsigned policy_members_read(const struct json *paths);
+/* Writes a policy document that has only the defaults for those members. */
+void policy_defaults_write(const struct policy *defaults, struct json_writer *w);
