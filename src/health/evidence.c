@@ -47,7 +47,7 @@ static void advance(struct health_evidence *ev, struct health_moment at) {
         ev->buckets[ev->newest] = (struct outcome_counts){0};
     }
     ev->bucket_at = at.now - at.now % HEALTH_BUCKET_MS;
-    ev->has_dead_share = at.objectives->has_dead_share;
+    ev->has_dead_share = objective_replaces_rules(at.objectives, OBJECTIVE_DEAD_SHARE);
 }
 
 static struct outcome_counts *current(struct health_evidence *ev, struct health_moment at) {
@@ -485,7 +485,7 @@ static void judge_repeats(struct health_evidence *ev, struct health_moment at, b
     const uint64_t count = MAX(unrecovered, at.suspended);
     if (is_second)
         extend_trail(ev, &ev->repeats, at.now);
-    if (at.objectives->has_dead_share) {
+    if (objective_replaces_rules(at.objectives, OBJECTIVE_DEAD_SHARE)) {
         if (at.retrying >= HEALTH_MANY)
             (void)judge_window(ev, at.now, all,
                                beyond_dead_share(at.objectives, count, all.succeeded));
@@ -548,7 +548,7 @@ void evidence_note_death(struct health_evidence *ev, struct health_moment at, ui
     struct outcome_counts *c = current(ev, at);
     c->died++;
     ev->died_at = at.now;
-    if (at.objectives->has_dead_share)
+    if (objective_replaces_rules(at.objectives, OBJECTIVE_DEAD_SHARE))
         return;
     c->harmed += failures < 2;
     ev->harmed += failures < 2;

@@ -41,7 +41,8 @@ static bool streak_has_lasted(const struct health_facts *f) {
 /* A few bad messages at the end of a large batch are followed by no success either. */
 static bool has_no_success(const struct health_facts *f) {
     const struct failure_streak *s = &f->evidence->streak;
-    if (f->objectives.declared.has_dead_share && s->messages < HEALTH_MANY)
+    if (objective_replaces_rules(&f->objectives.declared, OBJECTIVE_DEAD_SHARE) &&
+        s->messages < HEALTH_MANY)
         return false;
     return streak_has_lasted(f) && (s->last_new_at - s->since >= STREAK_SPREAD_MS ||
                                     (s->messages >= HEALTH_SEVERAL &&
@@ -110,7 +111,8 @@ static struct health judge_loop(const struct health_facts *f) {
         h = verdict(HEALTH_DEGRADED, HEALTH_RULE_LOOP, f->blocked_since, 1);
         h.message_id = ev->blocker_id;
     }
-    if (f->objectives.declared.has_dead_share && !h.is_crash && h.state != HEALTH_FAILING)
+    if (objective_replaces_rules(&f->objectives.declared, OBJECTIVE_DEAD_SHARE) && !h.is_crash &&
+        h.state != HEALTH_FAILING)
         return (struct health){0};
     return h;
 }

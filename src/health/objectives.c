@@ -6,6 +6,8 @@
 enum { MINUTE_MS = 60 * 1000, EXCESS_FAILING_LETTERS = 10, EXCESS_LETTERS_MAX = 20 };
 
 uint64_t beyond_dead_share(const struct objectives *o, uint64_t failing, uint64_t succeeded) {
+    if (!objective_replaces_rules(o, OBJECTIVE_DEAD_SHARE))
+        return failing;
     const uint64_t allowed = (uint64_t)(o->dead_share * (double)(failing + succeeded));
     return failing - MIN(failing, allowed);
 }

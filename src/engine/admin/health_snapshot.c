@@ -330,7 +330,7 @@ bool engine_health_restore(struct engine *e, struct span queue, const struct jso
     ev->deaths.oldest %= HEALTH_MANY;
     ev->repeats.oldest %= HEALTH_MANY;
     read_suspects(member_array(evidence, "suspects"), ev);
-    if (q->effective.objectives.has_dead_share)
+    if (objective_replaces_rules(&q->effective.objectives, OBJECTIVE_DEAD_SHARE))
         evidence_declare_dead_share(ev);
     stored_fields_read(VERDICT_FIELDS, snapshot, &ev->stored);
     ev->is_restored = true;

@@ -245,7 +245,8 @@ struct queue_failures queue_failures_of(const struct engine *e, const struct que
 /* -- its causes -------------------------------------------------------------------------------- */
 
 static bool may_have_steady_deaths(const struct queue *q, int64_t now) {
-    return q->guard != NULL && !q->effective.objectives.has_dead_share &&
+    return q->guard != NULL &&
+           !objective_replaces_rules(&q->effective.objectives, OBJECTIVE_DEAD_SHARE) &&
            now - q->guard->health.died_at < STEADY_SILENCE_MAX_MS;
 }
 
