@@ -76,9 +76,8 @@ void doctor_check_keys(struct check *c, const struct doctor_keys *k) {
         buf_printf(&c->fact, "%s of the newest %s dead letters have the key ",
                    number_grouped(k->keys[i].letters).text, number_grouped(k->looked_at).text);
         buf_add_span(&c->fact, name);
-        buf_add_str(
-            &c->fix,
-            "inspect the messages with this key; if their order matters, empty the queue and set order: park to block only this key");
+        fix_command(c, "dead",
+                    "; fix what the letters with this key have in common, then redrive them");
         tell(c, "D13", SEVERITY_INFO);
     }
 }

@@ -26,16 +26,17 @@ void doctor_check_objectives(struct check *c) {
         "the queue has the alert objective but no objectives, so late or dying messages page nobody");
     fix_command(
         c, "queues",
-        " --set objectives.finish_seconds=1h --set objectives.dead_share=0.05, or set objectives-default");
+        " --set objectives.finish_seconds=1h --set objectives.dead_share=0.05, or add the default objectives of nixie init");
     tell(c, "D176", SEVERITY_WARN);
 }
 
 void doctor_check_care(struct check *c) {
-    if (c->q->texts->owner.n > 0)
+    if (c->q->texts->owner.n > 0 || span_equal_str(c->q->name, ALERTS_QUEUE))
         return;
     if (c->q->texts->alerts.n == 0) {
         buf_add_str(&c->fact, "the queue has no alert and no owner");
-        buf_add_str(&c->fix, "set owner: NAME and alerts: [{kind: unhealthy, url: ...}]");
+        buf_add_str(&c->fix,
+                    "set owner: NAME, and give the server a pager and a chat, as nixie init does");
         tell(c, "D11", SEVERITY_INFO);
     } else {
         buf_add_str(&c->fact, "the queue has alerts but no owner");

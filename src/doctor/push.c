@@ -39,7 +39,7 @@ void doctor_check_push(const struct doctor_queue *q, doctor_found *found, void *
         {(is_webhook || q->policy->breaker.is_on) && !reports_stopped_delivery(q), "D71",
          SEVERITY_INFO,
          "if the push endpoint disappears, delivery can stop without a dead letter or an alert",
-         "add an alert of kind unhealthy"},
+         "give the server a chat, as nixie init does, or add an alert of kind unhealthy"},
         {q->state != NULL && q->state->is_endpoint_gone, "D72", SEVERITY_CRITICAL,
          "the queue is paused because " PUSH_GONE_REASON,
          "set a new URL with nixie push, then run nixie resume"},

@@ -3,15 +3,49 @@
 #include "doctor/durations.h"
 #include "doctor/outage.h"
 #include "doctor/subscription.h"
+#include "model/policy/fields.h"
 #include "model/policy/rules.h"
+#include "model/policy/sqs_settings.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #define RETRIES_SENSIBLE 100
+#define RETRIES_ADVISED 20
 
 static void put_origin(struct check *c, const char *setting) {
     if (c->q->sources != NULL)
         policy_describe_origin(c->q->sources, setting, &c->fact);
+}
+
+/* Fewer attempts must span as much time, because a healthy message may be waiting for something by failing. Releases may be such a
+ * wait too, so `max_deliveries` is never lowered. */
+static void advise_fewer_attempts(struct check *c) {
+    if (c->q->sources != NULL && protocol_settings_has(c->q->sources->protocols, &sqs_schema)) {
+        buf_add_str(&c->fix,
+                    "lower the limit only if no healthy message needs that many deliveries");
+        return;
+    }
+    const int64_t horizon_ms = doctor_horizon_ms(c->q->policy);
+    struct policy p = {.max_retries = RETRIES_ADVISED,
+                       .backoff = {.kind = BACKOFF_EXPONENTIAL,
+                                   .jitter = JITTER_NONE,
+                                   .base_ms = SECOND_MS,
+                                   .cap_ms = SECOND_MS,
+                                   .factor_milli = 2000}};
+    const int64_t wait_max_ms = BACKOFF_SECONDS_MAX * SECOND_MS;
+    while (doctor_horizon_ms(&p) < horizon_ms && p.backoff.base_ms < wait_max_ms) {
+        const bool reaches_cap = p.backoff.base_ms << (RETRIES_ADVISED - 2) > p.backoff.cap_ms;
+        int64_t *longer =
+            reaches_cap && p.backoff.cap_ms < wait_max_ms ? &p.backoff.cap_ms : &p.backoff.base_ms;
+        *longer = MIN(2 * *longer, wait_max_ms);
+    }
+    buf_printf(
+        &c->fix,
+        "set max_retries: %d and backoff: {\"kind\": \"exponential\", \"base_seconds\": %" PRId64
+        ", \"factor\": 2, \"cap_seconds\": %" PRId64
+        ", \"jitter\": \"none\"}, which span at least as much time",
+        RETRIES_ADVISED, p.backoff.base_ms / SECOND_MS, p.backoff.cap_ms / SECOND_MS);
 }
 
 void doctor_check_retries(struct check *c) {
@@ -26,8 +60,7 @@ void doctor_check_retries(struct check *c) {
     } else {
         buf_printf(&c->fact, "%s is %u: a message that cannot succeed is attempted %u times",
                    limit.name, limit.count, limit.count);
-        buf_printf(&c->fix, "set %s: 20 with a longer backoff, and use protect for outages",
-                   limit.name);
+        advise_fewer_attempts(c);
     }
     put_origin(c, limit.name);
     /* The highest limit is the usual way to ask for none. */
@@ -117,7 +150,7 @@ void doctor_check_endless(struct check *c) {
             &c->fact,
             "rules[%zu] (%s) releases every failure without counting it, and there is no max_deliveries: %s",
             rule.number, rule_action_name(rule.action), endless_failures[i].words);
-        buf_add_str(&c->fix, "set max_deliveries: 100, or restrict the rule to specific errors");
+        buf_add_str(&c->fix, "restrict the rule to the errors that it is meant for");
         tell(c, "D23", SEVERITY_WARN);
         break;
     }

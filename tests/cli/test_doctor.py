@@ -58,7 +58,7 @@ def test_forms(cli):
     done = cli.run("doctor", cli.queue, "-o", "table")
     fact, fix = done.stdout.splitlines()
     assert fact == f"info      D11  {cli.queue}: the queue has no alert and no owner"
-    assert fix == "               fix: set owner: NAME and alerts: [{kind: unhealthy, url: ...}]"
+    assert fix == "               fix: set owner: NAME, and give the server a pager and a chat, as nixie init does"
     [finding] = json.loads(cli.run("doctor", cli.queue, "-o", "json").stdout)
     assert set(finding) == {"code", "severity", "queue", "fact", "fix"}
     assert json.loads(cli.run("doctor", cli.queue, "-o", "ndjson").stdout) == finding

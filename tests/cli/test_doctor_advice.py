@@ -32,12 +32,12 @@ class Operator:
 
 
 def settings(operator, fix):
-    operator.type(shlex.join(["nixie", "queues", "q", *alternatives(fix)[0]]).replace("...", f'"{URL}"'))
+    operator.type(shlex.join(["nixie", "queues", "q", *alternatives(fix)[0]]))
 
 
-def settings_then_extension(operator, fix):
+def limit_attempts(operator, fix):
     """A new time limit reaches a running attempt when its worker next extends the lease."""
-    settings(operator, fix)
+    words("max_attempt_seconds", SET + "max_attempt_seconds=60")(operator, fix)
     operator.queue.extend(operator.queue.list(status="processing")[0], expect=(200, 409))
     operator.client.now = at(210)
 
@@ -209,8 +209,7 @@ CASES = [
     ("D09", {"retention": {"dead_seconds": 86400}}, later(60, "dead"), words("raise retention.dead_seconds", SET + "retention.dead_seconds=14d")),
     ("D10", {}, later(5 * 3600, "dead"), acknowledge),
     ("D11", {}, None, settings),
-    ("D13", {}, letters(10, key="a"),
-     words("empty the queue and set order: park", "nixie purge q --confirm q --reason test; " + SET + "order=park")),
+    ("D13", {}, letters(10, key="a"), words("then redrive them", "nixie replay q 1")),
     ("D14", {}, letters(10, worker_version="1.0"), replace_version),
     ("D15", TARGET, paused_target, command),
     ("D15", {}, redrive(lambda to: to.pause()), command),
@@ -219,7 +218,8 @@ CASES = [
     ("D17", {}, letters(30, classes=True), report_with("fingerprint")),
     ("D21", {"alerts": [{"kind": "new_group", "url": URL}]}, None, settings),
     ("D22", {"owner": "ann", **TARGET}, shared_target, words("a separate dead_target", SET + "dead_target.queue=own")),
-    ("D23", {"rules": [{"action": "release"}]}, None, settings),
+    ("D23", {"rules": [{"action": "release"}]}, None,
+     words("restrict the rule", SET + """'rules=[{"action": "release", "error": "Busy"}]'""")),
     ("D24", {}, expired_elsewhere, words("start its workers", "nixie work q --until-empty -- true")),
     ("D29", {"ttl_seconds": 60, "protocols": {"amqp": {"arguments": {"x-message-ttl": 5000}}}}, None,
      words("remove one of the two", SET + "ttl_seconds=null")),
@@ -238,7 +238,7 @@ CASES = [
     ("D97", pubsub(push_credentials_withheld=True), None, words("push.headers", SET_HEADER)),
     ("D97", pubsub(push_credentials_withheld=True), None, words("or remove", SET + "protocols.pubsub.push_credentials_withheld=null")),
     ("D98", pubsub(push_attributes={"x-goog-version": "v1beta1"}), None, words("remove the attribute", SET + "protocols.pubsub.push_attributes=null")),
-    ("D130", {}, hung_attempt, settings_then_extension),
+    ("D130", {}, hung_attempt, limit_attempts),
     ("D135", {}, keyed_success, settings),
 ]
 

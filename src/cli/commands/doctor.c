@@ -68,6 +68,8 @@ static void print_entry(const struct json *finding, struct span subject) {
     buf_add_span(&line, subject);
     buf_add_str(&line, ": ");
     buf_add_span(&line, reply_text(finding, "fact"));
+    if (severity_of(finding) > SEVERITY_INFO && member_is_true(finding, "advisory"))
+        buf_add_str(&line, " (advisory)");
     out_line(buf_span(&line));
     buf_clear(&line);
     buf_add_str(&line, "               fix: ");
@@ -355,7 +357,8 @@ const struct command doctor_command = {
     .usage = "[QUEUE] [-f FILE] [options]",
     .help =
         "Each finding has a code, a severity, a description and a fix; docs/reference/doctor.md lists the codes.\n"
-        "The exit status reflects the highest severity: 0 for none or info, 10 for warning, 11 for critical.\n",
+        "The exit status reflects the highest severity: 0 for none or info, 10 for warning, 11 for critical.\n"
+        "Findings that are marked as advisory, such as those about a queue's current failures, never affect it.\n",
     .examples = "  nixie doctor\n"
                 "  nixie doctor emails -o json\n"
                 "  nixie doctor -f queues.yaml || exit\n",

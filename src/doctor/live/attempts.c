@@ -63,12 +63,13 @@ static const char *health_fix(const struct health *h) {
         [LATE_LIMITED] = "raise that limit, or the objective",
         [LATE_BACKLOG] = "add workers",
         [LATE_BLOCKED] = "unpark the key, or redrive or discard the letter that blocks it",
-        [LATE_RUNNING] = "restart its worker, and set max_attempt_seconds",
+        [LATE_RUNNING] =
+            "if the attempt hangs, restart its worker; if it is only long, raise the objective",
         [LATE_RETRYING] = "nixie groups --retrying shows the causes"};
     if (h->rule == HEALTH_RULE_LATE)
         return late_fixes[h->late_reason];
     if (h->rule == HEALTH_RULE_HUNG)
-        return "restart the workers, and set max_attempt_seconds";
+        return "if the attempts hang, restart the workers; if they are only long, declare objectives.finish_seconds";
     if (h->rule == HEALTH_RULE_SLOW)
         return "add workers";
     if (h->rule == HEALTH_RULE_SUSPECT)
@@ -114,18 +115,17 @@ static void find_long_attempt(struct engine *e, int64_t now, struct span queue, 
     const int64_t limit_s = MAX(UNUSUAL_SECONDS_MIN, UNUSUAL_FACTOR * usual_s);
     if (a.successes < SUCCESSES_MIN || a.elapsed_ms / 1000 <= limit_s)
         return;
-    char fact[256], fix[128];
+    char fact[256];
     snprintf(fact, sizeof fact,
              "message %" PRIu64 " has been in one attempt for %" PRId64
              " s, and successful attempts take up to %" PRId64 " s: its handler may hang",
              a.id, a.elapsed_ms / 1000, usual_s);
-    snprintf(fix, sizeof fix, "set max_attempt_seconds: %" PRId64 ", or restart the worker",
-             limit_s);
-    /* A delivery without a lease may only be waiting in its client, and a time limit would dead-letter it. */
-    if (engine_claim_info(e, a.id).lease_until == 0)
-        snprintf(
-            fix, sizeof fix,
-            "restart the worker, unless it holds the message on purpose, as for a Celery countdown");
+    /* Earlier attempts do not show how long a healthy one may take, so the advice names no limit. A delivery without a lease may only be
+     * waiting in its client. */
+    const char *fix =
+        engine_claim_info(e, a.id).lease_until == 0
+            ? "restart the worker, unless it holds the message on purpose, as for a Celery countdown"
+            : "if the handler hangs, restart its worker; max_attempt_seconds ends such attempts, and must exceed your longest healthy one";
     /* Without extensions, the lease or the acknowledgement timeout will end the attempt. */
     found(ctx, &(struct finding){.code = "D130",
                                  .severity = a.was_extended ? SEVERITY_WARN : SEVERITY_INFO,

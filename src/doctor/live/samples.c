@@ -69,12 +69,13 @@ void round_check_parked_messages(struct doctor_round *d, struct span name,
     doctor_check_parked(&parked, d->found, d->ctx);
 }
 
-/* A queue without an order does not track keys, so this samples its messages. */
+/* A queue without an order does not track keys, so this samples its messages. A key may merely name a task or a tenant, and an
+ * order would then stall the queue. */
 void round_check_unordered_keys(struct doctor_round *d, struct span name) {
     static const enum state states[] = {STATE_PROCESSING, STATE_PENDING, STATE_SUCCEEDED};
     struct queue_view q;
     if (engine_queue_brief(d->engine, name, &q) != OK || q.effective->base.order != ORDER_NONE ||
-        q.effective->base.is_fair)
+        q.effective->base.is_fair || q.effective->protects)
         return;
     for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
         struct message_view m;
@@ -86,8 +87,9 @@ void round_check_unordered_keys(struct doctor_round *d, struct span name) {
             .severity = SEVERITY_INFO,
             .queue = name,
             .fact = span_str(
-                "messages have ordering keys, but order is none, so messages with one key can run at once"),
-            .fix = span_str("set order: block while the queue is empty"),
+                "messages have keys that no setting uses, so messages with one key can run at once"),
+            .fix = span_str(
+                "set protect: true, which isolates a failing key; choose an order only if the messages of a key must wait for each other (docs/guides/ordering.md)"),
         };
         d->found(d->ctx, &f);
         return;

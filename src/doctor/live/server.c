@@ -76,8 +76,10 @@ static void check_guest(const struct service *s, doctor_found *found, void *ctx)
     found(ctx, &f);
 }
 
+/* D11 reports those without an owner. */
 static bool find_queue_without_alerts(void *ret_is_found, const struct queue_view *q) {
-    const bool lacks_alerts = q->texts->alerts.n == 0 && !span_equal_str(q->name, ALERTS_QUEUE);
+    const bool lacks_alerts =
+        q->texts->alerts.n == 0 && q->texts->owner.n > 0 && !span_equal_str(q->name, ALERTS_QUEUE);
     *(bool *)ret_is_found = lacks_alerts;
     return !lacks_alerts;
 }

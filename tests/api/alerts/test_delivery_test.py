@@ -7,6 +7,7 @@ import json
 import pytest
 
 from lib.alerting import ROUTING_KEY, Timeline, bodies, receiver
+from lib.http_proxy import RecordingProxy
 from lib.observe import eventually
 from lib.server import run
 from lib.storage import server_env
@@ -102,6 +103,12 @@ def test_the_address_rules_apply(start, chat):
     assert done.returncode == 1 and "AddressRefused" in done.stderr and chat.received == []
 
 
+def test_a_private_receiver_is_reached_through_the_proxy(start, chat):
+    with RecordingProxy() as proxy:
+        line = Timeline(start("--chat", f"json:{chat.url}", "--proxy", f"http://{proxy.address}"))
+        assert command(line).returncode == 0 and proxy.heads[0].startswith(f"POST {chat.url} ")
+
+
 def test_a_server_that_can_alert_nobody_fails(start, chat):
     for flags, error in ([], "has no receiver"), (["--chat", f"json:{chat.url}", "--outbound", "off"], "outbound is off"):
         done = command(Timeline(start(*flags)))
@@ -139,3 +146,13 @@ def test_after_a_crash_the_incident_is_resolved_and_nobody_is_paged(line, pager,
     assert running.result().returncode != 0
     settle(line)
     assert actions(pager) == ["trigger", "resolve"]
+
+
+def test_a_paused_queue_of_alerts_fails_and_pages_nobody_later(line, pager, chat):
+    line.client.queue("nixie.alerts").put()
+    line.client.queue("nixie.alerts").pause()
+    done = command(line)
+    assert done.returncode == 1 and "may be paused" in done.stderr
+    line.client.post("/queues/nixie.alerts/resume", {})
+    settle(line)
+    assert actions(pager) == ["resolve"] and chat.received == []

@@ -36,3 +36,14 @@ export async function alertForm(ui, api, { receiver, setStatus, paths }) {
   await ui.confirm('Save');
   assert.deepEqual((await api.get('/queues/orders')).policy.alerts, []);
 }
+
+export async function inheritedAlerts(ui, api, { receiver, paths }) {
+  await api.put('/queues/orders', { alerts: [{ kind: 'unhealthy', url: `${receiver}/own` }] });
+  await ui.open('queue/orders');
+  await ui.sees(/Alerts unhealthy; The server's pager \(objective\); The server's chat \(new_group, regressed_group\)/);
+  await ui.press('Alerts');
+  await ui.sees(/also has these alerts of the server.*An objective is missed.*\(pager\)/, 'dialog');
+  await ui.page.locator('fieldset', { hasText: '(pager)' }).getByRole('button', { name: 'Send a test' }).click();
+  await ui.sees(/accepted the test/, 'dialog');
+  assert.deepEqual(await paths(), ['/hook/pager']);
+}

@@ -104,12 +104,12 @@ function ServiceBusFacts({ of: bus }: { of: Schema['ServiceBusQueue'] }) {
   );
 }
 
-export function PolicyCard({
-  effective,
-  settings,
-  hasDefaultAlerts,
-  isProtected,
-}: Props & { hasDefaultAlerts: boolean; isProtected: boolean }) {
+type ServerReceiver = NonNullable<Schema['Queue']['server_receivers']>[number];
+
+const describeReceiver = ({ setting, kinds }: ServerReceiver) =>
+  `The server's ${setting === 'alerts-default' ? 'default' : setting} (${kinds.join(', ')})`;
+
+export function PolicyCard({ effective, settings, receivers, isProtected }: Props & { receivers: ServerReceiver[]; isProtected: boolean }) {
   const { breaker, retention, ttl_seconds, outage_share, outage_seconds } = settings;
   const { servicebus: bus, rules, pubsub_subscription } = effective;
   const waits = effective.retry_waits_seconds ?? [];
@@ -162,7 +162,7 @@ export function PolicyCard({
         <Fact label="Masked">{settings.mask?.join(', ')}</Fact>
         <Fact label="Owner">{settings.owner}</Fact>
         <Fact label="Alerts">
-          {settings.alerts?.map(({ kind }) => kind).join(', ') || (hasDefaultAlerts ? "The server's default" : 'None')}
+          {[settings.alerts?.map(({ kind }) => kind).join(', '), ...receivers.map(describeReceiver)].filter(Boolean).join('; ') || 'None'}
         </Fact>
       </Facts>
       {configured.length > 0 && (

@@ -195,6 +195,12 @@ export function AlertsDialog({ queue }: { queue: Queue }) {
   }));
   const [objectives, setObjectives] = useState(objectivesOf(opened));
   const alerts = rows.map(({ alert }) => alert);
+  const settingOf = ({ kind }: Alert) => opened.server_receivers?.find(({ kinds }) => kinds.includes(kind))?.setting;
+  const isReplaceable = opened.server_receivers?.[0].setting === 'alerts-default';
+  // For a test, the server numbers the inherited alerts after the saved ones.
+  const inherited = (opened.default_alerts ?? [])
+    .map((alert, index) => ({ alert, index: index + (opened.policy.alerts?.length ?? 0) }))
+    .filter(({ alert }) => !alerts.some(({ kind }) => isReplaceable || kind === alert.kind));
   const setRows = (next: typeof rows) => setState({ rows: next, nextKey: nextKey + 1 });
   const submit = ({ reason, silent }: Values) =>
     request(
@@ -221,19 +227,20 @@ export function AlertsDialog({ queue }: { queue: Queue }) {
           <TestActions queue={name} alerts={alerts} index={index} onRemove={() => setRows(rows.filter((row) => row.key !== key))} />
         </fieldset>
       ))}
+      {rows.length === 0 && <p>This queue has no alerts of its own.{inherited.length > 0 && " The server's default applies:"}</p>}
+      {rows.length > 0 && isReplaceable && <Notice>These alerts replace the server's default for this queue.</Notice>}
+      {rows.length > 0 && inherited.length > 0 && <p>The queue also has these alerts of the server:</p>}
+      {inherited.map(({ alert, index }) => (
+        <fieldset key={index} className="alert">
+          <legend>
+            {describe(alert)} ({settingOf(alert)})
+          </legend>
+          <TestActions queue={name} index={index} />
+        </fieldset>
+      ))}
       {rows.length === 0 && (
-        <>
-          <p>This queue has no alerts of its own.{opened.default_alerts && " The server's default applies:"}</p>
-          {opened.default_alerts?.map((alert, index) => (
-            <fieldset key={index} className="alert">
-              <legend>{describe(alert)}</legend>
-              <TestActions queue={name} index={index} />
-            </fieldset>
-          ))}
-          <Choice name="silent" label="Never use the server's default alerts" defaultChecked={opened.policy.alerts?.length === 0} />
-        </>
+        <Choice name="silent" label="Never use the server's default alerts" defaultChecked={opened.policy.alerts?.length === 0} />
       )}
-      {rows.length > 0 && opened.default_alerts && <Notice>These alerts replace the server's default for this queue.</Notice>}
       <div>
         <button
           type="button"

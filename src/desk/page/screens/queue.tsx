@@ -298,7 +298,7 @@ function View(data: Data) {
       <Messages {...data} />
       {policy && <DeadLetterRoute {...policy} />}
       <div className="columns">
-        {policy && <PolicyCard {...policy} hasDefaultAlerts={Boolean(queue.default_alerts)} isProtected={Boolean(queue.protected)} />}
+        {policy && <PolicyCard {...policy} receivers={queue.server_receivers ?? []} isProtected={Boolean(queue.protected)} />}
         {findings.length > 0 && (
           <Card title="Doctor">
             <ul className="items">
