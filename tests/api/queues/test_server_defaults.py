@@ -243,3 +243,17 @@ def test_older_and_newer_settings_for_different_things_work_together(site):
     s = site("protect = true\ndefault.max_retries = 8\n" + LEGACY_OBJECTIVES)
     info = s.put("jobs")
     assert (info["protected"], info["policy"]["max_retries"], info["objectives"]["default"]) == (True, 8, True)
+
+
+@pytest.mark.parametrize("text, own, warns", [
+    (LEGACY_OBJECTIVES, {"success_seconds": 60}, True), (LEGACY_OBJECTIVES, {"dead_share": 0}, True),
+    (LEGACY_OBJECTIVES, {"dead_share": 0, "finish_seconds": 60}, False), (LEGACY_OBJECTIVES, {}, False),
+    (OBJECTIVES, {"success_seconds": 60}, False),
+])
+def test_a_change_that_drops_a_default_objective_says_so(site, text, own, warns):
+    s = site(text)
+    s.put("existing")
+    for name in "existing", "new":
+        codes = [warning["code"] for warning in s.put(name, objectives=own).get("warnings", [])]
+        assert codes == ["default_objectives_dropped"] * warns
+        assert "warnings" not in s.put(name, objectives=own, owner="billing")
