@@ -138,17 +138,18 @@ static bool share_site_of_limit(const struct engine_state *st, const struct queu
                                 enum reason own, struct failure_cause *cause) {
     if (cause->limit_sites[own] == 0 || !reason_is_limit_of(q, own))
         return false;
-    const unsigned in_use = find_reasons_in_use(st, q, cause);
-    enum reason chosen = own;
     for (enum reason r = 0; r < REASON_COUNT; r++) {
         if (r == own || !reason_is_limit_of(q, r))
             continue;
         cause_set_site(cause, cause->limit_sites[r]);
         if (is_known(st, cause))
             return true;
-        if (in_use & 1U << r && !(in_use & 1U << chosen))
-            chosen = r;
     }
+    const unsigned in_use = find_reasons_in_use(st, q, cause);
+    enum reason chosen = own;
+    for (enum reason r = 0; r < REASON_COUNT && !(in_use & 1U << chosen); r++)
+        if (in_use & 1U << r && reason_is_limit_of(q, r))
+            chosen = r;
     cause_set_site(cause, cause->limit_sites[chosen]);
     return false;
 }
