@@ -68,7 +68,10 @@ class Project:
         self.env = {"PATH": f"{folder}/bin:{os.environ['PATH']}", "PYTHONPATH": ":".join(map(str, paths)), "PYTHONDONTWRITEBYTECODE": "1",
                     "NIXIE_SERVER": f"http://127.0.0.1:{server.port}"}
         self.run(f"{create} && python manage.py startapp store")
-        self.append(settings, 'INSTALLED_APPS += ["store"]\n' + guides.samples("django.md", "python")[0])
+        # A new project has SQLite, so it gets the page's variant for other databases.
+        recommended = guides.samples("django.md", "python")[0]
+        self.append(settings, 'INSTALLED_APPS += ["store"]\n'
+                    + recommended.replace(', "nixie.django.outbox"', "").replace('"outbox"', '"on_commit"'))
         for name, text in guides.files("django.md", "python").items():
             self.append(name, text)
 
@@ -93,7 +96,7 @@ class Project:
 
     def use_outbox(self):
         [settings] = [text for text in guides.samples("django.md", "python") if "nixie.django.outbox" in text]
-        self.append("mysite/settings.py", settings)
+        self.append("mysite/settings.py", settings + "INSTALLED_APPS = list(dict.fromkeys(INSTALLED_APPS))\n")
 
     def start(self, command):
         folder = self.folder.parent / f"worker{next(self.numbers)}"

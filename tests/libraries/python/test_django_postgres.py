@@ -86,7 +86,7 @@ def test_wagtail_finds_every_edited_page(tmp_path, site, start, database):
     project.append(settings, settings_of(database) + 'INSTALLED_APPS += ["django.contrib.postgres"]\n')
     project.run("python manage.py migrate")
     found = {}
-    with project.worker(runbook.blocks("Set up", PAGE)[0]) as worker:
+    with project.worker(runbook.blocks("Run a worker", PAGE)[0]) as worker:
         worker.until(lambda: project.queue.client.get(project.queue.path).status == 200, lambda: "the worker creates no queue")
         project.run(runbook.blocks("Time limit", PAGE)[0])
         for word, atomic_requests in ("Aardvark", False), ("Bison", True):
@@ -106,7 +106,7 @@ def test_two_hung_tasks_do_not_exhaust_a_pool_of_four_connections(tmp_path, site
     database.query("CREATE TABLE ledger (number int)")
     runbook.run("Time limit", project.env, page=PAGE, replace={"600": 3})
     project.shell("hang.enqueue()\nhang.enqueue()")
-    (project.folder / "supervisor").write_text(f"while true; do {runbook.blocks('Set up', PAGE)[0]} done")
+    (project.folder / "supervisor").write_text(f"while true; do {runbook.blocks('Run a worker', PAGE)[0]} done")
     with project.start("sh supervisor") as supervisor:
         for failures in range(7):
             supervisor.until(lambda failures=failures: sum(message["retry_count"] for message in project.queue.all()) >= failures,
@@ -148,7 +148,8 @@ def test_the_migration_creates_the_table_of_the_manual(outbox_project, database)
 def test_the_outbox_keeps_the_committed_tasks_while_the_server_is_down(outbox_project, database):
     project, server = outbox_project, outbox_project.server
     database.query(f"CREATE ROLE nixie LOGIN PASSWORD $${outbox.PASSWORD}$$")
-    runbook.run("Outbox", project.env, project.folder, page=PAGE, replace={"db/shop": f"127.0.0.1:{database.port}/postgres"})
+    runbook.run("Connect the outbox", project.env, project.folder, page=PAGE,
+                replace={"db/shop": f"127.0.0.1:{database.port}/postgres"})
     server.http = f"127.0.0.1:{server.port}"
     server.kill()
     ids = project.shell(ENQUEUE_DURING_OUTAGE).split()

@@ -45,7 +45,7 @@ def signals(output):
 
 
 def test_from_a_bug_to_the_redrive(project):
-    [work], (enqueue, groups, redrive) = runbook.blocks("Set up", PAGE), runbook.blocks("From a bug to the redrive", PAGE)
+    [work], (enqueue, groups, redrive) = runbook.blocks("Run a worker", PAGE), runbook.blocks("From a bug to the redrive", PAGE)
     with project.worker(work) as worker:
         project.run(enqueue)
         project.wait(worker, succeeded=1, dead=1)
