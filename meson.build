@@ -145,6 +145,9 @@ endif
 # With hot_lto, these folders are not optimized, except for their hot_sources. They mostly wait for a user, the network or other folders.
 cold_folders = get_option('hot_lto') ? ['credentials', 'backup', 'outbound', 'sources', 'alerts', 'doctor/live', 'api', 'app', 'cli'] : []
 
+# Before the sources, which embed some of its files.
+subdir('dist')
+
 # Each folder's meson.build adds its files, one a line in alphabetical order:
 #     core_sources += files(
 #       'bytes.c',
@@ -204,7 +207,6 @@ program = executable('nixie', 'src/app/main.c',
   kwargs: core_settings)
 
 subdir('man')
-subdir('dist')
 install_subdir('docs', install_dir: get_option('datadir') / 'doc/nixie', strip_directory: true, exclude_directories: ['design'])
 alias_target('installed', program, man_pages)
 

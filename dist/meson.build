@@ -4,35 +4,39 @@ install_data('alerts.yml', 'grafana.json', install_dir: share)
 install_data('../examples/nixie-work@.service', install_dir: share / 'examples')
 
 prefix = get_option('prefix')
-settings = prefix / get_option('sysconfdir') / 'nixie/nixie.conf'
+confdir = prefix / get_option('sysconfdir') / 'nixie'
+settings = confdir / 'nixie.conf'
 units = get_option('systemdsystemunitdir')
-shard_settings = prefix / get_option('sysconfdir') / 'nixie/shards/%i.conf'
-foreach unit, values : {
-  'nixie.service': {
-    'description': 'Nixie message queue server',
-    'options': '--config ' + settings,
-    'state': 'nixie',
-  },
-  'nixie@.service': {
-    'description': 'Nixie message queue server, shard %i',
-    'options': '--config ' + shard_settings + ' --data %S/nixie-shards/%i',
-    'state': 'nixie-shards/%i',
-  },
-}
-  configure_file(
-    input: 'nixie.service.in',
-    output: unit,
-    configuration: values + {'bindir': prefix / get_option('bindir')},
-    install_dir: units != '' ? units : prefix / 'lib/systemd/system')
+units = units != '' ? units : prefix / 'lib/systemd/system'
+
+# Each unit is made twice: for this installation, and with the paths of a release archive, which `nixie init --system` embeds.
+embedded_dist_files = files('nixie.conf', 'nixie.sysusers', 'nixie-backup.timer')
+foreach is_embedded : [false, true]
+  paths = is_embedded ? {'bindir': '/usr/local/bin', 'confdir': '/etc/nixie'} : {'bindir': prefix / get_option('bindir'), 'confdir': confdir}
+  foreach unit, values : {
+    'nixie.service': {
+      'description': 'Nixie message queue server',
+      'options': '--config ' + paths['confdir'] / 'nixie.conf',
+      'state': 'nixie',
+    },
+    'nixie@.service': {
+      'description': 'Nixie message queue server, shard %i',
+      'options': '--config ' + paths['confdir'] / 'shards/%i.conf --data %S/nixie-shards/%i',
+      'state': 'nixie-shards/%i',
+    },
+    'nixie-backup.service': {},
+    'nixie-backup@.service': {'settings': paths['confdir'] / 'backups/%i.conf'},
+  }
+    configured = configure_file(
+      input: unit.replace('nixie@', 'nixie') + '.in',
+      output: (is_embedded ? 'embedded-' : '') + unit,
+      configuration: paths + values,
+      install: not is_embedded,
+      install_dir: units)
+    embedded_dist_files += is_embedded ? [configured] : []
+  endforeach
 endforeach
-configure_file(
-  input: 'nixie-backup@.service.in',
-  output: 'nixie-backup@.service',
-  configuration: {
-    'bindir': prefix / get_option('bindir'),
-    'settings': prefix / get_option('sysconfdir') / 'nixie/backups/%i.conf',
-  },
-  install_dir: units != '' ? units : prefix / 'lib/systemd/system')
+install_data('nixie-backup.timer', install_dir: units)
 install_data('nixie.sysusers', rename: 'nixie.conf', install_dir: prefix / 'lib/sysusers.d')
 
 # Those of a person are kept: scripts/install removes them only while they are ours.

@@ -1,4 +1,5 @@
 install_man(files(
+  'nixie-init.1',
   'nixie-log.1',
   'nixie-redrive.1',
   'nixie-restore.1',

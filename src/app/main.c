@@ -20,6 +20,8 @@ int main(int argc, char **argv) {
     hold_standard_streams();
     if (argc > 1 && strcmp(argv[1], "serve") == 0)
         return serve_main(argc - 1, argv + 1);
+    if (argc > 1 && strcmp(argv[1], "init") == 0)
+        return init_main(argc, argv);
     if (argc > 1 && strcmp(argv[1], "log") == 0)
         return log_main(argc, argv);
     if (argc > 1 && strcmp(argv[1], "restore") == 0)

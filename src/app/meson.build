@@ -35,3 +35,5 @@ core_sources += files(
   'staging.c',
   'switchover.c',
 )
+
+subdir('init')

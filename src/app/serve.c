@@ -292,6 +292,15 @@ static void report_data_directory(const struct serve *v) {
     free(absolute);
 }
 
+static void suggest_init(const struct config *c) {
+    const struct alerts_settings *a = &c->alerts;
+    if (!c->defaults.protects && a->receivers[RECEIVER_PAGER].n + a->receivers[RECEIVER_CHAT].n +
+                                         a->defaults.n + a->server.n ==
+                                     0)
+        log_info(
+            "this server protects no queue by default and has no pager or chat: `nixie init DIR` sets up the recommended configuration");
+}
+
 static void report_findings(const struct log_findings *f, const struct engine *e, int64_t us) {
     struct engine_stats s = engine_stats(e);
     log_info("recovered %" PRIu64 " queues and %" PRIu64 " messages from %" PRIu64
@@ -612,6 +621,7 @@ static bool run(struct serve *v, bool is_first) {
     v->has_failed = !ok;
     if (ok && is_first) {
         report_data_directory(v);
+        suggest_init(v->config);
         loop_on_signal(v->service.loop, SIGTERM, on_signal, v);
         loop_on_signal(v->service.loop, SIGINT, on_signal, v);
         loop_on_signal(v->service.loop, SIGHUP, serve_on_hangup, v);

@@ -10,6 +10,7 @@
 #include <openssl/bio.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -198,6 +199,34 @@ struct tls_validity tls_context_validity(const struct tls_context *t) {
     const X509 *certificate = SSL_CTX_get0_certificate(t->ssl);
     return (struct tls_validity){.not_before = time_ms(X509_get0_notBefore(certificate)),
                                  .not_after = time_ms(X509_get0_notAfter(certificate))};
+}
+
+static bool format_host(const GENERAL_NAME *name, char *out, size_t bytes) {
+    if (name->type != GEN_DNS && name->type != GEN_IPADD)
+        return false;
+    const ASN1_STRING *value = name->type == GEN_DNS ? name->d.dNSName : name->d.iPAddress;
+    const unsigned char *p = ASN1_STRING_get0_data(value);
+    const int n = ASN1_STRING_length(value);
+    if (name->type == GEN_IPADD)
+        return n == 4 &&
+               (size_t)snprintf(out, bytes, "%u.%u.%u.%u", p[0], p[1], p[2], p[3]) < bytes;
+    return n > 0 && p[0] != '*' && (size_t)snprintf(out, bytes, "%.*s", n, (const char *)p) < bytes;
+}
+
+bool tls_context_first_host(const struct tls_context *t, char *ret_host, size_t host_bytes) {
+    GENERAL_NAMES *names =
+        X509_get_ext_d2i(SSL_CTX_get0_certificate(t->ssl), NID_subject_alt_name, NULL, NULL);
+    bool is_found = false;
+    for (int i = 0; !is_found && i < sk_GENERAL_NAME_num(names); i++)
+        is_found = format_host(sk_GENERAL_NAME_value(names, i), ret_host, host_bytes);
+    GENERAL_NAMES_free(names);
+    return is_found;
+}
+
+bool tls_context_covers_host(const struct tls_context *t, const char *host) {
+    X509 *certificate = SSL_CTX_get0_certificate(t->ssl);
+    return X509_check_host(certificate, host, 0, 0, NULL) == 1 ||
+           X509_check_ip_asc(certificate, host, 0) == 1;
 }
 
 /* -- sessions -------------------------------------------------------------------------------- */

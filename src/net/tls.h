@@ -24,6 +24,11 @@ struct tls_validity {
 };
 struct tls_validity tls_context_validity(const struct tls_context *t);
 
+/* The certificate's first DNS name without a wildcard, or IPv4 address. False if it has none that fits. */
+bool tls_context_first_host(const struct tls_context *t, char *ret_host, size_t host_bytes);
+/* A client that connects to this name or address would accept the certificate's names. */
+bool tls_context_covers_host(const struct tls_context *t, const char *host);
+
 /* The file with the system's CA certificates, for a library that does not look for it. Any thread. */
 const char *tls_system_ca_file(void);
 

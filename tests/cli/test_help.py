@@ -20,7 +20,7 @@ def test_overview_lists_every_command():
     done = run("help", "--all")
     assert done.returncode == 0 and done.stderr == ""
     listed = re.findall(r"^  ([a-z-]+) +[A-Z]", done.stdout, re.M)
-    assert set(listed) == {*COMMANDS, "serve", "log", "restore"}
+    assert set(listed) == {*COMMANDS, "init", "serve", "log", "restore"}
 
 
 @pytest.mark.parametrize("command", COMMANDS)
@@ -180,7 +180,7 @@ def test_each_command_has_a_man_page(tmp_path):
     by_hand = {p.stem for p in pathlib.Path(ROOT, "man").glob("nixie-*.1")}
     listed = re.search(r"^commands = \[(.*?)\]", pathlib.Path(ROOT, "man/meson.build").read_text(), re.M | re.S).group(1)
     made = re.findall(r"'([a-z-]+)'", listed)
-    assert sorted([f"nixie-{c}" for c in made] + sorted(by_hand)) == sorted(f"nixie-{c}" for c in [*COMMANDS, "serve", "log", "restore"])
+    assert sorted([f"nixie-{c}" for c in made] + sorted(by_hand)) == sorted(f"nixie-{c}" for c in [*COMMANDS, "init", "serve", "log", "restore"])
     subprocess.run([pathlib.Path(ROOT, "scripts/man_pages"), NIXIE, tmp_path, *made], check=True)
     pages = list(tmp_path.iterdir())
     assert sorted(p.stem for p in pages) == sorted(f"nixie-{c}" for c in made)

@@ -27,8 +27,9 @@ def archive(tmp_path_factory):
     shutil.copy(NIXIE, root / "bin/nixie")
     shutil.copy(ROOT / "dist/nixie.conf", root / "share/nixie")
     shutil.copy(ROOT / "dist/nixie.sysusers", root / "lib/sysusers.d/nixie.conf")
-    values = {"bindir": "/usr/local/bin", "description": "Nixie", "options": "--config /etc/nixie/nixie.conf", "state": "nixie",
-              "settings": "/etc/nixie/backups/%i.conf"}
+    values = {"bindir": "/usr/local/bin", "description": "Nixie message queue server", "options": "--config /etc/nixie/nixie.conf",
+              "state": "nixie", "confdir": "/etc/nixie", "settings": "/etc/nixie/backups/%i.conf"}
+    shutil.copy(ROOT / "dist/nixie-backup.timer", root / "lib/systemd/system")
     for template in ROOT.glob("dist/*.service.in"):
         (root / "lib/systemd/system" / template.stem).write_text(re.sub(r"@(\w+)@", lambda name: values[name[1]], template.read_text()))
     machine.output("tar", "--create", "--use-compress-program=gzip -1", "--file=nixie.tar.gz", "nixie", cwd=root.parent)

@@ -8,6 +8,7 @@
 
 #define COMMANDS_BY_TASK(TASK, X)                                                                  \
     TASK("Run the server")                                                                         \
+    X(init)                                                                                        \
     X(serve)                                                                                       \
     X(config)                                                                                      \
     X(version)                                                                                     \

@@ -78,6 +78,12 @@ int command_unknown(const struct cli *cli, const char *name) {
     return cli_usage_error(cli, "%s: no such command; did you mean %s?", name, best);
 }
 
+const struct command init_command = {
+    .name = "init",
+    .summary = "Set up a server with the recommended configuration",
+    .usage = "DIR|--system [options]",
+};
+
 const struct command serve_command = {
     .name = "serve",
     .summary = "Run the server",

@@ -6,12 +6,15 @@
 #include "cli/remote.h"
 #include "cli/text.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
 static struct {
     struct option_list roles, queues;
     int64_t expires_s;
-    const char *reason;
+    const char *reason, *save;
 } given = {.expires_s = OPTION_NOT_GIVEN};
 
 static const struct option_spec options[] = {
@@ -29,6 +32,10 @@ static const struct option_spec options[] = {
      .min = 1,
      .max = LIMIT_TOKEN_SECONDS,
      .help = "lifetime, such as 90d (default: unlimited)"},
+    {.name = "save",
+     .value = "FILE",
+     .text = &given.save,
+     .help = "write the token to this new file, which only you can read, instead of printing it"},
     OPTION_REASON(&given.reason),
     OPTION_END,
 };
@@ -54,6 +61,32 @@ static bool put_values(struct json_writer *w, const char *name, const struct opt
     return true;
 }
 
+static int fail_to_save(const struct cli *cli) {
+    cli_error(cli, "%s: %s", given.save, strerror(errno));
+    return CLI_FAILED;
+}
+
+/* The file is created first, because the server shows a token only once. */
+static int request_and_save(struct remote *r, const char *name) {
+    const int fd = open(given.save, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return fail_to_save(r->cli);
+    int code = remote_call(r, "POST", name);
+    if (code < 0) {
+        const struct span token = reply_text(r->reply, "token");
+        const bool is_saved =
+            dprintf(fd, "%.*s\n", (int)token.n, (const char *)token.p) > 0 && fsync(fd) == 0;
+        code = is_saved ? CLI_DONE : fail_to_save(r->cli);
+        cli_note(r->cli,
+                 is_saved ? "created the token %s" : "revoke the token %s, and create it again",
+                 name);
+    }
+    close(fd);
+    if (code != CLI_DONE)
+        (void)unlink(given.save);
+    return code;
+}
+
 static int create_token(struct remote *r, const char *name) {
     if (given.roles.n == 0)
         return cli_usage_error(r->cli, "--role is required; for read-only access, use --role read");
@@ -66,6 +99,8 @@ static int create_token(struct remote *r, const char *name) {
     body_put_number(&w, "expires_seconds", given.expires_s);
     body_put_text(&w, "reason", given.reason);
     json_end(&w, '}');
+    if (given.save != NULL)
+        return request_and_save(r, name);
     int code = remote_call(r, "POST", name);
     if (code >= 0)
         return code;
@@ -130,6 +165,8 @@ static int run(struct cli *cli, char **args) {
     bool is_create = cli->subcommand == SUB_CREATE, is_list = cli->subcommand == SUB_LIST;
     if (!is_create && (given.roles.n + given.queues.n > 0 || given.expires_s != OPTION_NOT_GIVEN))
         return cli_usage_error(cli, "--role, --queues and --expires apply only to create");
+    if (!is_create && given.save != NULL)
+        return cli_usage_error(cli, "--save applies only to create");
     remote_begin(cli->remote);
     buf_add_str(&cli->remote->path, "/tokens");
     if (is_list)

@@ -1,0 +1,405 @@
+/* `nixie init`: sets up a server with the recommended configuration.
+ *
+ * I1 Everything that was given is validated before the first file is written.
+ * I2 nixie.conf is written last. If an earlier step fails, the new files are removed.
+ * I3 An existing nixie.conf is never changed, and the data directory beside it is never initialized: an empty one may be a missing
+ *    mount. The exception is the package's unedited file, as long as its server has never run. */
+#include "app/alert_settings.h"
+#include "app/init/files.h"
+#include "app/init/lines.h"
+#include "app/init/next_steps.h"
+#include "app/init/system.h"
+#include "app/preflight.h"
+#include "app/reload.h"
+#include "app/serve.h"
+#include "app/switchover.h"
+#include "base/help_text.h"
+#include "base/number.h"
+#include "base/setting.h"
+#include "net/tls.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <getopt.h>
+#include <stdio.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+struct init {
+    const char *directory, *host, *tls_cert, *tls_key; /* as given, or NULL */
+    bool asks_for_help;
+    struct setup setup;
+    struct system system;
+    bool is_new;         /* this run writes nixie.conf */
+    bool needs_token;    /* the server is to use the file `token`, which may be missing */
+    struct buf existing; /* nixie.conf */
+    struct buf lines;    /* the new file, or what the existing one lacks */
+    struct changes changes;
+};
+
+/* -- arguments ------------------------------------------------------------------------------- */
+
+static void print_help(void) {
+    help_printf(
+        "usage: nixie init DIR [options]\n"
+        "       nixie init --system [options]\n\n"
+        "Sets up a server with the recommended configuration: protected queues, objectives, alerts, and\n"
+        "a token that every client needs. Writes nixie.conf, token and data/ in DIR, and prints the\n"
+        "commands that start the server and a first worker.\n\n"
+        "If nixie.conf exists, it changes no existing file, and lists the recommended lines that are\n"
+        "missing. Run it again after an upgrade.\n\n"
+        "options:\n"
+        "  --pager RECEIVER  where pages go, such as pagerduty:KEY\n"
+        "  --chat RECEIVER   where warnings go, such as slack:URL, teams:URL or json:URL\n"
+        "  --tls-cert FILE   PEM certificate chain; the server then accepts other machines\n"
+        "  --tls-key FILE    its private key\n"
+        "  --host NAME       the server's host name (default: the certificate's first)\n"
+        "  --system          use /etc/nixie and /var/lib/nixie; install the user nixie, the program and its systemd units; "
+        "start the service and an hourly backup\n\n"
+        "exit status: 0 success; 1 a file could not be written, or the service did not start;\n"
+        "2 wrong usage or invalid input\n\n"
+        "examples:\n"
+        "  nixie init /srv/nixie --pager pagerduty:KEY --chat slack:URL\n"
+        "  nixie init --system --tls-cert cert.pem --tls-key key.pem\n");
+}
+
+static bool read_arguments(struct init *n, int argc, char **argv) {
+    enum { FIRST_TEXT = 256 };
+    const char **const texts[] = {&n->setup.pager, &n->setup.chat, &n->tls_cert, &n->tls_key,
+                                  &n->host};
+    static const struct option options[] = {{"pager", required_argument, NULL, FIRST_TEXT},
+                                            {"chat", required_argument, NULL, FIRST_TEXT + 1},
+                                            {"tls-cert", required_argument, NULL, FIRST_TEXT + 2},
+                                            {"tls-key", required_argument, NULL, FIRST_TEXT + 3},
+                                            {"host", required_argument, NULL, FIRST_TEXT + 4},
+                                            {"system", no_argument, NULL, 's'},
+                                            {"help", no_argument, NULL, 'h'},
+                                            {0}};
+    opterr = 0;
+    for (int found; (found = getopt_long(argc, argv, "h", options, NULL)) != -1;) {
+        n->asks_for_help |= found == 'h';
+        n->setup.is_system |= found == 's';
+        if (found == '?') /* what follows = may be a secret */
+            return init_fail("%.*s: unknown option or missing value; see nixie init --help",
+                             (int)strcspn(argv[optind - 1], "="), argv[optind - 1]);
+        if (found < FIRST_TEXT)
+            continue;
+        const size_t i = (size_t)(found - FIRST_TEXT);
+        if (*texts[i] != NULL || optarg[0] == '\0')
+            return init_fail("--%s %s", options[i].name,
+                             *texts[i] != NULL ? "is given twice" : "is empty");
+        *texts[i] = optarg;
+    }
+    n->directory = argv[optind];
+    if (n->asks_for_help)
+        return true;
+    if (argc - optind > 1 || (n->directory == NULL ? !n->setup.is_system : n->directory[0] == '\0'))
+        return init_fail("give one directory, or --system; see nixie init --help");
+    if ((n->tls_cert == NULL) != (n->tls_key == NULL))
+        return init_fail("--tls-cert and --tls-key must be given together");
+    return n->host == NULL || n->tls_cert != NULL || init_fail("--host needs --tls-cert");
+}
+
+/* -- validating ------------------------------------------------------------------------------ */
+
+static bool check_receiver(enum receiver_role role, const char *text) {
+    struct trouble t;
+    return text == NULL || alert_receiver_check(role, text, &t) || init_fail("%s", t.text);
+}
+
+static bool choose_paths(struct init *n) {
+    struct setup *s = &n->setup;
+    if (n->directory != NULL && !path_make_absolute(n->directory, s->directory))
+        return false;
+    for (size_t end = strlen(s->directory); end > 1 && s->directory[end - 1] == '/'; end--)
+        s->directory[end - 1] = '\0';
+    if (s->is_system) {
+        if (!system_inspect(&n->system))
+            return false;
+        if (n->directory != NULL && strcmp(s->directory, n->system.directory) != 0)
+            return init_fail("the service uses %s and " SYSTEM_DATA_DIRECTORY
+                             ": omit the directory, and mount your volume at the latter",
+                             n->system.directory);
+        snprintf(s->directory, sizeof s->directory, "%s", n->system.directory);
+        snprintf(s->data, sizeof s->data, "%s", SYSTEM_DATA_DIRECTORY);
+    }
+    return path_join(s->directory, "nixie.conf", s->config) &&
+           path_join(s->directory, "token", s->token) &&
+           (s->is_system || path_join(s->directory, "data", s->data));
+}
+
+static bool is_host_name(const char *text) {
+    static const char allowed[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
+    return text[0] != '\0' && text[strspn(text, allowed)] == '\0' &&
+           strlen(text) < SETUP_HOST_BYTES;
+}
+
+static bool choose_url(struct init *n, const char *cert, const char *key, const char *port) {
+    const struct config config = {.tls_cert = cert, .tls_key = key};
+    struct tls_context *tls;
+    struct trouble t;
+    char named[SETUP_HOST_BYTES];
+    bool ok = (reload_open_tls(&config, &tls, &t) && preflight_certificate(&config, tls, &t)) ||
+              init_fail("%s", t.text);
+    if (ok && n->host == NULL)
+        ok = (tls_context_first_host(tls, named, sizeof named) && is_host_name(named)) ||
+             init_fail("%s names no single host: give the server's name with --host", cert);
+    else if (ok)
+        ok = (is_host_name(n->host) && tls_context_covers_host(tls, n->host)) ||
+             init_fail("--host %s: must be a name or an IPv4 address that the certificate covers",
+                       n->host);
+    if (ok)
+        snprintf(n->setup.url, sizeof n->setup.url, "https://%s:%.5s",
+                 n->host != NULL ? n->host : named, port);
+    tls_context_free(tls);
+    return ok;
+}
+
+static bool is_absent_or_equal(const char *copy, const char *original) {
+    struct buf a, b;
+    buf_init(&a, SIZE_MAX);
+    buf_init(&b, SIZE_MAX);
+    const bool ok = !path_exists(copy) ||
+                    (path_read(copy, &a) && path_read(original, &b) &&
+                     (span_equal(buf_span(&a), buf_span(&b)) ||
+                      init_fail("%s exists, and differs from %s: remove it, or pass it instead",
+                                copy, original)));
+    buf_release(&a);
+    buf_release(&b);
+    return ok;
+}
+
+/* The service gets copies, because its user and its sandbox could rarely read the originals. */
+static bool plan_tls(struct init *n) {
+    struct setup *s = &n->setup;
+    if (n->tls_cert == NULL)
+        return true;
+    if (!choose_url(n, n->tls_cert, n->tls_key, "8072"))
+        return false;
+    if (!s->is_system)
+        return path_make_absolute(n->tls_cert, s->tls_cert) &&
+               path_make_absolute(n->tls_key, s->tls_key);
+    return path_join(s->directory, "fullchain.pem", s->tls_cert) &&
+           path_join(s->directory, "privkey.pem", s->tls_key) &&
+           is_absent_or_equal(s->tls_cert, n->tls_cert) &&
+           is_absent_or_equal(s->tls_key, n->tls_key);
+}
+
+static bool has_data(const char *path) {
+    const int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0)
+        return false;
+    const bool found = directory_has_data(dir) > 0;
+    close(dir);
+    return found;
+}
+
+static bool check_token(const char *path) {
+    struct buf text;
+    struct span token;
+    buf_init(&text, SIZE_MAX);
+    bool ok = path_read(path, &text);
+    const char *error = ok ? setting_token(buf_span(&text), &token) : NULL;
+    ok = ok && (error == NULL || init_fail("%s: the token %s", path, error));
+    buf_release(&text);
+    return ok;
+}
+
+static bool plan_new(struct init *n) {
+    const struct setup *s = &n->setup;
+    if (has_data(s->directory))
+        return init_fail("%s is a data directory: move its files to %s first", s->directory,
+                         s->data);
+    n->needs_token = true;
+    return (!path_exists(s->token) || check_token(s->token)) && lines_write(s, &n->lines);
+}
+
+/* Leaves `ret` as it is if the existing file lacks the setting. */
+static bool read_setting(const struct init *n, const char *name, char ret[static PATH_MAX]) {
+    struct settings_line line;
+    const bool is_set = lines_find(buf_span(&n->existing), name, &line) && line.value.n > 0;
+    if (is_set)
+        snprintf(ret, PATH_MAX, "%.*s", (int)line.value.n, (const char *)line.value.p);
+    return is_set;
+}
+
+static bool check_syntax(const struct init *n) {
+    struct settings_file file;
+    struct settings_line line;
+    settings_file_init(&file, buf_span(&n->existing));
+    while (settings_file_next(&file, &line))
+        continue;
+    return file.trouble == NULL ||
+           init_fail("%s:%u: the line %s", n->setup.config, file.line, file.trouble);
+}
+
+static bool plan_existing(struct init *n) {
+    struct setup *s = &n->setup;
+    char token[PATH_MAX];
+    if (!check_syntax(n))
+        return false;
+    n->needs_token = read_setting(n, "token-file", token)
+                         ? strcmp(token, s->token) == 0
+                         : !lines_find(buf_span(&n->existing), "token", NULL);
+    if (!read_setting(n, "data", s->data) && !has_data(s->data))
+        s->data[0] = '\0'; /* an option or a variable may name the directory */
+    return lines_write_missing(s, buf_span(&n->existing), &n->lines);
+}
+
+static bool plan(struct init *n) {
+    const struct setup *s = &n->setup;
+    if (!check_receiver(RECEIVER_PAGER, s->pager) || !check_receiver(RECEIVER_CHAT, s->chat) ||
+        !choose_paths(n) || !plan_tls(n))
+        return false;
+    const bool has_config = path_exists(s->config);
+    if (has_config && !path_read(s->config, &n->existing))
+        return false;
+    n->is_new = !has_config || (s->is_system && system_is_default_config(buf_span(&n->existing)) &&
+                                !has_data(s->data));
+    return n->is_new ? plan_new(n) : plan_existing(n);
+}
+
+/* -- writing --------------------------------------------------------------------------------- */
+
+/* The service's user can read its settings, but not change them. */
+static struct file_access secret_access(const struct init *n) {
+    return n->setup.is_system ? (struct file_access){.mode = 0640, .gid = n->system.gid}
+                              : FILE_ACCESS(0600);
+}
+
+static bool add_token(struct init *n) {
+    uint64_t random[3];
+    char text[3 * 16 + 1];
+    if (getrandom(random, sizeof random, 0) != sizeof random)
+        return init_fail("cannot generate a token: %s", strerror(errno));
+    for (size_t i = 0; i < 3; i++)
+        number_put_hex(random[i], 16, text + 16 * i);
+    text[sizeof text - 1] = '\n';
+    return changes_add_file(&n->changes, n->setup.token, span_of(text, sizeof text),
+                            secret_access(n));
+}
+
+static bool copy_secret(struct init *n, const char *from, const char *to) {
+    struct buf text;
+    buf_init(&text, SIZE_MAX);
+    const bool ok =
+        from == NULL || (path_read(from, &text) &&
+                         changes_add_file(&n->changes, to, buf_span(&text), secret_access(n)) &&
+                         (!n->is_new || path_set_access(to, secret_access(n))));
+    buf_release(&text);
+    return ok;
+}
+
+static bool add_data_directory(struct init *n) {
+    const struct setup *s = &n->setup;
+    struct file_access access = FILE_ACCESS(0700);
+    if (s->is_system)
+        access = (struct file_access){.mode = 0750, .uid = n->system.uid, .gid = n->system.gid};
+    char marker[PATH_MAX];
+    if (!changes_add_directory(&n->changes, s->data, access) ||
+        !path_join(s->data, DATA_INITIALIZED_FILE, marker))
+        return false;
+    access.mode = 0600;
+    return has_data(s->data) || changes_add_file(&n->changes, marker, span_str(""), access);
+}
+
+/* The backup reaches the server as the existing file says, or as it will once the missing lines are added. */
+static bool add_backup_settings(struct init *n) {
+    char path[PATH_MAX], address[PATH_MAX] = "127.0.0.1:8072";
+    if (!path_join(n->setup.directory, "backup.conf", path))
+        return false;
+    if (path_exists(path))
+        return true;
+    struct init client = {.host = n->host, .setup = n->setup};
+    struct setup *s = &client.setup;
+    (void)read_setting(n, "token-file", s->token);
+    const bool has_address = read_setting(n, "http", address) && strchr(address, ':') != NULL;
+    const char *port = has_address ? strrchr(address, ':') + 1 : "8072";
+    if (read_setting(n, "tls-cert", s->tls_cert) && read_setting(n, "tls-key", s->tls_key)) {
+        if (!choose_url(&client, s->tls_cert, s->tls_key, port))
+            return false;
+    } else if (has_address && s->url[0] == '\0') {
+        snprintf(s->url, sizeof s->url, "http://%.*s", SETUP_HOST_BYTES, address);
+    }
+    return system_add_backup_settings(s, &n->changes);
+}
+
+static bool write_system_files(struct init *n) {
+    const struct setup *s = &n->setup;
+    if (!system_install(&n->system, &n->changes))
+        return false;
+    const struct file_access access = {.mode = 0750, .gid = n->system.gid};
+    return changes_add_directory(&n->changes, s->directory, access) &&
+           (!n->is_new ||
+            (path_set_access(s->directory, access) &&
+             (!path_exists(s->token) || path_set_access(s->token, secret_access(n))))) &&
+           copy_secret(n, n->tls_cert, s->tls_cert) && copy_secret(n, n->tls_key, s->tls_key) &&
+           add_backup_settings(n) && system_reload();
+}
+
+static bool write_files(struct init *n) {
+    const struct setup *s = &n->setup;
+    if (!(s->is_system ? write_system_files(n)
+                       : changes_add_directory(&n->changes, s->directory, FILE_ACCESS(0700))) ||
+        (n->needs_token && !add_token(n)))
+        return false;
+    return !n->is_new ||
+           (add_data_directory(n) &&
+            changes_put_file(&n->changes, s->config, buf_span(&n->lines), secret_access(n)));
+}
+
+static void print_empty_data(const struct setup *s) {
+    const struct config config = {.data = s->data, .requires_data = s->data[0] != '\0'};
+    struct trouble t;
+    if (!preflight_required_data(&config, &t))
+        printf(
+            "\nThe data directory was not initialized, because its volume may be missing. With require-data, the server will say:\n%s\n",
+            t.text);
+}
+
+static int run(struct init *n, const char *program) {
+    const struct setup *s = &n->setup;
+    if (!plan(n))
+        return 2;
+    if (!write_files(n)) {
+        changes_undo(&n->changes);
+        return 1;
+    }
+    for (size_t i = 0; i < n->changes.count; i++)
+        printf("Created %s\n", n->changes.paths[i]);
+    if (s->is_system)
+        program = path_exists("/usr/bin/nixie") ? "nixie" : n->system.program;
+    if (!n->is_new) {
+        next_steps_print_existing(s, program, buf_span(&n->existing), buf_span(&n->lines));
+        print_empty_data(s);
+        return 0;
+    }
+    if (n->existing.n > 0)
+        printf("Replaced the package's unedited %s\n", s->config);
+    if (s->is_system && !system_start())
+        return 1;
+    next_steps_print_new(s, program);
+    return 0;
+}
+
+int init_main(int argc, char **argv) {
+    struct init n = {0};
+    char program[PATH_MAX];
+    if (!read_arguments(&n, argc - 1, argv + 1))
+        return 2;
+    if (n.asks_for_help) {
+        print_help();
+        return 0;
+    }
+    const bool is_path = strchr(argv[0], '/') != NULL;
+    if (is_path && !path_make_absolute(argv[0], program))
+        return 1;
+    buf_init(&n.existing, SIZE_MAX);
+    buf_init(&n.lines, SIZE_MAX);
+    const int status = run(&n, is_path ? program : argv[0]);
+    buf_release(&n.existing);
+    buf_release(&n.lines);
+    changes_release(&n.changes);
+    return status;
+}

@@ -1,0 +1,171 @@
+#include "app/init/lines.h"
+
+#include "app/init/files.h"
+#include "cli/build_options.h"
+
+#define LINES_MAX 20
+#define REPLACED_MAX 2
+
+struct line {
+    const char *name, *comment;
+    const char *value;   /* NULL or empty: the line is not active */
+    const char *example; /* shown as a comment while it is not active; NULL omits the line */
+    const char
+        *replaces[REPLACED_MAX]; /* older settings, which the server refuses beside this one */
+    const char *alternative;     /* a setting that serves as well */
+};
+
+struct lines {
+    struct line items[LINES_MAX]; /* up to the first without a name */
+};
+
+static struct lines recommend(const struct setup *s) {
+    const bool has_tls = s->tls_cert[0] != '\0';
+    return (struct lines){{
+        {.name = "data", .value = s->data, .comment = "Where the queues and messages are stored."},
+        {.name = "require-data",
+         .value = "true",
+         .comment = "Refuse to start if that directory is empty, as after a missing mount."},
+        {.name = "token-file",
+         .value = s->token,
+         .alternative = "token",
+         .comment =
+             "The administrator's token. Give each application its own with `nixie token create`."},
+        {.name = "trust-loopback",
+         .value = "off",
+         .comment = "Local clients need a credential too, so the AMQP user guest is refused."},
+        {.name = "tls-cert",
+         .value = s->tls_cert,
+         .comment = "The certificate chain. Reload the server after a renewal."},
+        {.name = "tls-key", .value = s->tls_key, .comment = "Its private key."},
+        {.name = "http",
+         .value = has_tls ? "0.0.0.0:8072" : NULL,
+         .comment = "Serve HTTPS, SQS and Pub/Sub to other machines."},
+        {.name = "amqps",
+         .value = has_tls && NIXIE_HAS_AMQP ? "0.0.0.0:5671" : NULL,
+         .comment = "Serve AMQP over TLS to other machines."},
+        {.name = "desk-url",
+         .value = has_tls ? s->url : NULL,
+         .comment = "Alerts link to the web console at this address."},
+        {.name = "default.protect",
+         .value = "true",
+         .replaces = {"protect"},
+         .comment = "During an outage, retries wait instead of using up their attempts."},
+        {.name = "default.max_retries",
+         .value = "8",
+         .comment =
+             "Eight attempts span four minutes, which outlasts a short partial outage. The price: a bad\n"
+             "# job runs at least eight times, and its page and a failing sample take four minutes."},
+        {.name = "default.objectives.finish_seconds",
+         .value = "1h",
+         .replaces = {"objectives-default"},
+         .comment = "Page if a message is not finished an hour after it was due."},
+        {.name = "default.objectives.dead_share",
+         .value = "5%",
+         .replaces = {"objectives-default"},
+         .comment = "Page if more than this share of a queue's messages die."},
+        {.name = "pager",
+         .value = s->pager,
+         .example = "pagerduty:KEY",
+         .replaces = {"alerts-default", "alerts-server"},
+         .comment = "Receives missed objectives and the server's own problems."},
+        {.name = "chat",
+         .value = s->chat,
+         .example = "slack:URL",
+         .replaces = {"alerts-default", "alerts-server"},
+         .comment =
+             "Receives earlier warnings, new causes of failure and the server's own problems."},
+        {.name = "backup-interval",
+         .value = s->is_system ? "1h" : NULL,
+         .example = "1h",
+         .comment = "Page after three such intervals without a successful `nixie backup`."},
+    }};
+}
+
+static bool parse_line(struct span text, struct settings_line *ret) {
+    struct settings_file file;
+    settings_file_init(&file, text);
+    return settings_file_next(&file, ret);
+}
+
+bool lines_find(struct span text, const char *name, struct settings_line *ret) {
+    struct settings_line wanted, line;
+    struct settings_file file;
+    if (name == NULL || !parse_line(span_str(name), &wanted)) /* which normalizes its spelling */
+        return false;
+    settings_file_init(&file, text);
+    while (settings_file_next(&file, &line)) {
+        if (strcmp(line.name, wanted.name) != 0)
+            continue;
+        if (ret != NULL)
+            *ret = line;
+        return true;
+    }
+    return false;
+}
+
+static bool is_active(const struct line *l) {
+    return l->value != NULL && l->value[0] != '\0';
+}
+
+/* Uses the first kind of quotes with which the server reads the same value. */
+static bool write_setting(const struct line *l, struct buf *out) {
+    static const char *const quotes[] = {"", "\"", "'"};
+    if (!is_active(l)) {
+        buf_printf(out, "#%s = %s\n", l->name, l->example);
+        return true;
+    }
+    const size_t begin = out->n;
+    for (size_t i = 0; i < sizeof quotes / sizeof *quotes; i++) {
+        out->n = begin;
+        buf_printf(out, "%s = %s%s%s\n", l->name, quotes[i], l->value, quotes[i]);
+        struct settings_line read;
+        if (parse_line(span_of(out->p + begin, out->n - begin), &read) &&
+            span_equal_str(read.value, l->value))
+            return true;
+    }
+    return init_fail(
+        "the value of %s cannot be written in nixie.conf: it has a control character, or "
+        "a comment sign and both kinds of quotes",
+        l->name);
+}
+
+bool lines_write(const struct setup *s, struct buf *out) {
+    const struct lines lines = recommend(s);
+    buf_add_str(out, "# Written by `nixie init`. `nixie serve --help` lists all settings.\n");
+    for (const struct line *l = lines.items; l->name != NULL; l++) {
+        if (!is_active(l) && l->example == NULL)
+            continue;
+        buf_printf(out, "\n# %s\n", l->comment);
+        if (!write_setting(l, out))
+            return false;
+    }
+    return true;
+}
+
+static void write_replaced(const struct line *l, struct span existing, struct buf *out) {
+    struct settings_line old;
+    for (size_t i = 0; i < REPLACED_MAX; i++) {
+        if (lines_find(existing, l->replaces[i], &old))
+            buf_printf(
+                out,
+                "# Replaces %s on line %u: carry over your own values, and delete that line.\n",
+                l->replaces[i], old.line);
+    }
+}
+
+bool lines_write_missing(const struct setup *s, struct span existing, struct buf *out) {
+    const struct lines lines = recommend(s);
+    for (const struct line *l = lines.items; l->name != NULL; l++) {
+        const bool is_due = is_active(l) || lines_find(existing, l->replaces[0], NULL) ||
+                            lines_find(existing, l->replaces[1], NULL);
+        if (!is_due || lines_find(existing, l->name, NULL) ||
+            lines_find(existing, l->alternative, NULL))
+            continue;
+        buf_printf(out, "\n# %s\n", l->comment);
+        write_replaced(l, existing, out);
+        if (!write_setting(l, out))
+            return false;
+    }
+    return true;
+}
