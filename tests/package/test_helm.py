@@ -7,11 +7,12 @@ import pika
 import pytest
 import yaml
 
-from lib import runbook
+from lib import guides, runbook
 from lib.client import Client, tls_context
 from lib.collector import certificate
 from lib.helm import CHART, HELM, REQUIRED, TOKEN, Pod, guide_values, helm, objects_of, render
 from lib.observe import eventually
+from lib.recommended import effective_settings, portable, recommended_settings
 from lib.server import ROOT, run
 
 SERVER = "StatefulSet", "nixie"
@@ -68,6 +69,24 @@ def test_settings_secrets_and_tls(tmp_path):
         pika.BlockingConnection(pika.ConnectionParameters(
             "127.0.0.1", pod.ports["amqps"], credentials=pika.PlainCredentials("shop", "s3cret"),
             ssl_options=pika.SSLOptions(ssl.create_default_context(cafile=cert), "127.0.0.1"))).close()
+
+
+def test_the_recommended_values_are_the_settings_of_init(tmp_path):
+    pager, chat = "json:http://127.0.0.1:9/pager", "slack:http://127.0.0.1:9/chat"
+    values = guide_values("Recommended configuration")
+    files = values["secrets"]["settings"]["files"]
+    assert re.findall(r"^\w+", files["nixie.conf"], re.MULTILINE) == ["pager", "chat"]
+    files["nixie.conf"] = f"pager = {pager}\nchat = {chat}\n"
+    Pod(render(values), SERVER, tmp_path).start().stop()
+
+    def settings(*more):
+        return portable(effective_settings(*Pod(render(values, *more), SERVER, tmp_path).command()[2:]))
+
+    later = yaml.safe_load(guides.samples("kubernetes.md", "yaml", "docs/operations")[1])
+    expected = recommended_settings(tmp_path / "init", "--pager", pager, "--chat", chat)
+    assert settings(later) == {**expected, "backup-interval": "1h"}
+    assert settings({"settings": {"default.max_retries": 5}})["default.max_retries"] == "5"
+    assert "--default." not in json.dumps(pod_template())
 
 
 def test_a_list_repeats_exactly_the_repeatable_settings():
@@ -142,6 +161,7 @@ def test_a_packaged_chart_has_the_alerting_rules(tmp_path):
     ({"replicas": 3}, "replicas"),
     ({"cluster": {"url": "b1:9092"}}, "cluster/url"),
     ({"settings": {"amqp-user": "shop:s3cret"}}, "put it into secrets.settings"),
+    ({"settings": {"pager": "pagerduty:KEY"}}, "put it into secrets.settings"),
     ({"settings": {"proxy": "http://shop:s3cret@proxy:3128"}}, "settings.proxy has a password"),
     ({"settings": {"tls-cert": "/cert.pem"}}, "see secrets.tls"),
     ({"settings": {"memory-max": "0.9G"}}, "at most 80% of resources.limits.memory (1Gi)"),

@@ -5,7 +5,7 @@
 
 {{/* The free-form settings as arguments. Kubernetes reads $$ as $. */}}
 {{- define "nixie.settings" -}}
-{{- $switches := list "alerts-private" "preferred-leader" "sqs-ignore-kms" -}}
+{{- $switches := list "alerts-private" "preferred-leader" "require-data" "sqs-ignore-kms" -}}
 {{- $repeatable := list "amqp-permission" "push-allow" "sso-grant" "sso-proxy" "sso-user-grant" -}}
 {{- range $name, $setting := .Values.settings }}
 {{- $values := list }}
@@ -43,7 +43,7 @@
 {{- if not .Values.secrets.token -}}
 {{- $_ := required "secrets.token is required: set secrets.token.existing or secrets.token.files.token" "" -}}
 {{- end -}}
-{{- range list "amqp-user" "sqs-key" "servicebus-key" "alerts-default" "alerts-server" -}}
+{{- range list "amqp-user" "sqs-key" "servicebus-key" "pager" "chat" "alerts-default" "alerts-server" -}}
 {{- if hasKey $settings . }}{{ fail (printf "settings.%s would be visible in the command line: put it into secrets.settings" .) }}{{ end -}}
 {{- end -}}
 {{- range $name, $value := $settings -}}

@@ -73,6 +73,12 @@ spec:
             {{- if $secrets.kafka }}
             - --kafka-properties=/etc/nixie/secrets/kafka/kafka.properties
             {{- end }}
+            {{- if .Values.recommended }}
+            - --default.protect=true
+            - --default.max_retries=8
+            - --default.objectives.finish_seconds=1h
+            - --default.objectives.dead_share=5%
+            {{- end }}
             {{- with include "nixie.settings" . }}{{ trim . | nindent 12 }}{{ end }}
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
