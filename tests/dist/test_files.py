@@ -51,6 +51,7 @@ def test_the_contents_of_an_archive(archives, arch):
     notices = ["LICENSE", "NOTICE", "common-licenses/LGPL-2.1", "librdkafka-embedded.txt", *(f"{name}.txt" for name in LIBRARIES)]
     for path in ["man/man1/nixie.1.gz", "man/man1/nixie-enqueue.1.gz", "bash-completion/completions/nixie", "zsh/site-functions/_nixie",
                  "fish/vendor_completions.d/nixie.fish", "../lib/systemd/system/nixie.service",
+                 "../lib/systemd/system/nixie-backup.service", "../lib/systemd/system/nixie-backup.timer",
                  *(f"doc/nixie/licenses/{name}" for name in notices)]:
         assert (archives[arch] / "share" / path).stat().st_size > 100
 
@@ -60,8 +61,9 @@ def test_the_archive_installs_a_service_as_the_manual_says(tmp_path):
     [commands] = runbook.blocks("1. Install", "docs/operations/production.md")
     with machine.booted(tmp_path) as run, open(DIST / name, "rb") as content:
         run(f"cat >{name}", stdin=content)
-        run(commands + "systemctl enable --now nixie")
-        assert "hello" in run("nixie enqueue welcome hello; systemctl reload nixie; systemctl restart nixie; nixie claim welcome")
+        run(commands + "/usr/local/bin/nixie init --system; systemctl start nixie-backup")
+        assert "hello" in run("export NIXIE_TOKEN_FILE=/etc/nixie/token\n"
+                              "nixie enqueue welcome hello; systemctl reload nixie; systemctl restart nixie; nixie claim welcome")
         assert run("ps -o user=,args= -C nixie").split()[:2] == ["nixie", "/usr/local/bin/nixie"]
 
 

@@ -1,6 +1,7 @@
 """Runs the manual's recipes for an outbox, periodic jobs, unique jobs, results, moving a queue and Docker Compose."""
 import importlib
 import json
+import re
 import sqlite3
 import subprocess
 
@@ -8,7 +9,8 @@ import pytest
 import yaml
 
 from lib import runbook
-from lib.server import NIXIE, ROOT, environment, run
+from lib.recommended import effective_settings, portable, recommended_settings
+from lib.server import NIXIE, ROOT, Server, environment, run
 from lib.walkthrough import code_blocks
 
 PATTERNS = "docs/guides/job-patterns.md"
@@ -99,3 +101,17 @@ def test_compose_worker_receives_a_message(start):
         line = worker.stdout.readline()
         worker.terminate()
     assert line == "hello\n"
+
+
+def test_the_compose_server_has_the_settings_of_init(tmp_path):
+    page = "docs/operations/installation.md"
+    service = yaml.safe_load(dict(code_blocks(page))["yaml"])["services"]["nixie"]
+    program, command, *options = (word.replace("/etc/nixie", str(ROOT / "dist")) for word in service["command"])
+    assert (program, command, service["env_file"]) == ("nixie", "serve", ".env")
+    text = (ROOT / page).read_text()
+    receivers = [f"--{name.lower()}=json:http://127.0.0.1:9/" for name in re.findall(r'"NIXIE_(PAGER|CHAT)=.* >> .env', text)]
+    options += ["--data", tmp_path, "--token", "secret", *receivers]
+    assert "require-data" in run("serve", "--check", *options).stderr
+    (tmp_path / re.search(r"run --rm nixie touch /var/lib/nixie/(\w+)", text)[1]).touch()
+    assert len(receivers) == 2 and portable(effective_settings(*options)) == recommended_settings(tmp_path / "init", *receivers)
+    Server(tmp_path, *options, log=tmp_path / "log").start().stop()

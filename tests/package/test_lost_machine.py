@@ -21,7 +21,7 @@ def test_the_page_leads_to_running_workers(package, booted):
     with open(package, "rb") as content:
         booted("cat >/root/nixie.deb", stdin=content)
     booted(SET_UP)
-    start_follower, _ = runbook.blocks("With a second machine", "docs/operations/production.md")
+    start_follower, _ = runbook.blocks("A follower as a service", PAGE)
     run(start_follower.replace("https://nixie.example.com", "http://127.0.0.1"))
     run("nixie enqueue orders before")
     run(WAIT.format("nixie restore /var/lib/nixie-backups/main | grep 'queue orders: 1 accepted'"))

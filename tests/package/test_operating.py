@@ -5,6 +5,7 @@ import pytest
 
 from lib import runbook
 from lib.machine import output
+from lib.recommended import printed_commands
 from lib.server import ROOT
 
 # What the page takes for granted: who reads it, a name, and a certificate that this machine trusts.
@@ -22,7 +23,7 @@ cat fullchain.pem >>/etc/ssl/certs/ca-certificates.crt
 CONFIGURE_CLIENT = r"""
 mkdir -p ~/.config/nixie
 sudo cat /etc/nixie/token >~/.config/nixie/token
-printf '%s\n' 'server = home' '[home]' 'server = https://nixie.example.com:8072' 'token-file = token' >~/.config/nixie/client.conf
+printf '%s\n' 'server = home' '[home]' 'server = http://127.0.0.1:8072' 'token-file = token' >~/.config/nixie/client.conf
 """
 COUNTS = r"""nixie queues --output ndjson | sed 's/^{"queue":"\([^"]*\)".*"accepted":\([0-9]*\),.*/\1 \2/'"""
 
@@ -73,13 +74,17 @@ def test_the_manual_is_true(package, older, booted):
     ann = Reader(booted)
 
     ann.follow("Install")
+    ann.run(CONFIGURE_CLIENT, "ann")
     assert ann.counts() == {"welcome": "1"}
     assert '"value":"20"' in ann.follow("Settings")
-    ann.run(runbook.blocks("2. Require a token and TLS", "docs/operations/production.md")[0] + CONFIGURE_CLIENT, "ann")
+    printed = ann.run("sudo nixie init --system --tls-cert fullchain.pem --tls-key privkey.pem", "ann")
+    booted("cat >>/etc/nixie/nixie.conf", stdin=None, input="".join(re.findall(r"^\S+ = .*\n", printed, re.MULTILINE)))
+    booted("\n".join(printed_commands(printed)))
+    booted(f"echo {re.search(r'NIXIE_SERVER=[^ ]+', printed)[0]} >>/etc/nixie/backup.conf")
+    ann.run("sed -i s,http://127.0.0.1,https://nixie.example.com, ~/.config/nixie/client.conf", "ann")
     assert ann.run("echo $(curl --silent --output /dev/null --write-out '%{http_code}' https://nixie.example.com:8072/queues)") == "401\n"
 
-    ann.follow("Backup by cron")
-    ann.run("sudo nixie backup /var/backups/nixie --server https://nixie.example.com:8072 --token-file /etc/nixie/token", "ann")
+    booted("systemctl stop nixie-backup.timer; systemctl start nixie-backup")
     ann.run("nixie enqueue later hello", "ann")
     restore = [runbook.blocks(heading, "docs/operations/backup.md")[0] for heading in ("From a folder or an archive", "Start the server")]
     assert "queue welcome: 1 accepted" in ann.run("".join(restore), "ann")
