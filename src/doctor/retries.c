@@ -22,8 +22,8 @@ static void put_origin(struct check *c, const char *setting) {
  * wait too, so `max_deliveries` is never lowered. */
 static void advise_fewer_attempts(struct check *c) {
     if (c->q->sources != NULL && protocol_settings_has(c->q->sources->protocols, &sqs_schema)) {
-        buf_add_str(&c->fix,
-                    "lower the limit only if no healthy message needs that many deliveries");
+        buf_printf(&c->fix, "lower %s only if no healthy message needs that many attempts",
+                   attempt_limit_of(c->q->policy).name);
         return;
     }
     const int64_t horizon_ms = doctor_horizon_ms(c->q->policy);

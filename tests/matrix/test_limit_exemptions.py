@@ -185,7 +185,7 @@ def test_a_declared_max_retries_holds(node, queue, create, limit):
 def test_the_doctor_advises_the_limit_that_was_declared(node, queue):
     max_receive_count(node, queue, 500)
     advice = [f["fix"] for f in node.call("GET", f"/doctor?queue={queue}")["findings"] if f["code"] == "D03"]
-    assert [fix.split(":")[0] for fix in advice] == ["set max_deliveries"]
+    assert [fix.split(" only if ")[0] for fix in advice] == ["lower max_deliveries"]
 
 
 def test_expired_locks_of_a_live_receiver_do_not_end_one_by_one(node, queue):
