@@ -24,6 +24,8 @@ PAGE_PATIENCE_SECONDS = 120
 
 class Drill:
     size = 1  # workers
+    attempts = 3  # of a message in a queue that sets no limit
+    token, amqp_login = None, "guest:guest"
     lease_seconds = 5  # also the time limit; it outlasts the slow orders of the crash incident
 
     def __init__(self, adapter_class, folder, stack):
@@ -40,15 +42,20 @@ class Drill:
         self.skipped_seconds = 0
         self.clock = FalseClock(folder / "clock") if self.adapter.allows_false_clock else None
         env = {**self.clock.env, "NIXIE_CLOCK_GRACE": "0"} if self.clock else {}
-        self.server = stack.enter_context(server.Server(folder / "data", "--alerts-private", *self.adapter.server_flags,
-                                                        "--alerts-default", json.dumps([self.page_alert]),
-                                                        test_clock=False, amqp="127.0.0.1:0", env=env))
+        self.start_server(env)
         self.url = f"http://127.0.0.1:{self.server.port}"
-        self.amqp_url = f"amqp://guest:guest@127.0.0.1:{self.server.amqp_port}/"
+        self.amqp_url = f"amqp://{self.amqp_login}@127.0.0.1:{self.server.amqp_port}/"
+        self.credentials = {"NIXIE_TOKEN": self.token, "AWS_SESSION_TOKEN": self.token} if self.token else {}
+        self.headers = {"Authorization": f"Bearer {self.token}"} if self.token else {}
         self.client = stack.enter_context(contextlib.closing(Client(self.server, timeout=120)))
         self.adapter.set_up()
         self.consumer = stack.enter_context(contextlib.ExitStack())
         stack.callback(self._stop_traffic)
+
+    def start_server(self, env):
+        self.server = self.stack.enter_context(server.Server(self.folder / "data", "--alerts-private", *self.adapter.server_flags,
+                                                             "--alerts-default", json.dumps([self.page_alert]),
+                                                             test_clock=False, amqp="127.0.0.1:0", env=env))
 
     # The application
 
@@ -90,7 +97,7 @@ class Drill:
         self.worker = None
 
     def variables(self, version):
-        return {"LEDGER_URL": self.ledger.url, "NIXIE_SERVER": self.url, "NIXIE_WORKER_VERSION": version}
+        return {"LEDGER_URL": self.ledger.url, "NIXIE_SERVER": self.url, "NIXIE_WORKER_VERSION": version, **self.credentials}
 
     def start_consumer(self, version):
         self.stop_consumer()
@@ -122,15 +129,16 @@ class Drill:
         if not self.has_crashed():
             return False
         # Restarting after all leases and backoffs have ended makes the lost messages available together again.
-        counts = self.status()["counts"]
-        if counts["processing"] == 0 and counts["ready"] == counts["pending"]:
+        status = self.status()
+        counts = status["counts"]
+        if counts["processing"] == 0 and counts["ready"] + status.get("suspended", 0) == counts["pending"]:
             self.start_consumer(version)
         return True
 
     # The operator
 
     def cli(self, *arguments, check=True, stdin=b""):
-        done = server.run("--server", self.url, *arguments, stdin=stdin, timeout=120)
+        done = server.run("--server", self.url, *arguments, stdin=stdin, timeout=120, env=self.credentials)
         assert done.returncode == 0 or not check, f"{arguments}: exit status {done.returncode}\n{done.stderr}"
         done.rows = [json.loads(line) for line in done.stdout.splitlines() if line.startswith("{")]
         return done
@@ -165,7 +173,7 @@ class Drill:
 
     def get(self, path):
         """Waits poll the HTTP API, which is much cheaper than starting a command."""
-        reply = self.client.raw("GET", path)
+        reply = self.client.raw("GET", path, headers=self.headers)
         assert reply.status == 200, reply
         return json.loads(reply.body)
 
@@ -177,7 +185,7 @@ class Drill:
 
     def has_sent_alerts(self):
         """True if no alert waits for its delivery."""
-        if self.client.raw("GET", "/queues/nixie.alerts").status == 404:  # the first alert creates it
+        if self.client.raw("GET", "/queues/nixie.alerts", headers=self.headers).status == 404:  # the first alert creates it
             return True
         counts = self.get("/queues/nixie.alerts")["counts"]
         return counts["pending"] + counts["processing"] == 0

@@ -14,7 +14,7 @@ class Redrive:
         folder = drill.folder / "redrive"
         folder.mkdir()
         command = [NIXIE, "--server", drill.url, "redrive", queue or drill.adapter.redrive_queue(), "--all", "--yes", *options]
-        self.command = drill.stack.enter_context(sdk.running(command, folder, {}))
+        self.command = drill.stack.enter_context(sdk.running(command, folder, drill.credentials))
         drill.require("the redrive starts", lambda: self.exit_status() is not None or self._jobs())
         jobs, output = self._jobs(), self.command.output.read_text()
         assert jobs or self.exit_status() in REFUSED, f"exit status {self.exit_status()}\n{output}"

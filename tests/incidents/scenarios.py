@@ -99,7 +99,7 @@ def hang(drill):
     drill.deploy("1")
     drill.publish(batch)
     drill.require("the handler hangs", lambda: hung in ledger.running)
-    drill.wait(drill.dead_count, 6 * drill.lease_seconds)  # a hung attempt is no progress
+    drill.wait(drill.dead_count, 2 * drill.attempts * drill.lease_seconds)  # a hung attempt is no progress
     expect_only_dead(drill, hung)
     drill.expect_processed("worker-continues", drill.send(20))
     drill.expect_no_pause()

@@ -12,7 +12,7 @@ class Consumer(Adapter):
     has_three_deliveries = True
 
     def set_up(self):
-        self.client = sqs.connect(self.drill.server)
+        self.client = sqs.connect(self.drill.server, aws_session_token=self.drill.token)
         self.client.create_queue(QueueName=self.dead_letter_queue)
         attributes = {"RedrivePolicy": self.redrive_policy(3), "VisibilityTimeout": "2"}
         self.url = self.client.create_queue(QueueName=self.queue, Attributes=attributes)["QueueUrl"]

@@ -12,7 +12,7 @@ class Consumer(Adapter):
 
     def set_up(self):
         self.create_queue()
-        self.client = self.drill.stack.enter_context(contextlib.closing(Client(self.drill.server)))
+        self.client = self.drill.stack.enter_context(contextlib.closing(Client(self.drill.server, token=self.drill.token)))
 
     def command(self):
         return self.python("library_worker.py")

@@ -1,0 +1,83 @@
+"""Incidents on a server that has exactly the configuration that `nixie init` writes. The queues shorten times, and set only what
+their incident names."""
+import contextlib
+import json
+
+import pytest
+
+from incidents.cells import adapter_class
+from incidents.drill import Drill
+from incidents.fleet import NamedFleetDrill
+from incidents.scenarios import INCIDENTS, bad_worker, outage, stage_outage
+from lib import server, webhooks
+
+ATTEMPTS = 8  # default.max_retries
+CAUSE_ALERTS = "new_group", "regressed"
+# What the pager gets in each incident. In the first, the queue allows no dead letter. In the fourth, the second bug joins the first page.
+PAGES = {1: 1, 2: 0, 3: 0, 4: 1, 5: 1, 11: 1, 12: 0, 13: 0}
+# A run of bad messages looks like an outage, so `protect` holds it for an hour.
+SHORT_TIMES = {5: {"outage_seconds": 5}}
+
+
+class RecommendedDrill(Drill):
+    """`pages` are the chat's `unhealthy` alerts, as in the other drills. `objective_pages` are the pager's."""
+    attempts = ATTEMPTS
+
+    def start_server(self, env):
+        self.chat, self.pager = self.pager, self.stack.enter_context(webhooks.Endpoint(200))
+        home = self.folder / "nixie"
+        server.run("init", home, "--pager", f"json:{self.pager.url}", "--chat", f"json:{self.chat.url}").check_returncode()
+        self.server = self.stack.enter_context(server.Server(home / "data", "--config", home / "nixie.conf", test_clock=False,
+                                                             amqp="127.0.0.1:0", env=env))
+        created = server.run("--server", f"127.0.0.1:{self.server.port}", "--token-file", home / "token", "token", "create", "shop",
+                             "--role", "admin")
+        self.token = json.loads(created.stdout)["token"]
+        self.amqp_login = f"shop:{self.token}"
+
+    def configure(self, queue=None, **policy):
+        """The server provides the protection and the alert for new causes."""
+        policy.pop("protect", None)
+        if alerts := [alert for alert in policy.pop("alerts", []) if alert["kind"] not in CAUSE_ALERTS]:
+            self.cli("queues", self.adapter.queue, "--set", "alerts=" + json.dumps([{**alert, "url": self.chat.url} for alert in alerts]))
+        if policy:
+            super().configure(queue, **policy)
+
+    def _chat(self):
+        return [json.loads(request.body) for request in self.chat.received]
+
+    def alerts(self):
+        return [alert for alert in self._chat() if alert["kind"] != "unhealthy"]
+
+    def pages(self, are_recoveries=False):
+        return [a["summary"] for a in self._chat() if a["kind"] == "unhealthy" and (a["state"] == "healthy") == are_recoveries]
+
+    def objective_pages(self):
+        return [alert["summary"] for request in self.pager.received if (alert := json.loads(request.body))["state"] != "healthy"]
+
+
+class RecommendedFleetDrill(RecommendedDrill, NamedFleetDrill):
+    pass
+
+
+def outage_without_advice(drill):
+    drill.deploy("1")
+    drill.catch_up()
+    advice = [finding for finding in drill.cli("doctor", drill.adapter.queue, check=False).rows if "set protect" in finding["fix"]]
+    assert advice == []
+    stage_outage(drill)
+
+
+@pytest.mark.filterwarnings("ignore:SelectableGroups")  # from Debian's Celery
+@pytest.mark.parametrize("consumer", ["python", "celery", "boto3"])
+@pytest.mark.parametrize("row", PAGES, ids="{:02}".format)
+def test_drill(row, consumer, tmp_path):
+    adapter, incident = adapter_class(consumer), INCIDENTS[row]
+    adapter.install()
+    with contextlib.ExitStack() as stack:
+        drill = (RecommendedFleetDrill if incident is bad_worker else RecommendedDrill)(adapter, tmp_path, stack)
+        if consumer != "boto3":  # whose waits are its visibility timeout
+            drill.configure(**{"backoff.cap_seconds": 1})
+        drill.configure(**SHORT_TIMES.get(row, {}))
+        (outage_without_advice if incident is outage else incident)(drill)
+        crashes_twice = (row, consumer) == (1, "celery")
+        assert len(drill.objective_pages()) == PAGES[row] + crashes_twice, drill.objective_pages()
