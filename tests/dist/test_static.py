@@ -25,8 +25,9 @@ def test_protocols(program):
 
 def test_tutorial(chroot):
     terminal = " ".join(f"{name}={value}" for name, value in TERMINAL.items())
-    with chroot.server():
-        follow("docs/guides/tutorial.md", lambda commands: chroot.run(f"export {terminal}\n{commands}"))
+    chroot.run("nixie init /tmp")
+    with chroot.server("--config", "/tmp/nixie.conf"):
+        follow("docs/guides/tutorial.md", lambda commands: chroot.run(f"export {terminal} NIXIE_TOKEN_FILE=/tmp/token\n{commands}"))
     assert (chroot.root / "tmp/data").stat().st_uid == UID
 
 

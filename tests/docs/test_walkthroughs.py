@@ -15,8 +15,20 @@ def server_env(start):
     return {"NIXIE_SERVER": f"http://127.0.0.1:{start(test_clock=False).port}"}
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/guides/tutorial.md", "docs/reference/delivery.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/reference/delivery.md"])
 def test_commands_print_the_documented_output(page, server_env, tmp_path):
+    follow_with(page, server_env, tmp_path)
+
+
+def test_the_tutorial_on_a_server_from_init(start, tmp_path):
+    home = tmp_path / "nixie-tutorial"
+    run("init", home).check_returncode()
+    server = start("--config", home / "nixie.conf", data=home / "data", test_clock=False)
+    client = {"NIXIE_SERVER": f"http://127.0.0.1:{server.port}", "NIXIE_TOKEN_FILE": str(home / "token")}
+    follow_with("docs/guides/tutorial.md", client, tmp_path)
+
+
+def follow_with(page, server_env, tmp_path):
     build = tmp_path / "build"
     build.mkdir()
     (build / "nixie").symlink_to(pathlib.Path(NIXIE).resolve())

@@ -9,7 +9,7 @@ from lib.walkthrough import TERMINAL, follow
 
 PAGE = "docs/guides/tutorial.md"
 # The first step's commands, which are indented instead of fenced.
-SERVE_CLONE, SET_PATH, _, SERVE_PACKAGE = re.findall(r"^    (.*)", (ROOT / PAGE).read_text().partition("\n## 2.")[0], re.MULTILINE)
+BUILD, SET_PATH, INIT, SERVE, SET_TOKEN, _ = re.findall(r"^    (.*)", (ROOT / PAGE).read_text().partition("\n## 2.")[0], re.MULTILINE)
 
 
 @pytest.fixture
@@ -29,14 +29,14 @@ def serve(reader, command):
 
 def follow_tutorial(reader, setup=""):
     terminal = " ".join(f"{name}={value}" for name, value in TERMINAL.items())
-    follow(PAGE, lambda commands: reader(f"{setup}\nexport {terminal}; mkdir -p ~/scratch; cd ~/scratch\n{commands}"))
+    follow(PAGE, lambda commands: reader(f"{setup}\n{SET_TOKEN}; export {terminal}; mkdir -p ~/scratch; cd ~/scratch\n{commands}"))
 
 
 def test_with_the_package(package, booted, reader):
     with open(package, "rb") as content:
         booted("cat >/nixie.deb; apt-get install --yes --no-install-recommends /nixie.deb; systemctl stop nixie", stdin=content)
 
-    serve(reader, SERVE_PACKAGE)
+    serve(reader, f"{INIT}; {SERVE}")
     follow_tutorial(reader)
 
 
@@ -47,5 +47,5 @@ def test_in_a_clone(booted, reader, tmp_path):
         reader("tar --extract", stdin=content)
 
     # An optimized build would take three times as long. The other layers test one.
-    serve(reader, f"cd nixie; CFLAGS='-O0 -w' {SERVE_CLONE}")
+    serve(reader, f"cd nixie; CFLAGS='-O0 -w' {BUILD}; {SET_PATH}; {INIT}; {SERVE}")
     follow_tutorial(reader, f"cd nixie; {SET_PATH}")
