@@ -69,3 +69,10 @@ def test_off_declines_an_objective_in_a_file_and_with_set(site):
     assert site.cli.ok("queues", "jobs")[0]["objectives"]["inherited"] == ["finish_seconds"]
     changed = site.cli.ok("queues", "jobs", "--set", "objectives.finish_seconds=off", "--set", "objectives.dead_share=null")[0]
     assert changed["objectives"]["inherited"] == ["dead_share"]
+
+
+def test_the_details_of_a_queue_say_whether_it_is_protected(site):
+    for is_protected in False, True:
+        site.apply({"protect": is_protected})
+        rows = [line.split() for line in site.cli.run("queues", "jobs", "-o", "table").stdout.splitlines()]
+        assert [row[1] for row in rows if row[:1] == ["protected"]] == [str(is_protected).lower()]

@@ -62,6 +62,8 @@ int queue_details_print(const struct cli *cli, const struct json *queue) {
     out_object_without(queue,
                        (const char *const[]){"server_receivers", "warnings",
                                              has_incidents ? "health.incidents" : NULL, NULL});
+    if (json_get(queue, "protected") == NULL)
+        out_fact("protected", span_str("false"));
     for (size_t i = 0; i < json_count(receivers); i++)
         print_receiver(json_at(receivers, i));
     for (size_t i = 0; i < json_count(incidents); i++)
