@@ -54,8 +54,29 @@ static void rows_are_complete_and_cover_every_member(void) {
 #define SET                                                                                        \
     { (const uint8_t *)"", 1 }
     static const struct policy_values all = {
-        {1, {1, 1, 1, 1, 1, 1, {0}}, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1,
-         1, {1, 1, 1, 1, 1, 1},      1},
+        {/* declared, inherited */ 0,
+         0,
+         1,
+         {1, 1, 1, 1, 1, 1, {0}},
+         1,
+         1,
+         1,
+         1,
+         1,
+         1,
+         1,
+         1,
+         1,
+         1,
+         1,
+         1,
+         1,
+         1,
+         1,
+         1,
+         1,
+         {1, 1, 1, 1, 1, 1},
+         1},
         {SET, SET, SET, SET, SET, SET, /* extensions */ {NULL, 0}}};
     for (size_t i = 0; i < sizeof all; i++)
         CHECK(((const uint8_t *)&all)[i] == 0 || ((const uint8_t *)&covered)[i] != 0);
