@@ -106,7 +106,7 @@ static bool take_name(struct settings_file *f, struct span name, struct settings
         if (space_bytes(span_of(name.p + i, name.n - i)) > 0)
             return fail(f, "must be: name = value");
         if (!(c >= 'a' && c <= 'z') && !(c >= '0' && c <= '9') && c != '-' && c != '.' && c != '_')
-            return fail(f, "has a name with characters other than letters, digits and -");
+            return fail(f, "has a name with characters other than letters, digits, - and .");
         ret->name[i] = c;
     }
     ret->name[name.n] = '\0';

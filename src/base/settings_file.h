@@ -1,8 +1,8 @@
 /* The text of a settings file, of the server or the client: a line is `name = value`, [name] begins a
  * section, # and ; begin a comment at the start of a line or behind white space. A value in quotes, single
  * or double, is what stands between them. A name alone is a switch that is on. Names are written as the
- * options are, or as the variables of the environment: http-names and NIXIE_HTTP_NAMES are the same.
- * Pure; any thread. */
+ * options are, or as the variables of the environment: http-names and NIXIE_HTTP_NAMES are the same. After a dot,
+ * underscores stay. Pure; any thread. */
 #pragma once
 
 #include "base/bytes.h"

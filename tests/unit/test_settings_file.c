@@ -53,7 +53,8 @@ static void names(void) {
        "|http-names=x@1 |http-names=x@2 |http-names=x@3 ");
     IS("http 127.0.0.1:1\n", "!must be: name = value@1");
     IS("ok = 1\n= x\n", "|ok=1@1 !has no name before the =@2");
-    IS("h.t = x\n", "!has a name with characters other than letters, digits and -@1");
+    IS("Default.max_retries = 8\n", "|default.max_retries=8@1 ");
+    IS("h/t = x\n", "!has a name with characters other than letters, digits, - and .@1");
     IS("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa = x",
        "!has a name that is too long@1");
 }
