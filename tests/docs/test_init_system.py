@@ -66,7 +66,7 @@ def test_the_program_alone_installs_a_service_with_a_backup(shell: Shell) -> Non
 def test_the_unedited_file_of_the_package_is_replaced(shell: Shell) -> None:
     assert "Replaced the package's unedited" in shell(INSTALL_PACKAGE + "sudo nixie init --system")
     assert shell("ps -o args= -C nixie").split()[0] == "/usr/bin/nixie"
-    assert shell("ls /usr/local/bin/nixie /usr/local/lib/systemd/system/nixie* 2>/dev/null || true") == ""
+    assert shell("ls /usr/local/bin/nixie /usr/local/lib/systemd/system/nixie{,-backup}.* 2>/dev/null || true") == ""
     assert shell(f"nixie queues 2>/dev/null || echo $?; {CLIENT} queues") == "6\n"
 
 

@@ -154,6 +154,7 @@ def test_the_page_leads_to_a_page_and_a_restored_backup_and_a_lost_machine_is_re
         shell("sed -i 's/--keep-hourly 48/--keep-last 48/' /etc/nixie/backup.conf")
         shell(commands("backup", "Resume the backup") + "systemctl start nixie-backup")
         assert len(json.loads(shell("restic snapshots --json"))) > before
+        shell("systemctl kill --signal=KILL s3")  # its orderly stop would delay the machine's
 
 
 def test_the_printed_commands_and_the_next_steps_work(archive, tmp_path):
