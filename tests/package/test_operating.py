@@ -45,8 +45,8 @@ class Reader:
         return "".join(self.run(commands, "ann") for commands in self.left.pop(heading))
 
     def counts(self):
-        """What each queue has accepted."""
-        return dict(line.split() for line in self.run(COUNTS, "ann").splitlines())
+        """What each of the user's queues has accepted."""
+        return dict(line.split() for line in self.run(COUNTS, "ann").splitlines() if not line.startswith("nixie.alerts "))
 
     def version(self):
         return self.run("dpkg-query --show --showformat '${Version}' nixie")
