@@ -70,6 +70,7 @@ struct claim {
     bool keeps_order; /* it gets no other message than the next one, except as a breaker's probe */
     bool knows_time_limit; /* so the worker gets ATTEMPT_GRACE_MS to report a timeout itself */
     bool is_one_per_key;   /* takes no batch of a key, even with `order: batch` */
+    bool may_wrap_tasks;   /* Celery keeps a task's headers in its payload over this protocol */
     bool is_push;          /* must match the queue's policy, else ERR_PUSH_QUEUE */
     bool is_one_shot;      /* waits for its whole batch instead of ending at an uncached message */
     const struct key_lock *lock; /* or NULL: takes only its key, and replaces lease_ms */

@@ -1,4 +1,7 @@
 """Objectives and refused producers, through each protocol."""
+import base64
+import json
+
 import pika
 import pytest
 
@@ -68,5 +71,23 @@ def test_a_celery_task_is_due_at_its_eta_even_after_a_restart(start):
     node.restart()
     assert health(node, "tasks")["state"] == "healthy"
     assert node.adapter(Amqp).receive("tasks")
+    node.advance(360)
+    assert health(node, "tasks")["reason"].startswith("a message has been due for 1m00s")
+
+
+@pytest.mark.parametrize("encode", [lambda text: base64.b64encode(text.encode()).decode(), str], ids=["base64", "plain"])
+def test_a_celery_task_is_due_at_its_eta_over_sqs(start, encode):
+    import celery  # the quick suite collects this file without it
+
+    node = Node(start())
+    node.call("PUT", "/queues/tasks", {"objectives": {"finish_seconds": 60}, "lease_seconds": 3600})
+    task = celery.Celery().amqp.as_task_v2("1", "remind", eta=at(600).replace(" ", "T") + "+00:00")
+    wrapper = {"body": "W10=", "content-type": "application/json", "headers": task.headers, "properties": {"body_encoding": "base64"}}
+    node.adapter(Sqs).send("tasks", encode(json.dumps(wrapper)))
+    assert node.adapter(Sqs).receive("tasks")
+    node.advance(300)
+    assert health(node, "tasks")["state"] == "healthy"
+    node.restart()
+    assert health(node, "tasks")["state"] == "healthy"
     node.advance(360)
     assert health(node, "tasks")["reason"].startswith("a message has been due for 1m00s")

@@ -353,7 +353,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
         bytes += s->payload_bytes;
         record_bytes += slot_content_bytes(s);
         deliver(e, s, now, claim, &cursor, in_company);
-        health_note_delivery(e, s);
+        health_note_delivery(e, s, claim->may_wrap_tasks);
         ret_ids[n++] = s->id;
         cursor.last = continues_key && !rewind_ends_batch(e, i) ? i : 0;
         if (is_alone)

@@ -29,14 +29,17 @@ void health_note_claim(struct queue *q, int64_t now, const struct claim *claim, 
                                  (uint32_t)count);
 }
 
-void health_note_delivery(struct engine *e, const struct slot *s) {
+void health_note_delivery(struct engine *e, const struct slot *s, bool may_be_wrapped) {
     enum { CELERY_HEAD_BYTES_MIN = 384 }; /* a smaller record is not read */
+    const size_t other_bytes = may_be_wrapped ? 0 : (size_t)s->payload_bytes;
     if (queue_at(&e->st, s->queue)->effective.objectives.finish_ms == 0 ||
-        slot_content_bytes(s) < (size_t)s->payload_bytes + CELERY_HEAD_BYTES_MIN)
+        slot_content_bytes(s) < other_bytes + CELERY_HEAD_BYTES_MIN)
         return;
     struct record_message m;
     read_message_head(e, s, &e->message, &m);
-    const int64_t eta = celery_eta(message_headers(e, &m));
+    int64_t eta = celery_eta(message_headers(e, &m));
+    if (eta == 0 && may_be_wrapped && m.payload.p != NULL)
+        eta = celery_wrapped_eta(m.payload);
     if (eta > 0)
         slot_postpone_due_at(&e->st, s, eta);
 }

@@ -8,7 +8,7 @@
 
 void health_note_claim(struct queue *q, int64_t now, const struct claim *claim, size_t count);
 /* A Celery worker holds a task until its `eta`, which is a delay for `finish_seconds`. */
-void health_note_delivery(struct engine *e, const struct slot *s);
+void health_note_delivery(struct engine *e, const struct slot *s, bool may_be_wrapped);
 
 /* The message may be a consumer's retry of another one. */
 void health_note_publish(struct engine *e, struct queue *q, int64_t now,

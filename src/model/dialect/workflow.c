@@ -62,6 +62,19 @@ int64_t celery_eta(struct span headers) {
     return has_eta ? at : 0;
 }
 
+/* Kombu's wrapper begins with `{"body"`, and is usually in Base64. */
+int64_t celery_wrapped_eta(struct span payload) {
+    if (!span_starts_with(payload, "eyJib2R5I") && !span_starts_with(payload, "{\"body\""))
+        return 0;
+    struct task t;
+    task_init(&t, (struct span){0}, payload);
+    int64_t at;
+    const bool has_eta =
+        member_text(t.headers, "task").n > 0 && xsd_time_parse(member_text(t.headers, "eta"), &at);
+    task_release(&t);
+    return has_eta ? at : 0;
+}
+
 /* If the step is itself a chord, its callback is the member of an outer one. */
 static bool step_names_chord(const struct json *step) {
     for (; step != NULL; step = json_get(json_get(step, "kwargs"), "body"))

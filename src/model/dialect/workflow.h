@@ -11,6 +11,8 @@ bool task_is_timer(struct span headers, struct span payload);
 uint32_t celery_retries(struct span headers);
 /* The time until which a Celery worker holds the task without running it; 0 if there is none. */
 int64_t celery_eta(struct span headers);
+/* The same for a broker without headers, where they are in a wrapper around the payload. Fast for other payloads. */
+int64_t celery_wrapped_eta(struct span payload);
 
 enum celery_kind {
     CELERY_NONE,

@@ -386,6 +386,7 @@ static bool read_request(struct call *c, struct receive *r) {
     r->claim.count = (size_t)count;
     r->claim.lease_ms = visibility_s > 0 ? visibility_s * 1000 : 0;
     r->claim.bytes_max = BYTES_MOST;
+    r->claim.may_wrap_tasks = true;
     if (json_count(r->system) == 0)
         r->system = old;
     struct span attempt = span_of(NULL, 0);

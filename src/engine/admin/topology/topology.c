@@ -589,12 +589,13 @@ static bool give_back(struct engine *e, struct queue *q, int64_t now, uint32_t *
         after = slot_arrival(&e->st, s);
         if (slot_extra(&e->st, s)->next_at != 0) {
             republish_note_claim(e, s, NULL);
+            health_note_delivery(e, s, true);
             continue;
         }
         if (*budget == 0 || !has_room(e, LOG_DEATH_ROOM))
             return false;
-        health_note_delivery(e, s); /* the restart has lost that note */
-        if (q->effective.is_push)   /* its call may have arrived */
+        health_note_delivery(e, s, false); /* the restart has lost that note */
+        if (q->effective.is_push)          /* its call may have arrived */
             release_message(e, s, now, 0, false);
         else
             return_message(e, s, now, &nothing);
