@@ -31,7 +31,7 @@ MAY_INCLUDE = {
     "model/stacktrace": {"base", "model/fields.h"},
     "diagnosis": {"base", "model"},
     "protection": {"base", "model"},
-    "health": {"base", "model", "diagnosis/fingerprint/title.h", "protection"},
+    "health": {"base", "model", "diagnosis/fingerprint/fingerprint.h", "diagnosis/fingerprint/title.h", "protection"},
     "doctor": {"base", "model", "protection/slowdown.h"},
     "wire": {"base", "model"},
     "log": {"base", "model"},

@@ -44,7 +44,7 @@ void alert_add_top_error(const struct causes *c, struct buf *out) {
     if (c->top_title.n == 0)
         return;
     struct buf title = {.max = SIZE_MAX};
-    title_for_alert(c->top_title, c->quotes_values, &title);
+    engine_cause_alert_title(c->engine, c->top_key, c->top_title, c->quotes_values, &title);
     buf_add_span(out, span_cut_utf8(buf_span(&title), ALERT_TITLE_BYTES_MAX));
     buf_add_str(out, " - ");
     buf_release(&title);
@@ -294,7 +294,7 @@ static void put_cause(struct causes *c, const struct group_view *g, struct span 
     member_put_text(w, "key", span_str(c->key));
     alert_put_link(w, desk, "cause", span_str(c->key));
     struct buf title = {.max = SIZE_MAX};
-    title_for_alert(g->title, c->quotes_values, &title);
+    engine_cause_alert_title(distinctions->engine, g->key, g->title, c->quotes_values, &title);
     member_put_text(w, "title", span_cut_utf8(buf_span(&title), ALERT_TITLE_BYTES_MAX));
     buf_release(&title);
     if (g->culprit.n > 0)
@@ -305,6 +305,8 @@ static void put_cause(struct causes *c, const struct group_view *g, struct span 
     member_put_text(w, "error_class", g->error_class);
     member_put_text(w, "reason", span_str(reason_name(g->reason)));
     member_put_number(w, "count", g->count);
+    if (g->open > 0)
+        member_put_number(w, "redriving", g->open);
     member_put_number(w, "total", g->total);
     alert_put_time(w, "first_seen", g->first_seen);
     alert_put_time(w, "last_seen", g->last_seen);
@@ -339,6 +341,8 @@ void alert_causes_count(struct causes *c, const struct watch *w, struct engine *
 void alert_causes_put(struct causes *c, const struct watch *w, struct engine *e, int64_t now) {
     struct selection s = {.causes = c, .watch = w, .engine = e, .now = now};
     put_selection(&s, ALERT_CAUSES_SHOWN, now);
+    c->engine = e;
+    c->top_key = c->n > 0 ? s.best[0].key : 0;
     c->top_title = c->n > 0 ? s.best[0].title : (struct span){0};
 }
 

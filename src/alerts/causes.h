@@ -21,7 +21,10 @@ struct causes {
     size_t muted;
     bool quotes_values;
     uint64_t top_rank;
-    struct span top_title; /* of the first cause written; valid until the next change */
+    /* Of the first cause written; valid until the next change: */
+    const struct engine *engine;
+    uint64_t top_key;
+    struct span top_title;
     /* Of ALERT_REDRIVE_STOPPED: it lists the jobs that await approval instead of the others; when the last one stopped. */
     bool is_approval;
     int64_t last_stopped_at;

@@ -66,12 +66,16 @@ static struct span read_link(const struct json *object, struct span desk_url) {
 /* "3 dead letters, 20 retrying, versions 1.5 and 1.4" */
 static void read_counts(const struct json *v, struct cause *c) {
     const int64_t dead = member_integer(v, "count", 0), retrying = member_integer(v, "retrying", 0);
-    if (dead != 0 || retrying == 0)
+    const int64_t redriving = member_integer(v, "redriving", 0);
+    if (dead != 0 || retrying + redriving == 0)
         add_text(c->count, sizeof c->count, "%" PRId64 " dead letter%s", dead,
                  dead == 1 ? "" : "s");
+    if (redriving != 0)
+        add_text(c->count, sizeof c->count, "%s%" PRId64 " being redriven", dead != 0 ? ", " : "",
+                 redriving);
     if (retrying != 0)
-        add_text(c->count, sizeof c->count, "%s%" PRId64 " retrying", dead != 0 ? ", " : "",
-                 retrying);
+        add_text(c->count, sizeof c->count, "%s%" PRId64 " retrying",
+                 c->count[0] != '\0' ? ", " : "", retrying);
     const struct json *versions = member_array(v, "versions");
     for (size_t i = 0, n = json_count(versions); i < n; i++) {
         const struct json *version = json_at(versions, i);

@@ -2,7 +2,6 @@
 
 #include "alerts/causes.h"
 #include "base/json_member.h"
-#include "diagnosis/fingerprint/title.h"
 #include "engine/schedules.h"
 
 #include <inttypes.h>
@@ -100,20 +99,37 @@ static void begin_incident(struct json_writer *out, const struct incident *part)
     member_put_text(out, "kind", span_str(incident_kind_name(part->objective_kind)));
 }
 
-static size_t count_on_page(struct incident_list list, uint64_t page) {
+/* The page's other incidents. */
+static void add_others(struct incident_list list, const struct objective_incident *lead,
+                       struct buf *out) {
     size_t count = 0;
-    for (size_t k = 0; k < list.count; k++)
-        count += list.items[k].page == page;
-    return count;
+    const char *noun = lead->kind == INCIDENT_DYING      ? "error"
+                       : lead->kind == INCIDENT_SCHEDULE ? "schedule"
+                                                         : "incident";
+    for (const struct objective_incident *x = list.items; x < list.items + list.count; x++) {
+        count += x->page == lead->page && x != lead;
+        noun = x->page == lead->page && x->kind != lead->kind ? "incident" : noun;
+    }
+    if (count > 0)
+        buf_printf(out, "; this page has %zu more %s%s", count, noun, count > 1 ? "s" : "");
+}
+
+/* Among the incidents that have not been reported, or else among all: the one with most deaths, or the first. */
+static const struct objective_incident *find_lead(struct incident_list list,
+                                                  const struct incident *part) {
+    const struct objective_incident *lead = next_on_page(list, part->cause, part->objective_id);
+    lead = lead != NULL ? lead : next_on_page(list, part->cause, 0);
+    for (const struct objective_incident *x = lead; (x = next_on_page(list, part->cause, x->id));)
+        if (lead->kind == INCIDENT_DYING && x->harm.deaths > lead->harm.deaths)
+            lead = x;
+    return lead;
 }
 
 void objective_write_page(const struct watch *w, struct engine *e, size_t i,
                           const struct queue_view *q, const struct incident *part, int64_t now,
                           struct buf *body) {
     const struct incident_list list = engine_incidents(e, watch_name(w));
-    const struct objective_incident *news = next_on_page(list, part->cause, part->objective_id);
-    const struct incident_view v = engine_incident(
-        e, now, watch_name(w), news != NULL ? news : next_on_page(list, part->cause, 0));
+    const struct incident_view v = engine_incident(e, now, watch_name(w), find_lead(list, part));
     struct causes c;
     alert_causes_init(&c, ALERT_OBJECTIVE, 0, now);
     c.incident = part->id;
@@ -122,16 +138,16 @@ void objective_write_page(const struct watch *w, struct engine *e, size_t i,
     alert_causes_put(&c, w, e, now);
     json_end(&c.w, ']');
 
-    struct buf summary = {.max = SIZE_MAX}, incident = {.max = SIZE_MAX}, end = {.max = SIZE_MAX};
+    struct buf summary = {.max = SIZE_MAX}, incident = {.max = SIZE_MAX}, end = {.max = SIZE_MAX},
+               step = {.max = SIZE_MAX};
     alert_add_top_error(&c, &summary);
     buf_add_span(&summary, watch_name(w));
     buf_add_str(&summary, ": ");
     incident_describe(&v, &summary);
-    const size_t others = count_on_page(list, part->cause) - 1;
-    if (others > 0)
-        buf_printf(&summary, "; this page has %zu more %s%s", others,
-                   part->objective_kind == INCIDENT_DYING ? "error" : "schedule",
-                   others > 1 ? "s" : "");
+    add_others(list, v.incident, &summary);
+    incident_describe_next_step(&v, &step);
+    buf_add_str(&summary, ". Next: ");
+    buf_add_span(&summary, buf_span(&step));
     struct json_writer out;
     json_writer_init(&out, &incident);
     begin_incident(&out, part);
@@ -139,12 +155,14 @@ void objective_write_page(const struct watch *w, struct engine *e, size_t i,
         member_put_text(&out, "objective", span_str(incident_objective_name(&v)));
     incident_describe_end(&v, &end);
     member_put_text(&out, "ends_when", buf_span(&end));
+    member_put_text(&out, "next_step", buf_span(&step));
     json_end(&out, '}');
     const struct alert_verdict verdict = {.summary = buf_span(&summary),
                                           .state = incident_kind_state(part->objective_kind),
                                           .since = v.incident->opened_at,
                                           .incident = buf_span(&incident)};
     watch_write_verdict(w, e, i, q, &c, &verdict, now, body);
+    buf_release(&step);
     buf_release(&end);
     buf_release(&incident);
     buf_release(&summary);
@@ -153,6 +171,7 @@ void objective_write_page(const struct watch *w, struct engine *e, size_t i,
 
 /* The name and the remaining letters of an ended page's error or schedule. */
 struct ended_subject {
+    const struct engine *engine;
     uint64_t hash;
     bool quotes_values;
     struct buf name;
@@ -165,7 +184,7 @@ static void match_error(void *ctx, const struct group_view *g) {
         return;
     s->letters += g->count;
     if (s->name.n == 0)
-        title_for_alert(g->title, s->quotes_values, &s->name);
+        engine_cause_alert_title(s->engine, g->key, g->title, s->quotes_values, &s->name);
 }
 
 static void match_schedule(void *ctx, const struct schedule_view *v) {
@@ -208,7 +227,8 @@ static void add_letters(uint64_t count, struct buf *out) {
 void objective_write_recovery(const struct watch *w, struct engine *e, size_t i,
                               const struct queue_view *q, const struct incident *part, int64_t now,
                               struct buf *body) {
-    struct ended_subject subject = {.hash = part->errors.hashes[0],
+    struct ended_subject subject = {.engine = e,
+                                    .hash = part->errors.hashes[0],
                                     .quotes_values = w->alerts->items[i].quotes_values,
                                     .name.max = SIZE_MAX};
     find_subject(w, e, part->objective_kind, now, &subject);

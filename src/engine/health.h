@@ -13,6 +13,9 @@ struct span engine_health_error(const struct engine *e, const struct health *h);
 
 /* The same for any cause. */
 struct span engine_cause_title(const struct engine *e, uint64_t key);
+/* Replaces `out` with a cause's title as an alert quotes it (title_for_page). */
+void engine_cause_alert_title(const struct engine *e, uint64_t key, struct span title,
+                              bool shows_values, struct buf *out);
 
 /* The open incidents of a queue, in the order of their ids. Valid until the next change. */
 struct incident_list {
@@ -21,8 +24,8 @@ struct incident_list {
 };
 /* As of the last review. Empty for a missing or deleted queue. */
 struct incident_list engine_incidents(const struct engine *e, struct span queue);
-/* For one of them. */
-struct incident_view engine_incident(const struct engine *e, int64_t now, struct span queue,
+/* For one of them. Does not invalidate views. */
+struct incident_view engine_incident(struct engine *e, int64_t now, struct span queue,
                                      const struct objective_incident *incident);
 
 /* A queue's objectives, and the figures that they are compared with. */

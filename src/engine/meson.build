@@ -70,6 +70,7 @@ core_sources += files(
   'admin/health_review.c',
   'admin/health_snapshot.c',
   'admin/incidents.c',
+  'admin/lateness.c',
   'admin/import.c',
   'admin/letter_upgrade.c',
   'admin/policy_removals.c',

@@ -439,7 +439,7 @@ static void note_slowed_worker(struct health_evidence *ev, int64_t now,
 
 void evidence_note_slowdown(struct health_evidence *ev, int64_t now, const struct slowdown *s) {
     struct health_suspect *slowed = &ev->suspects[HEALTH_SUSPECTS];
-    if (s->kind != SLOWDOWN_WORKER && s->kind != SLOWDOWN_KEY) {
+    if ((s->kind != SLOWDOWN_WORKER && s->kind != SLOWDOWN_KEY) || s->is_only_worker) {
         if (s->kind != SLOWDOWN_NONE)
             confirm_harm(ev, s->since != 0 ? s->since : now, now, HEALTH_MANY, 0);
         return;

@@ -202,7 +202,7 @@ enum late_reason health_late_reason(const struct health_facts *f, enum due_stage
     case DUE_READY:
         break;
     }
-    return f->is_limited ? LATE_LIMITED : LATE_BACKLOG;
+    return f->has_outage ? LATE_FAILING : f->is_limited ? LATE_LIMITED : LATE_BACKLOG;
 }
 
 /* A stall from before a restart lasts until a worker takes a message or, if the workers hung, finishes one. */

@@ -50,6 +50,8 @@ enum late_reason {
     LATE_BLOCKED,
     LATE_RUNNING,
     LATE_RETRYING,
+    LATE_FAILING,  /* it waits behind failures */
+    LATE_DOWNTIME, /* only of an incident */
 };
 
 /* The server has refused messages for the queue. Zeros if it has not. */
@@ -101,6 +103,8 @@ struct health_facts {
     int64_t started_at;   /* of the server */
     int64_t attempt_ms;   /* the longest that is usual or declared */
     bool is_limited;      /* max_rate or max_processing holds ready messages back */
+    bool
+        has_outage; /* most attempts fail, or their failures make the server hold ready messages back */
     struct backlog_trend trend,
         long_trend;         /* with samples a quarter of HEALTH_STALL_MS apart, and all of it */
     uint64_t deliveries;    /* the queue's total, for the trend */

@@ -19,6 +19,8 @@ static uint64_t digest_incident(uint64_t hash, const struct objective_incident *
                               incident->has_removal,
                               incident->is_only_running,
                               harm->error.title_hash,
+                              incident->first_error.title_hash,
+                              (uint64_t)incident->acknowledged_at,
                               (uint64_t)harm->harmed_at / MINUTE_MS,
                               succeeded_at >= harm->harmed_at,
                               succeeded_at / MINUTE_MS > harm->harmed_at / MINUTE_MS,
@@ -51,6 +53,11 @@ uint64_t incidents_digest(const struct incident_state *s, const struct objective
     uint64_t hash = digest_deaths(0, s, limit);
     for (uint32_t i = 0; i < s->open_count; i++)
         hash = digest_incident(hash, &s->open[i], limit, s->succeeded_at);
+    /* A job's own counts tell what has become of its further letters. */
+    for (const struct resent_letters *r = s->resent; r < s->resent + s->resent_count; r++)
+        hash = mix(hash, (uint64_t[]){r->job, r->first_id, r->job == 0 ? r->count : 0}, 3);
+    for (const struct awaited_run *run = s->awaited; run < s->awaited + s->awaited_count; run++)
+        hash = mix(hash, (uint64_t[]){run->schedule, (uint64_t)run->due_at}, 2);
     const uint64_t silent_minute = (uint64_t)(s->silent_from + MINUTE_MS - 1) / MINUTE_MS;
     return s->silent_from != 0 ? mix(hash, &silent_minute, 1) : hash;
 }

@@ -1,6 +1,7 @@
 #include "health/incident_text.h"
 
 #include "base/duration.h"
+#include "diagnosis/fingerprint/fingerprint.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
@@ -43,6 +44,16 @@ enum health_state incident_kind_state(enum incident_kind kind) {
 
 /* -- the figures ------------------------------------------------------------------------------- */
 
+static void describe_age(int64_t age_ms, int64_t finish_ms, struct buf *out) {
+    buf_add_str(out, "a message has been due for ");
+    text_add_duration(age_ms / 1000 * 1000, out);
+    buf_add_str(out, " (objective: ");
+    text_add_duration(finish_ms, out);
+    if (age_ms < finish_ms)
+        buf_add_str(out, "; the stall ends at half of that");
+    buf_add_str(out, "), and ");
+}
+
 void describe_lateness(int64_t age_ms, int64_t finish_ms, enum late_reason reason,
                        struct buf *out) {
     static const char *const reasons[] = {
@@ -52,14 +63,11 @@ void describe_lateness(int64_t age_ms, int64_t finish_ms, enum late_reason reaso
         [LATE_BACKLOG] = "the workers have not caught up with the backlog",
         [LATE_BLOCKED] = "its key is parked or blocked by an earlier message",
         [LATE_RUNNING] = "its worker has not finished it",
-        [LATE_RETRYING] = "it is still being retried"};
-    buf_add_str(out, "a message has been due for ");
-    text_add_duration(age_ms / 1000 * 1000, out);
-    buf_add_str(out, " (objective: ");
-    text_add_duration(finish_ms, out);
-    if (age_ms < finish_ms)
-        buf_add_str(out, "; the stall ends at half of that");
-    buf_printf(out, "), and %s", reasons[reason]);
+        [LATE_RETRYING] = "it is still being retried",
+        [LATE_FAILING] = "most attempts are failing",
+        [LATE_DOWNTIME] = "it became late while the server was not running"};
+    describe_age(age_ms, finish_ms, out);
+    buf_add_str(out, reasons[reason]);
 }
 
 void describe_deaths(struct death_limit limit, uint64_t deaths, struct finish_counts counts,
@@ -86,6 +94,22 @@ void describe_silence(int64_t age_ms, int64_t success_ms, struct buf *out) {
     buf_add_byte(out, ')');
 }
 
+static void describe_late(const struct incident_view *v, struct buf *out) {
+    if (v->age_ms == 0) {
+        buf_add_str(out, "messages were due for longer than the objective of ");
+        text_add_duration(v->declared.finish_ms, out);
+    } else if (v->message_id == 0) {
+        describe_lateness(v->age_ms, v->declared.finish_ms, v->late_reason, out);
+    } else {
+        describe_age(v->age_ms, v->declared.finish_ms, out);
+        if (v->worker.bytes > 0)
+            buf_printf(out, "worker \"%.*s\"", v->worker.bytes, v->worker.chars);
+        else
+            buf_add_str(out, "its worker");
+        buf_printf(out, " has not finished message %" PRIu64, v->message_id);
+    }
+}
+
 static void describe_dying(const struct incident_view *v, struct buf *out) {
     const struct objective_incident *incident = v->incident;
     const struct harm *harm = &incident->harm;
@@ -101,12 +125,7 @@ static void describe_dying(const struct incident_view *v, struct buf *out) {
 void incident_describe(const struct incident_view *v, struct buf *out) {
     switch (v->incident->kind) {
     case INCIDENT_LATE:
-        if (v->age_ms > 0) {
-            describe_lateness(v->age_ms, v->declared.finish_ms, v->late_reason, out);
-            return;
-        }
-        buf_add_str(out, "messages were due for longer than the objective of ");
-        text_add_duration(v->declared.finish_ms, out);
+        describe_late(v, out);
         return;
     case INCIDENT_DYING:
         describe_dying(v, out);
@@ -128,10 +147,92 @@ void incident_describe(const struct incident_view *v, struct buf *out) {
     }
 }
 
+/* -- the next step ----------------------------------------------------------------------------- */
+
+static void add_command(const char *name, struct span argument, const char *rest, struct buf *out) {
+    buf_printf(out, "`nixie %s %.*s%s`", name, (int)argument.n, (const char *)argument.p, rest);
+}
+
+static void add_fix(const struct incident_view *v, const char *key, struct buf *out) {
+    buf_add_str(out, v->cause != 0 ? "fix the error, which " : "fix the errors, which ");
+    add_command(v->cause != 0 ? "group" : "groups", v->cause != 0 ? span_str(key) : v->queue, "",
+                out);
+    buf_add_str(out, " shows");
+}
+
+static void add_late_step(const struct incident_view *v, const char *key, struct buf *out) {
+    static const char *const steps[] = {
+        [LATE_PAUSED] = "resume the queue with ",
+        [LATE_NO_WORKER] = "start the queue's workers",
+        [LATE_LIMITED] = "raise max_rate or max_processing",
+        [LATE_BACKLOG] = "add workers, because there are too few for this load",
+        [LATE_BLOCKED] = "unpark the key, or resolve its first message",
+        [LATE_RUNNING] = "check that worker, and restart it if it hangs",
+        [LATE_DOWNTIME] = "check that the workers have reconnected and are catching up"};
+    if (v->age_ms == 0)
+        buf_add_str(out, "check that the workers can finish a message");
+    else if (v->late_reason == LATE_RETRYING || v->late_reason == LATE_FAILING)
+        add_fix(v, key, out);
+    else
+        buf_add_str(out, steps[v->late_reason]);
+    if (v->age_ms > 0 && v->late_reason == LATE_PAUSED)
+        add_command("resume", v->queue, "", out);
+}
+
+static void add_dying_step(const struct incident_view *v, const char *key, struct buf *out) {
+    add_fix(v, key, out);
+    if (v->incident->letters > 0)
+        buf_add_str(out, ", and redrive the letters");
+    if (v->cause == 0 || v->is_acknowledged || !v->incident->is_active ||
+        error_id_is_mixed(v->incident->harm.error))
+        return;
+    buf_add_str(out, "; acknowledge it with ");
+    add_command("group", span_str(key), " --ack", out);
+    buf_add_str(out, " to be paged only for a surge in the next day");
+}
+
+static void add_schedule_step(const struct incident_view *v, const char *key, struct buf *out) {
+    const struct schedule_fault *fault = &v->schedule;
+    if (fault->kind == SCHEDULE_LACKS_ZONE)
+        buf_add_str(out, "install the time zone on the server");
+    else if (v->cause != 0)
+        add_fix(v, key, out);
+    else if (fault->message_id != 0)
+        buf_printf(out, "inspect the run with `nixie show %.*s %" PRIu64 "`", (int)v->queue.n,
+                   (const char *)v->queue.p, fault->message_id);
+    else if (fault->kind == SCHEDULE_OVERDUE)
+        buf_add_str(out, "make room in the queue or on the server");
+    else
+        buf_add_str(out, "check that the workers take the next run");
+    if (fault->kind == SCHEDULE_RUN_DIED)
+        buf_add_str(out, ", and run the schedule again");
+}
+
+void incident_describe_next_step(const struct incident_view *v, struct buf *out) {
+    char key[GROUP_KEY_SIZE];
+    group_key_write(v->cause, key);
+    switch (v->incident->kind) {
+    case INCIDENT_LATE:
+        add_late_step(v, key, out);
+        return;
+    case INCIDENT_DYING:
+        add_dying_step(v, key, out);
+        return;
+    case INCIDENT_SILENT:
+        buf_add_str(out, "check the queue's producers and workers");
+        return;
+    case INCIDENT_SCHEDULE:
+        add_schedule_step(v, key, out);
+        return;
+    }
+}
+
 /* -- the end ----------------------------------------------------------------------------------- */
 
 static void describe_dying_end(const struct incident_view *v, struct buf *out) {
     const bool has_loss = v->incident->harm.lost > 0, has_letters = v->incident->letters > 0;
+    if (v->limit.allowed > 0 && v->is_acknowledged)
+        buf_add_str(out, "its cause is resolved or has been acknowledged for a day, and then ");
     if (v->limit.allowed > 0)
         buf_add_str(out, v->lacks_successes
                              ? "30 minutes pass without such a death, or "
@@ -139,6 +240,8 @@ static void describe_dying_end(const struct incident_view *v, struct buf *out) {
                                "success pass without such a death, or ");
     if (has_letters || !has_loss)
         buf_add_str(out, "its dead letters are discarded or successfully redriven");
+    if (v->incident->unproven > 0)
+        buf_add_str(out, " (a redrive that has shown no success counts for a day)");
     if (has_loss)
         buf_printf(
             out,
@@ -149,9 +252,9 @@ static void describe_dying_end(const struct incident_view *v, struct buf *out) {
 void incident_describe_end(const struct incident_view *v, struct buf *out) {
     switch (v->incident->kind) {
     case INCIDENT_LATE:
-        buf_add_str(out, "no message has been due for more than ");
+        buf_add_str(out, "none of its messages has been due for more than ");
         text_add_duration(v->declared.finish_ms / 2, out);
-        buf_add_str(out, " and one has succeeded, or its late messages are removed");
+        buf_add_str(out, " and a message has succeeded, or its late messages are removed");
         return;
     case INCIDENT_DYING:
         describe_dying_end(v, out);

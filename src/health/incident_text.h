@@ -7,13 +7,17 @@
 /* An incident with its current figures. Valid until the engine's next operation. */
 struct incident_view {
     const struct objective_incident *incident;
+    struct span queue;
     struct objectives declared;
     struct death_limit limit;
-    bool lacks_successes;
+    bool lacks_successes, is_acknowledged;
     uint64_t cause;    /* the key of the leading one, or 0 */
     struct span title; /* of that cause, with its masks */
     int64_t age_ms;    /* of a late message, or 0 if none remains; or of the silence */
     enum late_reason late_reason;
+    /* With LATE_RUNNING, if they are known: */
+    uint64_t message_id;
+    struct scope_text worker;
     struct schedule_fault schedule;
 };
 
@@ -26,6 +30,8 @@ enum health_state incident_kind_state(enum incident_kind kind);
 
 /* Appends the figure and the objective. */
 void incident_describe(const struct incident_view *v, struct buf *out);
+/* Appends what a person should do, with commands in backquotes. */
+void incident_describe_next_step(const struct incident_view *v, struct buf *out);
 /* Appends the condition that ends it. */
 void incident_describe_end(const struct incident_view *v, struct buf *out);
 

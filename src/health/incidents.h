@@ -8,22 +8,26 @@
  *    is tolerated, the errors of one page count as one, up to twelve in all.
  * I3 An incident that has become inactive never takes harm again, so it hides nothing.
  * I4 A death ends no incident. Where no death is tolerated, nothing ends one while a letter of it is stored.
- * I5 Ids grow, the list is in their order, and a page has the id of its first incident.
+ * I5 Ids grow, the list is in their order, and a page has the id of its first incident. It can have incidents of several kinds.
  * I6 A new incident is never dropped. Old ones merge instead, until its kind has fewer than INCIDENT_INACTIVE_MAX inactive incidents, or
  *    INCIDENT_SCHEDULE_PAGES_MAX pages about schedules.
- * I7 Deaths are judged at the end of their minute, however often the functions are called. */
+ * I7 Deaths are judged at the end of their minute, however often the functions are called.
+ * I8 No event lowers a count of unresolved letters or late messages. The review asks for those of each incident. */
 #pragma once
 
 #include "base/bytes.h"
 #include "health/objectives.h"
+#include "health/surge.h"
 
 enum {
     INCIDENT_QUIET_MS = 30 * 60 * 1000,
     INCIDENT_SHARED_PAGE_MS = 5 * 60 * 1000,
     INCIDENT_LOSS_MS = 24 * 3600 * 1000, /* for which a death without a letter keeps it open */
-    INCIDENT_INACTIVE_MAX = 16,          /* of one kind */
+    INCIDENT_ACKNOWLEDGED_MS = 24 * 3600 * 1000,
+    INCIDENT_INACTIVE_MAX = 16, /* of one kind */
     INCIDENT_SCHEDULE_PAGES_MAX = 16,
-    INCIDENT_ACTIVE_MAX = 15, /* besides those about schedules */
+    INCIDENT_ACTIVE_MAX = 15,      /* besides those about schedules */
+    INCIDENT_RESENT_IDS_MAX = 256, /* the widest range of ids that the review may look up */
 };
 
 /* Stored by number: append only. */
@@ -36,6 +40,7 @@ struct error_id {
     uint64_t cause;      /* its key, or 0 */
     uint64_t title_hash; /* never 0 for one error */
 };
+#define ERROR_MIXED ((struct error_id){0})
 #define ERROR_UNKNOWN ((struct error_id){.title_hash = 1})
 
 struct error_id error_id_of(uint64_t cause, struct span title);
@@ -53,6 +58,7 @@ struct harm {
     uint64_t deaths;
     uint64_t
         lost; /* deaths whose letter is gone or has never existed, without a decision of an operator */
+    uint64_t minute_deaths; /* in the minute that is being judged; otherwise 0 */
 };
 
 struct objective_incident {
@@ -67,7 +73,27 @@ struct objective_incident {
     struct harm harm;
     struct finish_counts counts; /* dying: of the whole queue, while it was active */
     uint64_t letters;            /* dying: those that are unresolved */
-    uint64_t schedule;           /* a hash of the name */
+    uint64_t unproven; /* of those, the ones whose redrive has ended elsewhere without a success */
+    uint64_t schedule; /* a hash of the name */
+    struct error_id first_error;  /* late, schedule: the error behind it when it opened, or zeros */
+    int64_t acknowledged_at;      /* dying: when a person acknowledged its cause, or 0 */
+    struct death_history history; /* dying: while it is active */
+};
+
+/* Letters of one incident that one job, or single actions, have sent to another queue or broker. */
+struct resent_letters {
+    struct error_id error;
+    int64_t first_at, last_at;  /* include their times of death */
+    uint64_t first_id, last_id; /* include the messages that were sent */
+    uint32_t job;               /* or 0 */
+    uint64_t count;
+    int64_t sent_at; /* of the last one */
+};
+
+/* A schedule whose run has died, while a further run can still meet `finish_ms`. */
+struct awaited_run {
+    uint64_t schedule;
+    int64_t due_at; /* of the first dead run since its last success */
 };
 
 /* Deaths of one error that belong to no incident yet. */
@@ -80,7 +106,9 @@ struct pending_deaths {
 struct incident_state {
     struct objective_incident *open;
     struct pending_deaths *pending;
-    uint32_t open_count, pending_count;
+    struct resent_letters *resent;
+    struct awaited_run *awaited;
+    uint32_t open_count, pending_count, resent_count, awaited_count;
     uint64_t last_id;
     int64_t minute_end;
     uint64_t minute_successes;
@@ -88,9 +116,9 @@ struct incident_state {
     int64_t excess, unreported;
     struct finish_counts unreported_counts; /* of the whole queue, since that was 0 */
     int64_t succeeded_at;
-    int64_t silent_from;  /* the last success or the declaration; 0 without `success_ms` */
-    bool lacks_successes; /* its letters fail elsewhere, where the successes are too */
-    bool must_count_letters;
+    int64_t silent_from;     /* the last success or the declaration; 0 without `success_ms` */
+    bool lacks_successes;    /* its letters fail elsewhere, where the successes are too */
+    bool must_count_letters; /* and ask for acknowledgements */
 };
 
 void incidents_release(struct incident_state *s);
@@ -109,16 +137,19 @@ struct death_note {
 };
 void incidents_note_death(struct incident_state *s, const struct objectives *o, int64_t now,
                           const struct death_note *death);
-/* A letter has died again, or its discard was undone. `error` is the one that it had before, if that is known. False if no incident is
- * open to keep it. */
-bool incidents_note_repeat(struct incident_state *s, struct error_id error, int64_t died_at);
+/* A letter has died again, or its discard was undone. `error` is the one that it had before, if that is known, and `first_died_at` its
+ * earlier time of death, or 0. False if no open incident takes it. */
+bool incidents_note_repeat(struct incident_state *s, const struct objectives *o,
+                           struct error_id error, int64_t first_died_at, int64_t died_at);
 /* A report has replaced the error of a letter. */
 void incidents_note_late_error(struct incident_state *s, int64_t died_at, struct error_id from,
                                struct error_id to);
-/* Retention or a consumer has removed a letter, or it was resent to another queue. */
+/* Retention or a consumer has removed a letter. */
 void incidents_note_lost_letter(struct incident_state *s, struct error_id error, int64_t died_at);
-/* One of the last kind has succeeded there. */
-void incidents_note_success_elsewhere(struct incident_state *s);
+/* A letter was sent to another queue, or has left another broker's observation without proof. `letter` describes only that one. */
+void incidents_note_resent(struct incident_state *s, const struct resent_letters *letter);
+/* The resent message `id` has left its other queue without a success or a decision of an operator. */
+void incidents_note_lost_message(struct incident_state *s, uint64_t id);
 /* An operator has removed an unfinished message with this due time, or resolved a letter with this time of death. The other is 0. */
 void incidents_note_removal(struct incident_state *s, int64_t due_at, int64_t died_at);
 
@@ -126,11 +157,18 @@ void incidents_note_removal(struct incident_state *s, int64_t due_at, int64_t di
 
 struct schedule_facts {
     uint64_t schedule;
-    bool is_unknown; /* the other members may not show its fault yet */
-    bool is_dead;    /* its latest finished run has died, or it cannot run */
-    int64_t overdue; /* a due time without a success within `finish_ms`, or 0 */
+    bool is_unknown;                  /* the other members may not show its fault yet */
+    bool is_dead;                     /* its latest finished run has died, or it cannot run */
+    int64_t dead_due_at, next_due_at; /* of that run and of the next, or 0 without a dead run */
+    int64_t overdue;                  /* a due time without a success within `finish_ms`, or 0 */
     bool has_unfinished_run;
     int64_t succeeded_at; /* 0 if that is unknown */
+};
+
+/* The resent letters that have neither succeeded nor been discarded. */
+struct resent_outcomes {
+    uint64_t unfinished;
+    uint64_t unproven; /* they have died again, or nothing shows their success */
 };
 
 struct incident_facts {
@@ -141,9 +179,16 @@ struct incident_facts {
     bool is_newest_late_running;
     const struct schedule_facts *schedules;
     size_t schedule_count;
-    /* The unresolved letters of a dying incident. It may be too high, unless there are none. */
-    uint64_t (*count_letters)(const void *ctx, const struct objective_incident *incident);
-    const void *ctx;
+    /* The latest due time up to `until` among the unfinished messages, or 0. */
+    int64_t (*newest_due_at)(void *ctx, int64_t until);
+    /* The unresolved letters of a dying incident that its queue has. It may be too high, unless there are none. */
+    uint64_t (*count_letters)(void *ctx, const struct objective_incident *incident);
+    struct resent_outcomes (*count_resent)(void *ctx, const struct resent_letters *letters);
+    /* When a person last acknowledged a cause with this error that is still acknowledged, or 0. */
+    int64_t (*acknowledged_at)(void *ctx, struct error_id error);
+    /* The error behind a late or schedule incident, or zeros. */
+    struct error_id (*error_of)(void *ctx, const struct objective_incident *incident);
+    void *ctx;
 };
 
 /* Opens and ends incidents. */
@@ -157,6 +202,8 @@ void incidents_adopt_excess(struct incident_state *s, const struct death_excess 
 /* True if a letter of this error and time belongs to a dying incident of exactly that error. */
 bool incident_covers(const struct objective_incident *incident, struct error_id error,
                      int64_t died_at);
+bool incident_is_acknowledged(const struct objective_incident *incident, int64_t now);
+unsigned incidents_count_active(const struct incident_state *s, enum incident_kind kind);
 /* NULL if there is none. */
 const struct objective_incident *incidents_find_active(const struct incident_state *s,
                                                        enum incident_kind kind,

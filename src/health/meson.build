@@ -1,6 +1,6 @@
 hot_sources += files(
   'evidence.c',
-  'incidents.c',
+  'incident_deaths.c',
   'objectives.c',
 )
 
@@ -8,7 +8,10 @@ core_sources += files(
   'backlog_trend.c',
   'health.c',
   'incident_digest.c',
+  'incident_list.c',
   'incident_text.c',
+  'incidents.c',
   'schedule_fault.c',
+  'surge.c',
   'text.c',
 )

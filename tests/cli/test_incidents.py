@@ -41,9 +41,12 @@ def test_a_queue_lists_its_incidents_and_its_snooze(serve):
     [incident] = json.loads(nixie("queues", "jobs", "-o", "json"))["health"]["incidents"]
     text = nixie("queues", "jobs", "-o", "table")
     heading, *facts = text.split("\n\n")[1].splitlines()
+    cause = incident["cause"]
     assert heading.startswith(f"Incident {incident['id']} (dying), open since ")
     assert [" ".join(fact.split()) for fact in (facts[0], *facts[2:])] == [
-        "summary 1 message has died (objective: 0%)", f"cause {incident['cause']}",
+        "summary 1 message has died (objective: 0%)", f"cause {cause}",
+        f"next step fix the error, which `nixie group {cause}` shows, and redrive the letters; acknowledge it with "
+        f"`nixie group {cause} --ack` to be paged only for a surge in the next day",
         "ends when its dead letters are discarded or successfully redriven"]
     assert "red" in facts[1] and "\x1b" not in text and "health.incidents" not in text and "are snoozed" not in text
 

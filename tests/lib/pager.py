@@ -20,7 +20,8 @@ class Pager(OnCall):
         return [json.loads(m["payload"]) for m in self.raised() if "incident" not in m["headers"] and m["headers"]["kind"] == kind]
 
     def summaries(self):
-        return [document["summary"] for document in self.documents()]
+        """Without their next steps."""
+        return [document["summary"].partition(". Next: ")[0] for document in self.documents()]
 
     def at_pagerduty(self):
         """Whether each of PagerDuty's incidents is open, in their order."""

@@ -3,6 +3,7 @@
 #include "health/incident_digest.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 enum { MINUTE = 60 * 1000, LETTERS_MAX = 4096 };
 #define START INT64_C(1800000000000) /* a whole minute */
@@ -14,23 +15,57 @@ struct world {
     struct stored_letter {
         char error;
         int64_t died_at;
-    } letters[LETTERS_MAX];
+        enum { HERE, ELSEWHERE, DEAD_ELSEWHERE } place;
+    } letters[LETTERS_MAX]; /* by id */
     size_t letter_count;
+    int64_t due_times[64]; /* of the unfinished messages, the oldest first */
+    size_t due_count;
+    int64_t acknowledged_at[26];
+    char failing; /* the error of the late messages and the runs */
 };
 
 static struct error_id error_named(char name) {
     return (struct error_id){.title_hash = (uint64_t)name};
 }
 
-static uint64_t count_letters(const void *ctx, const struct objective_incident *incident) {
+static uint64_t count_letters(void *ctx, const struct objective_incident *incident) {
     const struct world *w = ctx;
     uint64_t count = 0;
     for (const struct stored_letter *l = w->letters; l < w->letters + w->letter_count; l++) {
         const bool is_mixed = error_id_is_mixed(incident->harm.error);
         const struct error_id error = is_mixed ? incident->harm.error : error_named(l->error);
-        count += l->error != 0 && incident_covers(incident, error, l->died_at);
+        count += l->error != 0 && l->place == HERE && incident_covers(incident, error, l->died_at);
     }
     return count;
+}
+
+static struct resent_outcomes count_resent(void *ctx, const struct resent_letters *r) {
+    const struct world *w = ctx;
+    struct resent_outcomes found = {0};
+    for (const struct stored_letter *l = w->letters + r->first_id; l <= w->letters + r->last_id;
+         l++) {
+        found.unfinished += l->error != 0 && l->place == ELSEWHERE;
+        found.unproven += l->error != 0 && l->place == DEAD_ELSEWHERE;
+    }
+    return found;
+}
+
+static int64_t newest_due_at(void *ctx, int64_t until) {
+    const struct world *w = ctx;
+    int64_t newest = 0;
+    for (size_t i = 0; i < w->due_count && w->due_times[i] <= until; i++)
+        newest = w->due_times[i];
+    return newest;
+}
+
+static int64_t acknowledged_at(void *ctx, struct error_id error) {
+    const struct world *w = ctx;
+    return error.title_hash >= 'A' ? w->acknowledged_at[error.title_hash - 'A'] : 0;
+}
+
+static struct error_id error_of(void *ctx, const struct objective_incident *incident) {
+    (void)incident;
+    return error_named(((const struct world *)ctx)->failing);
 }
 
 /* The error `?` awaits a report, and `!` leaves no letter. */
@@ -40,20 +75,30 @@ static void die(struct world *w, char error) {
                                      .awaits_error = error == '?'};
     incidents_note_death(&w->state, &w->facts.objectives, w->facts.now, &death);
     if (error != '!')
-        w->letters[w->letter_count++] = (struct stored_letter){error, w->facts.now};
+        w->letters[w->letter_count++] = (struct stored_letter){error, w->facts.now, HERE};
 }
 
 /* Applies a step to the oldest letter with this error. */
 static void change_letter(struct world *w, char step, char error) {
     struct stored_letter *l = w->letters;
-    while (l->error != (step == 'e' ? '?' : error))
+    while (l->error != (step == 'e' ? '?' : error) || (step == 't' && l->place != HERE))
         l++;
     if (step == 'e') {
         incidents_note_late_error(&w->state, l->died_at, error_named('?'), error_named(error));
         l->error = error;
     } else if (step == 'r') {
+        CHECK(incidents_note_repeat(&w->state, &w->facts.objectives, error_named(error), l->died_at,
+                                    w->facts.now));
         l->died_at = w->facts.now;
-        CHECK(incidents_note_repeat(&w->state, error_named(error), l->died_at));
+    } else if (step == 't') {
+        const uint64_t id = (uint64_t)(l - w->letters);
+        const struct resent_letters letter = {
+            error_named(error),     l->died_at, l->died_at, id, id, .count = 1,
+            .sent_at = w->facts.now};
+        incidents_note_resent(&w->state, &letter);
+        l->place = ELSEWHERE;
+    } else if (step == 'f') {
+        l->place = DEAD_ELSEWHERE;
     } else {
         if (step == 'x')
             incidents_note_removal(&w->state, 0, l->died_at);
@@ -61,6 +106,23 @@ static void change_letter(struct world *w, char step, char error) {
             incidents_note_lost_letter(&w->state, error_named(error), l->died_at);
         l->error = 0;
     }
+}
+
+static void change_due_times(struct world *w, long count, char step) {
+    struct incident_facts *f = &w->facts;
+    if (step == 'L' || step == 'H') {
+        f->is_newest_late_running = step == 'H';
+        w->due_times[w->due_count++] = f->now - f->objectives.finish_ms;
+    } else if (step == 'O') {
+        w->due_count = count > 0;
+        w->due_times[0] = f->now - count * MINUTE;
+    } else if (step == 'F') {
+        memmove(w->due_times, w->due_times + 1, --w->due_count * sizeof *w->due_times);
+    } else {
+        w->due_count--;
+    }
+    f->oldest_due_at = w->due_count > 0 ? w->due_times[0] : 0;
+    f->newest_late_at = newest_due_at(w, f->now - f->objectives.finish_ms);
 }
 
 /* A step is a count, a verb, and for most verbs the name of an error or a schedule. */
@@ -78,22 +140,35 @@ static void take_step(struct world *w, long count, char step, char name) {
         while (count-- > 0)
             die(w, name);
         break;
-    case 'x': /* an operator removes letters, */
-    case 'l': /* retention does, */
+    case 'p': /* minutes pass with a death and a success in each */
+        for (; count > 0; count--, f->now += MINUTE) {
+            die(w, name);
+            incidents_note_successes(&w->state, &f->objectives, f->now, 1);
+        }
+        break;
+    case 'a': /* a person acknowledges a cause, */
+    case 'z': /* or resolves it */
+        w->acknowledged_at[name - 'A'] = step == 'a' ? f->now : 0;
+        w->state.must_count_letters = true;
+        break;
+    case 'E': /* from now on, late messages and runs have this error */
+        w->failing = name;
+        break;
+    case 'x': /* an operator removes letters, or they succeed, */
+    case 't': /* they are sent to another queue, */
+    case 'f': /* they fail there, */
+    case 'l': /* retention removes them, */
     case 'r': /* their redrive fails, */
     case 'e': /* or a report gives them an error */
         while (count-- > 0)
             change_letter(w, step, name);
         break;
     case 'L': /* a message becomes late while it waits, */
-    case 'H': /* or while it runs */
-        f->is_newest_late_running = step == 'H';
-        f->newest_late_at = f->now - f->objectives.finish_ms;
-        f->oldest_due_at = f->oldest_due_at != 0 ? f->oldest_due_at : f->newest_late_at;
-        break;
+    case 'H': /* or while it runs; */
+    case 'F': /* the first late message finishes, */
+    case 'N': /* or the newest; */
     case 'O': /* the oldest message is so many minutes old, and none is late */
-        f->oldest_due_at = count > 0 ? f->now - count * MINUTE : 0;
-        f->newest_late_at = 0;
+        change_due_times(w, count, step);
         break;
     case 'X': /* an operator removes a late message */
         incidents_note_removal(&w->state, START - f->objectives.finish_ms, 0);
@@ -101,15 +176,18 @@ static void take_step(struct world *w, long count, char step, char name) {
     case 'C': /* the queue only collects letters */
         w->state.lacks_successes = true;
         break;
-    case 'D': /* a run dies, */
+    case 'D': /* a run dies, and the next is due in so many minutes, */
     case 'V': /* a schedule is overdue, */
     case 'U': /* a later run is only enqueued, */
     case 'S': /* or a run succeeds */
-        *schedule = (struct schedule_facts){.schedule = (uint64_t)name,
-                                            .is_dead = step == 'D',
-                                            .overdue = step == 'V' ? f->now - MINUTE : 0,
-                                            .has_unfinished_run = step == 'V' || step == 'U',
-                                            .succeeded_at = step == 'S' ? f->now : 0};
+        *schedule =
+            (struct schedule_facts){.schedule = (uint64_t)name,
+                                    .is_dead = step == 'D',
+                                    .dead_due_at = step == 'D' ? f->now : 0,
+                                    .next_due_at = step == 'D' ? f->now + count * MINUTE : 0,
+                                    .overdue = step == 'V' ? f->now - MINUTE : 0,
+                                    .has_unfinished_run = step == 'V' || step == 'U',
+                                    .succeeded_at = step == 'S' ? f->now : 0};
         break;
     default:
         abort();
@@ -139,7 +217,11 @@ static struct world *world_new(const struct objectives *objectives) {
                                        .objectives = *objectives,
                                        .schedules = w->schedules,
                                        .schedule_count = 26,
+                                       .newest_due_at = newest_due_at,
                                        .count_letters = count_letters,
+                                       .count_resent = count_resent,
+                                       .acknowledged_at = acknowledged_at,
+                                       .error_of = error_of,
                                        .ctx = w};
     incidents_judge(&w->state, &w->facts);
     return w;
@@ -192,6 +274,10 @@ static const struct {
     {&finish, "L 1m s 30m L 1m 0O s", ""},
     {&finish, "H 9m H 5m L 9m L 9m H 9m L", "late"},
     {&finish, "H 6m L 9m H 9m L", "(late) late"},
+    {&finish, "H 6m L 1m N s", "(late)"}, /* I8 */
+    {&finish, "H 6m L 1m N", "(late) late"},
+    {&finish, "H 6m L 1m N s 6m L", "(late) late"},
+    {&finish, "H 6m L 1m F s", "late"},
 
     /* A share of 0 */
     {&zero, "dA", ""}, /* I7 */
@@ -217,6 +303,41 @@ static const struct {
     {&zero, "d! 1440m", ""},
     {&zero, "dA 1m lA 1438m", "dying:A"},
     {&zero, "dA lA 1440m", ""},
+
+    /* Letters in other queues */
+    {&zero, "dA 60m dB 1m tA tB xB", "dying:A"}, /* I8 */
+    {&zero, "dA 60m dB 1m tA tB xA", "dying:B"},
+    {&zero, "dA tA 9999m", "dying:A"},
+    {&zero, "2dA 1m 2tA xA", "dying:A"},
+    {&zero, "dA 9999m tA fA 1439m", "dying:A"},
+    {&zero, "dA 9999m tA fA 1440m", ""},
+
+    /* Surges */
+    {&zero, "28pA 99dA 1m", "dying:A"},
+    {&zero, "29pA 99dA 1m", "(dying:A) dying:A"},
+    {&zero, "28pA 99dA 600m", "(dying:A) dying:A"},
+    {&zero, "60pA 45dA 1m", "dying:A"},
+    {&zero, "60pA 46dA 1m", "(dying:A) dying:A"},
+    {&zero, "60pA 46dA 1m 999dA 1m", "(dying:A) dying:A"},
+    {&zero, "60pA 46dA 1m 56xA", "dying:A"},
+    {&zero, "dA 99m 10dA 1m", "dying:A"},
+    {&zero, "dA 99m 11dA 1m", "(dying:A) dying:A"},
+    {&zero, "50dA 64m 99dA 1m", "dying:A"},
+    {&zero, "50dA 65m 99dA 1m", "(dying:A) dying:A"},
+    {&tenth, "20dA 70pA 99dA 20m", "(dying:A) dying:A"},
+    {&tenth, "20dA 70pA 99dA 20m 200s 1m", ""},
+
+    /* Acknowledged causes */
+    {&zero, "dA 1m aA s 1440m", "dying:A"},
+    {&zero, "dA 1m aA s 1441m", "(dying:A)"},
+    {&zero, "dA 1m aA s 60m zA 1m", "(dying:A)"},
+    {&zero, "aA dA 1m s 60m", "(dying:A)"},
+    {&zero, "dA 1m aB s 60m", "(dying:A)"},
+    {&zero, "dA 1m aA xA", ""},
+    {&tenth, "30dA 1m aA 999s 600m 299dA 1m", "dying:A"},
+    {&tenth, "30dA 1m aA 999s 600m 300dA 1m", "(dying:A) dying:A"},
+    {&tenth, "30dA 1m aA 999s 600m 300dA 1m 999s 1m", ""},
+    {&tenth, "30dA 1m aA 999s 600m zA 1m", ""},
 
     /* Errors that are reported late */
     {&zero, "d? eA 1m", "dying:A"},
@@ -260,8 +381,8 @@ static const struct {
     {&all, "L 600m", "late"},
     {&all, "dA 1m s 60m", "(dying:A) silent"},
     {&all, "60m L", "silent late"},
-    {&all, "DA 60m", "schedule:A"},
-    {&all, "DA 1m s 60m", "schedule:A silent"},
+    {&all, "99DA 60m", "schedule:A"},
+    {&all, "99DA 1m s 60m", "schedule:A silent"},
 
     /* Schedules */
     {&none, "DA DB", "schedule:A schedule:B"},
@@ -269,6 +390,21 @@ static const struct {
     {&none, "DA UA", ""},
     {&finish, "VA 1m UA", "schedule:A"},
     {&finish, "VA 1m SA", ""},
+    {&finish, "10DA", "schedule:A"},
+    {&finish, "9DA 9m", ""},
+    {&finish, "9DA 10m", "schedule:A"},
+    {&finish, "4DA 4m 4DA 3m", ""},
+    {&finish, "4DA 4m 4DA 4m 4DA", "schedule:A"},
+    {&finish, "4DA 4m SA 4m 4DA 9m", ""},
+
+    /* Pages with several kinds */
+    {&all, "EA L VB dA 1m", "late schedule:B+ dying:A+"},
+    {&all, "EA dA 6m L", "dying:A late+"},
+    {&all, "EA dA 7m L", "dying:A late"},
+    {&all, "EB L dA 1m", "late dying:A"},
+    {&all, "L VB dA 1m", "late schedule:B dying:A"},
+    {&all, "E? 99DB d? eA 1m", "schedule:B dying:A+"},
+    {&none, "EA DA DB 6m DC", "schedule:A schedule:B+ schedule:C"},
 };
 
 static void each_script_leaves_its_incidents(void) {
@@ -283,6 +419,16 @@ static void each_script_leaves_its_incidents(void) {
         buf_release(&text);
         world_free(w);
     }
+}
+
+static void only_an_incident_that_would_keep_a_letter_takes_its_next_death(void) {
+    struct world *w = world_new(&zero);
+    play(w, "9m dA 9m");
+    CHECK(!incidents_note_repeat(&w->state, &zero, error_named('B'), START, w->facts.now));
+    CHECK(!incidents_note_repeat(&w->state, &tenth, error_named('B'), 0, w->facts.now));
+    CHECK(incidents_note_repeat(&w->state, &zero, error_named('B'), w->letters[0].died_at,
+                                w->facts.now));
+    world_free(w);
 }
 
 /* I6 */
@@ -345,6 +491,7 @@ static void only_harm_is_worth_a_record(void) {
 
 int main(void) {
     RUN(each_script_leaves_its_incidents);
+    RUN(only_an_incident_that_would_keep_a_letter_takes_its_next_death);
     RUN(old_incidents_merge_and_keep_their_letters);
     RUN(outages_with_many_errors_end_no_older_page);
     RUN(schedules_share_a_page_at_the_limit);

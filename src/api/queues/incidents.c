@@ -21,6 +21,9 @@ static void put_incident(struct json_writer *w, const struct incident_view *v) {
     buf_clear(&text);
     incident_describe_end(v, &text);
     view_text(w, "ends_when", buf_span(&text));
+    buf_clear(&text);
+    incident_describe_next_step(v, &text);
+    view_text(w, "next_step", buf_span(&text));
     if (v->cause != 0) {
         char key[GROUP_KEY_SIZE];
         group_key_write(v->cause, key);
@@ -36,7 +39,7 @@ static void put_incident(struct json_writer *w, const struct incident_view *v) {
     buf_release(&text);
 }
 
-void view_incidents(const struct engine *e, int64_t now, struct span queue, struct buf *out) {
+void view_incidents(struct engine *e, int64_t now, struct span queue, struct buf *out) {
     const struct incident_list list = engine_incidents(e, queue);
     if (list.count == 0)
         return;

@@ -6,4 +6,4 @@
 struct engine;
 
 /* Appends an array, or nothing if there are none. Titles have no values, so any reader of the queue may see it. */
-void view_incidents(const struct engine *e, int64_t now, struct span queue, struct buf *out);
+void view_incidents(struct engine *e, int64_t now, struct span queue, struct buf *out);

@@ -27,6 +27,7 @@ static void print_incident(const struct json *incident) {
     print_member("  summary", incident, "summary");
     print_member("  error", incident, "error");
     print_member("  cause", incident, "cause");
+    print_member("  next step", incident, "next_step");
     print_member("  ends when", incident, "ends_when");
 }
 

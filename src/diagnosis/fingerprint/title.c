@@ -110,7 +110,8 @@ static void add_label_value(struct span value, struct buf *out) {
 }
 
 /* Appends the labels of splits and of `group_by`, and returns the rest of the title. */
-static struct span add_labels(struct span title, bool shows_values, struct buf *out) {
+static struct span add_labels(struct span title, bool shows_values, struct span handler_path,
+                              struct buf *out) {
     while (title.n > 0) {
         const size_t bracket = title.p[0] == '[';
         const size_t n = label_bytes(span_of(title.p + bracket, title.n - bracket));
@@ -120,7 +121,8 @@ static struct span add_labels(struct span title, bool shows_values, struct buf *
         const uint8_t *end = bracket ? memmem(title.p, title.n, "] ", 2) : NULL;
         const size_t used = end != NULL ? (size_t)(end - title.p) + 2 : title.n;
         const size_t start = bracket + n, stop = end != NULL ? used - 2 : used;
-        if (shows_values && start <= stop)
+        const bool is_handler = span_equal(span_of(title.p + bracket, n - 1), handler_path);
+        if ((shows_values || is_handler) && start <= stop)
             add_label_value(span_of(title.p + start, stop - start), out);
         else
             buf_add_str(out, "<s>");
@@ -136,15 +138,20 @@ struct span title_without_task(struct span title) {
     return end != NULL ? span_of(end + 2, title.n - (size_t)(end + 2 - title.p)) : title;
 }
 
-void title_for_alert(struct span title, bool shows_values, struct buf *out) {
+void title_for_page(struct span title, bool shows_values, struct span handler_path,
+                    struct buf *out) {
     buf_clear(out);
-    const struct span rest = add_labels(title, shows_values, out);
+    const struct span rest = add_labels(title, shows_values, handler_path, out);
     buf_add_span(out, rest);
+}
+
+void title_for_alert(struct span title, bool shows_values, struct buf *out) {
+    title_for_page(title, shows_values, (struct span){0}, out);
 }
 
 void title_hide_values(struct span title, struct buf *out) {
     buf_clear(out);
-    title = add_labels(title, false, out);
+    title = add_labels(title, false, (struct span){0}, out);
     buf_add(out, title.p, title.n - title_without_task(title).n);
     title = title_without_task(title);
     struct failure_cause c = {0};

@@ -10,6 +10,9 @@ void title_hide_values(struct span title, struct buf *out);
 uint64_t title_error_hash(struct span title);
 /* The same as title_hide_values for only the values of splits and of `group_by`. With `shows_values`, it hides just their addresses and identifiers. */
 void title_for_alert(struct span title, bool shows_values, struct buf *out);
+/* The same, but the value of the field `handler_path` is a handler's name, which it shows. */
+void title_for_page(struct span title, bool shows_values, struct span handler_path,
+                    struct buf *out);
 /* Skips a type such as Go's "*errors.errorString: ", with which errors and the titles of release 0.5 begin. */
 struct span title_without_anonymous_type(struct span title);
 

@@ -1,17 +1,48 @@
 #include "engine/health.h"
 
+#include "diagnosis/fingerprint/title.h"
 #include "engine/admin/health.h"
 #include "engine/admin/queue_views.h"
+#include "engine/delivery/controller.h"
 #include "engine/delivery/guard.h"
 #include "engine/inspect/causes/failing.h"
+#include "engine/inspect/handlers.h"
 #include "engine/inspect/objective_facts.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/memory.h"
 #include "engine/queues.h"
 #include "engine/schedules.h"
+#include "engine/store/source_records.h"
+#include "model/dialect/mapping.h"
 #include "model/policy/push_policy.h"
 
 #include <sys/param.h>
+
+bool health_is_downtime_cause(const struct engine *e, const struct retry_cause *c) {
+    enum { FIRST_TIMERS_MS = 2000 };
+    return c->image.last_seen <= e->first_tick_at + FIRST_TIMERS_MS &&
+           span_equal_str(c->image.error_class, reason_name(REASON_LEASE_EXPIRED));
+}
+
+uint64_t health_retried_cause(const struct engine *e, const struct queue *q) {
+    const struct retry_cause *top = NULL;
+    for (const struct retry_cause *c = NULL; (c = retry_cause_next(&e->st, q, c));)
+        if (c->count > (top != NULL ? top->count : 0) && !health_is_downtime_cause(e, c))
+            top = c;
+    return top != NULL ? top->image.key : 0;
+}
+
+static bool has_outage(const struct engine *e, const struct queue *q, int64_t now) {
+    const struct slowdown slowdown = slowdown_of(q);
+    if (slowdown.kind == SLOWDOWN_OUTAGE || slowdown.kind == SLOWDOWN_BREAKER ||
+        slowdown.kind == SLOWDOWN_THROTTLED || slowdown.is_only_worker)
+        return true;
+    if (q->guard == NULL || health_retried_cause(e, q) == 0)
+        return false;
+    /* These count messages, and the same few may be failing again and again. */
+    const struct outcome_counts counts = evidence_counts(&q->guard->health, now);
+    return now - q->guard->health.failed_at < HEALTH_WINDOW_MS && counts.failed >= counts.succeeded;
+}
 
 void health_add_backlog(const struct engine *e, const struct queue *q, struct health_facts *f) {
     const struct objectives objectives = queue_objectives(e, q);
@@ -40,6 +71,7 @@ void health_add_backlog(const struct engine *e, const struct queue *q, struct he
     f->attempt_ms = MAX(MAX(p->base.lease_ms, p->attempt_max_ms),
                         q->guard != NULL ? 2 * q->guard->usual_attempt_ms : 0);
     f->is_limited = limits_hold_back(q, f->now);
+    f->has_outage = is_late && has_outage(e, q, f->now);
     f->trend = q->trend;
     f->long_trend = q->long_trend;
     f->deliveries = q->deliveries;
@@ -91,6 +123,20 @@ struct span engine_cause_title(const struct engine *e, uint64_t key) {
     const struct group *g = key != 0 ? cause_primary(&e->st, key) : NULL;
     const struct retry_cause *c = key != 0 ? retry_cause_by_key(&e->st, key) : NULL;
     return g != NULL ? g->image.title : c != NULL ? c->image.title : (struct span){0};
+}
+
+void engine_cause_alert_title(const struct engine *e, uint64_t key, struct span title,
+                              bool shows_values, struct buf *out) {
+    struct buf path = {.max = SIZE_MAX};
+    for (const struct group *g = NULL; path.n == 0 && (g = cause_next_in(&e->st, key, NULL, g));) {
+        const struct queue *q = queue_at(&e->st, g->queue);
+        const bool is_collected = source_definition(e, queue_name(q)) != NULL;
+        /* A label has the name of its header, so the title can stand in for a letter's headers. */
+        if (is_collected || q->effective.is_error_queue)
+            error_mapping_add_handler_path(handler_mapping(e, q, is_collected), title, &path);
+    }
+    title_for_page(title, shows_values, buf_span(&path), out);
+    buf_release(&path);
 }
 
 struct span engine_health_error(const struct engine *e, const struct health *h) {

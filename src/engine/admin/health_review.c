@@ -10,6 +10,7 @@
 #include "engine/store/append.h"
 #include "engine/store/queue_records.h"
 
+#include <assert.h>
 #include <sys/param.h>
 
 enum { REVIEW_INTERVAL_MS = 2000 };
@@ -45,6 +46,8 @@ static void review_objectives(struct engine *e, struct queue *q, int64_t now,
         acked_failures_resume(e, q, now);
     review_incidents(e, q, now);
     const struct objective_facts facts = objective_facts_of(e, q, now);
+    assert(facts.excess.failing_since != 0 ||
+           incidents_count_active(&state->incidents, INCIDENT_DYING) == 0);
     state->late_since = facts.late_since;
     if (death_limit_is_share(facts.limit))
         excess_advance(&state->excess, facts.limit.allowed, now);

@@ -1,7 +1,7 @@
 #include "engine/admin/incidents.h"
 
 #include "base/mem.h"
-#include "engine/admin/health.h"
+#include "engine/admin/lateness.h"
 #include "engine/admin/schedules/faults.h"
 #include "engine/health.h"
 #include "engine/inspect/incident_letters.h"
@@ -10,45 +10,55 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+static void add_schedule(const struct engine *e, const struct queue *q, int64_t now,
+                         struct incident_view *v) {
+    for (const struct schedule *s = q->schedules; s != NULL; s = s->next) {
+        if (schedule_name_hash(s->image.name) == v->incident->schedule) {
+            v->schedule = schedule_miss_of(e, q, s, now);
+            v->schedule.name = s->image.name;
+            v->cause = v->schedule.cause;
+        }
+    }
+}
+
 /* -- the review -------------------------------------------------------------------------------- */
 
-/* A message's due time is rounded up to the second once it has been delivered, and must not look like that of another message then. */
-static int64_t whole_second(int64_t at) {
-    return due_second_of(at) * INT64_C(1000);
-}
-
-static struct oldest_due newest_late(const struct engine *e, const struct queue *q, int64_t until) {
-    return queue_newest_due(&e->st, q, until - until % 1000);
-}
-
-static enum due_stage newest_stage(const struct oldest_due *due) {
-    enum due_stage newest = DUE_READY;
-    for (enum due_stage stage = DUE_READY; stage <= DUE_RETRYING; stage++)
-        newest = due->at[stage] > due->at[newest] ? stage : newest;
-    return newest;
-}
-
-static void add_due_times(const struct engine *e, const struct queue *q, struct incident_facts *f) {
-    const struct oldest_due oldest = queue_oldest_due(&e->st, q);
-    const int64_t age_ms = oldest_due_age_ms(&oldest, f->now),
-                  until = f->now - f->objectives.finish_ms;
-    f->oldest_due_at = age_ms > 0 ? whole_second(f->now - age_ms) : 0;
-    if (f->oldest_due_at == 0 || f->oldest_due_at > until)
-        return;
-    const struct oldest_due newest = newest_late(e, q, until);
-    const enum due_stage stage = newest_stage(&newest);
-    f->newest_late_at = MAX(f->oldest_due_at, whole_second(newest.at[stage]));
-    f->is_newest_late_running = stage == DUE_RUNNING;
-}
-
-struct letter_source {
-    const struct engine *engine;
+struct review {
+    struct engine *engine;
     const struct queue *queue;
+    int64_t now;
 };
 
-static uint64_t count_letters(const void *ctx, const struct objective_incident *incident) {
-    const struct letter_source *source = ctx;
-    return incident_count_letters(source->engine, source->queue, incident);
+static int64_t newest_due_at(void *ctx, int64_t until) {
+    const struct review *r = ctx;
+    return lateness_newest_due_at(r->engine, r->queue, until);
+}
+
+static uint64_t count_letters(void *ctx, const struct objective_incident *incident) {
+    const struct review *r = ctx;
+    return incident_count_letters(r->engine, r->queue, incident);
+}
+
+static struct resent_outcomes count_resent(void *ctx, const struct resent_letters *letters) {
+    const struct review *r = ctx;
+    return incident_count_resent(r->engine, r->queue, letters);
+}
+
+static int64_t acknowledged_at(void *ctx, struct error_id error) {
+    const struct review *r = ctx;
+    return incident_acknowledged_at(r->engine, r->queue, error);
+}
+
+static struct error_id error_of(void *ctx, const struct objective_incident *incident) {
+    const struct review *r = ctx;
+    struct incident_view v = {.incident = incident,
+                              .declared = queue_objectives(r->engine, r->queue)};
+    if (incident->kind == INCIDENT_LATE)
+        v.cause = lateness_explain(r->engine, r->queue, r->now, &v);
+    else
+        add_schedule(r->engine, r->queue, r->now, &v);
+    const struct span title = engine_cause_title(r->engine, v.cause);
+    return title.n > 0 ? error_id_of(v.cause, title) : (struct error_id){0};
 }
 
 /* The caller frees the result. */
@@ -64,15 +74,19 @@ static struct schedule_facts *list_schedules(const struct engine *e, const struc
     return list;
 }
 
-void review_incidents(const struct engine *e, struct queue *q, int64_t now) {
+void review_incidents(struct engine *e, struct queue *q, int64_t now) {
     struct objective_state *state = &q->objective_state;
-    const struct letter_source letters = {e, q};
+    struct review review = {e, q, now};
     struct incident_facts f = {.now = now,
                                .objectives = queue_objectives(e, q),
+                               .newest_due_at = newest_due_at,
                                .count_letters = count_letters,
-                               .ctx = &letters};
+                               .count_resent = count_resent,
+                               .acknowledged_at = acknowledged_at,
+                               .error_of = error_of,
+                               .ctx = &review};
     if (f.objectives.finish_ms != 0)
-        add_due_times(e, q, &f);
+        lateness_add_facts(e, q, &f);
     struct schedule_facts *schedules = list_schedules(e, q, now, &f.schedule_count);
     f.schedules = schedules;
     if (state->is_from_0_8 && f.objectives.has_dead_share && f.objectives.dead_share == 0)
@@ -84,72 +98,12 @@ void review_incidents(const struct engine *e, struct queue *q, int64_t now) {
 
 /* -- views ------------------------------------------------------------------------------------- */
 
-static uint64_t most_retried_cause(const struct engine *e, const struct queue *q) {
-    const struct retry_cause *top = NULL;
-    for (const struct retry_cause *c = NULL; (c = retry_cause_next(&e->st, q, c));)
-        if (c->count > (top != NULL ? top->count : 0))
-            top = c;
-    return top != NULL ? top->image.key : 0;
-}
-
-/* The queue's oldest message if that belongs to the incident, and otherwise the incident's newest. */
-static void add_lateness(const struct engine *e, const struct queue *q, int64_t now,
-                         struct incident_view *v) {
-    const struct harm *harm = &v->incident->harm;
-    struct health_facts f = {.now = now,
-                             .objectives = objective_facts_of(e, q, now),
-                             .paused_at = q->paused_at,
-                             .ready = q->ready};
-    enum due_stage stage = f.objectives.stage;
-    int64_t due_at = now - f.objectives.age_ms;
-    if (whole_second(due_at) < harm->first_at) {
-        const struct oldest_due newest = newest_late(e, q, harm->last_at);
-        stage = newest_stage(&newest);
-        due_at = newest.at[stage];
-    }
-    if (f.objectives.age_ms == 0 || whole_second(due_at) < harm->first_at)
-        return;
-    health_add_backlog(e, q, &f);
-    v->age_ms = now - due_at;
-    v->late_reason = health_late_reason(&f, stage);
-    v->cause = stage == DUE_RETRYING ? most_retried_cause(e, q) : 0;
-}
-
-static bool has_letter_since(const struct engine *e, const struct group *g, int64_t at) {
-    const struct letter_place before = {at - 1, UINT64_MAX};
-    return g->open > 0 || letters_above(&e->st, &g->dead, before) != 0 ||
-           letters_above(&e->st, &g->moved, before) != 0;
-}
-
-/* The cause of its last death. If its letters have all got another cause since, the newest of those. */
+/* Without letters, it is the cause of the last death. */
 static uint64_t cause_of_deaths(const struct engine *e, const struct queue *q,
                                 const struct objective_incident *incident) {
-    const struct harm *harm = &incident->harm;
-    const struct group *newest = NULL;
-    for (const struct group *g = NULL;
-         incident->letters > 0 && (g = group_next_in(&e->st, q, g));) {
-        if (error_id_is_mixed(harm->error) || !has_letter_since(e, g, harm->first_at))
-            continue;
-        if (g->image.key == harm->error.cause)
-            return g->image.key;
-        if (group_oldest_death(&e->st, g) <= harm->last_at &&
-            (newest == NULL || g->image.last_seen > newest->image.last_seen))
-            newest = g;
-    }
-    if (newest != NULL)
-        return newest->image.key;
-    return engine_cause_title(e, harm->error.cause).n > 0 ? harm->error.cause : 0;
-}
-
-static void add_schedule(const struct engine *e, const struct queue *q, int64_t now,
-                         struct incident_view *v) {
-    for (const struct schedule *s = q->schedules; s != NULL; s = s->next) {
-        if (schedule_name_hash(s->image.name) == v->incident->schedule) {
-            v->schedule = schedule_miss_of(e, q, s, now);
-            v->schedule.name = s->image.name;
-            v->cause = v->schedule.cause;
-        }
-    }
+    const uint64_t largest = incident->letters > 0 ? incident_largest_cause(e, q, incident) : 0;
+    const uint64_t last = incident->harm.error.cause;
+    return largest != 0 ? largest : engine_cause_title(e, last).n > 0 ? last : 0;
 }
 
 struct incident_list engine_incidents(const struct engine *e, struct span queue) {
@@ -160,16 +114,18 @@ struct incident_list engine_incidents(const struct engine *e, struct span queue)
                                   q->objective_state.incidents.open_count};
 }
 
-struct incident_view engine_incident(const struct engine *e, int64_t now, struct span queue,
+struct incident_view engine_incident(struct engine *e, int64_t now, struct span queue,
                                      const struct objective_incident *incident) {
     const struct queue *q = queue_in_use(&e->st, queue);
     const struct incident_state *state = &q->objective_state.incidents;
     struct incident_view v = {.incident = incident,
+                              .queue = queue_name(q),
                               .declared = queue_objectives(e, q),
                               .lacks_successes = state->lacks_successes};
+    v.is_acknowledged = incident_is_acknowledged(incident, now);
     v.limit = death_limit_of(&v.declared, v.lacks_successes);
     if (incident->kind == INCIDENT_LATE)
-        add_lateness(e, q, now, &v);
+        (void)lateness_explain(e, q, now, &v);
     else if (incident->kind == INCIDENT_DYING)
         v.cause = cause_of_deaths(e, q, incident);
     else if (incident->kind == INCIDENT_SILENT)

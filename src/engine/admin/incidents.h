@@ -4,4 +4,4 @@
 #include "engine/store/context.h"
 
 /* Opens and ends the queue's incidents. */
-void review_incidents(const struct engine *e, struct queue *q, int64_t now);
+void review_incidents(struct engine *e, struct queue *q, int64_t now);

@@ -61,30 +61,128 @@ static bool has_incident(const struct incident_state *s, struct error_id error) 
     return false;
 }
 
+/* `others` is as in struct letter_walk. The letters that a worker has are in no set. */
+static uint64_t count_in_group(const struct engine_state *st, const struct group *g,
+                               const struct incident_state *others, const struct harm *harm) {
+    const struct error_id error = group_error(st, g);
+    return count_in_set(&(struct letter_walk){st, &g->dead, others, error}, harm) +
+           count_in_set(&(struct letter_walk){st, &g->moved, others, error}, harm) +
+           (others == NULL || !has_incident(others, error) ? g->open : 0);
+}
+
+/* A report, a mask, a merge or a failed redrive can give a letter another error. It then stays with the incidents of its time. With a
+ * limit above 0, it cannot be told from a tolerated death. */
+static bool keeps_strays(const struct queue *q, const struct harm *harm) {
+    const bool lacks_successes = q->objective_state.incidents.lacks_successes;
+    return error_id_is_mixed(harm->error) ||
+           death_limit_of(&q->effective.objectives, lacks_successes).allowed == 0;
+}
+
 uint64_t incident_count_letters(const struct engine *e, const struct queue *q,
                                 const struct objective_incident *incident) {
     const struct engine_state *st = &e->st;
     const struct incident_state *s = &q->objective_state.incidents;
     const struct harm *harm = &incident->harm;
-    /* A report, a mask, a merge or a failed redrive can give a letter another error. It then stays with the incidents of its time. With
-     * a limit above 0, it cannot be told from a tolerated death. */
-    const bool keeps_strays =
-        error_id_is_mixed(harm->error) ||
-        death_limit_of(&q->effective.objectives, s->lacks_successes).allowed == 0;
     uint64_t count = 0, resent = q->resent;
     for (const struct group *g = NULL; (g = group_next_in(st, q, g));) {
         if (g->count + g->open == 0 || !span_equal(group_owner(st, g), queue_name(q)))
             continue;
-        const struct error_id error = group_error(st, g);
-        const bool is_own = error_id_equal(error, harm->error);
-        const struct letter_set *sets[] = {&g->dead, &g->moved};
-        for (size_t k = 0; k < 2 && (is_own || keeps_strays); k++)
-            count +=
-                count_in_set(&(struct letter_walk){st, sets[k], is_own ? NULL : s, error}, harm);
-        /* The letters that a worker has are in no set. */
-        if (is_own || (keeps_strays && !has_incident(s, error)))
-            count += g->open;
+        const bool is_own = error_id_equal(group_error(st, g), harm->error);
+        if (is_own || keeps_strays(q, harm))
+            count += count_in_group(st, g, is_own ? NULL : s, harm);
         resent -= MIN(resent, g->open - g->in_flight);
     }
     return count + resent; /* edited copies, and the retries of resent letters */
+}
+
+/* -- letters in other queues and brokers ------------------------------------------------------- */
+
+static bool can_look_up(const struct resent_letters *r) {
+    return r->last_id - r->first_id < INCIDENT_RESENT_IDS_MAX;
+}
+
+/* By the messages in their range of ids. That may include others, so the result can be too high. */
+static struct resent_outcomes look_up_resent(const struct engine_state *st, const struct queue *q,
+                                             const struct resent_letters *r) {
+    struct resent_outcomes found = {0};
+    for (uint64_t id = r->first_id; can_look_up(r) && id <= r->last_id; id++) {
+        const uint32_t i = slot_find(st, id);
+        const struct slot *s = i != 0 ? slot_at(st, i) : NULL;
+        const struct letter *l = s != NULL ? slot_letter(st, s) : NULL;
+        if (l == NULL || l->redrive_count == 0)
+            continue;
+        const bool is_resolved = s->state == STATE_SUCCEEDED || s->state == STATE_DISCARDED;
+        if (s->is_kept_copy)
+            found.unproven++;
+        else if (s->queue != q->place && !is_resolved)
+            ++*(s->is_resent ? &found.unfinished : &found.unproven);
+    }
+    return found;
+}
+
+struct resent_outcomes incident_count_resent(const struct engine *e, const struct queue *q,
+                                             const struct resent_letters *r) {
+    const struct engine_state *st = &e->st;
+    if (r->job == 0)
+        return look_up_resent(st, q, r);
+    const struct job *job = job_by_number(st, r->job);
+    if (job == NULL)
+        return (struct resent_outcomes){.unproven = r->count};
+    const struct job_counts *counts = &job->image.counts;
+    if (job->image.is_outbound) /* its other letters are still in their causes */
+        return (struct resent_outcomes){
+            .unproven = MIN(counts->unverified,
+                            can_look_up(r) ? look_up_resent(st, q, r).unproven : r->count)};
+    /* A job may have the letters of several incidents. Their messages tell them apart, if they account for all that it counts. */
+    const struct incident_state *s = &q->objective_state.incidents;
+    struct resent_outcomes all = {0};
+    for (const struct resent_letters *other = s->resent; other < s->resent + s->resent_count;
+         other++) {
+        if (other->job != r->job)
+            continue;
+        const struct resent_outcomes found = look_up_resent(st, q, other);
+        all.unfinished += found.unfinished;
+        all.unproven += found.unproven;
+    }
+    const struct resent_outcomes own = look_up_resent(st, q, r);
+    const bool is_complete = all.unfinished + all.unproven >= counts->open + counts->died_again;
+    return (struct resent_outcomes){.unfinished = is_complete ? own.unfinished : counts->open,
+                                    .unproven = (is_complete ? own.unproven : counts->died_again) +
+                                                counts->unverified};
+}
+
+/* -- causes ------------------------------------------------------------------------------------ */
+
+int64_t incident_acknowledged_at(const struct engine *e, const struct queue *q,
+                                 struct error_id error) {
+    int64_t at = 0;
+    for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));)
+        if (g->image.state == GROUP_ACKNOWLEDGED && g == cause_primary(&e->st, g->image.key) &&
+            span_equal(group_owner(&e->st, g), queue_name(q)) &&
+            error_id_equal(group_error(&e->st, g), error))
+            at = MAX(at, g->image.state_at);
+    return at;
+}
+
+uint64_t incident_largest_cause(const struct engine *e, const struct queue *q,
+                                const struct objective_incident *incident) {
+    const struct engine_state *st = &e->st;
+    const struct harm *harm = &incident->harm;
+    uint64_t key = 0, key_count = 0;
+    bool key_is_own = false;
+    for (const struct group *g = NULL; (g = group_next_in(st, q, g));) {
+        if (g->count + g->open == 0 || !span_equal(group_owner(st, g), queue_name(q)))
+            continue;
+        const bool is_own = error_id_equal(group_error(st, g), harm->error);
+        if (!is_own && !keeps_strays(q, harm))
+            continue;
+        const uint64_t count =
+            count_in_group(st, g, is_own ? NULL : &q->objective_state.incidents, harm);
+        if (count > 0 && (is_own != key_is_own ? is_own : count > key_count)) {
+            key = g->image.key;
+            key_count = count;
+            key_is_own = is_own;
+        }
+    }
+    return key;
 }

@@ -28,27 +28,22 @@ struct objectives queue_objectives(const struct engine *e, const struct queue *q
     return o;
 }
 
-static bool has_recent_deaths(const struct incident_state *s, int64_t now) {
-    for (uint32_t i = 0; i < s->open_count; i++)
-        if (s->open[i].kind == INCIDENT_DYING && now - s->open[i].harm.harmed_at < HEALTH_WINDOW_MS)
-            return true;
-    return false;
-}
-
-/* Resolved letters of an earlier incident can keep a share's excess low, but must not hide the deaths of a later one. */
+/* Resolved letters lower a share's excess, but the queue fails for as long as a dying incident is open. */
 struct death_excess queue_excess(const struct queue *q, int64_t now) {
     const struct incident_state *incidents = &q->objective_state.incidents;
     const struct death_limit limit =
         death_limit_of(&q->effective.objectives, incidents->lacks_successes);
     if (!limit.is_set)
         return (struct death_excess){0};
-    if (death_limit_is_share(limit)) {
-        struct death_excess x = q->objective_state.excess;
-        excess_advance(&x, limit.allowed, now);
-        if (x.failing_since != 0 || !has_recent_deaths(incidents, now))
-            return x;
-    }
-    return incidents_as_excess(incidents, limit);
+    struct death_excess open = incidents_as_excess(incidents, limit);
+    if (!death_limit_is_share(limit))
+        return open;
+    struct death_excess running = q->objective_state.excess;
+    excess_advance(&running, limit.allowed, now);
+    if (running.failing_since != 0 || open.failing_since == 0)
+        return running;
+    open.amount = running.amount;
+    return open;
 }
 
 /* After a failed redrive, several incidents may count the same letter. */
@@ -57,6 +52,8 @@ static int64_t unresolved_max(const struct engine *e, const struct queue *q) {
     uint64_t count = queue_letter_count(&e->st, q) + q->resent;
     for (uint32_t i = 0; i < s->open_count; i++)
         count += s->open[i].harm.lost;
+    for (uint32_t i = 0; i < s->resent_count; i++)
+        count += s->resent[i].count;
     return (int64_t)MAX(count, 1);
 }
 

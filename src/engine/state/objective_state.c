@@ -49,6 +49,27 @@ static const struct stored_field INCIDENT_FIELDS[] = {
     FIELD(objective_incident, counts.died),
     FIELD(objective_incident, letters),
     FIELD(objective_incident, schedule),
+    FIELD(objective_incident, first_error.cause),
+    FIELD(objective_incident, first_error.title_hash),
+    FIELD(objective_incident, acknowledged_at),
+    {"history.minutes", offsetof(struct objective_incident, history.minutes), sizeof(uint32_t),
+     SURGE_HISTORY_MINUTES, sizeof(uint32_t)},
+    FIELD(objective_incident, history.count),
+    FIELD(objective_incident, history.peak),
+    {0},
+};
+
+static const struct stored_field RESENT_FIELDS[] = {
+    FIELD(resent_letters, error.cause), FIELD(resent_letters, error.title_hash),
+    FIELD(resent_letters, first_at),    FIELD(resent_letters, last_at),
+    FIELD(resent_letters, first_id),    FIELD(resent_letters, last_id),
+    FIELD(resent_letters, job),         FIELD(resent_letters, count),
+    FIELD(resent_letters, sent_at),     {0},
+};
+
+static const struct stored_field AWAITED_FIELDS[] = {
+    FIELD(awaited_run, schedule),
+    FIELD(awaited_run, due_at),
     {0},
 };
 
@@ -124,6 +145,10 @@ static void write_incidents(const struct objective_state *state, struct json_wri
     stored_fields_write(STATE_FIELDS, &s, w);
     write_list(w, "open", INCIDENT_FIELDS, s.open, s.open_count, sizeof *s.open);
     write_list(w, "pending", PENDING_FIELDS, s.pending, s.pending_count, sizeof *s.pending);
+    if (s.resent_count > 0)
+        write_list(w, "resent", RESENT_FIELDS, s.resent, s.resent_count, sizeof *s.resent);
+    if (s.awaited_count > 0)
+        write_list(w, "awaited", AWAITED_FIELDS, s.awaited, s.awaited_count, sizeof *s.awaited);
     write_list(w, "acked", ACKED_FIELDS, state->acked, state->acked_count, sizeof *state->acked);
     json_end(w, '}');
 }
@@ -185,6 +210,10 @@ static void read_incidents(const struct json *v, struct objective_state *state) 
     s->open = read_list(member_array(v, "open"), INCIDENT_FIELDS, sizeof *s->open, &s->open_count);
     s->pending = read_list(member_array(v, "pending"), PENDING_FIELDS, sizeof *s->pending,
                            &s->pending_count);
+    s->resent =
+        read_list(member_array(v, "resent"), RESENT_FIELDS, sizeof *s->resent, &s->resent_count);
+    s->awaited = read_list(member_array(v, "awaited"), AWAITED_FIELDS, sizeof *s->awaited,
+                           &s->awaited_count);
     s->must_count_letters = true;
     state->acked = read_list(member_array(v, "acked"), ACKED_FIELDS, sizeof *state->acked,
                              &state->acked_count);

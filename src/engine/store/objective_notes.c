@@ -64,33 +64,35 @@ static const struct group *cause_of(const struct engine *e, const struct letter 
     return l != NULL && l->group != 0 ? group_at(&e->st, l->group) : NULL;
 }
 
-/* False if no incident is open to keep the letter. */
-static bool extend_incidents(struct engine *e, const struct group *cause, int64_t died_at) {
+/* False if no open incident takes the letter. `before` is that letter with its earlier time of death, or NULL. */
+static bool extend_incidents(struct engine *e, const struct group *cause,
+                             const struct letter *before, int64_t died_at) {
     struct queue *q = note_owner(e, cause);
     return q != NULL && incidents_note_repeat(&q->objective_state.incidents,
-                                              group_error(&e->st, cause), died_at);
+                                              &q->effective.objectives, group_error(&e->st, cause),
+                                              before != NULL ? before->died_at : 0, died_at);
 }
 
-/* With a limit of 0, a letter that no open incident keeps is a new death. */
-static void note_dead_again(struct engine *e, const struct group *cause, int64_t died_at,
-                            int64_t now) {
+/* A letter that no open incident takes is a new death. */
+static void note_dead_again(struct engine *e, const struct group *cause,
+                            const struct letter *before, int64_t died_at, int64_t now) {
     struct queue *q = note_owner(e, cause);
-    if (q == NULL)
+    if (q == NULL || extend_incidents(e, cause, before, died_at))
         return;
-    struct incident_state *incidents = &q->objective_state.incidents;
     const struct death_note death = {group_error(&e->st, cause), .died_at = died_at};
-    if (!incidents_note_repeat(incidents, death.error, died_at) && limit_of(q).allowed == 0)
-        incidents_note_death(incidents, &q->effective.objectives, now, &death);
+    incidents_note_death(&q->objective_state.incidents, &q->effective.objectives, now, &death);
 }
 
+/* Only with a limit of 0 does a letter stay in its incident whatever its new error. */
 void objectives_note_repeat(struct engine *e, const struct slot *s, const struct group *cause,
                             int64_t died_at, int64_t now) {
-    const struct group *before = s != NULL ? cause_of(e, slot_letter(&e->st, s)) : NULL;
-    if (cause != NULL && before != NULL &&
-        span_equal(group_owner(&e->st, before), group_owner(&e->st, cause)) &&
-        extend_incidents(e, before, died_at))
-        return;
-    note_dead_again(e, cause, died_at, now);
+    const struct letter *l = s != NULL ? slot_letter(&e->st, s) : NULL;
+    const struct group *before = cause_of(e, l);
+    const struct queue *q = note_owner(e, cause);
+    const bool has_same_owner =
+        q != NULL && before != NULL && span_equal(group_owner(&e->st, before), queue_name(q));
+    if (!has_same_owner || limit_of(q).allowed > 0 || !extend_incidents(e, before, l, died_at))
+        note_dead_again(e, cause, l, died_at, now);
 }
 
 void objectives_note_late_error(struct engine *e, struct error_id from, const struct group *to,
@@ -111,7 +113,12 @@ static struct queue *note_origin_of_resent(struct engine *e, const struct slot *
     struct buf storage = {.max = SIZE_MAX};
     struct record_message m;
     read_message_head(e, s, &storage, &m);
-    struct queue *q = m.origin.n > 0 ? queue_by_name(&e->st, m.origin) : queue_at(&e->st, s->queue);
+    const uint32_t parent = m.parent_id != 0 ? slot_find(&e->st, m.parent_id) : 0;
+    const struct group *cause =
+        parent != 0 ? cause_of(e, slot_letter(&e->st, slot_at(&e->st, parent))) : NULL;
+    const struct span origin =
+        m.origin.n == 0 && cause != NULL ? group_owner(&e->st, cause) : m.origin;
+    struct queue *q = origin.n > 0 ? queue_by_name(&e->st, origin) : queue_at(&e->st, s->queue);
     buf_release(&storage);
     return note_queue(e, q);
 }
@@ -126,8 +133,6 @@ static void note_resolved(struct engine *e, const struct slot *s) {
     if (q == NULL)
         return;
     struct incident_state *incidents = &q->objective_state.incidents;
-    if (cause == NULL && s->is_resent && s->queue != q->place)
-        incidents_note_success_elsewhere(incidents);
     incidents_note_removal(incidents, cause == NULL ? slot_due_at(&e->st, s) : 0,
                            cause != NULL ? l->died_at : 0);
     if ((cause != NULL || s->is_resent) && stands_for_failure(l) &&
@@ -135,7 +140,7 @@ static void note_resolved(struct engine *e, const struct slot *s) {
         excess_note_resolved(&q->objective_state.excess);
 }
 
-static void note_lost(struct engine *e, const struct slot *s) {
+static void note_lost_letter(struct engine *e, const struct slot *s) {
     const struct letter *l = slot_letter(&e->st, s);
     struct queue *q = stands_for_failure(l) ? note_owner(e, cause_of(e, l)) : NULL;
     if (q != NULL)
@@ -143,15 +148,51 @@ static void note_lost(struct engine *e, const struct slot *s) {
                                    group_error(&e->st, cause_of(e, l)), l->died_at);
 }
 
+/* A resent message ends without a success, and may be the letter of another queue. */
+static void note_lost_resent(struct engine *e, const struct slot *s) {
+    struct queue *q;
+    if (s->is_resent && cause_of(e, slot_letter(&e->st, s)) == NULL &&
+        (q = note_origin_of_resent(e, s)) != NULL)
+        incidents_note_lost_message(&q->objective_state.incidents, s->id);
+}
+
+static void note_lost(struct engine *e, const struct slot *s) {
+    note_lost_letter(e, s);
+    note_lost_resent(e, s);
+}
+
+/* The letter `l` of `q` continues as message `id`, in another queue or broker. */
+static void note_resent(const struct engine *e, struct queue *q, const struct letter *l,
+                        uint64_t id, uint32_t job, int64_t now) {
+    const struct resent_letters letter = {.error = group_error(&e->st, cause_of(e, l)),
+                                          .first_at = l->died_at,
+                                          .last_at = l->died_at,
+                                          .first_id = id,
+                                          .last_id = id,
+                                          .job = job,
+                                          .count = 1,
+                                          .sent_at = now};
+    incidents_note_resent(&q->objective_state.incidents, &letter);
+}
+
 /* Another broker has taken the letter back, and cannot show a success. If it fails there, it is collected again. */
-static void note_unreturned(struct engine *e, const struct letter *l) {
+static void note_unverified(struct engine *e, const struct letter *l,
+                            const struct record_state *r) {
     struct queue *q = note_owner(e, cause_of(e, l));
     if (q != NULL)
-        incidents_note_removal(&q->objective_state.incidents, 0, 0);
+        note_resent(e, q, l, r->id, r->job_was != JOB_PART_NONE ? r->image.letter.job : 0,
+                    r->event.at);
+}
+
+/* Only a job gathers evidence that another broker's consumer has taken a letter. */
+static bool lacks_proof(const struct record_state *r) {
+    return r->job_outcome == JOB_OUTCOME_UNVERIFIED ||
+           (r->event.event == EVENT_SUCCEEDED && r->image.letter.is_outbound &&
+            r->job_was == JOB_PART_NONE);
 }
 
 static bool is_successful_redrive(const struct slot *s, const struct record_state *r) {
-    if (r->event.event != EVENT_SUCCEEDED || r->job_outcome == JOB_OUTCOME_UNVERIFIED)
+    if (r->event.event != EVENT_SUCCEEDED || lacks_proof(r))
         return false;
     if (s->behind && r->job_was == JOB_PART_NONE) /* its job awaits other copies of a fan-out */
         return false;
@@ -167,13 +208,22 @@ static bool dies_again(const struct engine *e, const struct slot *s, const struc
            (l == NULL || l->died_at != r->image.letter.died_at);
 }
 
+/* Where some deaths are tolerated, an old letter that returns is no harm by itself. */
+static void note_undiscarded(struct engine *e, const struct letter *l, int64_t now) {
+    const struct queue *q = note_owner(e, cause_of(e, l));
+    if (q != NULL && limit_of(q).allowed == 0)
+        note_dead_again(e, cause_of(e, l), l, l->died_at, now);
+    else
+        (void)extend_incidents(e, cause_of(e, l), l, l->died_at);
+}
+
 /* An edited copy had no cause before. */
 static void note_new_time_of_death(struct engine *e, const struct letter *before,
                                    const struct record_state *r) {
     const struct group *cause = cause_of(e, before);
     if (cause == NULL)
         cause = group_by_number(&e->st, r->image.letter.group);
-    (void)extend_incidents(e, cause, r->image.letter.died_at);
+    (void)extend_incidents(e, cause, before, r->image.letter.died_at);
 }
 
 void objectives_note_change(struct engine *e, const struct record_state *r) {
@@ -183,16 +233,19 @@ void objectives_note_change(struct engine *e, const struct record_state *r) {
     const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->id));
     const struct letter *l = slot_letter(&e->st, s);
     const bool is_by_policy = span_equal_str(r->event.worker, POLICY_DISCARD_ACTOR);
-    const bool is_unverified = r->job_outcome == JOB_OUTCOME_UNVERIFIED;
+    const bool is_unverified = lacks_proof(r);
     if ((event == EVENT_DISCARDED && !is_by_policy) || is_successful_redrive(s, r))
         note_resolved(e, s);
     else if (is_unverified && r->image.letter.is_outbound)
-        note_unreturned(e, l);
-    else if (event == EVENT_DISCARDED || is_unverified ||
-             (event == EVENT_SUCCEEDED && !s->is_resent))
+        note_unverified(e, l, r);
+    else if (event == EVENT_DISCARDED)
         note_lost(e, s);
+    else if (is_unverified || (event == EVENT_SUCCEEDED && !s->is_resent))
+        note_lost_letter(e, s);
+    else if (event == EVENT_SUCCEEDED && l->job == 0) /* no job follows its successor */
+        note_lost_resent(e, s);
     else if (event == EVENT_UNDISCARDED && stands_for_failure(l))
-        note_dead_again(e, cause_of(e, l), l->died_at, r->event.at);
+        note_undiscarded(e, l, r->event.at);
     else if (dies_again(e, s, r))
         note_new_time_of_death(e, l, r);
 }
@@ -210,8 +263,15 @@ void objectives_note_message(struct engine *e, const struct record_message *r) {
     if (letter_destination_of(e, slot_at(&e->st, i)).is_outbox_row)
         incidents_note_removal(&q->objective_state.incidents, 0, 0);
     else
-        incidents_note_lost_letter(&q->objective_state.incidents,
-                                   group_error(&e->st, cause_of(e, l)), l->died_at);
+        note_resent(e, q, l, r->id,
+                    r->image.letter.job_part == JOB_PART_OPEN ? r->image.letter.job : 0,
+                    r->image.updated_at);
+}
+
+void objectives_note_cause_state(struct engine *e, const struct group *cause) {
+    struct queue *q = note_owner(e, cause);
+    if (q != NULL)
+        q->objective_state.incidents.must_count_letters = true;
 }
 
 void objectives_note_removal(struct engine *e, const struct record_gone *r) {

@@ -20,6 +20,9 @@ void objectives_note_repeat(struct engine *e, const struct slot *s, const struct
 void objectives_note_late_error(struct engine *e, struct error_id from, const struct group *to,
                                 int64_t died_at);
 
+/* A person has acknowledged, resolved or reopened a cause. */
+void objectives_note_cause_state(struct engine *e, const struct group *cause);
+
 /* Call these before the record is applied. */
 void objectives_note_change(struct engine *e, const struct record_state *r);
 void objectives_note_message(struct engine *e, const struct record_message *r);

@@ -9,6 +9,7 @@ from lib.access import grant
 from lib.alert_delivery import (DESK, MARKUP, actions, advance, alert, default, delivered, endpoint, fail, raise_document, raised, restart,  # noqa: F401
                                 serve, take, texts)  # noqa: F401
 from lib.events import read_events
+from lib.jobs import Jobs
 
 # ruff: noqa: F811
 
@@ -298,3 +299,13 @@ def test_triggers_and_versions_stay_text_and_fit_a_card(serve, endpoint):
     long = '"' * 400
     cause = {"title": long, "culprit": long, "trigger": long, "versions": [long], "link": f"{DESK}/{'x' * 990}"}
     assert len(raise_document(client, endpoint, "teams", {"summary": long * 3, "owner": long, "link": cause["link"], "causes": [cause] * 6})) < 28000
+
+
+def test_a_page_during_a_redrive_counts_the_letters_in_it(serve, endpoint):
+    client = serve()
+    queue, jobs = client.queue("orders"), Jobs(client)
+    queue.put(objectives={"dead_share": 0}, alerts=[alert(endpoint, "slack", "objective")])
+    fail(queue)
+    jobs.read_sent(jobs.redrive(queue="orders"))
+    advance(client, 60)
+    assert take(endpoint)["text"].endswith("Cause (1 being redriven)")

@@ -111,10 +111,11 @@ def test_a_share_means_deaths_per_hour_for_collected_letters(start, broker, endp
     line.wait(60)
     line.await_delivery()
     page, recovery = (body["summary"] for body in bodies(endpoint))
-    assert page.endswith("orders: 12 messages have died (objective: 1 per hour)") and recovery.endswith("; 27 dead letters remain")
+    assert "orders: 12 messages have died (objective: 1 per hour). Next: " in page and recovery.endswith("; 27 dead letters remain")
 
 
-def test_a_letter_that_was_sent_back_ends_its_incident_unless_it_is_collected_again(start, broker, endpoint):
+@pytest.mark.parametrize("is_collected_again", [False, True])
+def test_an_unverified_redrive_keeps_its_incident_for_a_day(start, broker, endpoint, is_collected_again):
     failure = {"topic_poisoned": "orders", "reason_poisoned": "no rate"}
     Client(broker).queue("orders").put()
     park(broker, 0)
@@ -128,11 +129,34 @@ def test_a_letter_that_was_sent_back_ends_its_incident_unless_it_is_collected_ag
     line.wait(60)
     source.redrive(observe_seconds=1)
     eventually(lambda: line.client.get("/redrives/1").json["unverified"] == 1)
-    line.wait(2)
-    assert len(line.alerts()) == 2
-    resent = Client(broker).queue("orders").claim()
-    park(broker, 1, {**resent["headers"], **failure})
+    line.wait(60)
+    assert len(line.alerts()) == 1
+    if is_collected_again:
+        resent = Client(broker).queue("orders").claim()
+        park(broker, 1, {**resent["headers"], **failure})
+        source.letters(1)
+    line.await_delivery()
+    line.wait(23 * 3600)
+    assert line.client.get("/queues/orders").json["health"]["state"] == "failing"
+    line.wait(3600, 60)
+    line.await_delivery()
+    assert [body["state"] for body in bodies(endpoint)] == ["failing"] + ["healthy"] * (not is_collected_again)
+
+
+def test_a_page_names_the_handler_but_not_the_value_of_a_split(start, broker, endpoint):
+    park(broker, 0)
+    line = Timeline(start(*SMALL, "--alerts-private", "--alerts-default", json.dumps([receiver(endpoint, kind="objective")]),
+                          "--objectives-default", '{"dead_share": 0}'))
+    source = SourceClient(line.server, url=f"amqp://127.0.0.1:{broker.amqp_port}", dead=["dead"], allow=["orders"])
+    source.add()
+    eventually(lambda: any(b"caught_up" in file.read_bytes() for file in line.server.data.glob("segment-*")))
+    park(broker, 1, {"topic_poisoned": "orders", "reason_poisoned": "no rate", "handler_poisoned": "billing", "customer": "alice"})
     source.letters(1)
+    [cause] = line.client.get("/groups").json["groups"]
+    assert line.client.patch(f"/groups/{cause['key']}", {"split_by": "header.customer"}).status == 200
+    eventually(lambda: "alice" in str(line.client.get("/groups").json))
     line.wait(60)
     line.await_delivery()
-    assert [body["state"] for body in bodies(endpoint)] == ["failing", "healthy", "failing"]
+    [page] = bodies(endpoint)
+    title = "[header.customer=<s>] [header.handler_poisoned=billing] no rate"
+    assert page["summary"].startswith(title) and page["causes"][0]["title"] == title

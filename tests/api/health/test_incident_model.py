@@ -1,4 +1,5 @@
-"""A seeded simulation with kills, discards, edits, redrives and a schedule. A plain model of the guide's rules predicts the incidents."""
+"""A seeded simulation with kills, discards, edits, redrives to the same and to another queue, retention, acknowledgements, surges and a
+schedule. A plain model of the guide's rules predicts the incidents."""
 import collections
 import dataclasses
 import fractions
@@ -7,10 +8,12 @@ import random
 
 import pytest
 
+from lib.jobs import Jobs
 from lib.on_call import DIE, MINUTE, SUCCEED
 from lib.pager import PAGERDUTY, Pager
 
 FINISH, SUCCESS, QUIET, PERIOD = 630, 8 * MINUTE, 30 * MINUTE, 20 * MINUTE
+RETENTION = 55 * MINUTE + 25
 ERRORS = ["BadRate", "BadAddress", "BadCard"]
 SEEDS = [int(os.environ["SEED"])] if "SEED" in os.environ else range(2)
 
@@ -30,13 +33,24 @@ class Incident:
     is_active: bool = True
     has_removal: bool = False
     is_only_running: bool = True
+    has_loss: bool = False  # lasts for a day, as does an acknowledgement, and so beyond the simulation
+    is_acknowledged: bool = False
+    deaths: list = dataclasses.field(default_factory=list)  # of each minute
+
+    def covers(self, error, at):
+        return self.kind == "dying" and error == self.error and self.first <= at <= self.last
+
+    def has_surge(self):
+        earlier = self.deaths[:-5] if self.is_acknowledged else self.deaths[-65:-5]
+        worst = max((sum(earlier[i:i + 5]) for i in range(len(earlier))), default=0)
+        return len(self.deaths) >= 30 and sum(self.deaths[-5:]) >= max(11, 10 * worst)
 
 
 class Model:
     def __init__(self, share):
         self.share = fractions.Fraction(str(share))
         self.open, self.due, self.letters = [], {}, {}  # the last has (error, time) by id
-        self.running = set()
+        self.running, self.elsewhere, self.expired = set(), {}, set()  # the last two have (error, time) too
         self.minute, self.tolerated = [], []  # of (error, time); a success has no error
         self.excess = self.unreported = self.succeeded = 0
         self.runs, self.run_succeeded, self.has_dead_run = {}, 0, set()  # the due times of unfinished runs, by id
@@ -52,6 +66,7 @@ class Model:
             self.open.append(Incident(kind, error, first=at, opened=now))
         incident = self.find(kind, error)
         incident.last, incident.harmed, incident.has_removal = at, now, False
+        incident.has_loss |= (error, at) in self.expired
 
     def end_minute(self, now):
         deaths = [outcome for outcome in self.minute if outcome[0]]
@@ -73,30 +88,54 @@ class Model:
         if self.unreported <= 0:
             self.unreported, self.tolerated = 0, []
         self.excess = min(20, max(0, self.excess + len(deaths) - allowed))
+        for i in [i for i in self.open if i.kind == "dying" and i.is_active]:
+            i.deaths.append(sum(error == i.error for error, _ in deaths))
+            if i.has_surge():
+                self.open_surge(i, now)
+            elif self.share and not self.excess and not i.is_acknowledged:
+                i.is_active = False
         for i in self.open:
-            i.is_active &= i.kind in ("silent", "schedule") or now - minute_end(i.harmed) < QUIET or self.succeeded < minute_end(i.harmed)
+            is_quiet = now - minute_end(i.harmed) >= QUIET and self.succeeded >= minute_end(i.harmed)
+            i.is_active &= i.kind in ("silent", "schedule") or i.is_acknowledged or not is_quiet
         self.end(lambda i: i.kind == "silent" and self.succeeded >= i.harmed)
-        self.end(lambda i: i.kind == "dying" and self.share and not (self.excess and i.is_active))
+        self.end(lambda i: i.kind == "dying" and self.share and not self.find("dying", i.error))
+
+    def open_surge(self, old, now):
+        first = max(old.first, minute_end(old.last) - 5 * MINUTE)
+        self.open.append(Incident("dying", old.error, first, old.last, now, now - 1, has_loss=old.has_loss, deaths=old.deaths[-1:]))
+        old.is_active = old.is_acknowledged = False
+        old.last = first - 1 if first > old.first else old.last
+
+    def late_has_ended(self, i, now):
+        is_newest = i is [other for other in self.open if other.kind == "late"][-1]
+        own = [at for at in self.due.values() if at >= i.first and (at <= i.last or (is_newest and (i.is_active or not i.has_removal)))]
+        return (i.has_removal or self.succeeded >= i.harmed) and all(now - at <= FINISH / 2 for at in own)
 
     def review_late(self, now):
-        late = [i for i in self.open if i.kind == "late"]
-        oldest = min(self.due.values(), default=now)
-        has_caught_up = now - oldest <= FINISH / 2
-        self.end(lambda i: i.kind == "late" and i.has_removal and (has_caught_up or (not i.is_active and oldest > i.last)))
+        for i in reversed([i for i in self.open if i.kind == "late"]):
+            if self.late_has_ended(i, now):
+                self.open.remove(i)
+        reported = max((i.last for i in self.open if i.kind == "late"), default=0)
         newest = max((at for at in self.due.values() if now - at >= FINISH), default=0)
-        if newest > max((i.last for i in late), default=0):
+        if newest > reported:
             is_running = all(message in self.running for message, at in self.due.items() if at == newest)
             if (hung := self.find("late")) and hung.is_only_running and not is_running and now - hung.harmed > 5 * MINUTE:
                 hung.is_active = False
             self.harm("late", "", newest, now)
-            self.find("late").is_only_running &= is_running
-        elif has_caught_up and all(self.succeeded >= i.harmed for i in late):
-            self.end(lambda i: i.kind == "late")
+            late = self.find("late")
+            late.first = min(late.first, max(min(self.due.values()), reported + 1))
+            late.is_only_running &= is_running
+
+    def expire(self, now):
+        for letter in [letter for letter, (_, at) in self.letters.items() if now - at >= RETENTION]:
+            self.expired.add(death := self.letters.pop(letter))
+            for i in [i for i in self.open if i.covers(*death)][-1:]:
+                i.has_loss = True
 
     def review(self, now):
         self.review_late(now)
         self.end(lambda i: i.kind == "dying" and not (i.is_active and any(error == i.error for error, _ in self.minute))
-                 and not any(error == i.error and i.first <= at <= i.last for error, at in self.letters.values()))
+                 and not i.has_loss and not any(i.covers(*death) for death in [*self.letters.values(), *self.elsewhere.values()]))
         unmet = max(min(self.runs.values(), default=now), self.run_succeeded - self.run_succeeded % PERIOD + PERIOD)
         if self.has_dead_run or (self.runs and now - unmet >= FINISH):
             if not self.find("schedule"):
@@ -139,7 +178,9 @@ class Simulation:
     def __init__(self, start, seed):
         self.dice, share = random.Random(seed), [0, 0.1][seed % 2]
         self.site = Pager(start, objectives={"finish_seconds": FINISH, "success_seconds": SUCCESS, "dead_share": share}, alerts=[PAGERDUTY],
-                          schedules=[{"name": "report", "cron": "*/20 * * * *"}], redrive_limit=100)
+                          schedules=[{"name": "report", "cron": "*/20 * * * *"}], redrive_limit=100, retention={"dead_seconds": RETENTION})
+        self.other = self.site.client.queue("other")
+        self.other.put()
         self.model, self.hung, self.scheduled, self.seen = Model(share), [], set(), set()
 
     def work(self, error, hangs):
@@ -151,16 +192,36 @@ class Simulation:
         elif self.hung and self.dice.random() < 0.05:
             messages.append(self.hung.pop(0))
         errors = [error if self.dice.random() < 0.6 else None for _ in messages]
+        site.settle(messages, [{**DIE, "error_class": error} if error else SUCCEED for error in errors])
         for message, error in zip(messages, errors, strict=True):
-            site.settle([message], [{**DIE, "error_class": error} if error else SUCCEED])
             model.finish(message["id"], error, site.seconds)
+
+    def mark_cause(self, error, state):
+        if (incident := self.model.find("dying", error)) and any(incident.covers(*death) for death in self.model.letters.values()):
+            [key] = {i["cause"] for i in self.site.incidents() if i["kind"] == "dying" and i["error"].startswith(error)}
+            assert self.site.client.patch(f"/groups/{key}", {"state": state}).status == 200
+            incident.is_acknowledged = state == "acknowledged"
+
+    def send_elsewhere(self, letters):
+        jobs = Jobs(self.site.client)
+        jobs.read_sent(jobs.redrive(queue="jobs", to="other", sample=0, filter=" OR ".join(f"id:{letter}" for letter in letters)))
+        self.model.elsewhere |= {letter: self.model.letters.pop(letter) for letter in letters}
+
+    def work_elsewhere(self):
+        while self.model.elsewhere and self.dice.random() < 0.9:
+            message = self.other.claim()
+            self.other.settle([{"id": message["id"], **SUCCEED}])
+            del self.model.elsewhere[message["id"]]
 
     def operate(self):
         """Treats the letters of one incident. The workers have left no message ready."""
         site, model = self.site, self.model
         incident = self.dice.choice([i for i in model.open if i.kind == "dying"] or [None])
-        letters = [letter for letter, (error, at) in model.letters.items() if incident and error == incident.error
-                   and incident.first <= at <= incident.last]
+        letters = [letter for letter, death in model.letters.items() if incident and incident.covers(*death)]
+        movable = [letter for letter in letters if letter not in self.scheduled]
+        if movable and self.dice.random() < 0.4:
+            self.send_elsewhere(movable[:20])
+            return
         for letter in letters[self.dice.randrange(2):]:
             action = "discard" if letter in self.scheduled else self.dice.choice(["discard", "replay", "edit"])
             getattr(site.queue, action)(letter, **({"payload": "edited"} if action == "edit" else {}))
@@ -183,26 +244,32 @@ class Simulation:
             run = site.client.get("/queues/jobs/schedules").json["schedules"][0]["last_run"]["id"]
             model.due[run] = model.runs[run] = site.seconds
             self.scheduled.add(run)
+        model.expire(site.seconds)
         model.review(site.seconds)
 
     def compare(self):
         actual = self.site.incidents()
         error_of = [i.get("error", "").partition(":")[0] if i["kind"] == "dying" else "" for i in actual]
         assert sorted((i["kind"], error, i["active"]) for i, error in zip(actual, error_of, strict=True)) == \
-            sorted((i.kind, i.error, i.is_active) for i in self.model.open), f"at second {self.site.seconds}"
+            sorted((i.kind, i.error, i.is_active) for i in self.model.open), f"at second {self.site.seconds}: {actual}"
         self.seen |= {i["kind"] for i in actual}
         return {i["page"] for i in actual}
 
-    def pass_minute(self, phase, error):
+    def pass_minute(self, phase, error, may_operate=True):
         site, dice = self.site, self.dice
         self.wait(10)
         if phase != "no producer":
-            for message in site.post("messages", [{"payload": "x"}] * dice.randint(1, 9))["ids"]:
+            batch = [{"payload": f"{site.seconds} {n}"} for n in range(300 if phase == "burst" else dice.randint(1, 9))]
+            for message in site.post("messages", batch)["ids"]:
                 self.model.due[message] = site.seconds
         if phase not in ("no producer", "no workers"):
-            self.work(error if phase == "bug" else None, phase == "hang" and not self.hung)
-            if dice.random() < 0.1:
+            self.work(error if phase in ("bug", "burst") else None, phase == "hang" and not self.hung)
+            if dice.random() < 0.1 and may_operate:
                 self.operate()
+            if dice.random() < 0.1:
+                self.work_elsewhere()
+            if dice.random() < 0.05 and may_operate:
+                self.mark_cause(dice.choice(ERRORS), dice.choice(["acknowledged", "open"]))
         self.wait(2)
         if dice.random() < 0.03 and not self.model.share:  # a kill may lose the successes of its minute
             site.restart()
@@ -223,3 +290,19 @@ def test_the_incidents_agree_with_a_model(start, seed):
             pages = s.pass_minute(phase, error)
         assert s.site.at_pagerduty().count(True) == len(pages)
     assert s.seen >= {"late", "dying", "silent"}
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_known_bug_agrees_with_the_model(start, seed):
+    s = Simulation(start, seed)
+    for _ in range(12):
+        s.pass_minute("bug", "BadRate", may_operate=False)
+    s.mark_cause("BadRate", "acknowledged")
+    s.send_elsewhere([letter for letter in s.model.letters if letter not in s.scheduled][:5])
+    for phase, minutes in ("calm", 50), ("bug", 2), ("burst", 2):
+        for _ in range(minutes):
+            s.pass_minute(phase, "BadRate", may_operate=False)
+    assert [i.is_active for i in s.model.open if i.kind == "dying"] == [False, True] and s.model.expired
+    for _ in range(35):
+        pages = s.pass_minute("calm", "BadRate")
+    assert s.site.at_pagerduty().count(True) == len(pages)

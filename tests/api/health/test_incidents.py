@@ -2,6 +2,7 @@
 import pytest
 
 from lib.jobs import Jobs
+from lib.observe import eventually
 from lib.on_call import ALERTS, DAY, DIE, FAIL, FLAGS, HOUR, MINUTE, SUCCEED
 from lib.pager import PAGERDUTY, WEBHOOK, Pager
 
@@ -47,14 +48,14 @@ def test_an_outage_that_misses_no_objective_does_not_page(start):
     assert state == "failing" and site.raised() == []
 
 
-def test_a_late_message_pages_with_its_cause_and_again_when_it_dies(start):
-    site = Pager(start, objectives={**TEN_MINUTES, **NO_DEATHS}, backoff=backoff(700))
+def test_a_late_message_pages_with_its_cause_and_again_when_it_dies_much_later(start):
+    site = Pager(start, objectives={**TEN_MINUTES, **NO_DEATHS}, backoff=backoff(1000))
     site.send()
     site.settle(site.claim(), [FAIL])
     site.wait(598)
     assert site.raised() == []
     site.wait(2)
-    site.wait(100)
+    site.wait(400)
     site.settle(site.claim(), [DIE])
     site.wait(20)
     site.process([SUCCEED])
@@ -92,6 +93,29 @@ def test_a_hung_job_that_has_just_paged_hides_no_loss_of_the_workers(start):
     site.send(5)
     site.wait(600)
     assert site.at_pagerduty() == [True, True]
+
+
+@pytest.mark.parametrize("first_fails", [False, True], ids=["first attempt", "retry"])
+def test_a_backlog_ends_with_its_own_messages_beside_a_hung_job(start, first_fails):
+    site = Pager(start, objectives=TEN_MINUTES, backoff=backoff(1))
+    site.send()
+    if first_fails:
+        site.settle(site.claim(), [FAIL])
+        site.wait(2)
+    hung = site.claim()
+    site.wait(600)
+    for _ in range(2):
+        site.send(5)
+        site.wait(600)
+        assert site.at_pagerduty()[-1] and len(site.incidents()) == 2
+        site.settle(site.claim(5), [SUCCEED] * 5)
+        site.wait(2)
+    assert site.at_pagerduty() == [True, False, False]
+    site.send(5)
+    site.wait(600)
+    site.settle(hung, [SUCCEED])
+    site.wait(2)
+    assert site.at_pagerduty() == [False, False, False, True]
 
 
 @pytest.mark.parametrize("remove", [lambda site, message: site.client.delete(f"/queues/jobs/messages/{message}"),
@@ -239,6 +263,101 @@ def test_a_redrive_to_another_queue_ends_an_incident_only_with_its_success(start
     assert site.at_pagerduty() == is_open
 
 
+@pytest.mark.parametrize("succeeds", [0, 1])
+@pytest.mark.parametrize("members", [[{"filter": "error:KeyError"}, {"filter": "error:CardError"}], [{}],
+                                     [{"patch": [{"op": "set", "path": "header.fixed", "value": 1}]}]], ids=["two jobs", "one job", "patched"])
+def test_a_success_in_another_queue_ends_only_the_incident_of_its_letter(start, members, succeeds):
+    site = Pager(start, *DURABLE, objectives=NO_DEATHS)
+    other = site.client.queue("other")
+    other.put()
+    for outcome in DIE, CARD_ERROR:
+        site.process([outcome])
+        calm_down(site)
+    site.wait(2 * DAY)
+    jobs = Jobs(site.client)
+    for job in members:
+        jobs.read_sent(jobs.redrive(queue="jobs", to="other", sample=0, **job))
+    messages = [other.claim() for _ in range(2)]
+    site.restart()
+    other.settle([{"id": messages[succeeds]["id"], **SUCCEED}])
+    site.wait(2)
+    assert site.at_pagerduty() == [succeeds != 0, succeeds != 1]
+
+
+def test_a_letter_that_waits_in_another_queue_keeps_its_incident_until_it_is_discarded(start):
+    site = Pager(start, objectives=NO_DEATHS)
+    site.client.queue("other").put()
+    [letter] = site.process([DIE])
+    site.wait(MINUTE)
+    Jobs(site.client).redrive(queue="jobs", to="other")
+    eventually(lambda: site.queue.info()["dead_letters"] == 0)
+    assert site.wait(3 * DAY) == "failing"
+    assert site.client.delete(f"/queues/other/messages/{letter}").status < 300
+    assert site.wait(MINUTE) == "healthy" and site.at_pagerduty() == [False]
+
+
+def test_letters_that_die_again_after_their_incident_are_new_deaths(start):
+    site = Pager(start, objectives={"dead_share": 0.1})
+    letters = site.process([DIE] * 20)
+    calm_down(site)
+    site.wait(MINUTE)
+    for letter in letters:
+        site.queue.replay(letter)
+    site.settle(site.claim(20), [DIE] * 20)
+    assert site.wait(MINUTE) == "failing" and site.at_pagerduty() == [False, True]
+
+
+def test_a_queue_is_failing_while_its_dying_incident_is_active(start):
+    site = Pager(start, objectives={"dead_share": 0.1})
+    letters = site.process([DIE] * 30)
+    site.wait(MINUTE)
+    for letter in letters[:25]:
+        site.queue.discard(letter)
+    assert site.wait(10 * MINUTE) == "failing" and site.figures()["excess"] == 0 and site.at_pagerduty() == [True]
+
+
+def test_a_surge_pages_during_a_trickle(start):
+    site = Pager(start, *DURABLE, objectives=NO_DEATHS)
+    for _ in range(6):
+        site.process([DIE, DIE, SUCCEED])
+        site.wait(10 * MINUTE)
+        site.restart()
+    site.process([DIE] * 19)
+    site.wait(MINUTE)
+    assert site.at_pagerduty() == [True]
+    site.process([DIE])
+    site.wait(MINUTE)
+    assert site.at_pagerduty() == [True, True] and site.summaries()[1].endswith("jobs: 20 messages have died (objective: 0%)")
+
+
+@pytest.mark.parametrize("end", ["resolved", "a day"])
+def test_an_acknowledged_cause_pages_once_for_all_its_bursts(start, end):
+    def burst():
+        site.process([DIE] * 30)
+        site.wait(MINUTE)
+
+    def recover():
+        site.process([SUCCEED] * 300)
+        site.wait(2 * HOUR)
+
+    site = Pager(start, *DURABLE, objectives={"dead_share": 0.1})
+    burst()
+    key = site.incidents()[0]["cause"]
+    assert f"`nixie group {key} --ack`" in site.documents()[0]["summary"]
+    assert site.client.patch(f"/groups/{key}", {"state": "acknowledged"}).status == 200
+    for _ in range(2):
+        recover()
+        assert site.restart() == "failing"
+        burst()
+    recover()
+    assert site.at_pagerduty() == [True] and "--ack" not in site.incidents()[0]["next_step"]
+    if end == "resolved":
+        assert site.client.patch(f"/groups/{key}", {"state": "resolved"}).status == 200
+    assert site.wait(MINUTE if end == "resolved" else 18 * HOUR) == "healthy"
+    burst()
+    assert site.at_pagerduty() == [False, True]
+
+
 def test_a_letter_from_before_the_objective_counts_once_it_dies_again(start):
     site = Pager(start)
     [letter] = site.process([DIE])
@@ -247,6 +366,30 @@ def test_a_letter_from_before_the_objective_counts_once_it_dies_again(start):
     site.queue.replay(letter)
     site.settle(site.claim(), [DIE])
     assert site.wait(MINUTE) == "failing" and site.at_pagerduty() == [True]
+
+
+def test_an_undone_discard_of_old_letters_is_no_harm_where_deaths_are_tolerated(start):
+    site = Pager(start, objectives={"dead_share": 0.1})
+    letters = site.process([DIE] * 12 + [SUCCEED] * 200)[:12]
+    site.wait(HOUR)
+    for letter in letters:
+        site.queue.discard(letter)
+        site.queue.undiscard(letter)
+    assert site.wait(MINUTE) == "healthy" and site.raised() == []
+
+
+@pytest.mark.parametrize("policy", [{}, {"retention": {"dead_seconds": 1}}], ids=["kept", "removed"])
+def test_a_letter_that_dies_in_another_queue_counts_for_a_day(start, policy):
+    site = Pager(start, objectives=NO_DEATHS)
+    other, jobs = site.client.queue("other"), Jobs(site.client)
+    other.put(**policy)
+    site.process([DIE])
+    site.wait(MINUTE)
+    jobs.read_sent(jobs.redrive(queue="jobs", to="other"))
+    other.settle([{"id": other.claim()["id"], **DIE}])
+    for _ in range(3):
+        assert site.wait(HOUR) == "failing"
+    assert site.wait(DAY) == "healthy"
 
 
 def test_an_undone_discard_pages_again(start):
@@ -380,6 +523,38 @@ def test_a_dead_run_pages_each_time_without_objectives(start):
         site.wait(0)
     assert site.at_pagerduty() == [False, True]
     assert site.summaries()[1] == 'jobs has recovered from the broken schedule "hourly"; 2 dead letters remain'
+
+
+def test_a_dead_run_waits_for_the_runs_that_can_still_meet_the_objective(start):
+    site = Pager(start, *DURABLE, objectives={"finish_seconds": 12 * MINUTE}, schedules=[{**HOURLY, "cron": "*/5 * * * *"}])
+    for outcome in DIE, DIE, SUCCEED, DIE, DIE, DIE:
+        assert site.raised() == []
+        site.wait(5 * MINUTE)
+        site.settle(site.claim(), [outcome])
+        site.restart()
+    assert site.at_pagerduty() == [True]
+
+
+def test_a_dead_run_pages_when_the_next_one_is_not_taken_in_time(start):
+    site = Pager(start, objectives={"finish_seconds": 12 * MINUTE}, schedules=[{**HOURLY, "cron": "*/5 * * * *"}])
+    site.wait(5 * MINUTE)
+    site.settle(site.claim(), [DIE])
+    site.wait(12 * MINUTE - 2)
+    assert site.raised() == []
+    site.wait(2)
+    assert site.kinds() == ["schedule"]
+
+
+@pytest.mark.parametrize("delay", [700, 10], ids=["awaits its retry", "awaits a worker"])
+def test_one_failed_run_is_one_page(start, delay):
+    site = Pager(start, objectives={**TEN_MINUTES, **NO_DEATHS}, schedules=[HOURLY], backoff=backoff(delay))
+    site.wait(HOUR)
+    site.settle(site.claim(), [FAIL])
+    site.wait(600)
+    site.wait(100)
+    site.settle(site.claim(), [DIE])
+    site.wait(MINUTE)
+    assert site.kinds() == ["late", "schedule", "dying"] and site.at_pagerduty() == [True] and len(site.summaries()) == 1
 
 
 def postpone(site):

@@ -1,6 +1,7 @@
 #include "engine/admin/schedules/faults.h"
 
 #include "base/json_member.h"
+#include "engine/admin/health.h"
 #include "engine/admin/schedules/scheduler.h"
 #include "engine/inspect/objective_facts.h"
 #include "engine/schedules.h"
@@ -11,7 +12,8 @@ enum {
     ENQUEUE_DELAY_MS = 60 * 1000
 }; /* by which a run's message may be younger than its due time */
 
-static uint64_t cause_of_message(const struct engine_state *st, uint64_t id) {
+static uint64_t cause_of_message(const struct engine *e, uint64_t id) {
+    const struct engine_state *st = &e->st;
     const uint32_t slot = slot_find(st, id);
     if (slot == 0)
         return 0;
@@ -19,7 +21,7 @@ static uint64_t cause_of_message(const struct engine_state *st, uint64_t id) {
     if (letter != NULL && letter->group != 0)
         return group_at(st, letter->group)->image.key;
     const struct retry_cause *cause = slot_retry_cause(st, slot_at(st, slot));
-    return cause != NULL ? cause->image.key : 0;
+    return cause != NULL && !health_is_downtime_cause(e, cause) ? cause->image.key : 0;
 }
 
 static const struct json *entry_of(const struct queue *q, const struct schedule *s) {
@@ -40,7 +42,19 @@ static struct schedule_fault run_fault(const struct engine *e, const struct sche
                                    .name = s->image.name,
                                    .since = run->failed_at,
                                    .message_id = run->id,
-                                   .cause = cause_of_message(&e->st, run->id)};
+                                   .cause = cause_of_message(e, run->id)};
+}
+
+/* The first due time after `after`, or TIME_NEVER. */
+static int64_t next_due_time(const struct engine *e, const struct queue *q,
+                             const struct schedule *s, int64_t after) {
+    const struct json *entry = entry_of(q, s);
+    if (entry == NULL)
+        return TIME_NEVER;
+    const struct schedule_definition definition = schedule_read(entry);
+    const struct calendar calendar = schedule_calendar(e, &definition);
+    return definition.is_paused || calendar.zone == NULL ? TIME_NEVER
+                                                         : calendar_next(&calendar, after);
 }
 
 /* The first due time that no success has followed, or 0 if there is none by `until`. A skipped time always follows an unfinished run, a
@@ -54,14 +68,7 @@ static int64_t first_unmet_time(const struct engine *e, const struct queue *q,
     const int64_t after =
         MAX(run != NULL ? cursor_before_missed(cursor, run->due_at) : cursor_last_handled(cursor),
             s->succeeded_at);
-    const struct json *entry = after < until ? entry_of(q, s) : NULL;
-    if (entry == NULL)
-        return 0;
-    const struct schedule_definition definition = schedule_read(entry);
-    const struct calendar calendar = schedule_calendar(e, &definition);
-    if (definition.is_paused || calendar.zone == NULL)
-        return 0;
-    const int64_t due_at = calendar_next(&calendar, after);
+    const int64_t due_at = after < until ? next_due_time(e, q, s, after) : TIME_NEVER;
     return due_at <= until ? due_at : 0;
 }
 
@@ -80,7 +87,7 @@ static struct schedule_fault overdue_fault(const struct engine *e, const struct 
                                    .name = s->image.name,
                                    .since = due_at + finish_ms,
                                    .message_id = run != NULL ? run->id : 0,
-                                   .cause = run != NULL ? cause_of_message(&e->st, run->id) : 0,
+                                   .cause = run != NULL ? cause_of_message(e, run->id) : 0,
                                    .finish_ms = finish_ms,
                                    .overdue_ms = now - due_at,
                                    .is_late_message = message_due_at != 0 &&
@@ -111,10 +118,14 @@ struct schedule_facts schedule_facts_of(const struct engine *e, const struct que
     /* Until its first step, a refusal and a missing zone are unknown. */
     const bool is_unknown = !q->are_schedules_planned || s->step_at == INT64_MIN;
     const bool is_paused = s->step_at == TIME_NEVER;
+    const struct schedule_run *dead =
+        miss.kind == SCHEDULE_RUN_DIED ? runs_last_dead(&s->image.runs) : NULL;
     return (struct schedule_facts){
         .schedule = schedule_name_hash(s->image.name),
         .is_unknown = is_unknown,
         .is_dead = miss.kind == SCHEDULE_RUN_DIED || miss.kind == SCHEDULE_LACKS_ZONE,
+        .dead_due_at = dead != NULL ? dead->due_at : 0,
+        .next_due_at = dead != NULL ? next_due_time(e, q, s, dead->due_at) : 0,
         .overdue = miss.kind == SCHEDULE_OVERDUE ? miss.since - miss.finish_ms : 0,
         .has_unfinished_run = !is_paused && runs_first_unfinished(&s->image.runs) != NULL,
         .succeeded_at = s->succeeded_at};

@@ -7,6 +7,7 @@
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
 #include "engine/store/context.h"
+#include "engine/store/objective_notes.h"
 
 static void say_rules(struct buf *out, const struct group_change *c) {
     if (c->has_muted)
@@ -123,6 +124,8 @@ enum err engine_group_change(struct engine *e, int64_t now, uint64_t key,
     append_group(e, &image);
     append_audit(e, &entry);
     log_frame_end(e->log);
+    if (change->has_state)
+        objectives_note_cause_state(e, cause_primary(&e->st, key));
     if (change->has_merge || change->has_split)
         retry_causes_invalidate(&e->st, q);
     return OK;

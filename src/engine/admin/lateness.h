@@ -1,0 +1,14 @@
+/* Finds a queue's late messages, and the reason why they are late. Internal to src/engine/. */
+#pragma once
+
+#include "engine/store/context.h"
+#include "health/incident_text.h"
+
+/* Adds the facts about due times. They are whole seconds, as is the result of the next function. */
+void lateness_add_facts(struct engine *e, const struct queue *q, struct incident_facts *f);
+/* The latest due time up to `until` among the unfinished messages, or 0. */
+int64_t lateness_newest_due_at(const struct engine *e, const struct queue *q, int64_t until);
+/* Adds the age of a late incident's oldest message, and the reason. May read the claim of one message. Returns the key of the cause
+ * with which its messages have failed, even if they now wait for another reason; or 0. */
+uint64_t lateness_explain(struct engine *e, const struct queue *q, int64_t now,
+                          struct incident_view *v);
