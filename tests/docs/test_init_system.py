@@ -67,7 +67,7 @@ def test_the_unedited_file_of_the_package_is_replaced(shell: Shell) -> None:
     assert "Replaced the package's unedited" in shell(INSTALL_PACKAGE + "sudo nixie init --system")
     assert shell("ps -o args= -C nixie").split()[0] == "/usr/bin/nixie"
     assert shell("ls /usr/local/bin/nixie /usr/local/lib/systemd/system/nixie{,-backup}.* 2>/dev/null || true") == ""
-    assert shell(f"nixie queues 2>/dev/null || echo $?; {CLIENT} queues") == "6\n"
+    assert shell(f"nixie queues 2>/dev/null || echo $?; {CLIENT} queues >/dev/null") == "6\n"
 
 
 def test_a_server_of_the_package_that_has_run_gets_only_a_list(shell: Shell) -> None:
