@@ -1,14 +1,11 @@
 #include "alerts/alerts.h"
 
 #include "alerts/digest.h"
-#include "alerts/incidents.h"
-#include "alerts/objective.h"
+#include "alerts/kinds.h"
 #include "alerts/post.h"
 #include "alerts/server.h"
-#include "alerts/unhealthy.h"
 #include "alerts/watch.h"
 #include "base/hash.h"
-#include "base/logging.h"
 #include "base/mem.h"
 #include "doctor/doctor.h"
 #include "engine/alert_state.h"
@@ -110,20 +107,30 @@ static uint32_t add_effective(const struct alerts *a, const struct queue_view *q
     return 0;
 }
 
-static struct incident_context incident_context_of(const struct alerts *a) {
-    return (struct incident_context){a->service->engine, a->watches, a->count, a->post};
-}
-
-static void sample_deaths(const struct alerts *a, struct watch *w, const struct queue_view *q,
-                          int64_t now) {
-    const struct engine *e = a->service->engine;
-    watch_look(w, (struct deaths_sample){now, q->deaths + engine_adopted_letters(e, q->name),
-                                         engine_muted_deaths(e, q->name)});
-}
-
 static void save(struct alerts *a, struct watch *w) {
     set_charge(a, w, watch_bytes(a, w));
     alert_state_save(&w->state, a->service->engine, service_now(a->service), watch_name(w));
+}
+
+static void save_for_notifier(void *owner, struct watch *w) {
+    save(owner, w);
+}
+
+static struct notifier notifier_of(struct alerts *a, struct watch *w, struct stopped_jobs *stopped,
+                                   int64_t now) {
+    w->desk_url = a->service->desk_url;
+    return (struct notifier){.watch = w,
+                             .all = {a->service->engine, a->watches, a->count, a->post},
+                             .now = now,
+                             .save = save_for_notifier,
+                             .owner = a,
+                             .digests = &a->digests,
+                             .stopped = stopped};
+}
+
+static const struct notification_kind *kind_at(const struct watch *w, size_t index) {
+    const struct incident *x = &w->state.incidents[index];
+    return notification_kind_of(x->kind, x->is_approval);
 }
 
 /* Brings the watch's alerts up to date with the policy and the default. */
@@ -141,7 +148,9 @@ static void update(struct alerts *a, struct watch *w, int64_t now) {
         return;
     struct alert_list *own = is_default ? NULL : alert_list_new(text);
     struct alert_list *list = is_default ? a->defaults : own;
-    incidents_retire(w, list, incident_context_of(a), now);
+    struct notifier n = notifier_of(a, w, NULL, now);
+    for (size_t k = w->state.count; k-- > 0;)
+        (void)notification_retire(&n, kind_at(w, k), k, list);
     watch_set_alerts(w, list, now, q.breaker_opened);
     alert_list_unref(own);
     save(a, w);
@@ -265,7 +274,7 @@ static bool add_if_alerted(void *ctx, const struct queue_view *q) {
         return true;
     struct watch *w = add(a, q);
     alert_state_restore_health(&w->state, q->alert_state, a->service->engine, q->name);
-    sample_deaths(a, w, q, 0); /* the baseline for the rate */
+    watch_sample_deaths(w, a->service->engine, q, 0); /* the baseline for the rate */
     return true;
 }
 
@@ -332,7 +341,8 @@ void alerts_note(struct alerts *a, struct span queue, int64_t now) {
     struct watch *w = find(a, queue);
     if (w == NULL && q.texts->alerts.n > 0) {
         w = add(a, &q);
-        sample_deaths(a, w, &q, now); /* the rate counts from here, not from the first check */
+        watch_sample_deaths(w, a->service->engine, &q,
+                            now); /* the rate counts from here, not from the first check */
     }
     if (w == NULL)
         return;
@@ -343,108 +353,13 @@ void alerts_note(struct alerts *a, struct span queue, int64_t now) {
 
 /* -- looking --------------------------------------------------------------------------------- */
 
-/* Enqueues a->body as alert i, and returns its id; or 0, and the next look tries again. `page` is that of ALERT_OBJECTIVE, or 0. */
-static uint64_t post(struct alerts *a, struct watch *w, size_t i, uint64_t incident, uint64_t page,
-                     int64_t now) {
-    const struct alert *alert = &w->alerts->items[i];
-    const struct alert_route route = {.is_default = watch_inherits(w, alert->kind),
-                                      .incident = alert->format == ALERT_PAGERDUTY ? incident : 0,
-                                      .problem = page};
-    save(a, w); /* first, so that no trigger is durable without the incident that resolves it */
-    uint64_t id = 0;
-    enum err err =
-        alerts_post_put(a->post, now, watch_name(w), alert, &route, buf_span(&a->body), &id);
-    if (err != OK)
-        log_warn("cannot raise an alert: %s", err_text(err));
-    else if (digest_applies(alert))
-        digest_note_sent(&a->digests, alert->kind, w->alerts->receivers[i], now);
-    return id;
-}
-
-/* Prepares the watch and a->body for an alert. False if the queue is gone. */
-static bool begin_check(struct alerts *a, struct watch *w, int64_t now, struct queue_view *ret) {
-    if (engine_queue(a->service->engine, watch_name(w), ret) != OK)
-        return false;
-    sample_deaths(a, w, ret, now);
-    w->desk_url = a->service->desk_url;
-    buf_clear(&a->body);
-    return true;
-}
-
-/* Raises alert i if its condition holds. */
-static void check(struct alerts *a, struct watch *w, size_t i, struct stopped_jobs *stopped,
-                  int64_t now) {
-    struct queue_view q;
-    if (!begin_check(a, w, now, &q) ||
-        !watch_ask(w, a->service->engine, i, &q, stopped, now, &a->body))
-        return;
-    uint64_t incident = 0;
-    /* In every format, the end of an incident lets a recurrence be reported at once. */
-    if (w->alerts->items[i].format == ALERT_PAGERDUTY ||
-        !alert_is_about_causes(w->alerts->items[i].kind))
-        incident = incident_open(w, i, buf_span(&a->body), incident_context_of(a), now);
-    if (post(a, w, i, incident, 0, now))
-        watch_told(w, i, &q, now);
-}
-
-/* Raises alert i for the redrives that await approval. */
-static void check_approval(struct alerts *a, struct watch *w, size_t i,
-                           struct stopped_jobs *stopped, int64_t now) {
-    struct queue_view q;
-    if (!begin_check(a, w, now, &q))
-        return;
-    const size_t count = watch_ask_approval(w, a->service->engine, i, &q, stopped, now, &a->body);
-    if (count == 0)
-        return;
-    const bool has_incident = w->alerts->items[i].format == ALERT_PAGERDUTY;
-    if (post(a, w, i, has_incident ? incident_open_approval(w, i, now) : 0, 0, now)) {
-        w->told[i].approval_at = now;
-        w->told[i].approvals = count;
-    }
-}
-
-/* Raises alert i once for each incident that is due. */
-static void trigger_due(struct alerts *a, struct watch *w, size_t i, int64_t now) {
-    struct engine *e = a->service->engine;
-    struct queue_view q;
-    for (uint64_t id; (id = incident_next_due(w, i, e, now)) != 0 && begin_check(a, w, now, &q);) {
-        watch_write_incident(w, e, i, &q, id, now, &a->body);
-        if (!post(a, w, i, id, 0, now))
-            return;
-        incident_note_triggered(w, id, now);
-    }
-}
-
-static void check_failing(struct alerts *a, struct watch *w, size_t i, int64_t now) {
-    incidents_open_failing(w, i, incident_context_of(a), now);
-    trigger_due(a, w, i, now);
-}
-
-static void check_unhealthy(struct alerts *a, struct watch *w, size_t i, int64_t now) {
-    const struct health health = engine_health(a->service->engine, now, watch_name(w));
-    w->desk_url = a->service->desk_url;
-    incidents_review_kind(w, ALERT_UNHEALTHY, incident_context_of(a), now);
-    if (!health_is_bad(&health) || now < w->state.snoozed_until)
-        return;
-    unhealthy_open_incidents(w, i, &health, incident_context_of(a), now);
-    trigger_due(a, w, i, now);
-}
-
-static void check_objective(struct alerts *a, struct watch *w, size_t i, int64_t now) {
-    struct engine *e = a->service->engine;
-    w->desk_url = a->service->desk_url;
-    incidents_review_kind(w, ALERT_OBJECTIVE, incident_context_of(a), now);
-    if (now < w->state.snoozed_until)
-        return;
-    objective_open_pages(w, i, incident_context_of(a), now);
-    struct queue_view q;
-    for (struct incident *part;
-         (part = objective_next_due(w, i, e, now)) && begin_check(a, w, now, &q);) {
-        objective_write_page(w, e, i, &q, part, now, &a->body);
-        const uint64_t message_id = post(a, w, i, part->id, part->cause, now);
-        if (message_id == 0)
-            return;
-        objective_note_sent(w, e, part, message_id, now);
+/* `only` is a kind of alert, or -1 for all. */
+static void review(struct notifier *n, int only) {
+    const struct watch *w = n->watch;
+    n->has_queue = false;
+    for (size_t k = w->state.count; k-- > 0;) {
+        if (only < 0 || (int)w->state.incidents[k].kind == only)
+            (void)notification_review(n, kind_at(w, k), k);
     }
 }
 
@@ -453,18 +368,19 @@ static bool look(struct alerts *a, struct watch *w, struct stopped_jobs *stopped
     struct engine *e = a->service->engine;
     struct queue_view q;
     update(a, w, now);
-    w->desk_url = a->service->desk_url;
     w->source = sources_status(a->service->sources, watch_name(w), &a->source) ? &a->source : NULL;
     if (engine_queue_brief(e, watch_name(w), &q) == OK)
-        sample_deaths(a, w, &q, now);
+        watch_sample_deaths(w, a->service->engine, &q, now);
+    struct notifier n = notifier_of(a, w, stopped, now);
     for (size_t i = 0; i < w->alerts->count; i++) {
-        const enum alert_kind kind = w->alerts->items[i].kind;
-        if (!alert_is_about_causes(kind) && kind != ALERT_FAILING && !alert_reports_recovery(kind))
-            check(a, w, i, stopped, now);
-        if (w->alerts->items[i].reports_approvals)
-            check_approval(a, w, i, stopped, now);
+        const struct alert *alert = &w->alerts->items[i];
+        const struct notification_kind *kind = notification_kind_of(alert->kind, false);
+        if (!kind->is_prompt)
+            notifications_send(&n, kind, i);
+        if (alert->reports_approvals)
+            notifications_send(&n, notification_kind_of(alert->kind, true), i);
     }
-    incidents_review(w, incident_context_of(a), stopped, now);
+    review(&n, -1);
     if (w->state.snoozed_until != 0 && (w->state.snoozed_until <= now || w->alerts->count == 0))
         alert_state_snooze(&w->state, 0);
     save(a, w);
@@ -510,34 +426,21 @@ void alerts_scan_causes(struct alerts *a) {
         save(a, a->watches[i]);
 }
 
-static bool may_announce(const struct alerts *a, struct watch *w, size_t i, enum alert_kind kind,
-                         int64_t now) {
-    if (w->alerts->items[i].kind != kind ||
-        !digest_is_due(&a->digests, kind, w->alerts->receivers[i], now))
-        return false;
-    if (kind != ALERT_FAILING)
-        return alert_reports_recovery(kind) || watch_has_news(w, i, now);
-    return now >= w->state.snoozed_until &&
-           engine_failing_causes(a->service->engine, now, watch_name(w)) > 0;
-}
-
 /* One kind at a time, because only consecutive alerts form a digest. Returns the kinds that any queue has, as bits. */
 static uint64_t announce(struct alerts *a, enum alert_kind kind, int64_t now) {
+    const struct notification_kind *row = notification_kind_of(kind, false);
     uint64_t kinds = 0;
     for (size_t k = 0; k < a->count; k++) {
         struct watch *w = a->watches[k];
         for (size_t i = 0; i < w->alerts->count; i++) {
             kinds |= UINT64_C(1) << w->alerts->items[i].kind;
-            if (!may_announce(a, w, i, kind, now))
+            if (w->alerts->items[i].kind != kind ||
+                !digest_is_due(&a->digests, kind, w->alerts->receivers[i], now))
                 continue;
-            if (kind == ALERT_FAILING)
-                check_failing(a, w, i, now);
-            else if (kind == ALERT_UNHEALTHY)
-                check_unhealthy(a, w, i, now);
-            else if (kind == ALERT_OBJECTIVE)
-                check_objective(a, w, i, now);
-            else
-                check(a, w, i, NULL, now);
+            struct notifier n = notifier_of(a, w, NULL, now);
+            if (row->is_reviewed_first)
+                review(&n, (int)kind);
+            notifications_send(&n, row, i);
         }
         /* Saving also reviews the queue's health, for which the first pass is enough. */
         if (kind == ALERT_UNHEALTHY || w->state.is_changed)

@@ -7,6 +7,8 @@ core_sources += files(
   'digest.c',
   'formats.c',
   'incidents.c',
+  'kinds.c',
+  'notification.c',
   'objective.c',
   'order.c',
   'paging.c',

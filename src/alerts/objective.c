@@ -50,34 +50,19 @@ static const struct objective_incident *next_on_page(struct incident_list list, 
 }
 
 /* PagerDuty adds a further error of the page to its open incident, which notifies nobody. In the other formats, it would be a page. */
-struct incident *objective_next_due(struct watch *w, size_t i, struct engine *e, int64_t now) {
-    const struct alert *alert = &w->alerts->items[i];
-    const struct incident_list list = engine_incidents(e, watch_name(w));
-    for (struct incident *part = w->state.incidents; part < w->state.incidents + w->state.count;
-         part++) {
-        if (!incident_belongs_to(part, w, i))
-            continue;
-        const bool is_due = part->until == 0 || now < part->until ||
-                            now >= part->until + alert->repeat_ms ||
-                            alerts_post_is_lost(e, part, now);
-        const bool adds_errors =
-            alert->format == ALERT_PAGERDUTY && part->objective_kind == INCIDENT_DYING;
-        if ((is_due || adds_errors) &&
-            next_on_page(list, part->cause, is_due ? 0 : part->objective_id) != NULL)
-            return part;
-    }
-    return NULL;
+bool objective_must_send(const struct watch *w, size_t i, const struct engine *e,
+                         const struct incident *part, bool is_due) {
+    const bool adds_errors =
+        w->alerts->items[i].format == ALERT_PAGERDUTY && part->objective_kind == INCIDENT_DYING;
+    return (is_due || adds_errors) && next_on_page(engine_incidents(e, watch_name(w)), part->cause,
+                                                   is_due ? 0 : part->objective_id) != NULL;
 }
 
-void objective_note_sent(struct watch *w, const struct engine *e, struct incident *part,
-                         uint64_t message_id, int64_t now) {
+void objective_note_sent(const struct watch *w, const struct engine *e, struct incident *part) {
     const struct incident_list list = engine_incidents(e, watch_name(w));
     for (const struct objective_incident *x;
          (x = next_on_page(list, part->cause, part->objective_id));)
         part->objective_id = x->id;
-    part->until = now;
-    part->message_id = message_id;
-    w->state.is_changed = true;
 }
 
 enum page_state objective_page_state(const struct watch *w, const struct engine *e,

@@ -6,14 +6,14 @@
 
 /* Adds a part to the watch for each page that alert i does not know yet. */
 void objective_open_pages(struct watch *w, size_t i, struct incident_context all, int64_t now);
-/* A part of alert i that has an incident to report, or is due for a repetition or was lost; or NULL. */
-struct incident *objective_next_due(struct watch *w, size_t i, struct engine *e, int64_t now);
+/* True if the page is open, and is due or has a further incident to report. */
+bool objective_must_send(const struct watch *w, size_t i, const struct engine *e,
+                         const struct incident *part, bool is_due);
 /* Appends its document. */
 void objective_write_page(const struct watch *w, struct engine *e, size_t i,
                           const struct queue_view *q, const struct incident *part, int64_t now,
                           struct buf *body);
-void objective_note_sent(struct watch *w, const struct engine *e, struct incident *part,
-                         uint64_t message_id, int64_t now);
+void objective_note_sent(const struct watch *w, const struct engine *e, struct incident *part);
 
 enum page_state {
     PAGE_OPEN,

@@ -140,10 +140,10 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
     return err;
 }
 
-bool alerts_post_is_lost(struct engine *e, const struct incident *part, int64_t now) {
+bool alerts_post_is_lost(struct engine *e, uint64_t message_id, int64_t raised_at, int64_t now) {
     enum state state;
-    return part->message_id != 0 && now - part->until >= RAISE_AGAIN_MS &&
-           engine_message_state(e, span_str(ALERTS_QUEUE), part->message_id, &state) == OK &&
+    return message_id != 0 && now - raised_at >= RAISE_AGAIN_MS &&
+           engine_message_state(e, span_str(ALERTS_QUEUE), message_id, &state) == OK &&
            state == STATE_DEAD;
 }
 

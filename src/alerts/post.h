@@ -1,5 +1,5 @@
 /* Stores alerts in the queue ALERTS_QUEUE and delivers them: in order for each URL, and concurrently across URLs.
- * Internal to alerts.c. Loop thread.
+ * Internal to src/alerts/. Loop thread.
  *
  * A message's payload is the alert as a JSON document, which triggers.h completes and formats.h translates at delivery.
  * Its headers are kind, queue, and either url or, if the destination is a secret, receiver.
@@ -47,8 +47,8 @@ enum err alerts_queue_create(struct engine *e, int64_t now) MUST_CHECK;
 enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
                          const struct alert *alert, const struct alert_route *route,
                          struct span body, uint64_t *ret_id) MUST_CHECK;
-/* True if the part's latest trigger has died undelivered, and it is time to raise another. */
-bool alerts_post_is_lost(struct engine *e, const struct incident *part, int64_t now);
+/* True if the message has died undelivered, and it is time to raise another. */
+bool alerts_post_is_lost(struct engine *e, uint64_t message_id, int64_t raised_at, int64_t now);
 /* Remembers an alert that was removed, so that its incidents can still be resolved. Only the newest few are kept. */
 void alerts_post_retire(struct alerts_post *p, const struct alert *alert);
 /* Sends one alert directly, and resolves its incident at once. Returns false if the URL is invalid. */

@@ -1,10 +1,10 @@
 #include "alerts/server.h"
 
 #include "alerts/causes.h"
+#include "alerts/notification.h"
 #include "alerts/paging.h"
 #include "base/hash.h"
 #include "base/json_member.h"
-#include "base/logging.h"
 #include "base/mem.h"
 #include "doctor/doctor.h"
 #include "engine/alert_state.h"
@@ -21,7 +21,6 @@
 #include <unistd.h>
 
 #define MINUTE_MS INT64_C(60000)
-#define CLEAR_MS MINUTE_MS
 #define CLEAR_MARGIN_PERCENT 5
 #define SUBJECTS_MAX 16 /* of one kind, so that many failing sources cannot hide a full disk */
 #define SUBJECT_SIZE (LIMIT_QUEUE_NAME + 1)
@@ -64,10 +63,10 @@ struct problem {
     uint64_t key;               /* the `cause` of its incidents */
     int64_t since;
     /* Not durable: */
-    int64_t clear_since; /* 0 while it lasts */
-    bool is_found;       /* by the current check */
-    bool is_certain;     /* as its latest finding */
-    const char *code;    /* of its latest finding; NULL if it has had none since the start */
+    bool is_found; /* by the current check */
+    bool is_within_margin;
+    bool is_certain;  /* as its latest finding */
+    const char *code; /* of its latest finding; NULL if it has had none since the start */
     char fact[TEXT_SIZE], fix[TEXT_SIZE];
 };
 
@@ -151,7 +150,7 @@ static void note_within_margin(void *ctx, const struct finding *f) {
     struct problem *p =
         kind < PROBLEM_KINDS ? find_problem(ctx, key_of(kind, subject_of(f))) : NULL;
     if (p != NULL)
-        p->clear_since = 0;
+        p->is_within_margin = true;
 }
 
 /* A restart forgets absent nodes, and a leader without Kafka hears of none. */
@@ -289,22 +288,50 @@ static void write_document(const struct server_alerts *s, const struct problem *
     buf_release(&text);
 }
 
-/* Returns the id of the message, or 0. */
-static uint64_t enqueue(struct server_alerts *s, const struct problem *p, const struct alert *alert,
-                        uint64_t incident, bool is_recovery) {
-    const struct alert_route route = {.is_default = true,
-                                      .incident = alert->format == ALERT_PAGERDUTY ? incident : 0,
-                                      .resolves = is_recovery,
-                                      .problem = p->key};
-    struct buf body = {.max = ALERT_BODY_MAX};
-    write_document(s, p, is_recovery, &body);
-    uint64_t id = 0;
-    const enum err err = alerts_post_put(s->post, service_now(s->service), span_str(""), alert,
-                                         &route, buf_span(&body), &id);
-    if (err != OK)
-        log_warn("cannot raise an alert about the server: %s", err_text(err));
-    buf_release(&body);
-    return id;
+static bool is_confirmed(const struct server_alerts *s, const struct problem *p) {
+    return p->is_found && (p->is_certain || s->now - p->since >= kinds[p->kind].confirm_ms);
+}
+
+static bool must_send(struct notifier *n, size_t i, const struct incident *x, bool is_due) {
+    (void)i;
+    return is_due && is_confirmed(n->owner, find_problem(n->owner, x->cause));
+}
+
+static bool write_page(struct notifier *n, size_t i, const struct incident *x, struct buf *body) {
+    (void)i;
+    write_document(n->owner, find_problem(n->owner, x->cause), false, body);
+    return true;
+}
+
+static bool persists(struct notifier *n, size_t i, struct incident *x) {
+    (void)i;
+    const struct problem *p = find_problem(n->owner, x->cause);
+    return p->is_found || p->is_within_margin || is_unexamined(n->owner, p);
+}
+
+static bool write_recovery(struct notifier *n, size_t i, const struct incident *x,
+                           struct buf *body) {
+    (void)i;
+    write_document(n->owner, find_problem(n->owner, x->cause), true, body);
+    return true;
+}
+
+static const struct notification_kind server_problem = {
+    .subjects = {.must_send = must_send, .write = write_page},
+    .persists = persists,
+    .write_recovery = write_recovery,
+    .clear_ms = MINUTE_MS,
+    .names_subject = true,
+    .resolves_with_recovery = true,
+    .outlives_alert = true,
+    .ignores_clock_reset = true,
+};
+
+static struct notifier notifier_of(struct server_alerts *s, int64_t now) {
+    return (struct notifier){.watch = s->watch,
+                             .all = {s->service->engine, &s->watch, 1, s->post},
+                             .now = now,
+                             .owner = s};
 }
 
 /* `receiver` 0 matches any. */
@@ -318,52 +345,34 @@ static struct incident *find_incident(const struct server_alerts *s, const struc
     return NULL;
 }
 
-static void raise_problem(struct server_alerts *s, const struct problem *p) {
-    const struct alert_list *list = s->watch->alerts;
-    for (size_t i = 0; i < list->count; i++) {
-        struct incident *incident = find_incident(s, p, list->receivers[i]);
-        if (incident != NULL && s->now - incident->until < list->items[i].repeat_ms &&
-            !alerts_post_is_lost(s->service->engine, incident, s->now))
-            continue;
-        const uint64_t seed[] = {(uint64_t)s->now, list->receivers[i], p->key};
-        const uint64_t id =
-            incident != NULL ? incident->id
-                             : hash64(span_of(seed, sizeof seed), hash64(span_str(s->host), 0)) | 1;
-        const uint64_t message_id = enqueue(s, p, &list->items[i], id, false);
-        if (message_id == 0)
-            continue;
-        if (incident == NULL)
-            incident =
-                alert_state_add(&s->watch->state, (struct incident){.id = id,
-                                                                    .receiver = list->receivers[i],
-                                                                    .kind = ALERT_UNHEALTHY,
-                                                                    .cause = p->key});
-        incident->until = s->now;
-        incident->message_id = message_id;
-        s->watch->state.is_changed = true;
-    }
-}
-
-static void resolve_problem(struct server_alerts *s, const struct problem *p) {
-    struct alert_state *state = &s->watch->state;
-    for (const struct incident *incident; (incident = find_incident(s, p, 0)) != NULL;) {
-        const int i = alert_list_find(s->watch->alerts, ALERT_UNHEALTHY, incident->receiver);
-        if (i >= 0 && !enqueue(s, p, &s->watch->alerts->items[i], incident->id, true))
-            return;
-        alert_state_remove(state, (size_t)(incident - state->incidents));
-    }
+static struct incident *open_incident(struct server_alerts *s, const struct problem *p,
+                                      uint64_t receiver) {
+    const uint64_t seed[] = {(uint64_t)s->now, receiver, p->key};
+    const uint64_t id = hash64(span_of(seed, sizeof seed), hash64(span_str(s->host), 0)) | 1;
+    return alert_state_add(&s->watch->state, (struct incident){.id = id,
+                                                               .receiver = receiver,
+                                                               .kind = ALERT_UNHEALTHY,
+                                                               .cause = p->key});
 }
 
 /* Returns false if the problem has ended. */
 static bool review(struct server_alerts *s, struct problem *p) {
+    const struct alert_list *list = s->watch->alerts;
+    const struct alert_state *state = &s->watch->state;
+    struct notifier n = notifier_of(s, s->now);
+    struct notification_kind kind = server_problem;
+    if (p->kind == PROBLEM_BACKUP_OVERDUE)
+        kind.clear_ms = 0;            /* it cannot flap */
     p->since = MIN(p->since, s->now); /* the clock may have been reset */
-    if (p->is_found && (p->is_certain || s->now - p->since >= kinds[p->kind].confirm_ms))
-        raise_problem(s, p);
-    if (p->is_found || is_unexamined(s, p))
-        p->clear_since = 0;
-    const int64_t clear_ms = p->kind == PROBLEM_BACKUP_OVERDUE ? 0 : CLEAR_MS; /* it cannot flap */
-    if (p->clear_since != 0 && s->now - p->clear_since >= clear_ms)
-        resolve_problem(s, p);
+    for (size_t i = 0; i < list->count && is_confirmed(s, p); i++) {
+        struct incident *x = find_incident(s, p, list->receivers[i]);
+        (void)notification_send(&n, &kind, i,
+                                x != NULL ? x : open_incident(s, p, list->receivers[i]));
+    }
+    for (size_t k = 0; k < state->count;) {
+        if (state->incidents[k].cause != p->key || !notification_review(&n, &kind, k))
+            k++;
+    }
     return p->is_found || find_incident(s, p, 0) != NULL;
 }
 
@@ -380,11 +389,8 @@ void server_alerts_check(struct server_alerts *s, struct server_checks checks, i
     s->now = now;
     s->lacks_nodes = false;
     update_backup_expectation(s);
-    for (struct problem *p = s->problems; p < s->problems + s->count; p++) {
-        p->is_found = false;
-        if (p->clear_since == 0 || p->clear_since > now)
-            p->clear_since = now;
-    }
+    for (struct problem *p = s->problems; p < s->problems + s->count; p++)
+        p->is_found = p->is_within_margin = false;
     if (s->count + s->watch->alerts->count > 0)
         checks.run(checks.ctx, 0, note_finding, s);
     if (s->count > 0)
@@ -399,26 +405,12 @@ void server_alerts_check(struct server_alerts *s, struct server_checks checks, i
 
 /* -- the setting ----------------------------------------------------------------------------- */
 
-/* Ends the incidents of the receivers that a reload removes. Only PagerDuty is told, because nothing has recovered. */
-static void retire_receivers(struct server_alerts *s, const struct alert_list *next) {
-    struct watch *w = s->watch;
-    for (size_t k = w->state.count; k-- > 0;) {
-        const struct incident *incident = &w->state.incidents[k];
-        const struct problem *p = find_problem(s, incident->cause);
-        const int i = alert_list_find(w->alerts, ALERT_UNHEALTHY, incident->receiver);
-        if (p == NULL || i < 0 || alert_list_find(next, ALERT_UNHEALTHY, incident->receiver) >= 0)
-            continue;
-        if (w->alerts->items[i].format == ALERT_PAGERDUTY) {
-            alerts_post_retire(s->post, &w->alerts->items[i]);
-            (void)enqueue(s, p, &w->alerts->items[i], incident->id, true);
-        }
-        alert_state_remove(&w->state, k);
-    }
-}
-
 void server_alerts_configure(struct server_alerts *s, struct span receivers) {
     struct alert_list *next = alert_list_new(receivers);
-    retire_receivers(s, next);
+    for (size_t k = s->watch->state.count; k-- > 0;) {
+        struct notifier n = notifier_of(s, service_now(s->service));
+        (void)notification_retire(&n, &server_problem, k, next);
+    }
     alert_list_unref(s->watch->alerts);
     s->watch->alerts = next;
 }
@@ -429,6 +421,7 @@ struct server_alerts *server_alerts_new(struct service *service, struct alerts_p
     s->service = service;
     s->post = post;
     s->watch = watch_new(&(struct queue_view){.name = span_str("")});
+    s->watch->inherited_kinds = UINT32_MAX;
     if (gethostname(s->host, sizeof s->host - 1) != 0 || !span_is_utf8(span_str(s->host)))
         snprintf(s->host, sizeof s->host, "unknown");
     server_alerts_configure(s, receivers);

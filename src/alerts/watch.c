@@ -8,6 +8,7 @@
 #include "engine/alert_state.h"
 #include "engine/health.h"
 #include "engine/letters.h"
+#include "engine/sources.h"
 #include "model/policy/push_policy.h"
 
 #include <assert.h>
@@ -115,6 +116,12 @@ void watch_look(struct watch *w, struct deaths_sample sample) {
             w->sample_count++;
     }
     w->latest = sample;
+}
+
+void watch_sample_deaths(struct watch *w, const struct engine *e, const struct queue_view *q,
+                         int64_t now) {
+    watch_look(w, (struct deaths_sample){now, q->deaths + engine_adopted_letters(e, q->name),
+                                         engine_muted_deaths(e, q->name)});
 }
 
 /* The newest sample that is a minute old, or the oldest there is. */
@@ -438,14 +445,6 @@ void watch_write_test(struct span queue, enum alert_kind kind, struct span desk_
     json_end(&w, '}');
 }
 
-static bool is_recent(const struct alert *a, int64_t at, int64_t now) {
-    return at != 0 && at <= now && now < at + a->repeat_ms;
-}
-
-static bool is_held_back(const struct watch *w, size_t i, int64_t now) {
-    return now < w->state.snoozed_until || is_recent(&w->alerts->items[i], w->told[i].at, now);
-}
-
 static void move_cursor(struct watch *w, size_t i, int64_t now) {
     w->state.is_changed |= w->state.cursors[i].since != now;
     w->state.cursors[i].since = now;
@@ -454,13 +453,13 @@ static void move_cursor(struct watch *w, size_t i, int64_t now) {
 bool watch_has_news(struct watch *w, size_t i, int64_t now) {
     if (w->state.cursors[i].since > now) /* the clock was set back */
         move_cursor(w, i, now);
-    return w->cause_event_at >= w->state.cursors[i].since && !is_held_back(w, i, now);
+    return w->cause_event_at >= w->state.cursors[i].since;
 }
 
 bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_view *q,
-               struct stopped_jobs *stopped, int64_t now, struct buf *body) {
+               struct stopped_jobs *stopped, bool is_due, int64_t now, struct buf *body) {
     const struct alert *a = &w->alerts->items[i];
-    if (!may_hold(w, e, a, &w->told[i], q, now) || is_held_back(w, i, now))
+    if (!may_hold(w, e, a, &w->told[i], q, now) || !is_due)
         return false;
     struct causes c;
     alert_causes_init(&c, a->kind, w->state.cursors[i].since, now);
@@ -484,8 +483,8 @@ bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_v
 }
 
 size_t watch_ask_approval(const struct watch *w, struct engine *e, size_t i,
-                          const struct queue_view *q, struct stopped_jobs *stopped, int64_t now,
-                          struct buf *body) {
+                          const struct queue_view *q, struct stopped_jobs *stopped, bool is_due,
+                          int64_t now, struct buf *body) {
     const struct alert *a = &w->alerts->items[i];
     const struct alert_told *t = &w->told[i];
     struct causes c;
@@ -494,12 +493,11 @@ size_t watch_ask_approval(const struct watch *w, struct engine *e, size_t i,
     add_stopped(&c, w, e, stopped, now);
     json_end(&c.w, ']');
     const bool has_new_job = c.last_stopped_at > t->approval_at || c.n > t->approvals;
-    const bool is_due = c.n > 0 && now >= w->state.snoozed_until &&
-                        (has_new_job || !is_recent(a, t->approval_at, now));
-    if (is_due)
+    const bool must_send = c.n > 0 && (has_new_job || is_due);
+    if (must_send)
         write_body(w, e, i, q, &c, now, body);
     buf_release(&c.out);
-    return is_due ? c.n : 0;
+    return must_send ? c.n : 0;
 }
 
 void watch_write_incident(const struct watch *w, struct engine *e, size_t i,

@@ -1,5 +1,5 @@
 /* One queue that is looked at: whether an alert of its policy has something to tell, and the text
- * of it. Internal to alerts.c. Loop thread.
+ * of it. Internal to src/alerts/. Loop thread.
  *
  * Some conditions last (a letter is dead for too long); others are news: what happened since they
  * were last told, up to now but without this very millisecond, which is not over yet. */
@@ -87,16 +87,19 @@ void watch_set_alerts(struct watch *w, struct alert_list *list, int64_t since, u
 
 /* Notes what the queue looks like now; before watch_ask. */
 void watch_look(struct watch *w, struct deaths_sample sample);
-/* True if alert i, which is about causes, may have causes to announce and is not held back. Cheap. */
+void watch_sample_deaths(struct watch *w, const struct engine *e, const struct queue_view *q,
+                         int64_t now);
+/* True if alert i, which is about causes, may have causes to announce. Cheap. */
 bool watch_has_news(struct watch *w, size_t i, int64_t now);
 
-/* True when alert i has something to tell, which is appended to `body` as JSON (ALERT_BODY_MAX). */
+/* If the condition of alert i holds and a notification `is_due`, appends its document and returns true. Call it in any case, because
+ * it tracks the condition. */
 bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_view *q,
-               struct stopped_jobs *stopped, int64_t now, struct buf *body);
-/* If alert i is due to report redrives that await approval, appends its document and returns their number. Otherwise 0. */
+               struct stopped_jobs *stopped, bool is_due, int64_t now, struct buf *body);
+/* If redrives await approval, and one is new or a repetition `is_due`, appends the document and returns their number. Otherwise 0. */
 size_t watch_ask_approval(const struct watch *w, struct engine *e, size_t i,
-                          const struct queue_view *q, struct stopped_jobs *stopped, int64_t now,
-                          struct buf *body);
+                          const struct queue_view *q, struct stopped_jobs *stopped, bool is_due,
+                          int64_t now, struct buf *body);
 /* Appends the document of alert i, of the kind ALERT_FAILING or ALERT_UNHEALTHY, for one of its incidents. For a queue that is healthy
  * again, the latter reports the recovery. */
 void watch_write_incident(const struct watch *w, struct engine *e, size_t i,

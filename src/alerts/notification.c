@@ -1,0 +1,260 @@
+#include "alerts/notification.h"
+
+#include "alerts/digest.h"
+#include "base/json_member.h"
+#include "base/logging.h"
+
+#include <inttypes.h>
+
+enum notification_state {
+    NOTIFICATION_DUE,
+    NOTIFICATION_SENT,
+    NOTIFICATION_CLEARING,
+    NOTIFICATION_RESOLVED,
+};
+
+const struct queue_view *notifier_queue(struct notifier *n) {
+    if (!n->has_queue)
+        n->has_queue = engine_queue(n->all.engine, watch_name(n->watch), &n->queue) == OK;
+    return n->has_queue ? &n->queue : NULL;
+}
+
+const struct queue_view *notifier_refresh_queue(struct notifier *n) {
+    n->has_queue = false;
+    const struct queue_view *q = notifier_queue(n);
+    if (q != NULL)
+        watch_sample_deaths(n->watch, n->all.engine, q, n->now);
+    return q;
+}
+
+bool notifier_is_snoozed(const struct notifier *n) {
+    return n->now < n->watch->state.snoozed_until;
+}
+
+/* Returns the id of the message, or 0; the next pass then tries again. */
+static uint64_t enqueue(struct notifier *n, const struct alert *alert, struct alert_route route,
+                        struct span body) {
+    route.is_default = watch_inherits(n->watch, alert->kind);
+    if (alert->format != ALERT_PAGERDUTY)
+        route.incident = 0;
+    uint64_t id = 0;
+    const enum err err =
+        alerts_post_put(n->all.post, n->now, watch_name(n->watch), alert, &route, body, &id);
+    if (err != OK)
+        log_warn("cannot %s an alert: %s", route.resolves ? "resolve" : "raise", err_text(err));
+    return id;
+}
+
+/* -- due and sent ---------------------------------------------------------------------------- */
+
+/* `sent_at` is 0 before the first notification. */
+static enum notification_state delivery_state(const struct notifier *n,
+                                              const struct notification_kind *kind, size_t i,
+                                              int64_t sent_at, uint64_t message_id) {
+    const bool is_due = sent_at == 0 || (n->now < sent_at && !kind->ignores_clock_reset) ||
+                        n->now - sent_at >= n->watch->alerts->items[i].repeat_ms ||
+                        alerts_post_is_lost(n->all.engine, message_id, sent_at, n->now);
+    return is_due ? NOTIFICATION_DUE : NOTIFICATION_SENT;
+}
+
+static uint64_t trigger(struct notifier *n, size_t i, struct alert_route route, struct span body) {
+    const struct alert *alert = &n->watch->alerts->items[i];
+    /* First, so that no trigger is durable without the incident that resolves it. */
+    if (n->save != NULL)
+        n->save(n->owner, n->watch);
+    const uint64_t id = enqueue(n, alert, route, body);
+    if (id != 0 && digest_applies(alert))
+        digest_note_sent(n->digests, alert->kind, n->watch->alerts->receivers[i], n->now);
+    return id;
+}
+
+static void send_condition(struct notifier *n, const struct notification_kind *kind, size_t i) {
+    const struct alert_told *history = &n->watch->told[i];
+    const int64_t sent_at = kind->is_approval ? history->approval_at : history->at;
+    const bool is_due =
+        !notifier_is_snoozed(n) && delivery_state(n, kind, i, sent_at, 0) == NOTIFICATION_DUE;
+    struct buf body = {.max = ALERT_BODY_MAX};
+    const size_t count = kind->condition.evaluate(n, i, is_due, &body);
+    if (count > 0) {
+        struct alert_route route = {0};
+        if (!kind->is_pagerduty_only || n->watch->alerts->items[i].format == ALERT_PAGERDUTY)
+            route.incident = kind->condition.open(n, i, buf_span(&body));
+        if (trigger(n, i, route, buf_span(&body)) != 0)
+            kind->condition.on_sent(n, i, count);
+    }
+    buf_release(&body);
+}
+
+static uint64_t subject_of(const struct notification_kind *kind, const struct incident *x) {
+    return kind->names_subject ? x->cause : 0;
+}
+
+/* One notification covers all subjects that share its id. */
+static void mark_sent(struct notifier *n, uint64_t id, uint64_t message_id) {
+    struct alert_state *state = &n->watch->state;
+    for (struct incident *x = state->incidents; x < state->incidents + state->count; x++) {
+        if (x->id == id) {
+            x->until = n->now;
+            x->message_id = message_id;
+        }
+    }
+    state->is_changed = true;
+}
+
+bool notification_send(struct notifier *n, const struct notification_kind *kind, size_t i,
+                       struct incident *x) {
+    const bool is_due = delivery_state(n, kind, i, x->until, x->message_id) == NOTIFICATION_DUE;
+    if (!kind->subjects.must_send(n, i, x, is_due))
+        return false;
+    struct buf body = {.max = ALERT_BODY_MAX};
+    const struct alert_route route = {.incident = x->id, .problem = subject_of(kind, x)};
+    const uint64_t message_id =
+        kind->subjects.write(n, i, x, &body) ? trigger(n, i, route, buf_span(&body)) : 0;
+    buf_release(&body);
+    if (message_id == 0)
+        return false;
+    mark_sent(n, x->id, kind->names_subject ? message_id : 0);
+    if (kind->subjects.on_sent != NULL)
+        kind->subjects.on_sent(n, x);
+    return true;
+}
+
+void notifications_send(struct notifier *n, const struct notification_kind *kind, size_t i) {
+    struct watch *w = n->watch;
+    if (kind->condition.evaluate != NULL) {
+        send_condition(n, kind, i);
+        return;
+    }
+    if (notifier_is_snoozed(n) || !kind->subjects.open(n, i))
+        return;
+    for (size_t k = 0; k < w->state.count; k++) {
+        if (incident_belongs_to(&w->state.incidents[k], w, i))
+            (void)notification_send(n, kind, i, &w->state.incidents[k]);
+    }
+}
+
+/* -- clearing and resolved ------------------------------------------------------------------- */
+
+/* True if another subject, in any queue, keeps the incident open. */
+static bool is_shared(const struct notifier *n, const struct incident *x) {
+    for (size_t k = 0; k < n->all.count; k++) {
+        const struct alert_state *state = &n->all.watches[k]->state;
+        for (size_t m = 0; m < state->count; m++) {
+            if (state->incidents[m].id == x->id && &state->incidents[m] != x)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* This and the next function return false if they must be tried again. */
+static bool resolve_in_pagerduty(struct notifier *n, const struct notification_kind *kind,
+                                 const struct alert *alert, const struct incident *x) {
+    if (alert->format != ALERT_PAGERDUTY || is_shared(n, x))
+        return true;
+    struct alert_route route = {.incident = x->id, .resolves = true};
+    struct buf body = {.max = ALERT_BODY_MAX};
+    if (kind->resolves_with_recovery) {
+        route.problem = subject_of(kind, x);
+        (void)kind->write_recovery(n, 0, x, &body);
+    } else {
+        /* Without the member `queue`, the event stream does not take it for an alert. */
+        struct json_writer json;
+        json_writer_init(&json, &body);
+        json_begin(&json, '{');
+        member_put_text(&json, "resolved", span_str(alert_kind_name(alert->kind)));
+        json_end(&json, '}');
+    }
+    const bool is_stored = enqueue(n, alert, route, buf_span(&body)) != 0;
+    buf_release(&body);
+    return is_stored;
+}
+
+static bool send_recovery(struct notifier *n, const struct notification_kind *kind, size_t i,
+                          const struct incident *x) {
+    const struct alert *alert = &n->watch->alerts->items[i];
+    if (alert->format == ALERT_PAGERDUTY)
+        return resolve_in_pagerduty(n, kind, alert, x);
+    const struct alert_route route = {.resolves = true, .problem = subject_of(kind, x)};
+    struct buf body = {.max = ALERT_BODY_MAX};
+    const bool is_done = x->until == 0 || kind->write_recovery == NULL ||
+                         !kind->write_recovery(n, i, x, &body) ||
+                         enqueue(n, alert, route, buf_span(&body)) != 0;
+    buf_release(&body);
+    return is_done;
+}
+
+/* After a restart with other settings, the receiver of an incident may remain with another kind of alert. */
+static const struct alert *find_receiver(const struct notifier *n, uint64_t receiver) {
+    const struct alert_list *list = n->watch->alerts;
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->receivers[i] == receiver)
+            return &list->items[i];
+    }
+    return NULL;
+}
+
+/* For an incident whose alert or queue is gone. */
+static enum notification_state end_orphan(struct notifier *n, const struct notification_kind *kind,
+                                          const struct alert *receiver, const struct incident *x) {
+    if (receiver == NULL)
+        log_warn("the alert of the incident nixie-%016" PRIx64
+                 " is gone: if it is open in PagerDuty, resolve it there",
+                 x->id);
+    return receiver == NULL || resolve_in_pagerduty(n, kind, receiver, x) ? NOTIFICATION_RESOLVED
+                                                                          : NOTIFICATION_CLEARING;
+}
+
+static enum notification_state advance(struct notifier *n, const struct notification_kind *kind,
+                                       struct incident *x) {
+    struct watch *w = n->watch;
+    const int i = alert_list_find(w->alerts, x->kind, x->receiver);
+    if (i < 0 && !kind->outlives_alert)
+        return end_orphan(n, kind, find_receiver(n, x->receiver), x);
+    if (kind->persists(n, (size_t)i, x)) {
+        x->clear_since = 0;
+        return NOTIFICATION_SENT;
+    }
+    const bool is_of_queue = watch_name(w).n > 0;
+    if (is_of_queue && notifier_queue(n) == NULL)
+        return end_orphan(n, kind, NULL, x);
+    if (x->clear_since == 0 || x->clear_since > n->now)
+        x->clear_since = n->now;
+    if (n->now - x->clear_since < kind->clear_ms)
+        return NOTIFICATION_CLEARING;
+    if (i < 0)
+        return end_orphan(n, kind, NULL, x);
+    const bool is_stored = send_recovery(n, kind, (size_t)i, x);
+    n->has_queue = false;
+    if (!is_stored)
+        return NOTIFICATION_CLEARING;
+    if (kind->repeats_on_return) {
+        w->told[i].at = 0;
+        w->told[i].opened = n->queue.breaker_opened; /* failed probes belong to this incident */
+    }
+    return NOTIFICATION_RESOLVED;
+}
+
+bool notification_review(struct notifier *n, const struct notification_kind *kind, size_t index) {
+    struct alert_state *state = &n->watch->state;
+    if (advance(n, kind, &state->incidents[index]) != NOTIFICATION_RESOLVED)
+        return false;
+    alert_state_remove(state, index);
+    return true;
+}
+
+bool notification_retire(struct notifier *n, const struct notification_kind *kind, size_t index,
+                         const struct alert_list *next) {
+    struct watch *w = n->watch;
+    const struct incident *x = &w->state.incidents[index];
+    const int i = alert_list_find(w->alerts, x->kind, x->receiver);
+    if (i < 0 || alert_list_find(next, x->kind, x->receiver) >= 0)
+        return false;
+    const struct alert *alert = &w->alerts->items[i];
+    if (alert->format == ALERT_PAGERDUTY)
+        alerts_post_retire(n->all.post, alert);
+    if (!resolve_in_pagerduty(n, kind, alert, x))
+        return false;
+    alert_state_remove(&w->state, index);
+    return true;
+}
