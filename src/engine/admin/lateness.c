@@ -115,10 +115,10 @@ uint64_t lateness_explain(struct engine *e, const struct queue *q, int64_t now,
     const enum due_stage stage = running.is_held ? DUE_RUNNING : oldest_due_stage(&due, now);
     v->age_ms = age_ms;
     v->late_reason = health_late_reason(&f, stage);
-    if (v->late_reason != LATE_PAUSED && began_in_downtime(e, v, now))
-        v->late_reason = LATE_DOWNTIME;
     if (v->late_reason == LATE_RETRYING || v->late_reason == LATE_FAILING)
         v->cause = health_retried_cause(e, q);
+    if (v->late_reason != LATE_PAUSED && v->cause == 0 && began_in_downtime(e, v, now))
+        v->late_reason = LATE_DOWNTIME;
     if (v->late_reason == LATE_RUNNING) {
         v->message_id = running.id;
         v->worker = running.worker;

@@ -1,6 +1,7 @@
 """A page of the alert `objective` names the cause and the next step."""
 import pytest
 
+from lib.observe import eventually
 from lib.on_call import DIE, FAIL, HOUR, MINUTE, SUCCEED
 from lib.pager import Pager
 
@@ -98,6 +99,16 @@ def test_a_downtime_is_not_blamed_on_the_leases_that_it_has_ended(start, downtim
         site.settle(running := site.claim(), [SUCCEED] * len(running))
     [page] = site.documents()
     assert page["summary"].startswith("jobs: ") and reason in page["summary"] and page["causes"] == []
+
+
+def test_a_downtime_hides_no_error(start):
+    site = Pager(start, "--outbound", "off", objectives=TEN_MINUTES, backoff={**BACKOFF, "base_seconds": 3000})
+    site.send()
+    site.settle(site.claim(), [FAIL])
+    site.seconds += 600
+    site.restart()
+    eventually(lambda: site.incidents()[0].get("error") == "KeyError: rate")
+    assert site.incidents()[0]["summary"].endswith("it is still being retried")
 
 
 def die_in(function):
