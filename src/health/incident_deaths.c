@@ -228,7 +228,9 @@ static void judge_deaths(struct incident_state *s, struct death_limit limit, int
     for (uint32_t i = 0; i < s->pending_count; i++)
         s->pending[i].harm.minute_deaths = 0;
     s->excess = limit.allowed > 0 ? excess_after(s->excess, died, allowed) : 0;
-    for (struct objective_incident *x; (x = find_surge(s)) != NULL;)
+    /* The tolerated deaths of a large batch are no surge. */
+    const bool is_missed = limit.allowed == 0 || s->excess > death_limit_tolerance(limit);
+    for (struct objective_incident *x; is_missed && (x = find_surge(s)) != NULL;)
         open_surge(s, x, counts);
 }
 
@@ -239,7 +241,7 @@ static bool has_calmed(const struct incident_state *s, const struct objective_in
     if ((!is_dying && incident->kind != INCIDENT_LATE) ||
         incident_is_acknowledged(incident, s->minute_end))
         return false;
-    if (is_dying && limit.allowed > 0 && s->excess == 0 && incident->opened_at < s->minute_end)
+    if (is_dying && limit.allowed > 0 && s->excess == 0)
         return true;
     return s->minute_end - quiet_from >= INCIDENT_QUIET_MS &&
            (s->succeeded_at >= quiet_from || (is_dying && s->lacks_successes));

@@ -326,6 +326,8 @@ static const struct {
     {&zero, "50dA 65m 99dA 1m", "(dying:A) dying:A"},
     {&tenth, "20dA 70pA 99dA 20m", "(dying:A) dying:A"},
     {&tenth, "20dA 70pA 99dA 20m 200s 1m", ""},
+    {&tenth, "999dA 120m 20dA 280s 1m", "dying:A"},
+    {&tenth, "999dA 120m 20dA 279s 1m", "(dying:A) dying:A"},
 
     /* Acknowledged causes */
     {&zero, "dA 1m aA s 1440m", "dying:A"},

@@ -90,7 +90,7 @@ class Model:
         self.excess = min(20, max(0, self.excess + len(deaths) - allowed))
         for i in [i for i in self.open if i.kind == "dying" and i.is_active]:
             i.deaths.append(sum(error == i.error for error, _ in deaths))
-            if i.has_surge():
+            if i.has_surge() and (not self.share or self.excess > 10):
                 self.open_surge(i, now)
             elif self.share and not self.excess and not i.is_acknowledged:
                 i.is_active = False
