@@ -18,7 +18,7 @@ def long_lines(text):
 def test_plain_nixie_lists_the_daily_commands_on_one_screen():
     done = run()
     assert (done.returncode, done.stdout) == (2, "")
-    assert len(listed(done.stderr)) == 12 and {"enqueue", "redrive", "discard"} < set(listed(done.stderr))
+    assert len(listed(done.stderr)) == 13 and {"init", "enqueue", "redrive", "discard"} < set(listed(done.stderr))
     assert len(done.stderr.splitlines()) < 24 and long_lines(done.stderr) == []
 
 

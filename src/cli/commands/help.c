@@ -137,9 +137,9 @@ static const char introduction[] =
 
 void help_print_daily(FILE *out) {
     static const struct command *const daily[] = {
-        &serve_command,   &enqueue_command, &work_command, &source_command,
-        &queues_command,  &groups_command,  &dead_command, &show_command,
-        &redrive_command, &discard_command, &jobs_command, &doctor_command,
+        &init_command,    &serve_command,  &enqueue_command, &work_command, &source_command,
+        &queues_command,  &groups_command, &dead_command,    &show_command, &redrive_command,
+        &discard_command, &jobs_command,   &doctor_command,
     };
     (void)fputc('\n', out);
     for (size_t i = 0; i < sizeof daily / sizeof daily[0]; i++)
