@@ -8,3 +8,10 @@ from desk.conftest import scenarios
 def test_scenario(browser, serve, scenario):
     client = serve("--alerts-private", "--outbound", "off", test_clock=True)
     browser.run(scenario, client, setClock=lambda time: client.get("/queues", now=time).status)
+
+
+@pytest.mark.parametrize("scenario", scenarios("problems"))
+def test_with_server_defaults(scenario, browser, serve):
+    defaults = {"protect": "true", "max_retries": "8", "objectives.finish_seconds": "1h", "objectives.dead_share": "5%"}
+    client = serve("--outbound", "off", *(f"--default.{name}={value}" for name, value in defaults.items()), test_clock=True)
+    browser.run(scenario, client, setClock=lambda now: client.get("/queues", now=now).status)

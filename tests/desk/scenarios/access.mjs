@@ -49,7 +49,7 @@ export async function rolesAndMasking(ui, api) {
   await ui.open('queue/orders');
   await ui.sees(/Settings, Delete: Requires the admin role/);
   await ui.open('');
-  await ui.sees(/1 item needs attention/);
+  await ui.sees(/1 problem needs attention/);
 }
 
 export async function applicationTokens(ui, api) {

@@ -84,7 +84,7 @@ export async function causesWithOneTitleDiffer(ui, api) {
   for (const error_class of ['First', 'Second']) await api.deadLetters('orders', 1, {}, { error_class, detail: trace('spring') });
   for (const screen of ['causes', '']) {
     await ui.open(screen);
-    for (const name of ['First', 'Second']) await ui.sees(new RegExp(`\\[reported as ${name}\\] [^[]*rateOf \\(OrderListener.java\\)`));
+    for (const name of ['First', 'Second']) await ui.sees(new RegExp(`\\[reported as ${name}\\][^[]*rateOf \\(OrderListener.java\\)`));
   }
 }
 
@@ -97,7 +97,7 @@ export async function aRunningRedriveIsShown(ui, api) {
   await ui.open(`cause/${other.cause}`);
   await ui.lacks(/Redrive 1 is running/);
   await ui.open('');
-  await ui.sees(/^2 items need attention.*Running redrives Redrive 1 of orders/);
+  await ui.sees(/^2 problems need attention.*Running redrives Redrive 1 of orders/);
 }
 
 export async function theSampleDialogWarnsOnlyIfMessagesWait(ui, api) {

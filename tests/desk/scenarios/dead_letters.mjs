@@ -120,7 +120,7 @@ export async function noteDetectsAConcurrentChange(ui, api) {
   await ui.confirm('Save');
   await ui.sees(/Acknowledged.*Assigned to payments.*Note: provider outage/);
   await ui.open('');
-  await ui.sees(/1 item needs attention/);
+  await ui.sees(/1 problem needs attention/);
 }
 
 export async function searchAcrossQueues(ui, api) {
@@ -151,7 +151,7 @@ export async function newerCausesDoNotHideTheLargest(ui, api) {
   await api.deadLetters('orders', 50);
   for (let i = 0; i < 14; i++) await api.deadLetters(`queue-${i}`);
   await ui.open('');
-  await ui.sees(/50 dead letters in orders.*in queue-13.*3 more open causes/);
+  await ui.sees(/orders: 50 dead letters.* queue-13: .*3 more open causes/);
 }
 
 export async function discardLinksToTheJobThatHoldsTheMessage(ui, api) {

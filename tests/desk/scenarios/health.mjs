@@ -48,7 +48,7 @@ export async function theWorstQueueComesFirst(ui, api, { setClock }) {
   await ui.sees(/^reports Stalled .* orders Failing .* billing Degraded .* exports Paused .* archive Healthy /, 'tbody');
   for (const path of ['', '?sort=name']) {
     await ui.open(path);
-    await ui.sees(/^5 items need attention/);
+    await ui.sees(/^5 problems need attention/);
     await ui.sees(/^reports .* hang.* Stalled ConnectionError.* Failing billing Version "1.5" .* Degraded Timeout.* Paused$/, '.items');
   }
 }

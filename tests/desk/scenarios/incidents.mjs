@@ -20,7 +20,7 @@ export async function eachIncidentSaysWhatEndsIt(ui, api, { setClock }) {
   await ui.sees(/schedule "closing" .* Ends when a run succeeds/, '.incidents');
   await ui.sees(/Deaths 1 unresolved Objective: 0%, missed A death counts until .* Without a success 3 h Objective: 1 h, missed/);
   await ui.open('');
-  for (const line of [/Silent since/, /Dying since .*<img src=/, /Schedule since .*"closing"/]) await ui.sees(line, '.items');
+  for (const line of [/Silent since/, /<img src=.* Dying since/, /Schedule since .*"closing"/]) await ui.sees(line, '.items');
   await ui.sees(/1 unresolved \/ 0%/, 'tbody');
 }
 

@@ -33,7 +33,9 @@ export async function harmComesFirst(ui, api, { setClock }) {
   await api.fail('mails', 1, { permanent: false });
 
   await ui.open('');
-  await ui.sees(/^3 items need attention NullPointerException.* 30 retrying messages in orders.* Failing unattended .* Stalled Timeout/);
+  await ui.sees(
+    /^3 problems need attention NullPointerException.* orders: 30 retrying messages.* Failing No workers unattended.* Stalled Timeout/,
+  );
   await ui.open('queues');
   await ui.sees(/^orders Failing 0 0 7 0 30 0 10 min 0% unattended Stalled .* billing Healthy .* mails Healthy .* audit Healthy/, 'tbody');
   await ui.open('causes');

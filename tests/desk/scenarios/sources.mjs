@@ -43,10 +43,10 @@ export async function pausedSqsSource(ui, api, { token, messageId }) {
   await api.post('/sources/orders/pause');
   await ui.open('');
   await ui.signIn(token);
-  await ui.sees(/^2 items need attention Source orders/);
+  await ui.sees(/^2 problems need attention Source orders/);
   await ui.press('Sign out');
   await ui.signIn((await api.post('/tokens', { name: 'oncall', roles: ['operate'] })).token);
-  await ui.sees(/^2 items need attention.*Its source is paused/);
+  await ui.sees(/^2 problems need attention.*Its source is paused/);
 
   await ui.search('#search', messageId);
   await ui.page.locator('[aria-label="Dead letters"] tbody a').first().click();
@@ -57,7 +57,7 @@ export async function pausedSqsSource(ui, api, { token, messageId }) {
 
   await api.post('/discards', { queue: 'orders', all: true, why: 'test' });
   await ui.open('');
-  await ui.sees(/^1 item needs attention.*Check source/);
+  await ui.sees(/^1 problem needs attention.*Check source/);
 }
 
 export async function sendRefuseRecall(ui, api, { ids: [id], work, blind }) {

@@ -32,8 +32,12 @@ const OpenDialog = memo(
   (_, next) => !next.action,
 );
 
-/** With `hasOneMain`, all but the primary action are subdued, and folded on phones. */
-export function Actions({ actions, hasOneMain }: { actions: (Action | false)[]; hasOneMain?: boolean }) {
+/**
+ * With `hasOneMain`, all but the primary action are subdued, and folded on phones. With `foldsDanger`, only the destructive ones are
+ * folded there.
+ */
+export function Actions(props: { actions: (Action | false)[]; hasOneMain?: boolean; foldsDanger?: boolean }) {
+  const { actions, hasOneMain, foldsDanger } = props;
   const [isUnfolded, setUnfolded] = useState(false);
   const { roles } = useSession();
   const query = useQuery();
@@ -46,7 +50,7 @@ export function Actions({ actions, hasOneMain }: { actions: (Action | false)[]; 
   return (
     <>
       {buttons.length > 0 && (
-        <div className={hasOneMain ? 'actions one-main' : 'actions'}>
+        <div className={hasOneMain ? 'actions one-main' : foldsDanger ? 'actions folds-danger' : 'actions'}>
           {buttons.map(({ name, label, disabled, shortcut, primary, danger, pick }) => (
             <button
               key={name}
@@ -59,7 +63,7 @@ export function Actions({ actions, hasOneMain }: { actions: (Action | false)[]; 
               {label}
             </button>
           ))}
-          {hasOneMain && (
+          {(hasOneMain || foldsDanger) && (
             <button className="narrow" aria-expanded={isUnfolded} onClick={() => setUnfolded(!isUnfolded)}>
               {isUnfolded ? 'Fewer actions' : 'More actions'}
             </button>

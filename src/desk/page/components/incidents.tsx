@@ -1,6 +1,6 @@
 // A queue's open incidents, and the snooze of its alerts.
 import type { ListedQueue, Schema } from '../api/types';
-import { count, sentence, withPeriod } from '../lib/format';
+import { count, sentence } from '../lib/format';
 import { href } from '../state/route';
 import { Badge, Card, Notice, Time, type Tone } from './basics';
 
@@ -61,17 +61,17 @@ export const IncidentsCard = (queue: Snoozable) => (
 );
 
 /** For the overview: a line for each of the newest incidents. Every broken schedule is named. */
-export function IncidentLines(queue: Snoozable) {
-  const incidents = newestFirst(queue);
-  const named = incidents.filter(({ kind }, index) => index < NAMED_MAX || kind === 'schedule');
+export function IncidentLines({ incidents, isBrief }: { incidents: Incident[]; isBrief: boolean }) {
+  const named = [...incidents].reverse().filter(({ kind }, index) => index < NAMED_MAX || kind === 'schedule');
   return (
     <>
-      {named.map(({ id, kind, summary, error, since }) => (
-        <span key={id} className="block">
-          <b>{KINDS[kind].label}</b> since <Time at={since} exact />: {summary}.{error && ` Cause: ${withPeriod(error)}`}
+      {named.map(({ id, kind, summary, since }) => (
+        <span key={id}>
+          <b>{KINDS[kind].label}</b> since <Time at={since} exact />
+          {(!isBrief || kind === 'schedule') && `: ${summary}`}.{' '}
         </span>
       ))}
-      {incidents.length > named.length && <span className="block">{count(incidents.length - named.length, 'older incident')}.</span>}
+      {incidents.length > named.length && `${count(incidents.length - named.length, 'older incident')}. `}
     </>
   );
 }

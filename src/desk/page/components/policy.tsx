@@ -24,6 +24,7 @@ const ORIGINS = {
   pubsub: 'Pub/Sub',
   amqp: 'AMQP argument',
   pattern: 'pattern policy',
+  server: 'server setting',
 };
 const ORDERS = {
   none: 'None',
@@ -114,6 +115,7 @@ export function PolicyCard({ effective, settings, receivers, isProtected }: Prop
   const { servicebus: bus, rules, pubsub_subscription } = effective;
   const waits = effective.retry_waits_seconds ?? [];
   const attempts = settings.max_attempts === null ? 'No limit' : `Up to ${count(settings.max_attempts, 'attempt')}`;
+  const timeLimit = effective.settings.find(({ name }) => name === 'max_attempt_seconds')?.value;
   const configured = effective.settings.filter(({ origin }) => origin !== 'default');
   return (
     <Card title="Settings in effect">
@@ -134,7 +136,7 @@ export function PolicyCard({ effective, settings, receivers, isProtected }: Prop
           ))}
         </Fact>
         <Fact label={bus ? 'Lock duration' : pubsub_subscription ? 'Ack deadline' : 'Lease'}>{duration(settings.lease_seconds!)}</Fact>
-        <Fact label="Attempt time limit">{settings.max_attempt_seconds != null && duration(settings.max_attempt_seconds)}</Fact>
+        <Fact label="Attempt time limit">{typeof timeLimit === 'number' && duration(timeLimit)}</Fact>
         <Fact label="Time to live">
           {ttl_seconds != null && duration(ttl_seconds) + (bus ? `, then ${bus.dead_letter_expired ? 'dead-lettered' : 'discarded'}` : '')}
         </Fact>

@@ -263,7 +263,7 @@ function View(data: Data) {
         title={queue.queue}
         badge={<QueueBadge queue={queue} />}
         notice={isUnhealthy(queue) && <Verdict {...queue.health} />}
-        actions={<Actions actions={actionsOf(data, useQuery().id)} />}
+        actions={<Actions actions={actionsOf(data, useQuery().id)} foldsDanger />}
         crumbs={
           <>
             <a href={href('queues')}>Queues</a>

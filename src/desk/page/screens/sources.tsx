@@ -10,7 +10,7 @@ import { capitalize, count, sentence } from '../lib/format';
 import { useQuery } from '../state/route';
 
 /** Only the reply to a dry run lacks the status. */
-type Source = Schema['Source'] & Required<Pick<Schema['Source'], 'status'>>;
+export type Source = Schema['Source'] & Required<Pick<Schema['Source'], 'status'>>;
 
 export const loadSources = () => get('/sources') as Promise<{ sources: Source[] }>;
 
