@@ -82,6 +82,15 @@ def test_the_reports_of_a_follower_count(line, states, pager):
     assert "backup_overdue" in [body["problem"] for body in bodies(pager)]
 
 
+def test_a_follower_does_not_hide_a_failing_upload(line, states, tmp_path):
+    assert backup(line, tmp_path / "copy", "--then", "true").returncode == 0
+    for expected in [], [], ["failing"]:
+        log = line.client.get("/backup").json
+        line.client.post("/backup", {"log_id": log["log_id"], "at_ms": log["at_ms"], "follow": True, "follower": "vault"})
+        assert backup(line, tmp_path / "copy", "--then", "false").returncode == 1
+        assert states(HOUR) == expected
+
+
 def test_the_command_sees_the_finished_copy_and_precedes_the_report(line, states, tmp_path):
     line.client.queue("orders").enqueue("x")
     assert states(3 * HOUR) == ["failing"]
@@ -102,6 +111,6 @@ def test_a_failed_copy_runs_no_command(line, tmp_path):
 
 
 @pytest.mark.parametrize("args", [["-", "--then", "true"], ["d", "--follow", "--then", "true"], ["d", "--list", "--then", "true"],
-                                  ["--followers", "--then", "true"], ["d", "--then", " "]])
+                                  ["--followers", "--then", "true"], ["d", "--then", " "], ["d", "--then", "true", "--then", "true"]])
 def test_a_command_that_would_not_run_is_refused(line, args):
     assert backup(line, *args).returncode == 2

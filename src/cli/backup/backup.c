@@ -48,7 +48,8 @@ static int backup_to_folder(struct source *source, const char *path, size_t keep
 
 static int64_t keep;
 static bool is_list, follows, lists_followers;
-static const char *retired, *then_command;
+static const char *retired;
+static struct option_list then_commands;
 
 static const struct option_spec options[] = {
     {.name = "keep",
@@ -59,7 +60,7 @@ static const struct option_spec options[] = {
      .help = "keep the newest N backups as generations, and delete older ones"},
     {.name = "then",
      .value = "COMMAND",
-     .text = &then_command,
+     .list = &then_commands,
      .is_whole = true,
      .help =
          "run this shell command after the copy, with the folder in $BACKUP_DIR; the backup succeeds only if it does"},
@@ -84,6 +85,9 @@ static const struct option_spec options[] = {
 };
 
 static int run(struct cli *cli, char **args) {
+    if (then_commands.n > 1)
+        return cli_usage_error(cli, "--then is given twice; join the commands with &&");
+    const char *then_command = then_commands.n > 0 ? then_commands.items[0] : NULL;
     const int alone = lists_followers + (retired != NULL);
     if (alone > 0 &&
         (alone > 1 || args[0] != NULL || keep > 0 || is_list || follows || then_command != NULL))

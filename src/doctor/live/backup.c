@@ -27,7 +27,9 @@ static void report_missing_follower(doctor_found *found, void *ctx) {
 static void check_overdue(const struct log_identity *identity, struct backup_expectation expected,
                           int64_t now, doctor_found *found, void *ctx) {
     int64_t succeeded_at = identity->backup_at;
-    for (size_t i = 0; i < identity->follower_count; i++) {
+    /* Followers have their own page, and must not hide a periodic backup that has stopped. */
+    const size_t follower_count = succeeded_at == 0 ? identity->follower_count : 0;
+    for (size_t i = 0; i < follower_count; i++) {
         if (identity->followers[i].has_backup)
             succeeded_at = MAX(succeeded_at, identity->followers[i].at);
     }
@@ -45,8 +47,7 @@ static void check_overdue(const struct log_identity *identity, struct backup_exp
     const struct finding f = {
         .code = "D153",
         .severity = SEVERITY_WARN,
-        .is_certain =
-            identity->follower_count == 0, /* a restart forgets the followers' latest reports */
+        .is_certain = follower_count == 0, /* a restart forgets the followers' latest reports */
         .fact = buf_span(&fact),
         .fix = span_str(
             "read the log of the backup's timer or service, correct the failure, and run the "
