@@ -129,6 +129,43 @@ bool preflight_payload(const struct config *c, size_t frame_bytes_max, struct tr
                c->data, c->limits.payload_bytes_max, frame_bytes_max - LIMIT_AROUND_PAYLOAD);
 }
 
+/* The file beside the data directory, and so outside its volume, that says when a server last used it. */
+static bool used_marker_path(const char *data, char ret[static PATH_MAX]) {
+    char absolute[PATH_MAX];
+    return realpath(data, absolute) != NULL &&
+           snprintf(ret, PATH_MAX, "%s" DATA_USED_SUFFIX, absolute) < PATH_MAX;
+}
+
+/* A marker from before the last use was hidden under the volume, which is now missing. */
+static bool permits_first_start(int dir, const char *data) {
+    struct stat marker, used;
+    char path[PATH_MAX];
+    if (fstatat(dir, DATA_INITIALIZED_FILE, &marker, 0) != 0)
+        return false;
+    if (!used_marker_path(data, path) || stat(path, &used) != 0)
+        return true;
+    return marker.st_mtim.tv_sec != used.st_mtim.tv_sec
+               ? marker.st_mtim.tv_sec > used.st_mtim.tv_sec
+               : marker.st_mtim.tv_nsec > used.st_mtim.tv_nsec;
+}
+
+void preflight_mark_data_used(const struct config *c) {
+    const int dir = c->requires_data ? open(c->data, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (dir < 0)
+        return;
+    char path[PATH_MAX];
+    if (directory_has_data(dir) > 0 && unlinkat(dir, DATA_INITIALIZED_FILE, 0) == 0 &&
+        used_marker_path(c->data, path)) {
+        const int used = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
+                              0600); /* the parent may be read-only */
+        if (used >= 0) {
+            (void)futimens(used, NULL);
+            close(used);
+        }
+    }
+    close(dir);
+}
+
 /* A lock file proves nothing: offline commands leave one in an empty directory. */
 bool preflight_required_data(const struct config *c, struct trouble *t) {
     if (!c->requires_data)
@@ -137,8 +174,7 @@ bool preflight_required_data(const struct config *c, struct trouble *t) {
     if (dir < 0 && errno != ENOENT)
         return trouble_say(t, "data directory %s: %s", c->data, strerror(errno));
     if (dir >= 0) {
-        const bool is_ready =
-            directory_has_data(dir) != 0 || faccessat(dir, DATA_INITIALIZED_FILE, F_OK, 0) == 0;
+        const bool is_ready = directory_has_data(dir) != 0 || permits_first_start(dir, c->data);
         close(dir);
         if (is_ready)
             return true;
@@ -202,7 +238,26 @@ bool preflight_certificate(const struct config *c, const struct tls_context *tls
                        is_early ? "is not valid before" : "expired at", time);
 }
 
+/* Clients read the same variables, so a shell in which somebody has used one may have them. */
+static void warn_of_overridden_token(const struct settings *s) {
+    const struct given *in_file = NULL, *used = NULL;
+    for (const struct given *g = s->given; g < s->given + s->given_count; g++) {
+        if (strcmp(g->row->setting->name, "token") != 0 &&
+            strcmp(g->row->setting->name, "token-file") != 0)
+            continue;
+        in_file = g->source == SOURCE_FILE ? g : in_file;
+        used = g->holds ? g : used;
+    }
+    if (in_file != NULL && used->source == SOURCE_ENVIRONMENT &&
+        strcmp(in_file->text, used->text) != 0)
+        log_warn(
+            "the administrator's token comes from %s in the environment, not from %s:%u: unset that variable if it is meant for a client",
+            strcmp(used->row->setting->name, "token") == 0 ? "NIXIE_TOKEN" : "NIXIE_TOKEN_FILE",
+            s->file, in_file->line);
+}
+
 void preflight_warn(const struct config *c) {
+    warn_of_overridden_token(c->settings);
     for (size_t i = 0; i < c->settings->given_count; i++) {
         const struct given *g = &c->settings->given[i];
         if (g->is_ambiguous)

@@ -16,6 +16,8 @@ bool preflight_certificate(const struct config *c, const struct tls_context *tls
 bool preflight_new_log(const struct config *c, struct trouble *t);
 /* With require-data, the data directory holds data or was initialized. */
 bool preflight_required_data(const struct config *c, struct trouble *t);
+/* Call it once the log exists. It ends the permission for a first start. */
+void preflight_mark_data_used(const struct config *c);
 /* payload-max fits into the log's largest frame. */
 bool preflight_payload(const struct config *c, size_t frame_bytes_max, struct trouble *t);
 

@@ -621,6 +621,7 @@ static bool run(struct serve *v, bool is_first) {
     v->has_failed = !ok;
     if (ok && is_first) {
         report_data_directory(v);
+        preflight_mark_data_used(v->config);
         suggest_init(v->config);
         loop_on_signal(v->service.loop, SIGTERM, on_signal, v);
         loop_on_signal(v->service.loop, SIGINT, on_signal, v);

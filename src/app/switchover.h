@@ -13,6 +13,7 @@
 #define DATA_LOCK_FILE "lock"
 /* An empty file that lets a server with require-data create its log in the directory. */
 #define DATA_INITIALIZED_FILE "initialized"
+#define DATA_USED_SUFFIX ".used"
 #define SWITCHOVER_NAME_BYTES 64
 
 /* True for the names of the files that hold a server's data, which excludes its lock and its spare segments. */

@@ -222,3 +222,11 @@ def test_saving_a_token_overwrites_nothing_and_leaves_no_empty_file(server: Serv
     assert create("b", "a.token").returncode == 1 and (tmp_path / "a.token").read_text() == saved
     assert create("a", "again.token").returncode == 5 and not (tmp_path / "again.token").exists()
     assert [token["name"] for token in Client(server).get("/tokens").json["tokens"]] == ["a"]
+
+
+def test_the_server_says_when_a_clients_variable_replaces_its_token(tmp_path: pathlib.Path) -> None:
+    for name in "own", "other":
+        run("init", tmp_path / name).check_returncode()
+    for name, warns in ("own", False), ("other", True):
+        done = run("serve", "--check", "--config", tmp_path / "own/nixie.conf", env={"NIXIE_TOKEN_FILE": str(tmp_path / name / "token")})
+        assert ("token comes from NIXIE_TOKEN_FILE" in done.stderr) == warns

@@ -39,9 +39,25 @@ def test_initialized_used_and_restored_directories_start(tmp_path: pathlib.Path,
     with Server(data, "--require-data") as server:
         Client(server).queue("q").enqueue()
         assert run("backup", tmp_path / "backup", "--server", f"http://127.0.0.1:{server.port}").returncode == 0
-    (data / "initialized").unlink()
+    assert not (data / "initialized").exists()
     assert run("restore", tmp_path / "backup", restored).returncode == 0
     for directory in data, restored:
         with Server(directory, "--require-data") as server:
             assert Client(server).queue("q").claim()
             assert f"using the data directory {directory}\n" in server.stderr()
+
+
+def test_a_marker_under_the_mount_point_permits_no_second_start(tmp_path: pathlib.Path) -> None:
+    """The volume is mounted after `nixie init` has initialized the mount point, and is later missing. Renames stand in for mounts."""
+    data, hidden = tmp_path / "data", tmp_path / "hidden"
+    for directory in hidden, data:
+        directory.mkdir()
+        (directory / "initialized").touch()
+    with Server(data, "--require-data"):
+        pass
+    data.rename(tmp_path / "volume")
+    hidden.rename(data)
+    check = ["serve", "--check", "--require-data", "--data", data]
+    assert "holds no data" in run(*check).stderr
+    (data / "initialized").touch()
+    assert run(*check).returncode == 0
