@@ -37,6 +37,21 @@ def test_an_amqp_queue_inherits_all_that_it_does_not_declare(node, queue, argume
     assert settings_of(node, queue) == (8, 7, "full", time_limit)
 
 
+@pytest.mark.parametrize("limit, deliveries", [(2, 3), (12, 13), (None, 8)])
+def test_a_declared_delivery_limit_comes_first(node, queue, limit, deliveries):
+    """A quorum queue's own default of 20 is no declaration."""
+    channel = node.adapter(adapters.Amqp).channel
+    channel.queue_declare(queue, durable=True, arguments={"x-queue-type": "quorum", **({"x-delivery-limit": limit} if limit else {})})
+    node.call("PATCH", f"/queues/{queue}", {"retry_rejected": True, "backoff": {"kind": "fixed", "base_seconds": 0}})
+    assert node.call("PATCH", f"/queues/{queue}?dry_run=true", {"retry_rejected": True})["action"] == "none"
+    channel.basic_publish("", queue, "x")
+    count = 0
+    while method := channel.basic_get(queue)[0]:
+        count += 1
+        channel.basic_nack(method.delivery_tag, requeue=True)
+    assert count == deliveries
+
+
 def test_an_sqs_queue_keeps_its_attributes(node, queue):
     node.adapter(adapters.Sqs).call("CreateQueue", QueueName=queue, Attributes={"VisibilityTimeout": str(BUILT_IN_LEASE)})
     assert settings_of(node, queue) == (None, BUILT_IN_LEASE, "none", BUILT_IN_LEASE)

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/json_merge.h"
 #include "model/policy/defaults.h"
+#include "model/policy/inherited_attempts.h"
 #include "model/policy/protocol_settings.h"
 #include "model/policy/push_policy.h"
 
@@ -53,13 +54,14 @@ void view_queue_settings(const struct queue_view *q, const struct queue_amqp_vie
     struct span protocols = span_of(text.p + n, text.n - n);
     json_name(w, "policy");
     json_put_raw(w, span_of(text.p, n));
-    if (q->policy->declared != 0 || q->effective->defaults->policy.declared != 0) {
+    const struct policy defaults = defaults_for_queue(q->effective);
+    if (q->policy->declared != 0 || defaults.declared != 0) {
         json_name(w, "declared");
         policy_members_write(q->policy->declared, w);
     }
-    if (q->effective->defaults->policy.declared != 0) {
+    if (defaults.declared != 0) {
         json_name(w, "server_defaults");
-        policy_defaults_write(&q->effective->defaults->policy, w);
+        policy_defaults_write(&defaults, w);
     }
     if (!span_equal_str(protocols, "{}")) {
         json_name(w, "protocols");

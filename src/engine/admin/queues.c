@@ -26,6 +26,7 @@
 #include "model/content/mask.h"
 #include "model/policy/alert.h"
 #include "model/policy/dead_target.h"
+#include "model/policy/inherited_attempts.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/policy_report.h"
 #include "model/policy/protocol_settings.h"
@@ -231,9 +232,10 @@ static enum err plan_update(struct engine *e, int64_t now, struct span name,
     if (err != OK)
         return err;
     u->image = q ? queue_image(q) : new_queue(e, now, name, config->policy, config->texts);
+    const struct policy defaults =
+        q ? defaults_for_queue(&q->effective) : queue_policy_defaults(&e->st, name)->policy;
     if (config->policy)
-        u->image.policy =
-            policy_inherit(config->policy, &queue_policy_defaults(&e->st, name)->policy);
+        u->image.policy = policy_inherit(config->policy, &defaults);
     if (config->protocols)
         u->image.extras = *config->protocols;
     if (!q)

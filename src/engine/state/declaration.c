@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "engine/state/state.h"
 #include "model/policy/alert.h"
+#include "model/policy/inherited_attempts.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/pubsub_settings.h"
 #include "model/policy/push_policy.h"
@@ -151,7 +152,6 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
     const struct policy_defaults *defaults =
         queue_policy_defaults(st, span_of(q->name, q->name_bytes));
     q->effective.defaults = defaults;
-    q->effective.base = policy_inherit(&q->effective.base, &defaults->policy);
     effective_policy_reset(&q->effective);
     if (pattern || q->amqp) {
         struct queue_amqp *a = need_amqp(q);
@@ -159,6 +159,8 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
         q->effective.pattern = pattern ? pattern->image.policy.name : (struct span){0};
         a->merged = compile_amqp(&a->image, pattern, &q->effective);
     }
+    const struct policy inherited = defaults_for_queue(&q->effective);
+    q->effective.base = policy_inherit(&q->effective.base, &inherited);
     compile_settings(q->extensions, q->extras, &q->effective);
     policy_inherit_time_limit(defaults, &q->effective);
     compile_protection(st, q);
