@@ -19,6 +19,7 @@ bool doctor_has_alert(const struct doctor_queue *q, enum alert_kind kind) {
 void doctor_check_objectives(struct check *c) {
     if (c->q->sources == NULL || c->q->texts->alerts.n == 0 ||
         objectives_are_set(&c->q->sources->effective->objectives) ||
+        c->q->sources->effective->objectives.declined != 0 ||
         !doctor_has_alert(c->q, ALERT_OBJECTIVE))
         return;
     buf_add_str(

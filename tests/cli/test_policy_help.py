@@ -3,6 +3,8 @@ import json
 import pathlib
 import re
 
+import pytest
+
 from lib.server import run
 
 SPECIFICATION = pathlib.Path(__file__).parents[2] / "src/api/openapi.json"
@@ -36,3 +38,11 @@ def test_each_option_of_serve_is_in_the_group_of_its_subject():
     groups = {title: re.findall(r"^  --(\S+)", rows, re.M) for title, rows in paragraphs}
     assert all(groups.values()) and {"pager", "chat"} <= set(groups["Alerts"])
     assert groups["Logging and tests"] == ["log-level", "log-format", "test-clock"], "a new setting needs a group"
+
+
+@pytest.mark.parametrize("typed, meant", [("max_retry", "max_retries"), ("retries", "max_retries"),
+                                          ("objectives.finish", "objectives.finish_seconds"),
+                                          ("objectives.deadshare", "objectives.dead_share")])
+def test_an_unknown_queue_setting_gets_the_nearest_name(cli, typed, meant):
+    cli.put("x")
+    assert f"did you mean {meant}?" in cli.run("queues", cli.queue, "--set", f"{typed}=1").stderr

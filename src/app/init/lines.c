@@ -147,10 +147,10 @@ static void write_replaced(const struct line *l, struct span existing, struct bu
     struct settings_line old;
     for (size_t i = 0; i < REPLACED_MAX; i++) {
         if (lines_find(existing, l->replaces[i], &old))
-            buf_printf(
-                out,
-                "# Replaces %s on line %u: carry over your own values, and delete that line.\n",
-                l->replaces[i], old.line);
+            buf_printf(out, "# Replaces %s on line %u: %s, and delete that line.\n", l->replaces[i],
+                       old.line,
+                       is_active(l) ? "carry over your own values"
+                                    : "write your receiver below, remove the #");
     }
 }
 

@@ -46,6 +46,8 @@ static int run_alerts(struct cli *cli, char **args) {
         print_failure(cli, json_at(receivers, i), "page");
         print_failure(cli, json_at(receivers, i), "recovery");
     }
+    if (span_equal_str(reply_text(json_at(receivers, 0), "setting"), "chat"))
+        cli_note(cli, "the server has no pager, so a missed objective pages nobody");
     return result;
 }
 
@@ -56,7 +58,7 @@ const struct command alerts_command = {
     .summary = "Send a test page and its recovery to the server's receivers",
     .usage = "test [options]",
     .help =
-        "The receivers are those of pager and chat, or of alerts-default and alerts-server. The page is a real one,\n"
+        "The receivers are those of pager and chat, or of alerts-default and alerts-server, but not a queue's own. The page is a real one,\n"
         "so it may notify the person on call. Exits 0 only if there is a receiver, and each accepts both messages.\n",
     .examples = "  nixie alerts test\n",
     .args_min = 1,

@@ -479,7 +479,11 @@ static void store_declarations(struct apply *a) {
         if (!e->only_declares)
             continue;
         put(a, a->remote, e, false);
-        if (!remote_is_success(a->remote))
+        if (remote_is_success(a->remote))
+            cli_note(a->cli,
+                     "%s: no value changes, but the server now knows which ones the file states",
+                     e->queue);
+        else
             cli_note(a->cli,
                      "%s: the server did not store which settings the file declares (status %ld)",
                      e->queue, (long)a->remote->status);

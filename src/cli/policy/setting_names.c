@@ -8,6 +8,10 @@
 
 enum { NAME_BYTES_MAX = 128 };
 
+/* The table of fields does not list the members of an extension. */
+static const char *const objectives[] = {"objectives.finish_seconds", "objectives.dead_share",
+                                         "objectives.dead_per_hour", "objectives.success_seconds"};
+
 void setting_names_each(void (*visit)(void *ctx, const char *name), void *ctx) {
     for (const struct policy_field *f = policy_fields; f->name != NULL; f++) {
         visit(ctx, f->name);
@@ -17,10 +21,19 @@ void setting_names_each(void (*visit)(void *ctx, const char *name), void *ctx) {
             visit(ctx, name);
         }
     }
+    for (size_t i = 0; i < sizeof objectives / sizeof *objectives; i++)
+        visit(ctx, objectives[i]);
 }
 
 static void add_name(void *names, const char *name) {
     buf_add(names, name, strlen(name) + 1);
+}
+
+/* The last letter may differ, as in max_retry. */
+static bool contains_stem(const char *name, const char *typed) {
+    enum { STEM_BYTES_MIN = 5 };
+    const size_t n = strlen(typed);
+    return n > STEM_BYTES_MIN && memmem(name, strlen(name), typed, n - 1) != NULL;
 }
 
 bool setting_name_suggest(const char *typed, struct buf *out) {
@@ -34,6 +47,9 @@ bool setting_name_suggest(const char *typed, struct buf *out) {
             guess_add(&guess, name);
     }
     const char *best = guess_best(&guess);
+    for (size_t at = 0; best == NULL && at < names.n; at += strlen((const char *)names.p + at) + 1)
+        if (contains_stem((const char *)names.p + at, typed))
+            best = (const char *)names.p + at;
     const bool is_found = best != NULL && strcmp(best, typed) != 0;
     if (is_found)
         buf_add_str(out, best);

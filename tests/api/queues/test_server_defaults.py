@@ -168,6 +168,12 @@ def test_objectives_are_inherited_one_by_one(site, own, expected):
     assert {name for name in names if f"objectives.{name}" in s.effective("jobs")} == set(shown["inherited"])
 
 
+def test_the_doctor_accepts_declined_objectives(site):
+    s = site(OBJECTIVES + "pager = json:http://127.0.0.1:1/\n", "--outbound", "off")
+    s.put("jobs", objectives={"finish_seconds": "off", "dead_share": "off"})
+    assert "D176" not in [finding["code"] for finding in s.client.get("/doctor").json["findings"]]
+
+
 def on_call(start, tmp_path, text):
     (tmp_path / "nixie.conf").write_text(text)
     return OnCall(start, *FLAGS, "--config", str(tmp_path / "nixie.conf"))
