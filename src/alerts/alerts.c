@@ -3,6 +3,7 @@
 #include "alerts/digest.h"
 #include "alerts/kinds.h"
 #include "alerts/post.h"
+#include "alerts/redelivery.h"
 #include "alerts/server.h"
 #include "alerts/watch.h"
 #include "base/hash.h"
@@ -44,6 +45,7 @@ struct alerts {
     uint64_t cause_events;  /* engine_cause_event_count at `scanned_at` */
     int64_t scanned_at;
     struct digest_schedule digests;
+    struct redelivery redelivery;
     struct buf body, effective;
     struct source_status source; /* of the queue being checked */
 };
@@ -286,7 +288,7 @@ struct alerts *alerts_new(struct service *service, const struct alerts_settings 
         alerts_post_new(service, &a->routing,
                         (struct alerts_lookup){find_for_post, find_for_test, record_for_test, a});
     a->test = delivery_test_new(service, a->post);
-    a->server = server_alerts_new(service, a->post, buf_span(&a->routing.server));
+    a->server = server_alerts_new(service, a->post, &a->routing);
     server_alerts_set_backup_interval(a->server, settings->backup_interval_ms);
     a->defaults = alert_list_new(buf_span(&a->routing.queues));
     a->none = alert_list_new(span_of(NULL, 0));
@@ -303,7 +305,7 @@ void alerts_configure(struct alerts *a, const struct alerts_settings *settings) 
     alert_routing_release(&a->routing);
     alert_routing_init(&a->routing, settings);
     alerts_post_configure(a->post, &a->routing);
-    server_alerts_configure(a->server, buf_span(&a->routing.server));
+    server_alerts_configure(a->server, &a->routing);
     server_alerts_set_backup_interval(a->server, settings->backup_interval_ms);
     const struct span defaults = buf_span(&a->routing.queues);
     if (span_equal(defaults, buf_span(&a->defaults->text)) &&
@@ -458,12 +460,20 @@ static void announce_all(struct alerts *a, int64_t now) {
             (void)announce(a, others[i], now);
 }
 
+static bool has_receiver(void *ctx, struct span queue, uint64_t receiver) {
+    const struct alerts *a = ctx;
+    const struct watch *w = queue.n > 0 ? find(a, queue) : NULL;
+    return alert_list_find_receiver(server_alerts_watch(a->server)->alerts, receiver) != NULL ||
+           (w != NULL && alert_list_find_receiver(w->alerts, receiver) != NULL);
+}
+
 void alerts_turn(struct alerts *a, int64_t now) {
     /* A test's clock stands, jumps and goes back: then each turn looks. */
     const bool is_due = a->service->test_clock || a->service->is_time_reset || now >= a->look_at;
     const bool looks = is_due && now > 0 && !a->service->draining;
     if (looks) {
         a->look_at = now + LOOK_MS;
+        reachability_prune(alerts_post_reachability(a->post), has_receiver, a, now);
         if (a->server_checks.run != NULL)
             server_alerts_check(a->server, a->server_checks, now);
         look_around(a, now);
@@ -472,6 +482,7 @@ void alerts_turn(struct alerts *a, int64_t now) {
     if (looks) {
         digest_schedule_advance(&a->digests, now);
         announce_all(a, now);
+        redelivery_step(&a->redelivery, a->service->engine, a->post, now);
     }
     alerts_post_turn(a->post);
 }
@@ -510,6 +521,9 @@ struct server_alerting alerts_describe(const struct alerts *a) {
     struct server_alerting facts = {0};
     if (a != NULL) {
         facts.covers_queues = a->defaults->count > 0;
+        const struct reachability *receivers = alerts_post_reachability(a->post);
+        facts.failing = receivers->items;
+        facts.failing_count = receivers->count;
         facts.backups = server_alerts_backup_expectation(a->server);
     }
     return facts;

@@ -195,11 +195,20 @@ static const struct notification_kind condition = {
     .repeats_on_return = true,
 };
 
+static const struct notification_kind loss = {
+    .condition = {evaluate_condition, open_condition, on_condition_sent},
+    .persists = condition_persists,
+    .clear_ms = CLEAR_MS,
+    .is_event = true,
+    .repeats_on_return = true,
+};
+
 static const struct notification_kind announcement = {
     .condition = {evaluate_causes, open_condition, on_condition_sent},
     .persists = condition_persists,
     .clear_ms = CLEAR_MS,
     .is_prompt = true,
+    .is_event = true,
     .is_pagerduty_only = true,
 };
 
@@ -245,7 +254,7 @@ static const struct notification_kind *const kinds[ALERT_KIND_COUNT] = {
     [ALERT_OLDEST_AGE] = &condition,     [ALERT_SOONEST_EXPIRY] = &condition,
     [ALERT_BREAKER_OPENED] = &condition, [ALERT_REDRIVE_STOPPED] = &condition,
     [ALERT_SOURCE_FAILING] = &condition, [ALERT_SOURCE_LAG] = &condition,
-    [ALERT_SOURCE_LOST] = &condition,    [ALERT_CONSUMER_STALLED] = &condition,
+    [ALERT_SOURCE_LOST] = &loss,         [ALERT_CONSUMER_STALLED] = &condition,
     [ALERT_FAILING] = &failing,          [ALERT_WAITING] = &condition,
     [ALERT_UNHEALTHY] = &unhealthy,      [ALERT_OBJECTIVE] = &objective,
 };

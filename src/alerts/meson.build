@@ -13,6 +13,8 @@ core_sources += files(
   'order.c',
   'paging.c',
   'post.c',
+  'reachability.c',
+  'redelivery.c',
   'routing.c',
   'server.c',
   'sign.c',

@@ -69,18 +69,22 @@ static uint64_t trigger(struct notifier *n, size_t i, struct alert_route route, 
 }
 
 static void send_condition(struct notifier *n, const struct notification_kind *kind, size_t i) {
-    const struct alert_told *history = &n->watch->told[i];
+    struct alert_told *history = &n->watch->told[i];
+    uint64_t *last_id = kind->is_approval ? &history->approval_message_id : &history->message_id;
     const int64_t sent_at = kind->is_approval ? history->approval_at : history->at;
-    const bool is_due =
-        !notifier_is_snoozed(n) && delivery_state(n, kind, i, sent_at, 0) == NOTIFICATION_DUE;
+    const bool is_due = !notifier_is_snoozed(n) &&
+                        delivery_state(n, kind, i, sent_at, *last_id) == NOTIFICATION_DUE;
     struct buf body = {.max = ALERT_BODY_MAX};
     const size_t count = kind->condition.evaluate(n, i, is_due, &body);
     if (count > 0) {
         struct alert_route route = {0};
         if (!kind->is_pagerduty_only || n->watch->alerts->items[i].format == ALERT_PAGERDUTY)
             route.incident = kind->condition.open(n, i, buf_span(&body));
-        if (trigger(n, i, route, buf_span(&body)) != 0)
+        const uint64_t message_id = trigger(n, i, route, buf_span(&body));
+        if (message_id != 0) {
+            *last_id = message_id;
             kind->condition.on_sent(n, i, count);
+        }
     }
     buf_release(&body);
 }
@@ -113,7 +117,7 @@ bool notification_send(struct notifier *n, const struct notification_kind *kind,
     buf_release(&body);
     if (message_id == 0)
         return false;
-    mark_sent(n, x->id, kind->names_subject ? message_id : 0);
+    mark_sent(n, x->id, message_id);
     if (kind->subjects.on_sent != NULL)
         kind->subjects.on_sent(n, x);
     return true;
@@ -184,16 +188,6 @@ static bool send_recovery(struct notifier *n, const struct notification_kind *ki
     return is_done;
 }
 
-/* After a restart with other settings, the receiver of an incident may remain with another kind of alert. */
-static const struct alert *find_receiver(const struct notifier *n, uint64_t receiver) {
-    const struct alert_list *list = n->watch->alerts;
-    for (size_t i = 0; i < list->count; i++) {
-        if (list->receivers[i] == receiver)
-            return &list->items[i];
-    }
-    return NULL;
-}
-
 /* For an incident whose alert or queue is gone. */
 static enum notification_state end_orphan(struct notifier *n, const struct notification_kind *kind,
                                           const struct alert *receiver, const struct incident *x) {
@@ -209,8 +203,12 @@ static enum notification_state advance(struct notifier *n, const struct notifica
                                        struct incident *x) {
     struct watch *w = n->watch;
     const int i = alert_list_find(w->alerts, x->kind, x->receiver);
+    const struct alert *retired = i < 0 ? alerts_post_find_retired(n->all.post, x->receiver) : NULL;
+    if (retired != NULL) /* its resolution could not be stored when it was removed */
+        return end_orphan(n, kind, retired, x);
+    /* After a restart with other settings, the receiver may remain with another kind of alert. */
     if (i < 0 && !kind->outlives_alert)
-        return end_orphan(n, kind, find_receiver(n, x->receiver), x);
+        return end_orphan(n, kind, alert_list_find_receiver(w->alerts, x->receiver), x);
     if (kind->persists(n, (size_t)i, x)) {
         x->clear_since = 0;
         return NOTIFICATION_SENT;

@@ -3,7 +3,7 @@
  *
  *     due --enqueued--> sent --its subject has ended--> clearing --clear_ms, and the recovery is enqueued--> resolved
  *      ^-----------------' ^-----------it returns----------'
- *      repeated or updated
+ *      repeated, updated or lost
  *
  * A struct incident is the durable record of one subject and one receiver. A resolved notification has none. */
 #pragma once
@@ -56,12 +56,13 @@ struct notification_kind {
     bool (*write_recovery)(struct notifier *n, size_t i, const struct incident *x,
                            struct buf *body);
     int64_t clear_ms;
-    bool is_prompt;              /* it does not wait for its queue's place in the rotation */
-    bool is_reviewed_first;      /* nor does its recovery */
-    bool is_approval;            /* it has its own repeat interval, beside that of its alert */
-    bool is_pagerduty_only;      /* other formats keep no incident */
-    bool repeats_on_return;      /* its end restarts the repeat interval */
-    bool names_subject;          /* in the header `problem` */
+    bool is_prompt;         /* it does not wait for its queue's place in the rotation */
+    bool is_reviewed_first; /* nor does its recovery */
+    bool is_event;          /* it cannot be written again, so redelivery.h replays it if it dies */
+    bool is_approval;       /* it has its own repeat interval, beside that of its alert */
+    bool is_pagerduty_only; /* other formats keep no incident */
+    bool repeats_on_return; /* its end restarts the repeat interval */
+    bool names_subject;     /* in the header `problem` */
     bool resolves_with_recovery; /* PagerDuty's resolution is stored with that document */
     bool outlives_alert;         /* its incident stays open if a restart has removed the receiver */
     bool ignores_clock_reset;    /* which otherwise repeats it */

@@ -108,6 +108,7 @@ static const struct {
     {"D177", PROBLEM_RESTORE},
     {"D180", NO_PAGE},
     {"D181", NO_PAGE},
+    {"D182", PROBLEM_RECEIVER},
 };
 
 enum problem_kind problem_kind_of(const char *code) {

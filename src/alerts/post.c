@@ -28,8 +28,7 @@
 #define CALL_TIMEOUT_MS 10000
 #define BACKOFF_BASE_MS 5000
 #define BACKOFF_CAP_MS 900000
-#define RETRIES 10             /* together some 80 minutes */
-#define RAISE_AGAIN_MS 3600000 /* an alert for a refused address dies at once */
+#define RETRIES 10 /* together some 80 minutes */
 #define HEADERS_BYTES_MAX (16 * 1024)
 #define WINDOW 32768
 #define DIGEST_BYTES_MAX (2 * 1024 * 1024) /* of the combined documents */
@@ -57,6 +56,7 @@ struct receiver {
     bool is_resolving;     /* that call resolves an incident of PagerDuty */
     int64_t retry_ms;      /* if that call fails; 0 leaves the delay to the policy */
     int64_t paused_at, pause_ms;
+    struct failing_receiver identity; /* of the current call */
 };
 
 struct alerts_post {
@@ -67,6 +67,7 @@ struct alerts_post {
     LIST_HEAD(receiver_list, receiver) receivers;
     struct alerts_lookup lookup;
     struct alert_order order;
+    struct reachability reachability;
     struct alert *retired; /* a ring of RETIRED_MAX, or NULL */
     size_t retired_count;
     struct trusted_origins trusted;
@@ -76,7 +77,7 @@ struct alerts_post {
 
 /* -- in -------------------------------------------------------------------------------------- */
 
-static const struct alert *find_retired(const struct alerts_post *p, uint64_t receiver) {
+const struct alert *alerts_post_find_retired(const struct alerts_post *p, uint64_t receiver) {
     for (size_t i = 0; i < p->retired_count && i < RETIRED_MAX; i++) {
         if (alert_receiver_id(&p->retired[i]) == receiver)
             return &p->retired[i];
@@ -142,13 +143,13 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
 
 bool alerts_post_is_lost(struct engine *e, uint64_t message_id, int64_t raised_at, int64_t now) {
     enum state state;
-    return message_id != 0 && now - raised_at >= RAISE_AGAIN_MS &&
+    return message_id != 0 && now - raised_at >= ALERT_RAISE_AGAIN_MS &&
            engine_message_state(e, span_str(ALERTS_QUEUE), message_id, &state) == OK &&
            state == STATE_DEAD;
 }
 
 void alerts_post_retire(struct alerts_post *p, const struct alert *alert) {
-    if (find_retired(p, alert_receiver_id(alert)) != NULL)
+    if (alerts_post_find_retired(p, alert_receiver_id(alert)) != NULL)
         return;
     if (p->retired == NULL)
         p->retired = mem_alloc(RETIRED_MAX * sizeof *p->retired);
@@ -194,7 +195,16 @@ static const struct alert *find_alert(const struct alerts_post *p, const struct 
         if (is_addressed(w, i, headers))
             return &w->alerts->items[i];
     }
-    return resolves ? find_retired(p, alert_id_get(headers, "receiver")) : NULL;
+    return resolves ? alerts_post_find_retired(p, alert_id_get(headers, "receiver")) : NULL;
+}
+
+bool alerts_post_has_receiver(const struct alerts_post *p, const struct json *headers) {
+    return find_alert(p, p->lookup.find(p->lookup.ctx, member_text(headers, "queue")), headers,
+                      span_equal_str(member_text(headers, "action"), "resolve")) != NULL;
+}
+
+struct reachability *alerts_post_reachability(struct alerts_post *p) {
+    return &p->reachability;
 }
 
 /* A pager that a reload has replaced still gets the resolutions of its incidents. */
@@ -334,6 +344,7 @@ static bool send_first(struct receiver *r, struct queued_alert first) {
                                    dispatch_message_id(backlog_at(r, 0)));
     r->sending = is_added ? count : 0;
     r->is_resolving = first.event.resolves;
+    r->identity = failing_receiver_of(first.event.alert, first.queue);
     /* The longest backoff, because jitter would scatter a digest into single messages. */
     r->retry_ms =
         count > 1 ? MIN(BACKOFF_BASE_MS << MIN(first.failures + 1, RETRIES), BACKOFF_CAP_MS) : 0;
@@ -471,10 +482,13 @@ static void fail_call(struct receiver *r) {
         r->pause_ms = BACKOFF_BASE_MS;
     char error[ALERT_ERROR_SIZE];
     alert_call_describe_failure(&r->call, error);
+    const bool is_final = result->refusal != ADDRESS_ALLOWED;
+    if (!r->backlog.items[0].is_test)
+        reachability_note_failure(&r->post->reachability, &r->identity, result->error_class,
+                                  is_final, r->paused_at);
     for (unsigned i = 0; i < r->sending; i++)
-        fail(backlog_at(r, i),
-             result->refusal != ADDRESS_ALLOWED ? DISPATCH_REJECTED : DISPATCH_FAILED,
-             result->error_class, error, r->retry_ms);
+        fail(backlog_at(r, i), is_final ? DISPATCH_REJECTED : DISPATCH_FAILED, result->error_class,
+             error, r->retry_ms);
 }
 
 /* Returns true if it has completed the message. After a failure, only the resolution of an incident is tried again. */
@@ -502,6 +516,8 @@ static void on_call_done(struct webhook_call *call) {
                                                                             : DISPATCH_SUCCEEDED};
     if (has_failed && !is_completed)
         fail_call(r);
+    if (!has_failed && !result->is_cancelled)
+        reachability_note_success(&r->post->reachability, r->identity.id);
     for (unsigned i = 0; !has_failed && !is_completed && i < r->sending; i++) {
         if (!result->is_cancelled)
             alert_order_remove(&r->post->order, r->backlog.items[i].position);

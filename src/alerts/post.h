@@ -9,7 +9,10 @@
 #pragma once
 
 #include "alerts/alerts.h"
+#include "alerts/reachability.h"
 #include "alerts/watch.h"
+
+#define ALERT_RAISE_AGAIN_MS 3600000 /* an alert for a refused address dies at once */
 
 struct service;
 struct alerts_post;
@@ -51,6 +54,10 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
 bool alerts_post_is_lost(struct engine *e, uint64_t message_id, int64_t raised_at, int64_t now);
 /* Remembers an alert that was removed, so that its incidents can still be resolved. Only the newest few are kept. */
 void alerts_post_retire(struct alerts_post *p, const struct alert *alert);
+const struct alert *alerts_post_find_retired(const struct alerts_post *p, uint64_t receiver);
+/* True if a message with these headers would still be sent. */
+bool alerts_post_has_receiver(const struct alerts_post *p, const struct json *headers);
+struct reachability *alerts_post_reachability(struct alerts_post *p);
 /* Sends one alert directly, and resolves its incident at once. Returns false if the URL is invalid. */
 bool alerts_post_test(struct alerts_post *p, const struct alert *alert, uint64_t incident,
                       struct span body, alerts_tested *done, void *ctx);

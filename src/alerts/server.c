@@ -54,12 +54,13 @@ static const struct {
     [PROBLEM_RETENTION] = {"retention", 5 * MINUTE_MS, NULL, "retention is no longer on hold"},
     [PROBLEM_SOURCE] = {"source", 5 * MINUTE_MS, "source", "is no longer failing"},
     [PROBLEM_SOURCE_LOSS] = {"source_loss", 0, "source", "has lost no further records"},
+    [PROBLEM_RECEIVER] = {"receiver", 0, NULL, "deliveries to a receiver of alerts no longer fail"},
 };
 
 /* It has an incident for each receiver that was alerted. */
 struct problem {
     enum problem_kind kind;
-    char subject[SUBJECT_SIZE]; /* a node, follower, token or source, or empty */
+    char subject[SUBJECT_SIZE]; /* that of its findings, or empty */
     uint64_t key;               /* the `cause` of its incidents */
     int64_t since;
     /* Not durable: */
@@ -74,6 +75,7 @@ struct server_alerts {
     struct service *service;
     struct alerts_post *post;
     struct watch *watch;
+    size_t primary_count; /* of its alerts; the others get only PROBLEM_RECEIVER */
     struct problem problems[PROBLEM_KINDS * SUBJECTS_MAX];
     size_t count;
     char host[256];
@@ -174,6 +176,11 @@ static bool is_token_expired(struct service *service, const char *name) {
     return t != NULL && t->expires_at != 0 && t->expires_at <= service_system_time(service);
 }
 
+/* The subject of PROBLEM_RECEIVER is an alert_receiver_id. */
+static uint64_t failing_receiver_id(const struct problem *p) {
+    return strtoull(p->subject, NULL, 16);
+}
+
 /* True if the lack of a finding is no recovery. */
 static bool is_unexamined(const struct server_alerts *s, const struct problem *p) {
     struct service *service = s->service;
@@ -181,6 +188,8 @@ static bool is_unexamined(const struct server_alerts *s, const struct problem *p
         return true;
     if (p->kind == PROBLEM_DAMAGE) /* a restart forgets it until the scrub finds it again */
         return p->code == NULL && service->scrub.is_on && service->scrub.passes == 0;
+    if (p->kind == PROBLEM_RECEIVER)
+        return reachability_is_failing(alerts_post_reachability(s->post), failing_receiver_id(p));
     if (p->kind == PROBLEM_SOURCE)
         return is_source_starting(service, p->subject);
     return p->kind == PROBLEM_TOKEN && is_token_expired(service, p->subject);
@@ -199,6 +208,9 @@ static void restore_incident(struct server_alerts *s, const struct json *v) {
         struct incident *incident = alert_state_add(&s->watch->state, incident_read_common(v));
         incident->kind = ALERT_UNHEALTHY;
         incident->cause = p->key;
+        if (kind == PROBLEM_RECEIVER)
+            reachability_restore(alerts_post_reachability(s->post), failing_receiver_id(p),
+                                 p->since);
     }
 }
 
@@ -355,6 +367,11 @@ static struct incident *open_incident(struct server_alerts *s, const struct prob
                                                                .cause = p->key});
 }
 
+static bool is_for_receiver(const struct server_alerts *s, const struct problem *p, size_t i) {
+    return p->kind == PROBLEM_RECEIVER ? s->watch->alerts->receivers[i] != failing_receiver_id(p)
+                                       : i < s->primary_count;
+}
+
 /* Returns false if the problem has ended. */
 static bool review(struct server_alerts *s, struct problem *p) {
     const struct alert_list *list = s->watch->alerts;
@@ -365,6 +382,8 @@ static bool review(struct server_alerts *s, struct problem *p) {
         kind.clear_ms = 0;            /* it cannot flap */
     p->since = MIN(p->since, s->now); /* the clock may have been reset */
     for (size_t i = 0; i < list->count && is_confirmed(s, p); i++) {
+        if (!is_for_receiver(s, p, i))
+            continue;
         struct incident *x = find_incident(s, p, list->receivers[i]);
         (void)notification_send(&n, &kind, i,
                                 x != NULL ? x : open_incident(s, p, list->receivers[i]));
@@ -405,8 +424,23 @@ void server_alerts_check(struct server_alerts *s, struct server_checks checks, i
 
 /* -- the setting ----------------------------------------------------------------------------- */
 
-void server_alerts_configure(struct server_alerts *s, struct span receivers) {
-    struct alert_list *next = alert_list_new(receivers);
+/* Those of `alerts-default` can report that another receiver is unreachable. */
+static void add_fallback_receivers(struct alert_list *list, struct span defaults) {
+    struct alert_list *others = alert_list_new(defaults);
+    for (size_t i = 0; i < others->count; i++) {
+        struct alert alert = others->items[i];
+        alert.kind = ALERT_UNHEALTHY;
+        alert.repeat_ms = INT64_MAX;
+        if (alert_list_find_receiver(list, others->receivers[i]) == NULL)
+            alert_list_add(list, &alert);
+    }
+    alert_list_unref(others);
+}
+
+void server_alerts_configure(struct server_alerts *s, const struct alert_routing *routing) {
+    struct alert_list *next = alert_list_new(buf_span(&routing->server));
+    s->primary_count = next->count;
+    add_fallback_receivers(next, buf_span(&routing->queues));
     for (size_t k = s->watch->state.count; k-- > 0;) {
         struct notifier n = notifier_of(s, service_now(s->service));
         (void)notification_retire(&n, &server_problem, k, next);
@@ -416,7 +450,7 @@ void server_alerts_configure(struct server_alerts *s, struct span receivers) {
 }
 
 struct server_alerts *server_alerts_new(struct service *service, struct alerts_post *post,
-                                        struct span receivers) {
+                                        const struct alert_routing *routing) {
     struct server_alerts *s = mem_alloc(sizeof *s);
     s->service = service;
     s->post = post;
@@ -424,7 +458,7 @@ struct server_alerts *server_alerts_new(struct service *service, struct alerts_p
     s->watch->inherited_kinds = UINT32_MAX;
     if (gethostname(s->host, sizeof s->host - 1) != 0 || !span_is_utf8(span_str(s->host)))
         snprintf(s->host, sizeof s->host, "unknown");
-    server_alerts_configure(s, receivers);
+    server_alerts_configure(s, routing);
     restore(s);
     return s;
 }

@@ -7,10 +7,10 @@
 
 struct server_alerts;
 
-/* Restores the open incidents. `receivers` is the `server` of struct alert_routing. */
+/* Restores the open incidents. */
 struct server_alerts *server_alerts_new(struct service *service, struct alerts_post *post,
-                                        struct span receivers);
-void server_alerts_configure(struct server_alerts *s, struct span receivers);
+                                        const struct alert_routing *routing);
+void server_alerts_configure(struct server_alerts *s, const struct alert_routing *routing);
 void server_alerts_set_backup_interval(struct server_alerts *s, int64_t interval_ms);
 void server_alerts_free(struct server_alerts *s);
 

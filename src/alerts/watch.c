@@ -52,6 +52,22 @@ int alert_list_find(const struct alert_list *list, enum alert_kind kind, uint64_
     return -1;
 }
 
+const struct alert *alert_list_find_receiver(const struct alert_list *list, uint64_t receiver) {
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->receivers[i] == receiver)
+            return &list->items[i];
+    }
+    return NULL;
+}
+
+void alert_list_add(struct alert_list *list, const struct alert *alert) {
+    if (list->count == ALERTS_EFFECTIVE_MAX)
+        return;
+    list->items = mem_grow(list->items, (list->count + 1) * sizeof *list->items);
+    list->items[list->count] = *alert;
+    list->receivers[list->count++] = alert_receiver_id(alert);
+}
+
 struct watch *watch_new(const struct queue_view *q) {
     struct watch *w = mem_alloc(sizeof *w);
     assert(q->name.n <= sizeof w->name);
@@ -544,13 +560,9 @@ bool watch_persists(const struct watch *w, struct engine *e, size_t i, const str
 }
 
 void watch_told(struct watch *w, size_t i, const struct queue_view *q, int64_t now) {
-    w->told[i] = (struct alert_told){.at = now,
-                                     .opened = q->breaker_opened,
-                                     .lost = w->source != NULL ? w->source->totals.lost : 0,
-                                     .met_since = w->told[i].met_since,
-                                     .backlog = w->told[i].backlog,
-                                     .approval_at = w->told[i].approval_at,
-                                     .approvals = w->told[i].approvals};
+    w->told[i].at = now;
+    w->told[i].opened = q->breaker_opened;
+    w->told[i].lost = w->source != NULL ? w->source->totals.lost : 0;
     if (alert_is_about_causes(w->alerts->items[i].kind))
         move_cursor(w, i, now);
 }

@@ -14,16 +14,18 @@
 
 /* What an alert of the policy has told. */
 struct alert_told {
-    int64_t at;        /* 0 = never */
-    uint64_t opened;   /* the breaker, by then */
-    uint64_t lost;     /* the source's total, by then */
-    int64_t met_since; /* of a source's condition; 0 = not met */
+    int64_t at;          /* 0 = never */
+    uint64_t message_id; /* sent then */
+    uint64_t opened;     /* the breaker, by then */
+    uint64_t lost;       /* the source's total, by then */
+    int64_t met_since;   /* of a source's condition; 0 = not met */
     uint64_t
         mixed_id; /* of `unhealthy`: the last incident about several errors that has taken its parts */
     struct backlog_trend backlog;
     /* Requests for approval have their own schedule, so that they never delay an alert about a failure. */
     int64_t approval_at; /* 0 = never */
-    size_t approvals;    /* the redrives that were waiting then */
+    uint64_t approval_message_id;
+    size_t approvals; /* the redrives that were waiting then */
 };
 
 /* Deaths by a time: a minute of them, one each look. */
@@ -49,6 +51,10 @@ struct alert_list *alert_list_new(struct span text);
 void alert_list_unref(struct alert_list *list); /* accepts NULL */
 /* The index of the first such alert, or -1. */
 int alert_list_find(const struct alert_list *list, enum alert_kind kind, uint64_t receiver);
+/* Its first alert of any kind, or NULL. */
+const struct alert *alert_list_find_receiver(const struct alert_list *list, uint64_t receiver);
+/* Appends a copy unless the list is full. The list's `text` does not change. */
+void alert_list_add(struct alert_list *list, const struct alert *alert);
 
 struct watch {
     struct hash_link by_name;           /* first */

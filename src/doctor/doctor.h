@@ -24,7 +24,7 @@ struct finding {
     struct span fix;     /* a command, or a change of the policy */
     bool is_advisory;    /* it does not affect the command's exit status */
     bool is_certain;     /* it pages without waiting for a confirmation */
-    struct span subject; /* the node of D25, the follower of D151, or the token of D152 */
+    struct span subject; /* which one, if a check can find several, such as the node of D25 */
     int64_t since;       /* when the problem began, if the check knows that; otherwise 0 */
 };
 /* The spans live for the call. */
@@ -159,10 +159,24 @@ struct backup_expectation {
     int64_t since;       /* when the setting was turned on; 0: it has not taken effect yet */
 };
 
-/* The server's settings for alerts. */
+/* A receiver of alerts whose latest delivery has failed. */
+struct failing_receiver {
+    uint64_t id; /* alert_receiver_id */
+    const char *format;
+    char host[256];
+    char queue[LIMIT_QUEUE_NAME + 1]; /* of the latest alert; empty if that was about the server */
+    char error_class[32];
+    int64_t since, failed_at;
+    bool is_confirmed; /* it is more than a brief interruption */
+};
+
+/* The settings and the state of the server's alerts. */
 struct server_alerting {
     bool covers_queues; /* it has a receiver whose alerts the queues inherit */
     struct backup_expectation backups;
+    const struct failing_receiver *failing;
+    size_t failing_count;
+    const char *reload_error; /* why the last reload was refused; NULL or empty if it was not */
 };
 
 /* Of a cluster; the nodes that were heard of. */

@@ -9,6 +9,7 @@ core_sources += files(
   'error_reports.c',
   'masks.c',
   'queue.c',
+  'receivers.c',
   'round.c',
   'samples.c',
   'scrub.c',

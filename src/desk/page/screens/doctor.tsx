@@ -116,6 +116,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D175: ['Origin missing from allow_from'],
   D176: ['Alert without objectives'],
   D180: ['Compaction copies often'],
+  D182: ['Alerts are not delivered'],
   D181: ['Unknown time zone'],
 };
 

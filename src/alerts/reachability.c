@@ -1,0 +1,74 @@
+#include "alerts/reachability.h"
+
+#include "outbound/url.h"
+
+#include <stdio.h>
+#include <sys/param.h>
+
+/* Longer than a restart of the receiver, and much shorter than the retries of an alert. */
+#define CONFIRM_MS (10 * 60 * 1000)
+/* A dead alert that still matters is raised again within this time. */
+#define FORGET_MS (3 * 3600 * 1000)
+
+struct failing_receiver failing_receiver_of(const struct alert *alert, struct span queue) {
+    struct failing_receiver receiver = {.id = alert_receiver_id(alert),
+                                        .format = alert_format_name(alert->format)};
+    struct url_origin origin;
+    if (url_origin_parse(alert->url, &origin))
+        snprintf(receiver.host, sizeof receiver.host, "%s", origin.host);
+    snprintf(receiver.queue, sizeof receiver.queue, "%.*s", (int)queue.n,
+             queue.n > 0 ? (const char *)queue.p : "");
+    return receiver;
+}
+
+/* `count` if it is not listed. */
+static size_t find(const struct reachability *r, uint64_t receiver) {
+    size_t i = 0;
+    while (i < r->count && r->items[i].id != receiver)
+        i++;
+    return i;
+}
+
+void reachability_note_failure(struct reachability *r, const struct failing_receiver *receiver,
+                               const char *error_class, bool is_final, int64_t now) {
+    const size_t i = find(r, receiver->id);
+    if (i == FAILING_RECEIVERS_MAX)
+        return;
+    struct failing_receiver next = *receiver;
+    next.since = i < r->count ? MIN(r->items[i].since, now) : now;
+    next.failed_at = now;
+    next.is_confirmed =
+        is_final || now - next.since >= CONFIRM_MS || (i < r->count && r->items[i].is_confirmed);
+    snprintf(next.error_class, sizeof next.error_class, "%s", error_class);
+    r->items[i] = next;
+    r->count = MAX(r->count, i + 1);
+}
+
+void reachability_note_success(struct reachability *r, uint64_t receiver) {
+    const size_t i = find(r, receiver);
+    if (i < r->count)
+        r->items[i] = r->items[--r->count];
+}
+
+void reachability_restore(struct reachability *r, uint64_t receiver, int64_t since) {
+    if (!reachability_is_failing(r, receiver) && r->count < FAILING_RECEIVERS_MAX)
+        r->items[r->count++] = (struct failing_receiver){.id = receiver, .since = since};
+}
+
+bool reachability_is_failing(const struct reachability *r, uint64_t receiver) {
+    return find(r, receiver) < r->count;
+}
+
+void reachability_prune(struct reachability *r,
+                        bool (*exists)(void *ctx, struct span queue, uint64_t receiver), void *ctx,
+                        int64_t now) {
+    for (size_t i = r->count; i-- > 0;) {
+        struct failing_receiver *x = &r->items[i];
+        const bool is_restored = x->format == NULL;
+        if (x->failed_at == 0 || x->failed_at > now)
+            x->failed_at = now;
+        if (now - x->failed_at >= FORGET_MS ||
+            (!is_restored && !exists(ctx, span_str(x->queue), x->id)))
+            *x = r->items[--r->count];
+    }
+}

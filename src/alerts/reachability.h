@@ -1,0 +1,30 @@
+/* Remembers the receivers whose deliveries are failing, for the doctor and the server's other receivers. Not durable. Internal to
+ * src/alerts/. Loop thread. */
+#pragma once
+
+#include "doctor/doctor.h"
+#include "model/policy/alert.h"
+
+#define FAILING_RECEIVERS_MAX 64 /* further ones are ignored */
+
+/* Starts as zeros. */
+struct reachability {
+    struct failing_receiver items[FAILING_RECEIVERS_MAX];
+    size_t count;
+};
+
+/* The receiver of an alert of `queue`, which is empty for the server's own. It contains no secret. */
+struct failing_receiver failing_receiver_of(const struct alert *alert, struct span queue);
+
+/* `is_final`: the message will not be retried. */
+void reachability_note_failure(struct reachability *r, const struct failing_receiver *receiver,
+                               const char *error_class, bool is_final, int64_t now);
+void reachability_note_success(struct reachability *r, uint64_t receiver);
+/* For a receiver that had been reported before the server started. It stays listed until a delivery shows its state. */
+void reachability_restore(struct reachability *r, uint64_t receiver, int64_t since);
+bool reachability_is_failing(const struct reachability *r, uint64_t receiver);
+
+/* Forgets the receivers that were removed, and those with nothing left to deliver. */
+void reachability_prune(struct reachability *r,
+                        bool (*exists)(void *ctx, struct span queue, uint64_t receiver), void *ctx,
+                        int64_t now);
