@@ -55,8 +55,8 @@ MAY_INCLUDE = {
     "push": PROTOCOL | {"engine/lineage.h", "log/log_part.h", "outbound", "service/dispatcher.h", "wire/pubsub"},
     "history": {"base", "model", "net", "service/service.h"} | VERBS,
     "doctor/live": VERBS | {"base", "model", "diagnosis", "doctor", "credentials/cluster.h", "engine/damage.h",
-                            "engine/upkeep.h", "log/log_damage.h", "net/forwarded.h", "service/cluster.h", "service/identity.h",
-                            "service/service.h", "sources/runner/sources.h"},
+                            "engine/upkeep.h", "log/log_damage.h", "net/forwarded.h", "net/refusals.h", "service/cluster.h",
+                            "service/identity.h", "service/service.h", "sources/runner/sources.h"},
     "app": VERBS | LOG_MANAGEMENT | {
             "base", "model", "doctor/resources.h", "log", "net", "service", "replica", "alerts", "history", "http", "api", "desk", "cli",
             "backup", "outbound/proxy.h", "push", "sources",

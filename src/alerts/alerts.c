@@ -12,6 +12,7 @@
 #include "engine/alert_state.h"
 #include "engine/memory.h"
 #include "engine/sources.h"
+#include "net/refusals.h"
 #include "service/service.h"
 #include "sources/runner/sources.h"
 
@@ -31,6 +32,7 @@ struct alerts {
     struct alerts_post *post;
     struct server_alerts *server;
     struct server_checks server_checks;
+    const char *reload_error;
     struct delivery_test *test;
     /* Of the queues with alerts, in no order. Under the default, a queue gets one only once something fails in it. */
     struct watch **watches;
@@ -316,6 +318,10 @@ void alerts_configure(struct alerts *a, const struct alerts_settings *settings) 
     a->defaults_since = a->look_at = 0;
 }
 
+void alerts_set_reload_error(struct alerts *a, const char *text) {
+    a->reload_error = text;
+}
+
 void alerts_free(struct alerts *a) {
     if (a == NULL)
         return;
@@ -473,6 +479,7 @@ void alerts_turn(struct alerts *a, int64_t now) {
     const bool looks = is_due && now > 0 && !a->service->draining;
     if (looks) {
         a->look_at = now + LOOK_MS;
+        refusals_advance(a->service->loop, now);
         reachability_prune(alerts_post_reachability(a->post), has_receiver, a, now);
         if (a->server_checks.run != NULL)
             server_alerts_check(a->server, a->server_checks, now);
@@ -524,6 +531,7 @@ struct server_alerting alerts_describe(const struct alerts *a) {
         const struct reachability *receivers = alerts_post_reachability(a->post);
         facts.failing = receivers->items;
         facts.failing_count = receivers->count;
+        facts.reload_error = a->reload_error;
         facts.backups = server_alerts_backup_expectation(a->server);
     }
     return facts;

@@ -36,6 +36,8 @@ struct server_checks {
 /* Of a server whose engine is ready; looks once at all queues. The settings are checked, and are copied. */
 struct alerts *alerts_new(struct service *service, const struct alerts_settings *settings);
 void alerts_configure(struct alerts *a, const struct alerts_settings *settings);
+/* The text says where the settings are invalid since a refused reload, or is empty. It is borrowed, and may change. */
+void alerts_set_reload_error(struct alerts *a, const char *text);
 void alerts_free(struct alerts *a); /* breaks off what is being sent; NULL is fine */
 
 /* Raises the alerts that are due and collects finished calls. Call before each dispatcher_turn. */

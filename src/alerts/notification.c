@@ -90,7 +90,7 @@ static void send_condition(struct notifier *n, const struct notification_kind *k
 }
 
 static uint64_t subject_of(const struct notification_kind *kind, const struct incident *x) {
-    return kind->names_subject ? x->cause : 0;
+    return !kind->names_subject ? 0 : x->has_shared_page ? x->id : x->cause;
 }
 
 /* One notification covers all subjects that share its id. */

@@ -31,7 +31,7 @@ static const struct {
     {"D15", NO_PAGE},
     {"D16", NO_PAGE},
     {"D17", NO_PAGE},
-    {"D18", PROBLEM_CLOCK},
+    {"D18", NO_PAGE}, /* a clock that moves back expires nothing */
     {"D19", NO_PAGE},
     {"D20", NO_PAGE},
     {"D21", NO_PAGE},
@@ -109,6 +109,8 @@ static const struct {
     {"D180", NO_PAGE},
     {"D181", NO_PAGE},
     {"D182", PROBLEM_RECEIVER},
+    {"D183", PROBLEM_LIMIT},
+    {"D184", PROBLEM_RELOAD},
 };
 
 enum problem_kind problem_kind_of(const char *code) {

@@ -255,7 +255,8 @@ static bool has_incident(const struct watch *w, const struct json *headers) {
     for (size_t k = 0; w != NULL && k < w->state.count; k++) {
         const struct incident *part = &w->state.incidents[k];
         const int i = alert_list_find(w->alerts, part->kind, part->receiver);
-        if (i >= 0 && part->until != 0 && (problem == 0 || part->cause == problem) &&
+        if (i >= 0 && part->until != 0 &&
+            (problem == 0 || part->cause == problem || part->id == problem) &&
             is_addressed(w, (size_t)i, headers))
             return true;
     }

@@ -24,7 +24,8 @@
 #define CLEAR_MARGIN_PERCENT 5
 #define SUBJECTS_MAX 16 /* of one kind, so that many failing sources cannot hide a full disk */
 #define SUBJECT_SIZE (LIMIT_QUEUE_NAME + 1)
-#define TEXT_SIZE 320
+#define TEXT_SIZE 640
+#define SOURCES_NAMED_MAX 5
 #define EXPECTED_SINCE_MEMBER                                                                      \
     "backup_expected_since" /* of an element beside the stored incidents */
 
@@ -55,6 +56,8 @@ static const struct {
     [PROBLEM_SOURCE] = {"source", 5 * MINUTE_MS, "source", "is no longer failing"},
     [PROBLEM_SOURCE_LOSS] = {"source_loss", 0, "source", "has lost no further records"},
     [PROBLEM_RECEIVER] = {"receiver", 0, NULL, "deliveries to a receiver of alerts no longer fail"},
+    [PROBLEM_LIMIT] = {"limit", 0, "the limit", "no longer refuses clients"},
+    [PROBLEM_RELOAD] = {"reload", 5 * MINUTE_MS, NULL, "the settings are valid again"},
 };
 
 /* It has an incident for each receiver that was alerted. */
@@ -208,6 +211,7 @@ static void restore_incident(struct server_alerts *s, const struct json *v) {
         struct incident *incident = alert_state_add(&s->watch->state, incident_read_common(v));
         incident->kind = ALERT_UNHEALTHY;
         incident->cause = p->key;
+        incident->has_shared_page = member_is_true(v, "shared");
         if (kind == PROBLEM_RECEIVER)
             reachability_restore(alerts_post_reachability(s->post), failing_receiver_id(p),
                                  p->since);
@@ -248,6 +252,10 @@ static void save(struct server_alerts *s) {
         put_problem(&w, p);
         incident_write_common(incident, &w);
         member_put_number(&w, "since", (uint64_t)p->since);
+        if (incident->has_shared_page) {
+            json_name(&w, "shared");
+            json_put_bool(&w, true);
+        }
         json_end(&w, '}');
     }
     if (s->backups.since != 0) {
@@ -266,16 +274,37 @@ static void save(struct server_alerts *s) {
 
 /* -- alerts and recoveries ------------------------------------------------------------------- */
 
+/* Appends the other sources of a shared page. */
+static void add_other_sources(struct server_alerts *s, const struct incident *x, struct buf *out) {
+    const struct alert_state *state = &s->watch->state;
+    size_t count = 0;
+    for (const struct incident *y = state->incidents; y < state->incidents + state->count; y++) {
+        if (y != x && y->id == x->id && ++count <= SOURCES_NAMED_MAX)
+            buf_printf(out, "%s%s", count == 1 ? " (and " : ", ",
+                       find_problem(s, y->cause)->subject);
+    }
+    if (count > SOURCES_NAMED_MAX)
+        buf_printf(out, " and %zu more", count - SOURCES_NAMED_MAX);
+    if (count > 0)
+        buf_add_str(out, ")");
+}
+
 /* Without the member `queue`, the event stream does not take it for a queue's alert. */
-static void write_document(const struct server_alerts *s, const struct problem *p, bool is_recovery,
+static void write_document(struct server_alerts *s, const struct incident *x, bool is_recovery,
                            struct buf *out) {
+    const struct problem *p = find_problem(s, x->cause);
     struct buf text = {.max = SIZE_MAX};
     buf_printf(&text, "Nixie on %s%s: ", s->host, is_recovery ? " has recovered" : "");
     if (is_recovery && kinds[p->kind].noun != NULL)
         buf_printf(&text, "%s %s ", kinds[p->kind].noun, p->subject);
-    if (!is_recovery && (p->kind == PROBLEM_SOURCE || p->kind == PROBLEM_SOURCE_LOSS))
-        buf_printf(&text, "%s: ", p->subject); /* the doctor's text does not name it */
+    if (!is_recovery && (p->kind == PROBLEM_SOURCE || p->kind == PROBLEM_SOURCE_LOSS)) {
+        buf_add_str(&text, p->subject); /* the doctor's text does not name it */
+        add_other_sources(s, x, &text);
+        buf_add_str(&text, ": ");
+    }
     buf_add_str(&text, is_recovery ? kinds[p->kind].recovery : p->fact);
+    if (is_recovery && x->has_shared_page)
+        buf_add_str(&text, ", nor are the others of its page");
     struct json_writer w;
     json_writer_init(&w, out);
     json_begin(&w, '{');
@@ -311,7 +340,7 @@ static bool must_send(struct notifier *n, size_t i, const struct incident *x, bo
 
 static bool write_page(struct notifier *n, size_t i, const struct incident *x, struct buf *body) {
     (void)i;
-    write_document(n->owner, find_problem(n->owner, x->cause), false, body);
+    write_document(n->owner, x, false, body);
     return true;
 }
 
@@ -324,7 +353,12 @@ static bool persists(struct notifier *n, size_t i, struct incident *x) {
 static bool write_recovery(struct notifier *n, size_t i, const struct incident *x,
                            struct buf *body) {
     (void)i;
-    write_document(n->owner, find_problem(n->owner, x->cause), true, body);
+    const struct alert_state *state = &n->watch->state;
+    for (const struct incident *y = state->incidents; y < state->incidents + state->count; y++) {
+        if (y != x && y->id == x->id) /* the last source of a page reports its recovery */
+            return false;
+    }
+    write_document(n->owner, x, true, body);
     return true;
 }
 
@@ -357,14 +391,23 @@ static struct incident *find_incident(const struct server_alerts *s, const struc
     return NULL;
 }
 
+/* The page of a failing source covers the others that are failing by then, and names them. A later one gets its own. */
 static struct incident *open_incident(struct server_alerts *s, const struct problem *p,
                                       uint64_t receiver) {
     const uint64_t seed[] = {(uint64_t)s->now, receiver, p->key};
-    const uint64_t id = hash64(span_of(seed, sizeof seed), hash64(span_str(s->host), 0)) | 1;
-    return alert_state_add(&s->watch->state, (struct incident){.id = id,
-                                                               .receiver = receiver,
-                                                               .kind = ALERT_UNHEALTHY,
-                                                               .cause = p->key});
+    struct incident x = {.id = hash64(span_of(seed, sizeof seed), hash64(span_str(s->host), 0)) | 1,
+                         .receiver = receiver,
+                         .kind = ALERT_UNHEALTHY};
+    for (const struct problem *other = s->problems; other < s->problems + s->count; other++) {
+        if (p->kind == PROBLEM_SOURCE && other->kind == PROBLEM_SOURCE && other != p &&
+            other->is_found && find_incident(s, other, receiver) == NULL) {
+            x.cause = other->key;
+            x.has_shared_page = true;
+            (void)alert_state_add(&s->watch->state, x);
+        }
+    }
+    x.cause = p->key;
+    return alert_state_add(&s->watch->state, x);
 }
 
 static bool is_for_receiver(const struct server_alerts *s, const struct problem *p, size_t i) {

@@ -14,6 +14,7 @@
 #include "engine/health.h"
 #include "engine/prefetch.h"
 #include "engine/topology.h"
+#include "net/refusals.h"
 
 #include <string.h>
 
@@ -159,6 +160,7 @@ static bool is_at_work(struct call *c, bool is_change) {
     } else if (!is_change && service_is_hung(c->service)) { /* changes wait in is_ready */
         reply_problem(&c->reply, 503, "disk hung", "the server's disk is not responding");
     } else if (is_change && others >= c->service->limits.inflight_max) {
+        refusal_note(c->service->loop, SERVER_LIMIT_REQUESTS, connection_peer(c->connection));
         reply_problem(&c->reply, 503, "overloaded", "too many requests are in flight");
     } else {
         return true;

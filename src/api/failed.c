@@ -2,8 +2,10 @@
 
 #include "api/front.h"
 
+#include "api/problem.h"
 #include "base/json.h"
 #include "net/loop.h"
+#include "net/refusals.h"
 #include "service/failures.h"
 #include "service/sso.h"
 
@@ -52,6 +54,18 @@ static void add_fields(const struct json *errors, struct buf *why) {
     }
 }
 
+/* The handlers write these problems without knowing their client. */
+static void note_refusal(struct loop *loop, const char *peer, struct span title) {
+    static const enum err errors[] = {ERR_TOO_MANY_QUEUES, ERR_TOO_MANY_EXCHANGES,
+                                      ERR_TOO_MANY_BINDINGS, ERR_TOO_MANY_JOBS};
+    if (span_equal_str(title, "payload too large"))
+        refusal_note(loop, SERVER_LIMIT_SIZE, peer);
+    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
+        if (span_equal_str(title, problem_of(errors[i]).title))
+            refusal_note_error(loop, errors[i], peer);
+    }
+}
+
 void asked_tell_failed(const struct api *api, const struct connection *k, const struct asked *asked,
                        const struct reply *r) {
     struct json_error error;
@@ -70,6 +84,7 @@ void asked_tell_failed(const struct api *api, const struct connection *k, const 
         .is_warning = r->status >= 500,
     };
     failures_tell(api->service->failures, loop_now(api->service->loop), &f);
+    note_refusal(api->service->loop, f.peer, text_of(problem, "title"));
     buf_release(&why);
     json_free(problem);
 }

@@ -85,6 +85,7 @@ void clock_watch_turn(struct clock_watch *w, struct service *s, int64_t grace_ms
         const int64_t now = service_now(s), lead_ms = lead_over_cluster(s);
         w->seconds_ahead = lead_ms >= CLOCK_SKEW_MIN_MS ? w->seconds_ahead + 1 : 0;
         engine_clock_compare(s->engine, now, w->seconds_ahead >= CONFIRM_SECONDS ? lead_ms : 0);
+        engine_clock_search_expiring(s->engine);
     }
     log_changes(w, s);
 }

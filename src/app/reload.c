@@ -3,6 +3,11 @@
 #include "app/preflight.h"
 #include "net/tls.h"
 
+#include <stdio.h>
+#include <string.h>
+
+#define CHECK_INTERVAL_MS 3000
+
 bool reload_open_tls(const struct config *c, struct tls_context **ret_tls, struct trouble *t) {
     char error[256];
     *ret_tls =
@@ -36,6 +41,16 @@ static void work(struct loop_aside *aside) {
         reload_discard(r);
 }
 
+static void note_result(struct reload *r) {
+    const char *text = r->trouble.text, *end = r->config == NULL ? strstr(text, ": ") : NULL;
+    if (end != NULL && end > text)
+        snprintf(r->error_place, sizeof r->error_place, "%.*s", (int)(end - text), text);
+    else
+        snprintf(r->error_place, sizeof r->error_place, "%s",
+                 r->config == NULL ? "the settings" : "");
+    r->checked_at = loop_now(r->loop);
+}
+
 static void on_done(struct loop_aside *aside) {
     struct reload *r = (struct reload *)(void *)aside;
     r->is_busy = false;
@@ -44,7 +59,11 @@ static void on_done(struct loop_aside *aside) {
         reload_begin(r, r->running, r->running_tls);
         return;
     }
-    r->done(r);
+    note_result(r);
+    if (r->is_check)
+        reload_discard(r);
+    else
+        r->done(r);
 }
 
 void reload_begin(struct reload *r, const struct config *running,
@@ -53,8 +72,18 @@ void reload_begin(struct reload *r, const struct config *running,
     if (r->is_busy)
         return;
     r->is_busy = true;
+    r->is_check = false;
     r->running = running;
     r->running_tls = running_tls;
     r->aside = (struct loop_aside){.work = work, .done = on_done};
     loop_aside(r->loop, &r->aside);
+}
+
+void reload_check_again(struct reload *r, const struct config *running,
+                        const struct tls_context *running_tls) {
+    if (r->error_place[0] == '\0' || r->is_busy ||
+        loop_now(r->loop) - r->checked_at < CHECK_INTERVAL_MS)
+        return;
+    reload_begin(r, running, running_tls);
+    r->is_check = true;
 }

@@ -22,6 +22,10 @@ struct reload {
     const struct config *running;          /* stays as it is until `done` */
     const struct tls_context *running_tls; /* likewise; may be NULL */
     bool is_busy, is_asked_again;
+    bool is_check;      /* it only validates the settings */
+    int64_t checked_at; /* by loop_now */
+    /* Where the last reload or check found an error, such as FILE:LINE; otherwise empty. The error itself may quote a secret. */
+    char error_place[256];
 };
 
 /* False when `t` says what is wrong; *ret_tls is NULL when there is to be none. */
@@ -29,5 +33,8 @@ bool reload_open_tls(const struct config *c, struct tls_context **ret_tls, struc
 /* Begins, or begins once more when it is at it. */
 void reload_begin(struct reload *r, const struct config *running,
                   const struct tls_context *running_tls);
+/* After a refused reload, updates `error_place` every few seconds, without applying anything. Call it about once a second. */
+void reload_check_again(struct reload *r, const struct config *running,
+                        const struct tls_context *running_tls);
 /* Frees the new ones, which nobody wants. */
 void reload_discard(struct reload *r);

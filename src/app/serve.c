@@ -202,6 +202,8 @@ static void on_housekeeping(struct loop_timer *t) {
         look_at_nodes(v, full);
     if (v->is_serving && !v->is_resigning)
         clock_watch_turn(&v->clock, &v->service, v->config->clock_grace_ms);
+    if (!v->service.draining)
+        reload_check_again(&v->reload, v->config, v->tls);
     resources_limit_replies(&v->service, v->config->memory_bytes_max);
     resources_watch(&v->watch, &v->service);
     failures_turn(v->service.failures, loop_now(v->service.loop));
@@ -434,6 +436,7 @@ static bool begin_serving(struct serve *v) {
     v->service.dispatcher = dispatcher_new(&v->service);
     v->service.diagnoses = diagnoses_new(&v->service);
     v->service.alerts = alerts_new(&v->service, &v->config->alerts);
+    alerts_set_reload_error(v->service.alerts, v->reload.error_place);
     v->service.history = history_new(&v->service);
     v->is_serving = true;
     return fronts_start(&v->fronts, &v->service, v->tls);

@@ -176,7 +176,8 @@ struct server_alerting {
     struct backup_expectation backups;
     const struct failing_receiver *failing;
     size_t failing_count;
-    const char *reload_error; /* why the last reload was refused; NULL or empty if it was not */
+    const char
+        *reload_error; /* the place of the error that has refused a reload; NULL or empty: none */
 };
 
 /* Of a cluster; the nodes that were heard of. */

@@ -39,9 +39,14 @@ int64_t engine_clock_reset(struct engine *e, struct steady_clock *c, const struc
 /* Ends the grace period and the hold after a restore, with an audit entry. */
 void engine_clock_release(struct engine *e, int64_t now, const struct act *act);
 
+/* Takes a bounded step in the search that sets `expires_data`. Call it about once a second. */
+void engine_clock_search_expiring(struct engine *e);
+
 struct clock_status {
     int64_t grace_since, grace_until; /* 0 = there is no grace period */
     int64_t jump_ms;
+    bool
+        expires_data; /* the jump has expired a message, a dead letter or a snapshot, which the period holds */
     bool is_disputed;   /* by the other nodes */
     bool is_restored;   /* retention is held after a restore */
     bool is_correcting; /* T4 */

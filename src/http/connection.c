@@ -25,6 +25,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "net/refusals.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -350,6 +351,8 @@ static bool answer(struct connection *k, const struct request *request) {
 
 static void refuse_broken(struct connection *k, const struct request_failure *failure) {
     struct reply r;
+    if (failure->status == 413)
+        refusal_note(conn_loop(k->conn), SERVER_LIMIT_SIZE, conn_peer(k->conn));
     begin_refusal(k, &r, failure->status,
                   failure->status == 400 ? "malformed request" : "too large", failure->detail);
     refuse(k, &r, failure->status == 400 ? CLOSE_PROTOCOL : CLOSE_LIMIT);
@@ -413,6 +416,7 @@ static bool is_stalled(struct connection *k) {
 
 static void refuse_over_limit(struct connection *k) {
     struct reply r;
+    refusal_note_connection(k->conn, !k->is_refused);
     begin_refusal(k, &r, 503, "too many connections", "the connection limit is reached");
     r.retry_after_s = 1;
     refuse(k, &r, CLOSE_LIMIT);
@@ -490,8 +494,12 @@ static bool on_opened(struct conn *c, void *listener_ctx) {
     bool is_over =
         h->connection_count - h->refused_count - h->uncounted_count >= h->limits.connections_max;
     bool is_probe_only = is_over || conn_is_probe_only(c);
-    if (h->is_draining || (is_probe_only && !conn_use_reserve(c)))
+    if (h->is_draining)
         return false;
+    if (is_probe_only && !conn_use_reserve(c)) {
+        refusal_note_connection(c, !is_over);
+        return false;
+    }
 
     struct connection *k = mem_alloc(sizeof *k);
     k->conn = c;
@@ -580,6 +588,7 @@ static void on_expired(struct conn *c) {
     }
     struct reply r;
     if (waits_for_memory(k)) {
+        refusal_note(conn_loop(c), SERVER_LIMIT_REQUEST_MEMORY, conn_peer(c));
         begin_refusal(k, &r, 503, "too many uploads",
                       "other requests are using all memory for request bodies");
         r.retry_after_s = 1;

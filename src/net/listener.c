@@ -215,6 +215,7 @@ static void shed_connections(struct listener *l) {
         if (c->closing)
             continue;
         warn_of_descriptors(l);
+        refusal_note_descriptors(l);
         conn_close(c, CLOSE_LIMIT);
         n++;
     }
@@ -235,6 +236,7 @@ static bool accept_one(struct listener *l) {
             return false;
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
             warn_of_accept_error(l, errno);
+            refusal_note_descriptors(l);
             pause_accepting(l, SWEEP_MS);
             return false;
         }
@@ -244,6 +246,7 @@ static bool accept_one(struct listener *l) {
     if (is_short)
         warn_of_descriptors(l);
     if (is_short && !answers_probes) {
+        refusal_note_descriptors(l);
         close(fd);
         return true;
     }

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "net/loop.h"
+#include "net/refusals.h"
 #include "net/reply_budget.h"
 
 #include <uv.h>
@@ -48,6 +49,8 @@ struct loop {
     uint8_t *read_buf; /* LOOP_READ_BYTES: what came from a socket */
     struct buf plain;  /* what TLS decrypted of it */
     struct buf wire;   /* what TLS wants to send */
+
+    struct refusal_episode refusals[SERVER_LIMITS];
 };
 
 /* In conn.c: looks at them. */

@@ -12,6 +12,7 @@ core_sources += files(
   'forwarded.c',
   'listener.c',
   'probe_reserve.c',
+  'refusals.c',
   'relay.c',
   'send_window.c',
   'tls.c',

@@ -14,6 +14,7 @@
 #include "engine/prefetch.h"
 #include "http/stream.h"
 #include "net/loop.h"
+#include "net/refusals.h"
 
 #include <inttypes.h>
 #include <stddef.h>
@@ -463,6 +464,7 @@ void handle_events(struct call *c) {
     if (!call_is_valid(c) || !call_require_if_named(c, ACTION_MONITOR, queue))
         return;
     if (e->reader_count >= LIMIT_EVENTS_READERS) {
+        refusal_note(c->service->loop, SERVER_LIMIT_EVENT_STREAMS, connection_peer(c->connection));
         reply_problem(&c->reply, 503, "too many readers",
                       "the limit of %d event streams is reached", LIMIT_EVENTS_READERS);
         c->reply.retry_after_s = 5;

@@ -4,6 +4,7 @@
 #include "api/parts.h"
 #include "api/view.h"
 #include "engine/reclaim.h"
+#include "net/refusals.h"
 #include "service/consumers/presence.h"
 #include "service/consumers/reply_limit.h"
 
@@ -117,6 +118,7 @@ bool claim_prepare(struct call *c, struct claim *claim) {
     c->comes_again = e == ERR_UNCACHED;
     if (e == ERR_MEMORY_FULL) {
         reply_wait(account, NULL);
+        refusal_note(c->service->loop, SERVER_LIMIT_REPLY_MEMORY, connection_peer(c->connection));
         reply_problem(&c->reply, 503, "overloaded", "too many replies are waiting to be sent");
     }
     return e == OK;

@@ -4,6 +4,7 @@
 #include "api/front.h"
 #include "base/mem.h"
 #include "http/stream.h"
+#include "net/refusals.h"
 #include "service/consumers/consumer.h"
 #include "service/consumers/presence.h"
 
@@ -72,6 +73,7 @@ void handle_presence(struct call *c) {
     struct presences *all = c->service->presences;
     if (presences_count(all) >= c->service->limits.connections_max) {
         presences_note_request(all, call_process_id(c));
+        refusal_note(c->service->loop, SERVER_LIMIT_CONSUMERS, connection_peer(c->connection));
         reply_problem(&c->reply, 429, "too many connections",
                       "the limit of presence connections is reached");
         c->reply.closes = true;

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "net/refusals.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -501,6 +502,7 @@ static struct import *read_request(struct call *c, const struct json *json) {
 void handle_definitions_post(struct call *c) {
     const struct json *json;
     if (c->api->import_count >= LIMIT_IMPORTS) {
+        refusal_note(c->service->loop, SERVER_LIMIT_IMPORTS, connection_peer(c->connection));
         reply_problem(&c->reply, 503, "too many imports",
                       "the limit on concurrent imports is reached");
         c->reply.retry_after_s = 1;

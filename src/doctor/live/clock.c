@@ -9,6 +9,9 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+/* With less time left, a page cannot wait for its confirmation. */
+#define URGENT_MS (30 * 60 * 1000)
+
 const struct cluster_node *clock_farthest_node(const struct service *s, struct cluster_view *view) {
     const struct cluster_node *farthest = NULL;
     if (s->cluster == NULL)
@@ -34,20 +37,23 @@ int64_t clock_soonest_expiry(const struct engine *e, const struct queue_view *q)
                                                     : MAX(q->soonest_expiry, status.grace_until);
 }
 
-void clock_findings(const struct service *s, doctor_found *found, void *ctx) {
+static void check_clock(const struct service *s, bool is_for_alerts, doctor_found *found,
+                        void *ctx) {
     const struct clock_status status = engine_clock_status(s->engine);
     char fact[256], until[TIME_TEXT_SIZE];
     struct finding f;
-    if (status.grace_since != 0) {
+    if (status.grace_since != 0 && (status.expires_data || !is_for_alerts)) {
         time_format(status.grace_until, until);
         snprintf(fact, sizeof fact,
                  "after %s of %" PRId64 " s, retention is on hold and expired "
-                 "messages are withheld until %s UTC%s",
+                 "messages are withheld until %s UTC%s%s",
                  clock_status_cause(&status), status.jump_ms / 1000, until,
-                 status.is_disputed ? ", and while the clock is ahead of all other nodes" : "");
+                 status.is_disputed ? ", and while the clock is ahead of all other nodes" : "",
+                 status.expires_data ? "; some of the stored messages expire then" : "");
         f = warning(
             "D110", fact,
             "if the system clock is wrong, correct it; otherwise wait, or: nixie clock release");
+        f.is_certain = status.grace_until - s->now < URGENT_MS;
         found(ctx, &f);
     }
     if (status.is_restored) {
@@ -66,4 +72,12 @@ void clock_findings(const struct service *s, doctor_found *found, void *ctx) {
         f = warning("D112", fact, "synchronize the system clocks of all nodes (NTP)");
         found(ctx, &f);
     }
+}
+
+void clock_findings(const struct service *s, doctor_found *found, void *ctx) {
+    check_clock(s, false, found, ctx);
+}
+
+void clock_alert_findings(const struct service *s, doctor_found *found, void *ctx) {
+    check_clock(s, true, found, ctx);
 }

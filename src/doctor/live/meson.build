@@ -10,6 +10,7 @@ core_sources += files(
   'masks.c',
   'queue.c',
   'receivers.c',
+  'refusals.c',
   'round.c',
   'samples.c',
   'scrub.c',

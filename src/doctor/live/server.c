@@ -9,6 +9,7 @@
 #include "doctor/live/credentials.h"
 #include "doctor/live/error_reports.h"
 #include "doctor/live/receivers.h"
+#include "doctor/live/refusals.h"
 #include "doctor/live/scrub.h"
 #include "doctor/live/sources.h"
 #include "doctor/live/tokens.h"
@@ -117,6 +118,7 @@ void server_all_findings(struct service *s, const struct log_identity *identity,
     check_guest(s, found, ctx);
     check_receivers(s, alerting, found, ctx);
     receiver_findings(&alerting, found, ctx);
+    refusal_findings(s->loop, alerting.reload_error, found, ctx);
     clock_findings(s, found, ctx);
     resource_findings(s, 0, found, ctx);
     scrub_findings(&s->scrub, found, ctx);
@@ -139,9 +141,10 @@ void server_alert_findings(struct service *s, const struct log_identity *identit
     resource_findings(s, margin_percent, found, ctx);
     backup_findings(s, identity, alerting.backups, service_now(s), found, ctx);
     doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), found, ctx);
-    clock_findings(s, found, ctx);
+    clock_alert_findings(s, found, ctx);
     token_alert_findings(s->engine, service_system_time(s), found, ctx);
     receiver_findings(&alerting, found, ctx);
+    refusal_findings(s->loop, alerting.reload_error, found, ctx);
     struct source_status source;
     for (size_t i = 0; sources_status_at(s->sources, i, &source); i++)
         source_alert_findings(&source, service_now(s), found, ctx);

@@ -2,6 +2,8 @@
 
 #include "engine/admin/review.h"
 #include "engine/clock_guard.h"
+#include "engine/inspect/letter_expiry.h"
+#include "engine/state/place.h"
 #include "engine/state/retention_hold.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
@@ -14,6 +16,8 @@
 
 /* An idle server records its time this often, so that its next start can tell how long it was down. */
 #define HEARTBEAT_MS (CLOCK_DOWNTIME_MIN_MS / 4)
+
+#define SEARCH_STEP 200000 /* a few milliseconds; 60 million messages in five minutes */
 
 /* `entry` may be NULL. */
 static void store(struct engine *e, int64_t now, struct log_identity identity,
@@ -187,6 +191,44 @@ int64_t clock_guard_tick(struct engine *e, int64_t now) {
     return MIN(review_at, grace_ends_at(e));
 }
 
+/* -- what the jump expires ------------------------------------------------------------------- */
+
+/* 0 = never. A succeeded or discarded message is no loss. */
+static int64_t expiry_of(const struct engine_state *st, const struct slot *s) {
+    if (s->updated_at == 0 || s->extra == 0) /* a free slot, or a message without a time limit */
+        return 0;
+    const struct letter *l = slot_letter(st, s);
+    const struct extra *x = slot_extra(st, s);
+    if (s->state == STATE_SUCCEEDED || s->state == STATE_DISCARDED)
+        return 0;
+    if (l != NULL && l->group != 0 && (s->state == STATE_DEAD || letter_expiry(st, l) != 0))
+        return letter_expiry(st, l);
+    return is_unrouted(s, x) ? 0 : x->expires_at;
+}
+
+static bool expires_by(const struct engine_state *st, uint32_t index, int64_t deadline) {
+    const struct queue *q = index < st->queue_count ? queue_at(st, index + 1) : NULL;
+    const int64_t snapshot = q != NULL && !q->deleted_at ? q->effective.archive.expires_at : 0;
+    const int64_t message = index < st->slot_count ? expiry_of(st, slot_at(st, index + 1)) : 0;
+    return (snapshot != 0 && snapshot <= deadline) || (message != 0 && message <= deadline);
+}
+
+void engine_clock_search_expiring(struct engine *e) {
+    const struct clock_status status = engine_clock_status(e);
+    struct expiry_search *s = &e->clock->search;
+    /* Data that expires later is either not removed when the period ends, or would have been without the jump. */
+    const int64_t deadline = status.grace_since + MIN(status.jump_ms, e->clock->grace_ms);
+    if (s->grace_since != status.grace_since || s->deadline < deadline)
+        *s = (struct expiry_search){.grace_since = status.grace_since,
+                                    .deadline = deadline,
+                                    .is_found = s->is_found && status.grace_since != 0};
+    if (status.grace_since == 0)
+        return;
+    const uint32_t count = MAX(e->st.slot_count, e->st.queue_count);
+    for (uint32_t n = 0; n < SEARCH_STEP && s->index < count && !s->is_found; n++)
+        s->is_found = expires_by(&e->st, s->index++, deadline);
+}
+
 /* -- holds ----------------------------------------------------------------------------------- */
 
 struct clock_status engine_clock_status(const struct engine *e) {
@@ -195,6 +237,7 @@ struct clock_status engine_clock_status(const struct engine *e) {
         .grace_since = s->grace_since,
         .grace_until = s->grace_since ? s->grace_since + e->clock->grace_ms : 0,
         .jump_ms = s->grace_since && e->clock->is_disputed ? e->clock->lead_ms : s->jump_ms,
+        .expires_data = s->grace_since != 0 && e->clock->search.is_found,
         .is_disputed = e->clock->is_disputed,
         .is_restored = s->restored_before != 0,
         .is_correcting = s->reset_at != 0};

@@ -27,6 +27,11 @@ struct clock_guard {
     bool is_disputed;     /* the system clock is ahead of all other nodes */
     bool is_unsaved;      /* the log had no room for the current clock state */
     struct time_review review;
+    struct expiry_search {
+        int64_t grace_since, deadline; /* what it searches for */
+        uint32_t index;                /* of the next message and queue */
+        bool is_found;
+    } search;
 };
 
 void review_begin(struct engine *e);

@@ -1,5 +1,6 @@
 /* basic.qos, consume, cancel, get, ack, nack, reject, recover. Publishing is in publish.c. */
 #include "engine/queues.h"
+#include "net/refusals.h"
 #include "protocols/amqp/front.h"
 
 #include <inttypes.h>
@@ -129,6 +130,8 @@ static void consume(struct channel *c, const amqp_basic_consume_t *m) {
     struct queue_amqp_view view;
     struct amqp_consumer like;
     if (c->session->consumer_count >= LIMIT_AMQP_CONSUMERS) {
+        refusal_note(conn_loop(c->session->conn), SERVER_LIMIT_CONSUMERS,
+                     conn_peer(c->session->conn));
         session_fail(c->session, CODE_NOT_ALLOWED, method,
                      "number of consumers (%u) has reached the maximum of a connection",
                      c->session->consumer_count);

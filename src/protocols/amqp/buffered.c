@@ -1,6 +1,7 @@
 /* Accounts for the messages that a connection has buffered: incomplete ones, those that wait for space,
  * and those of open transactions. They count against the connection's own limit and against the server's
  * budget for request bodies (net/budget.h). */
+#include "net/refusals.h"
 #include "protocols/amqp/front.h"
 
 #include <inttypes.h>
@@ -42,11 +43,13 @@ void buffered_remove(struct session *s, size_t n) {
 
 void buffered_check_timeout(struct session *s) {
     int64_t now = s->amqp->awake_ms, timeout_ms = s->amqp->service->limits.request_timeout_ms;
-    if (!reservation_is_contended(&s->reservation) || session_waits_for_us(s))
+    if (!reservation_is_contended(&s->reservation) || session_waits_for_us(s)) {
         s->contended_since = now;
-    else if (now - s->contended_since > timeout_ms)
+    } else if (now - s->contended_since > timeout_ms) {
+        refusal_note(conn_loop(s->conn), SERVER_LIMIT_REQUEST_MEMORY, conn_peer(s->conn));
         session_fail(s, CODE_RESOURCE_ERROR, AMQP_BASIC_PUBLISH_METHOD,
                      "a message or transaction stayed incomplete for %" PRId64
                      " ms while other publishers were waiting for memory",
                      timeout_ms);
+    }
 }

@@ -8,6 +8,7 @@
 #include "protocols/amqp/front.h"
 
 #include "base/mem.h"
+#include "net/refusals.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -80,6 +81,7 @@ void channel_fail(struct channel *c, enum code code, uint32_t method, const char
 
 void channel_fail_err(struct channel *c, uint32_t method, enum err e) {
     enum code code = CODE_PRECONDITION_FAILED;
+    refusal_note_error(conn_loop(c->session->conn), e, conn_peer(c->session->conn));
     if (e == ERR_NO_QUEUE || e == ERR_NO_EXCHANGE || e == ERR_NO_VHOST || e == ERR_NO_MESSAGE)
         code = CODE_NOT_FOUND;
     else if (e == ERR_REFUSED)

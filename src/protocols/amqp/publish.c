@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "model/metadata/value.h"
 #include "model/scope.h"
+#include "net/refusals.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -502,6 +503,7 @@ static void header_frame(struct channel *c, struct span payload) {
     }
     size_t max = s->amqp->service->limits.payload_bytes_most;
     if (n > max) {
+        refusal_note(conn_loop(s->conn), SERVER_LIMIT_SIZE, conn_peer(s->conn));
         channel_fail(c, CODE_PRECONDITION_FAILED, METHOD,
                      "message size %" PRIu64 " is larger than configured max size %zu", n, max);
         return;

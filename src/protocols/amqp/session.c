@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "engine/memory.h"
 #include "engine/prefetch.h"
+#include "net/refusals.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -547,7 +548,10 @@ static void run(struct session *s) {
 
 static bool on_opened(struct conn *c, void *listener_ctx) {
     struct amqp *a = listener_ctx;
-    if (a->is_draining || a->session_count >= a->service->limits.connections_max)
+    const bool is_full = a->session_count >= a->service->limits.connections_max;
+    if (is_full)
+        refusal_note_connection(c, false);
+    if (is_full || a->is_draining)
         return false;
     struct session *s = mem_alloc(sizeof *s);
     s->amqp = a;

@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "net/refusals.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -117,6 +118,12 @@ void grpc_stream_stop_reading(struct grpc_stream *s) {
         drop_message(s);
 }
 
+static void refuse_for_memory(struct grpc_stream *s, const char *reason) {
+    const struct conn *c = s->session->conn;
+    refusal_note(conn_loop(c), SERVER_LIMIT_REQUEST_MEMORY, conn_peer(c));
+    fail(s, GRPC_RESOURCE_EXHAUSTED, "%s", reason);
+}
+
 void grpc_request_check_timeout(struct grpc_stream *s) {
     int64_t now = grpc_session_now(s->session);
     if (s->input_since != 0 && s->session->is_paused)
@@ -124,7 +131,7 @@ void grpc_request_check_timeout(struct grpc_stream *s) {
     if (s->input_since == 0 || now - s->input_since < limits_of(s)->request_timeout_ms)
         return;
     if (reservation_is_waiting(&s->reservation))
-        fail(s, GRPC_RESOURCE_EXHAUSTED, "other requests are using all memory for request bodies");
+        refuse_for_memory(s, "other requests are using all memory for request bodies");
     else
         fail(s, GRPC_DEADLINE_EXCEEDED, "the complete request did not arrive in time");
 }
@@ -165,7 +172,7 @@ static void await_rest(struct grpc_stream *s) {
     reserve_message(s);
     count_unreserved(s);
     if (is_over_unreserved(s))
-        fail(s, GRPC_RESOURCE_EXHAUSTED, "too many incomplete requests are waiting for memory");
+        refuse_for_memory(s, "too many incomplete requests are waiting for memory");
 }
 
 static void receive(struct grpc_stream *s, struct span input) {

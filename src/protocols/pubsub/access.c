@@ -2,6 +2,7 @@
 #include "protocols/pubsub/transport.h"
 
 #include "http/origin.h"
+#include "net/refusals.h"
 #include "service/identity.h"
 
 enum grpc_code rpc_authenticate(struct service *s, const struct request *head,
@@ -83,5 +84,8 @@ static enum grpc_code code_of(enum err e) {
 }
 
 bool rpc_check(struct rpc *r, enum err e) {
-    return e == OK || rpc_fail(r, code_of(e), "%s", err_text(e));
+    if (e == OK)
+        return true;
+    refusal_note_error(r->service->loop, e, r->peer);
+    return rpc_fail(r, code_of(e), "%s", err_text(e));
 }

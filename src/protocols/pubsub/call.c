@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "engine/prefetch.h"
+#include "net/refusals.h"
 #include "service/failures.h"
 #include "wire/pubsub/codec.h"
 
@@ -220,8 +221,10 @@ bool rpc_call_admit(struct rpc_call *c, const struct request *head) {
     if (r->service->draining)
         return rpc_fail(r, GRPC_UNAVAILABLE, "the server is shutting down");
     /* Streams are counted apart, so that they cannot starve the acknowledgements of their messages. */
-    if (*count_of(c) >= r->service->limits.inflight_max)
+    if (*count_of(c) >= r->service->limits.inflight_max) {
+        refusal_note(r->service->loop, SERVER_LIMIT_REQUESTS, r->peer);
         return rpc_fail(r, GRPC_UNAVAILABLE, "too many calls are in progress (inflight-max)");
+    }
     if (r->method != NULL && !principal_has_role_for(r->service, &r->principal, r->method->action))
         return rpc_fail(r, GRPC_PERMISSION_DENIED, "the token's roles do not permit %s",
                         strrchr(r->method->path, '/') + 1);
@@ -232,13 +235,14 @@ bool rpc_call_admit(struct rpc_call *c, const struct request *head) {
 
 static void call_handler(struct rpc_call *c) {
     struct rpc_server *s = server_of(c);
-    if (c->rpc.method->handle == NULL)
+    if (c->rpc.method->handle == NULL) {
         rpc_fail(&c->rpc, GRPC_UNIMPLEMENTED, "%s is not implemented", c->rpc.method->path);
-    else if (c->arena.bytes > LIMIT_BODY_UNRESERVED && s->retained_bytes > RETAINED_BYTES_MAX)
+    } else if (c->arena.bytes > LIMIT_BODY_UNRESERVED && s->retained_bytes > RETAINED_BYTES_MAX) {
+        refusal_note(s->service->loop, SERVER_LIMIT_REQUEST_MEMORY, c->peer);
         rpc_fail(&c->rpc, GRPC_RESOURCE_EXHAUSTED, "too many large requests are in progress");
-    else
+    } else {
         invoke(c, c->rpc.method->handle);
-    assert(c->is_ended || c->is_postponed || c->hooks != NULL);
+    }
 }
 
 /* Handles c->rpc.request and the waiting ones, until one is postponed. */

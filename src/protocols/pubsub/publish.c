@@ -1,6 +1,7 @@
 #include "protocols/pubsub/data.h"
 
 #include "engine/messages.h"
+#include "net/refusals.h"
 #include "protocols/pubsub/names.h"
 #include "wire/pubsub/message.h"
 
@@ -21,10 +22,12 @@ static bool check_messages(struct rpc *c, const Ps__PublishRequest *r) {
         const char *error = pubsub_message_check(r->messages[i]);
         if (error != NULL)
             return rpc_fail(c, GRPC_INVALID_ARGUMENT, "messages[%zu] is invalid: %s.", i, error);
-        if (r->messages[i]->data.len > payload_max)
+        if (r->messages[i]->data.len > payload_max) {
+            refusal_note(c->service->loop, SERVER_LIMIT_SIZE, c->peer);
             return rpc_fail(c, GRPC_INVALID_ARGUMENT,
                             "messages[%zu] exceeds this server's payload limit of %zu bytes.", i,
                             payload_max);
+        }
         bytes += content_bytes(r->messages[i]);
     }
     return bytes <= PUBSUB_REQUEST_BYTES_MAX ||

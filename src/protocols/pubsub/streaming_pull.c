@@ -2,6 +2,7 @@
 #include "protocols/pubsub/data.h"
 
 #include "base/mem.h"
+#include "net/refusals.h"
 #include "protocols/pubsub/acknowledge.h"
 #include "protocols/pubsub/deliveries.h"
 
@@ -174,11 +175,13 @@ static struct pull_stream *stream_new(struct rpc *c,
         s->consumer.claim.worker = s->consumer.worker->who.name;
         return s;
     }
-    if (e != OK)
+    if (e != OK) {
         deliveries_fail(c, who.queue, e);
-    else
+    } else {
+        refusal_note(c->service->loop, SERVER_LIMIT_CONSUMERS, c->peer);
         rpc_fail(c, GRPC_RESOURCE_EXHAUSTED, "The server has reached its limit of %d consumers.",
                  LIMIT_WORKERS);
+    }
     stream_free(s);
     return NULL;
 }

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "engine/prefetch.h"
 #include "model/rabbitmq/version.h"
+#include "net/refusals.h"
 #include "protocols/servicebus/link.h"
 #include "service/failures.h"
 #include "wire/amqp1/writer.h"
@@ -177,6 +178,7 @@ void sb_connection_log_failure(struct sb_connection *c, const char *what,
         .is_warning = error->condition == SB_UNAUTHORIZED || sb_error_status(error) == 503,
     };
     failures_tell(s->failures, loop_now(s->loop), &f);
+    sb_error_note_refusal(error, s->loop, f.peer);
 }
 
 void sb_connection_reauthorize(struct sb_connection *c) {
@@ -202,7 +204,9 @@ static bool on_authenticate(struct amqp1_connection *amqp, struct span mechanism
         if (sb_access_add_password(c->sb, &c->access, name, span_of(second + 1, rest - name.n - 1)))
             return true;
     }
-    sb_connection_log_failure(c, "login", &(struct sb_error){SB_UNAUTHORIZED, "login was refused"});
+    sb_connection_log_failure(
+        c, "login",
+        &(struct sb_error){.condition = SB_UNAUTHORIZED, .description = "login was refused"});
     return false;
 }
 
@@ -397,8 +401,12 @@ static bool on_opened(struct conn *conn, void *listener_ctx) {
                                              .detached = sb_link_on_detached};
     struct servicebus *sb = listener_ctx;
     struct service *s = sb->service;
-    if (sb->is_draining || sb->connection_count >= s->limits.connections_max)
+    if (sb->is_draining)
         return false;
+    if (sb->connection_count >= s->limits.connections_max) {
+        refusal_note_connection(conn, false);
+        return false;
+    }
     struct sb_connection *c = mem_alloc(sizeof *c);
     buf_init(&c->properties, SIZE_MAX);
     write_properties(s, &c->properties);

@@ -37,6 +37,7 @@ bool sb_fail(struct sb_error *error, enum sb_condition condition, const char *fo
     vsnprintf(error->description, sizeof error->description, format, arguments);
     va_end(arguments);
     error->condition = condition;
+    error->is_at_limit = false;
     if (!span_is_utf8(span_str(error->description)))
         for (char *c = error->description; *c != '\0'; c++)
             if (*c & 0x80)
@@ -115,8 +116,20 @@ bool sb_check(struct sb_error *error, enum err e, struct span entity) {
         return sb_fail(
             error, condition,
             "The lock supplied is invalid: it has expired, or the message was already settled.");
-    return sb_fail(error, condition, "The operation on '%.*s' failed: %s.", SB_TEXT(entity),
-                   err_text(e));
+    sb_fail(error, condition, "The operation on '%.*s' failed: %s.", SB_TEXT(entity), err_text(e));
+    error->is_at_limit = server_limit_of(e, &error->limit);
+    return false;
+}
+
+bool sb_error_set_limit(struct sb_error *error, enum server_limit limit) {
+    error->is_at_limit = true;
+    error->limit = limit;
+    return false;
+}
+
+void sb_error_note_refusal(const struct sb_error *error, struct loop *loop, const char *peer) {
+    if (error->is_at_limit)
+        refusal_note(loop, error->limit, peer);
 }
 
 struct amqp1_error sb_error_to_amqp(const struct sb_error *error) {

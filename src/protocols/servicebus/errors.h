@@ -1,6 +1,7 @@
 /* The error conditions by which the SDKs decide whether to retry. Pure functions; any thread. */
 #pragma once
 
+#include "net/refusals.h"
 #include "wire/amqp1/frame.h"
 
 enum sb_condition {
@@ -32,7 +33,14 @@ enum sb_condition {
 struct sb_error {
     enum sb_condition condition;
     char description[384];
+    bool is_at_limit; /* of the server */
+    enum server_limit limit;
 };
+
+/* Call it after sb_fail. Returns false. */
+bool sb_error_set_limit(struct sb_error *error, enum server_limit limit);
+/* Counts it if it is a refusal at a limit of the server. */
+void sb_error_note_refusal(const struct sb_error *error, struct loop *loop, const char *peer);
 
 /* Arguments for "%.*s". */
 #define SB_TEXT(s) (int)(s).n, (s).n > 0 ? (const char *)(s).p : ""

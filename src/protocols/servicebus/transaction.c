@@ -151,6 +151,7 @@ static bool add(struct sb_transaction *t, struct operation *o, size_t count, siz
                 OPERATIONS_MAX, BYTES_MAX);
     } else if (sb->transaction_bytes + bytes > ALL_BYTES_MAX) {
         sb_fail(error, SB_SERVER_BUSY, "Open transactions hold too much memory.");
+        sb_error_set_limit(error, SERVER_LIMIT_REQUEST_MEMORY);
     } else {
         append(t, o, count, bytes);
         return true;
@@ -241,7 +242,8 @@ bool sb_transaction_set_state(struct sb_link *l, struct span id, struct span ses
 }
 
 void sb_transactions_fail(const struct sb_connection *c) {
-    static const struct sb_error revoked = {SB_UNAUTHORIZED, "Access was revoked."};
+    static const struct sb_error revoked = {.condition = SB_UNAUTHORIZED,
+                                            .description = "Access was revoked."};
     for (struct sb_transaction *t = LIST_FIRST(&c->transactions); t != NULL;
          t = LIST_NEXT(t, in_connection))
         set_failure(t, &revoked);

@@ -3,6 +3,7 @@
 #include "base/number.h"
 #include "base/percent.h"
 #include "http/query.h"
+#include "net/refusals.h"
 #include "protocols/sqs/settings.h"
 #include "service/identity.h"
 
@@ -33,6 +34,8 @@ bool call_fail(struct call *c, enum fault f, const char *format, ...) {
 }
 
 bool call_check(struct call *c, enum err e) {
+    if (e != OK && c->connection != NULL)
+        refusal_note_error(c->service->loop, e, connection_peer(c->connection));
     if (e == ERR_UNCACHED)
         c->comes_again = true;
     else if (fault_of(e) == FAULT_UNAVAILABLE)

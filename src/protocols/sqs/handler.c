@@ -13,6 +13,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "engine/prefetch.h"
+#include "net/refusals.h"
 #include "service/http_call.h"
 
 #include <stdlib.h>
@@ -101,8 +102,11 @@ static bool is_allowed(struct call *c) {
 
 static bool is_at_work(struct call *c) {
     const struct service *s = c->service;
-    return (!s->draining && c->sqs->http->inflight < s->limits.inflight_max) ||
-           call_fail(c, FAULT_UNAVAILABLE, NULL);
+    if (!s->draining && c->sqs->http->inflight < s->limits.inflight_max)
+        return true;
+    if (!s->draining)
+        refusal_note(s->loop, SERVER_LIMIT_REQUESTS, connection_peer(c->connection));
+    return call_fail(c, FAULT_UNAVAILABLE, NULL);
 }
 
 /* It is read at once, on the loop's thread. */

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "engine/prefetch.h"
 #include "net/loop.h"
+#include "net/refusals.h"
 #include "service/consumers/long_poll.h"
 #include "service/consumers/reply_limit.h"
 
@@ -215,11 +216,13 @@ static bool take(struct call *c, struct receive *r) {
     struct claim claim = r->claim;
     size_t n = 0;
     claim.count = allowed_count(c, r);
-    if (claim.count == 0)
+    if (claim.count == 0) {
+        refusal_note(c->service->loop, SERVER_LIMIT_SQS_MESSAGES, connection_peer(c->connection));
         return r->wait_ms == 0 &&
                !call_fail(c, FAULT_OVER_LIMIT,
                           "The maximum number of in flight messages of a queue, %llu, is reached.",
                           (unsigned long long)c->sqs->settings->inflight_max);
+    }
     enum err e = consumers_fetch_within(c->service->consumers, connection_account(c->connection),
                                         c->queue_name, &claim, NULL, ids, &n);
     if (e == ERR_MEMORY_FULL && r->wait_ms == 0)

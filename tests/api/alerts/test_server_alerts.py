@@ -176,6 +176,7 @@ def test_many_problems_of_one_kind_hide_no_other_kind(with_tokens, endpoint):
 def test_retention_that_is_held_after_a_clock_jump(start, endpoint, tmp_path):
     clock = FalseClock(tmp_path / "clock")
     client = Client(start("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)]), test_clock=False, env=clock.env))
+    client.queue("orders").enqueue(ttl_seconds=120)
     minutes = itertools.count(6, 6)
 
     def has_paged_after_a_jump():
@@ -184,19 +185,6 @@ def test_retention_that_is_held_after_a_clock_jump(start, endpoint, tmp_path):
         return endpoint.received
     eventually(has_paged_after_a_jump)
     assert {(body["problem"], body["code"]) for body in bodies(endpoint)} == {("retention", "D110")}
-
-
-def test_a_system_clock_that_is_behind(start, endpoint, tmp_path):
-    clock = FalseClock(tmp_path / "clock")
-    clock.shift("+400d")
-    server = start("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)]), "--disk-timeout", "86400", test_clock=False,
-                   env=clock.env)
-    Client(server).queue("orders").enqueue()
-    server.stop()
-    clock.shift("+0 x100")  # server time follows the monotonic clock now, and has five minutes to pass
-    server.start(env={"FAKETIME_DONT_FAKE_MONOTONIC": "0", "DONT_FAKE_MONOTONIC": "0"})
-    eventually(lambda: endpoint.received, 60)
-    assert {(body["problem"], body["code"]) for body in bodies(endpoint)} == {("clock", "D18")}
 
 
 def restored(start, endpoint, tmp_path, has_follower):

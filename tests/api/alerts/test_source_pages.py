@@ -70,6 +70,43 @@ def test_a_source_pages_after_five_minutes_of_failure_and_recovers(start, broker
     assert reports(line, endpoint)[1:] == [("source", "orders", "healthy")]
 
 
+@pytest.mark.parametrize("form", ["json", "pagerduty"])
+def test_sources_that_fail_together_share_a_page_and_a_later_one_has_its_own(start, broker, endpoint, form):
+    park(broker, 0)
+    line = Timeline(start("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint, form)])))
+    client = SourceClient(line.server)
+    broker.kill()
+
+    def add_failing(name):
+        definition = {"url": f"amqp://127.0.0.1:{broker.amqp_port}", "dead": [name]}
+        client.call("PUT", f"/sources/{name}?probe=false", definition)
+        eventually(lambda: client.call("GET", f"/sources/{name}")["status"]["state"] == "failing")
+        return name
+
+    def summaries():
+        line.await_delivery()
+        return [json.loads(m["payload"])["summary"] for m in line.alerts()]
+    together = [add_failing("a"), add_failing("b")]
+    line.wait(0, 100)
+    together.append(add_failing("c"))
+    line.wait(0, 200, 200)
+    [page] = summaries()
+    assert ": b (and a, c): the source is failing" in page or ": a (and b, c): the source is failing" in page
+    line.restart()
+    add_failing("d")
+    line.wait(0, 300)
+    assert len(summaries()) == 2
+    for name, count in zip(together, (2, 2, 3), strict=True):
+        assert line.client.delete(f"/sources/{name}").status < 300
+        line.wait(0, 60)
+        assert len(summaries()) == count
+    if form == "pagerduty":
+        first, later, resolution = (body["dedup_key"] for body in bodies(endpoint))
+        assert first == resolution != later
+    else:
+        assert [body["state"] for body in bodies(endpoint)] == ["failing", "failing", "healthy"]
+
+
 @pytest.mark.parametrize("is_dated", [False, True])
 def test_letters_count_after_the_first_catch_up_whatever_their_age(start, broker, is_dated):
     death = {"queue": "orders", "reason": "rejected", "count": 1, "time": datetime.datetime.strptime(at(-3600), FORM), "exchange": "",

@@ -117,6 +117,8 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D176: ['Alert without objectives'],
   D180: ['Compaction copies often'],
   D182: ['Alerts are not delivered'],
+  D183: ['Clients are refused at a limit'],
+  D184: ['Settings are invalid'],
   D181: ['Unknown time zone'],
 };
 

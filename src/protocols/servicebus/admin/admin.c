@@ -53,6 +53,7 @@ static void reply_failure(const struct admin_client *client, struct admin_call *
                                      .code = status,
                                      .is_warning = status == 401 || status >= 500};
     failures_tell(s->failures, loop_now(s->loop), &f);
+    sb_error_note_refusal(&c->error, s->loop, f.peer);
     put_error(c->reply, status, c->error.description);
 }
 
@@ -106,8 +107,10 @@ static bool authenticate(struct admin_call *c) {
 static bool run(struct admin_call *c) {
     const struct service *s = c->sb->service;
     enum method method = c->request->method;
-    if (s->draining || s->http->inflight >= s->limits.inflight_max)
-        return sb_fail(&c->error, SB_SERVER_BUSY, "The server is busy or shutting down.");
+    if (s->draining || s->http->inflight >= s->limits.inflight_max) {
+        sb_fail(&c->error, SB_SERVER_BUSY, "The server is busy or shutting down.");
+        return !s->draining && sb_error_set_limit(&c->error, SERVER_LIMIT_REQUESTS);
+    }
     if (!admin_resolve(c))
         return false;
     if (method == METHOD_GET || method == METHOD_HEAD)
