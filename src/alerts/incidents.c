@@ -137,7 +137,7 @@ void incident_add_page(struct watch *w, size_t i, struct incident part, bool may
                        struct incident_context all, int64_t now) {
     part.kind = w->alerts->items[i].kind;
     part.receiver = w->alerts->receivers[i];
-    part.joinable_until = now + JOINABLE_MS;
+    part.joinable_until = part.is_snoozed ? 0 : now + JOINABLE_MS;
     if (may_share && part.errors.hashes[0] != 0)
         part.id = find_shared(w, i, part.errors.hashes[0], all, now);
     if (part.id == 0 || alert_state_find(&w->state, part.id) != NULL)

@@ -8,6 +8,8 @@
 
 /* Bridges a redrive whose letters fail again, and the first minute after a start, when no rate is known. */
 #define CLEAR_MS 60000
+/* PagerDuty notifies nobody of an incident that is resolved at once. */
+#define MISSED_PAGE_MS (15 * 60000)
 #define RESTORED_MS 3600000
 
 /* -- evidence -------------------------------------------------------------------------------- */
@@ -158,15 +160,24 @@ static bool open_pages(struct notifier *n, size_t i) {
     return true;
 }
 
+static void open_snoozed_pages(struct notifier *n, size_t i) {
+    objective_open_snoozed_pages(n->watch, i, n->all, n->now);
+}
+
 static bool must_send_page(struct notifier *n, size_t i, const struct incident *x, bool is_due) {
-    return objective_must_send(n->watch, i, n->all.engine, x, is_due);
+    return objective_must_send(n->watch, i, n->all.engine, x, is_due) ||
+           (x->until == 0 && objective_was_missed(n->watch, i, n->all.engine, x, n->now));
 }
 
 static bool write_page(struct notifier *n, size_t i, const struct incident *x, struct buf *body) {
     const struct queue_view *q = notifier_refresh_queue(n);
-    if (q != NULL)
+    if (q == NULL)
+        return false;
+    if (objective_page_state(n->watch, n->all.engine, x) == PAGE_OPEN)
         objective_write_page(n->watch, n->all.engine, i, q, x, n->now, body);
-    return q != NULL;
+    else
+        objective_write_end(n->watch, n->all.engine, i, q, x, false, n->now, body);
+    return true;
 }
 
 static void on_page_sent(struct notifier *n, struct incident *x) {
@@ -174,15 +185,16 @@ static void on_page_sent(struct notifier *n, struct incident *x) {
 }
 
 static bool page_persists(struct notifier *n, size_t i, struct incident *x) {
-    (void)i;
-    return objective_page_state(n->watch, n->all.engine, x) == PAGE_OPEN;
+    return objective_page_state(n->watch, n->all.engine, x) == PAGE_OPEN ||
+           ((x->until == 0 || n->now - x->until < MISSED_PAGE_MS) &&
+            objective_was_missed(n->watch, i, n->all.engine, x, n->now));
 }
 
 static bool write_page_recovery(struct notifier *n, size_t i, const struct incident *x,
                                 struct buf *body) {
     if (objective_page_state(n->watch, n->all.engine, x) != PAGE_ENDED)
         return false;
-    objective_write_recovery(n->watch, n->all.engine, i, &n->queue, x, n->now, body);
+    objective_write_end(n->watch, n->all.engine, i, &n->queue, x, true, n->now, body);
     return true;
 }
 
@@ -221,7 +233,7 @@ static const struct notification_kind approval = {
 };
 
 static const struct notification_kind failing = {
-    .subjects = {open_failing, must_send_failing, write_incident, NULL},
+    .subjects = {open_failing, must_send_failing, write_incident, NULL, NULL},
     .persists = failing_persists,
     .clear_ms = CLEAR_MS,
     .is_prompt = true,
@@ -229,7 +241,7 @@ static const struct notification_kind failing = {
 };
 
 static const struct notification_kind unhealthy = {
-    .subjects = {open_unhealthy, must_send_unhealthy, write_incident, NULL},
+    .subjects = {open_unhealthy, must_send_unhealthy, write_incident, NULL, NULL},
     .persists = stays_unhealthy,
     .write_recovery = write_healthy,
     .clear_ms = CLEAR_MS,
@@ -239,7 +251,7 @@ static const struct notification_kind unhealthy = {
 };
 
 static const struct notification_kind objective = {
-    .subjects = {open_pages, must_send_page, write_page, on_page_sent},
+    .subjects = {open_pages, must_send_page, write_page, on_page_sent, open_snoozed_pages},
     .persists = page_persists,
     .write_recovery = write_page_recovery,
     .is_prompt = true,

@@ -129,6 +129,8 @@ void notifications_send(struct notifier *n, const struct notification_kind *kind
         send_condition(n, kind, i);
         return;
     }
+    if (notifier_is_snoozed(n) && kind->subjects.open_snoozed != NULL)
+        kind->subjects.open_snoozed(n, i);
     if (notifier_is_snoozed(n) || !kind->subjects.open(n, i))
         return;
     for (size_t k = 0; k < w->state.count; k++) {
@@ -154,7 +156,7 @@ static bool is_shared(const struct notifier *n, const struct incident *x) {
 /* This and the next function return false if they must be tried again. */
 static bool resolve_in_pagerduty(struct notifier *n, const struct notification_kind *kind,
                                  const struct alert *alert, const struct incident *x) {
-    if (alert->format != ALERT_PAGERDUTY || is_shared(n, x))
+    if (alert->format != ALERT_PAGERDUTY || is_shared(n, x) || (x->is_snoozed && x->until == 0))
         return true;
     struct alert_route route = {.incident = x->id, .resolves = true};
     struct buf body = {.max = ALERT_BODY_MAX};

@@ -49,7 +49,9 @@ struct notification_kind {
         bool (*must_send)(struct notifier *n, size_t i, const struct incident *x, bool is_due);
         /* False if it cannot. */
         bool (*write)(struct notifier *n, size_t i, const struct incident *x, struct buf *body);
-        void (*on_sent)(struct notifier *n, struct incident *x); /* may be NULL */
+        /* These may be NULL. The second replaces `open` during a snooze. */
+        void (*on_sent)(struct notifier *n, struct incident *x);
+        void (*open_snoozed)(struct notifier *n, size_t i);
     } subjects;
     bool (*persists)(struct notifier *n, size_t i, struct incident *x);
     /* NULL, or false: only PagerDuty learns of the end. */

@@ -40,6 +40,20 @@ void objective_open_pages(struct watch *w, size_t i, struct incident_context all
     }
 }
 
+void objective_open_snoozed_pages(struct watch *w, size_t i, struct incident_context all,
+                                  int64_t now) {
+    const struct incident_list list = engine_incidents(all.engine, watch_name(w));
+    for (const struct objective_incident *x = list.items; x < list.items + list.count; x++) {
+        const struct incident part = {.cause = x->page,
+                                      .objective_kind = x->kind,
+                                      .errors = subject_of(x),
+                                      .is_snoozed = true};
+        if (x->kind == INCIDENT_DYING && find_part(w, i, x->page) == NULL &&
+            incident_parts_of(w, i).count < PARTS_PER_ALERT_MAX)
+            incident_add_page(w, i, part, false, all, now);
+    }
+}
+
 /* The page's first incident with an id above `after`, or NULL. */
 static const struct objective_incident *next_on_page(struct incident_list list, uint64_t page,
                                                      uint64_t after) {
@@ -63,6 +77,7 @@ void objective_note_sent(const struct watch *w, const struct engine *e, struct i
     for (const struct objective_incident *x;
          (x = next_on_page(list, part->cause, part->objective_id));)
         part->objective_id = x->id;
+    part->is_snoozed &= next_on_page(list, part->cause, 0) == NULL;
 }
 
 enum page_state objective_page_state(const struct watch *w, const struct engine *e,
@@ -209,9 +224,27 @@ static void add_letters(uint64_t count, struct buf *out) {
                    count == 1 ? "letter remains" : "letters remain");
 }
 
-void objective_write_recovery(const struct watch *w, struct engine *e, size_t i,
-                              const struct queue_view *q, const struct incident *part, int64_t now,
-                              struct buf *body) {
+bool objective_was_missed(const struct watch *w, size_t i, struct engine *e,
+                          const struct incident *part, int64_t now) {
+    if (!part->is_snoozed || objective_page_state(w, e, part) != PAGE_ENDED)
+        return false;
+    for (const struct incident *later = part + 1; later < w->state.incidents + w->state.count;
+         later++) {
+        if (incident_belongs_to(later, w, i) && later->errors.hashes[0] == part->errors.hashes[0])
+            return false;
+    }
+    if (now < w->state.snoozed_until) /* the count visits all causes */
+        return true;
+    struct ended_subject subject = {
+        .engine = e, .hash = part->errors.hashes[0], .name.max = SIZE_MAX};
+    find_subject(w, e, part->objective_kind, now, &subject);
+    buf_release(&subject.name);
+    return subject.letters > 0;
+}
+
+void objective_write_end(const struct watch *w, struct engine *e, size_t i,
+                         const struct queue_view *q, const struct incident *part, bool is_recovery,
+                         int64_t now, struct buf *body) {
     struct ended_subject subject = {.engine = e,
                                     .hash = part->errors.hashes[0],
                                     .quotes_values = w->alerts->items[i].quotes_values,
@@ -219,7 +252,8 @@ void objective_write_recovery(const struct watch *w, struct engine *e, size_t i,
     find_subject(w, e, part->objective_kind, now, &subject);
     struct buf summary = {.max = SIZE_MAX}, incident = {.max = SIZE_MAX};
     buf_add_span(&summary, watch_name(w));
-    buf_add_str(&summary, " has recovered from ");
+    buf_add_str(&summary,
+                is_recovery ? " has recovered from " : " had an incident during its snooze: ");
     buf_add_span(&summary, span_cut_utf8(buf_span(&subject.name), ALERT_TITLE_BYTES_MAX));
     buf_add_str(&summary, "; ");
     add_letters(q->dead_letters, &summary);
@@ -229,6 +263,8 @@ void objective_write_recovery(const struct watch *w, struct engine *e, size_t i,
     if (open > 0)
         buf_printf(&summary, "; %zu other %s open", open,
                    open == 1 ? "incident is" : "incidents are");
+    if (!is_recovery)
+        buf_add_str(&summary, ". Next: redrive or discard its letters");
     struct json_writer out;
     json_writer_init(&out, &incident);
     begin_incident(&out, part);
@@ -236,8 +272,10 @@ void objective_write_recovery(const struct watch *w, struct engine *e, size_t i,
     struct causes c;
     alert_causes_init(&c, ALERT_OBJECTIVE, 0, now);
     json_end(&c.w, ']');
-    const struct alert_verdict verdict = {.summary = buf_span(&summary),
-                                          .incident = buf_span(&incident)};
+    const struct alert_verdict verdict = {
+        .summary = buf_span(&summary),
+        .state = is_recovery ? HEALTH_HEALTHY : incident_kind_state(part->objective_kind),
+        .incident = buf_span(&incident)};
     watch_write_verdict(w, e, i, q, &c, &verdict, now, body);
     buf_release(&c.out);
     buf_release(&incident);

@@ -6,6 +6,9 @@
 
 /* Adds a part to the watch for each page that alert i does not know yet. */
 void objective_open_pages(struct watch *w, size_t i, struct incident_context all, int64_t now);
+/* The same during a snooze, for the pages about deaths: their letters may outlast both the snooze and the incident. */
+void objective_open_snoozed_pages(struct watch *w, size_t i, struct incident_context all,
+                                  int64_t now);
 /* True if the page is open, and is due or has a further incident to report. */
 bool objective_must_send(const struct watch *w, size_t i, const struct engine *e,
                          const struct incident *part, bool is_due);
@@ -22,6 +25,10 @@ enum page_state {
 };
 enum page_state objective_page_state(const struct watch *w, const struct engine *e,
                                      const struct incident *part);
-void objective_write_recovery(const struct watch *w, struct engine *e, size_t i,
-                              const struct queue_view *q, const struct incident *part, int64_t now,
-                              struct buf *body);
+/* True if the page has ended during a snooze, and has left dead letters that no other page reports. */
+bool objective_was_missed(const struct watch *w, size_t i, struct engine *e,
+                          const struct incident *part, int64_t now);
+/* Appends its recovery, or else the report of such a page. */
+void objective_write_end(const struct watch *w, struct engine *e, size_t i,
+                         const struct queue_view *q, const struct incident *part, bool is_recovery,
+                         int64_t now, struct buf *body);

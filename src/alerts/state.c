@@ -58,6 +58,7 @@ static void read_incident(const struct json *v, struct alert_state *s) {
     incident->objective_kind =
         (enum incident_kind)MAX(incident_kind_parse(member_text(v, "about")), 0);
     incident->is_recurrence = member_is_true(v, "recurrence");
+    incident->is_snoozed = member_is_true(v, "snoozed");
     incident->restored_at = TIME_NEVER;
     incident->errors.hashes[0] = alert_id_get(v, "error");
     incident->joinable_until = member_integer(v, "joinable_until", 0);
@@ -169,6 +170,10 @@ static void write_incident(const struct incident *incident, struct json_writer *
         alert_id_put(w, "objective", incident->objective_id);
     if (incident->kind == ALERT_OBJECTIVE)
         member_put_text(w, "about", span_str(incident_kind_name(incident->objective_kind)));
+    if (incident->is_snoozed) {
+        json_name(w, "snoozed");
+        json_put_bool(w, true);
+    }
     if (incident->is_recurrence) {
         json_name(w, "recurrence");
         json_put_bool(w, true);

@@ -31,6 +31,8 @@ struct incident {
     enum incident_kind objective_kind; /* of ALERT_OBJECTIVE */
     bool
         is_recurrence; /* of ALERT_UNHEALTHY: it exists only for that incident, and while that is active */
+    bool
+        is_snoozed; /* of ALERT_OBJECTIVE: a snooze has kept it from being reported while it was open */
     bool has_shared_page; /* of a failing source: others had the same id when it opened */
     uint64_t message_id;  /* of the latest trigger, for a kind with several subjects */
     /* Its first review after a start, or TIME_NEVER before that; 0 if its evidence was restored, or its condition has held

@@ -616,6 +616,30 @@ def test_a_snooze_postpones_a_page_and_a_repetition_joins_it(start):
     assert len(site.summaries()) == 2 and site.at_pagerduty() == [True]
 
 
+@pytest.mark.parametrize("has_letters", [False, True])
+def test_incidents_that_end_within_a_snooze_page_once_if_their_letters_remain(start, has_letters):
+    site = Pager(start, objectives={"dead_share": 0.05})
+    assert site.client.post("/queues/jobs/alerts/snooze", {"seconds": DAY}).status < 300
+    letters = []
+    for _ in range(2):
+        letters += site.process([DIE] * 30)
+        site.wait(MINUTE)
+        assert site.kinds() == ["dying"]
+        site.process([SUCCEED] * 10)
+        calm_down(site)
+        if not has_letters:
+            for letter in letters[-30:]:
+                site.queue.discard({"id": letter})
+        site.wait(HOUR)
+        assert site.kinds() == []
+    assert site.raised() == []
+    site.wait(DAY - site.seconds)
+    report = "jobs had an incident during its snooze: KeyError: rate; 60 dead letters remain"
+    assert (site.summaries(), site.at_pagerduty()) == (([report], [True]) if has_letters else ([], []))
+    site.wait(15 * MINUTE)
+    assert site.at_pagerduty() == [False] * has_letters
+
+
 def test_a_page_that_died_undelivered_is_raised_again_while_its_incident_is_open(start):
     def kill_pages():
         alerts = site.client.queue("nixie.alerts")
