@@ -3,6 +3,7 @@ unit_tests = [
   'address_rules',
   'alert',
   'alert_address',
+  'alert_routing',
   'alert_sign',
   'alert_state',
   'amqp1_codec',
