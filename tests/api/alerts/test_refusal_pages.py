@@ -87,16 +87,15 @@ def test_messages_that_are_too_large(start: Start, endpoint: Endpoint, size: int
 
 def test_a_limit_of_the_engine(start: Start, endpoint: Endpoint) -> None:
     line = Timeline(start(*flags(endpoint)))
-    queue = line.client.queue("orders")
-    for _ in range(202):
-        queue.dead()
 
-    def redrive() -> int:
-        return int(line.client.post("/redrives", {"queue": "orders", "all": True, "sample": 1, "hold": True}).status)
-    eventually(lambda: redrive() == 429)
+    def redrive(name: str) -> int:
+        for _ in range(2):
+            line.client.queue(name).dead()
+        return int(line.client.post("/redrives", {"queue": name, "all": True, "sample": 1, "hold": True}).status)
+    assert all(redrive(f"queue{n}") < 300 for n in range(100))
 
     def refuse() -> None:
-        assert redrive() == 429
+        assert redrive("orders") == 429
     check_pages_after_five_minutes(line, endpoint, refuse, "jobs")
 
 

@@ -154,10 +154,9 @@ def test_a_removed_receiver_is_resolved_once_the_disk_has_room(start: Start, pag
     line.wait(*[60] * 60)
     reload(line.server, config, "")
     assert "cannot resolve an alert" in line.server.stderr()
-    queue.put(alerts=[])
     line.client.queue("backlog").delete(discard=True)
 
     def actions() -> list[str]:
-        line.wait(1)
+        line.wait(0)
         return [m["headers"]["action"] for m in line.alerts() if "action" in m["headers"]]
     eventually(lambda: actions() == ["trigger"] * 12 + ["resolve"] * 12)
