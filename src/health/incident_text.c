@@ -252,7 +252,7 @@ static void describe_dying_end(const struct incident_view *v, struct buf *out) {
 void incident_describe_end(const struct incident_view *v, struct buf *out) {
     switch (v->incident->kind) {
     case INCIDENT_LATE:
-        buf_add_str(out, "no message has been due for more than ");
+        buf_add_str(out, "none of its messages has been due for more than ");
         text_add_duration(v->declared.finish_ms / 2, out);
         buf_add_str(out, " and one has succeeded, or its late messages are removed");
         return;
