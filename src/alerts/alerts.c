@@ -154,7 +154,7 @@ static void update(struct alerts *a, struct watch *w, int64_t now) {
     struct alert_list *list = is_default ? a->defaults : own;
     struct notifier n = notifier_of(a, w, NULL, now);
     for (size_t k = w->state.count; k-- > 0;)
-        (void)notification_retire(&n, kind_at(w, k), k, list);
+        notification_retire(&n, kind_at(w, k), k, list);
     watch_set_alerts(w, list, now, q.breaker_opened);
     alert_list_unref(own);
     save(a, w);

@@ -105,22 +105,21 @@ static void mark_sent(struct notifier *n, uint64_t id, uint64_t message_id) {
     state->is_changed = true;
 }
 
-bool notification_send(struct notifier *n, const struct notification_kind *kind, size_t i,
+void notification_send(struct notifier *n, const struct notification_kind *kind, size_t i,
                        struct incident *x) {
     const bool is_due = delivery_state(n, kind, i, x->until, x->message_id) == NOTIFICATION_DUE;
     if (!kind->subjects.must_send(n, i, x, is_due))
-        return false;
+        return;
     struct buf body = {.max = ALERT_BODY_MAX};
     const struct alert_route route = {.incident = x->id, .problem = subject_of(kind, x)};
     const uint64_t message_id =
         kind->subjects.write(n, i, x, &body) ? trigger(n, i, route, buf_span(&body)) : 0;
     buf_release(&body);
     if (message_id == 0)
-        return false;
+        return;
     mark_sent(n, x->id, message_id);
     if (kind->subjects.on_sent != NULL)
         kind->subjects.on_sent(n, x);
-    return true;
 }
 
 void notifications_send(struct notifier *n, const struct notification_kind *kind, size_t i) {
@@ -135,7 +134,7 @@ void notifications_send(struct notifier *n, const struct notification_kind *kind
         return;
     for (size_t k = 0; k < w->state.count; k++) {
         if (incident_belongs_to(&w->state.incidents[k], w, i))
-            (void)notification_send(n, kind, i, &w->state.incidents[k]);
+            notification_send(n, kind, i, &w->state.incidents[k]);
     }
 }
 
@@ -243,18 +242,16 @@ bool notification_review(struct notifier *n, const struct notification_kind *kin
     return true;
 }
 
-bool notification_retire(struct notifier *n, const struct notification_kind *kind, size_t index,
+void notification_retire(struct notifier *n, const struct notification_kind *kind, size_t index,
                          const struct alert_list *next) {
     struct watch *w = n->watch;
     const struct incident *x = &w->state.incidents[index];
     const int i = alert_list_find(w->alerts, x->kind, x->receiver);
     if (i < 0 || alert_list_find(next, x->kind, x->receiver) >= 0)
-        return false;
+        return;
     const struct alert *alert = &w->alerts->items[i];
     if (alert->format == ALERT_PAGERDUTY)
         alerts_post_retire(n->all.post, alert);
-    if (!resolve_in_pagerduty(n, kind, alert, x))
-        return false;
-    alert_state_remove(&w->state, index);
-    return true;
+    if (resolve_in_pagerduty(n, kind, alert, x))
+        alert_state_remove(&w->state, index);
 }

@@ -72,12 +72,12 @@ struct notification_kind {
 
 /* Enqueues what is due for alert i. */
 void notifications_send(struct notifier *n, const struct notification_kind *kind, size_t i);
-/* The same for one subject. Returns true if it has enqueued a notification. */
-bool notification_send(struct notifier *n, const struct notification_kind *kind, size_t i,
+/* The same for one subject. */
+void notification_send(struct notifier *n, const struct notification_kind *kind, size_t i,
                        struct incident *x);
 
-/* These take the index of an incident. They return true if they have resolved and removed it. */
+/* These take the index of an incident, and may remove it. The first then returns true. */
 bool notification_review(struct notifier *n, const struct notification_kind *kind, size_t index);
 /* Ends it if `next` lacks its alert. Nothing has recovered, so only PagerDuty is informed. Call it before replacing the alerts. */
-bool notification_retire(struct notifier *n, const struct notification_kind *kind, size_t index,
+void notification_retire(struct notifier *n, const struct notification_kind *kind, size_t index,
                          const struct alert_list *next);

@@ -428,8 +428,7 @@ static bool review(struct server_alerts *s, struct problem *p) {
         if (!is_for_receiver(s, p, i))
             continue;
         struct incident *x = find_incident(s, p, list->receivers[i]);
-        (void)notification_send(&n, &kind, i,
-                                x != NULL ? x : open_incident(s, p, list->receivers[i]));
+        notification_send(&n, &kind, i, x != NULL ? x : open_incident(s, p, list->receivers[i]));
     }
     for (size_t k = 0; k < state->count;) {
         if (state->incidents[k].cause != p->key || !notification_review(&n, &kind, k))
@@ -486,7 +485,7 @@ void server_alerts_configure(struct server_alerts *s, const struct alert_routing
     add_fallback_receivers(next, buf_span(&routing->queues));
     for (size_t k = s->watch->state.count; k-- > 0;) {
         struct notifier n = notifier_of(s, service_now(s->service));
-        (void)notification_retire(&n, &server_problem, k, next);
+        notification_retire(&n, &server_problem, k, next);
     }
     alert_list_unref(s->watch->alerts);
     s->watch->alerts = next;
