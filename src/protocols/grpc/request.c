@@ -186,6 +186,8 @@ static void receive(struct grpc_stream *s, struct span input) {
             await_rest(s);
             break;
         case DEFRAMED_TOO_LARGE:
+            refusal_note(conn_loop(s->session->conn), SERVER_LIMIT_SIZE,
+                         conn_peer(s->session->conn));
             fail(s, GRPC_INVALID_ARGUMENT, "the request has %zu bytes; the limit is %zu",
                  s->deframer.length, message_bytes_max(s));
             break;

@@ -72,10 +72,13 @@ static bool convert(struct servicebus *sb, const struct sb_entity *to, struct sp
     struct span id;
     if (!read_intake(sb, to, &intake, error))
         return false;
-    if (encoded.n > intake.bytes_max)
-        return sb_fail(error, SB_MESSAGE_TOO_LARGE,
-                       "The message has %zu bytes, but the limit is %zu.", encoded.n,
-                       intake.bytes_max);
+    if (encoded.n > intake.bytes_max) {
+        sb_fail(error, SB_MESSAGE_TOO_LARGE, "The message has %zu bytes, but the limit is %zu.",
+                encoded.n, intake.bytes_max);
+        if (encoded.n > sb->service->limits.payload_bytes_most) /* not only the entity's limit */
+            sb_error_set_limit(error, SERVER_LIMIT_SIZE);
+        return false;
+    }
     if (!amqp1_message_read(encoded, &m))
         return sb_fail(error, SB_DECODE_ERROR,
                        "The message is malformed, or nested more than %d levels deep.",

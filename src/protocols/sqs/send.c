@@ -1,5 +1,6 @@
 /* SendMessage and SendMessageBatch. */
 #include "engine/prefetch.h"
+#include "net/refusals.h"
 #include "protocols/sqs/attributes.h"
 #include "protocols/sqs/batch.h"
 #include "protocols/sqs/fifo.h"
@@ -64,6 +65,8 @@ static bool read_place(struct call *c, const struct profile *p, const struct jso
 
 static bool check_size(struct call *c, const struct outgoing *m, bool is_batched) {
     size_t bytes = m->body.n + m->attributes.size, most = c->service->limits.payload_bytes_max;
+    if (bytes > most && c->connection != NULL)
+        refusal_note(c->service->loop, SERVER_LIMIT_SIZE, connection_peer(c->connection));
     if (bytes > SQS_MESSAGE_MAX_LEAST) { /* else no queue refuses it */
         size_t queue_most = (size_t)c->queue.effective->sqs.message_bytes_max;
         most = queue_most < most ? queue_most : most;
