@@ -100,26 +100,24 @@ static bool join_active(struct incident_state *s, const struct harm *deaths) {
     return true;
 }
 
-/* The incidents of a page are adjacent among the dying ones. */
-static unsigned count_active_dying_pages(const struct incident_state *s) {
-    unsigned count = 0;
-    uint64_t last_page = 0;
+/* I2. With a limit above 0, the errors of an outage open one after another, so naming more of them could take a second page. Acknowledged
+ * errors stay active for a day, and would leave new ones without a page of their own for as long. */
+static bool has_room_for_error(const struct incident_state *s, struct death_limit limit) {
+    unsigned errors = 0, pages = 0;
+    uint64_t last_page = 0; /* the incidents of a page are adjacent among the dying ones */
     for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
-        if (x->kind == INCIDENT_DYING && x->is_active && x->page != last_page) {
+        if (x->kind == INCIDENT_DYING && x->is_active &&
+            !incident_is_acknowledged(x, s->minute_end)) {
+            errors++;
+            pages += x->page != last_page;
             last_page = x->page;
-            count++;
         }
     }
-    return count;
-}
-
-/* I2. With a limit above 0, the errors of an outage open one after another, so naming more of them could take a second page. */
-static bool has_room_for_error(const struct incident_state *s, struct death_limit limit) {
-    const unsigned errors = incidents_count_active(s, INCIDENT_DYING);
+    if (incidents_count_active(s, INCIDENT_DYING) >= ACTIVE_ERRORS_MAX)
+        return false;
     if (limit.allowed > 0)
         return errors < ACTIVE_ERRORS_WITH_TOLERANCE_MAX;
-    return errors < ACTIVE_ERRORS_MAX && (count_active_dying_pages(s) < ACTIVE_PAGES_MAX ||
-                                          incident_list_dying_page(s, s->minute_end) != 0);
+    return pages < ACTIVE_PAGES_MAX || incident_list_dying_page(s, s->minute_end) != 0;
 }
 
 static void open_dying(struct incident_state *s, struct harm deaths, struct finish_counts counts) {
@@ -174,7 +172,7 @@ static void add_counts(struct finish_counts *to, struct finish_counts more) {
 static void deactivate(struct objective_incident *incident) {
     incident->is_active = false;
     incident->acknowledged_at = 0;
-    incident->history = (struct death_history){0};
+    incident->history = (struct death_history){.peak = incident->history.peak};
 }
 
 /* The deaths of the last five minutes, and their letters, move to a new incident. */
@@ -493,19 +491,53 @@ static void count_resent(struct incident_state *s, const struct incident_facts *
     }
 }
 
-/* I8. An acknowledgement from before an incident has opened is about an earlier one. */
-static void ask_for_facts(struct incident_state *s, const struct incident_facts *f) {
+/* I8. */
+static void ask_for_letters(struct incident_state *s, const struct incident_facts *f) {
     for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
         if (x->kind != INCIDENT_DYING)
             continue;
         x->letters = f->count_letters(f->ctx, x);
         x->unproven = 0;
-        const int64_t at = x->is_active ? f->acknowledged_at(f->ctx, x->harm.error) : 0;
-        x->acknowledged_at = at >= x->opened_at ? at : 0;
     }
     count_resent(s, f);
     for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
         x->letters = MIN(x->letters, MAX(x->harm.deaths - x->harm.lost, 1));
+}
+
+static bool is_newest_of_error(const struct incident_state *s,
+                               const struct objective_incident *incident) {
+    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
+        if (x->kind == INCIDENT_DYING && error_id_equal(x->harm.error, incident->harm.error) &&
+            (x > incident || x->is_active))
+            return false;
+    return true;
+}
+
+/* I3. A person may get to a page only after its incident has become inactive. */
+static void reactivate_if_acknowledged(struct incident_state *s, const struct incident_facts *f,
+                                       struct objective_incident *incident) {
+    if (error_id_is_mixed(incident->harm.error) || !is_newest_of_error(s, incident) ||
+        incidents_count_active(s, INCIDENT_DYING) >= ACTIVE_ERRORS_MAX)
+        return;
+    const int64_t at = f->acknowledged_at(f->ctx, incident->harm.error);
+    if (at - incident->harm.harmed_at < INCIDENT_QUIET_MS ||
+        f->now - at >= INCIDENT_ACKNOWLEDGED_MS)
+        return;
+    incident->is_active = true;
+    incident->acknowledged_at = at;
+    incident->history.count = SURGE_HISTORY_MINUTES; /* a surge counts at once */
+}
+
+/* An acknowledgement from before an incident has opened is about an earlier one. */
+static void ask_for_acknowledgements(struct incident_state *s, const struct incident_facts *f) {
+    for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
+        if (x->kind == INCIDENT_DYING && x->is_active) {
+            const int64_t at = f->acknowledged_at(f->ctx, x->harm.error);
+            x->acknowledged_at = at >= x->opened_at ? at : 0;
+        } else if (x->kind == INCIDENT_DYING) {
+            reactivate_if_acknowledged(s, f, x);
+        }
+    }
 }
 
 void deaths_review(struct incident_state *s, const struct incident_facts *f) {
@@ -516,8 +548,7 @@ void deaths_review(struct incident_state *s, const struct incident_facts *f) {
         s->excess = 0;
     }
     if (s->must_count_letters)
-        ask_for_facts(s, f);
-    s->must_count_letters = false;
+        ask_for_letters(s, f);
     for (uint32_t i = s->open_count; i-- > 0;) {
         const struct objective_incident *incident = &s->open[i];
         const struct harm *harm = &incident->harm;
@@ -528,4 +559,7 @@ void deaths_review(struct incident_state *s, const struct incident_facts *f) {
         if (incident->letters == 0 && !has_loss && !continues) /* I4 */
             incident_list_end(s, i);
     }
+    if (s->must_count_letters)
+        ask_for_acknowledgements(s, f);
+    s->must_count_letters = false;
 }

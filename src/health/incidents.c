@@ -161,12 +161,16 @@ static void review_schedules(struct incident_state *s, const struct incident_fac
 
 /* -- silence ----------------------------------------------------------------------------------- */
 
-/* An active incident explains a silence already, unless it is about a schedule and other messages have succeeded since. */
-static bool is_silence_explained(const struct incident_state *s) {
-    for (uint32_t i = 0; i < s->open_count; i++)
-        if (s->open[i].is_active &&
-            (s->open[i].kind != INCIDENT_SCHEDULE || s->open[i].opened_at > s->succeeded_at))
+/* An active incident explains a silence already. One that stays active despite successes does so only if none has followed its harm. */
+static bool is_silence_explained(const struct incident_state *s, int64_t now) {
+    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
+        const bool has_later_success =
+            x->kind == INCIDENT_SCHEDULE
+                ? x->opened_at <= s->succeeded_at
+                : incident_is_acknowledged(x, now) && x->harm.harmed_at <= s->succeeded_at;
+        if (x->is_active && !has_later_success)
             return true;
+    }
     return false;
 }
 
@@ -177,7 +181,7 @@ static void review_silence(struct incident_state *s, const struct incident_facts
                                            : MAX(s->silent_from, s->succeeded_at);
     const struct objective_incident *silent = incident_list_find(s, INCIDENT_SILENT, ERROR_MIXED);
     const bool is_missed = success_ms != 0 && f->now - s->silent_from >= success_ms;
-    if (is_missed && !is_silence_explained(s))
+    if (is_missed && !is_silence_explained(s, f->now))
         (void)incident_list_open(s, INCIDENT_SILENT, f->now, (struct harm){.harmed_at = f->now});
     else if (!is_missed && silent != NULL && s->succeeded_at < silent->opened_at)
         incident_list_end_all(s, INCIDENT_SILENT); /* the objective has changed */

@@ -4,9 +4,9 @@
  * An incident is *active* while further harm of its kind and error belongs to it. It can stay open for much longer.
  *
  * I1 A message that becomes late belongs to an active incident. So does a death, unless the objective tolerates it.
- * I2 At most one late incident is active, and one for each error. The fourth active error stands for all further ones. Where no death
- *    is tolerated, the errors of one page count as one, up to twelve in all.
- * I3 An incident that has become inactive never takes harm again, so it hides nothing.
+ * I2 At most one late incident is active, and one for each error. The fourth active error stands for all further ones. Acknowledged
+ *    errors do not count, and where no death is tolerated, those of one page count as one, up to twelve in all.
+ * I3 An incident that has become inactive takes no more harm, so it hides nothing, unless a person then acknowledges its cause.
  * I4 A death ends no incident. Where no death is tolerated, nothing ends one while a letter of it is stored.
  * I5 Ids grow, the list is in their order, and a page has the id of its first incident. It can have incidents of several kinds.
  * I6 A new incident is never dropped. Old ones merge instead, until its kind has fewer than INCIDENT_INACTIVE_MAX inactive incidents, or
@@ -77,7 +77,7 @@ struct objective_incident {
     uint64_t schedule; /* a hash of the name */
     struct error_id first_error;  /* late, schedule: the error behind it when it opened, or zeros */
     int64_t acknowledged_at;      /* dying: when a person acknowledged its cause, or 0 */
-    struct death_history history; /* dying: while it is active */
+    struct death_history history; /* dying: while it is active; afterwards only its peak */
 };
 
 /* Letters of one incident that one job, or single actions, have sent to another queue or broker. */
