@@ -41,7 +41,8 @@ static bool has_outage(const struct engine *e, const struct queue *q, int64_t no
         return false;
     /* These count messages, and the same few may be failing again and again. */
     const struct outcome_counts counts = evidence_counts(&q->guard->health, now);
-    return now - q->guard->health.failed_at < HEALTH_WINDOW_MS && counts.failed >= counts.succeeded;
+    return now - q->guard->health.failed_at < HEALTH_WINDOW_MS &&
+           (counts.succeeded == 0 || counts.failed > counts.succeeded);
 }
 
 void health_add_backlog(const struct engine *e, const struct queue *q, struct health_facts *f) {

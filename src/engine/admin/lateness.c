@@ -112,7 +112,9 @@ uint64_t lateness_explain(struct engine *e, const struct queue *q, int64_t now,
                              .ready = q->ready};
     health_add_backlog(e, q, &f);
     const struct running_message running = find_running(e, q, now - age_ms, now);
-    const enum due_stage stage = running.is_held ? DUE_RUNNING : oldest_due_stage(&due, now);
+    enum due_stage stage = running.is_held ? DUE_RUNNING : oldest_due_stage(&due, now);
+    if (stage == DUE_RUNNING && running.id != 0 && !running.is_held)
+        stage = DUE_READY; /* it is late because it waited for a worker */
     v->age_ms = age_ms;
     v->late_reason = health_late_reason(&f, stage);
     if (v->late_reason == LATE_RETRYING || v->late_reason == LATE_FAILING)

@@ -43,6 +43,26 @@ def test_too_few_workers(start):
     assert only_page(site) == LATE + "the workers have not caught up with the backlog. Next: add workers, because there are too few for this load"
 
 
+def test_a_worker_that_has_just_taken_a_late_message_is_not_blamed(start):
+    site = Pager(start, objectives=TEN_MINUTES)
+    site.send()
+    site.wait(570)
+    site.claim(worker="web-3:17")
+    site.wait(30)
+    assert only_page(site).startswith(LATE + "the workers have not caught up")
+
+
+def test_one_failure_in_a_backlog_is_no_outage(start):
+    site = Pager(start, objectives=TEN_MINUTES, backoff=BACKOFF)
+    site.send(50)
+    site.wait(540)
+    site.settle(site.claim(2), [FAIL, SUCCEED])
+    site.wait(30)
+    site.claim()
+    site.wait(30)
+    assert only_page(site).startswith(LATE + "the workers have not caught up")
+
+
 @pytest.mark.parametrize("others", [0, 5], ids=["alone", "before a backlog"])
 @pytest.mark.parametrize("first_fails", [False, True], ids=["first attempt", "retry"])
 def test_a_worker_that_holds_a_message(start, first_fails, others):
