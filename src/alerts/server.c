@@ -26,6 +26,7 @@
 #define SUBJECT_SIZE (LIMIT_QUEUE_NAME + 1)
 #define TEXT_SIZE 640
 #define SOURCES_NAMED_MAX 5
+#define REFUSALS_RECOUNT_MS (15 * MINUTE_MS)
 #define EXPECTED_SINCE_MEMBER                                                                      \
     "backup_expected_since" /* of an element beside the stored incidents */
 
@@ -83,6 +84,7 @@ struct server_alerts {
     size_t count;
     char host[256];
     struct backup_expectation backups;
+    int64_t first_check_at;
     /* Of the current check: */
     int64_t now;
     bool lacks_nodes;
@@ -191,6 +193,9 @@ static bool is_unexamined(const struct server_alerts *s, const struct problem *p
         return true;
     if (p->kind == PROBLEM_DAMAGE) /* a restart forgets it until the scrub finds it again */
         return p->code == NULL && service->scrub.is_on && service->scrub.passes == 0;
+    if (p->kind ==
+        PROBLEM_LIMIT) /* a restart forgets the refusals, which then have to last again */
+        return p->code == NULL && s->now - s->first_check_at < REFUSALS_RECOUNT_MS;
     if (p->kind == PROBLEM_RECEIVER)
         return reachability_is_failing(alerts_post_reachability(s->post), failing_receiver_id(p));
     if (p->kind == PROBLEM_SOURCE)
@@ -448,6 +453,7 @@ static void update_backup_expectation(struct server_alerts *s) {
 
 void server_alerts_check(struct server_alerts *s, struct server_checks checks, int64_t now) {
     s->now = now;
+    s->first_check_at = s->first_check_at == 0 ? now : MIN(s->first_check_at, now);
     s->lacks_nodes = false;
     update_backup_expectation(s);
     for (struct problem *p = s->problems; p < s->problems + s->count; p++)

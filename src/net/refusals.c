@@ -10,6 +10,8 @@ enum {
     LASTING_MS = 5 * MINUTE_MS,
     LASTING_MINUTES = 3,           /* two brief peaks are not yet a lasting problem */
     PAUSE_MAX_MS = 10 * MINUTE_MS, /* a producer may connect only every few minutes */
+    /* Oversized messages are single errors of a client, which add up to a problem only if they come every minute. */
+    SIZE_PAUSE_MAX_MS = 90 * 1000,
     TALLY_INTERVAL_MS = 10 * 1000, /* a tally visits all connections */
 };
 
@@ -100,8 +102,12 @@ void refusal_note_descriptors(struct listener *l) {
 }
 
 void refusals_advance(struct loop *l, int64_t now) {
-    for (struct refusal_episode *x = l->refusals; x < l->refusals + SERVER_LIMITS; x++) {
-        const bool is_over = now < x->last_at || now - x->last_at > PAUSE_MAX_MS;
+    for (enum server_limit limit = 0; limit < SERVER_LIMITS; limit++) {
+        struct refusal_episode *x = &l->refusals[limit];
+        const int64_t pause_max_ms = limit == SERVER_LIMIT_SIZE && !refusals_lasting(l, limit)
+                                         ? SIZE_PAUSE_MAX_MS
+                                         : PAUSE_MAX_MS;
+        const bool is_over = now < x->last_at || now - x->last_at > pause_max_ms;
         if (!x->has_undated) {
             if (x->count > 0 && is_over)
                 *x = (struct refusal_episode){0};

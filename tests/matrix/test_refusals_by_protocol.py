@@ -16,7 +16,7 @@ def test_messages_that_are_too_large_are_a_problem_of_the_server(start: Callable
     node = Node(start("--payload-max", "1K", "--body-max", "10K", amqp="127.0.0.1:0"))
     cell = Cell(node, None, protocol, protocol, PLACES[0])
     cell.send("fits")
-    for seconds in 150, 150, 0:
+    for seconds in 75, 75, 75, 75, 0:
         with contextlib.suppress(Exception):  # each client has its own error
             cell.send("x" * size)
         if protocol is not PubSub:  # the others can lose their connection or channel

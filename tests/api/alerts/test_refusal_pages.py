@@ -35,7 +35,7 @@ def pages(line: Timeline, endpoint: Endpoint) -> list[tuple[str, str | None, str
 
 
 def check_pages_after_five_minutes(line: Timeline, endpoint: Endpoint, refuse: Callable[[], None], limit: str) -> str:
-    for seconds in 0, 150, 149:
+    for seconds in 0, 75, 75, 75, 74:
         line.wait(seconds)
         refuse()
     line.wait(1)
@@ -71,7 +71,7 @@ def test_refused_connections_name_the_client_that_holds_most(start: Start, endpo
         for _ in range(3 if is_http else 4):
             stack.enter_context(connect("127.0.0.2")[0])
         summary = check_pages_after_five_minutes(line, endpoint, refuse, "connections-max")
-    assert "has refused 4 connections in 5 min" in summary
+    assert "has refused 6 connections in 5 min" in summary
     assert f"the largest client is 127.0.0.2, with {3 if is_http else 4} open connections" in summary
 
 
@@ -82,7 +82,7 @@ def test_messages_that_are_too_large(start: Start, endpoint: Endpoint, size: int
     def refuse() -> None:
         body = json.dumps({"payload": "x" * size}).encode()
         assert Client(line.server).raw("POST", "/queues/orders/messages", body, JSON).status == 413
-    assert "127.0.0.1, with 4 refusals" in check_pages_after_five_minutes(line, endpoint, refuse, "payload-max")
+    assert "127.0.0.1, with 6 refusals" in check_pages_after_five_minutes(line, endpoint, refuse, "payload-max")
 
 
 def test_a_limit_of_the_engine(start: Start, endpoint: Endpoint) -> None:
@@ -105,21 +105,41 @@ def test_requests_in_flight(start: Start, endpoint: Endpoint) -> None:
     body = b'{"wait_seconds": 20}'
     request = b"POST /queues/idle/claim HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 20\r\n\r\n" + body
 
-    def refuse() -> None:
+    def is_refused() -> bool:
+        """False if the long poll came second, and was refused itself."""
         with socket.create_connection(("127.0.0.1", line.server.port), 60) as poll:
             line.wait(0)
             poll.sendall(request)
-            eventually(lambda: line.client.post("/queues/orders/messages", {"payload": "x"}).status == 503)
-    check_pages_after_five_minutes(line, endpoint, refuse, "inflight-max")
+            return any(line.client.post("/queues/orders/messages", {"payload": "x"}).status == 503 for _ in range(10))
+    check_pages_after_five_minutes(line, endpoint, lambda: eventually(is_refused), "inflight-max")
 
 
-def test_separate_peaks_do_not_page(start: Start, endpoint: Endpoint) -> None:
-    line = Timeline(start(*flags(endpoint), "--payload-max", "1K"))
-    for seconds in 0, 1, 400, 601, 601, 601:
+def send_oversized(line: Timeline, *pauses: int) -> None:
+    for seconds in pauses:
         line.wait(seconds)
         assert line.client.post("/queues/orders/messages", {"payload": "x" * 2000}).status == 413
+        line.wait(0)
+
+
+@pytest.mark.parametrize("pauses", [(0, 1, 400, 601, 601, 601), (0, 240, 240, 240), (0, 15, 30, 60, 120, 240)],
+                         ids=["peaks", "occasional", "backoff"])
+def test_separate_oversized_messages_do_not_page(start: Start, endpoint: Endpoint, pauses: tuple[int, ...]) -> None:
+    line = Timeline(start(*flags(endpoint), "--payload-max", "1K"))
+    send_oversized(line, *pauses)
     line.wait(0, 300)
     assert pages(line, endpoint) == []
+
+
+@pytest.mark.parametrize("continues", [False, True])
+def test_a_restart_is_no_recovery_from_refusals(start: Start, endpoint: Endpoint, continues: bool) -> None:
+    line = Timeline(start(*flags(endpoint), "--payload-max", "1K"))
+    send_oversized(line, *[60] * 6)
+    assert pages(line, endpoint) == [("limit", "payload-max", "failing")]
+    line.restart()
+    for minutes in 14, 3:
+        assert len(pages(line, endpoint)) == 1
+        send_oversized(line, *[60] * minutes) if continues else line.wait(0, *[60] * minutes)
+    assert [state for _, _, state in pages(line, endpoint)] == ["failing"] + ["healthy"] * (not continues)
 
 
 @pytest.mark.parametrize("is_reloaded", [False, True])
