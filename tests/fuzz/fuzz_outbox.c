@@ -31,7 +31,7 @@ static void check_receipts(struct span input) {
     receipts_load(r, pages, 2);
     struct receipt_page page;
     for (uint64_t n = receipts_first(r); n < receipts_end(r); n = receipts_write_page(r, n, &page))
-        assert(receipts_contain(r, receipts_at(r, n).uuid));
+        assert(receipts_contain(r, receipts_at(r, n)));
     receipts_free(r);
 }
 

@@ -84,13 +84,13 @@ static void the_latest_receipts_survive_restarts_and_the_oldest_are_replaced(voi
     CHECK_EQ(receipts_first(r), 4 * RECEIPT_PAGE_ROWS);
     CHECK_EQ(receipts_end(r), total);
     for (uint64_t n = 0; n < total; n++)
-        CHECK(receipts_contain(r, key_of(n).uuid) == (n >= receipts_first(r)));
+        CHECK(receipts_contain(r, key_of(n)) == (n >= receipts_first(r)));
     CHECK_EQ(receipts_at(r, total - 1).id, total - 1);
     receipts_free(r);
     rig_end(&rig);
 }
 
-static void a_repeated_uuid_is_stored_once(void) {
+static void a_repeated_row_is_stored_once(void) {
     begin();
     add_row(1, "orders", span_str(GOOD));
     add_row(1, "orders", span_str(GOOD));
@@ -184,7 +184,7 @@ static void an_old_node_prevents_an_outbox(void) {
 int main(void) {
     RUN(a_uuid_survives_its_text);
     RUN(the_latest_receipts_survive_restarts_and_the_oldest_are_replaced);
-    RUN(a_repeated_uuid_is_stored_once);
+    RUN(a_repeated_row_is_stored_once);
     RUN(the_largest_rows_fit_the_smallest_segment);
     RUN(a_letter_remains_a_row_after_a_start_from_a_checkpoint);
     RUN(messages_match_receipts_after_power_loss);

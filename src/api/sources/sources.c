@@ -82,6 +82,7 @@ static void put_source(struct json_writer *w, struct service *service,
             json_put_i64(w, source_oldest_seconds(&s, service_now(service)));
         else
             json_put_null(w);
+        view_number(w, "repeated", s.totals.repeated);
     }
     view_text_or_null(w, "error", span_str(s.error));
     view_text_or_null(w, "warning", span_str(s.warning));

@@ -11,11 +11,12 @@
 
 enum { CAPACITY = RECEIPT_PAGES * RECEIPT_PAGE_ROWS };
 enum { HEADER_BYTES = 8, KEY_BYTES = 8 + OUTBOX_UUID_BYTES };
+_Static_assert(sizeof(struct outbox_key) == KEY_BYTES, "keys are hashed and compared as bytes");
 
 /* Receipt n is item n % CAPACITY + 1 of the index. */
 struct outbox_receipts {
     uint64_t first, end;
-    struct hash_index by_uuid;
+    struct hash_index by_key;
     struct outbox_key keys[CAPACITY];
     uint32_t links[CAPACITY];
 };
@@ -24,12 +25,12 @@ static uint32_t item_of(uint64_t number) {
     return (uint32_t)(number % CAPACITY) + 1;
 }
 
-static uint64_t hash_uuid(const uint8_t *uuid) {
-    return hash64(span_of(uuid, OUTBOX_UUID_BYTES), 0);
+static uint64_t hash_key(const struct outbox_key *key) {
+    return hash64(span_of(key, sizeof *key), 0);
 }
 
 static uint64_t hash_item(void *r, uint32_t item) {
-    return hash_uuid(((struct outbox_receipts *)r)->keys[item - 1].uuid);
+    return hash_key(&((struct outbox_receipts *)r)->keys[item - 1]);
 }
 
 static uint32_t *link_of(void *r, uint32_t item) {
@@ -38,12 +39,12 @@ static uint32_t *link_of(void *r, uint32_t item) {
 
 struct outbox_receipts *receipts_new(void) {
     struct outbox_receipts *r = mem_alloc(sizeof *r);
-    hash_index_init(&r->by_uuid, r, hash_item, link_of);
+    hash_index_init(&r->by_key, r, hash_item, link_of);
     return r;
 }
 
 void receipts_free(struct outbox_receipts *r) {
-    hash_index_release(&r->by_uuid);
+    hash_index_release(&r->by_key);
     free(r);
 }
 
@@ -59,19 +60,18 @@ struct outbox_key receipts_at(const struct outbox_receipts *r, uint64_t number) 
     return r->keys[number % CAPACITY];
 }
 
-bool receipts_contain(const struct outbox_receipts *r,
-                      const uint8_t uuid[static OUTBOX_UUID_BYTES]) {
-    for (uint32_t i = hash_index_first(&r->by_uuid, hash_uuid(uuid)); i != 0; i = r->links[i - 1])
-        if (memcmp(r->keys[i - 1].uuid, uuid, OUTBOX_UUID_BYTES) == 0)
+bool receipts_contain(const struct outbox_receipts *r, struct outbox_key key) {
+    for (uint32_t i = hash_index_first(&r->by_key, hash_key(&key)); i != 0; i = r->links[i - 1])
+        if (memcmp(&r->keys[i - 1], &key, sizeof key) == 0)
             return true;
     return false;
 }
 
 void receipts_add(struct outbox_receipts *r, struct outbox_key key) {
     if (r->end - r->first == CAPACITY)
-        hash_index_remove(&r->by_uuid, item_of(r->first++));
+        hash_index_remove(&r->by_key, item_of(r->first++));
     r->keys[r->end % CAPACITY] = key;
-    hash_index_add(&r->by_uuid, item_of(r->end++));
+    hash_index_add(&r->by_key, item_of(r->end++));
 }
 
 /* -- pages ------------------------------------------------------------------------------------- */

@@ -20,8 +20,7 @@ uint64_t receipts_first(const struct outbox_receipts *r);
 uint64_t receipts_end(const struct outbox_receipts *r);
 struct outbox_key receipts_at(const struct outbox_receipts *r, uint64_t number);
 
-bool receipts_contain(const struct outbox_receipts *r,
-                      const uint8_t uuid[static OUTBOX_UUID_BYTES]);
+bool receipts_contain(const struct outbox_receipts *r, struct outbox_key key);
 void receipts_add(struct outbox_receipts *r, struct outbox_key key);
 
 struct receipt_page {

@@ -8,7 +8,7 @@
 #define OUTBOX_UUID_BYTES 16
 #define OUTBOX_UUID_SIZE 37 /* as text, with its NUL */
 
-/* The uuid identifies a row. The id finds it in the table's index, but a restarted sequence reuses it. */
+/* Only both together identify a row: a restarted sequence reuses ids, and an ORM may write the same uuid into every row. */
 struct outbox_key {
     int64_t id;
     uint8_t uuid[OUTBOX_UUID_BYTES];

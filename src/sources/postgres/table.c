@@ -27,6 +27,7 @@ struct outbox_table {
     PGresult *rows;
     bool is_deleting;
     struct buf deleting; /* the keys of that statement */
+    uint64_t deleted_count;
 };
 
 /* -- the name ---------------------------------------------------------------------------------- */
@@ -190,16 +191,17 @@ static void add_ids(struct buf *sql, const struct outbox_key *keys, size_t count
     buf_add_str(sql, "}'::bigint[]");
 }
 
-/* In hexadecimal, without hyphens. */
-static void add_uuids(struct buf *sql, const struct outbox_key *keys, size_t count,
-                      const char *separator) {
+/* In hexadecimal: each id as 8 big-endian bytes, followed by its uuid. */
+static void add_packed_keys(struct buf *sql, const struct outbox_key *keys, size_t count) {
+    buf_add_str(sql, "decode('");
     for (size_t i = 0; i < count; i++) {
-        char hex[2 * OUTBOX_UUID_BYTES];
-        number_put_hex(be_get64(keys[i].uuid), 16, hex);
-        number_put_hex(be_get64(keys[i].uuid + 8), 16, hex + 16);
-        buf_add_str(sql, i > 0 ? separator : "");
+        char hex[2 * sizeof *keys];
+        number_put_hex((uint64_t)keys[i].id, 16, hex);
+        number_put_hex(be_get64(keys[i].uuid), 16, hex + 16);
+        number_put_hex(be_get64(keys[i].uuid + 8), 16, hex + 32);
         buf_add(sql, hex, sizeof hex);
     }
+    buf_add_str(sql, "', 'hex')");
 }
 
 static bool is_ascending(const struct outbox_key *keys, size_t count) {
@@ -209,26 +211,25 @@ static bool is_ascending(const struct outbox_key *keys, size_t count) {
     return count > 0;
 }
 
-/* The ids select through the index. The uuids protect the rows to which a restarted sequence has given the same ids.
+/* The ids select through the index. A row matches only if its id and its uuid are those of the same key.
  *
  * The keys of one batch are ascending. For them, a scan of the range costs PostgreSQL half as much as a lookup of each: width_bucket finds
- * the position of a row's id among the keys, and so the uuid that the row must have. */
+ * the position of a row's id among the keys, and so the only key that can match. */
 static void add_is_among(struct buf *sql, const struct outbox_key *keys, size_t count) {
+    static const char row_key[] = "int8send(id::bigint) || uuid_send(uuid::uuid)";
     if (is_ascending(keys, count)) {
-        buf_printf(sql,
-                   "id BETWEEN %" PRId64 " AND %" PRId64
-                   " AND uuid_send(uuid::uuid) = substr(decode('",
-                   keys[0].id, keys[count - 1].id);
-        add_uuids(sql, keys, count, "");
-        buf_add_str(sql, "', 'hex'), 16 * width_bucket(id::bigint, ");
+        buf_printf(sql, "id BETWEEN %" PRId64 " AND %" PRId64 " AND %s = substr(", keys[0].id,
+                   keys[count - 1].id, row_key);
+        add_packed_keys(sql, keys, count);
+        buf_add_str(sql, ", 24 * width_bucket(id::bigint, ");
         add_ids(sql, keys, count);
-        buf_add_str(sql, ") - 15, 16)");
+        buf_add_str(sql, ") - 23, 24)");
     } else {
         buf_add_str(sql, "id = ANY (");
         add_ids(sql, keys, count);
-        buf_add_str(sql, ") AND uuid::uuid = ANY ('{");
-        add_uuids(sql, keys, count, ",");
-        buf_add_str(sql, "}'::uuid[])");
+        buf_printf(sql, ") AND %s = ANY (ARRAY(SELECT substr(", row_key);
+        add_packed_keys(sql, keys, count);
+        buf_printf(sql, ", 24 * n - 23, 24) FROM generate_series(1, %zu) AS n))", count);
     }
 }
 
@@ -348,6 +349,7 @@ bool outbox_table_await_delete(struct outbox_table *t) {
         return false;
     const uint64_t deleted = strtoull(PQcmdTuples(result), NULL, 10);
     PQclear(result);
+    t->deleted_count += deleted;
     return deleted >= t->deleting.n / sizeof(struct outbox_key) || check_gone(t);
 }
 
@@ -360,6 +362,10 @@ bool outbox_table_delete(struct outbox_table *t, const struct outbox_key *keys, 
         if (!delete_some(t, keys, OUTBOX_BATCH_ROWS))
             return false;
     return delete_some(t, keys, count);
+}
+
+uint64_t outbox_table_deleted_count(const struct outbox_table *t) {
+    return t->deleted_count;
 }
 
 /* -- measuring --------------------------------------------------------------------------------- */

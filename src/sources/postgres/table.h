@@ -39,6 +39,8 @@ bool outbox_table_delete(struct outbox_table *t, const struct outbox_key *keys, 
 /* The same in two steps, for at most one batch. No other statement may run between them. Without the first, the second does nothing. */
 bool outbox_table_begin_delete(struct outbox_table *t, const struct outbox_key *keys, size_t count);
 bool outbox_table_await_delete(struct outbox_table *t);
+/* Since the table was opened. */
+uint64_t outbox_table_deleted_count(const struct outbox_table *t);
 
 struct outbox_backlog {
     int64_t rows;

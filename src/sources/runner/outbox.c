@@ -36,8 +36,9 @@ struct source_outbox {
     struct outbox_receipts *receipts;
 
     struct outbox_batch batch;
-    struct buf stored;  /* the keys of the rows to delete */
-    bool needs_cleanup; /* O2 */
+    struct buf stored;      /* the keys of the rows to delete */
+    bool needs_cleanup;     /* O2 */
+    uint64_t cleaned_count; /* rows that the last run has deleted for that reason */
     atomic_bool
         is_deleting; /* rows that this connection has read are stored, and still in the table */
     bool may_read, has_more;
@@ -122,7 +123,10 @@ static bool delete_stored(struct source_outbox *o) {
     bool ok = outbox_table_await_delete(table);
     if (ok && (o->stored.n > 0 || o->needs_cleanup)) {
         outbox_table_release_rows(table);
+        const uint64_t before = outbox_table_deleted_count(table);
         ok = outbox_table_delete(table, (const void *)o->stored.p, stored_count(o));
+        if (o->needs_cleanup)
+            o->cleaned_count = outbox_table_deleted_count(table) - before;
     }
     atomic_store(&o->is_deleting, false);
     return ok;
@@ -182,6 +186,7 @@ static void end_batch(struct source_outbox *o) {
         const enum outbox_outcome outcome = o->batch.outcomes[i];
         totals->consumed += outcome == OUTBOX_ENQUEUED;
         totals->collected += outcome == OUTBOX_DEAD_LETTER;
+        totals->repeated += outcome == OUTBOX_REPEATED;
         if (outcome == OUTBOX_QUEUE_FULL)
             exclude_queue(o, row);
         else if (outcome != OUTBOX_BEHIND)
@@ -278,6 +283,8 @@ static void end_run(struct source_outbox *o) {
     struct source_session *s = &o->session;
     struct runner *r = o->runner;
     buf_release(&o->stored);
+    r->totals.repeated += o->cleaned_count;
+    o->cleaned_count = 0;
     o->needs_cleanup = !s->is_ok;
     r->is_connected = s->is_ok;
     if (!s->is_ok) {

@@ -53,15 +53,45 @@ def test_the_idempotency_key_is_the_users(shop):
     assert shop.queue().enqueue("d", idempotency_key="k", expect=200)["payload"] == "a"
 
 
-def test_a_row_that_returns_is_recognized_by_its_uuid_even_after_the_source_was_removed(shop):
-    uuid = shop.database.insert({"payload": "once"})
-    shop.database.wait_until_empty()
+def insert_with_key(database, row_id, uuid, payload, queue="orders"):
+    database.execute("INSERT INTO nixie_outbox (id, uuid, queue, message) OVERRIDING SYSTEM VALUE VALUES (%s, %s, %s, %s)",
+                     row_id, f"{uuid:032x}", queue, json.dumps({"payload": payload}))
+
+
+def test_a_row_that_returns_is_recognized_and_counted_even_after_the_source_was_removed(shop):
+    for _ in range(2):
+        insert_with_key(shop.database, 1, 7, "once")
+        shop.database.wait_until_empty()
+    shop.wait(consumed=1, repeated=1)
     shop.client.delete("/sources/shop")
     shop.server.restart(kill=True)
-    shop.database.execute("""INSERT INTO nixie_outbox (uuid, queue, message) VALUES (%s, 'orders', '{"payload": "once"}')""", uuid)
+    insert_with_key(shop.database, 1, 7, "once")
     shop.add()
-    shop.database.wait_until_empty()
+    shop.wait(consumed=0, repeated=1, lag=0)
     assert shop.payloads() == ["once"]
+
+
+def test_rows_with_the_same_uuid_are_all_stored_even_if_one_waits_between_the_others(open_shop, database):
+    shop = open_shop()
+    shop.queue("orders-full").put(max_messages=1)
+    for row_id, queue in enumerate(["orders-full", "orders", "orders-full", "orders"]):
+        insert_with_key(database, row_id, 0, str(row_id), queue)
+    shop.add()
+    shop.wait(state="full", lag=1, consumed=3)
+    shop.queue("orders-full").put(max_messages=2)
+    database.wait_until_empty()
+    assert (shop.payloads(), shop.payloads("orders-full"), shop.status()["repeated"]) == (["1", "3"], ["0", "2"], 0)
+
+
+def test_the_id_of_one_receipt_and_the_uuid_of_another_are_a_new_row(shop):
+    for row_id in 2, 1:
+        insert_with_key(shop.database, row_id, row_id, "old")
+        shop.database.wait_until_empty()
+    shop.server.kill()
+    insert_with_key(shop.database, 1, 2, "new")
+    shop.server.start()
+    shop.database.wait_until_empty()
+    assert shop.payloads() == ["old", "old", "new"]
 
 
 @pytest.mark.parametrize("clock_lead", [0, 7200, -7200])

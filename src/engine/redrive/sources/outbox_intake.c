@@ -136,7 +136,7 @@ static enum err decide(struct step *s, size_t index) {
     enum outbox_outcome *outcome = &s->batch->outcomes[index];
     if (*outcome == OUTBOX_BEHIND)
         return OK;
-    if (receipts_contain(s->receipts, row->key.uuid)) {
+    if (receipts_contain(s->receipts, row->key)) {
         *outcome = OUTBOX_REPEATED;
         return OK;
     }
@@ -207,7 +207,7 @@ static void write_row(const struct step *s, size_t index) {
     enum outbox_outcome *outcome = &s->batch->outcomes[index];
     if (*outcome != OUTBOX_ENQUEUED && *outcome != OUTBOX_DEAD_LETTER)
         return;
-    if (receipts_contain(s->receipts, row->key.uuid)) { /* of an earlier row of this step */
+    if (receipts_contain(s->receipts, row->key)) { /* of an earlier row of this step */
         *outcome = OUTBOX_REPEATED;
         return;
     }
