@@ -106,10 +106,18 @@ bool postgres_check(struct source_context *context) {
 
 enum { FILE_CA, FILE_CERTIFICATE, FILE_KEY, FILE_COUNT };
 
+enum { FAILURES_MAX = 16 };
+
+struct failure {
+    char server[128], reason[SOURCE_TEXT_MAX];
+};
+
 /* The settings for libpq. Those of a server are added for each attempt. */
 struct attempt {
     struct buf settings;
     int files[FILE_COUNT]; /* in memory; -1: none */
+    struct failure failures[FAILURES_MAX];
+    size_t failure_count;
 };
 
 /* A later value replaces an earlier one. */
@@ -187,12 +195,45 @@ static bool await_connection(struct source_context *context, PGconn *pg, const c
     return true;
 }
 
+/* Keeps the current error, without libpq's long introduction. Addresses of a host that fail alike share an entry. */
+static void note_failure(const struct source_context *context, struct attempt *a, const char *host,
+                         const char *port) {
+    const char *introduction_end = strstr(context->error, " failed: ");
+    struct failure f;
+    snprintf(f.server, sizeof f.server, "%s%s%s", host, port[0] != '\0' ? ":" : "", port);
+    snprintf(f.reason, sizeof f.reason, "%s",
+             introduction_end != NULL ? introduction_end + strlen(" failed: ") : context->error);
+    for (size_t i = 0; i < a->failure_count; i++)
+        if (strcmp(a->failures[i].server, f.server) == 0 &&
+            strcmp(a->failures[i].reason, f.reason) == 0)
+            return;
+    if (a->failure_count < FAILURES_MAX)
+        a->failures[a->failure_count++] = f;
+}
+
+/* Shortens the longest reasons until all servers fit. */
+static void report_failures(struct source_context *context, const struct attempt *a) {
+    struct buf text = {.max = SIZE_MAX};
+    size_t reason_max = POSTGRES_ERROR_BYTES_MAX;
+    do {
+        buf_clear(&text);
+        for (size_t i = 0; i < a->failure_count; i++) {
+            buf_printf(&text, "%s%s: ", i > 0 ? "; " : "", a->failures[i].server);
+            buf_add_span(&text, span_cut_utf8(span_str(a->failures[i].reason), reason_max));
+        }
+    } while (text.n > POSTGRES_ERROR_BYTES_MAX && reason_max-- > 0);
+    (void)source_fail(context, "%.*s", (int)text.n, text.p);
+    buf_release(&text);
+}
+
 /* Tries each address of the host, which may also be the folder of a Unix socket. NULL after source_fail(). */
 static PGconn *connect_host(struct source_context *context, struct attempt *a, const char *host,
                             const char *port) {
     struct host_addresses addresses = {.count = 1};
-    if (host[0] != '/' && !postgres_look_up(context, host, &addresses))
+    if (host[0] != '/' && !postgres_look_up(context, host, &addresses)) {
+        note_failure(context, a, host, port);
         return NULL;
+    }
     const size_t common_bytes = a->settings.n;
     for (size_t i = 0; i < addresses.count; i++) {
         add_setting(a, "host", span_str(host));
@@ -203,6 +244,7 @@ static PGconn *connect_host(struct source_context *context, struct attempt *a, c
         a->settings.n = common_bytes;
         if (await_connection(context, pg, host))
             return pg;
+        note_failure(context, a, host, port);
         PQfinish(pg);
     }
     return NULL;
@@ -215,10 +257,12 @@ static PGconn *connect_any_host(struct source_context *context, const PQconninfo
     char *ports = mem_strdup(parameter(url, "port") ? parameter(url, "port") : ""),
          *next_port = ports;
     PGconn *pg = NULL;
-    for (const char *port = ports; pg == NULL && next_host != NULL;) {
+    for (const char *port = ""; pg == NULL && next_host != NULL;) {
         port = next_port != NULL ? strsep(&next_port, ",") : port;
         pg = connect_host(context, a, strsep(&next_host, ","), port);
     }
+    if (pg == NULL && a->failure_count > 1)
+        report_failures(context, a);
     free(ports);
     free(hosts);
     return pg;

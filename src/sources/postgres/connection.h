@@ -6,6 +6,8 @@
 
 #include <libpq-fe.h>
 
+#define POSTGRES_ERROR_BYTES_MAX 396 /* the HTTP API cuts a longer error text */
+
 struct postgres {
     struct source_context *context;
     PGconn *pg;

@@ -11,7 +11,6 @@
 #include <stdlib.h>
 
 enum { IDENTIFIER_BYTES_MAX = 63, BATCH_BYTES = 1024 * 1024, CLOCK_TOLERANCE_MS = 1000 };
-enum { EXPLANATION_BYTES_MAX = 396 }; /* the HTTP API cuts a longer error text */
 
 #define COLUMNS                                                                                          \
     "id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, uuid uuid NOT NULL DEFAULT gen_random_uuid(), " \
@@ -81,7 +80,7 @@ static void explain_error(const struct outbox_table *t) {
                    (int)t->name.n, t->name.p);
         const size_t without_grant = text.n;
         add_grant(t, &text);
-        if (text.n > EXPLANATION_BYTES_MAX) /* the next attempt prints the grant */
+        if (text.n > POSTGRES_ERROR_BYTES_MAX) /* the next attempt prints the grant */
             text.n = without_grant;
     } else if (strcmp(c->sqlstate, "42703") == 0) { /* undefined_column */
         buf_printf(&text, "%s; the table needs these columns: " COLUMNS, c->context->error);
@@ -140,40 +139,50 @@ static int64_t time_at(const PGresult *result, int row, int column) {
 
 /* -- opening ----------------------------------------------------------------------------------- */
 
+static bool connect_table(struct outbox_table *t, struct source_context *context) {
+    if ((t->connection = postgres_connect(context)) == NULL)
+        return false;
+    const char *encoding = PQparameterStatus(t->connection->pg, "server_encoding");
+    const bool holds_any_bytes = encoding != NULL && strcmp(encoding, "SQL_ASCII") == 0;
+    t->is_converted = !holds_any_bytes && (encoding == NULL || strcmp(encoding, "UTF8") != 0);
+    if (!holds_any_bytes)
+        return true;
+    /* Otherwise one row that is not UTF-8 would fail every read. Pools keep this setting for their client. */
+    buf_add_str(&t->sql, "SET client_encoding = 'SQL_ASCII'");
+    PGresult *result = run(t, 0);
+    const bool ok = result != NULL;
+    PQclear(result);
+    return ok;
+}
+
 struct outbox_table *outbox_table_open(struct source_context *context,
                                        struct outbox_limits limits) {
-    struct postgres *connection = postgres_connect(context);
-    if (connection == NULL)
-        return NULL;
     struct outbox_table *t = mem_alloc(sizeof *t);
-    *t = (struct outbox_table){connection, limits, .name.max = SIZE_MAX, .sql.max = SIZE_MAX,
-                               .deleting.max = SIZE_MAX};
+    *t = (struct outbox_table){
+        .limits = limits, .name.max = SIZE_MAX, .sql.max = SIZE_MAX, .deleting.max = SIZE_MAX};
     const struct table_name name = split_name(context->config->outbox);
     if (name.schema.n > 0) {
         postgres_add_identifier(name.schema, &t->name);
         buf_add_byte(&t->name, '.');
     }
     postgres_add_identifier(name.table, &t->name);
-
-    const char *encoding = PQparameterStatus(connection->pg, "server_encoding");
-    const bool holds_any_bytes = encoding != NULL && strcmp(encoding, "SQL_ASCII") == 0;
-    t->is_converted = !holds_any_bytes && (encoding == NULL || strcmp(encoding, "UTF8") != 0);
-    if (!holds_any_bytes)
+    if (connect_table(t, context))
         return t;
-    /* Otherwise one row that is not UTF-8 would fail every read. Pools keep this setting for their client. */
-    buf_add_str(&t->sql, "SET client_encoding = 'SQL_ASCII'");
-    PGresult *result = run(t, 0);
-    if (result == NULL) {
-        outbox_table_close(t);
-        return NULL;
-    }
-    PQclear(result);
-    return t;
+    outbox_table_close(t);
+    return NULL;
+}
+
+/* Closes first, because the role may be limited to one connection. */
+bool outbox_table_reconnect(struct outbox_table *t) {
+    struct source_context *context = t->connection->context;
+    postgres_close(t->connection);
+    return connect_table(t, context) && outbox_table_delete(t, NULL, 0);
 }
 
 void outbox_table_close(struct outbox_table *t) {
     PQclear(t->rows);
-    postgres_close(t->connection);
+    if (t->connection != NULL)
+        postgres_close(t->connection);
     buf_release(&t->name);
     buf_release(&t->sql);
     buf_release(&t->deleting);

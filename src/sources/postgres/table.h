@@ -21,6 +21,8 @@ struct full_queue {
 bool outbox_table_check_name(struct source_context *context);
 /* NULL after source_fail(). */
 struct outbox_table *outbox_table_open(struct source_context *context, struct outbox_limits limits);
+/* Replaces the connection, and tests the permission to delete. No deletion may be in progress. */
+bool outbox_table_reconnect(struct outbox_table *t);
 void outbox_table_close(struct outbox_table *t);
 
 struct outbox_exclusions {

@@ -25,7 +25,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-enum { POLL_MS = 100, MEASURE_MS = 1000 };
+enum { POLL_MS = 100, MEASURE_MS = 1000, RECONNECT_MS = 60000 };
 enum { MEASURE_SHARE = 20 }; /* counting a large backlog takes at most this fraction of the time */
 
 struct source_outbox {
@@ -41,7 +41,7 @@ struct source_outbox {
     uint64_t cleaned_count; /* rows that the last run has deleted for that reason */
     atomic_bool
         is_deleting; /* rows that this connection has read are stored, and still in the table */
-    bool may_read, has_more;
+    bool may_read, has_more, should_reconnect;
     struct buf full_queues; /* struct full_queue */
 
     struct outbox_backlog backlog;
@@ -50,6 +50,7 @@ struct source_outbox {
 
     /* Loop only. */
     bool lacks_room, was_overdue;
+    int64_t connected_at;
 };
 
 static size_t full_count(const struct source_outbox *o) {
@@ -133,6 +134,8 @@ static bool delete_stored(struct source_outbox *o) {
 }
 
 static bool use_table(struct source_outbox *o) {
+    if (o->should_reconnect)
+        return delete_stored(o) && outbox_table_reconnect(o->session.handle) && measure(o);
     const bool should_measure = clock_awake_ms() >= o->measure_at;
     if (o->has_more && o->may_read && o->stored.n > 0 && !o->needs_cleanup && !should_measure)
         return read_ahead(o);
@@ -309,6 +312,11 @@ static void begin_run(struct source_outbox *o) {
     const bool has_room =
         service_has_room(r->service) && !engine_memory_is_full(r->service->engine);
     o->may_read = has_room && !r->is_paused;
+    const int64_t now = service_now(r->service);
+    o->should_reconnect =
+        o->session.handle != NULL && imaxabs(now - o->connected_at) >= RECONNECT_MS;
+    if (o->session.handle == NULL || o->should_reconnect)
+        o->connected_at = now;
     r->is_full = !has_room || o->lacks_room || full_count(o) > 0;
     for (uint64_t n = receipts_first(o->receipts);
          o->needs_cleanup && n < receipts_end(o->receipts); n++) {

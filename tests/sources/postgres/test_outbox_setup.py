@@ -11,11 +11,12 @@ import psycopg
 import pytest
 
 from lib import sdk
+from lib.alerting import Timeline
 from lib.collector import certificate
 from lib.kafka import free_ports
 from lib.observe import eventually, reload
 from lib.outbox import PASSWORD, Database
-from lib.postgres import USER
+from lib.postgres import USER, running
 from lib.preload import preload
 from lib.server import run
 
@@ -159,6 +160,42 @@ def test_the_next_host_of_a_list_is_tried(open_shop, database, postgres):
     shop = open_shop()
     shop.add(url=f"postgresql://nixie@127.0.0.1:{free_ports(1)[0]},127.0.0.1:{postgres.port}/{database.name}?target_session_attrs=read-write")
     assert_delivers(shop)
+
+
+def test_an_error_names_every_host_with_its_reason(open_shop, database, postgres):
+    closed = [f"127.0.0.1:{port}" for port in free_ports(5)]
+    detail = open_shop().put(url=f"postgres://nixie@127.0.0.1:{postgres.port},{','.join(closed)}/absent").json["detail"]
+    assert f'127.0.0.1:{postgres.port}: FATAL: database "absent" does not exist' in detail
+    assert all(f"{server}: Connection refused" in detail for server in closed), detail
+
+
+def make_read_only(database):
+    database.postgres.query(f"ALTER DATABASE {database.name} SET default_transaction_read_only = on")
+
+
+def test_the_source_follows_a_move_although_its_connection_stays_open(open_shop, database, postgres):
+    shop = open_shop(test_clock=True)
+    line = Timeline(shop.server)
+    with running(free_ports(1)[0]) as new:
+        shop.database = Database(new)
+        new.query(f"ALTER DATABASE {shop.database.name} RENAME TO {database.name}")
+        shop.database.name = database.name
+        shop.add(url=f"postgres://nixie@127.0.0.1:{postgres.port},127.0.0.1:{new.port}/{database.name}?target_session_attrs=read-write")
+        shop.wait(state="running", lag=0)
+        make_read_only(database)
+        line.wait(60)
+        assert_delivers(shop)
+        assert shop.status()["errors"] == 0
+
+
+def test_an_idle_source_notices_that_its_database_became_read_only(open_shop, database):
+    shop = open_shop(test_clock=True)
+    line = Timeline(shop.server)
+    shop.add()
+    shop.wait(state="running", lag=0)
+    make_read_only(database)
+    line.wait(60)
+    assert "read-only" in shop.wait(state="failing")["error"]
 
 
 def is_listening(port):
