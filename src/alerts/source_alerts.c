@@ -34,8 +34,7 @@ void source_alert_summary(const struct alert *a, const struct source_status *s, 
         buf_printf(out, ": the source is %s and has %" PRId64 " records to read",
                    source_state_name(s->state), s->lag);
     else if (a->kind == ALERT_SOURCE_LOST)
-        buf_printf(out, ": records that the broker removed before the source read them: %" PRIu64,
-                   s->totals.lost);
+        buf_printf(out, ": %s: %" PRIu64, source_loss_text(s), s->totals.lost);
     else
         buf_printf(out, ": stalled partitions of watched consumer groups: %zu", stalls);
 }

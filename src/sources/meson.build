@@ -79,6 +79,7 @@ sources_files = files(
   'runner/budget.c',
   'runner/observer.c',
   'runner/outbox.c',
+  'runner/outbox_contention.c',
   'runner/reader.c',
   'runner/remap.c',
   'runner/request.c',

@@ -10,6 +10,8 @@
 #include <string.h>
 
 #define RECENT_LOSS_MS (30 * INT64_C(60000))
+#define STOP_OTHER_READER                                                                          \
+    "find the other server that reads this table, and pause or remove its source"
 
 struct sink {
     const char *source;
@@ -44,6 +46,7 @@ static const char *fix_for(const char *error, const char *broker_fix) {
 struct advice {
     const char *for_error, *for_warning;
     const char *effect_of_pause;
+    const char *for_loss;
 };
 
 static struct advice advice_for(const struct source_status *s) {
@@ -51,11 +54,12 @@ static struct advice advice_for(const struct source_status *s) {
         return (struct advice){
             s->is_overdue ? "remove the cause; the rows stay in the table until then"
                           : "check the database and the source's definition; Nixie keeps retrying",
-            "save and delete that row", "new rows wait in the table"};
+            s->is_stalled ? STOP_OTHER_READER : "save and delete that row",
+            "new rows wait in the table", STOP_OTHER_READER};
     return (struct advice){
         fix_for(s->error, "check the broker and the source's secrets; Nixie keeps retrying"),
         fix_for(s->warning, "correct the source's definition or the broker's configuration"),
-        "the broker's retention may remove unread records"};
+        "the broker's retention may remove unread records", "raise the topic's retention"};
 }
 
 void source_findings(const struct source_status *s, doctor_found *found, void *ctx) {
@@ -79,8 +83,7 @@ void source_findings(const struct source_status *s, doctor_found *found, void *c
             "the source is %s and has %s records to read", source_state_name(s->state),
             number_grouped((uint64_t)s->lag).text);
     if (s->totals.lost > 0)
-        add(&sink, "D63", SEVERITY_CRITICAL, "raise the topic's retention",
-            "records that the broker removed before the source read them: %s",
+        add(&sink, "D63", SEVERITY_CRITICAL, advice.for_loss, "%s: %s", source_loss_text(s),
             number_grouped(s->totals.lost).text);
     struct json_error error;
     struct json *stalls = json_parse(s->stalls, &error);

@@ -332,8 +332,9 @@ static bool check_result(struct postgres *c, const PGresult *result) {
 }
 
 /* The statements travel as one message, so a connection that freezes cannot leave their transaction open. */
-bool postgres_send(struct postgres *c, struct span statements) {
+bool postgres_send(struct postgres *c, const char *comment, struct span statements) {
     struct buf text = {.max = SIZE_MAX};
+    buf_add_str(&text, comment);
     buf_add_str(&text, transaction_settings);
     buf_add_span(&text, statements);
     buf_add_byte(&text, '\0');
@@ -356,6 +357,15 @@ PGresult *postgres_receive(struct postgres *c) {
         return last;
     PQclear(last);
     return NULL;
+}
+
+bool postgres_recover(struct postgres *c) {
+    if (c->sqlstate[0] == '\0')
+        return false;
+    for (PGresult *next; await_result(c); PQclear(next))
+        if ((next = PQgetResult(c->pg)) == NULL)
+            return PQtransactionStatus(c->pg) == PQTRANS_IDLE;
+    return false;
 }
 
 static void add_quoted(struct span text, uint8_t quote, bool escapes_backslash, struct buf *out) {

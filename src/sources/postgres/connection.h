@@ -22,9 +22,11 @@ struct postgres *postgres_connect(struct source_context *context);
 void postgres_close(struct postgres *c);
 
 /* Begins statements that run in one transaction, with a time limit. After a success, call postgres_receive before the next. */
-bool postgres_send(struct postgres *c, struct span statements);
+bool postgres_send(struct postgres *c, const char *comment, struct span statements);
 /* Waits for the result of the last statement, which the caller clears; NULL after source_fail(). */
 PGresult *postgres_receive(struct postgres *c);
+/* After that failure: true if only the statement has failed, and the connection is ready for the next. */
+bool postgres_recover(struct postgres *c);
 
 /* Appends a quoted identifier. */
 void postgres_add_identifier(struct span name, struct buf *out);

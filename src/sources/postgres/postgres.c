@@ -23,6 +23,11 @@ static bool probe(struct source_context *context, struct source_report *report) 
     const bool ok = outbox_table_measure(t, &backlog) && outbox_table_delete(t, NULL, 0);
     if (ok) {
         source_report_topic(report, span_str(context->config->outbox), true, backlog.rows);
+        if (backlog.has_other_reader)
+            source_report_note(
+                report, true,
+                "Another Nixie server reads this table. Each row would reach only one of the two, or both. "
+                "Remove or pause one of the sources.");
         outbox_table_report(t, report);
     }
     outbox_table_close(t);

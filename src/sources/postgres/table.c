@@ -7,8 +7,10 @@
 #include "sources/postgres/connection.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/random.h>
 
 enum { IDENTIFIER_BYTES_MAX = 63, BATCH_BYTES = 1024 * 1024, CLOCK_TOLERANCE_MS = 1000 };
 
@@ -27,6 +29,8 @@ struct outbox_table {
     bool is_deleting;
     struct buf deleting; /* the keys of that statement */
     uint64_t deleted_count;
+    int64_t oid; /* known after a measurement */
+    bool is_reader;
 };
 
 /* -- the name ---------------------------------------------------------------------------------- */
@@ -97,9 +101,29 @@ static void explain_error(const struct outbox_table *t) {
     buf_release(&text);
 }
 
+/* A reader's statements begin with a comment, which other servers see in pg_stat_activity. */
+#define READER_COMMENT "nixie reads table "
+
+static uint64_t process_token;
+
+static void choose_process_token(void) {
+    if (getrandom(&process_token, sizeof process_token, 0) != sizeof process_token)
+        process_token = (uint64_t)clock_now_ms();
+}
+
+static uint64_t own_token(void) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, choose_process_token);
+    return process_token;
+}
+
 /* Sends and empties t->sql. */
 static bool send_sql(struct outbox_table *t) {
-    const bool ok = postgres_send(t->connection, buf_span(&t->sql));
+    char comment[96] = "";
+    if (t->is_reader)
+        snprintf(comment, sizeof comment, "/* " READER_COMMENT "%" PRId64 " as %" PRIx64 " */ ",
+                 t->oid, own_token());
+    const bool ok = postgres_send(t->connection, comment, buf_span(&t->sql));
     buf_clear(&t->sql);
     return ok;
 }
@@ -386,16 +410,36 @@ static void compare_clocks(struct outbox_table *t, int64_t sent_at, int64_t data
         t->clock_lead_ms = now - database_time;
 }
 
+void outbox_table_announce(struct outbox_table *t, bool is_reader) {
+    t->is_reader = is_reader;
+}
+
+/* PostgreSQL shows the statements of the same role. It is no error if it refuses to. */
+static bool look_for_other_reader(struct outbox_table *t, bool *ret) {
+    buf_printf(&t->sql,
+               "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() "
+               "AND state_change > clock_timestamp() - interval '2 s' "
+               "AND query LIKE '/* " READER_COMMENT "%" PRId64
+               " as %%' AND split_part(query, ' ', 7) <> '%" PRIx64 "'",
+               t->oid, own_token());
+    PGresult *result = run(t, 1);
+    if (result == NULL)
+        return postgres_recover(t->connection);
+    *ret = integer_at(result, 0, 0) > 0;
+    PQclear(result);
+    return true;
+}
+
 bool outbox_table_measure(struct outbox_table *t, struct outbox_backlog *ret) {
-    enum { ROWS, OLDEST, NOW, OVERSIZED, OVERSIZED_ID, TABLE_ID, COLUMN_COUNT };
+    enum { ROWS, OLDEST, NOW, OVERSIZED, OVERSIZED_ID, DATABASE_ID, OID, COLUMN_COUNT };
     buf_add_str(
         &t->sql,
         "SELECT count(*), date_part('epoch', coalesce(min(created_at)::timestamptz, now())), "
         "date_part('epoch', clock_timestamp()), count(*) FILTER (WHERE NOT is_storable), "
         "min(id) FILTER (WHERE NOT is_storable), concat_ws(' ', date_part('epoch', pg_postmaster_start_time()), "
-        "(SELECT oid FROM pg_database WHERE datname = current_database()), ");
+        "(SELECT oid FROM pg_database WHERE datname = current_database())), ");
     postgres_add_literal(buf_span(&t->name), &t->sql);
-    buf_add_str(&t->sql, "::regclass::oid) FROM (SELECT id, created_at, ");
+    buf_add_str(&t->sql, "::regclass::oid FROM (SELECT id, created_at, ");
     add_is_storable(t);
     buf_printf(&t->sql, " AS is_storable FROM %.*s LIMIT %d) AS waiting", (int)t->name.n, t->name.p,
                OUTBOX_COUNT_MAX);
@@ -410,10 +454,11 @@ bool outbox_table_measure(struct outbox_table *t, struct outbox_backlog *ret) {
                                        age_ms > 0 && integer_at(result, 0, ROWS) > 0 ? age_ms : 0,
                                    .has_oversized = integer_at(result, 0, OVERSIZED) > 0,
                                    .oversized_id = integer_at(result, 0, OVERSIZED_ID)};
-    snprintf(ret->table_id, sizeof ret->table_id, "table %s",
-             PQntuples(result) > 0 ? PQgetvalue(result, 0, TABLE_ID) : "");
+    t->oid = integer_at(result, 0, OID);
+    snprintf(ret->table_id, sizeof ret->table_id, "table %s %" PRId64,
+             PQntuples(result) > 0 ? PQgetvalue(result, 0, DATABASE_ID) : "", t->oid);
     PQclear(result);
-    return true;
+    return look_for_other_reader(t, &ret->has_other_reader);
 }
 
 void outbox_table_report(const struct outbox_table *t, struct source_report *report) {

@@ -14,10 +14,14 @@
 #include "sources/runner/runner.h"
 
 #include "base/clock.h"
+#include "base/logging.h"
 #include "base/mem.h"
+#include "engine/clock_guard.h"
 #include "engine/memory.h"
+#include "engine/sources.h"
 #include "net/loop.h"
 #include "sources/postgres/table.h"
+#include "sources/runner/outbox_contention.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -44,6 +48,10 @@ struct source_outbox {
     bool may_read, has_more, should_reconnect;
     struct buf full_queues; /* struct full_queue */
 
+    size_t deleting_count; /* the rows of the deletion in progress, unless it is a cleanup */
+    struct outbox_contention contention;
+    int64_t run_began_at; /* server time */
+
     struct outbox_backlog backlog;
     bool has_measured; /* the last run has done that instead of reading */
     int64_t measure_at;
@@ -66,6 +74,7 @@ static size_t stored_count(const struct source_outbox *o) {
 static void *open_table(struct source_context *context) {
     struct source_outbox *o = (void *)((char *)context - offsetof(struct source_session, context));
     o->measure_at = 0;
+    o->deleting_count = 0;
     return outbox_table_open(context, o->limits);
 }
 
@@ -96,6 +105,7 @@ static void parse_batch(struct source_outbox *o) {
 
 /* Returns when it has rows, or when the loop has something to report or to decide. */
 static bool poll_table(struct source_outbox *o) {
+    outbox_table_announce(o->session.handle, o->may_read);
     do {
         if (!o->has_more)
             (void)poll(NULL, 0, POLL_MS);
@@ -108,10 +118,26 @@ static bool poll_table(struct source_outbox *o) {
     return true;
 }
 
-static bool read_ahead(struct source_outbox *o) {
+static bool begin_delete(struct source_outbox *o) {
+    o->deleting_count = stored_count(o);
+    return outbox_table_begin_delete(o->session.handle, (const void *)o->stored.p, stored_count(o));
+}
+
+static bool await_delete(struct source_outbox *o) {
     struct outbox_table *table = o->session.handle;
-    const bool ok = outbox_table_await_delete(table) && read_batch(o, stored_count(o)) &&
-                    outbox_table_begin_delete(table, (const void *)o->stored.p, stored_count(o));
+    const size_t count = o->deleting_count;
+    const uint64_t before = outbox_table_deleted_count(table);
+    o->deleting_count = 0;
+    if (!outbox_table_await_delete(table))
+        return false;
+    const size_t deleted = MIN(outbox_table_deleted_count(table) - before, count);
+    if (count > 0)
+        contention_note_deletion(&o->contention, o->run_began_at, count, count - deleted);
+    return true;
+}
+
+static bool read_ahead(struct source_outbox *o) {
+    const bool ok = await_delete(o) && read_batch(o, stored_count(o)) && begin_delete(o);
     if (ok)
         parse_batch(o);
     else
@@ -119,15 +145,19 @@ static bool read_ahead(struct source_outbox *o) {
     return ok;
 }
 
-static bool delete_stored(struct source_outbox *o) {
+static bool clean_up(struct source_outbox *o) {
     struct outbox_table *table = o->session.handle;
-    bool ok = outbox_table_await_delete(table);
+    const uint64_t before = outbox_table_deleted_count(table);
+    const bool ok = outbox_table_delete(table, (const void *)o->stored.p, stored_count(o));
+    o->cleaned_count = outbox_table_deleted_count(table) - before;
+    return ok;
+}
+
+static bool delete_stored(struct source_outbox *o) {
+    bool ok = await_delete(o);
     if (ok && (o->stored.n > 0 || o->needs_cleanup)) {
-        outbox_table_release_rows(table);
-        const uint64_t before = outbox_table_deleted_count(table);
-        ok = outbox_table_delete(table, (const void *)o->stored.p, stored_count(o));
-        if (o->needs_cleanup)
-            o->cleaned_count = outbox_table_deleted_count(table) - before;
+        outbox_table_release_rows(o->session.handle);
+        ok = o->needs_cleanup ? clean_up(o) : begin_delete(o) && await_delete(o);
     }
     atomic_store(&o->is_deleting, false);
     return ok;
@@ -252,7 +282,13 @@ static void report_backlog(struct source_outbox *o) {
     r->progress.lag = b->rows;
     r->oldest_row_at = b->rows > 0 ? service_now(r->service) - b->oldest_ms : 0;
     r->progress.warning[0] = r->overdue[0] = '\0';
-    if (b->has_oversized)
+    /* As a stall, the warning pages even if the two readers never take the same row. */
+    r->progress.is_stalled = contention_has_other_reader(&o->contention, service_now(r->service));
+    if (r->progress.is_stalled)
+        snprintf(
+            r->progress.warning, SOURCE_TEXT_MAX,
+            "another reader takes rows from this table, so their messages are missing here or exist twice; stop one of the two");
+    else if (b->has_oversized)
         snprintf(r->progress.warning, SOURCE_TEXT_MAX,
                  "the row with id %" PRId64
                  " cannot be stored whole, and stays in the table; save and delete it there. "
@@ -282,6 +318,33 @@ static bool claim_table(struct source_outbox *o) {
     return false;
 }
 
+/* A restored server beside another reader is probably a rehearsal, which must not drain the production database. */
+static void pause_if_restored(struct runner *r) {
+    struct service *service = r->service;
+    if (r->is_paused || r->is_closing || !engine_clock_status(service->engine).is_restored)
+        return;
+    const struct act act = {span_str("nixie"),
+                            span_str("this server was restored, and the table has another reader")};
+    if (engine_source_pause(service->engine, service_now(service), r->name, true, &act) != OK)
+        return; /* the disk is full, so the source reads nothing either */
+    r->is_paused = true;
+    r->stored_end = service_position(service);
+    log_warn("source %s: paused, because %s", r->definition->name, (const char *)act.reason.p);
+}
+
+static void check_other_readers(struct source_outbox *o) {
+    struct runner *r = o->runner;
+    if (o->has_measured)
+        contention_note_sighting(&o->contention, o->backlog.has_other_reader);
+    const int64_t now = service_now(r->service);
+    const uint64_t lost = contention_take_lost(&o->contention, now);
+    r->totals.lost += lost;
+    if (lost > 0)
+        r->totals.lost_at = now;
+    if (lost > 0 || (o->has_measured && o->backlog.has_other_reader))
+        pause_if_restored(r);
+}
+
 static void end_run(struct source_outbox *o) {
     struct source_session *s = &o->session;
     struct runner *r = o->runner;
@@ -290,6 +353,7 @@ static void end_run(struct source_outbox *o) {
     o->cleaned_count = 0;
     o->needs_cleanup = !s->is_ok;
     r->is_connected = s->is_ok;
+    check_other_readers(o);
     if (!s->is_ok) {
         atomic_store(&o->is_deleting, false);
         source_session_fail(s, s->context.error);
@@ -312,7 +376,7 @@ static void begin_run(struct source_outbox *o) {
     const bool has_room =
         service_has_room(r->service) && !engine_memory_is_full(r->service->engine);
     o->may_read = has_room && !r->is_paused;
-    const int64_t now = service_now(r->service);
+    const int64_t now = o->run_began_at = service_now(r->service);
     o->should_reconnect =
         o->session.handle != NULL && imaxabs(now - o->connected_at) >= RECONNECT_MS;
     if (o->session.handle == NULL || o->should_reconnect)

@@ -55,6 +55,12 @@ static inline int64_t source_oldest_seconds(const struct source_status *s, int64
     return s->oldest_row_at != 0 && now > s->oldest_row_at ? (now - s->oldest_row_at) / 1000 : 0;
 }
 
+/* What `totals.lost` counts. */
+static inline const char *source_loss_text(const struct source_status *s) {
+    return s->is_outbox ? "rows that another reader deleted from the outbox"
+                        : "records that the broker removed before the source read them";
+}
+
 /* False past the last source. `all` may be NULL. */
 bool sources_status_at(const struct sources *all, size_t index, struct source_status *ret);
 bool sources_status(const struct sources *all, struct span name, struct source_status *ret);
