@@ -20,7 +20,7 @@ void outbox_uuid_format(const uint8_t uuid[static OUTBOX_UUID_BYTES],
 
 struct outbox_row {
     struct outbox_key key;
-    int64_t created_at;      /* on this server's clock */
+    int64_t created_at; /* on this server's clock; -1 until the source replaces an unusable value */
     struct span queue, text; /* the columns `queue` and `message`; borrowed */
 
     /* Set by outbox_row_parse. */

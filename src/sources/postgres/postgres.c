@@ -20,7 +20,8 @@ static bool probe(struct source_context *context, struct source_report *report) 
     if (t == NULL)
         return false;
     struct outbox_backlog backlog;
-    const bool ok = outbox_table_measure(t, &backlog) && outbox_table_delete(t, NULL, 0);
+    const bool ok = outbox_table_measure(t, &backlog) && outbox_table_delete(t, NULL, 0) &&
+                    outbox_table_report_created_at(t, report);
     if (ok) {
         source_report_topic(report, span_str(context->config->outbox), true, backlog.rows);
         if (backlog.has_other_reader)

@@ -10,6 +10,7 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/random.h>
 
 enum { IDENTIFIER_BYTES_MAX = 63, BATCH_BYTES = 1024 * 1024, CLOCK_TOLERANCE_MS = 1000 };
@@ -17,6 +18,10 @@ enum { IDENTIFIER_BYTES_MAX = 63, BATCH_BYTES = 1024 * 1024, CLOCK_TOLERANCE_MS 
 #define COLUMNS                                                                                          \
     "id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, uuid uuid NOT NULL DEFAULT gen_random_uuid(), " \
     "created_at timestamptz NOT NULL DEFAULT clock_timestamp(), queue text NOT NULL, message text NOT NULL"
+
+/* In seconds since the epoch. NULL unless the column has a time zone; coalesce() resolves a domain to its base type. */
+#define CREATED_SECONDS                                                                            \
+    "CASE WHEN pg_typeof(coalesce(created_at, NULL)) = 'timestamptz'::regtype THEN date_part('epoch', created_at::timestamptz) END"
 
 struct outbox_table {
     struct postgres *connection;
@@ -31,6 +36,7 @@ struct outbox_table {
     uint64_t deleted_count;
     int64_t oid; /* known after a measurement */
     bool is_reader;
+    int64_t waiting_id; /* of the last measurement */
 };
 
 /* -- the name ---------------------------------------------------------------------------------- */
@@ -287,11 +293,10 @@ static void add_is_storable(struct outbox_table *t) {
 /* The running sum ends the batch with the row that reaches BATCH_BYTES. */
 static void write_select(struct outbox_table *t, const struct outbox_exclusions *excluded) {
     struct buf *sql = &t->sql;
-    buf_add_str(
-        sql,
-        "SELECT id, uuid::uuid, date_part('epoch', coalesce(created_at, now())::timestamptz), queue::text, message::text "
-        "FROM (SELECT *, sum(bytes) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total "
-        "FROM (SELECT id, uuid, created_at, queue, message, ");
+    buf_add_str(sql,
+                "SELECT id, uuid::uuid, " CREATED_SECONDS ", queue::text, message::text "
+                "FROM (SELECT *, sum(bytes) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total "
+                "FROM (SELECT id, uuid, created_at, queue, message, ");
     add_size(t, "message");
     buf_printf(sql, " AS bytes FROM %.*s WHERE ", (int)t->name.n, t->name.p);
     add_is_storable(t);
@@ -326,11 +331,13 @@ bool outbox_table_read(struct outbox_table *t, const struct outbox_exclusions *e
     size_t bytes = 0;
     for (; count < PQntuples(t->rows) && count < OUTBOX_BATCH_ROWS; count++) {
         struct outbox_row *row = &ret->rows[count];
-        *row = (struct outbox_row){.key.id = integer_at(t->rows, count, ID),
-                                   .created_at =
-                                       time_at(t->rows, count, CREATED_AT) + t->clock_lead_ms,
-                                   .queue = text_at(t->rows, count, QUEUE),
-                                   .text = text_at(t->rows, count, MESSAGE)};
+        *row = (struct outbox_row){
+            .key.id = integer_at(t->rows, count, ID),
+            .created_at = PQgetisnull(t->rows, count, CREATED_AT)
+                              ? -1
+                              : MAX(time_at(t->rows, count, CREATED_AT) + t->clock_lead_ms, 0),
+            .queue = text_at(t->rows, count, QUEUE),
+            .text = text_at(t->rows, count, MESSAGE)};
         if (!outbox_uuid_parse(text_at(t->rows, count, UUID), row->key.uuid) ||
             row->text.n > t->limits.message_bytes || row->queue.n > t->limits.queue_bytes)
             return source_fail(t->connection->context, "the database returned an unexpected row");
@@ -431,15 +438,19 @@ static bool look_for_other_reader(struct outbox_table *t, bool *ret) {
 }
 
 bool outbox_table_measure(struct outbox_table *t, struct outbox_backlog *ret) {
-    enum { ROWS, OLDEST, NOW, OVERSIZED, OVERSIZED_ID, DATABASE_ID, OID, COLUMN_COUNT };
+    enum { ROWS, OLDEST, NOW, OVERSIZED, OVERSIZED_ID, DATABASE_ID, OID, WAITING_ID, COLUMN_COUNT };
     buf_add_str(
         &t->sql,
-        "SELECT count(*), date_part('epoch', coalesce(min(created_at)::timestamptz, now())), "
+        "SELECT count(*), coalesce(min(" CREATED_SECONDS
+        "), date_part('epoch', clock_timestamp())), "
         "date_part('epoch', clock_timestamp()), count(*) FILTER (WHERE NOT is_storable), "
         "min(id) FILTER (WHERE NOT is_storable), concat_ws(' ', date_part('epoch', pg_postmaster_start_time()), "
         "(SELECT oid FROM pg_database WHERE datname = current_database())), ");
     postgres_add_literal(buf_span(&t->name), &t->sql);
-    buf_add_str(&t->sql, "::regclass::oid FROM (SELECT id, created_at, ");
+    buf_printf(&t->sql,
+               "::regclass::oid, coalesce((SELECT min(id) FROM %.*s WHERE id = %" PRId64
+               "), (SELECT min(id) FROM %.*s)) FROM (SELECT id, created_at, ",
+               (int)t->name.n, t->name.p, t->waiting_id, (int)t->name.n, t->name.p);
     add_is_storable(t);
     buf_printf(&t->sql, " AS is_storable FROM %.*s LIMIT %d) AS waiting", (int)t->name.n, t->name.p,
                OUTBOX_COUNT_MAX);
@@ -454,11 +465,40 @@ bool outbox_table_measure(struct outbox_table *t, struct outbox_backlog *ret) {
                                        age_ms > 0 && integer_at(result, 0, ROWS) > 0 ? age_ms : 0,
                                    .has_oversized = integer_at(result, 0, OVERSIZED) > 0,
                                    .oversized_id = integer_at(result, 0, OVERSIZED_ID)};
+    t->waiting_id = ret->waiting_id = integer_at(result, 0, WAITING_ID);
     t->oid = integer_at(result, 0, OID);
     snprintf(ret->table_id, sizeof ret->table_id, "table %s %" PRId64,
              PQntuples(result) > 0 ? PQgetvalue(result, 0, DATABASE_ID) : "", t->oid);
     PQclear(result);
     return look_for_other_reader(t, &ret->has_other_reader);
+}
+
+bool outbox_table_report_created_at(struct outbox_table *t, struct source_report *report) {
+    enum { HAS_ZONE, IS_FILLED, COLUMN_COUNT };
+    buf_printf(
+        &t->sql,
+        "SELECT ('timestamptz'::regtype IN (t.oid, typbasetype))::int, (attnotnull OR atthasdef)::int "
+        "FROM pg_attribute JOIN pg_type t ON t.oid = atttypid WHERE attrelid = %" PRId64
+        " AND attname = 'created_at'",
+        t->oid);
+    PGresult *result = run(t, COLUMN_COUNT);
+    if (result == NULL)
+        return postgres_recover(t->connection);
+    const bool has_zone = integer_at(result, 0, HAS_ZONE),
+               is_filled = integer_at(result, 0, IS_FILLED);
+    PQclear(result);
+    if (!has_zone || !is_filled)
+        source_report_note(
+            report, true,
+            "%s, so a delay counts from the reading of the row. Leave the column to its default, and "
+            "run: ALTER TABLE %.*s %sALTER created_at SET DEFAULT clock_timestamp();",
+            has_zone ? "The column created_at has no default, and may be NULL"
+                     : "The column created_at has no time zone",
+            (int)t->name.n, t->name.p,
+            has_zone
+                ? ""
+                : "ALTER created_at DROP DEFAULT, ALTER created_at TYPE timestamptz USING now(), ");
+    return true;
 }
 
 void outbox_table_report(const struct outbox_table *t, struct source_report *report) {

@@ -46,8 +46,9 @@ uint64_t outbox_table_deleted_count(const struct outbox_table *t);
 
 struct outbox_backlog {
     int64_t rows;
-    int64_t oldest_ms;     /* the age of the oldest row, by the database's clock */
-    bool has_oversized;    /* a row exceeds the limits, or lacks its uuid */
+    int64_t waiting_id; /* the same as last time while that row remains; otherwise the lowest id */
+    int64_t oldest_ms;  /* the age of the oldest row, by the database's clock */
+    bool has_oversized; /* a row exceeds the limits, or lacks its uuid */
     int64_t oversized_id;  /* the first such row */
     bool has_other_reader; /* another process has announced itself */
     /* The same for every URL and name that lead to this table, until the database restarts. Never empty. */
@@ -59,5 +60,7 @@ bool outbox_table_measure(struct outbox_table *t, struct outbox_backlog *ret);
 /* Sets whether other servers see this one as a reader of the table. */
 void outbox_table_announce(struct outbox_table *t, bool is_reader);
 
+/* After a measurement: warns if delays cannot count from the column. */
+bool outbox_table_report_created_at(struct outbox_table *t, struct source_report *report);
 /* Adds the warnings of the connection test. */
 void outbox_table_report(const struct outbox_table *t, struct source_report *report);

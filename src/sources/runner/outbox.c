@@ -59,6 +59,7 @@ struct source_outbox {
     /* Loop only. */
     bool lacks_room, was_overdue;
     int64_t connected_at;
+    int64_t waiting_id;
 };
 
 static size_t full_count(const struct source_outbox *o) {
@@ -274,13 +275,19 @@ static void explain_wait(const struct source_outbox *o, char out[static SOURCE_T
         snprintf(reason, SOURCE_TEXT_MAX - n, "the source is still reading the backlog");
 }
 
-/* A long transaction, or a downtime of this server, produces old rows that leave at once. It takes two readings to be overdue. */
+/* After an outage of the database, a row that has waited leaves at once. It takes two readings to be overdue. */
 static void report_backlog(struct source_outbox *o) {
     struct runner *r = o->runner;
     const struct outbox_backlog *b = &o->backlog;
-    const bool is_overdue = b->oldest_ms >= OUTBOX_OVERDUE_MS;
+    const int64_t now = service_now(r->service);
+    if (b->rows == 0)
+        r->waiting_since = 0;
+    else if (r->waiting_since == 0 || r->waiting_since > now || b->waiting_id != o->waiting_id)
+        r->waiting_since = now;
+    o->waiting_id = b->waiting_id;
+    const bool is_overdue = r->waiting_since != 0 && now - r->waiting_since >= OUTBOX_OVERDUE_MS;
     r->progress.lag = b->rows;
-    r->oldest_row_at = b->rows > 0 ? service_now(r->service) - b->oldest_ms : 0;
+    r->oldest_row_at = MIN(now - b->oldest_ms, r->waiting_since);
     r->progress.warning[0] = r->overdue[0] = '\0';
     /* As a stall, the warning pages even if the two readers never take the same row. */
     r->progress.is_stalled = contention_has_other_reader(&o->contention, service_now(r->service));
@@ -359,11 +366,15 @@ static void end_run(struct source_outbox *o) {
         source_session_fail(s, s->context.error);
         r->progress.lag = -1;
         r->oldest_row_at = 0;
+        o->was_overdue = false;
     } else if (o->has_measured) {
         if (claim_table(o))
             report_backlog(o);
     } else {
         source_session_recover(s);
+        for (size_t i = 0; i < o->batch.count; i++)
+            if (o->batch.rows[i].created_at < 0)
+                o->batch.rows[i].created_at = service_now(r->service);
         o->lacks_room &= o->batch.count > 0;
         if (o->batch.count == 0)
             readmit_queues(o);

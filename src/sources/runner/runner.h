@@ -61,6 +61,7 @@ struct runner {
     char registry_warning[SOURCE_TEXT_MAX];
     bool is_connected, is_full;
     int64_t oldest_row_at;         /* as in struct source_status */
+    int64_t waiting_since;         /* when the outbox's lowest row was first seen; 0 without one */
     char overdue[SOURCE_TEXT_MAX]; /* why that row waits, once it is overdue; otherwise empty */
     char table_id[OUTBOX_TABLE_ID_SIZE]; /* of the outbox that it reads; otherwise empty */
 

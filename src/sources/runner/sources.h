@@ -40,9 +40,10 @@ struct source_status {
     bool is_stalled; /* as in struct source_progress */
     int64_t lag;     /* -1: unknown */
     bool is_outbox;
-    bool is_overdue;       /* its oldest row has waited for OUTBOX_OVERDUE_MS */
-    int64_t oldest_row_at; /* when that row was created; 0 if there is none, or `lag` is unknown */
-    uint64_t unsent;       /* redriven, and not yet confirmed by the broker */
+    bool is_overdue; /* its lowest row has stayed for OUTBOX_OVERDUE_MS */
+    int64_t
+        oldest_row_at; /* when its oldest row was created; 0 if there is none, or it is unknown */
+    uint64_t unsent;   /* redriven, and not yet confirmed by the broker */
     const char *error, *warning; /* UTF-8; empty if there is none */
     int64_t failing_since;       /* 0: not failing */
     struct source_totals totals;

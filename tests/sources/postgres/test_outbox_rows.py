@@ -170,10 +170,14 @@ def test_a_full_disk_leaves_the_rows_in_the_table(open_shop, mount_disk):
 
 @pytest.mark.parametrize("queue, size", [("orders", 600_000), ("q" * 2000, 1)])
 def test_a_row_that_cannot_be_stored_whole_stays_and_is_reported(open_shop, queue, size):
-    shop = open_shop("--payload-max", "64K", env={"NIXIE_SEGMENT_BYTES": "1M"})
+    shop = open_shop("--payload-max", "64K", env={"NIXIE_SEGMENT_BYTES": "1M"}, test_clock=True)
+    line = Timeline(shop.server)
     shop.add()
-    shop.database.insert({"payload": "x" * size}, queue, age=400)
+    shop.database.insert({"payload": "x" * size}, queue)
     shop.database.insert({"payload": "later"})
+    shop.wait(state="running", lag=1, consumed=1)
+    eventually(lambda: shop.status()["warning"])
+    line.wait(300)
     status = shop.wait(state="failing", lag=1, consumed=1, collected=0)
     assert "the row with id 1 cannot be stored whole" in status["warning"] and status["warning"][:80] in status["error"]
     assert shop.payloads() == ["later"]
@@ -206,7 +210,7 @@ def test_waiting_rows_are_visible_and_page_after_five_minutes(open_shop):
         line.wait(10)
         assert line.alerts() == []
 
-        shop.database.execute("UPDATE nixie_outbox SET created_at = created_at - interval '100 s'")
+        line.wait(290)
         assert shop.wait(state="failing")["error"].endswith("for 5 minutes or more: the queue orders is full")
         assert findings(shop.client)["D60"] == "critical"
         line.wait(10)
@@ -229,10 +233,38 @@ def test_an_old_row_that_leaves_at_once_is_no_failure(open_shop):
     assert "failing" not in states
 
 
-def test_a_paused_source_takes_nothing_and_fails_with_an_overdue_row(shop):
+def test_old_rows_of_a_long_transaction_are_not_overdue(shop):
+    shop.queue().put(max_messages=1)
+    for _ in range(2):
+        shop.database.insert({"payload": "x"}, age=400)
+    for lag in range(1, 4):
+        assert shop.wait(lag=lag, state="full")["oldest_seconds"] >= 400
+        shop.database.insert({"payload": "x"}, age=400)
+
+
+@pytest.mark.parametrize("zone, column", [("Europe/Berlin", "timestamp DEFAULT timezone('utc', now())"),
+                                          ("America/New_York", "timestamp DEFAULT timezone('utc', now())"), ("UTC", "timestamptz")])
+def test_without_a_usable_created_at_a_delay_counts_from_the_reading(open_shop, database, zone, column):
+    database.execute(f"ALTER TABLE nixie_outbox DROP created_at, ADD created_at {column}; ALTER DATABASE {database.name} SET timezone = '{zone}'")
+    shop = open_shop()
+    [advice] = [note["message"] for note in shop.add()["notes"] if "created_at" in note["message"]]
+    database.execute("INSERT INTO nixie_outbox (queue, message) VALUES ('orders', %s)", json.dumps({"payload": "x", "delay_seconds": 600}))
+    database.wait_until_empty()
+    [waiting] = shop.queue().all()
+    assert seconds_of(waiting["available_at"]) - seconds_of(waiting["created_at"]) == pytest.approx(600, abs=30)
+    database.execute(advice.partition("run: ")[2])
+    assert "created_at" not in json.dumps(shop.add()["notes"])
+
+
+def test_a_paused_source_takes_nothing_and_fails_with_an_overdue_row(open_shop):
+    shop = open_shop(test_clock=True)
+    line = Timeline(shop.server)
+    shop.add()
     shop.client.post("/sources/shop/pause")
-    shop.wait(state="paused")
-    shop.database.insert({"payload": "x"}, age=400)
+    shop.wait(state="paused", lag=0)
+    shop.database.insert({"payload": "x"})
+    shop.wait(state="paused", lag=1)
+    line.wait(300)
     eventually(lambda: (shop.status()["error"] or "").endswith("the source is paused"))
     time.sleep(0.3)
     assert (shop.status()["state"], shop.status()["lag"], shop.database.count()) == ("failing", 1, 1)
