@@ -36,7 +36,10 @@ struct outbox_table {
     uint64_t deleted_count;
     int64_t oid; /* known after a measurement */
     bool is_reader;
-    int64_t waiting_id; /* of the last measurement */
+    size_t row_limit;     /* of the next read */
+    struct buf oversized; /* the keys of rows that reads have found too large, and now skip */
+    bool is_at_end;       /* the last read has found no further rows */
+    int64_t waiting_id;   /* of the last measurement */
 };
 
 /* -- the name ---------------------------------------------------------------------------------- */
@@ -188,8 +191,12 @@ static bool connect_table(struct outbox_table *t, struct source_context *context
 struct outbox_table *outbox_table_open(struct source_context *context,
                                        struct outbox_limits limits) {
     struct outbox_table *t = mem_alloc(sizeof *t);
-    *t = (struct outbox_table){
-        .limits = limits, .name.max = SIZE_MAX, .sql.max = SIZE_MAX, .deleting.max = SIZE_MAX};
+    *t = (struct outbox_table){.limits = limits,
+                               .name.max = SIZE_MAX,
+                               .sql.max = SIZE_MAX,
+                               .deleting.max = SIZE_MAX,
+                               .oversized.max = SIZE_MAX,
+                               .row_limit = OUTBOX_BATCH_ROWS};
     const struct table_name name = split_name(context->config->outbox);
     if (name.schema.n > 0) {
         postgres_add_identifier(name.schema, &t->name);
@@ -216,6 +223,7 @@ void outbox_table_close(struct outbox_table *t) {
     buf_release(&t->name);
     buf_release(&t->sql);
     buf_release(&t->deleting);
+    buf_release(&t->oversized);
     free(t);
 }
 
@@ -282,24 +290,29 @@ static void add_size(struct outbox_table *t, const char *column) {
         buf_printf(&t->sql, "coalesce(octet_length(%s::text), 0)", column);
 }
 
-static void add_is_storable(struct outbox_table *t) {
-    buf_add_str(&t->sql, "(id IS NOT NULL AND uuid IS NOT NULL AND ");
-    add_size(t, "queue");
-    buf_printf(&t->sql, " <= %zu AND ", t->limits.queue_bytes);
-    add_size(t, "message");
-    buf_printf(&t->sql, " <= %zu)", t->limits.message_bytes);
-}
-
-/* The running sum ends the batch with the row that reaches BATCH_BYTES. */
+/* Sizes are computed only for the rows within the limit, and OFFSET 0 makes that happen once: a jsonb value has to be converted for it.
+ * The running sum ends the batch with the row that reaches BATCH_BYTES. An oversized row comes without its texts. */
 static void write_select(struct outbox_table *t, const struct outbox_exclusions *excluded) {
     struct buf *sql = &t->sql;
-    buf_add_str(sql,
-                "SELECT id, uuid::uuid, " CREATED_SECONDS ", queue::text, message::text "
-                "FROM (SELECT *, sum(bytes) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total "
-                "FROM (SELECT id, uuid, created_at, queue, message, ");
+    buf_printf(
+        sql,
+        "SELECT id, uuid::uuid, " CREATED_SECONDS ", CASE WHEN fits THEN queue::text END, "
+        "CASE WHEN fits THEN message::text END, fits::int "
+        "FROM (SELECT *, sum(bytes * fits::int) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total "
+        "FROM (SELECT *, bytes <= %zu AND ",
+        t->limits.message_bytes);
+    add_size(t, "queue");
+    buf_printf(sql, " <= %zu AS fits FROM (SELECT *, ", t->limits.queue_bytes);
     add_size(t, "message");
-    buf_printf(sql, " AS bytes FROM %.*s WHERE ", (int)t->name.n, t->name.p);
-    add_is_storable(t);
+    buf_printf(
+        sql,
+        " AS bytes FROM (SELECT id, uuid, created_at, queue, message FROM %.*s WHERE id IS NOT NULL AND uuid IS NOT NULL",
+        (int)t->name.n, t->name.p);
+    if (t->oversized.n > 0) {
+        buf_add_str(sql, " AND id <> ALL (");
+        add_ids(sql, (const void *)t->oversized.p, t->oversized.n / sizeof(struct outbox_key));
+        buf_add_byte(sql, ')');
+    }
     if (excluded->row_count > 0) {
         buf_add_str(sql, " AND NOT (");
         add_is_among(sql, excluded->rows, excluded->row_count);
@@ -311,8 +324,12 @@ static void write_select(struct outbox_table *t, const struct outbox_exclusions 
     }
     buf_printf(
         sql,
-        "%s ORDER BY id LIMIT %d) AS first_rows) AS summed WHERE total - bytes < %d ORDER BY id",
-        excluded->queue_count > 0 ? ")" : "", OUTBOX_BATCH_ROWS, BATCH_BYTES);
+        "%s ORDER BY id LIMIT %zu) AS first_rows OFFSET 0) AS sized) AS judged) AS summed WHERE total - bytes < %d OR NOT fits ORDER BY id",
+        excluded->queue_count > 0 ? ")" : "", t->row_limit, BATCH_BYTES);
+}
+
+void outbox_table_begin_with_one_row(struct outbox_table *t) {
+    t->row_limit = 1;
 }
 
 void outbox_table_release_rows(struct outbox_table *t) {
@@ -322,31 +339,37 @@ void outbox_table_release_rows(struct outbox_table *t) {
 
 bool outbox_table_read(struct outbox_table *t, const struct outbox_exclusions *excluded,
                        struct outbox_batch *ret, bool *ret_has_more) {
-    enum { ID, UUID, CREATED_AT, QUEUE, MESSAGE, COLUMN_COUNT };
+    enum { ID, UUID, CREATED_AT, QUEUE, MESSAGE, FITS, COLUMN_COUNT };
     outbox_table_release_rows(t);
     write_select(t, excluded);
     if ((t->rows = run(t, COLUMN_COUNT)) == NULL)
         return false;
-    int count = 0;
-    size_t bytes = 0;
-    for (; count < PQntuples(t->rows) && count < OUTBOX_BATCH_ROWS; count++) {
+    const int returned = MIN(PQntuples(t->rows), OUTBOX_BATCH_ROWS);
+    size_t count = 0, bytes = 0;
+    for (int i = 0; i < returned; i++) {
         struct outbox_row *row = &ret->rows[count];
         *row = (struct outbox_row){
-            .key.id = integer_at(t->rows, count, ID),
-            .created_at = PQgetisnull(t->rows, count, CREATED_AT)
+            .key.id = integer_at(t->rows, i, ID),
+            .created_at = PQgetisnull(t->rows, i, CREATED_AT)
                               ? -1
-                              : MAX(time_at(t->rows, count, CREATED_AT) + t->clock_lead_ms, 0),
-            .queue = text_at(t->rows, count, QUEUE),
-            .text = text_at(t->rows, count, MESSAGE)};
-        if (!outbox_uuid_parse(text_at(t->rows, count, UUID), row->key.uuid) ||
+                              : MAX(time_at(t->rows, i, CREATED_AT) + t->clock_lead_ms, 0),
+            .queue = text_at(t->rows, i, QUEUE),
+            .text = text_at(t->rows, i, MESSAGE)};
+        if (!outbox_uuid_parse(text_at(t->rows, i, UUID), row->key.uuid) ||
             row->text.n > t->limits.message_bytes || row->queue.n > t->limits.queue_bytes)
             return source_fail(t->connection->context, "the database returned an unexpected row");
-        ret->outcomes[count] = OUTBOX_UNDECIDED;
+        if (integer_at(t->rows, i, FITS))
+            ret->outcomes[count++] = OUTBOX_UNDECIDED;
+        else
+            buf_add(&t->oversized, &row->key, sizeof row->key);
         bytes += row->text.n;
     }
-    ret->count = (size_t)count;
+    ret->count = count;
     ret->done = 0;
-    *ret_has_more = count == OUTBOX_BATCH_ROWS || bytes >= BATCH_BYTES;
+    *ret_has_more = (size_t)returned == t->row_limit || bytes >= BATCH_BYTES;
+    t->is_at_end = !*ret_has_more;
+    if (count > 0) /* so many rows of this size fill a batch */
+        t->row_limit = MIN(count * BATCH_BYTES / MAX(bytes, 1) + 1, OUTBOX_BATCH_ROWS);
     return true;
 }
 
@@ -437,39 +460,68 @@ static bool look_for_other_reader(struct outbox_table *t, bool *ret) {
     return true;
 }
 
-bool outbox_table_measure(struct outbox_table *t, struct outbox_backlog *ret) {
-    enum { ROWS, OLDEST, NOW, OVERSIZED, OVERSIZED_ID, DATABASE_ID, OID, WAITING_ID, COLUMN_COUNT };
+/* Needs only the index. It names every column, so that a missing one is an error. */
+static bool inspect(struct outbox_table *t, struct outbox_backlog *ret) {
+    enum { NOW, DATABASE_ID, OID, WAITING_ID, HAS_ROWS, COLUMN_COUNT };
+    const int n = (int)t->name.n;
     buf_add_str(
         &t->sql,
-        "SELECT count(*), coalesce(min(" CREATED_SECONDS
-        "), date_part('epoch', clock_timestamp())), "
-        "date_part('epoch', clock_timestamp()), count(*) FILTER (WHERE NOT is_storable), "
-        "min(id) FILTER (WHERE NOT is_storable), concat_ws(' ', date_part('epoch', pg_postmaster_start_time()), "
+        "SELECT date_part('epoch', clock_timestamp()), concat_ws(' ', date_part('epoch', pg_postmaster_start_time()), "
         "(SELECT oid FROM pg_database WHERE datname = current_database())), ");
     postgres_add_literal(buf_span(&t->name), &t->sql);
-    buf_printf(&t->sql,
-               "::regclass::oid, coalesce((SELECT min(id) FROM %.*s WHERE id = %" PRId64
-               "), (SELECT min(id) FROM %.*s)) FROM (SELECT id, created_at, ",
-               (int)t->name.n, t->name.p, t->waiting_id, (int)t->name.n, t->name.p);
-    add_is_storable(t);
-    buf_printf(&t->sql, " AS is_storable FROM %.*s LIMIT %d) AS waiting", (int)t->name.n, t->name.p,
-               OUTBOX_COUNT_MAX);
+    buf_printf(
+        &t->sql,
+        "::regclass::oid, coalesce((SELECT min(id) FROM %.*s WHERE id = %" PRId64
+        "), (SELECT min(id) FROM %.*s)), EXISTS (SELECT uuid::uuid, created_at, queue, message FROM %.*s)::int",
+        n, t->name.p, t->waiting_id, n, t->name.p, n, t->name.p);
     const int64_t sent_at = clock_now_ms();
     PGresult *result = run(t, COLUMN_COUNT);
     if (result == NULL)
         return false;
-    const int64_t now = time_at(result, 0, NOW), age_ms = now - time_at(result, 0, OLDEST);
-    compare_clocks(t, sent_at, now);
-    *ret = (struct outbox_backlog){.rows = integer_at(result, 0, ROWS),
-                                   .oldest_ms =
-                                       age_ms > 0 && integer_at(result, 0, ROWS) > 0 ? age_ms : 0,
-                                   .has_oversized = integer_at(result, 0, OVERSIZED) > 0,
-                                   .oversized_id = integer_at(result, 0, OVERSIZED_ID)};
+    compare_clocks(t, sent_at, time_at(result, 0, NOW));
+    ret->rows = integer_at(result, 0, HAS_ROWS) ? -1 : 0;
     t->waiting_id = ret->waiting_id = integer_at(result, 0, WAITING_ID);
     t->oid = integer_at(result, 0, OID);
     snprintf(ret->table_id, sizeof ret->table_id, "table %s %" PRId64,
              PQntuples(result) > 0 ? PQgetvalue(result, 0, DATABASE_ID) : "", t->oid);
     PQclear(result);
+    return true;
+}
+
+/* If only the statement fails, the number stays unknown. */
+static bool count_rows(struct outbox_table *t, struct outbox_backlog *ret) {
+    enum { ROWS, OLDEST, NOW, KEYLESS, KEYLESS_ID, COLUMN_COUNT };
+    buf_printf(
+        &t->sql,
+        "SET LOCAL statement_timeout = '5s'; SELECT count(*), min(" CREATED_SECONDS
+        "), date_part('epoch', clock_timestamp()), "
+        "count(*) FILTER (WHERE is_keyless), min(id) FILTER (WHERE is_keyless) "
+        "FROM (SELECT id, created_at, id IS NULL OR uuid IS NULL AS is_keyless FROM %.*s LIMIT %d) AS waiting",
+        (int)t->name.n, t->name.p, OUTBOX_COUNT_MAX);
+    PGresult *result = run(t, COLUMN_COUNT);
+    if (result == NULL)
+        return postgres_recover(t->connection);
+    ret->rows = integer_at(result, 0, ROWS);
+    if (ret->rows > 0 && !PQgetisnull(result, 0, OLDEST))
+        ret->oldest_ms = MAX(time_at(result, 0, NOW) - time_at(result, 0, OLDEST), 0);
+    ret->has_oversized = integer_at(result, 0, KEYLESS) > 0;
+    ret->oversized_id = integer_at(result, 0, KEYLESS_ID);
+    PQclear(result);
+    return true;
+}
+
+bool outbox_table_measure(struct outbox_table *t, struct outbox_backlog *ret) {
+    *ret = (struct outbox_backlog){0};
+    if (!inspect(t, ret) || (ret->rows != 0 && !count_rows(t, ret)))
+        return false;
+    if (t->oversized.n > 0 && ret->rows != 0) {
+        const struct outbox_key *first = (const void *)t->oversized.p;
+        ret->has_oversized = true;
+        ret->oversized_id = first->id;
+    }
+    if (t->is_at_end) /* the next reads find those that are still there, and still too large */
+        buf_clear(&t->oversized);
+    t->is_at_end = false;
     return look_for_other_reader(t, &ret->has_other_reader);
 }
 

@@ -35,6 +35,8 @@ struct outbox_exclusions {
  * next read or outbox_table_release_rows. *ret_has_more is true if the batch is full. */
 bool outbox_table_read(struct outbox_table *t, const struct outbox_exclusions *excluded,
                        struct outbox_batch *ret, bool *ret_has_more);
+/* Makes the next read as cheap as possible. */
+void outbox_table_begin_with_one_row(struct outbox_table *t);
 void outbox_table_release_rows(struct outbox_table *t);
 /* Succeeds only if none of these rows remains. Without any, it still tests the permission. */
 bool outbox_table_delete(struct outbox_table *t, const struct outbox_key *keys, size_t count);
@@ -45,7 +47,7 @@ bool outbox_table_await_delete(struct outbox_table *t);
 uint64_t outbox_table_deleted_count(const struct outbox_table *t);
 
 struct outbox_backlog {
-    int64_t rows;
+    int64_t rows;       /* -1: there are some, but counting them has failed */
     int64_t waiting_id; /* the same as last time while that row remains; otherwise the lowest id */
     int64_t oldest_ms;  /* the age of the oldest row, by the database's clock */
     bool has_oversized; /* a row exceeds the limits, or lacks its uuid */

@@ -45,7 +45,7 @@ struct source_outbox {
     uint64_t cleaned_count; /* rows that the last run has deleted for that reason */
     atomic_bool
         is_deleting; /* rows that this connection has read are stored, and still in the table */
-    bool may_read, has_more, should_reconnect;
+    bool may_read, has_more, has_read_failed, should_reconnect;
     struct buf full_queues; /* struct full_queue */
 
     size_t deleting_count; /* the rows of the deletion in progress, unless it is a cleanup */
@@ -96,7 +96,10 @@ static bool read_batch(struct source_outbox *o, size_t undeleted_count) {
                                                .queue_count = full_count(o),
                                                .rows = (const void *)o->stored.p,
                                                .row_count = undeleted_count};
-    return outbox_table_read(o->session.handle, &excluded, &o->batch, &o->has_more);
+    if (o->has_read_failed) /* the rows may be so large that it timed out */
+        outbox_table_begin_with_one_row(o->session.handle);
+    o->has_read_failed = !outbox_table_read(o->session.handle, &excluded, &o->batch, &o->has_more);
+    return !o->has_read_failed;
 }
 
 static void parse_batch(struct source_outbox *o) {

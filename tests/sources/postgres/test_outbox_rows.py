@@ -34,6 +34,42 @@ def test_a_column_of_type_jsonb_works_too(shop):
     assert shop.payloads() == ["0", "1"]
 
 
+def put_behind_a_view(database, message="message", condition="true"):
+    """Returns the name of the view, through which a test observes or fails the source's statements."""
+    database.execute(f"CREATE VIEW watched AS SELECT id, uuid, created_at, queue, {message} AS message FROM nixie_outbox WHERE {condition};"
+                     "GRANT SELECT, DELETE ON watched TO nixie")
+    return "watched"
+
+
+def test_each_message_of_a_large_backlog_is_loaded_only_a_few_times(open_shop, database):
+    database.execute("CREATE SEQUENCE loads; GRANT USAGE ON loads TO nixie; CREATE FUNCTION load(message text) RETURNS text STABLE "
+                     "LANGUAGE plpgsql AS $$BEGIN PERFORM nextval('loads'); RETURN message; END$$")
+    database.execute("INSERT INTO nixie_outbox (queue, message) SELECT 'orders', json_build_object('payload', repeat('x', 50000)) "
+                     "FROM generate_series(1, 600)")
+    shop = open_shop()
+    shop.add(outbox=put_behind_a_view(database, message="load(message)"))
+    shop.wait(consumed=600, lag=0)
+    assert database.execute("SELECT last_value FROM loads") < 3 * 600
+
+
+def test_a_failing_count_leaves_the_lag_unknown(open_shop, database):
+    shop = open_shop()
+    shop.queue().put(max_messages=2)
+    database.insert_numbered(3)
+    shop.add(outbox=put_behind_a_view(database, condition="1 / (strpos(current_query(), 'AS waiting') = 0)::int = 1"))
+    shop.wait(state="full", consumed=2, lag=None, errors=0)
+    shop.queue().put(max_messages=3)
+    shop.wait(state="running", consumed=3, lag=0, errors=0)
+
+
+def test_more_oversized_rows_than_a_batch_block_nothing_and_are_read_once_corrected(shop):
+    shop.database.insert_numbered(1500, "q" * 2000)
+    shop.database.insert({"payload": "later"})
+    shop.wait(consumed=1, lag=1500)
+    shop.database.execute("UPDATE nixie_outbox SET queue = 'orders'")
+    shop.wait(consumed=1501, lag=0, warning=None)
+
+
 def test_a_low_id_that_commits_late_is_read_and_a_rollback_is_not(shop):
     with shop.database.connect() as slow, shop.database.connect() as failed:
         for connection, payload in (slow, "slow"), (failed, "failed"):
