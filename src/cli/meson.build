@@ -75,6 +75,7 @@ core_sources += files(
   'commands/source.c',
   'commands/source_letters.c',
   'commands/source_skip.c',
+  'commands/source_url.c',
   'commands/stats.c',
   'commands/token.c',
   'commands/top.c',

@@ -4,6 +4,7 @@
 #include "base/percent.h"
 #include "base/setting.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 #include <wchar.h>
@@ -195,4 +196,14 @@ enum err text_seconds(const char *s, int64_t min, int64_t max, int64_t *ret_seco
         return ERR_INVALID;
     *ret_seconds = ms / 1000;
     return OK;
+}
+
+void text_add_shell_word(struct span word, struct buf *out) {
+    bool is_plain = true;
+    for (size_t i = 0; i < word.n; i++)
+        is_plain &= isalnum(word.p[i]) || strchr("._-/:", word.p[i]) != NULL;
+    buf_add_str(out, is_plain ? "" : "'");
+    for (size_t i = 0; i < word.n; i++)
+        buf_add_span(out, word.p[i] == '\'' ? span_str("'\"'\"'") : span_of(word.p + i, 1));
+    buf_add_str(out, is_plain ? "" : "'");
 }

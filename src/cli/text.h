@@ -43,3 +43,6 @@ enum err text_seconds(const char *s, int64_t min, int64_t max, int64_t *ret_seco
 /* The same in milliseconds. */
 enum err text_milliseconds(const char *s, int64_t min, int64_t max, int64_t *ret_ms) MUST_CHECK;
 enum err text_number(struct span s, int64_t min, int64_t max, int64_t *ret) MUST_CHECK;
+
+/* Appends the word, in quotes if a shell needs them. */
+void text_add_shell_word(struct span word, struct buf *out);

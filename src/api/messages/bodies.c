@@ -79,7 +79,8 @@ enum body_verdict enqueue_body_read(struct enqueue_body *b, const struct json *v
         b->count = 1;
         struct fields f = {.object = v, .prefix = "", .errors = errors, .is_lenient = true};
         message_json_read(&b->items[0], &b->contents[0], &f,
-                          (struct message_json_options){limits->is_for_topic, limits->header_key},
+                          (struct message_json_options){.is_for_topic = limits->is_for_topic,
+                                                        .header_key = limits->header_key},
                           &b->bytes);
         if (content_is_too_large(&b->contents[0], "", limits->payload_bytes_max, errors))
             return BODY_TOO_LARGE;

@@ -5,6 +5,7 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/source_letters.h"
 #include "cli/commands/source_skip.h"
+#include "cli/commands/source_url.h"
 #include "cli/input.h"
 #include "cli/options.h"
 #include "cli/out.h"
@@ -297,8 +298,12 @@ static int add_source(struct remote *r, const char *name, const char *url) {
     if ((code = write_definition(r, url)) >= 0)
         return code;
     remote_run(r, "PUT", SOURCE_PROBE_WAIT_S);
-    if ((code = remote_check(r, name)) >= 0)
+    if ((code = remote_check(r, name)) >= 0) {
+        source_url_advise(r->cli, &(struct outbox_command){name, url, given.outbox, &given.allow,
+                                                           &given.options, given.replaces,
+                                                           given.is_dry_run});
         return code;
+    }
     if (r->cli->format == FORMAT_TABLE)
         print_findings(r->reply);
     else

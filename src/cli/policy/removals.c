@@ -5,7 +5,6 @@
 #include "cli/ask.h"
 #include "cli/text.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -20,16 +19,6 @@ static const struct wording {
     {"idle", "pending message", " if the queue stays unused"},
     {NULL, "message", ""},
 };
-
-static void add_shell_word(struct span word, struct buf *out) {
-    bool is_plain = true;
-    for (size_t i = 0; i < word.n; i++)
-        is_plain &= isalnum(word.p[i]) || strchr("._-/:", word.p[i]) != NULL;
-    buf_add_str(out, is_plain ? "" : "'");
-    for (size_t i = 0; i < word.n; i++)
-        buf_add_span(out, word.p[i] == '\'' ? span_str("'\"'\"'") : span_of(word.p + i, 1));
-    buf_add_str(out, is_plain ? "" : "'");
-}
 
 static void warn(const struct cli *cli, struct span queue, const struct buf *text) {
     struct buf line = {.max = SIZE_MAX};
@@ -61,7 +50,7 @@ static void report_one(const struct cli *cli, const struct json *removal) {
     if (is_restorable) {
         buf_add_str(
             &text, "; to undo that within 24 hours, correct the setting and run: nixie undiscard ");
-        add_shell_word(queue, &text);
+        text_add_shell_word(queue, &text);
         buf_add_str(&text, " --policy");
     }
     warn(cli, queue, &text);

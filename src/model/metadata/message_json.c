@@ -12,7 +12,8 @@ size_t content_bytes_max(size_t body_bytes_max) {
     return BYTES_FACTOR * body_bytes_max + 1024;
 }
 
-static void read_payload(struct content *c, const struct fields *f, struct buf *bytes) {
+static void read_payload(struct content *c, const struct fields *f, bool accepts_document,
+                         struct buf *bytes) {
     const struct json *text = json_get(f->object, "payload");
     const struct json *base64 = field_get(f, "payload_base64");
     c->is_payload_null = field_bool(f, "payload_null", false);
@@ -27,6 +28,13 @@ static void read_payload(struct content *c, const struct fields *f, struct buf *
     if (text != NULL && base64 != NULL) {
         field_error_add(f->errors, f->prefix, "payload_base64", "conflict",
                         "must not be given together with payload");
+        return;
+    }
+    if (accepts_document && (json_is(text, JSON_OBJECT) || json_is(text, JSON_ARRAY))) {
+        const size_t at = bytes->n;
+        json_dump_exact(text, bytes);
+        c->payload_at = at + 1;
+        c->payload.n = bytes->n - at;
         return;
     }
     if (text != NULL) {
@@ -74,15 +82,20 @@ static void read_headers(struct content *c, const struct fields *f, size_t bytes
     c->headers.n = n;
 }
 
-void content_read(struct content *c, const struct fields *f, size_t headers_bytes_max,
-                  struct buf *bytes) {
+static void read_content(struct content *c, const struct fields *f, size_t headers_bytes_max,
+                         bool accepts_document, struct buf *bytes) {
     *c = (struct content){0};
     buf_reserve(bytes, 1); /* places count from memory that is there, also when nothing is in it */
-    read_payload(c, f, bytes);
+    read_payload(c, f, accepts_document, bytes);
     if (c->is_payload_null && c->payload.n > 0)
         field_error_add(f->errors, f->prefix, "payload_null", "conflict",
                         "requires an empty payload");
     read_headers(c, f, headers_bytes_max, bytes);
+}
+
+void content_read(struct content *c, const struct fields *f, size_t headers_bytes_max,
+                  struct buf *bytes) {
+    read_content(c, f, headers_bytes_max, false, bytes);
 }
 
 void content_place(struct content *c, const struct buf *bytes) {
@@ -132,7 +145,7 @@ void message_json_read(struct message_new *m, struct content *c, const struct fi
         "payload_null",  "key",         "headers",        "idempotency_key", NULL};
     *m = (struct message_new){0};
 
-    content_read(c, f, LIMIT_HEADERS, bytes);
+    read_content(c, f, LIMIT_HEADERS, options.accepts_document, bytes);
     m->max_retries = (uint8_t)field_int(f, "max_retries", 1, LIMIT_RETRIES, 0);
     m->priority = (uint8_t)field_int(f, "priority", 0, PRIORITY_MAX, 0);
     m->delay_ms = field_seconds(f, "delay_seconds", 0, LIMIT_DELAY_SECONDS);

@@ -30,6 +30,7 @@ bool content_is_too_large(const struct content *c, const char *prefix, size_t pa
 
 struct message_json_options {
     bool is_for_topic;      /* it may have a routing key */
+    bool accepts_document;  /* a payload that is an object or array becomes its JSON text */
     struct span header_key; /* of the header Idempotency-Key; p is NULL without that header */
 };
 

@@ -60,7 +60,8 @@ static void read_message(struct outbox_row *row, size_t payload_bytes_max) {
     const struct fields f = {
         .object = row->json, .prefix = "", .errors = &errors, .is_lenient = true};
     struct content content;
-    message_json_read(&row->message, &content, &f, (struct message_json_options){0}, &row->decoded);
+    message_json_read(&row->message, &content, &f,
+                      (struct message_json_options){.accepts_document = true}, &row->decoded);
     if (errors.count > 0) {
         outbox_row_reject(row, "InvalidMessage", "%s %s", errors.items[0].field,
                           errors.items[0].message);

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "model/outbox/url.h"
 #include "net/tls.h"
 #include "sources/postgres/lookup.h"
 #include "sources/transport.h"
@@ -57,11 +58,8 @@ static const char *ssl_mode(const struct source_config *config, const PQconninfo
     return mode != NULL ? mode : has_tls_option ? "verify-full" : "prefer";
 }
 
-/* The other parameters would name files of this machine, or hold secrets. */
 static bool check_parameters(struct source_context *context, const PQconninfoOption *url) {
-    static const char *const accepted[] = {
-        "host", "port", "user", "dbname", "sslmode", "channel_binding", "target_session_attrs",
-        NULL};
+    static const char *const accepted[] = {OUTBOX_URL_PARAMETERS, NULL};
     static const char *const without_tls[] = {"disable", "allow", "prefer", NULL};
     static const char *const with_tls[] = {"require", "verify-ca", "verify-full", NULL};
     for (const PQconninfoOption *o = url; o->keyword != NULL; o++)

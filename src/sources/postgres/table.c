@@ -98,12 +98,17 @@ static void explain_error(const struct outbox_table *t) {
     } else if (strcmp(c->sqlstate, "42703") == 0) { /* undefined_column */
         buf_printf(&text, "%s; the table needs these columns: " COLUMNS, c->context->error);
     } else if (strcmp(c->sqlstate, "42501") == 0) { /* insufficient_privilege */
-        buf_printf(&text, "%s; run: ", c->context->error);
-        if (strstr(c->context->error, "row-level security") != NULL)
-            buf_printf(&text, "ALTER TABLE %.*s DISABLE ROW LEVEL SECURITY;", (int)t->name.n,
-                       t->name.p);
-        else
+        if (strstr(c->context->error, "row-level security") != NULL) {
+            buf_printf(
+                &text,
+                "%s; create the table in another schema that needs no row-level security, or run: ALTER ROLE ",
+                c->context->error);
+            postgres_add_identifier(span_str(PQuser(c->pg)), &text);
+            buf_add_str(&text, " BYPASSRLS;");
+        } else {
+            buf_printf(&text, "%s; run: ", c->context->error);
             add_grant(t, &text);
+        }
     }
     if (text.n > 0)
         (void)source_fail(c->context, "%.*s", (int)text.n, text.p);

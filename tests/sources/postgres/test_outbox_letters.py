@@ -23,7 +23,7 @@ def assert_is_the_full_message(message):
     ("", "orders", "InvalidJSON", "line 1"),
     ('[{"payload": "x"}]', "orders", "InvalidMessage", "one JSON object"),
     ('{"payload": "x", "delay": 5}', "orders", "InvalidMessage", "delay"),
-    ('{"payload": {"a": 1}}', "orders", "InvalidMessage", "payload must be a string"),
+    ('{"payload": 1}', "orders", "InvalidMessage", "payload must be a string"),
     ('{"payload": "x", "routing_key": "r"}', "orders", "InvalidMessage", "routing_key"),
     ({"payload": "x" * 2_000_000}, "orders", "MessageTooLarge", "payload-max"),
     ({"payload": "x" * 200}, "orders-small", "MessageTooLarge", "max_bytes is 100"),

@@ -27,6 +27,14 @@ def test_a_row_gives_the_same_message_as_a_request(shop, message):
     assert sent == read
 
 
+def test_an_object_or_array_as_the_payload_is_stored_as_its_json(shop):
+    documents = ['{"order":123456789012345678901234567890,"price":1.10,"name":"Größe"}', "[1,{}]", "{}"]
+    for document in documents:
+        shop.database.insert(f'{{"payload": {document}, "headers": {{"a": 1}}}}')
+    shop.database.wait_until_empty()
+    assert shop.payloads() == documents
+
+
 def test_a_column_of_type_jsonb_works_too(shop):
     shop.database.execute("ALTER TABLE nixie_outbox ALTER message TYPE jsonb USING message::jsonb")
     shop.database.insert_numbered(2)

@@ -2,6 +2,7 @@
 import contextlib
 import json
 import pathlib
+import shlex
 import shutil
 import socket
 import subprocess
@@ -81,6 +82,22 @@ def test_the_printed_sql_corrects_a_permission(open_shop, database, fault):
     database.execute(reply.json["detail"].partition("run: ")[2])
     shop.add()
     assert_delivers(shop)
+    assert database.execute("SELECT relrowsecurity FROM pg_class WHERE relname = 'nixie_outbox'") == ("SECURITY" in fault)
+    database.execute("ALTER ROLE nixie NOBYPASSRLS")
+
+
+@pytest.mark.parametrize("login, query, corrected, options", [
+    (":hun@ter2", "?sslmode=require&pgbouncer=true", "?sslmode=require", ["--option", "password=shop-password"]),
+    ("", "?password=hunter2&connect_timeout=5", "", ["--option", "password=shop-password"]),
+    ("", "?sslrootcert=system&channel_binding=require", "?sslmode=verify-full&channel_binding=require", [])])
+def test_a_pasted_url_gets_the_corrected_command(open_shop, database, identity, login, query, corrected, options):
+    shop = open_shop(secrets={"shop-password": PASSWORD}, env={"SSL_CERT_FILE": str(identity[0])})
+    given = ["--outbox", "nixie_outbox", "--allow", "orders*", *([] if options else ["--option", "password=password"])]
+    done = command(shop, "source", "add", "shop", database.url(query).replace("@", login + "@"), *given)
+    assert done.returncode != 0 and "ter2" not in done.stdout + done.stderr, done
+    words = shlex.split(done.stderr.partition("run: nixie ")[2])
+    assert words == ["source", "add", "shop", database.url(corrected), *given, *options]
+    assert command(shop, *words).returncode == 0
 
 
 def test_the_printed_sql_grants_the_use_of_a_schema(open_shop, database):
