@@ -132,6 +132,15 @@ def test_the_outbox_under_the_fixture(outbox_project):
     assert " 48 passed" in outbox_project.run_cases("outbox_cases.py")
 
 
+def test_the_worker_reports_an_outbox_that_nobody_reads(outbox_project, database):
+    outbox_project.run("python manage.py migrate nixie_outbox")
+    database.query("INSERT INTO nixie_outbox (queue, message, created_at) VALUES ('default', '{}', now() - interval '4 min')")
+    assert "has waited" not in outbox_project.shell("from nixie.django._outbox_watch import report_overdue_row\nreport_overdue_row('default')")
+    database.query("UPDATE nixie_outbox SET created_at = now() - interval '1 hour'")
+    with outbox_project.worker() as worker:
+        worker.until(lambda: "has waited for 60 minutes" in worker.output.read_text(), lambda: "no error was logged", 60)
+
+
 def test_the_migration_creates_the_table_of_the_manual(outbox_project, database):
     def schema(name):
         done = database.run("pg_dump", "--schema-only", "--no-privileges", "--table", "nixie_outbox*", name)

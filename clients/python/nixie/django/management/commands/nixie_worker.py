@@ -10,6 +10,7 @@ from nixie import NixieError, Worker
 from nixie._worker import run_together
 from nixie.django import NixieBackend, run_task
 from nixie.django._handler import run_task_and_keep_thread
+from nixie.django._outbox_watch import watching
 
 
 class Command(BaseCommand):
@@ -43,6 +44,7 @@ class Command(BaseCommand):
                        for queue in queues]
             self.stdout.write(f"Running the tasks of: {', '.join(queues)}")
             self.stdout.flush()
-            asyncio.run(run_together(workers))
+            with watching(backend.outbox_database):
+                asyncio.run(run_together(workers))
         except (NixieError, ValueError) as error:
             raise CommandError(error) from error
