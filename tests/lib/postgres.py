@@ -35,8 +35,11 @@ class Postgres:
 
     def kill(self) -> None:
         """Ends all its processes at once, so the next start recovers from a crash."""
+        self.stop(signal.SIGQUIT)
+
+    def stop(self, mode: signal.Signals = signal.SIGINT) -> None:
         if self.process is not None:
-            self.process.send_signal(signal.SIGQUIT)
+            self.process.send_signal(mode)
             self.process.wait()
             self.process = None
 
@@ -73,6 +76,24 @@ def running(port: int | None = None, identity: tuple[pathlib.Path, pathlib.Path]
             server.add_file("server.key", identity[1])
         try:
             server.start()
+            yield server
+        finally:
+            server.kill()
+
+
+@contextlib.contextmanager
+def replica_of(primary: Postgres, port: int) -> Iterator[Postgres]:
+    """A replica that is already streaming."""
+    with tempfile.TemporaryDirectory(prefix="postgres-") as folder:
+        if USER:
+            shutil.chown(folder, USER)
+        subprocess.run([programs() / "pg_basebackup", "--pgdata", "data", "--host", primary.host, "--port", str(primary.port),
+                        "--username", "postgres", "--write-recovery-conf", "--checkpoint", "fast", "--no-sync"],
+                       cwd=folder, user=USER, check=True, timeout=120)
+        server = Postgres(folder, port, ["fsync=off"])
+        try:
+            server.start()
+            eventually(lambda: primary.query("SELECT state FROM pg_stat_replication") == "streaming", 60)
             yield server
         finally:
             server.kill()

@@ -1,7 +1,9 @@
 """Each committed row becomes exactly one message, in order, through faults of both servers and of the network between them."""
 import contextlib
 import json
+import pathlib
 import random
+import subprocess
 import threading
 import time
 
@@ -9,6 +11,7 @@ import psycopg
 import pytest
 
 from lib import postgres as postgres_module
+from lib import sdk
 from lib.cluster import Cluster
 from lib.false_clock import FalseClock
 from lib.hung_disk import HungDisk
@@ -17,8 +20,12 @@ from lib.kafka_client import shared_broker, unique
 from lib.network import Network
 from lib.observe import eventually
 from lib.outbox import Database, Shop, write_secrets
+from lib.server import environment
 
 QUEUES = ["orders-a", "orders-b"]
+INSERT = "INSERT INTO nixie_outbox (queue, message) VALUES (%s, %s)"
+GORM_INSERT = f"INSERT INTO nixie_outbox (uuid, created_at, queue, message) VALUES ('{0:032}', now(), %s, %s)"
+MIGRATIONS = pathlib.Path(__file__).with_name("migrations")
 
 
 @pytest.fixture
@@ -37,7 +44,8 @@ def network():
 class Ledger:
     """Writers insert each job together with a row of the table `orders`, which is the truth even if a commit's reply is lost."""
 
-    def __init__(self, database):
+    def __init__(self, database, insert=INSERT):
+        self.insert = insert
         self.database, self.writers, self.is_stopping = database, [], threading.Event()
         self.times, self.rollbacks = {}, 0  # by job: when its transaction began and ended
         database.execute("CREATE TABLE orders (job text, queue text)")
@@ -70,7 +78,7 @@ class Ledger:
         for job in jobs:
             queue = chance.choice(QUEUES)
             connection.execute("INSERT INTO orders VALUES (%s, %s)", [job, queue])
-            connection.execute("INSERT INTO nixie_outbox (queue, message) VALUES (%s, %s)", [queue, json.dumps({"payload": job})])
+            connection.execute(self.insert, [queue, json.dumps({"payload": job})])
         time.sleep(0.4 if chance.random() < 0.02 else 0)
         if chance.random() < 0.1:
             connection.rollback()
@@ -138,6 +146,43 @@ def test_one_server(start, database, network, tmp_path):
         shop.server.restart(kill=True)
         await_progress(shop)
     ledger.check(shop)
+
+
+@pytest.mark.parametrize("tool, build, insert", [("alembic", sdk.python, INSERT), ("knex", sdk.javascript, INSERT),
+                                                 ("gorm", sdk.go, GORM_INSERT)], ids=["alembic", "knex", "gorm"])
+def test_a_table_of_an_orm_in_a_local_time_zone(open_shop, database, network, tmp_path, tool, build, insert):
+    database.execute("DROP TABLE nixie_outbox; CREATE ROLE owner LOGIN SUPERUSER PASSWORD 'secret';"
+                     f"ALTER DATABASE {database.name} SET timezone = 'America/New_York'")
+    subprocess.run([*build(MIGRATIONS / tool, tmp_path), database.url().replace("nixie@", "owner:secret@")], env=environment(),
+                   check=True, timeout=120)
+    database.execute("GRANT SELECT, DELETE ON nixie_outbox TO nixie")
+    shop, ledger = open_shop(), Ledger(database, insert)
+    shop.add(url=database.url(port=network.route(database.postgres.port)))
+    with ledger.writing():
+        await_progress(shop)
+        freeze_before_a_delete(network, shop)
+        shop.server.kill()
+        network.restore()
+        shop.server.start()
+        await_progress(shop)
+        database.postgres.kill()
+        database.postgres.start()
+        await_progress(shop)
+    ledger.check(shop)
+
+
+def test_the_promotion_of_a_streaming_replica(open_shop, database):
+    """The primary shuts down under load, and first sends every commit to the replica."""
+    shop, ledger, primary = open_shop(), Ledger(database), database.postgres
+    with postgres_module.replica_of(primary, free_ports(1)[0]) as replica:
+        shop.add(url=f"postgres://nixie@127.0.0.1:{primary.port},127.0.0.1:{replica.port}/{database.name}?target_session_attrs=read-write")
+        with ledger.writing():
+            await_progress(shop, 200)
+            primary.stop()
+            assert replica.query("SELECT pg_promote()") == "t"
+            database.postgres = replica
+            await_progress(shop, 200)
+        ledger.check(shop)
 
 
 def test_a_failover(database, network, tmp_path):
