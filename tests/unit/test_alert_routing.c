@@ -15,7 +15,8 @@ static void check_only_alert(const struct buf *list, enum alert_kind kind) {
 }
 
 static void a_key_alone_selects_the_events_api(void) {
-    const struct alerts_settings settings = {.receivers[RECEIVER_PAGER] = span_str("pagerduty:" KEY)};
+    const struct alerts_settings settings = {.receivers[RECEIVER_PAGER] =
+                                                 span_str("pagerduty:" KEY)};
     struct alert_routing routing;
     alert_routing_init(&routing, &settings);
     check_only_alert(&routing.queues, ALERT_OBJECTIVE);
