@@ -76,7 +76,8 @@ fuzz_targets = [
 ]
 # Further sources and libraries of a target, for those that have some.
 fuzz_sources = {
-  'amqp_session': ['amqp_conn.c'],
+  'amqp_session': ['amqp_conn.c', 'no_refusals.c'],
+  'grpc_session': ['no_refusals.c'],
   'json': ['jansson_oracle.c'],
 }
 fuzz_dependencies = {
