@@ -419,7 +419,7 @@ def test_ordinary_backups_have_no_lag_and_no_audited_starts(timed, folder):
 
 def test_the_doctor_advises_a_first_backup(server, folder):
     client = Client(server)
-    client.queue("q").put(owner="ann", breaker={})
+    client.queue("q").put(owner="ann", breaker={}, alerts=[{"kind": "unhealthy", "url": "https://alerts.example/"}])
     assert findings(client) == {}
     client.queue("q").enqueue()
     done = run("doctor", "--strict", env=server_env(server))

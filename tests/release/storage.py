@@ -111,6 +111,11 @@ def picture(c):
 NOT_STORED = {"consumers", "claiming", "looked_at", "warnings", "nixie_version", "product_version"}
 
 
+def reworded(old, where):
+    """A late incident now ends with its own messages, and the sentence about its end says so."""
+    return old.replace("no message has been due", "none of its messages has been due") if where.endswith(".ends_when") else old
+
+
 def counts_for_source(name, old, new):
     """Members that changed because moved dead letters now belong to their source queue (test_letter_sources.py)."""
     if name == "queue":
@@ -132,7 +137,7 @@ def differences(old, new, where=""):
     elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
         for i, (a, b) in enumerate(zip(old, new)):
             yield from differences(a, b, f"{where}[{i}]")
-    elif old != new or type(old) is not type(new):
+    elif reworded(old, where) != new or type(old) is not type(new):
         yield f"{where}: {old!r} became {new!r}"
 
 
