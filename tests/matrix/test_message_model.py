@@ -55,18 +55,20 @@ def migrate(c):
     c.run_job("/redrives")
 
 
-def publish_table(c, table):
+def publish_table(c, table, body=b""):
     raw = wire.AmqpRaw(c.node.server).login().channel()
     with raw.s:
-        raw.send(wire.publish(1, key=c.queue), wire.content_header(1, 0, 0x3000, table + b"\2"), wire.qos(1, 0))
+        raw.send(wire.publish(1, key=c.queue), wire.content_header(1, len(body), 0x3000, table + b"\2"),
+                 wire.frame(wire.BODY, 1, body) if body else b"", wire.qos(1, 0))
         raw.method(60, 11)
 
 
 def send_all_types(c, protocol):
+    """The payload is unique. On the test clock, the import could otherwise take it for another test's message with the same id."""
     if protocol is Http:
-        enqueue(c, header_list=HEADER_LIST)
+        enqueue(c, payload=c.queue, header_list=HEADER_LIST)
     else:
-        publish_table(c, TABLE)
+        publish_table(c, TABLE, c.queue.encode())
     migrate(c)
 
 
