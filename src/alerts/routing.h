@@ -55,5 +55,5 @@ uint32_t alert_routing_inherited(const struct alert_routing *r, struct span own,
 uint32_t alert_routing_effective(const struct alert_routing *r, struct span own, struct buf *out);
 
 /* Adds an error for each checked alert whose URL is invalid, or is an address that the server may not call. */
-void alert_routing_check_urls(const struct alert_routing *r, struct span alerts,
+void alert_routing_check_urls(const struct alert_routing *r, struct span text,
                               struct field_errors *errors);

@@ -10,8 +10,8 @@ enum { SET_DEFAULT, SET_PROTECT, SET_OBJECTIVES_DEFAULT };
 
 #define DEFAULT(path, value_name, built_in, text)                                                  \
     {                                                                                              \
-        .name = DEFAULT_SETTING_PREFIX path, .value = value_name, .id = SET_DEFAULT,               \
-        .traits = SETTING_LIVE, .otherwise = built_in, .help = text                                \
+        .name = DEFAULT_SETTING_PREFIX path, .value = (value_name), .id = SET_DEFAULT,             \
+        .traits = SETTING_LIVE, .otherwise = (built_in), .help = (text)                            \
     }
 
 // clang-format off

@@ -248,7 +248,7 @@ static void warn_of_overridden_token(const struct settings *s) {
         in_file = g->source == SOURCE_FILE ? g : in_file;
         used = g->holds ? g : used;
     }
-    if (in_file != NULL && used->source == SOURCE_ENVIRONMENT &&
+    if (in_file != NULL && used != NULL && used->source == SOURCE_ENVIRONMENT &&
         strcmp(in_file->text, used->text) != 0)
         log_warn(
             "the administrator's token comes from %s in the environment, not from %s:%u: unset that variable if it is meant for a client",

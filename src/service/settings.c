@@ -42,7 +42,7 @@ static void give(struct settings *s, const struct given *g) {
 }
 
 static char fold_separator(char c) {
-    return c == '_' || c == '.' ? '-' : c;
+    return (char)(c == '_' || c == '.' ? '-' : c);
 }
 
 static bool is_same_name(const char *a, const char *b) {
