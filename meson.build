@@ -18,7 +18,7 @@ if get_option('b_ndebug') != 'false'
 endif
 
 sanitized = get_option('b_sanitize') != 'none'
-# For the code that most requests run: docs/design/development.md#build-time.
+# For the code that most requests run: scripts/README.md#build-time.
 hot_options = get_option('hot_lto') ? ['optimization=2'] : []
 
 add_project_arguments(
@@ -207,7 +207,7 @@ program = executable('nixie', 'src/app/main.c',
   kwargs: core_settings)
 
 subdir('man')
-install_subdir('docs', install_dir: get_option('datadir') / 'doc/nixie', strip_directory: true, exclude_directories: ['design'])
+install_subdir('docs', install_dir: get_option('datadir') / 'doc/nixie', strip_directory: true)
 alias_target('installed', program, man_pages)
 
 # -- tests and benchmarks -----------------------------------------------------------------------------------

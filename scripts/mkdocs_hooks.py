@@ -73,7 +73,7 @@ def check_links(site: pathlib.Path) -> None:
 
 
 def limit_search(site: pathlib.Path, config: Any) -> None:
-    """Keeps only the pages of the index searchable, so that design pages and formats do not crowd out the guides."""
+    """Keeps only the pages of the index searchable, so that a search finds no redirect page."""
     listed = {path.removesuffix(".md") + ".html" for pages in read_index(config).values() for _, path in pages}
     file = site / "search/search_index.json"
     index = json.loads(file.read_text())

@@ -1,6 +1,7 @@
 package nixie
 
-// This file tells a proxy that refuses one request body from an outage. The rule is in docs/design/delivery.md, under "Refused outcomes".
+// This file tells a proxy that refuses one request body from an outage. The rule is in src/engine/delivery/README.md, under "Refused
+// outcomes".
 
 import (
 	"errors"

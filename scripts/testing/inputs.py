@@ -19,7 +19,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from .results import RESULTS
 from .steps import ROOT, Step
 
-COMMON = ["src", "meson.build", "meson_options.txt", "Makefile", "scripts/setup",
+COMMON = ["src", "!src/*.md", "meson.build", "meson_options.txt", "Makefile", "scripts/setup",
           "scripts/testing/runner.py", "scripts/testing/steps.py"]  # these two set the environment and judge the output
 FIXTURES = ["clients", "dist", "examples", "man", "LICENSE", "tests/lib", "tests/conftest.py", "tests/pytest.ini",
             "tests/crash/*.c", "tests/pubsub/*.c",  # libraries that inject disk faults

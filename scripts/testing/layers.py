@@ -415,7 +415,7 @@ def quick_build() -> Steps:
 
 def builds_of(layer: Layer) -> list[Command]:
     """Most layers also need the layer `build`."""
-    commits = dict.fromkeys(re.findall(r"^\| \d+ \| `(\w+)` \|", (ROOT / "docs/storage-format.md").read_text(), re.MULTILINE))
+    commits = dict.fromkeys(re.findall(r"^\| \d+ \| `(\w+)` \|", (ROOT / "src/log/FORMAT.md").read_text(), re.MULTILINE))
     releases = [build_command("scripts/released", commit) for commit in commits]
     builds: dict[Layer, list[Command]] = {
         build: [make("all")],

@@ -5,7 +5,7 @@ import os
 from .steps import ROOT
 
 RESULTS = "tests/release-check.tsv"
-COMMENT = "# Written only by scripts/release_check. See docs/design/releasing.md."
+COMMENT = "# Written only by scripts/release_check. See scripts/README.md."
 COLUMNS = "step\tinputs\tresult\tfailures\tseconds\tcpu_seconds"
 
 

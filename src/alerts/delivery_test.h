@@ -1,5 +1,5 @@
 /* `nixie alerts test`: sends a page and its recovery to each of the server's receivers, as messages of ALERTS_QUEUE
- * (docs/design/outbound.md#delivery-tests). One test runs at a time. Loop thread. */
+ * (src/alerts/README.md#delivery-tests). One test runs at a time. Loop thread. */
 #pragma once
 
 #include "alerts/call.h"

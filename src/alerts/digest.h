@@ -1,4 +1,4 @@
-/* Combines the alerts about the causes or the health of several queues into one chat message (docs/design/outbound.md#alerts).
+/* Combines the alerts about the causes or the health of several queues into one chat message (src/alerts/README.md#alerts).
  * Internal to src/alerts/. Loop thread. */
 #pragma once
 

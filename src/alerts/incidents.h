@@ -1,4 +1,4 @@
-/* Opens the incidents of a queue, and decides which subjects share one (docs/design/outbound.md#alerts). Internal to src/alerts/.
+/* Opens the incidents of a queue, and decides which subjects share one (src/alerts/README.md#alerts). Internal to src/alerts/.
  * Loop thread. */
 #pragma once
 

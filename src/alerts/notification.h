@@ -1,4 +1,4 @@
-/* The life cycle of every notification, of queues and of the server (docs/design/outbound.md#life-cycle). A row of kinds.h describes
+/* The life cycle of every notification, of queues and of the server (src/alerts/README.md#life-cycle). A row of kinds.h describes
  * what differs between them. Internal to src/alerts/. Loop thread.
  *
  *     due --enqueued--> sent --its subject has ended--> clearing --clear_ms, and the recovery is enqueued--> resolved

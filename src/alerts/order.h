@@ -1,4 +1,4 @@
-/* Keeps an alert and its recovery in order across retries and restarts (docs/design/outbound.md#order-of-alerts). It indexes the
+/* Keeps an alert and its recovery in order across retries and restarts (src/alerts/README.md#order-of-alerts). It indexes the
  * undelivered messages of ALERTS_QUEUE. Internal to src/alerts/. Loop thread. */
 #pragma once
 

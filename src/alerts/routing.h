@@ -1,5 +1,5 @@
 /* Translates the settings that name the server's receivers into two lists of alerts: those that queues inherit, and those for the
- * server's own problems (docs/design/outbound.md#pager-and-chat). Pure; any thread. */
+ * server's own problems (src/alerts/README.md#pager-and-chat). Pure; any thread. */
 #pragma once
 
 #include "model/fields.h"

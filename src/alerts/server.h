@@ -1,4 +1,4 @@
-/* Reports the server's own problems to its receivers (docs/design/outbound.md#server-alerts). The doctor's checks
+/* Reports the server's own problems to its receivers (src/alerts/README.md#server-alerts). The doctor's checks
  * decide what is a problem. Internal to src/alerts/. Loop thread. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* Adds the triggers of its causes to an alert's document, at delivery (docs/design/outbound.md#alerts). The document is
+/* Adds the triggers of its causes to an alert's document, at delivery (src/alerts/README.md#alerts). The document is
  * untrusted, so only causes of the alert's queue get one. Internal to src/alerts/. Loop thread. */
 #pragma once
 

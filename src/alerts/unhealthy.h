@@ -1,4 +1,4 @@
-/* Decides which changes of a queue's health are news for ALERT_UNHEALTHY, and when they have ended (docs/design/health.md#the-alerts).
+/* Decides which changes of a queue's health are news for ALERT_UNHEALTHY, and when they have ended (src/health/README.md#the-alerts).
  * Internal to src/alerts/. Loop thread. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* The condition of ALERT_WAITING (docs/design/outbound.md#alerts). Internal to src/alerts/. Loop thread. */
+/* The condition of ALERT_WAITING (src/alerts/README.md#alerts). Internal to src/alerts/. Loop thread. */
 #pragma once
 
 #include "engine/queues.h"

@@ -1,6 +1,6 @@
 /* The settings that must be equal on all nodes, and their comparison through the topic. A standby publishes one
  * tag per setting, keyed with a secret that only it and the leader can derive, so a reader of the topic cannot test
- * guesses of a password (docs/design/clusters.md#comparing-settings). Loop thread. */
+ * guesses of a password (src/replica/README.md#comparing-settings). Loop thread. */
 #pragma once
 
 #include "net/crypto.h"

@@ -18,7 +18,7 @@ static bool is_numbered(const char *name, const char *prefix) {
            name[n + 16] == '\0';
 }
 
-/* docs/storage-format.md and docs/reference/cluster-format.md list them. */
+/* src/log/FORMAT.md and src/replica/FORMAT.md list them. */
 bool is_data_file(const char *name) {
     static const char *const names[] = {
         "checkpoint",    "checkpoint.new",  "durable",   "history", "history.new",

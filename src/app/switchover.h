@@ -1,4 +1,4 @@
-/* Exchanges the files of a data directory for a verified copy in its subdirectory (docs/design/recovery.md#replacing-a-data-directory).
+/* Exchanges the files of a data directory for a verified copy in its subdirectory (src/backup/README.md#replacing-a-data-directory).
  * The directory itself is never renamed, so it may be a mount point. `dir` is its descriptor, and the caller holds its lock. Errors are
  * -errno. One thread.
  *

@@ -1,4 +1,4 @@
-/* An undo point is the state of a log just before a bulk removal (docs/design/recovery.md#undo-points). Each writes its audit entry no
+/* An undo point is the state of a log just before a bulk removal (src/backup/README.md#undo-points). Each writes its audit entry no
  * later than its first change, so the point is the start of that entry's frame. Pure functions; any thread. */
 #pragma once
 

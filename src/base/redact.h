@@ -1,4 +1,4 @@
-/* Finds quotations of secret values in a text (docs/design/security.md#redaction).
+/* Finds quotations of secret values in a text (src/service/README.md#redaction).
  *
  * A value is found in any case of its Latin-1 letters, as it is or under up to three layers of backslash escapes, percent-encoding, base64 or
  * hexadecimal digits. The time is linear in the sizes of the text and the values: a text that would take longer counts as one

@@ -1,4 +1,4 @@
-/* The time that bulk work may take in one loop iteration (docs/design/search.md#time-budget). Each step of such work draws a
+/* The time that bulk work may take in one loop iteration (src/engine/inspect/README.md#time-budget). Each step of such work draws a
  * `struct time_budget` from the iteration's pool, and calls budget_take before each item. Loop thread. */
 #pragma once
 

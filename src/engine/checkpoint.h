@@ -1,4 +1,4 @@
-/* Checkpoints let a start skip most of the log (docs/design/storage.md#checkpoints). A checkpoint is only a
+/* Checkpoints let a start skip most of the log (src/log/README.md#checkpoints). A checkpoint is only a
  * cache: without a usable one, recovery reads the whole log. Loop thread, except checkpointer_work. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* The evidence behind a queue's verdict as JSON, which is stored with its open alerts (docs/design/health.md#restarts). Loop thread. */
+/* The evidence behind a queue's verdict as JSON, which is stored with its open alerts (src/health/README.md#restarts). Loop thread. */
 #pragma once
 
 #include "base/json.h"

@@ -1,5 +1,5 @@
 /* Locks on the keys of a queue with `order: batch`, and a durable state for each key
- * (docs/design/delivery.md#sessions). The rules of engine/engine.h apply.
+ * (src/engine/delivery/README.md#sessions). The rules of engine/engine.h apply.
  *
  * Only claims that name the lock (claim.lock) get the messages of a locked key: in order, and up to LIMIT_BATCH at a time.
  * Their leases end with the lock. A lock is only in memory, and its holder must unlock it when `until` has passed. */

@@ -1,4 +1,4 @@
-/* A success that is reported after the message was dead-lettered (docs/design/dead-letters.md#late-deletes). */
+/* A success that is reported after the message was dead-lettered (src/engine/delivery/dead_letters/README.md#late-deletes). */
 #pragma once
 
 #include "model/triage.h"

@@ -1,5 +1,5 @@
 /* Consuming the dead letters that a queue stores, as if they were a queue of their own
- * (docs/design/dead-letters.md#leases). A claimed letter stays dead, with its error and its counters. Its lease is
+ * (src/engine/delivery/dead_letters/README.md#leases). A claimed letter stays dead, with its error and its counters. Its lease is
  * only in memory; jobs skip the letter meanwhile. The rules of engine/engine.h apply.
  *
  * engine_settle takes the lease from engine_claim_info. SETTLE_SUCCEED completes the letter, SETTLE_EXTEND and

@@ -1,4 +1,4 @@
-/* The boundary between stored data and people (docs/design/security.md#masks). Everything that can hold a masked value passes
+/* The boundary between stored data and people (src/service/README.md#masks). Everything that can hold a masked value passes
  * through one of these functions before a person or a filter sees it. Deliveries to consumers do not.
  *
  *   a message                    engine_mask        called by whoever shows it, usually through api/parts.h

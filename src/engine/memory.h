@@ -1,5 +1,5 @@
 /* The engine's memory limit. At the limit, new messages are refused with ERR_MEMORY_FULL and every other
- * operation continues. Usage is computed from the state, not measured: docs/design/storage.md#memory.
+ * operation continues. Usage is computed from the state, not measured: src/log/README.md#memory.
  * Loop thread. */
 #pragma once
 

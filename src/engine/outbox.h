@@ -1,4 +1,4 @@
-/* Stores the rows of an outbox source (docs/design/outbox.md#receipts). The rules of engine/engine.h apply. */
+/* Stores the rows of an outbox source (src/sources/postgres/README.md#receipts). The rules of engine/engine.h apply. */
 #pragma once
 
 #include "base/err.h"

@@ -86,7 +86,7 @@ enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
                         struct enqueued *ret) MUST_CHECK;
 
 /* For a partitioned queue or topic, which identifies a message by its id and its partition key: replaces the message's
- * idempotency key, which is its id, with the key to publish it with (docs/design/protocols.md#partition-keys). Of `p`, it reads only
+ * idempotency key, which is its id, with the key to publish it with (src/protocols/README.md#partition-keys). Of `p`, it reads only
  * the destination and `may_postpone`. The new key may point into `memory`. It may read a message, which invalidates earlier views.
  * ERR_UNCACHED. */
 enum err engine_partition_idempotency_key(struct engine *e, int64_t now, const struct publish *p,

@@ -7,7 +7,7 @@
  *    kept, in memory.
  * C4 Only the first few reclaims of an id renew its deliveries, so a worker that can never receive the reply loses them to another.
  *
- * See docs/design/delivery.md#lost-replies. */
+ * See src/engine/delivery/README.md#lost-replies. */
 #pragma once
 
 #include "engine/messages.h"

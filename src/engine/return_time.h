@@ -1,4 +1,4 @@
-/* Measures how long a failure takes to return after the consumer has taken a letter (docs/design/sources.md#return-time).
+/* Measures how long a failure takes to return after the consumer has taken a letter (src/sources/README.md#return-time).
  * Nothing here is durable. Loop thread.
  *
  * T1 A letter's time to die is its retries plus the consumer's backlog, so the shortest time of a cause bounds its retries.

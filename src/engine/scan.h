@@ -1,4 +1,4 @@
-/* Evaluates a filter on stored messages off the event loop (docs/design/search.md#scans).
+/* Evaluates a filter on stored messages off the event loop (src/engine/inspect/README.md#scans).
  *
  * A search that is given a scan stops at the first message that it would have to read, and lists that one and
  * those after it as a batch. Its owner then calls scan_run on another thread, and continues the search. A scan

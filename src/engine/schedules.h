@@ -1,5 +1,5 @@
-/* Schedules (docs/design/schedules.md#the-cursor). A queue's policy declares them, and engine_tick enqueues their runs. The rules of
- * engine/engine.h apply. */
+/* Schedules (src/engine/admin/schedules/README.md#the-cursor). A queue's policy declares them, and engine_tick enqueues their runs. The
+ * rules of engine/engine.h apply. */
 #pragma once
 
 #include "health/schedule_fault.h"

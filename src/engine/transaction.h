@@ -1,5 +1,5 @@
 /* Transactions: the records of several operations share one frame of the log, so that a crash leaves all of them or none
- * (docs/design/routing.md#transactions). The rules of engine/engine.h apply. */
+ * (src/engine/publish/README.md#transactions). The rules of engine/engine.h apply. */
 #pragma once
 
 #include "engine/messages.h"

@@ -1,5 +1,5 @@
-/* The recent outcomes of one queue, from which health/health.h judges it (docs/design/health.md#evidence). Bounded, and stored only with an open alert.
- * Pure functions; one owner. Zeros are the initial state.
+/* The recent outcomes of one queue, from which health/health.h judges it (src/health/README.md#evidence). Bounded, and stored only with an
+ * open alert. Pure functions; one owner. Zeros are the initial state.
  *
  * Thresholds are compared when a failure arrives, so a success costs a few increments, and an idle queue nothing. */
 #pragma once

@@ -1,4 +1,4 @@
-/* The one verdict on a queue's health (docs/design/health.md#rules). Pure functions; any thread. */
+/* The one verdict on a queue's health (src/health/README.md#rules). Pure functions; any thread. */
 #pragma once
 
 #include "health/backlog_trend.h"

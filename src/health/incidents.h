@@ -1,4 +1,4 @@
-/* The incidents in which a queue misses its objectives (docs/design/health.md#incidents). They depend on the declared objectives and on
+/* The incidents in which a queue misses its objectives (src/health/README.md#incidents). They depend on the declared objectives and on
  * the outcomes of its messages, and on no inferred rule. Pure functions; one owner.
  *
  * An incident is *active* while further harm of its kind and error belongs to it. It can stay open for much longer.

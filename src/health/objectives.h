@@ -1,4 +1,4 @@
-/* Measures a queue's delays and deaths against the objectives that its owner declares (docs/design/health.md#objectives). Pure functions;
+/* Measures a queue's delays and deaths against the objectives that its owner declares (src/health/README.md#objectives). Pure functions;
  * any thread. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* The deaths of a dying incident by minute, and the rule that finds a surge in them (docs/design/health.md#incidents). Pure functions;
+/* The deaths of a dying incident by minute, and the rule that finds a surge in them (src/health/README.md#incidents). Pure functions;
  * any thread. */
 #pragma once
 

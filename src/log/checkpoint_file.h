@@ -1,5 +1,5 @@
 /* The file `checkpoint`: blocks of engine state, each stamped with the log position at which it was taken
- * (docs/storage-format.md). This module knows the container and what binds it to its log; the contents of
+ * (src/log/FORMAT.md). This module knows the container and what binds it to its log; the contents of
  * the blocks are the engine's. Functions that return int return 0 or -errno. */
 #pragma once
 

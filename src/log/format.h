@@ -1,5 +1,5 @@
 /* The bytes of a segment: headers of segment, frame and record, and their checksums. Pure
- * functions; any thread. docs/storage-format.md is the same in words. All numbers little-endian,
+ * functions; any thread. src/log/FORMAT.md is the same in words. All numbers little-endian,
  * everything at multiples of 8 from the segment's begin.
  *
  *   segment header, 64 bytes:  magic[8] u32 version u32 zero u64 number u64 segment_bytes

@@ -1,5 +1,5 @@
 /* Removes mostly finished data from the page cache, so that the log writes into the pages that it has
- * just freed (docs/design/storage.md#page-cache). This is only a hint to the kernel: all data stays readable. */
+ * just freed (src/log/README.md#page-cache). This is only a hint to the kernel: all data stays readable. */
 #pragma once
 
 #include <stddef.h>

@@ -209,7 +209,7 @@ bool log_give_back(struct log *log);
 uint64_t log_bytes_removed(const struct log *log); /* that are not given back yet */
 
 /* Writes zeros into a piece of the spare that comes next, which makes later syncs in it cheaper
- * (docs/design/storage.md#zero-fill). True when there is more to do. Never fails: a spare that could not
+ * (src/log/README.md#zero-fill). True when there is more to do. Never fails: a spare that could not
  * be zeroed is as good, only slower. */
 bool log_zero_ahead(struct log *log);
 

@@ -1,4 +1,4 @@
-/* Keeps the event loop from waiting for the disk (docs/design/search.md#prefetching).
+/* Keeps the event loop from waiting for the disk (src/engine/inspect/README.md#prefetching).
  *
  * Before an operation reads old data, it calls log_prefetch. If the data is not in the page cache, a reader thread loads it, and the
  * operation is retried in a later iteration. This is only a hint: records are still read and verified by log_record_read.

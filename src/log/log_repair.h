@@ -1,4 +1,4 @@
-/* Rewrites damaged ranges of a log from a copy of it, such as a backup (docs/design/recovery.md#repair). The log
+/* Rewrites damaged ranges of a log from a copy of it, such as a backup (src/backup/README.md#repair). The log
  * may be open in this or another process. One thread.
  *
  * P1 Only whole frames and segment headers are written, after all their checksums were verified, and only inside a

@@ -1,4 +1,4 @@
-/* Reuse of a compacted segment's file without erasing it (docs/design/storage.md#segment-reuse). Log thread,
+/* Reuse of a compacted segment's file without erasing it (src/log/README.md#segment-reuse). Log thread,
  * and log_open.
  *
  * U1 a frame states its own position, so the old frames in a reused file are invalid.

@@ -1,5 +1,5 @@
 /* A log that holds little takes little: until it grows, or the disk fills up, its files are there with their
- * whole size, but without room of their own (docs/design/storage.md#small-logs). Log thread, and log_open. */
+ * whole size, but without room of their own (src/log/README.md#small-logs). Log thread, and log_open. */
 #include "log/log_int.h"
 
 #include <errno.h>

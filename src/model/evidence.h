@@ -1,4 +1,4 @@
-/* The result of one reading of a broker about letters that were sent to it (docs/design/sources.md#evidence). */
+/* The result of one reading of a broker about letters that were sent to it (src/sources/README.md#evidence). */
 #pragma once
 
 #include <stdint.h>

@@ -1,5 +1,5 @@
 /* The identity of a log, the time of its last backup, its followers, and the state of its clock. Stored as the data of
- * the engine record, which earlier releases ignore (docs/design/recovery.md#log-identity).
+ * the engine record, which earlier releases ignore (src/backup/README.md#log-identity).
  * Pure functions; any thread. */
 #pragma once
 

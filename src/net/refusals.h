@@ -1,4 +1,4 @@
-/* Counts what the server refuses at its limits, for all protocols (docs/design/outbound.md#refusals). Only a refusal costs anything.
+/* Counts what the server refuses at its limits, for all protocols (src/alerts/README.md#refusals). Only a refusal costs anything.
  * A full disk and `memory-max` have their own checks, which warn earlier. Loop thread. */
 #pragma once
 

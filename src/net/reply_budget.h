@@ -11,7 +11,7 @@
  * R5 A larger message for a consumer that already holds one must fit into three quarters of the budget. Such a consumer may be too
  *    busy to read, and must neither exhaust the budget nor have others disconnected.
  *
- * See docs/design/storage.md#replies. */
+ * See src/log/README.md#replies. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,5 +1,5 @@
 /* Interprets the answer to a failed HTTP request: its text, its Retry-After, and whether it is a definite refusal
- * (docs/design/outbound.md#pushback). It performs no I/O. Any thread. */
+ * (src/outbound/README.md#pushback). It performs no I/O. Any thread. */
 #pragma once
 
 #include "base/arena.h"

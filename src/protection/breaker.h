@@ -9,7 +9,7 @@
  * B3 If it reopens without a success after its probes, the oldest messages are bad, and the newest of a long backlog go first.
  * B4 A webhook's default breaker opens only if no call succeeds, and has no stand-in.
  *
- * See docs/design/protection.md#circuit-breaker. */
+ * See src/protection/README.md#circuit-breaker. */
 #pragma once
 
 #include "model/policy/effective_policy.h"

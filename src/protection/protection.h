@@ -19,7 +19,7 @@
  * P6 A task that is republished without an error may only be polling. It counts against its worker alone, and only if another worker
  *    has succeeded since that worker's last outcome. It counts in full once a copy fails with an error.
  *
- * See docs/design/protection.md#evidence. */
+ * See src/protection/README.md#evidence. */
 #pragma once
 
 #include "model/policy/effective_policy.h"

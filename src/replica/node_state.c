@@ -1,4 +1,4 @@
-/* What a node that restarts goes on from: docs/reference/cluster-format.md has its bytes. */
+/* What a node that restarts goes on from: src/replica/FORMAT.md has its bytes. */
 #include "replica/node.h"
 
 #include "base/hash.h"

@@ -1,5 +1,5 @@
 /* The postmark of a record that nodes write into the partition that they share: the record's key. Its
- * value goes with it. Pure functions; any thread. docs/reference/cluster-format.md has its bytes. */
+ * value goes with it. Pure functions; any thread. src/replica/FORMAT.md has its bytes. */
 #pragma once
 
 #include "base/bytes.h"

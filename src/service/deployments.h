@@ -1,5 +1,5 @@
 /* Compares the workers of each redrive that has `when_deployed` with the versions on which its letters failed, and lets the
- * job send or makes it wait (docs/design/redrive.md#deployments). Loop thread. */
+ * job send or makes it wait (src/engine/redrive/README.md#deployments). Loop thread. */
 #pragma once
 
 #include <stdint.h>

@@ -1,5 +1,5 @@
 /* The diagnosis of a cause is the comparison of its messages with successes (engine/comparison.h). Successes expire, so each cause
- * is diagnosed in the background while it has new failures, and the result is kept (docs/design/causes.md#stored-diagnoses).
+ * is diagnosed in the background while it has new failures, and the result is kept (src/diagnosis/README.md#stored-diagnoses).
  * Loop thread. */
 #pragma once
 

@@ -132,7 +132,7 @@ bool inspection_run(struct inspection *in, const struct connector *connector,
     return true;
 }
 
-/* -- the time for which a failure can return (docs/design/sources.md#return-time) ---------------- */
+/* -- the time for which a failure can return (src/sources/README.md#return-time) ---------------- */
 
 static struct return_time longer(struct return_time t, int64_t ms, const char *basis) {
     if (ms > t.ms)

@@ -1,4 +1,4 @@
-"""An application retries a failed message itself, and then parks it (docs/design/redrive.md#an-applications-own-retries)."""
+"""An application retries a failed message itself, and then parks it (src/engine/redrive/README.md#an-applications-own-retries)."""
 import itertools
 import time
 

@@ -1,4 +1,4 @@
-"""An application retries through a delay queue that ends in a relay (docs/design/redrive.md#relays)."""
+"""An application retries through a delay queue that ends in a relay (src/engine/redrive/README.md#relays)."""
 import pika
 import pytest
 

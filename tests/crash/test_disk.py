@@ -1,4 +1,4 @@
-"""Damage, torn tails, a disk that fails and a disk that is full: what docs/storage-format.md promises for each."""
+"""Damage, torn tails, a disk that fails and a disk that is full: what src/log/FORMAT.md promises for each."""
 import errno
 import http.client
 import os
@@ -260,7 +260,7 @@ def test_swapped_frames_are_damage(copy, count):
 def test_a_newer_format_is_refused(copy):
     for file in segments(copy):
         with open(file, "r+b") as f:
-            f.seek(8)  # u32 version, behind the magic (docs/storage-format.md)
+            f.seek(8)  # u32 version, behind the magic (src/log/FORMAT.md)
             version = int.from_bytes(f.read(4), "little")
             f.seek(8)
             f.write((version + 1).to_bytes(4, "little"))
@@ -298,7 +298,7 @@ def tail(tmp_path_factory):
     ids = fill(server, 50)
     client = Client(server, now=T0)
     file = segments(server.data)[0]
-    # The idle log writes a mark behind the last message (docs/storage-format.md); then it is still.
+    # The idle log writes a mark behind the last message (src/log/FORMAT.md); then it is still.
     deadline = time.monotonic() + 20
     while b"NXFM" not in file.read_bytes():
         assert time.monotonic() < deadline, "no mark"

@@ -15,7 +15,7 @@ def assert_links_resolve(manual):
              for path in re.findall(r"\]\((?!\w+:)([^)#\s]+)", re.sub(r"(?s)```.*?```|`[^`\n]*`", "", page.read_text()))]
     assert (manual / "README.md", "guides/tutorial.md") in links
     assert [f"{page.name}: {path}" for page, path in links if not (page.parent / path).exists()] == []
-    assert "`docs/design/README.md` in the source tree" in (manual / "README.md").read_text()
+    assert "`src/README.md` in the source tree" in (manual / "README.md").read_text()
 
 
 @pytest.mark.parametrize("arch", ARCHITECTURES)

@@ -24,7 +24,7 @@ def library_versions(archive):
 
 
 def test_the_files_are_those_of_the_manual_and_have_checksums():
-    names = re.findall(r"`(nixie\S*VERSION\S+)`", guides.read("releasing.md#files", "docs/design"))
+    names = re.findall(r"`(nixie\S*VERSION\S+)`", guides.read("README.md#files", "scripts"))
     expected = {name.replace("VERSION", VERSION).replace("ARCH", arch) for name in names for arch in ARCHITECTURES}
     assert set(os.listdir(DIST)) == expected | {"SHA256SUMS"}
     assert set(output("sha256sum", "--check", "SHA256SUMS", cwd=DIST).splitlines()) == {f"{name}: OK" for name in expected}

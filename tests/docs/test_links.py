@@ -3,15 +3,13 @@ import re
 
 from lib.server import ROOT
 
-FOLDERS = ["bench", "docs", "examples", "tests"]
-PAGES = [*ROOT.glob("*.md"), *ROOT.glob("clients/*/README.md"),
+FOLDERS = ["bench", "dist", "docs", "examples", "scripts", "src", "tests"]
+PAGES = [*ROOT.glob("*.md"), ROOT / "clients/README.md", *ROOT.glob("clients/*/README.md"),
          *(page for folder in FOLDERS for page in (ROOT / folder).rglob("*.md") if "node_modules" not in page.parts)]
 
 # The addresses that released programs and alert rules print. Never remove one.
 PRINTED = (ROOT / "tests/docs/printed_addresses.txt").read_text().split()
 MOVED = "This page has moved"
-# Listed with the design pages instead of the users' pages.
-FORMATS = ["storage-format.md", "reference/cluster-format.md"]
 
 
 def prose(page):
@@ -57,17 +55,18 @@ def test_references_in_sources_and_alerts_resolve():
     assert [link for link in links if not resolves(ROOT / "README.md", link)] == []
 
 
-def test_references_to_design_pages_name_a_section():
+def test_references_to_maintainers_notes_name_a_section():
     sources = [ROOT / "meson.build", *ROOT.glob("src/**/*.[ch]"), *ROOT.glob("tests/**/*.[ch]"), *ROOT.glob("tests/**/test_*.py")]
-    links = {link for source in sources for link in re.findall(r"docs/design/[a-z-]+\.md(?:#[\w-]+)?", source.read_text())}
+    cited = r"""(?<!["`])\b(?:src|scripts)/[\w/]*README\.md(?:#[\w-]+)?"""  # a quoted path is a test's data
+    links = {link for source in sources for link in re.findall(cited, source.read_text())}
     assert links
     assert [link for link in links if "#" not in link or not resolves(ROOT / "README.md", link)] == []
 
 
-def test_design_index_lists_every_page():
-    index = ROOT / "docs/design/README.md"
-    assert {page.name for page in index.parent.glob("*.md")} - set(relative_links(index)) == {index.name}
-    assert {f"../{page}" for page in FORMATS} <= set(relative_links(index))
+def test_the_index_of_maintainers_notes_lists_every_page_below_src():
+    index = ROOT / "src/README.md"
+    pages = {str(page.relative_to(index.parent)) for page in index.parent.rglob("*.md")}
+    assert pages - set(relative_links(index)) == {index.name}
 
 
 def test_addresses_that_releases_print_resolve():
@@ -81,6 +80,5 @@ def test_a_moved_page_remains_only_for_its_printed_address():
 
 
 def test_index_lists_every_page():
-    pages = {str(page.relative_to(ROOT / "docs")) for page in ROOT.glob("docs/**/*.md")
-             if page.parent.name != "design" and MOVED not in page.read_text()}
-    assert pages - {"README.md", *FORMATS} - set(relative_links(ROOT / "docs/README.md")) == set()
+    pages = {str(page.relative_to(ROOT / "docs")) for page in ROOT.glob("docs/**/*.md") if MOVED not in page.read_text()}
+    assert pages - {"README.md"} - set(relative_links(ROOT / "docs/README.md")) == set()

@@ -22,10 +22,10 @@ def test_manual_builds_and_is_searchable(tmp_path):
     assert result.returncode == 0, result.stdout
     entries = json.loads((tmp_path / "search/search_index.json").read_text())["docs"]
     assert any(entry["location"].endswith("delivery.html#attempt-limits") for entry in entries)
-    for_developers = ("design/", "storage-format.html", "reference/cluster-format.html")
-    assert not any(entry["location"].startswith(for_developers) for entry in entries)
+    redirects = ("design/delivery.html", "operations/scrub.html")
+    assert not any(entry["location"].startswith(redirects) for entry in entries)
     navigation = re.findall(r'<a href="([^"]+)" class="md-(?:nav|tabs)__link', (tmp_path / "index.html").read_text())
-    assert "reference/stability.html" in navigation and not any(link.startswith(for_developers) for link in navigation)
+    assert "reference/stability.html" in navigation and not any(link.startswith(redirects) for link in navigation)
 
 
 def test_broken_links_and_remote_resources_fail_the_build(tmp_path):

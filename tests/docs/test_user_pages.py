@@ -1,17 +1,16 @@
-"""The users' pages have short paths through them, and explain their own terms without the design pages."""
+"""The users' pages have short paths through them, and explain their own terms without the maintainers' notes."""
 import re
 
 from lib.server import ROOT
 
-FOR_CONTRIBUTORS = {"storage-format.md", "cluster-format.md"}
-# The index of the design pages, and the instructions for building a release.
-ALLOWED_TARGETS = {"README.md", "releasing.md"}
+# The index of the notes, the instructions for building a release, and the storage format.
+ALLOWED_TARGETS = {"src/README.md", "scripts/README.md", "src/log/FORMAT.md"}
 
 
-def test_no_user_page_links_to_a_design_page():
-    pages = [page for page in ROOT.glob("docs/**/*.md") if page.parent.name != "design" and page.name not in FOR_CONTRIBUTORS]
-    links = [(page.name, target) for page in pages for target in re.findall(r"\]\([./]*design/([\w.-]+)", page.read_text())]
-    assert ("README.md", "README.md") in links
+def test_no_user_page_links_to_the_maintainers_notes():
+    notes = r"\]\((?:\.\./)+((?:src|scripts|dist)/[\w/]+\.md|clients/README\.md|GUESSES\.md)"
+    links = [(page.name, target) for page in ROOT.glob("docs/**/*.md") for target in re.findall(notes, page.read_text())]
+    assert ("README.md", "src/README.md") in links
     assert [(page, target) for page, target in links if target not in ALLOWED_TARGETS] == []
 
 

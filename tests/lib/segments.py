@@ -1,4 +1,4 @@
-"""Reads and rewrites the records of a segment file, as docs/storage-format.md describes them."""
+"""Reads and rewrites the records of a segment file, as src/log/FORMAT.md describes them."""
 import ctypes
 import dataclasses
 import struct

@@ -1,4 +1,4 @@
-"""Every way to resend, to every kind of destination, with every ending (docs/design/redrive.md#life-cycle).
+"""Every way to resend, to every kind of destination, with every ending (src/engine/redrive/README.md#life-cycle).
 
 A ledger of the consumer's actions checks that a job never counts more successes than final acknowledgements, that each letter ends
 acknowledged, listed or explicitly removed, and that no live message is evicted."""

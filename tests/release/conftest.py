@@ -7,7 +7,7 @@ import pytest
 
 from lib.server import ROOT, Server
 
-FORMATS = re.findall(r"^\| \d+ \| `([0-9a-f]+)` \|.*\| (\S+) \|$", (ROOT / "docs/storage-format.md").read_text(), re.MULTILINE)
+FORMATS = re.findall(r"^\| \d+ \| `([0-9a-f]+)` \|.*\| (\S+) \|$", (ROOT / "src/log/FORMAT.md").read_text(), re.MULTILINE)
 VERSIONS = dict(FORMATS)  # release numbers by commit
 RELEASES = list(VERSIONS)
 FIRST_LIBRARIES = {"python": "22a81d51", "typescript": "22a81d51", "go": "21e1b961", "java": "21e1b961"}  # the release that added each

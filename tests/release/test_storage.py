@@ -24,7 +24,7 @@ def stored(request, release, tmp_path_factory):
 
 
 def test_a_release_is_named():
-    assert FORMATS, "docs/storage-format.md names no release"
+    assert FORMATS, "src/log/FORMAT.md names no release"
 
 
 def test_what_a_release_stored_opens_whole(stored):

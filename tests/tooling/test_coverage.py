@@ -50,6 +50,7 @@ def test_each_python_test_is_in_one_step_that_can_import_it(project):
 
 @pytest.mark.parametrize(("file", "patterns"), [
     ("src/app/main.c", ["*"]),
+    ("src/health/README.md", ["site", *PACKAGING]),
     ("tests/incidents/scenarios.py", ["drills *", "release drill", "old_releases drill", "site"]),
     ("tests/fleet/test_sample.py", ["fleet *"]),
     ("tests/sources/outages/test_outages.py", ["sources outages", "*release* programs *"]),

@@ -40,7 +40,7 @@ static void what_is_put_comes_back(void) {
     CHECK(is_same(&e, &back));
 }
 
-/* Nodes of several versions read each other: docs/storage-format.md. */
+/* Nodes of several versions read each other: src/log/FORMAT.md. */
 static void every_field_has_its_place(void) {
     uint8_t key[POSTMARK_BYTES];
     postmark_put(key, &example, span_str(value));

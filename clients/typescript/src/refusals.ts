@@ -1,4 +1,4 @@
-// Tells a proxy that refuses one request body from an outage. The rule is in docs/design/delivery.md, under "Refused outcomes".
+// Tells a proxy that refuses one request body from an outage. The rule is in src/engine/delivery/README.md, under "Refused outcomes".
 import { isTransient } from './connection.js';
 import { isProxyRefusal, isRefusal } from './response.js';
 

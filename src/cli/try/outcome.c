@@ -1,4 +1,4 @@
-/* An acknowledgement alone does not show that a handler has completed (docs/design/tools.md#nixie-try). */
+/* An acknowledgement alone does not show that a handler has completed (src/cli/README.md#nixie-try). */
 #include "base/json_member.h"
 #include "cli/shared/search.h"
 #include "cli/text.h"

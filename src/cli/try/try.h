@@ -1,4 +1,4 @@
-/* nixie try (docs/design/tools.md#nixie-try). sample.c reads letters from the real server, and is the only file that talks to it.
+/* nixie try (src/cli/README.md#nixie-try). sample.c reads letters from the real server, and is the only file that talks to it.
  * server.c redrives them on a temporary server, and outcome.c judges the results. Main thread only.
  *
  * A function that returns int gives -1, or the exit code after an error message. */

@@ -157,7 +157,7 @@ struct work {
     int64_t claim_hold_until_ms;       /* nothing is claimed before */
     bool is_stderr_blocked;            /* ours: then nothing is read from the children's */
 
-    /* docs/design/delivery.md#refused-outcomes */
+    /* src/engine/delivery/README.md#refused-outcomes */
     unsigned refusals;   /* of `settle` by a proxy, in a row */
     unsigned checks_due; /* empty requests that Nixie must answer before the items are repeated */
     unsigned items_max;  /* halved when a proxy refuses a body, and doubled after each reply */

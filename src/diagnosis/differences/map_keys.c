@@ -1,5 +1,5 @@
 /* JSON does not tell a record from a map, whose keys are data. Only a member with many rare siblings of one type counts as a key,
- * because a trigger must name an optional field (docs/design/outbound.md#alerts). */
+ * because a trigger must name an optional field (src/alerts/README.md#alerts). */
 #include "diagnosis/differences/internal.h"
 
 #include "diagnosis/differences/mentions.h"

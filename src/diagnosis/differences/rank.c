@@ -1,4 +1,4 @@
-/* Selects the findings that may be a failure's trigger, and orders them (docs/design/causes.md#differences). */
+/* Selects the findings that may be a failure's trigger, and orders them (src/diagnosis/README.md#differences). */
 #include "diagnosis/differences/internal.h"
 
 #include "diagnosis/differences/mentions.h"

@@ -1,4 +1,4 @@
-/* Tests statements about each field, and keeps those that chance may not explain (docs/design/causes.md#differences).
+/* Tests statements about each field, and keeps those that chance may not explain (src/diagnosis/README.md#differences).
  *
  * Each statement gets Fisher's exact test. The statements of one kind about one field form a family. The error rate is
  * divided equally among the families, and then among the statements of each (a weighted Bonferroni correction). */

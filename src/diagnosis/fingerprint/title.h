@@ -1,4 +1,4 @@
-/* The title of a cause for callers that may not read its messages (docs/design/security.md#titles).
+/* The title of a cause for callers that may not read its messages (src/service/README.md#titles).
  * Pure functions; any thread. */
 #pragma once
 

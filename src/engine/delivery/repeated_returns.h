@@ -1,4 +1,4 @@
-/* Keeps a message that comes back again and again from stopping a queue with `protect` (docs/design/delivery.md#repeated-returns). It
+/* Keeps a message that comes back again and again from stopping a queue with `protect` (src/engine/delivery/README.md#repeated-returns). It
  * changes when and beside which others the message runs, and no limit. The count is not durable. Internal to src/engine/.
  *
  * G1 From its second return in a group, a message is isolated, until it succeeds, dies or fails with a reported error.

@@ -1,5 +1,5 @@
 /* The policy `rewind`, for queues with `order: batch`: the messages of a key succeed in their order, and a
- * failure brings back every later one (docs/design/delivery.md#rewind). Internal to src/engine/.
+ * failure brings back every later one (src/engine/delivery/README.md#rewind). Internal to src/engine/.
  *
  * R1 A success is provisional while the previous message of its key is in processing. The message stays
  *    in processing with an excused lease, so a restart, which forgets the success, costs it no attempt.

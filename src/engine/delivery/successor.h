@@ -1,5 +1,5 @@
 /* A successor is a new message that takes the place of a stored one, its predecessor. One table states the inheritance for each kind
- * (docs/design/redrive.md#successors). Internal to src/engine/. */
+ * (src/engine/redrive/README.md#successors). Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"

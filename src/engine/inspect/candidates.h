@@ -1,5 +1,6 @@
-/* The candidates of an ambiguous letter: the queues in which it may have failed (docs/design/dead-letters.md#ambiguous-letters). They
- * are entries of its trail that also select masks. Internal to src/engine/. */
+/* The candidates of an ambiguous letter: the queues in which it may have failed
+ * (src/engine/delivery/dead_letters/README.md#ambiguous-letters). They are entries of its trail that also select masks. Internal to
+ * src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"

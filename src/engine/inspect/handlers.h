@@ -1,5 +1,5 @@
 /* The handler that a parked or collected letter names. Letters of different handlers may need different destinations, and are no
- * duplicates of each other (docs/design/dead-letters.md#ambiguous-letters). Internal to src/engine/. */
+ * duplicates of each other (src/engine/delivery/dead_letters/README.md#ambiguous-letters). Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"

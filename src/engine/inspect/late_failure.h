@@ -1,5 +1,5 @@
 /* A consumer may acknowledge a redriven letter and retry it in a way that the server cannot follow. A new dead letter with the same
- * content then counts against the job (docs/design/redrive.md#late-failures). Internal to src/engine/.
+ * content then counts against the job (src/engine/redrive/README.md#late-failures). Internal to src/engine/.
  *
  * The contents of recently acknowledged letters are kept only in memory. */
 #pragma once

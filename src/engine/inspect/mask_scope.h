@@ -1,4 +1,4 @@
-/* Which masks apply to a message, and how they follow its copies and outlive their queues (docs/design/security.md#masks).
+/* Which masks apply to a message, and how they follow its copies and outlive their queues (src/service/README.md#masks).
  * Internal to src/engine/. */
 #pragma once
 

@@ -1,5 +1,5 @@
 /* Undeclared parking lots: queues from which dead letters were resent, so that a consumer's copy that comes back has died again
- * (docs/design/dead-letters.md#error-queues). The marks are kept only in memory. Internal to src/engine/. */
+ * (src/engine/delivery/dead_letters/README.md#error-queues). The marks are kept only in memory. Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"

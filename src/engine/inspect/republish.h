@@ -20,9 +20,9 @@ bool republish_is_possible(const struct engine *e, const struct queue *to,
 /* NULL unless `s` is open in a job. */
 struct job *republish_job_of(const struct engine *e, const struct slot *s);
 /* True if a failure of `s` is not yet its outcome: its job has letters that their application parked, perhaps after its own retries
- * (docs/design/redrive.md#an-applications-own-retries). It then stays open in a delay queue, or in a queue with a listener. */
+ * (src/engine/redrive/README.md#an-applications-own-retries). It then stays open in a delay queue, or in a queue with a listener. */
 bool republish_job_awaits_retry(const struct engine *e, const struct slot *s);
-/* True if `s` is a copy that such a job has followed through a delay into another queue (docs/design/redrive.md#relays). */
+/* True if `s` is a copy that such a job has followed through a delay into another queue (src/engine/redrive/README.md#relays). */
 bool republish_is_with_relay(struct engine *e, const struct slot *s);
 /* The queue to which a retry of `s` returns. */
 struct queue *republish_home(const struct engine *e, const struct slot *s);

@@ -1,6 +1,6 @@
 /* Error queues (docs/guides/error-queues.md): a consumer publishes a failed message again, perhaps with its error in the headers, and
  * acknowledges the original. The new message is recorded as a failure in its origin, which moves to the error queue like any dead letter
- * (docs/design/dead-letters.md#error-queues). Internal to src/engine/. */
+ * (src/engine/delivery/dead_letters/README.md#error-queues). Internal to src/engine/. */
 #pragma once
 
 #include "engine/publish.h"

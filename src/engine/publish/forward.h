@@ -1,5 +1,5 @@
 /* Auto-forwarding: the engine consumes a queue that has `forward_to`, and publishes its messages to that queue or topic
- * (docs/design/routing.md#forwarding). Internal to src/engine/. */
+ * (src/engine/publish/README.md#forwarding). Internal to src/engine/. */
 #pragma once
 
 #include "engine/publish.h"

@@ -1,4 +1,4 @@
-/* Finds the queue in which a message for an error queue has failed (docs/design/dead-letters.md#error-queues). Internal to
+/* Finds the queue in which a message for an error queue has failed (src/engine/delivery/dead_letters/README.md#error-queues). Internal to
  * src/engine/. */
 #pragma once
 

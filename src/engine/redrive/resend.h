@@ -1,5 +1,5 @@
 /* The resend plan: the only code that decides where a dead letter goes, whether it fits there, and how it changes on the way
- * (docs/design/redrive.md#resend-plan). A dry run makes the plan and does not write it. Internal to src/engine/. */
+ * (src/engine/redrive/README.md#resend-plan). A dry run makes the plan and does not write it. Internal to src/engine/. */
 #pragma once
 
 #include "engine/letters.h"

@@ -1,4 +1,4 @@
-/* The time since which each unfinished message has been due, and the earliest in each queue (docs/design/health.md#due-times). Derived
+/* The time since which each unfinished message has been due, and the earliest in each queue (src/health/README.md#due-times). Derived
  * from the records, and not part of the checksum. Part of state.h.
  *
  * D1 A message becomes due when it arrives in a queue, or when its delay ends. A postponement and a redrive set a new time; claims,

@@ -1,4 +1,4 @@
-/* The window of a redrive: how many of its letters may await an outcome (docs/design/redrive.md#pacing).
+/* The window of a redrive: how many of its letters may await an outcome (src/engine/redrive/README.md#pacing).
  * Only arithmetic; engine/store/job_feedback.h supplies the events. Not durable: after a restart it starts small again.
  *
  * W1 The size is never below the initial size.

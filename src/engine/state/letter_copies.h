@@ -1,4 +1,4 @@
-/* One failure is one dead letter, however many queues hold a copy (docs/design/dead-letters.md#copies).
+/* One failure is one dead letter, however many queues hold a copy (src/engine/delivery/dead_letters/README.md#copies).
  *
  * C1 A copy is a pending or claimed message with a cause group and a dead_seq. Copies of one failure share the dead_seq.
  * C2 The first copy is the dead letter: one that a job has selected, then pending ones, then claimed ones, each by id. The

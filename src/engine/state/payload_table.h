@@ -1,4 +1,4 @@
-/* Payloads that the log stores once for several messages (docs/design/storage.md#shared-payloads).
+/* Payloads that the log stores once for several messages (src/log/README.md#shared-payloads).
  *
  * P1 messages refer to a payload by number, so compaction can move it without rewriting them.
  * P2 the counts are derived from the slots. No record stores them.

@@ -1,4 +1,4 @@
-/* The index of retrying messages by cause (docs/design/causes.md#retrying-messages). A message is retrying from a failure until it
+/* The index of retrying messages by cause (src/diagnosis/README.md#retrying-messages). A message is retrying from a failure until it
  * succeeds, dies or leaves its queue.
  *
  * The apply functions only mark such a message as RETRY_UNSORTED, and keep the counts. engine/delivery/retrying.h derives its cause.

@@ -1,4 +1,4 @@
-/* How the engine lives with unreadable records (docs/design/recovery.md#damaged-messages). Internal to src/engine/.
+/* How the engine lives with unreadable records (src/backup/README.md#damaged-messages). Internal to src/engine/.
  *
  * D1 no read fails. A damaged message is read as a placeholder: it has `damaged_at` and no payload.
  * D2 whatever rewrites or copies a placeholder keeps `damaged_at`, so lost content never looks like empty content.

@@ -1,4 +1,4 @@
-/* Finds and stores keys that releases before record format 4 hashed differently (docs/design/routing.md#key-hashes). Internal to
+/* Finds and stores keys that releases before record format 4 hashed differently (src/engine/publish/README.md#key-hashes). Internal to
  * src/engine/. `scope` is the number of a queue or topic, which may be combined with a salt. */
 #pragma once
 

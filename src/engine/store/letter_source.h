@@ -1,5 +1,5 @@
 /* The source of a dead letter: the queue where it failed, which owns it wherever it is stored
- * (docs/design/dead-letters.md#ownership). Internal to src/engine/. */
+ * (src/engine/delivery/dead_letters/README.md#ownership). Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/transition.h"

@@ -1,5 +1,5 @@
 /* The story of a message: a chain of lines on disk, newest first. Of a long one the first and the last attempts
- * are kept (docs/design/storage.md#attempt-history): when its message is written anew, and before it gets so
+ * are kept (src/log/README.md#attempt-history): when its message is written anew, and before it gets so
  * long that a message which is handed out for ever fills the disk. */
 #pragma once
 

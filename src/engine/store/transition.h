@@ -1,5 +1,5 @@
 /* The transition table: the only code that decides a message's phase, its removal, or its outcome in a job
- * (docs/design/redrive.md#life-cycle). An operation names a trigger, and the message's phase selects the row. A trigger that is
+ * (src/engine/redrive/README.md#life-cycle). An operation names a trigger, and the message's phase selects the row. A trigger that is
  * impossible in a phase is an assertion failure. Internal to src/engine/.
  *
  * T1 Only transition.c sets an image's `state`, `dead_seq`, `redrive_count`, `is_outbound` and `is_unroutable`.

@@ -1,4 +1,4 @@
-/* Detects an edit that would uncover masked values (docs/design/redrive.md#edits).
+/* Detects an edit that would uncover masked values (src/engine/redrive/README.md#edits).
  * Edits never move values, but some masking depends on a value's surroundings, which they can change. The
  * result depends only on masked views, so it cannot confirm a guess. Pure functions; any thread. */
 #pragma once

@@ -1,4 +1,4 @@
-/* Masks the values that a person wrote in a job's filter or patch (docs/design/security.md#masks-of-copies). There is no message to
+/* Masks the values that a person wrote in a job's filter or patch (src/service/README.md#masks-of-copies). There is no message to
  * apply a path to, so a value is hidden if its path has a name with which an entry of the mask ends. Pure functions; any thread. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* Hides copies of the values that a mask hid, in the other parts of a message (docs/design/security.md#redaction).
+/* Hides copies of the values that a mask hid, in the other parts of a message (src/service/README.md#redaction).
  * reader_open calls it. Pure functions; any thread. */
 #pragma once
 

@@ -284,7 +284,7 @@ static bool patch_mentions(struct span patch, struct span header) {
 void attempt_add_counter_options(struct span headers, struct span patch, struct buf *out) {
     const size_t start = out->n;
     for (struct typed_header h; typed_header_next(&headers, &h);) {
-        /* Celery keeps its count on purpose (docs/design/redrive.md#task-deadlines). */
+        /* Celery keeps its count on purpose (src/engine/redrive/README.md#task-deadlines). */
         if (span_equal_str(h.name, "task")) {
             out->n = start;
             return;

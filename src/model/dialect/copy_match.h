@@ -1,4 +1,4 @@
-/* Decides which message in flight a consumer has copied (docs/design/redrive.md#matching-a-copy). Pure functions; any thread. */
+/* Decides which message in flight a consumer has copied (src/engine/redrive/README.md#matching-a-copy). Pure functions; any thread. */
 #pragma once
 
 #include "model/dialect/attempt.h"

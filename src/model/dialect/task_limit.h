@@ -1,5 +1,5 @@
 /* The members of a task that make its framework give up, and that a resend therefore removes
- * (docs/design/redrive.md#task-deadlines). Messages are untrusted. Pure functions; any thread. */
+ * (src/engine/redrive/README.md#task-deadlines). Messages are untrusted. Pure functions; any thread. */
 #pragma once
 
 #include "base/bytes.h"

@@ -1,5 +1,5 @@
 /* The attributes that describe a dead letter to its consumers. Filters, rules and deliveries all take them from here
- * (docs/design/dead-letters.md#attributes). Pure functions; any thread. */
+ * (src/engine/delivery/dead_letters/README.md#attributes). Pure functions; any thread. */
 #pragma once
 
 #include "model/message.h"

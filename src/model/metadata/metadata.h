@@ -1,5 +1,5 @@
 /* The protocol-neutral metadata of a message: standard properties and typed headers. It is stored in
- * the message's envelope (docs/design/protocols.md#message-model). Pure functions; any thread. */
+ * the message's envelope (src/protocols/README.md#message-model). Pure functions; any thread. */
 #pragma once
 
 #include "model/metadata/envelope.h"

@@ -1,5 +1,5 @@
 /* The keys of the latest rows that an outbox source has stored, by which it recognizes a repeated row. They are limited by their number,
- * not their age, so no downtime makes one expire (docs/design/outbox.md#receipts). One thread at a time.
+ * not their age, so no downtime makes one expire (src/sources/postgres/README.md#receipts). One thread at a time.
  *
  * Receipts are numbered from 0, and stored in pages. A page replaces the one that was in its slot. */
 #pragma once

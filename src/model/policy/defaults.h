@@ -1,5 +1,5 @@
-/* The server's defaults for queue settings (docs/design/delivery.md#server-defaults). A default replaces a built-in value and nothing else,
- * so a policy knows which of its values were declared. Pure functions; any thread. */
+/* The server's defaults for queue settings (src/engine/delivery/README.md#server-defaults). A default replaces a built-in value and nothing
+ * else, so a policy knows which of its values were declared. Pure functions; any thread. */
 #pragma once
 
 #include "model/policy/objectives.h"

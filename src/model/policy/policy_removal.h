@@ -1,4 +1,4 @@
-/* The stored messages that a policy change removes (docs/design/dead-letters.md#policy-changes). Any thread. */
+/* The stored messages that a policy change removes (src/engine/delivery/dead_letters/README.md#policy-changes). Any thread. */
 #pragma once
 
 #include "base/bytes.h"

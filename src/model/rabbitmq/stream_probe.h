@@ -1,5 +1,5 @@
 /* NServiceBus declares this stream to test the broker, and never uses it. The declaration succeeds and stores nothing. The name is
- * reserved in every vhost, so that no message for it is accepted or dropped (docs/design/protocols.md#streams). Any thread. */
+ * reserved in every vhost, so that no message for it is accepted or dropped (src/protocols/README.md#streams). Any thread. */
 #pragma once
 
 #include "model/scope.h"

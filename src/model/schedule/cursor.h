@@ -1,4 +1,4 @@
-/* A schedule's progress through its due times (docs/design/schedules.md#the-cursor). Pure functions; any thread.
+/* A schedule's progress through its due times (src/engine/admin/schedules/README.md#the-cursor). Pure functions; any thread.
  *
  * K1 Each due time up to `position` was handled (it ran or was skipped), was counted as missed, or fell into a pause.
  * K2 Each handled time lies in a span, and no time in a span is ever due again.

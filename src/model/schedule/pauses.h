@@ -1,4 +1,4 @@
-/* Who paused a schedule: its policy, a command, or both (docs/design/schedules.md#pauses). Pure functions; any thread.
+/* Who paused a schedule: its policy, a command, or both (src/engine/admin/schedules/README.md#pauses). Pure functions; any thread.
  *
  * In the stored policy, every paused schedule has `paused: true`. The JSON object `origins` is stored beside it. For each such schedule,
  * it has the value of `paused` that the policy declares, and whether a command has paused it. A pause without an origin was stored by

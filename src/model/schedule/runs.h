@@ -1,5 +1,5 @@
 /* The runs that decide whether a schedule is broken: its last finished one, and those that came later
- * (docs/design/schedules.md#following-runs). Pure functions; any thread. */
+ * (src/engine/admin/schedules/README.md#following-runs). Pure functions; any thread. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-/* Credentials (docs/design/security.md#service-bus). Each becomes a grant: a principal of the one access
+/* Credentials (src/service/README.md#service-bus). Each becomes a grant: a principal of the one access
  * model, limited to a path and a lifetime. A connection may hold several. Loop thread. */
 #pragma once
 

@@ -1,5 +1,5 @@
 /* RabbitMQ's node /management. Its Java and Go clients attach to it on every connection, so the links are accepted. Every
- * request is refused (docs/design/protocols.md#rabbitmq-clients). */
+ * request is refused (src/protocols/README.md#rabbitmq-clients). */
 #include "protocols/servicebus/node.h"
 
 static bool handle(const struct sb_request *r, struct sb_reply *reply) {

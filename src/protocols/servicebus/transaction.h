@@ -1,4 +1,4 @@
-/* Transactions (docs/design/routing.md#transactions). A client declares and discharges them over a coordinator link. They
+/* Transactions (src/engine/publish/README.md#transactions). A client declares and discharges them over a coordinator link. They
  * belong to its connection, and buffer their operations until the commit. Loop thread. */
 #pragma once
 

@@ -2,7 +2,7 @@
  * single-active and exclusive consumers, browsing, and the deletion of unused queues. A front end embeds a struct consumer
  * and supplies its transport's room, a delivery function and a notice of the end. Loop thread.
  *
- * See docs/design/delivery.md#consumers. */
+ * See src/engine/delivery/README.md#consumers. */
 #pragma once
 
 #include "base/deadlines.h"

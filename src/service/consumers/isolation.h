@@ -20,7 +20,7 @@
  * I10 The suspects of a crash are also cleared once workers have taken them for BATCH_APART_MS without a loss. I6 doubles that time only
  *    in a queue without a delivery limit. After poison, a known process first uses the window of I4 that I9 has made it wait for.
  *
- * See docs/design/delivery.md#isolation-per-worker. */
+ * See src/engine/delivery/README.md#isolation-per-worker. */
 #pragma once
 
 #include "engine/messages.h"

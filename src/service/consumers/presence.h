@@ -9,7 +9,7 @@
  * D5 A process that reconnects in spite of a witness shows that its proxy closes single connections. That proxy then has no witnesses
  *    for DISTRUST_MS.
  *
- * See docs/design/delivery.md#dead-processes. */
+ * See src/engine/delivery/README.md#dead-processes. */
 #pragma once
 
 #include "base/bytes.h"

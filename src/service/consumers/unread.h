@@ -8,7 +8,7 @@
  * U5 A client may also extend a delivery that has expired, or whose stream has ended. That counts for its open streams, which have the
  *    same queue and worker name.
  *
- * See docs/design/delivery.md#unread-deliveries. */
+ * See src/engine/delivery/README.md#unread-deliveries. */
 #pragma once
 
 #include "engine/messages.h"

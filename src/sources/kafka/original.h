@@ -1,5 +1,5 @@
 /* Decides whether the record at the position that a dead letter names is its original. A position is not enough: offsets
- * differ in a mirrored or recreated topic (docs/design/sources.md#kafka-originals). Any thread. */
+ * differ in a mirrored or recreated topic (src/sources/README.md#kafka-originals). Any thread. */
 #pragma once
 
 #include "sources/kafka/record.h"

@@ -1,4 +1,4 @@
-/* Estimates how long a failing record spends in Spring's retry topics (docs/design/sources.md#return-time). Pure function. */
+/* Estimates how long a failing record spends in Spring's retry topics (src/sources/README.md#return-time). Pure function. */
 #pragma once
 
 #include "sources/connector.h"

@@ -1,5 +1,5 @@
 /* Reads all partitions of a source's dead-letter topics, or of its live topics. It commits offsets for a consumer
- * group without joining it (docs/design/sources.md#kafka-positions). Functions that return false or NULL have called
+ * group without joining it (src/sources/README.md#kafka-positions). Functions that return false or NULL have called
  * source_fail(). One thread at a time. */
 #pragma once
 

@@ -1,5 +1,5 @@
 /* Finds out, for any number of topics at once, whether they exist and what the user may do with them. Nothing on the
- * broker changes (docs/design/sources.md#kafka-permissions). Functions that return false have called
+ * broker changes (src/sources/README.md#kafka-permissions). Functions that return false have called
  * source_fail(). */
 #pragma once
 

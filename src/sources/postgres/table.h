@@ -1,5 +1,5 @@
-/* The statements on an outbox table (docs/design/outbox.md#no-position), under the rules of sources/connector.h. After an error, the table can
- * only be closed. One thread at a time. */
+/* The statements on an outbox table (src/sources/postgres/README.md#no-position), under the rules of sources/connector.h. After an error,
+ * the table can only be closed. One thread at a time. */
 #pragma once
 
 #include "base/limits.h"

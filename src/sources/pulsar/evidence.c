@@ -1,5 +1,5 @@
 /* The admin API reports the acknowledgements of any subscription. The binary protocol reports only the cursor and the backlog, and only to
- * a consumer, so without admin-url Nixie briefly joins the subscription, without permits (docs/design/sources.md#limited-access). */
+ * a consumer, so without admin-url Nixie briefly joins the subscription, without permits (src/sources/README.md#limited-access). */
 #include "sources/pulsar/evidence.h"
 
 #include "base/json_member.h"

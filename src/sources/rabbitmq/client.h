@@ -1,4 +1,4 @@
-/* An AMQP 0-9-1 client connection (docs/design/sources.md#rabbitmq). A call that returns false
+/* An AMQP 0-9-1 client connection (src/sources/README.md#rabbitmq). A call that returns false
  * or NULL has called source_fail(). One thread at a time. */
 #pragma once
 

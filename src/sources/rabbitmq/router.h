@@ -1,4 +1,4 @@
-/* Chooses how a letter reaches one queue, and no other, with its routing key (docs/design/sources.md#redrive-exchange). */
+/* Chooses how a letter reaches one queue, and no other, with its routing key (src/sources/README.md#redrive-exchange). */
 #pragma once
 
 #include "sources/rabbitmq/message.h"

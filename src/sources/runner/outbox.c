@@ -1,4 +1,4 @@
-/* The reader of an outbox table (docs/design/outbox.md#receipts). The session's thread and the loop take turns, so
+/* The reader of an outbox table (src/sources/postgres/README.md#receipts). The session's thread and the loop take turns, so
  * they need no lock:
  *
  *   thread: delete the last batch, read and parse the next -> loop: store it, and wait until it is durable -> thread ...

@@ -1,4 +1,4 @@
-/* Decides whether another reader takes rows from an outbox (docs/design/outbox.md#other-readers). No I/O; one thread at a time. */
+/* Decides whether another reader takes rows from an outbox (src/sources/postgres/README.md#other-readers). No I/O; one thread at a time. */
 #pragma once
 
 #include <stdbool.h>

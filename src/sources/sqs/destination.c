@@ -174,7 +174,7 @@ bool sqs_inspect(void *writer, struct source_destination *destinations, size_t c
     return ok;
 }
 
-/* -- evidence (docs/design/sources.md#sqs) ------------------------------------------ */
+/* -- evidence (src/sources/README.md#sqs) ------------------------------------------ */
 
 enum { READINGS = 3 }; /* the highest depth of so many counts, because each is approximate */
 

@@ -2,7 +2,7 @@
  * pool; any thread that owns its pool.
  *
  * librabbitmq's decoder recurses as deep as the bytes say, and trusts a table's own length only
- * loosely: table_check walks before it, always (docs/design/protocols.md#amqp-0-9-1). */
+ * loosely: table_check walks before it, always (src/protocols/README.md#amqp-0-9-1). */
 #pragma once
 
 #include "model/metadata/header_table.h"

@@ -1,4 +1,4 @@
-/* Converts between AMQP 1.0 messages and the message model (docs/design/protocols.md#conversion).
+/* Converts between AMQP 1.0 messages and the message model (src/protocols/README.md#conversion).
  *
  * The body becomes the payload, application properties become typed headers, and the group id becomes the
  * key. What the model cannot express is kept in the envelope's `native` part, so a message returns through

@@ -1,4 +1,4 @@
-/* What each AMQP 1.0 value means in the message model (docs/design/protocols.md#value-types). Headers, routing rules
+/* What each AMQP 1.0 value means in the message model (src/protocols/README.md#value-types). Headers, routing rules
  * and bodies all read values through this conversion. Pure functions; any thread. */
 #pragma once
 

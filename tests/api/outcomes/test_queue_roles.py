@@ -1,4 +1,4 @@
-"""Routes and declarations decide whether a queue is a delay or a DLQ (docs/design/dead-letters.md#queue-roles)."""
+"""Routes and declarations decide whether a queue is a delay or a DLQ (src/engine/delivery/dead_letters/README.md#queue-roles)."""
 import pytest
 
 

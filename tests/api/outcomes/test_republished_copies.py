@@ -1,4 +1,4 @@
-"""What a consumer's copy of a message means for its job and its breaker (docs/design/redrive.md#republished-copies)."""
+"""What a consumer's copy of a message means for its job and its breaker (src/engine/redrive/README.md#republished-copies)."""
 import pytest
 
 from lib.jobs import Jobs, bury

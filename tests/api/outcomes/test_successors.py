@@ -1,4 +1,5 @@
-"""A message that is republished, delayed or forwarded keeps its place in its job and in its key (docs/design/redrive.md#successors)."""
+"""A message that is republished, delayed or forwarded keeps its place in its job and in its key
+(src/engine/redrive/README.md#successors)."""
 import itertools
 import json
 

@@ -1,4 +1,4 @@
-"""Requests about consumer groups while Kafka fails (docs/design/sources.md#group-offsets)."""
+"""Requests about consumer groups while Kafka fails (src/sources/README.md#group-offsets)."""
 import pytest
 
 from lib.kafka_source import eventually

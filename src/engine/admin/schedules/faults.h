@@ -1,4 +1,4 @@
-/* Decides whether a schedule is broken (docs/design/schedules.md#broken-schedules). Internal to src/engine/. */
+/* Decides whether a schedule is broken (src/engine/admin/schedules/README.md#broken-schedules). Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"

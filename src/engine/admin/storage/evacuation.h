@@ -1,5 +1,5 @@
 /* The live records of the oldest segments, in the order of their positions. They are listed from the state in memory, so
- * compaction reads no garbage, and needs no intact frames (docs/design/storage.md#the-log). Internal to src/engine/. */
+ * compaction reads no garbage, and needs no intact frames (src/log/README.md#the-log). Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"

@@ -1,5 +1,5 @@
 /* Messages that a policy change removes are discarded instead, so that they can be restored for a day
- * (docs/design/dead-letters.md#policy-changes). Internal to src/engine/. */
+ * (src/engine/delivery/dead_letters/README.md#policy-changes). Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"

@@ -295,7 +295,7 @@ static void append_line(struct engine *e, const struct slot *s, int64_t now,
 }
 
 /* Whether the message, as it comes to the queue, is a letter there: not while it is on its way, to wait
- * there or back where it was before (docs/design/dead-letters.md#moved-letters). */
+ * there or back where it was before (src/engine/delivery/dead_letters/README.md#moved-letters). */
 static bool is_final_stop(struct engine *e, const struct queue *from, const struct queue *to,
                           const struct record_message *m) {
     return from != to && m->origin.n > 0 &&

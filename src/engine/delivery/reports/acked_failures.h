@@ -1,5 +1,5 @@
 /* Finds the messages that failed for good without a dead letter: their worker reported an error, before or after it acknowledged them,
- * and published no retry (docs/design/health.md#acknowledged-failures). Bounded. Those that would miss an objective or end
+ * and published no retry (src/health/README.md#acknowledged-failures). Bounded. Those that would miss an objective or end
  * a scheduled run are stored with their queue until they are decided. Internal to src/engine/. */
 #pragma once
 

@@ -1,5 +1,5 @@
 /* Gives an attempt that has ended the error that its worker reported, and moves a dead letter to that error's cause
- * (docs/design/causes.md#late-errors). Internal to src/engine/. */
+ * (src/diagnosis/README.md#late-errors). Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"

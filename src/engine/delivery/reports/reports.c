@@ -1,4 +1,4 @@
-/* The life of an error report: it is attached, waits in the log, or is dropped (docs/design/causes.md#error-reports). */
+/* The life of an error report: it is attached, waits in the log, or is dropped (src/diagnosis/README.md#error-reports). */
 #include "engine/delivery/reports/reports.h"
 
 #include "base/clock.h"

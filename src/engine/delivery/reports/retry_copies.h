@@ -1,5 +1,5 @@
 /* Tells whether the consumer of a message with a reported error has published a retry of it
- * (docs/design/health.md#acknowledged-failures). A cache of fixed size, which exists only while workers report errors.
+ * (src/health/README.md#acknowledged-failures). A cache of fixed size, which exists only while workers report errors.
  * Internal to src/engine/. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* Applies the verdict of health/health.h to a queue's causes (docs/design/health.md#failing-causes). Internal to src/engine/. */
+/* Applies the verdict of health/health.h to a queue's causes (src/health/README.md#failing-causes). Internal to src/engine/. */
 #pragma once
 
 #include "engine/store/context.h"

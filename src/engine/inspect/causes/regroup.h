@@ -1,4 +1,4 @@
-/* Merges, splits and regrouping (docs/design/causes.md#regrouping). Internal to src/engine/.
+/* Merges, splits and regrouping (src/diagnosis/README.md#regrouping). Internal to src/engine/.
  *
  * R1 A decision is a rule in the primary group of a cause. group_route applies the rules to new and to stored letters.
  * R2 A stored letter changes its group by a state record without an event, so nothing else about it changes and no death is counted.

@@ -1,4 +1,4 @@
-/* Finds a cause that keeps killing messages, however many others succeed (docs/design/health.md#failing-causes). Pure functions.
+/* Finds a cause that keeps killing messages, however many others succeed (src/health/README.md#failing-causes). Pure functions.
  * Internal to src/engine/. */
 #pragma once
 

@@ -1,5 +1,5 @@
 /* Moves before a message's last redrive do not count towards a dead-letter cycle. Its trail separates them from the later ones by an
- * entry with the reason `manual` (docs/design/redrive.md#life-cycle). */
+ * entry with the reason `manual` (src/engine/redrive/README.md#life-cycle). */
 #pragma once
 
 #include "engine/inspect/mask_scope.h"

@@ -1,5 +1,5 @@
 /* The role of a queue, and the routes that tell a delay queue from a dead-letter queue with a time to live
- * (docs/design/dead-letters.md#queue-roles). No other code classifies queues. Internal to src/engine/.
+ * (src/engine/delivery/dead_letters/README.md#queue-roles). No other code classifies queues. Internal to src/engine/.
  *
  * The functions that follow a route overwrite e->scoped and e->headers. */
 #pragma once

@@ -1,5 +1,5 @@
 /* The warning of a plan that sends the parked or collected letters of several subscribers to one queue
- * (docs/design/dead-letters.md#ambiguous-letters). Internal to src/engine/. */
+ * (src/engine/delivery/dead_letters/README.md#ambiguous-letters). Internal to src/engine/. */
 #pragma once
 
 #include "engine/inspect/candidates.h"

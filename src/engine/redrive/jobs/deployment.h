@@ -1,4 +1,4 @@
-/* Redrives that wait for a deployment (docs/design/redrive.md#deployments). The engine keeps whether a job
+/* Redrives that wait for a deployment (src/engine/redrive/README.md#deployments). The engine keeps whether a job
  * waits; service/deployments.h knows the workers and decides.
  *
  *   waiting --new version--------------------> sample --passes--> running

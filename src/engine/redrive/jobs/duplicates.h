@@ -1,4 +1,4 @@
-/* Finds the letters that show one failure several times (docs/design/redrive.md#duplicates). Internal to src/engine/. Not durable.
+/* Finds the letters that show one failure several times (src/engine/redrive/README.md#duplicates). Internal to src/engine/. Not durable.
  *
  * Such letters have one origin and content, and differ in their variant: the queue that holds them, or their retry state. Equal letters
  * of one variant are different messages, so a content has as many failures as its most frequent variant has letters. */

@@ -2,7 +2,7 @@
  * Internal to src/engine/.
  *
  * By default, the window only gives `stop_if` the time to act: it changes no order, and never waits for a consumer indefinitely.
- * An adaptive job has neither restriction (docs/design/redrive.md#pacing). */
+ * An adaptive job has neither restriction (src/engine/redrive/README.md#pacing). */
 #pragma once
 
 #include "engine/letters.h"

@@ -1,4 +1,4 @@
-/* The progress of a job's trials (decision.h), and the recent outcomes that start a check (docs/design/redrive.md#late-outages).
+/* The progress of a job's trials (decision.h), and the recent outcomes that start a check (src/engine/redrive/README.md#late-outages).
  * Internal to src/engine/.
  *
  * A late outage hardly changes the share of the whole job, so outcomes are also judged in blocks of at least 100. Neither a block nor

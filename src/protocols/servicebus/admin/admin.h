@@ -1,4 +1,4 @@
-/* The Service Bus admin API: Atom over HTTP, on the port of Nixie's own API (docs/design/protocols.md#service-bus-admin).
+/* The Service Bus admin API: Atom over HTTP, on the port of Nixie's own API (src/protocols/README.md#service-bus-admin).
  * Loop thread. */
 #pragma once
 

@@ -4,7 +4,7 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Duration;
 import java.util.Map;
 
-/** Tells a proxy that refuses one request body from an outage. The rule is in docs/design/delivery.md, under "Refused outcomes". */
+/** Tells a proxy that refuses one request body from an outage. The rule is in src/engine/delivery/README.md, under "Refused outcomes". */
 final class Refusals {
     static final int CHECK_ROUNDS = 3;
     private static final String REFUSED_TEXT = "a proxy refused the text of this error";
