@@ -175,7 +175,7 @@ def test_a_change_reruns_the_steps_that_use_it(project):
                           ("touch meson.build", "abc"), ("echo >tests/lib/fixture.py", "bc"), ("echo >>tests/b/test_b.py", "b"),
                           ("touch tests/c/test_new.py", "c"), ("echo >docs/one.md", "a"), ("echo >docs/two.md", "b"),
                           ("rm docs/two.md", "b"), ("touch docs/three.md", ""), ("echo >>scripts/testing/layers.py", ""),
-                          ("touch src/README.md", ""),
+                          ("touch src/FORMAT.md", ""),
                           ("sed -i 's/echo 1 passed/echo 2 passed/' scripts/testing/layers.py", "abc")]:
         project.shell(change)
         assert project.check() == (0, rerun), change
