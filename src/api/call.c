@@ -326,7 +326,8 @@ void call_dispatch(struct call *c) {
         return;
     if (!set_clock(c))
         return;
-    c->is_read = route->method == METHOD_GET && route->action == ACTION_READ;
+    c->is_read = route->method == METHOD_GET &&
+                 (route->action == ACTION_READ || route->action == ACTION_TRACK);
     c->comes_again = must_come_again(c, route) || (has_message && !prefetch_message(c, route));
     if (!c->comes_again)
         route->handle(c);

@@ -87,7 +87,7 @@ struct call {
     struct span queue;       /* of the path, decoded */
     uint64_t id;             /* of the path: a message's or a job's */
     struct span
-        key; /* of the path: a cause group's, or a topic's, vhost's or policy's name; decoded */
+        key; /* of the path: a uid, a cause group's key, or a topic's, vhost's or policy's name; decoded */
     int64_t now;
     struct reply reply;
     bool is_management; /* api/management/management.h */
@@ -126,6 +126,9 @@ bool call_is_valid(struct call *c);
  * payload that is too large. */
 bool call_body_is_good(struct call *c, enum body_verdict verdict);
 
+/* parts_message, with the message's holder and the reason why it waits. Of any queue when none is named. */
+enum err call_message(struct call *c, struct span queue, uint64_t id, unsigned flags,
+                      struct message_view *ret) MUST_CHECK;
 /* Replies with a message as it is now. It may have moved on from the queue of the path, to the target
  * of its dead letters. */
 void call_show(struct call *c, uint64_t id);
@@ -166,6 +169,10 @@ void handle_message(struct call *c);
 void handle_any_message(struct call *c); /* by its id alone */
 void handle_payload(struct call *c);
 void handle_attempts(struct call *c);
+
+/* uids.c */
+void handle_uid(struct call *c);
+void handle_uid_cancel(struct call *c);
 
 /* claims.c */
 void handle_claim(struct call *c);

@@ -7,6 +7,7 @@
 #include "engine/kept_copies.h"
 #include "engine/masking.h"
 #include "engine/schemas.h"
+#include "engine/uids.h"
 
 #include <assert.h>
 #include <stddef.h>
@@ -44,6 +45,8 @@ static enum err read_shown(struct api *api, struct span queue, uint64_t id, unsi
     /* This restores the error, so it must precede the mask. */
     if (e == OK && is_sent)
         (void)engine_sent_view_as_dead(api->service->engine, ret);
+    if (e == OK && (flags & VIEW_RESULT) != 0)
+        engine_message_result(api->service->engine, ret);
     if (e == OK && (flags & VIEW_CLAIM) == 0) {
         const bool is_decoded = (flags & VIEW_DECODED) != 0;
         if (is_decoded || (ret->provenance.n > 0 && (flags & (VIEW_NO_PAYLOAD | VIEW_EXACT)) == 0))

@@ -18,6 +18,7 @@ enum {
     VIEW_TRUNCATED = 32,  /* the payload is only a prefix */
     VIEW_DECODED = 64, /* for parts_message: with the decoded value of any payload that has one */
     VIEW_TRACES = 128, /* attempts with their parsed stack traces */
+    VIEW_RESULT = 256, /* for parts_message: with the result of a success */
 };
 
 void view_message(const struct message_view *m, unsigned flags, int64_t now, struct json_writer *w);

@@ -5,6 +5,7 @@
 #define LIMIT_QUEUE_NAME 255
 #define LIMIT_KEY 255
 #define LIMIT_IDEMPOTENCY_KEY 255
+#define LIMIT_UID 128
 #define LIMIT_HEADERS (64 * 1024) /* as JSON; over it 422 */
 /* The same of what came over AMQP: as much as the largest frame holds, each byte written as six */
 #define LIMIT_HEADERS_OF_AMQP (1024 * 1024)
@@ -14,6 +15,7 @@
 #define LIMIT_WORKER 128
 #define LIMIT_BATCH 1000 /* messages in one enqueue, claim or settle */
 #define LIMIT_WAIT_SECONDS 20
+#define LIMIT_OUTCOME_WAIT_SECONDS 60
 #define LIMIT_CLOSED_CLAIMS 16384 /* ids of reclaimed claims; the oldest is forgotten */
 /* Unfinished messages of one key in a fair queue; those beyond make way for others, and beyond the second also for
  * these. */
@@ -34,6 +36,7 @@
 #define LIMIT_DETAIL (32 * 1024)
 
 /* -- sizes ----------------------------------------------------------------------------------- */
+#define LIMIT_RESULT (64 * 1024) /* of a success; over it 413, and nothing changes */
 /* Without --payload-max: over HTTP, else 413; over AMQP, else 406 */
 #define LIMIT_PAYLOAD (1024 * 1024)
 #define LIMIT_PAYLOAD_OF_AMQP (16 * 1024 * 1024)

@@ -140,8 +140,10 @@ static uint16_t get_untried(struct in *in) {
     return in->left.n > 0 ? get16(in) : 0;
 }
 
+#define EVENT_HAS_RESULT 128U /* in the byte of the event */
+
 static void event_put(struct out *o, const struct record_event *e) {
-    put8(o, e->event);
+    put8(o, e->event | (e->result.kind != RESULT_NONE ? EVENT_HAS_RESULT : 0U));
     put32(o, e->attempt);
     put64(o, e->previous);
     put8(o, (unsigned)e->worker.n);
@@ -150,11 +152,19 @@ static void event_put(struct out *o, const struct record_event *e) {
     put16(o, e->error.n);
     put16(o, e->detail.n);
     put8(o, (unsigned)e->fingerprint.n);
+    if (e->result.kind != RESULT_NONE) {
+        put8(o, e->result.kind);
+        put32(o, e->result.text.n);
+    }
 }
 
 static struct record_event event_get(struct in *in, struct span *data) {
     struct record_event e = {0};
-    e.event = get_up_to(in, EVENT_COUNT - 1);
+    const unsigned event = get8(in);
+    if ((event & ~EVENT_HAS_RESULT) < EVENT_COUNT)
+        e.event = event & ~EVENT_HAS_RESULT;
+    else
+        in->bad = true;
     e.attempt = get32(in);
     e.previous = get64(in);
     size_t worker = get8(in), version = get8(in), class = get8(in);
@@ -165,6 +175,11 @@ static struct record_event event_get(struct in *in, struct span *data) {
     e.error = get_data(in, data, error);
     e.detail = get_data(in, data, detail);
     e.fingerprint = get_data(in, data, fingerprint);
+    if (event & EVENT_HAS_RESULT) {
+        e.result.kind = get_up_to(in, RESULT_DISK_FULL);
+        e.result.text = get_data(in, data, get32(in));
+        in->bad |= e.result.kind == RESULT_NONE;
+    }
     return e;
 }
 
@@ -175,6 +190,7 @@ void record_event_spans(const struct record_event *r, struct span ret[static EVE
     ret[3] = r->error;
     ret[4] = r->detail;
     ret[5] = r->fingerprint;
+    ret[6] = r->result.text;
 }
 
 /* -- records --------------------------------------------------------------------------------- */
@@ -193,20 +209,29 @@ enum {
 
 /* Stored in place of MESSAGE_CARRIED if `due_at` follows. */
 #define MESSAGE_CARRIED_WITH_DUE_AT 5U
+/* In the byte of the origin, because the trailing flags are used up. The uid follows the parent's id. */
+#define MESSAGE_HAS_UID 128U
+#define MESSAGE_ORIGIN_AT 16
 
 static void origin_put(struct out *o, const struct record_message *r) {
+    const unsigned has_uid = r->uid.is_set ? MESSAGE_HAS_UID : 0U;
     if (r->how == MESSAGE_CARRIED && r->due_at != 0) {
-        put8(o, MESSAGE_CARRIED_WITH_DUE_AT);
+        put8(o, MESSAGE_CARRIED_WITH_DUE_AT | has_uid);
         put_time(o, r->due_at);
         return;
     }
-    put8(o, r->how);
+    put8(o, r->how | has_uid);
     if (r->how == MESSAGE_MOVED)
         put64(o, r->moved_from);
 }
 
 static void origin_get(struct in *in, struct record_message *ret) {
-    const unsigned how = get_up_to(in, MESSAGE_CARRIED_WITH_DUE_AT);
+    const unsigned byte = get8(in), how = byte & ~MESSAGE_HAS_UID;
+    ret->uid.is_set = (byte & MESSAGE_HAS_UID) != 0;
+    if (how > MESSAGE_CARRIED_WITH_DUE_AT) {
+        in->bad = true;
+        return;
+    }
     if (how == MESSAGE_CARRIED_WITH_DUE_AT) {
         ret->how = MESSAGE_CARRIED;
         ret->due_at = get_time(in);
@@ -216,6 +241,19 @@ static void origin_get(struct in *in, struct record_message *ret) {
     ret->how = how;
     if (how == MESSAGE_MOVED)
         ret->moved_from = get64(in);
+}
+
+static void uid_put(struct out *o, const struct record_uid *uid) {
+    put64(o, uid->hash.lo);
+    put64(o, uid->hash.hi);
+    put64(o, uid->home);
+}
+
+static void uid_get(struct in *in, struct record_uid *ret) {
+    ret->hash.lo = get64(in);
+    ret->hash.hi = get64(in);
+    ret->home = get64(in);
+    in->bad |= ret->home == 0;
 }
 
 static void source_put(struct out *o, const struct source_image *m) {
@@ -251,6 +289,8 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
         put64(&o, r->idempotency_hash.hi);
     }
     put64(&o, r->parent_id);
+    if (r->uid.is_set)
+        uid_put(&o, &r->uid);
     put8(&o, (unsigned)r->trail.n);
     put8(&o, (unsigned)r->origin.n);
     put32(&o, r->headers.n);
@@ -298,7 +338,8 @@ bool record_message_is_current(struct span meta, uint64_t id, uint64_t queue,
     struct out o = {expected, 0};
     put64(&o, id);
     put64(&o, queue);
-    put8(&o, MESSAGE_CARRIED);
+    put8(&o, MESSAGE_CARRIED |
+                 (meta.n > MESSAGE_ORIGIN_AT ? meta.p[MESSAGE_ORIGIN_AT] & MESSAGE_HAS_UID : 0U));
     image_put(&o, image);
     const size_t until_at = o.n + 2 * sizeof(int64_t); /* after created_at and ttl_ms */
     return meta.n >= until_at + sizeof(int64_t) && memcmp(meta.p, expected, o.n) == 0 &&
@@ -328,6 +369,8 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
         ret->idempotency_hash.hi = get64(&in);
     }
     ret->parent_id = get64(&in);
+    if (ret->uid.is_set)
+        uid_get(&in, &ret->uid);
     size_t trail = get8(&in), origin = get8(&in), headers = get32(&in), key = get8(&in);
     size_t envelope = get32(&in), payload = get32(&in);
     ret->crowd_key = ret->image.crowd ? get64(&in) : 0;

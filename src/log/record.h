@@ -194,9 +194,10 @@ struct record_event {
     int64_t at, next_at;
     uint64_t previous;
     struct span worker, worker_version, error_class, error, detail;
-    struct span fingerprint; /* of EVENT_CLAIMED: the claim's id, if it has one */
+    struct span fingerprint;  /* of EVENT_CLAIMED: the claim's id, if it has one */
+    struct job_result result; /* format 10 (engine/store/results.h) */
 };
-#define EVENT_SPANS 6
+#define EVENT_SPANS 7
 
 /* How a message's image came to be written. Stored by number: append only. */
 enum message_origin {
@@ -215,6 +216,15 @@ struct source_image {
     uint8_t max_retries, priority;
 };
 
+/* Format 10: the uid in a message's headers (model/uid.h). It is in the meta part, because recovery may leave the data unread, and because
+ * it outlives headers that compaction has removed. append_message derives it. */
+struct record_uid {
+    bool is_set;
+    struct hash128 hash;
+    uint64_t home; /* the number of the queue in which its producer looks for the message */
+};
+#define RECORD_UID_BYTES 24
+
 struct record_message {
     uint64_t id;
     uint64_t queue;
@@ -225,6 +235,7 @@ struct record_message {
     int64_t ttl_ms;            /* 0 = none; a replay begins it anew */
     int64_t idempotency_until; /* 0 = no key */
     struct hash128 idempotency_hash;
+    struct record_uid uid;
     uint64_t crowd_key;  /* hash of queue and key, where the image has a crowd */
     uint64_t parent_id;  /* of what it is an edited copy of, 0 = none */
     uint64_t publish_id; /* format 3: shared by the copies of a published message; 0 = none */

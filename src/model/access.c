@@ -6,7 +6,7 @@
 static const char *const role_names[ROLE_COUNT] = {
     [ROLE_MONITOR] = "monitor", [ROLE_READ] = "read",       [ROLE_PRODUCE] = "produce",
     [ROLE_CONSUME] = "consume", [ROLE_OPERATE] = "operate", [ROLE_ADMIN] = "admin",
-    [ROLE_REPORT] = "report",
+    [ROLE_REPORT] = "report",   [ROLE_TRACK] = "track",
 };
 
 const char *role_name(enum role role) {
@@ -29,11 +29,15 @@ unsigned action_roles(enum action action) {
         OPERATE = 1 << ROLE_OPERATE,
         ADMIN = 1 << ROLE_ADMIN,
         REPORT = 1 << ROLE_REPORT,
+        TRACK = 1 << ROLE_TRACK,
     };
     static const unsigned roles[] = {
-        [ACTION_INSPECT] = ROLES_ALL & ~(unsigned)REPORT,
+        [ACTION_INSPECT] = ROLES_ALL & ~(unsigned)(REPORT | TRACK),
         [ACTION_MONITOR] = MONITOR | READ | OPERATE | ADMIN,
         [ACTION_READ] = READ | OPERATE | ADMIN,
+        [ACTION_TRACK] = TRACK | READ | OPERATE | ADMIN,
+        [ACTION_CANCEL] = TRACK | OPERATE | ADMIN,
+        [ACTION_FOLLOW] = TRACK,
         [ACTION_PRODUCE] = PRODUCE | ADMIN,
         [ACTION_CONSUME] = CONSUME | ADMIN,
         [ACTION_REPORT] = REPORT | CONSUME | ADMIN,

@@ -9,6 +9,9 @@ enum action {
     ACTION_INSPECT,    /* see a queue's settings and counts */
     ACTION_MONITOR,    /* see metrics, events and cause groups */
     ACTION_READ,       /* see messages, jobs and the audit log */
+    ACTION_TRACK,      /* see a message by its uid */
+    ACTION_CANCEL,     /* cancel a message by its uid */
+    ACTION_FOLLOW,     /* do both after the message has left for another queue */
     ACTION_PRODUCE,    /* publish */
     ACTION_CONSUME,    /* receive and settle */
     ACTION_REPORT,     /* report the error of a delivery */
@@ -29,9 +32,10 @@ enum role {
     ROLE_CONSUME,
     ROLE_OPERATE,
     ROLE_ADMIN,
-    ROLE_REPORT
+    ROLE_REPORT,
+    ROLE_TRACK
 };
-#define ROLE_COUNT 7
+#define ROLE_COUNT 8
 #define ROLES_ALL ((1U << ROLE_COUNT) - 1)
 
 const char *role_name(enum role role);

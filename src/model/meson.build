@@ -20,6 +20,7 @@ core_sources += files(
   'log_identity.c',
   'message.c',
   'retry_key.c',
+  'uid.c',
   'schedule/calendar.c',
   'schedule/cron.c',
   'schedule/cursor.c',

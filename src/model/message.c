@@ -164,3 +164,11 @@ const char *wait_reason_name(enum wait_reason reason) {
 const char *wait_reason_summary(enum wait_reason reason) {
     return waits[reason].summary;
 }
+
+const char *result_omission_name(enum result_kind kind) {
+    static const char *const names[] = {[RESULT_TOO_LARGE] = "too_large",
+                                        [RESULT_DISK_FULL] = "disk_full",
+                                        [RESULT_LOST] = "lost",
+                                        [RESULT_MASKED] = "masked"};
+    return names[kind];
+}

@@ -113,6 +113,26 @@ struct message_new {
     bool ignores_memory_max;
 };
 
+/* Stored in the log by number, up to RESULT_DISK_FULL. */
+enum result_kind {
+    RESULT_NONE = 0,
+    RESULT_STORED = 1,
+    /* The reasons why a result is omitted: */
+    RESULT_TOO_LARGE = 2,
+    RESULT_DISK_FULL = 3,
+    RESULT_LOST,
+    RESULT_MASKED,
+};
+
+/* What a worker reports with a success. Only RESULT_STORED has a text, which may be empty. */
+struct job_result {
+    enum result_kind kind;
+    struct span text;
+};
+
+/* NULL for RESULT_NONE and RESULT_STORED. */
+const char *result_omission_name(enum result_kind kind);
+
 /* The terms of conservation that are totals: of one queue, or of all queues that were deleted. */
 struct ledger {
     uint64_t accepted, moved_in;
@@ -206,6 +226,7 @@ struct message_view {
     struct span worker, worker_version; /* of that failure; only known of dead letters */
     struct span holder, holder_version; /* who has it, as far as engine_message_holder said */
     struct message_wait wait;           /* set by engine_message_wait */
+    struct job_result result;           /* set by engine_message_result */
 
     /* the dead letter; all 0 or empty for a message that never died */
     /* Before a move to a dead-letter queue changed them; otherwise the current values. */

@@ -146,7 +146,8 @@ enum right right_for(enum action action) {
         [ACTION_DIVERT] = RIGHT_READ,         [ACTION_DIVERT_TO] = RIGHT_WRITE,
         [ACTION_ROUTE_TO] = RIGHT_WRITE,      [ACTION_OPERATE] = RIGHT_READ,
         [ACTION_CONFIGURE] = RIGHT_CONFIGURE, [ACTION_ADMINISTER] = RIGHT_NONE,
-        [ACTION_REPORT] = RIGHT_READ,
+        [ACTION_REPORT] = RIGHT_READ,         [ACTION_TRACK] = RIGHT_READ,
+        [ACTION_CANCEL] = RIGHT_READ,         [ACTION_FOLLOW] = RIGHT_NONE,
     };
     return rights[action];
 }

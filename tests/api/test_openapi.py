@@ -88,7 +88,8 @@ ELSEWHERE = {"401", "403", "408", "411", "413", "414", "431", "503", "507", "400
 # Under the test clock a discard has ended before anyone can change it.
 TOO_QUICK = {("patch", "/discards/{}"): {"200"}, ("post", "/queues/{}/seek"): {"409"}}
 # These need a cluster: tests/cluster.
-OF_A_CLUSTER = {("get", "/cluster"): {"200"}, ("post", "/cluster/lead"): {"202", "409", "422"}}
+OF_A_CLUSTER = {("get", "/cluster"): {"200"}, ("post", "/cluster/lead"): {"202", "409", "422"},
+                ("get", "/queues/{}/uids/{}"): {"409"}}
 # This needs a broker: tests/sources.
 OF_A_BROKER = {("post", "/sources/{}/skip"): {"200", "409"}}
 
@@ -312,6 +313,16 @@ def provoke_seek(client, queue):
     queue.enqueue("x")
     for body in {"time": "now"}, {}:
         yield one("post", "/queues/{queue}/seek", body)
+
+
+def provoke_uids(client, queue):
+    one = requester(client, queue)
+    for uid in "done", "waiting":
+        queue.enqueue(uid=uid)
+    queue.succeed(queue.claim(), result="x")
+    for method in "get", "delete":
+        for uid in "done", "waiting", "unknown", "x" * 129:
+            yield one(method, "/queues/{queue}/uids/{key}", key=uid)
 
 
 def provoke_tokens(client):
@@ -604,6 +615,7 @@ def test_every_status_it_names_really_happens(api, client, queue, start):
                                                              provoke_settings(client, client.queue(queue.name + "-settings")),
                                                              provoke_sources(client, client.queue(queue.name + "-sources")),
                                                              provoke_scans(client, client.queue(queue.name + "-scans")),
+                                                             provoke_uids(client, client.queue(queue.name + "-uids")),
                                                              provoke_seek(client, client.queue(queue.name + "-seek")),
                                                              provoke_breaker(client, client.queue(queue.name + "-breaker")), provoke_receivers(start)):
         happened.setdefault((method, plain(template)), set()).add(status)

@@ -31,7 +31,7 @@ def gets(text, prefix=""):
 # The other variables are the results of `prepare` and `fill`. A string "#$name" in a body stands for the variable's JSON value.
 REQUESTS = [
     *gets("""/messages?offset=1 /messages?q=payload.n:7 /messages?preview=10 /messages/$dead /messages/$dead/payload
-             /messages/$dead/attempts /export /effective /classify?class=E /parked /ambiguous ?""", "/queues/$queue"),
+             /messages/$dead/attempts /uids/0 /uids/3 /uids/5?wait=1 /export /effective /classify?class=E /parked /ambiguous ?""", "/queues/$queue"),
     *gets("/dead?queue=$queue&attempts=yes /dead?queue=$queue&q=payload.n:7&total=yes /dead?queue=$queue&q=worker:none"),
     (201, "POST /queues/$queue/messages", {"payload": "new"}),
     (200, "POST /queues/$queue/messages", {"payload": "new", "idempotency_key": "6"}),
@@ -49,6 +49,8 @@ REQUESTS = [
     *((200, f"POST /queues/scheduled/schedules/yearly/{verb}") for verb in ("run", "pause", "resume")),
     (200, "POST /queues/$queue/hurry", {"filter": "error:*"}),
     (200, "DELETE /queues/$queue/messages/$retried"),
+    (200, "DELETE /queues/$queue/uids/2"),
+    (200, "POST /queues/$queue/messages/$held/succeed", {"result": "done"}),
     *((200, f"POST /queues/$queue/{verb}", {}) for verb in ("regroup", "pause", "resume")),
     *((200, f"POST /queues/$queue/{verb}", {"key": "k"}) for verb in ("park", "unpark")),
     (200, "POST /queues/$queue/seek", {"time": "now"}),
@@ -145,10 +147,11 @@ def fill(client, name):
     """A message in each state. The mask makes failures read the payload."""
     queue = client.queue(name)
     queue.put(mask=["payload.secret"])
-    queue.batch([{"payload": PAYLOAD, "key": "k", "idempotency_key": str(n)} for n in range(7)])
+    queue.batch([{"payload": PAYLOAD, "key": "k", "idempotency_key": str(n), "uid": str(n)} for n in range(7)])
     dead, discarded, retried, succeeded, held = (m["id"] for m in queue.claim_many(5, lease_seconds=3600))
     queue.settle([*({"id": i, "action": "fail", "permanent": True, **FAILURE} for i in (dead, discarded)),
-                  {"id": retried, "action": "fail", "retry_after_seconds": 3600, **FAILURE}, {"id": succeeded, "action": "succeed"}])
+                  {"id": retried, "action": "fail", "retry_after_seconds": 3600, **FAILURE},
+                  {"id": succeeded, "action": "succeed", "result": PAYLOAD}])
     queue.act(discarded, "discard", why="other")
     letters = client.get(f"/dead?queue={name}&exact=yes&attempts=yes").json["letters"]
     return {"queue": name, "dead": dead, "discarded": discarded, "retried": retried, "held": held,

@@ -9,6 +9,8 @@ ALLOWED = {
     "inspect": set(ROLES),
     "monitor": {"monitor", "read", "operate", "admin"},
     "read": {"read", "operate", "admin"},
+    "track": {"read", "operate", "admin"},
+    "cancel": {"operate", "admin"},
     "produce": {"produce", "admin"},
     "consume": {"consume", "admin"},
     "report": {"consume", "admin"},

@@ -50,7 +50,7 @@ SOMETIMES = {"waiting", "kept_until", "refusal", "deferred", "servicebus", "pubs
              "lease_expires_at", "attempt", "max_attempt_seconds",
              "worker", "worker_version", "error_class", "detail", "reason", "died_at", "redrive_count", "generation",
              "parent_id", "edited_to", "origin_id", "publish_id", "origin_queue", "source_queue", "job", "death", "discarded",
-             "candidate_queues"}
+             "candidate_queues", "uid", "outcome", "result", "result_omitted"}
 STORY = {"attempts", "attempts_total", "attempts_omitted"}  # of letters, when they are asked for
 DEATH = {"dead_seq", "by", "died_at", "first_failed_at", "last_failed_at", "first_enqueued_at", "expires_at", "origin",
          "redrive_count"}
@@ -126,6 +126,7 @@ def check_message(m, is_letter=False):
             check_story(m)
         with_payload = {"payload": "left out", **m}
         m = {k: v for k, v in without_exact(with_payload).items() if k not in STORY}
+    assert ("uid" in m) == ("outcome" in m) and m.get("outcome") in (None, "succeeded", "dead", "discarded"), m
     assert ALWAYS <= set(m), f"missing {ALWAYS - set(m)}: {m}"
     assert set(m) <= ALWAYS | SOMETIMES, f"undocumented {set(m) - ALWAYS - SOMETIMES}: {m}"
     assert is_whole(m["id"]) and 0 < m["id"] < 2**53, m
@@ -134,7 +135,7 @@ def check_message(m, is_letter=False):
     check_times(m, ("created_at", "updated_at", "retry_after", "available_at", "expires_at", "lease_expires_at", "died_at"))
     assert m["created_at"] and m["updated_at"], m
     check_properties(m["properties"])
-    for name in SOMETIMES & set(m):
+    for name in SOMETIMES & set(m) - {"outcome"}:
         assert m[name] is not None, f"{name} says nothing: {m}"
     assert (m["payload"] is None) == ("payload_base64" in m or "payload_gone" in m), m
     assert "payload_gone" not in m or "damaged" in m or (m["payload_gone"], m["status"]) == (True, "succeeded"), m
@@ -598,6 +599,13 @@ class Queue:
 
     def read(self, m, now=NOTHING, expect=200):
         return self._do(expect, "GET", f"/messages/{m['id'] if isinstance(m, dict) else m}", now=now).json
+
+    def by_uid(self, uid, now=NOTHING, expect=200, **params):
+        query = "?" + urllib.parse.urlencode(params) if params else ""
+        return self._do(expect, "GET", f"/uids/{encode(uid)}{query}", now=now).json
+
+    def cancel_uid(self, uid, now=NOTHING, expect=200):
+        return self._do(expect, "DELETE", f"/uids/{encode(uid)}", now=now).json
 
     def payload(self, m, now=NOTHING):
         reply = self._do(200, "GET", f"/messages/{m['id'] if isinstance(m, dict) else m}/payload", now=now)

@@ -61,6 +61,26 @@ def test_new_records_wait_until_every_node_is_upgraded(release, program, topic, 
             wait_until(lambda: write_new_record().returncode == 0, "the record is written")
 
 
+@pytest.mark.parametrize("release", ["651b0673"], indirect=True)  # the last release without uids
+def test_uids_and_results_wait_until_every_node_is_upgraded(program, topic, tmp_path):
+    with Server(tmp_path / "a", *flags(topic, "a"), test_clock=False) as leader:
+        wait_until_leading(leader)
+        queue = Client(leader).queue("reports")
+        with Released(program, tmp_path / "b", *flags(topic, "b"), test_clock=False) as old:
+            wait_until(lambda: queue.client.get("/cluster").json["count"] == 2, "the old node has joined")
+            queue.enqueue(uid="early")
+            held = queue.claim()
+            assert queue.by_uid("early", expect=409)["title"] == queue.succeed(held, result="x", expect=409)["title"] == "upgrade incomplete"
+            queue.succeed(held)
+            wait_until((old.data / "replica").exists, "the old node writes a checkpoint")
+            assert old.is_running()
+        with Server(tmp_path / "b", *flags(topic, "b"), test_clock=False):
+            wait_until(lambda: queue.client.get(queue.path + "/uids/late").status == 404, "the upgrade is complete")
+            queue.enqueue(uid="late")
+            queue.succeed(queue.claim(), result="x")
+            assert queue.by_uid("late")["result"] == "x"
+
+
 @pytest.mark.parametrize("release", RELEASES[-1:], indirect=True)
 def test_the_newest_release_takes_over_from_an_upgraded_leader(program, topic, tmp_path):
     with Server(tmp_path / "a", *flags(topic, "a"), amqp="127.0.0.1:0") as leader:

@@ -28,7 +28,7 @@ static struct {
     unsigned size;
     uint32_t last_pid;
     enum incident incident;
-    enum job_result symptom;
+    enum job_ending symptom;
     unsigned percent; /* of the messages that a partial outage, flakiness or bug affects */
     int per_minute;   /* new messages, or SATURATING */
     bool has_priorities, has_ttls, has_long_jobs;
@@ -91,7 +91,7 @@ static void produce(struct world *w, int64_t elapsed_ms) {
     }
 }
 
-static enum job_result result_of(struct world *w, const struct fleet_job *job) {
+static enum job_ending result_of(struct world *w, const struct fleet_job *job) {
     const bool is_affected[] = {
         [CALM] = false,
         [OUTAGE] = true,

@@ -32,21 +32,21 @@ struct fleet_worker {
     int64_t idle_since;    /* D8 */
 };
 
-enum job_result { JOB_SUCCEEDS, JOB_FAILS, JOB_IS_RELEASED, JOB_CRASHES };
+enum job_ending { JOB_SUCCEEDS, JOB_FAILS, JOB_IS_RELEASED, JOB_CRASHES };
 
 /* A message that has not ended. */
 struct fleet_job {
     uint64_t id;
     unsigned key; /* 0 = none */
     uint8_t priority, max_retries, retry_count;
-    enum job_result nature; /* its result outside an incident */
+    enum job_ending nature; /* its result outside an incident */
     uint32_t deliveries, limited_deliveries, free_failures;
     int64_t due_at, expires_at;
     /* The latest delivery. Its worker has died if that has another pid now. */
     bool is_in_flight;
     struct fleet_worker *worker;
     uint32_t pid;
-    enum job_result result;
+    enum job_ending result;
     int64_t began_at, ends_at, extended_at;
     uint64_t breaker_turn;
 };

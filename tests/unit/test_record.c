@@ -133,6 +133,11 @@ static bool image_is_sane(const struct message_image *m) {
 
 static uint8_t texts[EVENT_SPANS][UINT16_MAX];
 
+static struct job_result any_result(void) {
+    const enum result_kind kind = (enum result_kind)rng_below(&rng, RESULT_DISK_FULL + 1);
+    return (struct job_result){kind, any_span(texts[6], kind == RESULT_STORED ? UINT16_MAX : 0)};
+}
+
 static struct record_event any_event(void) {
     return (struct record_event){
         .event = (enum event)rng_below(&rng, EVENT_COUNT),
@@ -146,6 +151,7 @@ static struct record_event any_event(void) {
         .error = any_span(texts[3], UINT16_MAX),
         .detail = any_span(texts[4], UINT16_MAX),
         .fingerprint = any_span(texts[5], 255),
+        .result = any_result(),
     };
 }
 
@@ -154,7 +160,8 @@ static bool event_equal(const struct record_event *a, const struct record_event 
            a->next_at == b->next_at && a->previous == b->previous &&
            span_equal(a->worker, b->worker) && span_equal(a->worker_version, b->worker_version) &&
            span_equal(a->error_class, b->error_class) && span_equal(a->error, b->error) &&
-           span_equal(a->detail, b->detail) && span_equal(a->fingerprint, b->fingerprint);
+           span_equal(a->detail, b->detail) && span_equal(a->fingerprint, b->fingerprint) &&
+           a->result.kind == b->result.kind && span_equal(a->result.text, b->result.text);
 }
 
 static bool event_is_sane(const struct record_event *e, struct span data) {
@@ -434,6 +441,8 @@ static struct record_message any_message(void) {
         r.idempotency_hash = (struct hash128){any64(), any64()};
     if (r.image.crowd)
         r.crowd_key = any64();
+    if (any_bool())
+        r.uid = (struct record_uid){.is_set = true, .hash = {any64(), any64()}, .home = any_id()};
     return r;
 }
 
@@ -461,6 +470,8 @@ static void message_round_trip(void) {
               s.idempotency_hash.hi == r.idempotency_hash.hi && s.parent_id == r.parent_id &&
               s.is_emptied == r.is_emptied && s.origin_id == r.origin_id &&
               s.crowd_key == r.crowd_key);
+        CHECK(s.uid.is_set == r.uid.is_set && s.uid.hash.lo == r.uid.hash.lo &&
+              s.uid.hash.hi == r.uid.hash.hi && s.uid.home == r.uid.home);
         CHECK(span_equal(s.origin, r.origin) && span_equal(s.headers, r.headers) &&
               span_equal(s.key, r.key) && span_equal(s.payload, r.payload) &&
               span_equal(s.envelope, r.envelope));

@@ -48,11 +48,15 @@ static void put_readable_queues(struct json_writer *w, const struct call *c) {
 }
 
 void handle_session(struct call *c) {
-    static const enum action typical[ROLE_COUNT] = {
-        [ROLE_MONITOR] = ACTION_MONITOR, [ROLE_READ] = ACTION_READ,
-        [ROLE_PRODUCE] = ACTION_PRODUCE, [ROLE_CONSUME] = ACTION_CONSUME,
-        [ROLE_OPERATE] = ACTION_OPERATE, [ROLE_ADMIN] = ACTION_ADMINISTER,
-        [ROLE_REPORT] = ACTION_NONE /* the console has no use for it */};
+    static const enum action typical[ROLE_COUNT] = {[ROLE_MONITOR] = ACTION_MONITOR,
+                                                    [ROLE_READ] = ACTION_READ,
+                                                    [ROLE_PRODUCE] = ACTION_PRODUCE,
+                                                    [ROLE_CONSUME] = ACTION_CONSUME,
+                                                    [ROLE_OPERATE] = ACTION_OPERATE,
+                                                    [ROLE_ADMIN] = ACTION_ADMINISTER,
+                                                    /* The console has no use for these two. */
+                                                    [ROLE_REPORT] = ACTION_NONE,
+                                                    [ROLE_TRACK] = ACTION_NONE};
     const struct principal *p = &c->principal;
     struct json_writer w;
     json_writer_init(&w, c->reply.body);

@@ -119,7 +119,8 @@ void claim_body_read(struct claim_body *b, const struct json *v, const char *pre
 
 /* What each action takes; the first two are for the items of a batch alone. */
 static const char *const *names_of(enum settle_action action, bool is_item) {
-    static const char *const succeed[] = {"id", "action", "lease", NULL};
+    static const char *const succeed[] = {"id",     "action",         "lease",
+                                          "result", "result_omitted", NULL};
     static const char *const fail[] = {"id",          "action",      "lease",
                                        "error",       "error_class", "detail",
                                        "fingerprint", "permanent",   "retry_after_seconds",
@@ -147,6 +148,17 @@ static const char *const *names_of(enum settle_action action, bool is_item) {
     return succeed;
 }
 
+static struct job_result read_result(const struct fields *f) {
+    const char *const omissions[] = {result_omission_name(RESULT_TOO_LARGE), NULL};
+    const struct span text = field_string(f, "result", SIZE_MAX);
+    if (field_choice(f, "result_omitted", omissions, -1) < 0)
+        return (struct job_result){text.p != NULL ? RESULT_STORED : RESULT_NONE, text};
+    if (text.p != NULL)
+        field_error_add(f->errors, f->prefix, "result_omitted", "conflict",
+                        "must not be given together with result");
+    return (struct job_result){.kind = RESULT_TOO_LARGE};
+}
+
 static struct settle read_settle(const struct fields *f, enum settle_action action, uint64_t id,
                                  bool is_item) {
     struct settle s = {.action = action, .id = id, .delay_ms = -1};
@@ -157,6 +169,7 @@ static struct settle read_settle(const struct fields *f, enum settle_action acti
 
     switch (action) {
     case SETTLE_SUCCEED:
+        s.result = read_result(f);
         break;
     case SETTLE_FAIL:
         s.error = field_string(f, "error", SIZE_MAX);

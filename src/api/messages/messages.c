@@ -26,9 +26,8 @@ static void reply_view(struct call *c, const struct message_view *m, unsigned fl
     json_end(&w, '}');
 }
 
-/* Of any queue when none is named. */
-static enum err message_of(struct call *c, struct span queue, uint64_t id, unsigned flags,
-                           struct message_view *ret) {
+enum err call_message(struct call *c, struct span queue, uint64_t id, unsigned flags,
+                      struct message_view *ret) {
     struct engine *engine = call_engine(c);
     enum err e = parts_message(c->api, &c->principal, queue, id, flags, ret);
     if (e != OK)
@@ -40,7 +39,7 @@ static enum err message_of(struct call *c, struct span queue, uint64_t id, unsig
 
 void call_show(struct call *c, uint64_t id) {
     struct message_view m;
-    enum err e = message_of(c, (struct span){0}, id, 0, &m);
+    enum err e = call_message(c, (struct span){0}, id, 0, &m);
     if (e == OK)
         reply_view(c, &m, 0);
     else
@@ -181,7 +180,7 @@ void handle_enqueue(struct call *c) {
 
 void handle_message(struct call *c) {
     struct message_view m;
-    enum err e = message_of(c, c->queue, c->id, VIEW_DECODED, &m);
+    enum err e = call_message(c, c->queue, c->id, VIEW_DECODED | VIEW_RESULT, &m);
     if (e == OK)
         reply_view(c, &m, VIEW_DETAIL);
     else
@@ -227,7 +226,7 @@ static void reply_with_protocol_ids(struct call *c, const struct message_view *m
 
 void handle_any_message(struct call *c) {
     struct message_view m;
-    if (message_of(c, (struct span){0}, c->id, VIEW_DECODED, &m) == OK &&
+    if (call_message(c, (struct span){0}, c->id, VIEW_DECODED | VIEW_RESULT, &m) == OK &&
         (call_permits(c, ACTION_READ, m.queue) ||
          (m.source.n > 0 && call_permits(c, ACTION_READ, m.source))))
         reply_with_protocol_ids(c, &m);
@@ -238,7 +237,7 @@ void handle_any_message(struct call *c) {
 
 void handle_payload(struct call *c) {
     struct message_view m;
-    enum err e = message_of(c, c->queue, c->id, 0, &m);
+    enum err e = call_message(c, c->queue, c->id, 0, &m);
     if (e != OK) {
         reply_error(&c->reply, e);
         return;

@@ -2,6 +2,13 @@
 #include "api/view.h"
 #include "engine/prefetch.h"
 
+static struct problem problem_of_item(const struct settle *item, enum err e) {
+    struct problem p = problem_of(e);
+    if (e == ERR_TOO_LARGE && item->result.kind == RESULT_STORED)
+        p.detail = "the result is above 64 KiB, or does not fit into a segment beside its message";
+    return p;
+}
+
 static void settle_one(struct call *c, enum settle_action action) {
     const struct json *json;
     if (!call_body(c, false, &json))
@@ -15,6 +22,9 @@ static void settle_one(struct call *c, enum settle_action action) {
             e = result;
         if (e == OK)
             call_show(c, c->id);
+        else if (e == ERR_TOO_LARGE)
+            reply_problem(&c->reply, problem_of(e).status, problem_of(e).title, "%s",
+                          problem_of_item(&settle, e).detail);
         else
             call_refuse_verb(c, e);
     }
@@ -104,7 +114,7 @@ static void put_results(struct call *c, const struct settle_body *body, const en
             }
         } else {
             json_name(&w, "error");
-            problem_write(problem_of(results[i]), &w);
+            problem_write(problem_of_item(&body->items[i], results[i]), &w);
         }
         json_end(&w, '}');
     }

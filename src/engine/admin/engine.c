@@ -57,6 +57,7 @@ struct engine *engine_new(uint64_t seed) {
     buf_init(&e->grouping, SIZE_MAX);
     buf_init(&e->headers, SIZE_MAX);
     buf_init(&e->restored, SIZE_MAX);
+    buf_init(&e->job_result, SIZE_MAX);
     buf_init(&e->provenance, SIZE_MAX);
     buf_init(&e->scoped, SIZE_MAX);
     e->shared_payload_bytes_min = SHARED_PAYLOAD_BYTES_MIN;
@@ -89,6 +90,7 @@ void engine_free(struct engine *e) {
     buf_release(&e->grouping);
     buf_release(&e->headers);
     buf_release(&e->restored);
+    buf_release(&e->job_result);
     buf_release(&e->provenance);
     decoding_free(e->decoding);
     lanes_free(e);

@@ -4,6 +4,7 @@
 #include "engine/store/audit.h"
 #include "engine/store/context.h"
 #include "engine/store/record_types.h"
+#include "model/uid.h"
 
 const struct token *engine_token(const struct engine *e, uint64_t id) {
     const struct stored_token *stored = token_by_id(&e->st.tokens, id);
@@ -58,7 +59,9 @@ static void describe_grant(const struct token *t, struct buf *out) {
 
 enum err engine_token_create(struct engine *e, int64_t now, const struct token *token,
                              const struct act *act) {
-    if (!record_type_is_allowed(e, token->roles & 1U << ROLE_REPORT ? RECORD_REPORT : RECORD_TOKEN))
+    if (!record_type_is_allowed(e,
+                                token->roles & 1U << ROLE_REPORT ? RECORD_REPORT : RECORD_TOKEN) ||
+        (token->roles & 1U << ROLE_TRACK && !log_allows_format(e->log, UID_FORMAT)))
         return ERR_OLD_NODE;
     if (engine_token_named(e, token->name) || engine_token(e, token->id))
         return ERR_IN_USE;

@@ -16,6 +16,7 @@
 #include "engine/messages.h"
 #include "engine/store/append.h"
 #include "engine/store/lineage.h"
+#include "engine/store/results.h"
 #include "engine/store/transition.h"
 #include "model/metadata/metadata.h"
 #include "model/stacktrace/trace.h"
@@ -23,9 +24,24 @@
 #include <assert.h>
 #include <sys/param.h>
 
-static void emit_success(struct engine *e, const struct slot *s, int64_t now, struct span detail) {
+/* A success is stored without a detail, which is far more compact, unless it is a webhook's response. */
+static bool records_detail(const struct engine *e, const struct slot *s,
+                           const struct settle *item) {
+    return item != NULL && item->detail.n > 0 && queue_at(&e->st, s->queue)->effective.is_push &&
+           log_has_room(e->log, LOG_USE_OPTIONAL, STATE_RECORD_BYTES + item->detail.n);
+}
+
+static bool has_result(const struct settle *item) {
+    return item != NULL && item->result.kind != RESULT_NONE;
+}
+
+static void emit_success(struct engine *e, const struct slot *s, int64_t now,
+                         const struct settle *item) {
     struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
-    r.event.detail = detail;
+    if (records_detail(e, s, item))
+        r.event.detail = span_cut_utf8(item->detail, LIMIT_ERROR_CLASS);
+    if (has_result(item))
+        r.event.result = result_fit(e, item->result);
     const bool has_copy =
         s->is_resent && (s->has_successor || slot_letter(&e->st, s)->has_doubtful_copy ||
                          republish_is_with_relay(e, s));
@@ -34,8 +50,8 @@ static void emit_success(struct engine *e, const struct slot *s, int64_t now, st
     emit_state(e, &r);
 }
 
-/* `detail` may be NULL. */
-static void succeed(struct engine *e, struct slot *s, int64_t now, const struct span *detail) {
+/* `item` may be NULL. */
+static void succeed(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
     struct queue *q = queue_at(&e->st, s->queue);
     if (s->state == STATE_PROCESSING) /* else that attempt was counted when its lease ran out */
         attempt_note_success(e, s, now);
@@ -48,12 +64,11 @@ static void succeed(struct engine *e, struct slot *s, int64_t now, const struct 
         end = delivery_end_of(e, s, now, DELIVERY_SUCCEEDED);
     if (!has_failed && s->deliveries > 1)
         retrying_note_success(e, s, now);
-    if (!detail && slot_has_no_story(&e->st, s))
+    if (!has_result(item) && !records_detail(e, s, item) && slot_has_no_story(&e->st, s))
         emit_run(e, s->id,
                  &(struct record_run){.queue = q->number, .event = EVENT_SUCCEEDED, .at = now});
     else
-        emit_success(e, s, now,
-                     detail ? span_cut_utf8(*detail, LIMIT_ERROR_CLASS) : (struct span){0});
+        emit_success(e, s, now, item);
     if (is_noted)
         controller_note_end(e, q, &end);
 }
@@ -62,11 +77,14 @@ void succeed_message(struct engine *e, struct slot *s, int64_t now) {
     succeed(e, s, now, NULL);
 }
 
-void succeed_in_order(struct engine *e, struct slot *s, int64_t now, const struct span *detail) {
-    if (rewind_defer_success(e, s, now))
+void succeed_in_order(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
+    if (rewind_defer_success(e, s, now)) {
+        if (has_result(item))
+            emit_early_result(e, s, now, result_fit(e, item->result));
         return;
+    }
     uint32_t successor = rewind_successor(e, s);
-    succeed(e, s, now, detail);
+    succeed(e, s, now, item);
     rewind_after_success(e, successor, now);
 }
 
@@ -216,15 +234,6 @@ enum err settle_check(struct engine *e, const struct queue *q, const struct sett
     return err != OK ? err : check_lease(e, s, item);
 }
 
-/* A success is stored without a detail, which is far more compact, unless it is a webhook's response. */
-static const struct span *recorded_detail(const struct engine *e, const struct slot *s,
-                                          const struct settle *item) {
-    return item->detail.n > 0 && queue_at(&e->st, s->queue)->effective.is_push &&
-                   log_has_room(e->log, LOG_USE_OPTIONAL, STATE_RECORD_BYTES + item->detail.n)
-               ? &item->detail
-               : NULL;
-}
-
 static bool is_unstarted(const struct settle *item) {
     return item->action == SETTLE_RELEASE && item->tried == WAS_BUFFERED;
 }
@@ -239,7 +248,7 @@ static void settle_delivery(struct engine *e, struct slot *s, int64_t now,
     uint32_t successor = rewind_successor(e, s);
     switch (item->action) {
     case SETTLE_SUCCEED:
-        succeed_in_order(e, s, now, recorded_detail(e, s, item));
+        succeed_in_order(e, s, now, item);
         return;
     case SETTLE_FAIL:
         if (requeue_delay_applies(&queue_at(&e->st, s->queue)->effective.requeue_delay,
@@ -272,6 +281,8 @@ static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
         return ERR_NO_MESSAGE;
     struct slot *s = slot_at(&e->st, i);
     enum err err = check_message(e, q, s, item);
+    if (err == OK && has_result(item))
+        err = result_check(e, s, item->result);
     if (err != OK)
         return err;
     bool is_late = item->is_late && accepts_late(e, q, s, item);

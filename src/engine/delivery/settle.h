@@ -9,8 +9,8 @@ enum err settle_check(struct engine *e, const struct queue *q,
                       const struct settle *item) MUST_CHECK;
 
 void succeed_message(struct engine *e, struct slot *s, int64_t now);
-/* The same, observing the policy `rewind` (rewind.h). `detail` is for the attempt history, or NULL. */
-void succeed_in_order(struct engine *e, struct slot *s, int64_t now, const struct span *detail);
+/* The same, observing the policy `rewind` (rewind.h). `item` is the worker's report, or NULL. */
+void succeed_in_order(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
 /* Extends a lease that has ended, if its holder asks for that and the time limit allows it. Otherwise returns false. */
 bool renew_ended_lease(struct engine *e, struct slot *s, int64_t now);
 /* A message in processing is pending again, without a failure; delay_ms: until it is due. */

@@ -174,6 +174,9 @@ void message_derive(struct engine *e, const struct predecessor *p, struct record
     assert(image_phase(&m->image) == PHASE_LIVE && m->id != p->slot->id);
     m->parent_id = p->kind == SUCCESSOR_EDIT ? p->slot->id : 0;
     m->origin_id = m->failed_id = 0;
+    /* Such a copy is newer, and would hide its original from the producer. */
+    if (p->kind == SUCCESSOR_FAN_OUT)
+        m->uid.home = m->queue;
     derive_origin(e, p, m);
     if (row->masks == MASKS_ADDED) {
         const struct message_view original = mask_view_of(e, p->slot, p->record);
@@ -223,6 +226,7 @@ void message_derive_letter(const struct engine *e, const struct predecessor *p, 
          !span_equal(p->record->origin, queue_name(queue_by_number(&e->st, m->queue)))))
         copy_origin(p->record, m);
     m->source = p->record->source;
+    m->uid.home = m->queue; /* as for a fan-out */
     derive_failed_id(e, p->record, m);
     m->image.reason = dead->reason;
     m->image.first_failed_at = dead->first_failed_at;

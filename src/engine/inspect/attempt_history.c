@@ -103,6 +103,11 @@ static struct places find_places(struct engine *e, const struct slot *s) {
     size_t bytes;
     for (uint64_t at = slot_extra(&e->st, s)->history; at; at = line.previous, next = line) {
         read_event(e, at, &e->story, &line, &bytes);
+        if (line.event == EVENT_NONE) { /* an early result: the lines around it stay neighbors */
+            next.previous = line.previous;
+            line = next;
+            continue;
+        }
         const bool is_shown = is_told(line.attempt, (uint32_t)s->deliveries);
         const bool precedes_failure =
             is_failure(next.event) && next.attempt > 0 && next.attempt == line.attempt;

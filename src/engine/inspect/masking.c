@@ -75,6 +75,7 @@ static bool collect(void *ctx, struct span queue) {
         mask_add_entry(&c->mask, span_str("payload"));
         mask_add_entry(&c->mask, span_str("header.*"));
         mask_add_entry(&c->mask, span_str(MASK_ERROR));
+        mask_add_entry(&c->mask, span_str(MASK_RESULT));
     }
     return true;
 }
@@ -175,7 +176,10 @@ static void restore_native(struct engine *e, struct span original, struct messag
 
 void engine_mask(struct engine *e, struct message_view *m) {
     const struct span envelope = m->envelope;
-    read_masked(e, &e->reader, m, mask_compile(e, m));
+    const struct mask mask = mask_compile(e, m);
+    if (mask.hides_results && m->result.kind == RESULT_STORED)
+        m->result = (struct job_result){.kind = RESULT_MASKED};
+    read_masked(e, &e->reader, m, mask);
     if (m->envelope.p != envelope.p)
         restore_native(e, envelope, m);
 }

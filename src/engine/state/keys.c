@@ -9,14 +9,31 @@
 
 #define EXPIRY_STEP_KEYS 16
 
+static uint64_t key_hash_of(void *ctx, uint32_t i) {
+    const struct engine_state *st = ctx;
+    return st->keys[i].hash.lo;
+}
+
+static uint32_t *key_link(void *ctx, uint32_t i) {
+    const struct engine_state *st = ctx;
+    return &st->keys[i].next_of_chain;
+}
+
+void keys_init(struct engine_state *st) {
+    hash_index_init(&st->by_key, st, key_hash_of, key_link);
+}
+
 /* The queue must not be the seed: with similar seeds, XXH3 gives similar short keys the same hash. */
-struct hash128 key_hash(uint64_t queue, struct span key) {
-    const struct hash128 hash = hash128(key, 0);
+struct hash128 key_hash_in_queue(uint64_t queue, struct hash128 hash) {
     uint8_t parts[24];
     le_put64(parts, hash.lo);
     le_put64(parts + 8, hash.hi);
     le_put64(parts + 16, queue);
     return hash128(span_of(parts, sizeof parts), 0);
+}
+
+struct hash128 key_hash(uint64_t queue, struct span key) {
+    return key_hash_in_queue(queue, hash128(key, 0));
 }
 
 static uint32_t find(const struct engine_state *st, struct hash128 hash) {

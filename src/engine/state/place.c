@@ -402,6 +402,8 @@ void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time) {
 void slot_detach(struct engine_state *st, uint32_t i) {
     struct slot *s = slot_at(st, i);
     struct queue *q = queue_at(st, s->queue);
+    if (st->uids.watches.count > 0)
+        uids_notify(&st->uids, s->id);
     leave_group(st, q, s);
     if (s->extra && slot_is_letter_copy(s, slot_letter(st, s)) &&
         (queue_keeps_copies(q) || copies_contain(st, slot_letter(st, s))))

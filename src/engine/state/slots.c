@@ -67,6 +67,8 @@ void slot_free(struct engine_state *st, uint32_t i) {
     struct slot *s = slot_at(st, i);
     if (st->key_holds.count)
         key_hold_clear(st, i);
+    if (st->uids.by_id.count > 0)
+        uids_remove(st, s->id);
     line_clear(st, i);
     crowd_leave(st, i);
     slot_drop_extra(st, s);

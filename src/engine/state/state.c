@@ -38,16 +38,6 @@ static uint32_t *name_link(void *ctx, uint32_t i) {
     return &queue_at(ctx, i)->next_by_name;
 }
 
-static uint64_t key_hash_of(void *ctx, uint32_t i) {
-    const struct engine_state *st = ctx;
-    return st->keys[i].hash.lo;
-}
-
-static uint32_t *key_link(void *ctx, uint32_t i) {
-    const struct engine_state *st = ctx;
-    return &st->keys[i].next_of_chain;
-}
-
 static uint64_t line_hash(void *ctx, uint32_t i) {
     const struct engine_state *st = ctx;
     return st->lines[i].key;
@@ -113,7 +103,7 @@ void state_init(struct engine_state *st, uint64_t seed) {
     hash_index_init(&st->by_id, st, slot_hash, slot_link);
     hash_index_init(&st->queues_by_number, st, number_hash, number_link);
     hash_index_init(&st->queues_by_name, st, name_hash, name_link);
-    hash_index_init(&st->by_key, st, key_hash_of, key_link);
+    keys_init(st);
     hash_index_init(&st->lines_by_key, st, line_hash, line_link);
     hash_index_init(&st->crowds_by_key, st, crowd_hash, crowd_link);
     hash_index_init(&st->groups_by_number, st, group_number_hash, group_number_link);
@@ -122,6 +112,7 @@ void state_init(struct engine_state *st, uint64_t seed) {
     st->timers.rank = timer_rank;
     renumbered_init(&st->renumbered, seed);
     payload_table_init(&st->payloads);
+    uid_index_init(&st->uids);
     report_table_init(&st->reports);
     fan_outs_init(st);
     topology_init(st);
@@ -146,6 +137,7 @@ void state_release(struct engine_state *st) {
     report_table_release(&st->reports);
     destination_cache_release(&st->destinations);
     renumbered_release(&st->renumbered);
+    uid_index_release(&st->uids);
     free(st->keys);
     free(st->copies.nodes);
     free(st->due_seconds.nodes);
@@ -516,10 +508,11 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
     note_id(st, r->image.arrival);
 
     uint32_t i = slot_find(st, r->id);
+    const bool is_known = i != 0;
     bool was_on_time = false; /* its wait was over: it does not begin again */
     struct letter_lease lease = {0};
     int64_t due_at = r->due_at;
-    if (i) {
+    if (is_known) {
         assert(r->how == MESSAGE_CARRIED || r->how == MESSAGE_MOVED);
         lease = letter_lease_of(st, slot_at(st, i));
         was_on_time = r->how == MESSAGE_CARRIED && !slot_at(st, i)->aside;
@@ -556,6 +549,8 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
         key_add(st, q, r->idempotency_hash, r->id, r->idempotency_until);
         queue_plan_upkeep(st, q);
     }
+    if (r->uid.is_set || (is_known && st->uids.by_id.count > 0))
+        uids_follow_message(st, r);
     if (r->origin_id)
         renumbered_add(st, r->origin_id, r->created_at, r->id);
     if (r->is_restored)
@@ -584,7 +579,8 @@ static void remember(struct engine_state *st, struct slot *s, const struct recor
                      bool is_error, uint64_t position, size_t bytes) {
     struct extra *x = slot_need_extra(st, s);
     x->history = position;
-    if ((line->event != EVENT_CLAIMED && line->event != EVENT_SUCCEEDED) || line->detail.n > 0)
+    if ((line->event != EVENT_CLAIMED && line->event != EVENT_SUCCEEDED) || line->detail.n > 0 ||
+        line->result.kind != RESULT_NONE)
         x->has_story = true;
     if (is_error)
         x->error = position;

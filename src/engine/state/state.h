@@ -70,6 +70,7 @@
 #include "engine/state/suspended.h"
 #include "engine/state/token_table.h"
 #include "engine/state/topology_table.h"
+#include "engine/state/uids.h"
 #include "log/log.h"
 #include "log/record.h"
 #include "model/policy/defaults.h"
@@ -576,6 +577,7 @@ struct engine_state {
     struct idempotency *keys;
     uint32_t key_count, key_cap, free_key;
     struct hash_index by_key;
+    struct uid_index uids;
 
     struct renumbered renumbered; /* letters that were imported under another id */
 

@@ -10,6 +10,7 @@
 #include "engine/store/story.h"
 #include "engine/store/transition.h"
 #include "engine/upkeep.h"
+#include "model/uid.h"
 
 #include <assert.h>
 
@@ -112,8 +113,26 @@ void emit_queue(struct engine *e, const struct record_queue *r) {
 
 /* -- records about messages, with hand-written codecs ---------------------------------------- */
 
+static bool may_have_uid(const struct record_message *r) {
+    return r->headers.n > 0 || r->uid.is_set;
+}
+
+/* The headers decide, so an edit can change the uid. A new message that has already failed somewhere, such as a framework's retry in a
+ * delay queue, is at home in that queue. */
+static struct record_uid uid_to_store(const struct engine *e, const struct record_message *r) {
+    if (r->is_emptied || r->damaged_at != 0)
+        return r->uid;
+    struct record_uid uid = {.home = r->uid.home       ? r->uid.home
+                                     : r->source.queue ? r->source.queue
+                                                       : r->queue};
+    uid.is_set = uid_hash_from_headers(r->headers, &uid.hash) &&
+                 (r->uid.is_set || log_allows_format(e->log, UID_FORMAT));
+    return uid;
+}
+
 static size_t message_meta_bytes_max(const struct record_message *r) {
     return STATE_RECORD_BYTES + r->first_origin.n + r->is_restored +
+           (may_have_uid(r) ? RECORD_UID_BYTES : 0) +
            (r->shared_payload ? sizeof r->shared_payload : 0) +
            (r->damaged_at ? 1 + sizeof r->damaged_at : 0);
 }
@@ -126,6 +145,13 @@ size_t message_bytes(const struct record_message *r) {
 
 void append_message(struct engine *e, const struct record_message *r) {
     assert(r->image.next_phase == PHASE_NONE || r->image.next_phase == image_phase(&r->image));
+    struct record_message with_uid;
+    const struct record_uid uid = may_have_uid(r) ? uid_to_store(e, r) : (struct record_uid){0};
+    if (uid.is_set || r->uid.is_set) {
+        with_uid = *r;
+        with_uid.uid = uid;
+        r = &with_uid;
+    }
     objectives_note_message(e, r);
     if (r->damaged_at) {
         assert(r->payload.n == 0);

@@ -24,6 +24,7 @@ struct engine {
     struct buf keys;           /* a message whose key is needed */
     struct buf provenance;     /* of a letter from a source */
     struct buf result;         /* of an audit entry */
+    struct buf job_result;     /* of engine_message_result */
     struct buf scoped;         /* a name with its vhost */
     uint64_t *ids;             /* RECORD_GONE_IDS, for removals and selections */
 

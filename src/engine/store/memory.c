@@ -50,7 +50,8 @@ static uint64_t overhead_bytes(const struct engine *e) {
 static uint64_t used_bytes(const struct engine *e) {
     const struct engine_state *st = &e->st;
     uint64_t keys = (uint64_t)st->by_key.count + st->lines_by_key.count + st->crowds_by_key.count;
-    return st->messages * MESSAGE_BYTES + (keys + st->key_states) * KEY_BYTES +
+    return st->messages * MESSAGE_BYTES +
+           (keys + st->key_states + st->uids.by_id.count) * KEY_BYTES +
            (uint64_t)st->payloads.referenced * SHARED_PAYLOAD_BYTES +
            (uint64_t)st->key_holds.count * KEY_HOLD_BYTES +
            (uint64_t)st->topology.keys.by_hash.count * TOPIC_KEY_BYTES + overhead_bytes(e);

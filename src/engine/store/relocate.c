@@ -7,6 +7,7 @@
 #include "engine/store/prefetch.h"
 #include "engine/store/read.h"
 #include "engine/store/record_types.h"
+#include "engine/store/results.h"
 #include "engine/store/shared_payloads.h"
 #include "engine/store/space.h"
 #include "engine/store/story.h"
@@ -40,7 +41,10 @@ static enum err evict(struct engine *e, const struct slot *s) {
 
 enum err relocate_message(struct engine *e, struct any_record *r) {
     const struct slot *s = slot_of(e, r);
-    bool is_evicted = should_evict(e, s);
+    /* A result lasts as long as its message, so both go if there is no room for the history. */
+    const bool is_evicted =
+        should_evict(e, s) || (slot_is_succeeded(s) && space_drops_history(e, s) &&
+                               read_result(e, s, &e->story).kind != RESULT_NONE);
     if (is_evicted && slot_set(s) != SET_KEPT)
         return evict(e, s);
     struct record_message m;

@@ -11,6 +11,10 @@ enum { DEPTH_MAX = 32 }; /* deeper values on a masked path are hidden whole */
 
 /* -- the policy member ----------------------------------------------------------------------- */
 
+static bool is_path(struct span entry) {
+    return !span_equal_str(entry, MASK_ERROR) && !span_equal_str(entry, MASK_RESULT);
+}
+
 void mask_check(const struct json *mask, struct field_errors *errors) {
     if (!json_is(mask, JSON_ARRAY) || json_count(mask) > MASK_PATHS_MAX) {
         field_error_add(errors, "", "mask", "wrong_type", "must be an array of at most %d paths",
@@ -23,7 +27,7 @@ void mask_check(const struct json *mask, struct field_errors *errors) {
         if (!json_is(entry, JSON_STRING) || json_string(entry).n > MASK_PATH_BYTES)
             field_error_add(errors, "", "mask", "out_of_range",
                             "entry %zu must be a path of at most %d bytes", i, MASK_PATH_BYTES);
-        else if (!span_equal_str(json_string(entry), MASK_ERROR) &&
+        else if (is_path(json_string(entry)) &&
                  (error = path_check_mask(json_string(entry))) != NULL)
             field_error_add(errors, "", "mask", "out_of_range", "entry %zu: %s", i, error);
     }
@@ -45,7 +49,7 @@ bool mask_includes(const struct json *mask, const struct json *other) {
 
 static bool covers(const struct json *mask, struct span entry) {
     return has_entry(mask, entry) ||
-           (!span_equal_str(entry, MASK_ERROR) &&
+           (is_path(entry) &&
             has_entry(mask, span_str(entry.p[0] == 'h' ? "header.*" : "payload")));
 }
 
@@ -56,9 +60,12 @@ bool mask_merge(const struct json *mask, const struct json *other, struct buf *o
     if (count == json_count(mask))
         return false;
     if (count > MASK_PATHS_MAX) {
-        const bool hides_errors =
-            has_entry(mask, span_str(MASK_ERROR)) || has_entry(other, span_str(MASK_ERROR));
-        buf_printf(out, "[\"payload\",\"header.*\"%s]", hides_errors ? ",\"" MASK_ERROR "\"" : "");
+        static const char *const words[] = {MASK_ERROR, MASK_RESULT};
+        buf_add_str(out, "[\"payload\",\"header.*\"");
+        for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+            if (has_entry(mask, span_str(words[i])) || has_entry(other, span_str(words[i])))
+                buf_printf(out, ",\"%s\"", words[i]);
+        buf_add_byte(out, ']');
         return true;
     }
     struct json_writer w;
@@ -87,8 +94,9 @@ static void paths_release(struct mask_paths *paths) {
 }
 
 void mask_add_entry(struct mask *m, struct span entry) {
-    if (span_equal_str(entry, MASK_ERROR)) {
-        m->hides_errors = true;
+    if (!is_path(entry)) {
+        m->hides_errors |= span_equal_str(entry, MASK_ERROR);
+        m->hides_results |= span_equal_str(entry, MASK_RESULT);
         return;
     }
     const char *error;

@@ -8,7 +8,8 @@
 #include "model/fields.h"
 
 #define MASK_PLACEHOLDER "[masked]"
-#define MASK_ERROR "error" /* the entry that reduces errors to their classes and frames */
+#define MASK_ERROR "error"   /* the entry that reduces errors to their classes and frames */
+#define MASK_RESULT "result" /* the entry that hides the results of successes */
 #define MASK_PATHS_MAX 32
 #define MASK_PATH_BYTES 200
 #define MASK_PAYLOAD_BYTES (256 * 1024) /* a larger payload is not parsed */
@@ -29,7 +30,7 @@ struct mask_paths {
 /* The compiled entries of one or more queues. Starts as zeros, which is the empty mask. */
 struct mask {
     struct mask_paths payload, headers;
-    bool hides_errors;
+    bool hides_errors, hides_results;
     /* The places from which a source's own mapping reads errors. */
     struct mask_paths error_headers;
     bool has_errors_in_payload;

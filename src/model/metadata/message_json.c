@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "model/metadata/metadata_json.h"
+#include "model/uid.h"
 
 /* -- payload and headers --------------------------------------------------------------------- */
 
@@ -137,15 +138,53 @@ static struct span read_idempotency_key(const struct fields *f, struct span head
     return key;
 }
 
+/* Adds the member `uid` to the headers, which must be the last part of `bytes`. */
+static void read_uid(struct content *c, const struct fields *f, struct buf *bytes) {
+    const struct span uid = field_string(f, "uid", SIZE_MAX);
+    if (uid.p == NULL)
+        return;
+    if (!uid_is_valid(uid)) {
+        field_error_add(f->errors, f->prefix, "uid",
+                        uid.n > LIMIT_UID ? "too_long" : "out_of_range",
+                        "must be 1 to %d bytes, without NUL", LIMIT_UID);
+        return;
+    }
+    if (json_get(field_get(f, "headers"), UID_HEADER) != NULL ||
+        field_get(f, "header_list") != NULL) {
+        field_error_add(f->errors, f->prefix, "uid", "conflict",
+                        "is the header " UID_HEADER
+                        ", and must not be given together with it or with header_list");
+        return;
+    }
+    if (c->headers_at == 0) {
+        c->headers_at = bytes->n + 1;
+        buf_add_byte(bytes, '{');
+    } else {
+        bytes->p[bytes->n - 1] = ','; /* in place of the closing brace */
+    }
+    struct json_writer w;
+    json_writer_init(&w, bytes);
+    buf_add_str(bytes, "\"" UID_HEADER "\":");
+    json_put_string(&w, uid);
+    buf_add_byte(bytes, '}');
+    c->headers.n = bytes->n - (c->headers_at - 1);
+    if (c->headers.n > LIMIT_HEADERS)
+        field_error_add(f->errors, f->prefix, "headers", "too_long",
+                        "must be at most %d bytes as JSON, with the uid", LIMIT_HEADERS);
+}
+
 void message_json_read(struct message_new *m, struct content *c, const struct fields *f,
                        struct message_json_options options, struct buf *bytes) {
-    static const char *const names[] = {
-        "routing_key",   "payload",     "payload_base64", "max_retries",     "priority",
-        "delay_seconds", "ttl_seconds", "key_base64",     "header_list",     "properties",
-        "payload_null",  "key",         "headers",        "idempotency_key", NULL};
+    static const char *const names[] = {"routing_key", "payload",         "payload_base64",
+                                        "max_retries", "priority",        "delay_seconds",
+                                        "ttl_seconds", "key_base64",      "header_list",
+                                        "properties",  "payload_null",    "key",
+                                        "headers",     "idempotency_key", "uid",
+                                        NULL};
     *m = (struct message_new){0};
 
     read_content(c, f, LIMIT_HEADERS, options.accepts_document, bytes);
+    read_uid(c, f, bytes);
     m->max_retries = (uint8_t)field_int(f, "max_retries", 1, LIMIT_RETRIES, 0);
     m->priority = (uint8_t)field_int(f, "priority", 0, PRIORITY_MAX, 0);
     m->delay_ms = field_seconds(f, "delay_seconds", 0, LIMIT_DELAY_SECONDS);

@@ -16,6 +16,8 @@ HANDLERS = {
     "monitor": """groups group redrives redrive_read discards discards_read workers doctor stats events metrics
                   vhosts vhost policies policy clock cluster server""",
     "read": "message any_message payload attempts list export parked dead group_differences scan audit",
+    "track": "uid",
+    "cancel": "uid_cancel",
     "produce": "enqueue publish",
     "declare": "topic_put",
     "consume": "claim succeed settle fail extend release presence polls_end subscription_put subscription_delete",
@@ -50,6 +52,11 @@ def reporter(admin):
 
 
 @pytest.fixture(scope="module")
+def tracker(admin):
+    return grant(admin, "track")
+
+
+@pytest.fixture(scope="module")
 def limited(admin):
     return grant(admin, "admin", queues=["own*", "exact"])
 
@@ -70,11 +77,12 @@ def send(client, method, path):
 
 
 @pytest.mark.parametrize("method, path, handler", ROUTES)
-def test_a_route_admits_exactly_its_roles(admin, clients, reporter, limited, method, path, handler):
+def test_a_route_admits_exactly_its_roles(admin, clients, reporter, tracker, limited, method, path, handler):
     access = REQUIRED[handler]
     statuses = {role: send(client, method, path).status for role, client in clients.items()}
     assert {role for role in ROLES if statuses[role] != 403} == ALLOWED.get(access, set(ROLES))
     assert (send(reporter, method, path).status != 403) == (access in ("report", "public"))
+    assert (send(tracker, method, path).status != 403) == (access in ("track", "cancel", "public"))
     if access != "public":
         assert 401 not in statuses.values()
         assert send(Client(admin.server), method, path).status == 401

@@ -65,7 +65,8 @@ struct checkpointer {
 };
 
 static uint64_t raw_estimate(const struct engine_state *st) {
-    uint64_t keys = (uint64_t)st->by_key.count + st->topology.keys.by_hash.count + st->key_states;
+    uint64_t keys = (uint64_t)st->by_key.count + st->topology.keys.by_hash.count + st->key_states +
+                    st->uids.by_id.count;
     uint64_t objects = (uint64_t)st->live_queues + st->live_groups + st->job_count + 1;
     return (st->messages + st->audit.count) * MESSAGE_BYTES +
            (keys + st->topology.live_bindings) * KEY_BYTES + objects * OBJECT_BYTES;

@@ -73,6 +73,11 @@ static bool apply_row(const struct load *l, enum block_kind kind, const struct r
     case BLOCK_RENUMBERED:
         renumbered_add_hash(st, c[1], c[0]);
         return true;
+    case BLOCK_UID:
+        if (slot_find(st, c[0]) == 0)
+            return false;
+        uid_add(st, (struct hash128){c[1], c[2]}, c[0]);
+        return true;
     case BLOCK_KIND_END:
         break;
     }

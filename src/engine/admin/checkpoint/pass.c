@@ -137,6 +137,13 @@ static bool save_renumbered(struct checkpoint_pass *p) {
     return true;
 }
 
+static bool save_uid(struct checkpoint_pass *p) {
+    const struct uid_entry *x = &p->st->uids.entries[p->index];
+    if (x->id != 0 && is_needed(p, slot_position(slot_at(p->st, slot_find(p->st, x->id)))))
+        put(p, BLOCK_UID, &(struct row){.columns = {x->id, x->address.lo, x->address.hi}});
+    return true;
+}
+
 /* -- messages -------------------------------------------------------------------------------- */
 
 static void save_message(struct checkpoint_pass *p, uint32_t i) {
@@ -200,6 +207,7 @@ enum table {
     TABLE_SLOT_BYTES,
     TABLE_KEYS,
     TABLE_RENUMBERED,
+    TABLE_UIDS,
 };
 
 /* `save` handles the entry at p->index, and returns false if it has to be called again for it. */
@@ -223,6 +231,7 @@ static const struct phase {
     /* After the messages: entries of unknown messages would be dropped. */
     {BLOCK_KEY, TABLE_KEYS, save_key},
     {BLOCK_RENUMBERED, TABLE_RENUMBERED, save_renumbered},
+    {BLOCK_UID, TABLE_UIDS, save_uid},
     {BLOCK_RECORD, TABLE_NONE, save_end},
 };
 #define PHASE_COUNT (sizeof PHASES / sizeof PHASES[0])
@@ -241,6 +250,7 @@ static void begin_phase(struct checkpoint_pass *p) {
         [TABLE_SLOT_BYTES] = {0, p->slot_count / 8 + 1},
         [TABLE_KEYS] = {1, st->key_count},
         [TABLE_RENUMBERED] = {1, st->renumbered.count},
+        [TABLE_UIDS] = {1, st->uids.count},
     };
     p->index = tables[PHASES[p->phase].table].first;
     p->index_end = p->index + tables[PHASES[p->phase].table].count;

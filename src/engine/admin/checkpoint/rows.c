@@ -20,6 +20,7 @@ static const struct {
     [BLOCK_MESSAGE] = {COLUMN_COUNT, 0},
     [BLOCK_KEY] = {5, 0},
     [BLOCK_RENUMBERED] = {2, 0},
+    [BLOCK_UID] = {3, 0},
 };
 
 static void varint_put(struct buf *out, uint64_t value) {

@@ -18,6 +18,7 @@ enum block_kind {
     BLOCK_MESSAGE,     /* enum message_column */
     BLOCK_KEY,         /* an idempotency key: queue, id, expiry time, hash (2 columns) */
     BLOCK_RENUMBERED,  /* id, hash */
+    BLOCK_UID,         /* id, address (2 columns). Only a log in record format 10 has any */
     BLOCK_KIND_END,
 };
 

@@ -87,6 +87,15 @@ static uint64_t sum_jobs(const struct engine *e) {
     return sum;
 }
 
+static uint64_t sum_uids(const struct uid_index *x) {
+    uint64_t sum = 0; /* in any order */
+    for (uint32_t i = 1; i <= x->count; i++)
+        if (x->entries[i].id != 0)
+            sum +=
+                hash64(span_of(&x->entries[i].address, sizeof(struct hash128)), x->entries[i].id);
+    return sum;
+}
+
 uint64_t engine_checksum(const struct engine *e) {
     uint64_t sum =
         sum_record(engine_fields, &(struct any_record){.engine = engine_image(&e->st)}, 0);
@@ -111,7 +120,7 @@ uint64_t engine_checksum(const struct engine *e) {
         if (e->st.reports.items[i].texts)
             reports += sum_record(report_fields,
                                   &(struct any_record){.report = e->st.reports.items[i].image}, 0);
-    sum += reports;
+    sum += reports + sum_uids(&e->st.uids);
     uint64_t more[5] = {sum_groups(e), sum_jobs(e), e->st.audit.first, e->st.audit.count,
                         sum_topology(e)};
     return hash64(span_of(more, sizeof more), sum);

@@ -189,6 +189,9 @@ static void write_letter(const struct step *s, const struct outbox_row *row) {
     m.image.letter.version = VERSION_NONE;
     if (outbox_queue_name_is_valid(row->queue) && !span_equal(row->queue, s->name))
         m.origin = row->queue; /* which selects that queue's mask */
+    const struct queue *addressed = queue_by_name(&e->st, row->queue);
+    if (addressed != NULL)
+        m.uid.home = addressed->number;
     struct buf provenance = {.max = SIZE_MAX}, error = {.max = SIZE_MAX};
     pack_origin(s, row, is_parsed, &provenance);
     m.provenance = buf_span(&provenance);

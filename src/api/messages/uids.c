@@ -1,0 +1,214 @@
+/* The routes /queues/{queue}/uids/{uid}: a producer reads its message, waits for its outcome, or cancels it. */
+#include "engine/uids.h"
+
+#include "api/access.h"
+#include "api/front.h"
+#include "api/messages/story.h"
+#include "api/parameters.h"
+#include "api/parts.h"
+#include "api/view.h"
+#include "base/mem.h"
+#include "engine/prefetch.h"
+#include "model/uid.h"
+#include "net/reply_budget.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* -- finding the message --------------------------------------------------------------------- */
+
+static bool check_uid(struct call *c) {
+    if (!uid_is_valid(c->key))
+        field_error_add(&c->api->errors, "", "uid", "out_of_range",
+                        "must be 1 to %d bytes of UTF-8", LIMIT_UID);
+    return call_is_valid(c);
+}
+
+/* The role `track` follows its message into any queue. Other roles reach only what they can reach by id, which for a cancellation is not
+ * even a letter that the queue owns. */
+static bool may_access(const struct call *c, enum action action, const struct uid_match *match) {
+    return (match->is_owned && action == ACTION_TRACK) ||
+           call_permits(c, action, match->stored_in) || call_permits(c, ACTION_FOLLOW, c->queue);
+}
+
+/* False when the reply is set. */
+static bool find(struct call *c, enum action action, struct uid_match *ret) {
+    const enum err e = engine_uid_find(call_engine(c), c->queue, c->key, ret);
+    if (e == ERR_NO_MESSAGE)
+        reply_problem(&c->reply, 404, problem_of(e).title,
+                      "the queue stores no message with that uid");
+    else if (e != OK)
+        reply_error(&c->reply, e);
+    else if (may_access(c, action, ret))
+        return true;
+    else
+        reply_problem(&c->reply, 403, "forbidden",
+                      "the message has moved to another queue; following it needs the role track");
+    return false;
+}
+
+/* False, without a reply, if the message has to be loaded first. */
+static bool show(struct call *c, const struct uid_match *match) {
+    if (!engine_prefetch(call_engine(c), &match->id, 1, PREFETCH_VIEW))
+        return false;
+    struct message_view m;
+    const enum err e = call_message(c, (struct span){0}, match->id, VIEW_RESULT, &m);
+    if (e != OK) {
+        reply_error(&c->reply, e);
+        return true;
+    }
+    struct json_writer w;
+    json_writer_init(&w, c->reply.body);
+    json_begin(&w, '{');
+    view_text(&w, "uid", c->key);
+    view_text_or_null(&w, "outcome",
+                      span_str(match->outcome != STATE_PENDING ? state_name(match->outcome) : ""));
+    view_message_members(&m, VIEW_DETAIL, c->now, &w);
+    story_write_refusal(call_engine(c), &m, &w);
+    json_end(&w, '}');
+    return true;
+}
+
+/* -- waiting for the outcome ----------------------------------------------------------------- */
+
+struct outcome_waiter {
+    struct uid_watch watch; /* first */
+    struct later later;
+    struct loop_timer check, deadline;
+    struct reply_waiter memory;
+    bool is_due; /* it replies without an outcome too */
+    struct api *api;
+    struct connection *connection;
+    struct principal principal;
+    struct span queue, uid;
+    char *texts; /* of those two */
+};
+
+#define WAITER_OF(pointer, member)                                                                 \
+    ((struct outcome_waiter *)(void *)((char *)(pointer)-offsetof(struct outcome_waiter, member)))
+
+static void waiter_free(struct outcome_waiter *w) {
+    connection_set_later(w->connection, NULL);
+    engine_uid_unwatch(w->api->service->engine, &w->watch);
+    reply_wait_cancel(&w->memory);
+    loop_timer_close(&w->check);
+    loop_timer_close(&w->deadline);
+    free(w->texts);
+    free(w);
+}
+
+/* False if the waiter goes on. Something then calls on_check again. */
+static bool build_reply(struct outcome_waiter *w, struct call *c) {
+    struct uid_match match;
+    if (!find(c, ACTION_TRACK, &match))
+        return true;
+    if (match.outcome == STATE_PENDING && !w->is_due)
+        return false;
+    if (!show(c, &match)) {
+        loop_timer_start(&w->check, PREFETCH_RETRY_MS);
+        return false;
+    }
+    if (reply_admit(connection_account(w->connection), c->reply.body->n, &w->memory))
+        return true;
+    parts_forget(w->api);
+    return false;
+}
+
+static void on_check(struct loop_timer *t) {
+    struct outcome_waiter *w = WAITER_OF(t, check);
+    struct call c = {.api = w->api,
+                     .service = w->api->service,
+                     .connection = w->connection,
+                     .principal = w->principal,
+                     .queue = w->queue,
+                     .key = w->uid,
+                     .now = service_now(w->api->service)};
+    reply_init(&c.reply, &w->api->later_body);
+    if (!build_reply(w, &c))
+        return;
+    waiter_free(w);
+    call_answer(c.connection, &c.reply);
+}
+
+static void on_changed(struct uid_watch *watch) {
+    loop_timer_start(&WAITER_OF(watch, watch)->check, 0);
+}
+
+static void on_memory(struct reply_waiter *memory) {
+    loop_timer_start(&WAITER_OF(memory, memory)->check, 0);
+}
+
+static void stop_waiting(struct outcome_waiter *w) {
+    w->is_due = true;
+    loop_timer_start(&w->check, 0);
+}
+
+static void on_deadline(struct loop_timer *t) {
+    stop_waiting(WAITER_OF(t, deadline));
+}
+
+static void on_drain(struct later *l) {
+    stop_waiting(WAITER_OF(l, later));
+}
+
+static void on_closed(struct later *l) {
+    waiter_free(WAITER_OF(l, later));
+}
+
+static void wait_for_outcome(struct call *c, int64_t wait_ms) {
+    struct outcome_waiter *w = mem_alloc(sizeof *w);
+    struct span texts[] = {c->queue, c->key};
+    char *memory = spans_keep(texts, 2);
+    *w = (struct outcome_waiter){
+        .watch.changed = on_changed,
+        .later = {.closed = on_closed, .drain = on_drain, .ends_with_peer = true},
+        .memory.wake = on_memory,
+        .api = c->api,
+        .connection = c->connection,
+        .principal = c->principal,
+        .queue = texts[0],
+        .uid = texts[1],
+        .texts = memory};
+    loop_timer_init(c->service->loop, &w->check, on_check);
+    loop_timer_init(c->service->loop, &w->deadline, on_deadline);
+    loop_timer_start(&w->deadline, wait_ms);
+    engine_uid_watch(call_engine(c), c->queue, c->key, &w->watch);
+    connection_set_later(c->connection, &w->later);
+    c->waits = true;
+}
+
+/* -- the handlers ---------------------------------------------------------------------------- */
+
+void handle_uid(struct call *c) {
+    static const char *const names[] = {"wait", NULL};
+    struct span wait;
+    query_read(c->request->query, names, &wait, &c->api->scratch, &c->api->errors);
+    const uint64_t wait_seconds =
+        parameter_number(wait, "wait", 0, LIMIT_OUTCOME_WAIT_SECONDS, 0, &c->api->errors);
+    struct uid_match match;
+    if (!check_uid(c) || !find(c, ACTION_TRACK, &match))
+        return;
+    if (match.outcome == STATE_PENDING && wait_seconds > 0)
+        wait_for_outcome(c, (int64_t)wait_seconds * 1000);
+    else
+        c->comes_again = !show(c, &match);
+}
+
+void handle_uid_cancel(struct call *c) {
+    struct uid_match match;
+    if (!check_uid(c) || !find(c, ACTION_CANCEL, &match))
+        return;
+    if (match.outcome == STATE_DEAD) { /* although it may be pending in a dead-letter queue */
+        const struct problem p = problem_of(ERR_WRONG_STATE);
+        reply_problem(&c->reply, p.status, p.title,
+                      "message %" PRIu64 " is dead: only a waiting message can be cancelled",
+                      match.id);
+        return;
+    }
+    c->queue = match.stored_in;
+    c->id = match.id;
+    c->comes_again = !engine_prefetch(call_engine(c), &c->id, 1, PREFETCH_ALL);
+    if (!c->comes_again)
+        handle_cancel(c);
+}

@@ -1,0 +1,29 @@
+/* Finding a message by the uid that its producer chose (model/uid.h), and reading its result. Loop thread. */
+#pragma once
+
+#include "model/message.h"
+#include "model/uid.h"
+
+struct engine;
+
+struct uid_match {
+    uint64_t id;
+    struct span stored_in; /* a queue's name */
+    bool is_owned;         /* the queue that was asked stores it, or owns it as a dead letter */
+    /* STATE_SUCCEEDED, STATE_DEAD, STATE_DISCARDED, or STATE_PENDING while it is unfinished. A letter stays dead in a dead-letter queue,
+     * also after a consumer has acknowledged it there. */
+    enum state outcome;
+};
+
+/* The queue's newest stored message with this uid, from memory. ERR_NO_QUEUE, ERR_NO_MESSAGE; ERR_OLD_NODE instead of the latter while a
+ * cluster cannot index uids. */
+enum err engine_uid_find(const struct engine *e, struct span queue, struct span uid,
+                         struct uid_match *ret) MUST_CHECK;
+
+/* The queue must exist. */
+void engine_uid_watch(struct engine *e, struct span queue, struct span uid,
+                      struct uid_watch *watch);
+void engine_uid_unwatch(struct engine *e, struct uid_watch *watch);
+
+/* Sets the view's result, which is valid until the next call. Call it before engine_mask. Needs PREFETCH_HISTORY. */
+void engine_message_result(struct engine *e, struct message_view *m);

@@ -1,0 +1,241 @@
+"""A producer finds, awaits and cancels its message by the uid that it chose."""
+import select
+
+import pytest
+
+from lib.access import SERVER_TOKEN, grant
+from lib.client import T0, Client, at
+from lib.raw import Raw, request
+
+
+def with_dlq(queue):
+    dlq = queue.client.queue(queue.name + ".dlq")
+    dlq.put()
+    queue.put(dead_target={"queue": dlq.name})
+    return dlq
+
+
+def state(queue, uid, **more):
+    m = queue.by_uid(uid, **more)
+    return m["id"], m["status"], m["outcome"]
+
+
+# -- the address ------------------------------------------------------------------------------------------------------------
+
+
+def test_the_member_is_the_header(queue):
+    first, second = queue.enqueue(uid="a", headers={"h": 1}), queue.enqueue(headers={"nixie-uid": "b"})
+    assert first["headers"] == {"h": 1, "nixie-uid": "a"} and queue.enqueue(uid="c", headers={})["headers"] == {"nixie-uid": "c"}
+    assert queue.by_uid("a") == {**queue.read(first), "uid": "a", "outcome": None}
+    assert queue.by_uid("b")["id"] == second["id"]
+
+
+@pytest.mark.parametrize("uid", ["x" * 128, "é" * 64, "a/b?c#d%2F", ".", "..", " ", 'quote"\\', "17", "line\nbreak"])
+def test_any_text_is_a_uid(queue, uid):
+    sent = queue.enqueue(uid=uid)
+    assert (queue.by_uid(uid)["id"], queue.cancel_uid(uid)["id"]) == (sent["id"], sent["id"])
+
+
+@pytest.mark.parametrize("fields, code", [({"uid": "x" * 129}, "too_long"), ({"uid": ""}, "out_of_range"), ({"uid": 17}, "wrong_type"),
+                                          ({"uid": "a", "headers": {"nixie-uid": "a"}}, "conflict")])
+def test_an_invalid_member_is_refused(queue, fields, code):
+    assert queue.client.post(queue.path + "/messages", {"payload": "x", **fields}).error() == ("uid", code)
+
+
+def test_a_header_that_is_no_uid_stays_an_ordinary_header(queue):
+    for headers in {"nixie-uid": 17}, {"nixie-uid": "x" * 129}, {"nested": {"nixie-uid": "17"}}:
+        assert queue.enqueue(headers=headers)["headers"] == headers
+    queue.by_uid("17", expect=404)
+    queue.by_uid("x" * 129, expect=422)
+
+
+def test_an_unknown_uid_is_not_pending(queue):
+    assert queue.by_uid("a", expect=404)["title"] == "no such queue"
+    queue.enqueue(uid="other")
+    queue.client.queue(queue.name + ".neighbor").enqueue(uid="a")
+    assert queue.by_uid("a", expect=404, wait=60)["title"] == queue.cancel_uid("a", expect=404)["title"] == "no such message"
+
+
+def test_it_names_the_newest_stored_message_and_does_not_deduplicate(queue):
+    queue.put(retention={"succeeded_seconds": 60})
+    older, newer = queue.enqueue(uid="a", delay_seconds=3600), queue.enqueue(uid="a")
+    assert older["id"] != newer["id"] == queue.by_uid("a")["id"]
+    queue.succeed(queue.claim())
+    assert state(queue, "a") == (newer["id"], "succeeded", "succeeded")
+    assert state(queue, "a", now=at(61)) == (older["id"], "pending", None)
+
+
+def test_a_new_queue_of_the_same_name_has_no_uids(queue):
+    queue.enqueue(uid="a")
+    queue.delete(discard=True)
+    queue.put()
+    queue.by_uid("a", expect=404)
+
+
+def test_each_subscription_has_its_own_copy(queue):
+    client, topic = queue.client, f"/topics/{queue.name}"
+    queues = [queue, client.queue(queue.name + ".second")]
+    client.put(topic, {})
+    for subscriber in queues:
+        assert client.put(f"{topic}/subscriptions/{subscriber.name}", {}).status == 201
+    assert client.post(f"{topic}/messages", {"payload": "x", "uid": "a"}).status == 201
+    queue.cancel_uid("a")
+    assert [subscriber.by_uid("a")["outcome"] for subscriber in queues] == ["discarded", None]
+
+
+# -- its life ---------------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("has_dlq", [False, True])
+def test_through_a_retry_death_and_redrive_whatever_the_masks(queue, has_dlq):
+    storage = with_dlq(queue) if has_dlq else queue
+    mid = queue.enqueue(uid="a")["id"]
+    assert queue.client.patch(queue.path, {"mask": ["payload", "header.*"]}).status == 200
+    held = queue.claim()
+    assert state(queue, "a") == (mid, "processing", None)
+    queue.fail(held, retry_after_seconds=0)
+    assert state(queue, "a") == (mid, "pending", None)
+    queue.fail(queue.claim(), permanent=True, error="boom")
+    dead = queue.by_uid("a")
+    assert (dead["id"], dead["queue"], dead["outcome"], dead["last_error"]) == (mid, storage.name, "dead", "boom")
+    assert (dead["payload"], dead["headers"]) == ("[masked]", {"nixie-uid": "[masked]"})
+    assert storage.by_uid("a")["id"] == mid
+    assert queue.client.post("/redrives", {"queue": queue.name, "all": True}).status == 202
+    held = queue.claim(now=at(5))
+    assert state(queue, "a", now=at(5)) == (mid, "processing", None)
+    queue.succeed(held, now=at(5))
+    assert state(queue, "a", now=at(5)) == (mid, "succeeded", "succeeded")
+
+
+@pytest.mark.parametrize("has_dlq", [False, True])
+def test_it_follows_an_edit(queue, has_dlq):
+    storage = with_dlq(queue) if has_dlq else queue
+    queue.enqueue(uid="a")
+    copy = storage.edit(queue.fail(queue.claim(), permanent=True), payload="fixed")
+    assert state(queue, "a") == (copy["id"], "pending", None)
+
+
+def test_a_letter_that_a_dlq_consumer_acknowledges_is_no_success(queue):
+    dlq = with_dlq(queue)
+    queue.enqueue(uid="a")
+    queue.fail(queue.claim(), permanent=True)
+    assert "is dead" in queue.cancel_uid("a", expect=409)["detail"]
+    dlq.succeed(dlq.claim())
+    assert queue.by_uid("a")["outcome"] == "dead"
+
+
+def test_cancel(queue):
+    running, waiting = (queue.enqueue(uid=uid)["id"] for uid in ("running", "waiting"))
+    assert queue.claim()["id"] == running
+    assert "only a waiting message" in queue.cancel_uid("running", expect=409)["detail"]
+    reply = queue.client.delete(f"{queue.path}/uids/waiting?why=duplicate&reason=sent+twice")
+    assert (reply.json["id"], reply.json["discarded"]["reason"]) == (waiting, "duplicate")
+    assert state(queue, "waiting") == (waiting, "discarded", "discarded") and queue.claim() is None
+    assert [entry["reason"] for entry in queue.client.audit(queue=queue.name, action="cancel")] == ["sent twice"]
+    queue.cancel_uid("waiting", expect=409)
+
+
+# -- waiting ----------------------------------------------------------------------------------------------------------------
+
+
+def waiting_for(queue, uid):
+    """A connection with a waiting request. A request pipelined before it shows that the server has read it."""
+    raw = Raw(queue.client.server, timeout=30).send(request("GET", "/healthz") + request("GET", f"{queue.path}/uids/{uid}?wait=60"))
+    raw.reply()
+    queue.info()
+    return raw
+
+
+def is_silent(raw):
+    return raw.pending == b"" and not select.select([raw.s], [], [], 0)[0]
+
+
+ENDINGS = {
+    "succeeded": lambda queue: queue.succeed(queue.claim(), result="done"),
+    "dead": lambda queue: queue.fail(queue.claim(), permanent=True),
+    "discarded": lambda queue: queue.cancel_uid("a"),
+}
+
+
+@pytest.mark.parametrize("has_dlq", [False, True])
+@pytest.mark.parametrize("outcome", ENDINGS)
+def test_a_wait_outlasts_a_retry_and_ends_with_the_outcome(live_queue, outcome, has_dlq):
+    if has_dlq:
+        with_dlq(live_queue)
+    live_queue.enqueue(uid="a")
+    with waiting_for(live_queue, "a") as first, waiting_for(live_queue, "a") as second:
+        live_queue.fail(live_queue.claim(), retry_after_seconds=0)
+        live_queue.info()
+        assert is_silent(first)
+        ENDINGS[outcome](live_queue)
+        assert first.reply().json == second.reply().json == live_queue.by_uid("a", wait=60)
+    assert live_queue.by_uid("a")["outcome"] == outcome
+
+
+def test_a_wait_ends_without_an_outcome(live_queue):
+    live_queue.enqueue(uid="a")
+    assert live_queue.by_uid("a", wait=1)["outcome"] is None
+    live_queue.by_uid("a", wait=61, expect=422)
+
+
+def test_a_wait_ends_when_the_message_is_removed(live_queue):
+    live_queue.enqueue(uid="a")
+    with waiting_for(live_queue, "a") as connection:
+        live_queue.delete(discard=True)
+        assert connection.reply().status == 404
+
+
+def test_a_wait_sees_a_success_that_is_not_retained(live_queue):
+    live_queue.put(retention={"succeeded_seconds": 0})
+    live_queue.enqueue(uid="a")
+    with waiting_for(live_queue, "a") as connection:
+        live_queue.succeed(live_queue.claim(), result="done")
+        assert connection.reply().json["result"] == "done"
+
+
+def test_a_wait_does_not_delay_a_shutdown_and_may_be_abandoned(start):
+    server = start(test_clock=False)
+    queue = Client(server).queue("q")
+    queue.enqueue(uid="a")
+    with waiting_for(queue, "a"):
+        pass
+    queue.claim()
+    with waiting_for(queue, "a") as connection:
+        server.stop()
+        assert connection.reply().json["outcome"] is None
+
+
+# -- access -----------------------------------------------------------------------------------------------------------------
+
+
+@pytest.fixture
+def admin(start):
+    return Client(start("--token", SERVER_TOKEN), now=T0, token=SERVER_TOKEN)
+
+
+def test_track_is_limited_to_its_queues_and_follows_its_messages(admin):
+    own, foreign = admin.queue("own"), admin.queue("foreign")
+    with_dlq(own)
+    tracker = grant(admin, "track", queues=["own"])
+    for queue in own, foreign:
+        queue.enqueue(uid="dead")
+        queue.fail(queue.claim(), permanent=True)
+        queue.enqueue(uid="waiting")
+    assert tracker.queue("own").by_uid("dead")["queue"] == "own.dlq"
+    assert tracker.queue("own").cancel_uid("waiting")["status"] == "discarded"
+    tracker.queue("foreign").by_uid("dead", expect=403)
+    tracker.queue("foreign").cancel_uid("waiting", expect=403)
+    tracker.queue("own").list(expect=403)
+
+
+def test_other_roles_reach_only_what_they_reach_by_id(admin):
+    own = admin.queue("own")
+    admin.queue("foreign").put()
+    own.dead(uid="a")
+    assert admin.post("/redrives", {"queue": "own", "all": True, "to": "foreign"}).status == 202
+    admin.now = at(5)
+    assert own.by_uid("a")["queue"] == "foreign"
+    operator = grant(admin, "operate", queues=["own"]).queue("own")
+    operator.by_uid("a", expect=403)
+    operator.cancel_uid("a", expect=403)
+    assert grant(admin, "track", queues=["own"]).queue("own").cancel_uid("a")["status"] == "discarded"
