@@ -42,7 +42,7 @@ def test_everything_in_the_help_is_offered(cli):
     overview = re.findall(r"^  ([a-z-]+) +[A-Z]", run("help", "--all").stdout, re.M)
     assert offered(cli, "") == overview
     for command in overview:
-        options = set(re.findall(r"^ +(?:-\w, )?(--[a-z-]+)", run(command, "--help").stdout, re.M))
+        options = set(re.findall(r"^ +(?:-\w, )?(--[a-z._-]+)", run(command, "--help").stdout, re.M))
         assert set(offered(cli, command, "--")) == options, command
 
 

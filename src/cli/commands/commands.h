@@ -31,6 +31,7 @@
     X(find)                                                                                        \
     X(ls)                                                                                          \
     X(show)                                                                                        \
+    X(outcome)                                                                                     \
     X(cancel)                                                                                      \
     X(hurry)                                                                                       \
     TASK("Configure queues")                                                                       \

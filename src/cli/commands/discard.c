@@ -3,6 +3,7 @@
 #include "cli/commands/commands.h"
 #include "cli/jobs/bulk.h"
 #include "cli/options.h"
+#include "cli/shared/uid.h"
 #include "cli/shared/verb.h"
 #include "model/message.h"
 
@@ -16,7 +17,7 @@ static const struct column columns[] = {
 };
 
 /* What the options say. */
-static const char *why, *filter;
+static const char *why, *filter, *uid;
 static int64_t job = OPTION_NOT_GIVEN;
 static bool is_by_policy;
 
@@ -151,6 +152,10 @@ static int end_many(struct cli *cli, char **args) {
     return code;
 }
 
+static bool has_job_options(void) {
+    return bulk.is_dry_run || bulk.is_not_waiting || bulk.progress != NULL || bulk.name != NULL;
+}
+
 /* Discard and cancel: by ids at once, else as a job. */
 static int end_some(struct cli *cli, char **args) {
     bool has_args = args[1] != NULL, is_many = filter != NULL || bulk.is_all;
@@ -164,7 +169,7 @@ static int end_some(struct cli *cli, char **args) {
                                bulk.is_waiting ? "messages" : "letters");
     if (is_many || subject_is_filter(args[1]))
         return end_many(cli, args);
-    if (bulk.is_dry_run || bulk.is_not_waiting || bulk.progress != NULL || bulk.name != NULL)
+    if (has_job_options())
         return cli_usage_error(
             cli, "--dry-run, --no-wait, --progress and --name require --filter or --all");
     return verb_run(&verb, cli, args);
@@ -211,7 +216,25 @@ const struct command discard_command = {
     .run = run_discard,
 };
 
+static int cancel_by_uid(const struct cli *cli, char **args) {
+    if (args[1] != NULL || filter != NULL || bulk.is_all || has_job_options())
+        return cli_usage_error(
+            cli, "--uid cannot be combined with ids, a filter, --all or their options");
+    int code = uid_check_argument(cli, "--uid", uid);
+    if (code >= 0)
+        return code;
+    uid_begin_request(cli->remote, args[0], uid);
+    write_cancel(cli->remote, NULL);
+    code = remote_call(cli->remote, "DELETE", args[0]);
+    return code < 0 ? out_one(cli, OUT_COLUMNS(columns), cli->remote->reply) : code;
+}
+
 static const struct option_spec cancel_options[] = {
+    {.name = "uid",
+     .value = "UID",
+     .text = &uid,
+     .is_whole = true,
+     .help = "select the message by its uid"},
     OPTION_WHY,
     OPTION_FILTER,
     BULK_OPTIONS(bulk, "select all pending messages in the queue"),
@@ -225,17 +248,20 @@ static int run_cancel(struct cli *cli, char **args) {
     verb.method = "DELETE";
     verb.write = write_cancel;
     int code = why != NULL ? check_why(cli) : -1;
-    return code < 0 ? end_some(cli, args) : code;
+    if (code >= 0)
+        return code;
+    return uid != NULL ? cancel_by_uid(cli, args) : end_some(cli, args);
 }
 
 const struct command cancel_command = {
     .name = "cancel",
     .summary = "Discard pending messages: ready, scheduled or awaiting a retry",
-    .usage = "QUEUE ID... | FILTER | --all [--why REASON] [options]",
+    .usage = "QUEUE ID... | --uid UID | FILTER | --all [--why REASON] [options]",
     .help =
         "The cancellation is recorded, and for 24 hours undiscard can restore the messages as dead letters.\n"
         "In-flight messages are unaffected. Use - as the id to read ids from standard input, one per line.\n",
     .examples = "  nixie cancel reminders 42 --reason 'the order was cancelled'\n"
+                "  nixie cancel reminders --uid reminder-17\n"
                 "  nixie cancel reminders payload.order:1234\n",
     .args_min = 1,
     .args_max = -1,

@@ -8,9 +8,11 @@
 #include "cli/out.h"
 #include "cli/remote.h"
 #include "cli/shared/assignment.h"
+#include "cli/shared/uid.h"
 #include "cli/text.h"
 #include "model/message.h"
 #include "model/metadata/metadata.h"
+#include "model/uid.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -25,7 +27,7 @@ enum {
 
 /* What the options say of every message. */
 struct enqueue {
-    const char *queue, *payload, *file, *key, *idempotency_key;
+    const char *queue, *payload, *file, *key, *idempotency_key, *uid;
     const char *message_id, *correlation_id, *content_type;
     const char *routing_key;
     bool to_topic; /* `queue` names a topic */
@@ -39,7 +41,7 @@ struct enqueue {
 
 static int build_headers(const struct cli *cli, struct enqueue *e) {
     struct json_writer w;
-    if (e->headers.n == 0)
+    if (e->headers.n == 0 && e->uid == NULL)
         return -1;
     json_writer_init(&w, &e->headers_json);
     json_begin(&w, '{');
@@ -48,6 +50,8 @@ static int build_headers(const struct cli *cli, struct enqueue *e) {
         struct span header, value;
         if (!assignment_of_header(item, &header, &value))
             return cli_usage_error(cli, "--header %s: must be NAME=VALUE", item);
+        if (e->uid != NULL && span_equal_str(header, UID_HEADER))
+            return cli_usage_error(cli, "--uid or --header " UID_HEADER ", not both");
         int code = input_check_text(cli, "--header", item, LIMIT_HEADERS);
         if (code >= 0)
             return code;
@@ -62,6 +66,7 @@ static int build_headers(const struct cli *cli, struct enqueue *e) {
         json_put_string(&w, value);
         buf_release(&name);
     }
+    body_put_text(&w, UID_HEADER, e->uid); /* older servers accept the header, but not the member */
     json_end(&w, '}');
     return -1;
 }
@@ -361,7 +366,10 @@ static int check(const struct cli *cli, struct enqueue *e) {
     if (e->by_lines && e->idempotency_key != NULL)
         return cli_usage_error(
             cli, "--idempotency-key is for one message and cannot be combined with --lines");
-    return build_headers(cli, e);
+    if (e->by_lines && e->uid != NULL)
+        return cli_usage_error(cli, "--uid is for one message and cannot be combined with --lines");
+    const int code = e->uid != NULL ? uid_check_argument(cli, "--uid", e->uid) : -1;
+    return code < 0 ? build_headers(cli, e) : code;
 }
 
 static struct enqueue given = {.priority = OPTION_NOT_GIVEN,
@@ -413,6 +421,11 @@ static const struct option_spec options[] = {
      .value = "K=V",
      .list = &given.headers,
      .help = "set a header; may be repeated"},
+    {.name = "uid",
+     .value = "UID",
+     .text = &given.uid,
+     .is_whole = true,
+     .help = "your address for the message, for nixie outcome and nixie cancel --uid"},
     {.name = "message-id",
      .value = "ID",
      .text = &given.message_id,

@@ -7,7 +7,7 @@
 /* What the options say: all that a request holds beside an id. */
 static struct {
     const char *lease; /* for all ids; NULL: what was read with the id, if anything */
-    const char *error, *error_class, *detail;
+    const char *error, *error_class, *detail, *result;
     bool is_permanent, is_unstarted;
     int64_t retry_after_s, delay_s, lease_s;
 } given = {
@@ -35,6 +35,7 @@ static void write_settle(struct remote *r, const struct input_id *id) {
         json_name(&w, "lease");
         json_put_string(&w, lease);
     }
+    body_put_text(&w, "result", given.result);
     put_repaired(&w, "error", given.error);
     put_repaired(&w, "error_class", given.error_class);
     put_repaired(&w, "detail", given.detail);
@@ -62,7 +63,16 @@ static int settle(struct cli *cli, char **args) {
         .help = "lease token of the claim; a stale token is refused"                               \
     }
 
-static const struct option_spec succeed_options[] = {OPTION_LEASE, OPTION_END};
+static const struct option_spec succeed_options[] = {
+    {.name = "result",
+     .value = "TEXT",
+     .text = &given.result,
+     .max = LIMIT_RESULT,
+     .is_whole = true,
+     .help = "store a result, for nixie outcome"},
+    OPTION_LEASE,
+    OPTION_END,
+};
 
 const struct command succeed_command = {
     .name = "succeed",
