@@ -14,7 +14,7 @@ from .steps import ALONE, BACKGROUND, COMPILING, ONE_PROCESS, PARALLEL, ROOT, WA
 Steps = Iterable[Step]
 Layer = Callable[[], Steps]
 
-SIM_WORLDS = ["queues", "brokers", "subscriptions", "sources", "lifecycle", "clock", "delivery", "schedules"]
+SIM_WORLDS = ["queues", "brokers", "subscriptions", "sources", "lifecycle", "clock", "delivery", "schedules", "uids"]
 SLOW_SIM_WORLDS = ["queues", "brokers"]
 FIRST_SEED = 1000
 SIM_SEEDS = 15  # of 20000 steps, in each world

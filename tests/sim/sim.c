@@ -3,10 +3,11 @@
  * usage: sim [--world NAME] [--seed N] [--seeds COUNT] [--steps N] [--trace] [--reduce] [--control NAME]
  *            [--fixed] [--fresh-seconds S] [--until-failure] [--compaction-ratio N]
  *
- * There are eight worlds: `queues` (what HTTP does: retries, letters, groups, removals, guards), `brokers` (what AMQP adds:
+ * There are nine worlds: `queues` (what HTTP does: retries, letters, groups, removals, guards), `brokers` (what AMQP adds:
  * exchanges, bindings, policies by pattern, lengths, dead-lettering through exchanges), `subscriptions` (filters, seeks, snapshots, push),
  * `sources` (collecting from another broker, and redriving there), `lifecycle` (resends in random topologies), `clock` (a system clock that
- * jumps), `schedules` (the same, with a schedule) and `delivery` (workers, incidents, `protect` and the circuit breaker).
+ * jumps), `schedules` (the same, with a schedule), `delivery` (workers, incidents, `protect` and the circuit breaker) and `uids` (uids
+ * and results).
  * Without --world each seed is run in all of them, and fresh ones in one after the other.
  *
  * Each seed runs in a process of its own, so that a failed assert is one seed's failure. A failure prints the seed, the step and the last
@@ -25,6 +26,7 @@
 #include "sim/seeds.h"
 #include "sim/source_world.h"
 #include "sim/subscription_world.h"
+#include "sim/uid_world.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -151,6 +153,9 @@ static const char *const control_names[CONTROL_COUNT] = {
     [CONTROL_WORKERS_IDLE] = "workers-idle",
     [CONTROL_PURGE_UNNOTICED] = "purge-unnoticed",
     [CONTROL_PROBE_OMITTED] = "probe-omitted",
+    [CONTROL_UID_DROPPED] = "uid-dropped",
+    [CONTROL_RESULT_OMITTED] = "result-omitted",
+    [CONTROL_WATCH_MISPLACED] = "watch-misplaced",
     [CONTROL_COMPACTION_STOPS] = "compaction-stops",
     [CONTROL_RESERVE_SPENT] = "reserve-spent",
     [CONTROL_TIMERS_STOP] = "timers-stop",
@@ -166,8 +171,9 @@ struct options {
 };
 
 static const struct world_kind *const worlds[] = {
-    &world_of_queues,    &world_of_brokers, &world_of_subscriptions, &world_of_sources,
-    &world_of_lifecycle, &world_of_clock,   &world_of_delivery,      &world_of_schedules};
+    &world_of_queues,   &world_of_brokers,   &world_of_subscriptions,
+    &world_of_sources,  &world_of_lifecycle, &world_of_clock,
+    &world_of_delivery, &world_of_schedules, &world_of_uids};
 #define WORLDS (sizeof worlds / sizeof worlds[0])
 
 static struct report *report; /* shared with the process of a seed */
@@ -354,7 +360,8 @@ static void fixed_seeds(const struct options *o) {
 static bool control_applies(int control, const struct world_kind *kind) {
     if (control >= CONTROL_LIVENESS)
         return has_liveness_check(kind);
-    return kind == (control >= CONTROL_DELIVERY        ? &world_of_delivery
+    return kind == (control >= CONTROL_UIDS            ? &world_of_uids
+                    : control >= CONTROL_DELIVERY      ? &world_of_delivery
                     : control >= CONTROL_SCHEDULES     ? &world_of_schedules
                     : control >= CONTROL_CLOCK         ? &world_of_clock
                     : control >= CONTROL_LIFECYCLE     ? &world_of_lifecycle

@@ -139,6 +139,11 @@ enum control {
     CONTROL_WORKERS_IDLE,                      /* one message is processed at a time */
     CONTROL_PURGE_UNNOTICED,                   /* messages vanish */
     CONTROL_PROBE_OMITTED,                     /* the breaker closes one probe early */
+    /* uid_world.c, for I1, I3 and I4: */
+    CONTROL_UIDS,
+    CONTROL_UID_DROPPED = CONTROL_UIDS, /* an edited copy is not indexed */
+    CONTROL_RESULT_OMITTED,
+    CONTROL_WATCH_MISPLACED,
     /* liveness.c, in the worlds of queues and brokers: */
     CONTROL_LIVENESS,
     CONTROL_COMPACTION_STOPS = CONTROL_LIVENESS,
