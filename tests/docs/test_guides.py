@@ -19,9 +19,9 @@ GUIDES = {
     "queue-policies": '"lease_seconds":60',
     "queue-policies#queue-size-limits": '"overflow":"dead"',
     "retries": '"max_deliveries":20',
-    "seek": '{\\"order\\": 17}',
     "topics#forwarding": '{\\"order\\": 17}',
     "topics#routing-rules": '"review":true',
+    "topics#seek": '{\\"order\\": 17}',
 }
 
 

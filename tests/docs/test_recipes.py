@@ -1,4 +1,4 @@
-"""Runs the manual's recipes for an outbox, periodic jobs, unique jobs, results, moving a queue and Docker Compose."""
+"""Runs the manual's recipes for an outbox, periodic jobs, unique jobs, moving a queue and Docker Compose."""
 import importlib
 import json
 import re
@@ -13,7 +13,7 @@ from lib.recommended import effective_settings, portable, recommended_settings
 from lib.server import NIXIE, ROOT, Server, environment, run
 from lib.walkthrough import code_blocks
 
-PATTERNS = "docs/guides/job-patterns.md"
+OPTIONS = "docs/guides/message-options.md"
 
 
 @pytest.fixture
@@ -30,7 +30,7 @@ def payloads(env, *command):
 def test_outbox_sends_each_committed_message_once(env, monkeypatch):
     monkeypatch.syspath_prepend(ROOT / "clients/python")
     nixie = importlib.import_module("nixie")
-    blocks, recipe = dict(code_blocks(PATTERNS)), {}
+    blocks, recipe = dict(code_blocks(OPTIONS)), {}
     exec(blocks["python"], recipe)
     db, client = sqlite3.connect(":memory:"), nixie.Client(env["NIXIE_SERVER"])
     db.executescript(blocks["sql"])
@@ -56,23 +56,14 @@ def test_the_first_schedule_runs(env, tmp_path):
 
 
 def test_unique_job_is_stored_once(env):
-    runbook.run("Unique jobs", env, page=PATTERNS)
+    runbook.run("Unique jobs", env, page=OPTIONS)
     assert len(payloads(env, "ls", "invoices")) == 1
 
 
 def test_jobs_of_one_key_do_not_overlap(env):
-    runbook.run("Unique jobs", env, page=PATTERNS, block=1)
+    runbook.run("Unique jobs", env, page=OPTIONS, block=1)
     assert len(payloads(env, "ls", "syncs")) == 2
     assert len(payloads(env, "claim", "syncs", "--count", 2)) == 1
-
-
-def test_caller_reads_and_removes_a_result(env):
-    work, read, remove = runbook.blocks("Results", PATTERNS)
-    assert run(*read.split()[1:], env=env).returncode == 4
-    runbook.run_commands(work + work, env)
-    assert payloads(env, "ls", "results") == [runbook.run_commands(read, env)] == ["3\n"]
-    runbook.run_commands(remove, env)
-    assert payloads(env, "ls", "results", "--status", "pending") == []
 
 
 def test_queue_moves_to_another_server(env, start):

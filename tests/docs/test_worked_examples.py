@@ -18,11 +18,7 @@ from lib.worked_examples import Traffic, prose, table
 pytestmark = pytest.mark.heavy
 
 PROTECT, DELIVERY, ALERTS = "guides/protect.md", "reference/delivery.md", "guides/alerts.md"
-
-
-def setting(text):
-    name, value = text.split("=")
-    return {name: json.loads(value)}
+EXTRA_RUNS = 15  # with `protect`, in an outage of an hour
 
 
 def ten_minute_outage(traffic, failing_kinds, has_keys=False):
@@ -35,29 +31,42 @@ def ten_minute_outage(traffic, failing_kinds, has_keys=False):
     return traffic.counts()["dead"]
 
 
-@pytest.mark.parametrize(("policy", "dead", "failures"), table(PROTECT, "Policy"))
-def test_total_outage(start, policy, dead, failures):
-    traffic = Traffic(start, **setting(policy))
-    assert ten_minute_outage(traffic, ["mail", "other"]) == int(dead)
-    assert f"about {round(len(traffic.failed_at), -2)}" == failures
+@pytest.mark.parametrize(("protect", "dead", "failures", "text"), [
+    (False, 594, 1800, "leave 594 dead letters"),
+    (True, 0, 100, "none dies"),
+])
+def test_total_outage(start, protect, dead, failures, text):
+    traffic = Traffic(start, protect=protect)
+    assert ten_minute_outage(traffic, ["mail", "other"]) == dead
+    assert round(len(traffic.failed_at), -2) == failures
+    assert text in prose(PROTECT)
 
 
-@pytest.mark.parametrize(("keys", "share", "dead"), table(PROTECT, "Keys"))
-def test_outage_of_one_kind_of_job(start, keys, share, dead):
-    traffic = Traffic(start, protect=True, outage_share=float(share))
-    assert ten_minute_outage(traffic, ["mail"], has_keys=keys != "None") == int(dead)
+@pytest.mark.parametrize(("has_keys", "share", "dead"), [(False, 0.5, 119), (True, 0.5, 1), (False, 0.1, 0)])
+def test_outage_of_one_kind_of_job(start, has_keys, share, dead):
+    traffic = Traffic(start, protect=True, outage_share=share)
+    assert ten_minute_outage(traffic, ["mail"], has_keys) == dead
+    assert (f" {dead} of 120 die" if dead else f"from 0.5 to {share}") in prose(PROTECT)
 
 
-@pytest.mark.parametrize(("limit", "others", "runs", "seconds"), table(PROTECT, "Limit"))
-def test_runs_of_a_bad_message(start, limit, others, runs, seconds):
-    traffic = Traffic(start, protect=True, **setting(limit))
-    for second in range(MINUTE + int(seconds) + 1):
+@pytest.mark.parametrize(("limit", "others_succeed", "runs", "seconds"), [
+    ({"max_retries": 3}, True, 3, 6),
+    ({"max_retries": 3}, False, 3 + EXTRA_RUNS, 3606),
+    ({"max_retries": 1}, True, 2, 2),
+    ({"max_retries": 1}, False, 1 + EXTRA_RUNS, 3600),
+    ({"max_deliveries": 3}, False, 3, 6),
+    ({"max_deliveries": 1}, False, 1, 0),
+])
+def test_runs_of_a_bad_message(start, limit, others_succeed, runs, seconds):
+    traffic = Traffic(start, protect=True, **limit)
+    for second in range(MINUTE + seconds + 1):
         if second == MINUTE:
             traffic.send(payload="bad")
-        if others != "None":
+        if others_succeed:
             traffic.send()
         traffic.step(["bad"])
-    assert (len(traffic.failed_at), traffic.failed_at[-1] - MINUTE, traffic.counts()["dead"]) == (int(runs), int(seconds), 1)
+    assert (len(traffic.failed_at), traffic.failed_at[-1] - MINUTE, traffic.counts()["dead"]) == (runs, seconds, 1)
+    assert f"up to {EXTRA_RUNS} extra times" in prose(PROTECT)
 
 
 def test_backoff(start):
