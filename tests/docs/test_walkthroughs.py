@@ -5,9 +5,10 @@ import sys
 
 import pytest
 
+from lib import guides
 from lib.machine import output
 from lib.server import NIXIE, ROOT, environment, run
-from lib.walkthrough import TERMINAL, code_blocks, follow
+from lib.walkthrough import TERMINAL, follow
 
 
 @pytest.fixture
@@ -38,7 +39,7 @@ def follow_with(page, server_env, tmp_path):
 
 
 def test_example_worker_reports_success_and_failure(server_env):
-    source = dict(code_blocks("docs/workers/writing-a-worker.md"))["python"]
+    source = guides.samples("writing-a-worker.md", "python")[0]
     run("enqueue", "emails", "--lines", stdin=b'{"to": "first"}\nnot JSON\n{"to": "last"}\n', env=server_env).check_returncode()
 
     with subprocess.Popen(["timeout", "60", sys.executable, "-c", source], env=environment({**server_env, "PYTHONPATH": str(ROOT / "clients/python")}),

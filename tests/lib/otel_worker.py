@@ -11,7 +11,7 @@ from lib.client import Client
 from lib.sdk import Worker
 from lib.server import ROOT, Server
 
-GUIDE = "docs/workers/opentelemetry.md"
+GUIDE = "docs/workers/reporting-errors.md"
 # Only to save time: by default, spans are exported every five seconds and logs every second or more.
 PROMPT_EXPORT = {"OTEL_BSP_SCHEDULE_DELAY": "100", "OTEL_BLRP_SCHEDULE_DELAY": "100"}
 

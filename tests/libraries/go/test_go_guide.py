@@ -34,9 +34,9 @@ func main() {
 def test_the_guide(clone, git_url, version, orders, proxy, refusing, tmp_path, block):
     server, app, source = orders(), tmp_path / "app", tmp_path / "clone"
     (app / "producer").mkdir(parents=True)
-    _, enqueue, report = guides.samples("go.md", "go")
+    _, enqueue, _, report = guides.samples("go.md", "go")
     files = {"go.mod": "module shop\n\ngo 1.22\n", "producer/main.go": PRODUCER % (enqueue, report)}
-    for name, text in (files | guides.files("go.md", "go") | guides.files("testing-handlers.md", "go")).items():
+    for name, text in (files | guides.files("go.md", "go")).items():
         (app / name).write_text(text)
     env = {"PATH": libraries.GO_PATH, "GOMODCACHE": tmp_path / "cache", "GOFLAGS": "-modcacherw -buildvcs=false", "GOPROXY": f"http://{refusing}",
            "NIXIE_SERVER": server.url}

@@ -75,9 +75,9 @@ def compile_files(files, classpath, folder):
 @pytest.mark.parametrize("way", WAYS)
 def test_the_guide(jars, version, orders, tmp_path, way):
     assert (jars[way] / f"nixie-{version}.jar").exists()
-    server, (*_, enqueue, report) = orders(), guides.samples("java.md", "java")
+    server, (*_, enqueue, _, report) = orders(), guides.samples("java.md", "java")
     files = {"Mailer.java": guides.files("java.md", "java")["Mailer.java"], "Producer.java": PRODUCER % (enqueue, report)}
-    java = compile_files(files | guides.files("testing-handlers.md", "java"), f"{jars[way]}/*", tmp_path)
+    java = compile_files(files | guides.files("java.md#test-a-handler", "java"), f"{jars[way]}/*", tmp_path)
     assert subprocess.run([*java, "MailerTest"], capture_output=True, text=True).stdout == "sending to ada@example.com\n"
     errors = subprocess.run([shutil.which("java"), *java[1:], "Producer"], env={"NIXIE_SERVER": server.url}, capture_output=True, text=True).stderr
     assert "IllegalStateException: no exchange rate" in errors and "not reported" not in errors

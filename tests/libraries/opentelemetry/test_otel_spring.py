@@ -10,7 +10,7 @@ from lib.access import SERVER_TOKEN
 from lib.otel_worker import cause_of, replace, running, sample, server_with_token
 
 SOURCE = pathlib.Path(__file__).resolve().parent / "spring"
-GUIDE = "docs/workers/opentelemetry.md"
+GUIDE = "docs/workers/reporting-errors.md"
 
 
 @pytest.fixture(scope="module")

@@ -40,7 +40,7 @@ def test_a_dict_as_a_batch_causes_a_warning(producer, queue):
 
 
 def test_messages_without_a_server(nixie):
-    exec(guides.samples("testing-handlers.md", "python")[0], {})
+    exec(guides.samples("writing-a-worker.md#test-a-handler", "python")[0], {})
     message = nixie.Message.create(b"\xff", key=7, headers={"a": 1}, lease_lost=True)
     assert (message.payload, message.key, message.headers, message.lease_lost) == (b"\xff", "7", {"a": 1}, True)
     assert not nixie.Message({"id": 1, "queue": "q", "payload": "x"}).lease_lost

@@ -27,7 +27,7 @@ def configure(server, *arguments):
 
 
 def test_the_guide_needs_no_configuration_and_spares_the_usual_server(site, tmp_path, live, live_client):
-    for name, text in guides.files("testing-handlers.md", "python").items():
+    for name, text in guides.files("writing-a-worker.md#test-with-a-server", "python").items():
         (tmp_path / name).write_text(text.replace("emails", "fixture-emails"))
     env = {"PYTHONPATH": site, "NIXIE_SERVER": f"http://127.0.0.1:{live.port}", "NIXIE_TOKEN": "the-token-of-production"}
     assert "1 passed" in runbook.run_commands(f"env -u PYTEST_DISABLE_PLUGIN_AUTOLOAD {sys.executable} -m pytest", env, tmp_path)

@@ -28,7 +28,7 @@ def project(tmp_path_factory):
     assert [path.name for path in (app / "node_modules").glob("[!.]*")] == ["nixie"]
     (app.parent / "node_modules").symlink_to(modules(HERE).parent)
 
-    for page in ("typescript.md", "hooks.md#sqs-consumer", "hooks.md#amqplib", "web-frameworks.md", "testing-handlers.md"):
+    for page in ("typescript.md", "hooks.md#sqs-consumer", "hooks.md#amqplib", "web-frameworks.md"):
         for name, text in guides.files(page, "ts").items():
             (app / name).write_text(text)
     (app / "lambda.ts").write_text(guides.samples("hooks.md#aws-lambda", "ts")[0])
