@@ -1,4 +1,4 @@
-"""The manual's page of incidents must match the drills."""
+"""The table of results must match the drills."""
 from incidents import manual
 
 

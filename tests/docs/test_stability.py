@@ -8,7 +8,7 @@ PAGE = (ROOT / "docs/reference/stability.md").read_text()
 
 def documented(kind):
     """Returns whether each named part of this kind is stable."""
-    rows = re.findall(rf"^\| \[?{kind}\b[^|]*\| ([^|]+) \| (Stable|Experimental) \| \w", PAGE, re.MULTILINE)
+    rows = re.findall(rf"^\| \[?{kind}\b[^|]*\| ([^|]+) \| (Stable|Experimental) \|", PAGE, re.MULTILINE)
     return {name: level == "Stable" for parts, level in rows for name in re.findall(r"`(.+?)`", parts)}
 
 
@@ -30,4 +30,4 @@ def test_dialects():
 
 def test_protocols():
     pages = {page.name for page in ROOT.glob("docs/protocols/*.md")} - {"features-by-protocol.md", "messages.md"}
-    assert set(re.findall(r"^\| Protocol \| \[.+?\]\(\.\./protocols/(\S+)\)", PAGE, re.MULTILINE)) == pages
+    assert set(re.findall(r"^\| Protocol \| \[.+?\]\(\.\./protocols/([\w-]+\.md)", PAGE, re.MULTILINE)) == pages

@@ -1,61 +1,61 @@
-"""Generates the manual's page of incidents from the drills. To update it, run `python3 -m incidents.manual` in tests/."""
+"""Generates RESULTS.md from the drills. To update it, run `python3 -m incidents.manual` in tests/."""
 from incidents import stability
 from incidents.cells import BROKER_ROWS, CELLS, CONSUMERS, FAILING
 from incidents.scenarios import INCIDENTS
 from lib.markdown import table
 from lib.server import ROOT
 
-PAGE = ROOT / "docs/workers/incidents.md"
+PAGE = ROOT / "tests/incidents/RESULTS.md"
 
 TITLES = {
-    "python": "[Python library](python.md)",
-    "typescript": "[TypeScript library](typescript.md)",
-    "go": "[Go library](go.md)",
-    "java": "[Java library](java.md)",
-    "celery": "[Celery](celery.md)",
-    "pika": "[pika](hooks.md#pika) with delay queues",
-    "boto3": "[boto3](hooks.md#boto3)",
-    "pubsub": "[Pub/Sub SDK](hooks.md#pubsub-sdk)",
-    "servicebus": "[Service Bus SDK](hooks.md#service-bus-sdk)",
-    "kafka": "Spring on [Kafka](../sources/kafka.md)",
-    "rabbitmq": "[Celery](celery.md) on [RabbitMQ](../sources/rabbitmq.md)",
-    "elasticmq": "[sqs-consumer](hooks.md#sqs-consumer) on ElasticMQ ([SQS](../sources/amazon-sqs.md))",
+    "python": "[Python library](../../docs/workers/python.md)",
+    "typescript": "[TypeScript library](../../docs/workers/typescript.md)",
+    "go": "[Go library](../../docs/workers/go.md)",
+    "java": "[Java library](../../docs/workers/java.md)",
+    "celery": "[Celery](../../docs/workers/celery.md)",
+    "pika": "[pika](../../docs/workers/hooks.md#pika) with delay queues",
+    "boto3": "[boto3](../../docs/workers/hooks.md#boto3)",
+    "pubsub": "[Pub/Sub SDK](../../docs/workers/hooks.md#pubsub-sdk)",
+    "servicebus": "[Service Bus SDK](../../docs/workers/hooks.md#service-bus-sdk)",
+    "kafka": "Spring on [Kafka](../../docs/sources/kafka.md)",
+    "rabbitmq": "[Celery](../../docs/workers/celery.md) on [RabbitMQ](../../docs/sources/rabbitmq.md)",
+    "elasticmq": "[sqs-consumer](../../docs/workers/hooks.md#sqs-consumer) on ElasticMQ ([SQS](../../docs/sources/cloud.md))",
 }
 
 # The settings that scenarios.py applies for every consumer.
-PROTECT = "[`protect`](../guides/protect.md)"
+PROTECT = "[`protect`](../../docs/guides/protect.md)"
 NO_DEAD_LETTERS = "the objective `dead_share: 0`"
 INCIDENT_SETUP = {
     1: f"A supervisor that restarts the worker; for the page, {NO_DEAD_LETTERS}",
     2: "A time limit; see [below](#setup-by-consumer)",
     3: f"{PROTECT}, as `nixie doctor` advises",
-    4: "The [alert](../guides/alerts.md) `new_group`",
+    4: "The [alert](../../docs/guides/alerts.md) `new_group`",
     6: f"For the second page, {NO_DEAD_LETTERS}",
-    8: "[`--when-deployed`](../guides/redrive.md#redrive-when-the-fix-is-deployed), and `NIXIE_WORKER_VERSION` in the worker",
-    9: f"[`order: park`](../guides/ordering.md), and a key on each event; for the page, {NO_DEAD_LETTERS}",
+    8: "[`--when-deployed`](../../docs/guides/redrive.md#redrive-when-the-fix-is-deployed), and `NIXIE_WORKER_VERSION` in the worker",
+    9: f"[`order: park`](../../docs/guides/ordering.md), and a key on each event; for the page, {NO_DEAD_LETTERS}",
     10: f"The alert `soonest_expiry`; `expire_moved` if the queue's retention should apply in its DLQ; for the page, {NO_DEAD_LETTERS}",
     11: PROTECT,
     12: f"{PROTECT}, and the alert `breaker_opened`",
     13: f"{PROTECT}, and the tenant as each message's key; over three deliveries if it fails for a minute or more",
     15: PROTECT,
     16: "The alert `unhealthy`",
-    17: f"{PROTECT}, and a [delivery limit](../reference/delivery.md#attempt-limits)",
+    17: f"{PROTECT}, and a [delivery limit](../../docs/reference/delivery.md#attempt-limits)",
 }
 PROTECTED = [number for number, setup in INCIDENT_SETUP.items() if PROTECT in setup]
 
 # The settings of each adapter: for all incidents, and for single ones.
-TIME_LIMIT = "[`max_attempt_seconds`](../guides/retries.md#time-limit)"
+TIME_LIMIT = "[`max_attempt_seconds`](../../docs/guides/retries.md#time-limit)"
 CONSUMER_SETUP = {
     "python": ("None", {2: TIME_LIMIT}),
     "typescript": ("None", {2: TIME_LIMIT}),
-    "go": ("None", {2: TIME_LIMIT, 4: "A panic, or an error with a [stack](go.md#causes), to name the function"}),
+    "go": ("None", {2: TIME_LIMIT, 4: "A panic, or an error with a [stack](../../docs/workers/go.md#causes), to name the function"}),
     "java": ("None", {2: TIME_LIMIT}),
     "celery": ("The hook", {2: "Celery's `--time-limit`, and the prefork pool", 17: "`x-delivery-limit`; Celery's own retries are new messages"}),
     "pika": ("The hook, and `x-delivery-limit`", {2: "`consumer-timeout`, reconnecting, and spare threads"}),
     "boto3": ("The hook, and a redrive policy", {2: "`VisibilityTimeout`, and spare threads"}),
     "pubsub": ("The hook, and a dead-letter policy", {2: f"{TIME_LIMIT}, and spare threads"}),
     "servicebus": ("The hook, and `MaxDeliveryCount`", {2: "`LockDuration` without lock renewal, and spare threads"}),
-    "kafka": ("A dead-letter topic", {1: "`--watch`, and [`nixie guard`](../sources/stuck-kafka-consumers.md)"}),
+    "kafka": ("A dead-letter topic", {1: "`--watch`, and [`nixie guard`](../../docs/sources/kafka.md)"}),
     "rabbitmq": ("The hook, a dead-letter exchange, and the source's `management-url`", {}),
     "elasticmq": ("The hook, and a redrive policy", {}),
 }
@@ -80,21 +80,21 @@ TEMPLATE = """\
 
 <!-- Generated by tests/incidents/manual.py. Do not edit. -->
 
-The [incident drills](../../tests/incidents/README.md) stage these incidents with real consumers, and check Nixie's counts against a ledger
+The [incident drills](README.md) stage these incidents with real consumers, and check Nixie's counts against a ledger
 outside the server. They use shortened leases, backoffs and observation periods. To run them:
 
     make drills
 
 ## Incidents
 
-A *page* is a notification from the [alert](../guides/alerts.md) `unhealthy`, which every drill has.
+A *page* is a notification from the [alert](../../docs/guides/alerts.md) `unhealthy`, which every drill has.
 
 {incidents}
 
 ## Results
 
 *Yes* means that the consumer gets the result above. A consumer "on" another broker keeps that broker, and Nixie collects its dead letters
-as a [source](../sources/overview.md). For the others, Nixie is the broker.
+as a [source](../../docs/sources/overview.md). For the others, Nixie is the broker.
 
 {results}
 
@@ -107,7 +107,7 @@ as a [source](../sources/overview.md). For the others, Nixie is the broker.
 ## Impossible results
 
 A source sees a message only after it has become a dead letter, so these cells have no drill. To get their results, let Nixie deliver the
-messages, either as the broker or from a [live topic](../sources/overview.md#live-topics).
+messages, either as the broker or from a [live topic](../../docs/sources/overview.md#live-topics).
 
 {impossible}
 """

@@ -1,4 +1,4 @@
-"""Generates the column "Drills passed" of the manual's stability page. `python3 -m incidents.manual` writes it."""
+"""Generates the column "Drills passed" of EVIDENCE.md. `python3 -m incidents.manual` writes it."""
 import itertools
 import re
 from collections.abc import Collection, Iterable
@@ -6,31 +6,31 @@ from collections.abc import Collection, Iterable
 from incidents.cells import CELLS, CONSUMERS, FAILING
 from lib.server import ROOT
 
-PAGE = ROOT / "docs/reference/stability.md"
+PAGE = ROOT / "tests/incidents/EVIDENCE.md"
 LIBRARIES = {"python": "Python", "typescript": "TypeScript", "go": "Go", "java": "Java"}
 
-# A part is named by its first link. These are the consumers that use it, with their names on the page.
+# A part is named by its row's first two cells, up to a comma. These are the consumers that use it, with their names on the page.
 CONSUMERS_OF = {
-    "protocols/http-api.md": LIBRARIES,
-    "protocols/amqp.md": {"celery": "Celery", "pika": "pika"},
-    "protocols/sqs.md": {"boto3": "boto3"},
-    "protocols/pubsub.md": {"pubsub": "Google's Python SDK"},
-    "protocols/servicebus.md": {"servicebus": "Microsoft's Python SDK"},
-    "sources/kafka.md": {"kafka": "Spring Kafka"},
-    "sources/rabbitmq.md": {"rabbitmq": "Celery"},
-    "sources/amazon-sqs.md": {"elasticmq": "sqs-consumer"},
-    "sources/frameworks.md": {"kafka": "Spring Kafka", "rabbitmq": "Celery"},
-    "workers/python.md": {"python": "Python"},
-    "workers/typescript.md": {name: LIBRARIES[name] for name in ("typescript", "go", "java")},
+    "Protocol | HTTP": LIBRARIES,
+    "Protocol | AMQP 0-9-1": {"celery": "Celery", "pika": "pika"},
+    "Protocol | SQS": {"boto3": "boto3"},
+    "Protocol | Pub/Sub": {"pubsub": "Google's Python SDK"},
+    "Protocol | Service Bus": {"servicebus": "Microsoft's Python SDK"},
+    "Source | `kafka`": {"kafka": "Spring Kafka"},
+    "Source | `rabbitmq`": {"rabbitmq": "Celery"},
+    "Source | `sqs`": {"elasticmq": "sqs-consumer"},
+    "Dialect | `spring-kafka`": {"kafka": "Spring Kafka", "rabbitmq": "Celery"},
+    "Library | Python": {"python": "Python"},
+    "Library | TypeScript": {name: LIBRARIES[name] for name in ("typescript", "go", "java")},
 }
 
 # The drills outside the table of cells. They cannot be listed as failing, so they pass whenever the suite does.
 SEPARATE_DRILLS = {
-    "guides/webhooks.md": ("test_webhooks.py", "Its own, with a receiver that fails or hangs"),
-    "protocols/amqp1.md": ("test_jms.py", "1 with Qpid JMS"),
-    "sources/pulsar.md": ("test_own_retries_attached.py", "5 to 7"),
-    "guides/protect.md#circuit-breaker": ("test_breaker.py", "3"),
-    "operations/backup.md": ("test_lost_machine.py", "14, the loss of a machine"),
+    "Protocol | Webhook delivery": ("test_webhooks.py", "Its own, with a receiver that fails or hangs"),
+    "Protocol | Other AMQP 1.0 clients": ("test_jms.py", "1 with Qpid JMS"),
+    "Source | `pulsar`": ("test_own_retries_attached.py", "5 to 7"),
+    "Feature | Circuit breaker": ("test_breaker.py", "3"),
+    "Feature | Continuous backup": ("test_lost_machine.py", "14, the loss of a machine"),
 }
 
 
@@ -56,14 +56,14 @@ def render(protected: Iterable[int], failing: Collection[str] = FAILING) -> str:
     assert {consumer for names in CONSUMERS_OF.values() for consumer in names} == set(CONSUMERS)
     passed = {pair for cell, pair in CELLS.items() if cell not in failing}
     drills = {part: by_consumer(names, passed) for part, names in CONSUMERS_OF.items()}
-    drills["guides/protect.md"] = by_incident(protected, passed)
-    drills["guides/alerts.md"] = drills["operations/installation.md"] = by_incident((number for _, number in CELLS.values()), passed)
+    drills["Feature | `protect`"] = by_incident(protected, passed)
+    drills["Feature | Alerts"] = drills["Deployment | Single server"] = by_incident((number for _, number in CELLS.values()), passed)
     drills |= {part: text for part, (file, text) in SEPARATE_DRILLS.items() if (ROOT / "tests/incidents" / file).exists()}
 
     def replace(row: re.Match[str]) -> str:
-        link = re.search(r"\]\(\.\./(.+?)\)", row[1])
-        return f"{row[1]} {drills.pop(link[1], 'None') if link else 'None'} "
+        return f"| {row[1]} | {drills.pop(row[1].partition(',')[0], 'None')} "
 
-    page = re.sub(r"^(\|.*?\| (?:Stable|Experimental) \|)[^|]*", replace, PAGE.read_text(), flags=re.MULTILINE)
+    heading, separator, rows = PAGE.read_text().rpartition("--- |\n")
+    page = heading + separator + re.sub(r"^\| ([^|]+ \| [^|]+) \|[^|]*", replace, rows, flags=re.MULTILINE)
     assert not drills, f"the page has no row for {list(drills)}"
     return page
