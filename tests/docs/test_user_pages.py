@@ -16,5 +16,5 @@ def test_no_user_page_links_to_the_maintainers_notes():
 
 def test_the_manual_opens_with_three_short_paths_that_end_at_the_checklist():
     opening = (ROOT / "docs/README.md").read_text().partition("\n## ")[0]
-    paths = [re.findall(r"\]\((\S+\.md)\)", text) for text in re.split(r"^\*\*.*\*\*$", opening, flags=re.MULTILINE)[1:]]
-    assert [(len(pages) <= 6, pages[-1]) for pages in paths] == [(True, "operations/production.md")] * 3
+    paths = [re.findall(r"\]\((\S+)\)", text) for text in re.split(r"^\*\*.*\*\*$", opening, flags=re.MULTILINE)[1:]]
+    assert [(len(pages) <= 4, pages[-1]) for pages in paths] == [(True, "operations/production.md")] * 3
