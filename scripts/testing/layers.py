@@ -56,7 +56,7 @@ C_SOURCES = ["*.[ch]", "*.cc", "*meson.build"]
 NO_PYTHON_TESTS = [*EVERYTHING, "!tests/*/test_*.py"]
 MESON_PROJECT = [*EVERYTHING, "!*.md", "!tests", "!clients", *C_SOURCES]
 PACKAGED = [*EVERYTHING, "!tests", *C_SOURCES, "tests/contract"]
-MAN_SCRIPTS = ["scripts/man", "scripts/man_pages", "docs/reference/settings.md"]
+MAN_SCRIPTS = ["scripts/man", "scripts/man_pages", "docs/reference/commands.md", "docs/reference/settings.md"]
 LIBRARY_PACKAGES = ["clients", "docs/workers"]  # with their READMEs and guides
 # Released tests run with today's helpers of any suite, and with the release's manual.
 RERUN_HELPERS = ["tests", "!*.md", "!tests/*/test_*.py", "!tests/unit", "!tests/sim", "!tests/fuzz", "!tests/incidents/scenarios.py",
