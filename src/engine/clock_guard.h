@@ -1,4 +1,4 @@
-/* Protects stored data from a wrong system clock (docs/operations/clock.md). The rules of engine.h apply.
+/* Protects stored data from a wrong system clock (docs/operations/damaged-data.md#a-wrong-clock). The rules of engine.h apply.
  *
  * T1 A grace period starts when server time outruns the monotonic clock, when the server starts long after its last
  *    record, and when the system clock is ahead of all other nodes. It is durable.

@@ -69,7 +69,7 @@ void engine_report_demand(const struct engine *e, struct log *log);
 /* An estimate of the part of log_bytes that compaction cannot free, even on a full disk. */
 uint64_t engine_retained_bytes(const struct engine *e);
 
-/* Data given up on a full disk since the start (docs/operations/disk-space.md). */
+/* Data given up on a full disk since the start (docs/operations/capacity.md#the-reserve). */
 struct space_losses {
     uint64_t discards_evicted, failures_shortened, histories_dropped, audit_entries_dropped;
     uint64_t kept_copies_evicted; /* also counts those that the memory limit evicted */

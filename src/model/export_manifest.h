@@ -1,4 +1,19 @@
-/* The manifest and checksum of a dead-letter export (docs/guides/export-import.md). Any thread. */
+/* The manifest and checksum of a dead-letter export (docs/guides/dead-letters.md#export-and-import). Any thread.
+ *
+ * The file is UTF-8 NDJSON. Its first line is the manifest, whose last member is always `checksum`; spaces may follow the object:
+ *
+ *     {"nixie_export":1,"queue":"emails","count":2,"fence":17,"filter":null,"exported_at":"2026-06-01 00:20:00","checksum":"xxh3:..."}
+ *
+ * Each of the `count` further lines is the API's message object, with its death record and `attempts`. Dead letters are sorted by
+ * `died_at_ms`, then `death.dead_seq`. An export from a backup has `"any_state":true`, and a letter that parked its key comes first there,
+ * with `"parks_key":true`.
+ *
+ * The checksum is a hash chain, written as `xxh3:` and 32 lowercase hexadecimal digits. H is 128-bit XXH3 with seed 0, as 16 big-endian
+ * bytes, and | is concatenation. Newlines are excluded.
+ *
+ *     S(0)   = 16 zero bytes
+ *     S(i)   = H(S(i-1) | H(line of message i))
+ *     result = H(S(count) | H(manifest line before `,"checksum":`)) */
 #pragma once
 
 #include "base/bytes.h"

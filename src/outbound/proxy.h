@@ -1,4 +1,4 @@
-/* The HTTP proxy of the settings `proxy` and `no-proxy` (docs/operations/http-proxy.md), which is process-wide. Proxy variables
+/* The HTTP proxy of the settings `proxy` and `no-proxy` (docs/operations/security.md#http-proxy), which is process-wide. Proxy variables
  * in the environment are ignored. No message contains the proxy's credentials. Any thread. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* Single sign-on through an authenticating proxy (docs/operations/single-sign-on.md): the settings, and the permissions that they
+/* Single sign-on through an authenticating proxy (docs/operations/security.md#single-sign-on): the settings, and the permissions that they
  * give to groups and users. A person has a set of grants, each of which applies its roles to its own queues only. Loop thread. */
 #pragma once
 

@@ -465,7 +465,7 @@ def test_wrong_usage(args, said):
     assert done.returncode == 2 and said in done.stderr, (done.returncode, done.stderr)
 
 
-# -- the checksum, as docs/guides/export-import.md defines it ----------------------------------------------------------------
+# -- the checksum, as src/model/export_manifest.h defines it ----------------------------------------------------------------
 
 
 class Hash128(ctypes.Structure):

@@ -1,4 +1,4 @@
-"""Workers that were last heard under a system clock that was ahead (docs/operations/clock.md)."""
+"""Workers that were last heard under a system clock that was ahead (docs/operations/damaged-data.md#a-wrong-clock)."""
 from lib.client import Client
 from lib.false_clock import FalseClock
 from lib.observe import eventually

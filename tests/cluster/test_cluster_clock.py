@@ -1,4 +1,4 @@
-"""A node whose system clock is wrong (docs/operations/clock.md)."""
+"""A node whose system clock is wrong (docs/operations/damaged-data.md#a-wrong-clock)."""
 import os
 import subprocess
 

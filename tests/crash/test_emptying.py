@@ -1,4 +1,4 @@
-"""A full disk can be emptied with ordinary operations, whatever was written after it filled up (docs/operations/disk-space.md)."""
+"""A full disk can be emptied with ordinary operations, whatever was written after it filled up (docs/operations/capacity.md#disk-space)."""
 import contextlib
 import os
 import re

@@ -1,4 +1,4 @@
-"""Dead letters of a quarter of a segment that fill the disk (docs/operations/disk-space.md)."""
+"""Dead letters of a quarter of a segment that fill the disk (docs/operations/capacity.md#disk-space)."""
 from lib.full_disk import Backlog, eventually
 from lib.server import Server
 from lib.storage import SMALL

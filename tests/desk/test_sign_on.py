@@ -1,4 +1,4 @@
-"""The setup of docs/operations/single-sign-on.md, with real nginx and oauth2-proxy. Only paths, addresses and TLS differ."""
+"""The setup of docs/operations/security.md#single-sign-on, with real nginx and oauth2-proxy. Only paths, addresses and TLS differ."""
 import contextlib
 import hashlib
 import re
@@ -15,7 +15,7 @@ from lib.http_proxy import listening, reserved_port
 from lib.rabbitmq import CACHE
 from lib.server import ROOT, Server
 
-PAGE = "docs/operations/single-sign-on.md"
+PAGE, SECTION = "docs/operations/security.md", "Single sign-on"
 OAUTH2_PROXY = CACHE / "nixie/oauth2-proxy-7.15.1/bin/oauth2-proxy"
 NGINX = """daemon off; master_process off; pid pid; events {}
 http { access_log off; client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path f; uwsgi_temp_path u; scgi_temp_path s;
@@ -23,7 +23,7 @@ http { access_log off; client_body_temp_path body; proxy_temp_path proxy; fastcg
 
 
 def sample(language, replacements):
-    text = re.search(f"```{language}\n(.*?)```", (ROOT / PAGE).read_text(), re.DOTALL)[1]
+    text = re.search(f"```{language}\n(.*?)```", (ROOT / PAGE).read_text().partition(f"\n## {SECTION}\n")[2], re.DOTALL)[1]
     for old, new in replacements.items():
         assert old in text
         text = text.replace(old, str(new))
@@ -36,7 +36,7 @@ def site(tmp_path_factory):
         pytest.skip("oauth2-proxy is missing: scripts/setup conformance installs it")
     folder = tmp_path_factory.mktemp("sso")
     (folder / "token").write_text(SERVER_TOKEN)
-    runbook.run("Setup", page=PAGE, replace={"/etc/nixie": folder, "/etc/nginx": folder})
+    runbook.run(SECTION, page=PAGE, replace={"/etc/nixie": folder, "/etc/nginx": folder})
     (folder / "nixie.conf").write_text(sample("ini", {"/etc/nixie": folder}))
     with contextlib.ExitStack() as stack:
         port, auth_port = stack.enter_context(reserved_port()), stack.enter_context(reserved_port())

@@ -9,7 +9,7 @@ GUIDES = {
     "alerts": '"format":"pagerduty"',
     "causes#stack-traces": '"!com.shop.retry."',
     "causes#workers-that-cannot-report-an-error": '"group_by":"header.task"',
-    "dead-letter-queues": '"dead_target":{"queue":"orders.dead"',
+    "error-queues#dead-letter-queues": '"dead_target":{"queue":"orders.dead"',
     "filters": "",
     "message-options": '"ttl_seconds":86400',
     "ordering": '"fair":true',

@@ -72,7 +72,7 @@ def test_queue_moves_to_another_server(env, start):
                             nixie queues orders --set max_retries=7 --set 'mask=["payload.card"]'
                             nixie claim orders -o ndjson | nixie fail orders - --permanent
                             nixie enqueue orders good""", env)
-    runbook.run("Moving a queue to another server", page="docs/guides/export-import.md",
+    runbook.run("Moving a queue to another server", page="docs/guides/dead-letters.md",
                 replace={"OLD": env["NIXIE_SERVER"], "NEW": new["NIXIE_SERVER"]})
     assert [json.loads(payload) for payload in payloads(new, "ls", "orders", "--status", "dead")] == [{"card": "[masked]"}]
     assert payloads(new, "claim", "orders") == ["good"]

@@ -127,10 +127,10 @@ def test_share_of_dead_letters(start):
     queue.wait(MINUTE)
     pages.append(len(queue.pages()))
     text = f"the alert after minute {pages.index(1) + 1}, and the recovery after minute {pages.index(2) + 1}"
-    assert text in prose("reference/alerts.md")
+    assert text in prose(ALERTS)
 
 
-@pytest.mark.parametrize("row", table("reference/redrive-jobs.md", "Succeeded"))
+@pytest.mark.parametrize("row", table("guides/redrive.md", "Succeeded"))
 def test_sample_of_a_redrive(start, row):
     succeeded, died, unsettled = map(int, row[:3])
     queue = OnCall(start)
@@ -145,7 +145,7 @@ def test_sample_of_a_redrive(start, row):
     if unsettled == 0:
         eventually(lambda: jobs.read(job)["open"] == 100)
         eventually(lambda: not finish(queue.queue) and jobs.is_done(job))
-        assert "{succeeded} succeeded and {died_again} died again".format(**jobs.read(job)) in prose("reference/redrive-jobs.md")
+        assert "{succeeded} succeeded and {died_again} died again".format(**jobs.read(job)) in prose("guides/redrive.md")
 
 
 def consume(lot, count, failures):

@@ -1,4 +1,4 @@
-"""Runs every command of the pages on installation, upgrading, shards and troubleshooting, as an ordinary user of a machine with systemd."""
+"""Runs every command of the pages on installation, upgrading, capacity and monitoring, as an ordinary user of a machine with systemd."""
 import re
 
 import pytest
@@ -30,7 +30,7 @@ COUNTS = r"""nixie queues --output ndjson | sed 's/^{"queue":"\([^"]*\)".*"accep
 
 def sections():
     """{heading: its commands}"""
-    pages = ("installation", "upgrading", "shards", "troubleshooting")
+    pages = ("installation", "upgrading", "capacity", "monitoring")
     text = "".join((ROOT / f"docs/operations/{page}.md").read_text() for page in pages)
     found = {part.partition("\n")[0]: re.findall(r"^```sh\n(.*?)^```$", part, re.MULTILINE | re.DOTALL) for part in text.split("\n## ")[1:]}
     return {heading: blocks for heading, blocks in found.items() if blocks}
@@ -104,8 +104,8 @@ def test_the_manual_is_true(package, older, booted):
     ann.follow("Switch to the package")
     assert ann.counts() == {"here": "1"}
 
-    assert "active (running)" in ann.follow("First checks")
-    assert re.findall(r'"queue":"([^"]*)"', ann.follow("Run several shards").splitlines()[-1]) == ["invoices"]
+    assert "active (running)" in ann.follow("Troubleshooting")
+    assert re.findall(r'"queue":"([^"]*)"', ann.follow("Shards").splitlines()[-1]) == ["invoices"]
     assert ann.run("sudo ls /var/lib/nixie-shards", "ann").split() == ["billing", "shop"]
     assert ann.counts() == {"here": "1"}
     assert not ann.left, "commands that nobody has tried"

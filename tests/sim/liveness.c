@@ -53,7 +53,7 @@ struct server {
 };
 
 static const struct act OPERATOR = {0};
-/* Closer to half a segment, moves to a dead-letter target may wait (docs/operations/disk-space.md). */
+/* Closer to half a segment, moves to a dead-letter target may wait (docs/operations/capacity.md#deferred-moves). */
 static char filler[SEGMENT / 2 - 1024];
 
 /* -- the server ------------------------------------------------------------------------------- */

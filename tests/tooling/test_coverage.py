@@ -54,7 +54,7 @@ def test_each_python_test_is_in_one_step_that_can_import_it(project):
     ("tests/incidents/scenarios.py", ["drills *", "release drill", "old_releases drill", "site"]),
     ("tests/fleet/test_sample.py", ["fleet *"]),
     ("tests/sources/outages/test_outages.py", ["sources outages", "*release* programs *"]),
-    ("docs/operations/single-sign-on.md", ["desk *", "site", *PACKAGING]),
+    ("docs/operations/security.md", ["desk *", "site", *PACKAGING]),
     ("scripts/testing/layers.py", ["site", "lint *", *PACKAGING]),
 ])
 def test_a_file_is_an_input_of_its_own_steps(project, file, patterns):
@@ -63,7 +63,7 @@ def test_a_file_is_an_input_of_its_own_steps(project, file, patterns):
 
 
 @pytest.mark.parametrize(("name", "file"), [
-    ("api", "tests/release/checkpoints.py"), ("desk 1/2", "docs/operations/single-sign-on.md"), ("cluster 1/3", "scripts/released"),
+    ("api", "tests/release/checkpoints.py"), ("desk 1/2", "docs/operations/security.md"), ("cluster 1/3", "scripts/released"),
     ("api", "docs/protocols/http-api/queues.md"),
 ], ids=["import", "string", "joined strings", "folder"])
 def test_a_test_declares_a_file_by_naming_it(project, name, file):

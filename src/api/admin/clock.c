@@ -1,4 +1,4 @@
-/* The server's clock and the holds on retention (docs/operations/clock.md): routes and metrics. */
+/* The server's clock and the holds on retention (docs/operations/damaged-data.md#a-wrong-clock): routes and metrics. */
 #include "api/admin/clock.h"
 
 #include "api/admin/metrics.h"

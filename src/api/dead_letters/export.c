@@ -1,4 +1,4 @@
-/* GET /queues/{queue}/export: an export file (docs/guides/export-import.md), one page per request. The
+/* GET /queues/{queue}/export: an export file (docs/guides/dead-letters.md#export-and-import), one page per request. The
  * cursor carries the running checksum, so the server keeps no state between pages. */
 #include "api/messages/story.h"
 #include "api/parameters.h"

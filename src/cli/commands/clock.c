@@ -1,4 +1,4 @@
-/* nixie clock: the server's time and the holds on retention (docs/operations/clock.md). */
+/* nixie clock: the server's time and the holds on retention (docs/operations/damaged-data.md#a-wrong-clock). */
 #include "cli/ask.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"

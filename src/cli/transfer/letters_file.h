@@ -1,4 +1,4 @@
-/* The file of nixie export: a manifest and a letter a line, as docs/guides/export-import.md defines
+/* The file of nixie export: a manifest and a letter a line, as model/export_manifest.h defines
  * it. Nothing here asks a server. One thread. */
 #pragma once
 

@@ -8,7 +8,7 @@
  * G2 by the fields that a message gains when it fails or dies, which are reserved when it is accepted;
  * G3 by attempt history, which has no useful bound, and which compaction therefore drops as a last resort.
  *
- * The audit entries of operations that empty the log are the exception: see docs/operations/disk-space.md.
+ * The audit entries of operations that empty the log are the exception: see docs/operations/capacity.md#the-reserve.
  * Unfinished messages and dead letters are never dropped. */
 #pragma once
 

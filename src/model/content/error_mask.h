@@ -1,4 +1,4 @@
-/* The mask entry `error` (docs/operations/masking.md#error-texts). Pure functions; any thread. */
+/* The mask entry `error` (docs/operations/security.md#errors-and-results). Pure functions; any thread. */
 #pragma once
 
 #include "model/content/mask.h"

@@ -1,4 +1,4 @@
-/* Masks hide payload fields and headers from people (docs/operations/masking.md). A queue's mask is a JSON array
+/* Masks hide payload fields and headers from people (docs/operations/security.md#masking). A queue's mask is a JSON array
  * of paths (model/content/path.h). Content that cannot be inspected is hidden whole.
  * Pure functions; any thread. */
 #pragma once

@@ -1,4 +1,4 @@
-/* Decides how many sources the process can afford (docs/operations/memory.md). Each source has a fixed charge, and all together
+/* Decides how many sources the process can afford (docs/operations/capacity.md#sources). Each source has a fixed charge, and all together
  * may take a share of each limit of the operating system. Loop thread. */
 #pragma once
 

@@ -1,4 +1,4 @@
-"""A wrong system clock, a long downtime and a restore (docs/operations/clock.md)."""
+"""A wrong system clock, a long downtime and a restore (docs/operations/damaged-data.md#a-wrong-clock)."""
 import calendar
 import re
 import time

@@ -158,7 +158,8 @@ def test_reload_exceptions_and_the_environment(start, tmp_path, proxy):
 
 
 def test_the_password_is_never_shown(client, tmp_path):
-    (tmp_path / "conf").write_text(re.search(r"```ini\n(.*?)```", (ROOT / "docs/operations/http-proxy.md").read_text(), re.DOTALL)[1])
+    section = (ROOT / "docs/operations/security.md").read_text().partition("\n## HTTP proxy\n")[2]
+    (tmp_path / "conf").write_text(re.search(r"```ini\n(.*?)```", section, re.DOTALL)[1])
     check = run("serve", "--check", "--data", tmp_path / "data", "--config", tmp_path / "conf")
     assert check.returncode == 0 and "proxy = (hidden)" in check.stdout and "PASSWORD" not in check.stdout + check.stderr
     error = refused(tmp_path / "data", "--proxy", "http://nixie:word-1/x@127.0.0.1:1")[2]
