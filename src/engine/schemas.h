@@ -1,4 +1,4 @@
-/* Decodes Avro and Protobuf payloads for people and filters (docs/sources/schemas.md). Payloads stay as they were
+/* Decodes Avro and Protobuf payloads for people and filters (docs/sources/frameworks.md#schemas). Payloads stay as they were
  * collected. Registry schemas are durable entries of their source; the engine only lists the missing
  * ones, and the source's runner fetches them. */
 #pragma once

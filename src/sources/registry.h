@@ -1,4 +1,4 @@
-/* A blocking client for schema registries with Confluent's REST API (docs/sources/schemas.md). Any thread. */
+/* A blocking client for schema registries with Confluent's REST API (docs/sources/frameworks.md#schemas). Any thread. */
 #pragma once
 
 #include "sources/connector.h"

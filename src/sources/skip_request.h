@@ -1,4 +1,4 @@
-/* The body of POST /sources/{name}/skip (docs/sources/stuck-kafka-consumers.md). Any thread. */
+/* The body of POST /sources/{name}/skip (docs/sources/kafka.md#stuck-consumers). Any thread. */
 #pragma once
 
 #include "model/fields.h"

@@ -198,7 +198,7 @@ def test_invalid_requests_have_a_reason(api):
 
 
 def documented_action(method, path):
-    """The table in docs/protocols/rabbitmq-management.md."""
+    """The table in docs/protocols/amqp.md#management-api."""
     first, last = path.split("/")[0], path.split("/")[-1]
     if method == "GET" and first != "definitions":
         return "monitor" if first in ("nodes", "connections", "consumers", "vhosts", "policies") else "inspect"

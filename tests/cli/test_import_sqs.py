@@ -1,4 +1,4 @@
-"""Moving from Amazon SQS by the command line, and by what docs/guides/migrating-from-sqs.md says."""
+"""Moving from Amazon SQS by the command line, and by what docs/protocols/sqs.md says."""
 import json
 import re
 import subprocess
@@ -198,7 +198,7 @@ def test_a_server_without_sqs(fake):
 
 def test_moving_there_and_back(own_server, start, tmp_path):
     """The page's program, between two servers: one of them is the old broker. A letter that died comes back, too."""
-    page = (ROOT / "docs/guides/migrating-from-sqs.md").read_text()
+    page = (ROOT / "docs/protocols/sqs.md").read_text()
     (tmp_path / "move.py").write_text(re.search(r"```python\n(.*?)```", page, re.S)[1])
     old = start(test_clock=False)
     there, here = connect(old), connect(own_server)

@@ -1,4 +1,4 @@
-"""The script in docs/guides/migrating-from-sqs.md with FIFO queues."""
+"""The script in docs/protocols/sqs.md with FIFO queues."""
 import pathlib
 import re
 import sys
@@ -8,7 +8,7 @@ import boto3
 from lib.server import Server
 from lib.sqs import connect
 
-PAGE = pathlib.Path(__file__).parents[2] / "docs/guides/migrating-from-sqs.md"
+PAGE = pathlib.Path(__file__).parents[2] / "docs/protocols/sqs.md"
 
 
 def test_a_rollback_within_the_deduplication_window_loses_nothing(tmp_path, monkeypatch):

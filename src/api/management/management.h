@@ -1,4 +1,4 @@
-/* RabbitMQ's management HTTP API under /api/ (docs/protocols/rabbitmq-management.md). It has its own routes, authentication and
+/* RabbitMQ's management HTTP API under /api/ (docs/protocols/amqp.md#management-api). It has its own routes, authentication and
  * error format, and shares the request handling of the JSON API. Loop thread. */
 #pragma once
 

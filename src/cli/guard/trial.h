@@ -1,4 +1,4 @@
-/* Decides which records of one partition to offer to a crashing consumer (docs/sources/stuck-kafka-consumers.md). A pure
+/* Decides which records of one partition to offer to a crashing consumer (docs/sources/kafka.md#stuck-consumers). A pure
  * state machine: no I/O, no clock.
  *
  *     SEARCH --a single record crashes--> CONTROL --committed--> RETEST --last crash--> POISON

@@ -1,4 +1,4 @@
-/* Converts Avro's binary encoding to JSON (docs/sources/schemas.md has the mapping). Any thread. */
+/* Converts Avro's binary encoding to JSON (docs/sources/frameworks.md#schemas has the mapping). Any thread. */
 #pragma once
 
 #include "model/schema/avro_schema.h"

@@ -1,4 +1,4 @@
-/* Validates an edited record against its schema and encodes it (docs/sources/schemas.md#editing). Any thread. */
+/* Validates an edited record against its schema and encodes it (docs/sources/frameworks.md#editing). Any thread. */
 #pragma once
 
 #include "model/schema/payload.h"

@@ -1,4 +1,4 @@
-/* Validates a value against a JSON Schema of drafts 4 to 2020-12 (docs/sources/schemas.md#validation). Any thread. */
+/* Validates a value against a JSON Schema of drafts 4 to 2020-12 (docs/sources/frameworks.md#editing). Any thread. */
 #pragma once
 
 #include "model/schema/violation.h"

@@ -1,5 +1,5 @@
 /* Finds the schema id of a payload in Confluent's wire format, and decodes payloads to JSON
- * (docs/sources/schemas.md). A decoder belongs to one thread. */
+ * (docs/sources/frameworks.md#schemas). A decoder belongs to one thread. */
 #pragma once
 
 #include "base/bytes.h"

@@ -1,5 +1,5 @@
 /* Converts a Protobuf message to JSON without a schema: members are named by field number
- * (docs/sources/schemas.md has the mapping). Any thread. */
+ * (docs/sources/frameworks.md#schemas has the mapping). Any thread. */
 #pragma once
 
 #include "base/bytes.h"

@@ -1,4 +1,4 @@
-/* POST /sources/{name}/skip for Kafka (docs/sources/stuck-kafka-consumers.md). See struct connector for the contract. */
+/* POST /sources/{name}/skip for Kafka (docs/sources/kafka.md#stuck-consumers). See struct connector for the contract. */
 #pragma once
 
 #include "sources/connector.h"

@@ -1,4 +1,4 @@
-/* The source connector for Google Cloud Pub/Sub (docs/sources/google-pubsub.md). */
+/* The source connector for Google Cloud Pub/Sub (docs/sources/cloud.md#google-cloud-pubsub). */
 #pragma once
 
 #include "sources/connector.h"

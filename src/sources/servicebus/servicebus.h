@@ -1,4 +1,4 @@
-/* Azure Service Bus as a source (docs/sources/azure-servicebus.md). */
+/* Azure Service Bus as a source (docs/sources/cloud.md#azure-service-bus). */
 #pragma once
 
 #include "sources/connector.h"

@@ -1,4 +1,4 @@
-/* The connector for Amazon SQS (docs/sources/amazon-sqs.md). */
+/* The connector for Amazon SQS (docs/sources/cloud.md#amazon-sqs). */
 #pragma once
 
 #include "sources/connector.h"

@@ -42,7 +42,7 @@ class Consumer(Adapter):
         self.channel.tx_commit()
 
     def redrive_queue(self):
-        """As in docs/guides/migrating-from-rabbitmq.md."""
+        """As in docs/protocols/amqp.md."""
         return self.dead_letter_queue
 
     def prepare_for_crashes(self):

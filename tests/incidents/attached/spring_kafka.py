@@ -1,4 +1,4 @@
-"""Spring Kafka with a dead-letter topic (docs/sources/kafka.md), and under `nixie guard` (docs/sources/stuck-kafka-consumers.md)."""
+"""Spring Kafka with a dead-letter topic (docs/sources/kafka.md), and under `nixie guard` (docs/sources/kafka.md#stuck-consumers)."""
 import itertools
 import json
 import pathlib

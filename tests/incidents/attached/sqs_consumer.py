@@ -1,4 +1,4 @@
-"""sqs-consumer with the hook (docs/workers/hooks.md) on ElasticMQ, whose dead-letter queue is a source (docs/sources/amazon-sqs.md)."""
+"""sqs-consumer with the hook (docs/workers/hooks.md) on ElasticMQ, whose dead-letter queue is a source (docs/sources/cloud.md)."""
 import json
 import pathlib
 import types
