@@ -1,4 +1,4 @@
-"""Dead letters that cannot move to their target for lack of disk space or memory move later (docs/operations/capacity.md#deferred-moves)."""
+"""Dead letters that cannot move to their target for lack of disk space or memory move later (docs/operations/capacity.md)."""
 import pika
 import pytest
 
