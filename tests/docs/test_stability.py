@@ -29,5 +29,5 @@ def test_dialects():
 
 
 def test_protocols():
-    pages = {page.name for page in ROOT.glob("docs/protocols/*.md")} - {"features-by-protocol.md", "messages.md"}
+    pages = {page.name for page in ROOT.glob("docs/protocols/*.md")} - {"features-by-protocol.md"}
     assert set(re.findall(r"^\| Protocol \| \[.+?\]\(\.\./protocols/([\w-]+\.md)", PAGE, re.MULTILINE)) == pages
