@@ -54,7 +54,7 @@ def test_each_python_test_is_in_one_step_that_can_import_it(project):
     ("tests/incidents/scenarios.py", ["drills *", "release drill", "old_releases drill", "site"]),
     ("tests/fleet/test_sample.py", ["fleet *"]),
     ("tests/sources/outages/test_outages.py", ["sources outages", "*release* programs *"]),
-    ("docs/operations/security.md", ["desk *", "site", *PACKAGING]),
+    ("docs/operations/security.md", ["api", "asan api *", "desk *", "site", *PACKAGING]),
     ("scripts/testing/layers.py", ["site", "lint *", *PACKAGING]),
 ])
 def test_a_file_is_an_input_of_its_own_steps(project, file, patterns):
