@@ -9,7 +9,7 @@ GUIDES = {
     "alerts": '"format":"pagerduty"',
     "causes#stack-traces": '"!com.shop.retry."',
     "causes#workers-that-cannot-report-an-error": '"group_by":"header.task"',
-    "dead-letter-queues": '"dead_target":{"queue":"orders.dead"',
+    "error-queues#dead-letter-queues": '"dead_target":{"queue":"orders.dead"',
     "filters": "",
     "message-options": '"ttl_seconds":86400',
     "ordering": '"fair":true',
@@ -19,9 +19,9 @@ GUIDES = {
     "queue-policies": '"lease_seconds":60',
     "queue-policies#queue-size-limits": '"overflow":"dead"',
     "retries": '"max_deliveries":20',
-    "seek": '{\\"order\\": 17}',
     "topics#forwarding": '{\\"order\\": 17}',
     "topics#routing-rules": '"review":true',
+    "topics#seek": '{\\"order\\": 17}',
 }
 
 
