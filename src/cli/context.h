@@ -49,6 +49,8 @@ struct cli {
     enum format format; /* FORMAT_AUTO only before the options are read */
     int64_t timeout_s;
     struct remote *remote; /* the server, ready when a command runs (cli/remote.h) */
+    /* --server, --token-file and --cacert as they were typed; NULL without them */
+    const char *given_server, *given_token_file, *given_cacert;
     /* what those above point to when it was made here, not given */
     char *own_token, *own_token_file, *own_actor, *own_cacert;
     bool quiet; /* no notes or progress on stderr; errors still */

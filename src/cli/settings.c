@@ -286,6 +286,9 @@ int client_settle(struct cli *cli) {
     const char *trial = getenv(CLIENT_TRY_VARIABLE);
     if (trial != NULL && trial[0] != '\0')
         return settle_trial(cli, trial);
+    cli->given_server = cli->server;
+    cli->given_token_file = cli->token_file;
+    cli->given_cacert = cli->cacert;
     struct sources s = {.is_server_first = cli->server != NULL};
     const char *server = cli->server != NULL ? cli->server : variable(SERVER);
     char *file = find_file();

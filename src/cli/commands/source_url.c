@@ -46,8 +46,10 @@ static void correct_parameter(struct correction *c, const char *parameter) {
             c->needs_secret[i] |= has_name(parameter, secrets[i].parameter);
 }
 
-/* False if it is unclear where a password ends. */
+/* False if there is nothing to correct, or if it is unclear where a password ends. */
 static bool correct_url(struct correction *c, const char *url) {
+    if (strstr(url, "postgres://") != url && strstr(url, "postgresql://") != url)
+        return false;
     const char *user = strstr(url, "://") + strlen("://");
     const char *at = memrchr(user, '@', strcspn(user, "/?")), *host = at != NULL ? at : user;
     if (strchr(at != NULL ? at + 1 : user, '@') != NULL)
@@ -61,7 +63,7 @@ static bool correct_url(struct correction *c, const char *url) {
         if (parameter[0] != '\0')
             correct_parameter(c, parameter);
     free(parameters);
-    return true;
+    return c->is_changed;
 }
 
 static void add_argument(struct buf *out, const char *flag, struct span value) {
@@ -69,27 +71,31 @@ static void add_argument(struct buf *out, const char *flag, struct span value) {
     text_add_shell_word(value, out);
 }
 
-void source_url_advise(const struct cli *cli, const struct outbox_command *command) {
-    struct correction c = {.url.max = SIZE_MAX};
-    const bool is_postgres = strstr(command->url, "postgres://") == command->url ||
-                             strstr(command->url, "postgresql://") == command->url;
-    if (!is_postgres || !correct_url(&c, command->url) || !c.is_changed) {
-        buf_release(&c.url);
-        return;
-    }
+/* Without --token, whose value must not be printed. */
+static void add_server_options(struct buf *out, const struct cli *cli) {
+    if (cli->given_server != NULL)
+        add_argument(out, "--server ", span_str(cli->given_server));
+    if (cli->given_token_file != NULL)
+        add_argument(out, "--token-file ", span_str(cli->given_token_file));
+    if (cli->given_cacert != NULL)
+        add_argument(out, "--cacert ", span_str(cli->given_cacert));
+}
+
+static void print_advice(const struct cli *cli, const struct outbox_command *command,
+                         struct correction *c) {
     struct buf line = {.max = SIZE_MAX}, secret = {.max = SIZE_MAX};
     add_argument(&line, "", span_str(command->name));
-    add_argument(&line, "", buf_span(&c.url));
+    add_argument(&line, "", buf_span(&c->url));
     add_argument(&line, "--outbox ", span_str(command->table != NULL ? command->table : "TABLE"));
     for (size_t i = 0; i < command->allow->n; i++)
         add_argument(&line, "--allow ", span_str(command->allow->items[i]));
     for (size_t i = 0; i < command->options->n; i++) {
         add_argument(&line, "--option ", span_str(command->options->items[i]));
         for (size_t s = 0; s < SECRET_COUNT; s++)
-            c.needs_secret[s] &= !has_name(command->options->items[i], secrets[s].option);
+            c->needs_secret[s] &= !has_name(command->options->items[i], secrets[s].option);
     }
     for (size_t s = 0; s < SECRET_COUNT; s++) {
-        if (!c.needs_secret[s])
+        if (!c->needs_secret[s])
             continue;
         buf_clear(&secret);
         buf_printf(&secret, "%s-%s", command->name, secrets[s].option);
@@ -98,9 +104,16 @@ void source_url_advise(const struct cli *cli, const struct outbox_command *comma
         buf_printf(&line, " --option %s=", secrets[s].option);
         text_add_shell_word(buf_span(&secret), &line);
     }
+    add_server_options(&line, cli);
     cli_error(cli, "with a corrected URL, run: nixie source add%.*s%s%s", (int)line.n, line.p,
               command->replaces ? " --replace" : "", command->is_dry_run ? " --dry-run" : "");
     buf_release(&secret);
     buf_release(&line);
+}
+
+void source_url_advise(const struct cli *cli, const struct outbox_command *command) {
+    struct correction c = {.url.max = SIZE_MAX};
+    if (correct_url(&c, command->url))
+        print_advice(cli, command, &c);
     buf_release(&c.url);
 }

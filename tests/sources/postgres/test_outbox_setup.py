@@ -96,8 +96,19 @@ def test_a_pasted_url_gets_the_corrected_command(open_shop, database, identity, 
     done = command(shop, "source", "add", "shop", database.url(query).replace("@", login + "@"), *given)
     assert done.returncode != 0 and "ter2" not in done.stdout + done.stderr, done
     words = shlex.split(done.stderr.partition("run: nixie ")[2])
-    assert words == ["source", "add", "shop", database.url(corrected), *given, *options]
-    assert command(shop, *words).returncode == 0
+    assert words == ["source", "add", "shop", database.url(corrected), *given, *options, "--server", f"127.0.0.1:{shop.server.port}"]
+    assert run(*words).returncode == 0
+
+
+def test_the_corrected_command_keeps_the_options_that_reach_the_server(open_shop, database, identity, tmp_path):
+    token = "0123456789abcdef" * 2
+    shop = open_shop(token=token)
+    (tmp_path / "token").write_text(token)
+    options = ["--token-file", str(tmp_path / "token"), "--cacert", str(identity[0])]
+    done = command(shop, "source", "add", "shop", database.url("?pgbouncer=true"), "--outbox", "nixie_outbox", "--allow", "orders",
+                   "--option", "password=password", *options)
+    words = shlex.split(done.stderr.partition("run: nixie ")[2])
+    assert words[-4:] == options and run(*words).returncode == 0
 
 
 def test_the_printed_sql_grants_the_use_of_a_schema(open_shop, database):
